@@ -245,7 +245,8 @@ static void complain(void *arg, const char *finding)
 
 static void world_open(struct world *w)
 {
-	struct cfs_session_open_req so = { .nonce = "fuzzing nonce 01",
+	struct cfs_session_open_req so = { .nonce = { 'f', 'u', 'z', 'z', 'i', 'n', 'g', ' ',
+						      'n', 'o', 'n', 'c', 'e', ' ', '0', '1' },
 					   .slots = cfs_cpu_to_le32(1) };
 	char err[256];
 

@@ -126,7 +126,7 @@ static void open_session(void)
 		struct cfs_session_open_req req;
 		char name[9];
 	} open = { .req = { .slots = cfs_cpu_to_le32(4), .name_len = cfs_cpu_to_le32(9) },
-		   .name = "rawclient" };
+		   .name = { 'r', 'a', 'w', 'c', 'l', 'i', 'e', 'n', 't' } };
 	struct cfs_session_open_rep rep;
 	struct cfs_map_rep map;
 	int rc = dial(CFS_ROLE_WORKER, 0);

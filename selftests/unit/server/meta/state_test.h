@@ -46,7 +46,8 @@ struct state {
 	void *record_arg;
 };
 
-UNUSED static const uint8_t state_cluster[16] = "claudefs-testing";
+UNUSED static const uint8_t state_cluster[16] = { 'c', 'l', 'a', 'u', 'd', 'e', 'f', 's',
+						  '-', 't', 'e', 's', 't', 'i', 'n', 'g' };
 
 /* for states and entries that follow */
 UNUSED static uint32_t state_entry_extents;	/* extents that an entry frees; 0: as usual */

@@ -71,11 +71,11 @@ static void test_log_entry(void **arg)
 	struct {
 		struct cfs_session_open_req req;
 		char name[3];
-	} so = { .req = { .slots = cfs_cpu_to_le32(16), .name_len = cfs_cpu_to_le32(3) }, .name = "hos" };
+	} so = { .req = { .slots = cfs_cpu_to_le32(16), .name_len = cfs_cpu_to_le32(3) }, .name = { 'h', 'o', 's' } };
 	struct {
 		struct cfs_unlink_req req;
 		char name[2];
-	} ul = { .req = { .dir = cfs_cpu_to_le64(1), .name_len = cfs_cpu_to_le32(2) }, .name = "ab" };
+	} ul = { .req = { .dir = cfs_cpu_to_le64(1), .name_len = cfs_cpu_to_le32(2) }, .name = { 'a', 'b' } };
 	struct cfs_time seven = { .nsec = cfs_cpu_to_le32(7) };
 	static struct entry e;
 	uint8_t buf[512];

@@ -11,7 +11,8 @@
 #define CODED_GROUP (CFS_POOL_EC_2_1 << CFS_PG_POOL_SHIFT | (GROUPS + 1))
 #define EPOCH 9U
 
-static const uint8_t new_cluster[16] = "claudefs-restore";
+static const uint8_t new_cluster[16] = { 'c', 'l', 'a', 'u', 'd', 'e', 'f', 's',
+					 '-', 'r', 'e', 's', 't', 'o', 'r', 'e' };
 static const struct cfs_recovery_point point = { .id = 7, .index = 1, .time_ms = 1 };
 
 static struct cfs_oid oid_of(const struct state *s, uint64_t group, uint64_t counter)
