@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/compat.h"
+
 #define BASELINE_MINOR 34u
 #define BASELINE_FLAGS (FUSE_INIT_EXT - 1u) /* up to FUSE_SETXATTR_EXT, and no second word */
 

@@ -10,6 +10,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/compat.h"
+
 static const char *const names[CFS_TIERS] = {
 	[CFS_TIER_PLAIN] = "plain", [CFS_TIER_URING] = "uring", [CFS_TIER_PASSTHROUGH] = "passthrough",
 	[CFS_TIER_BPF] = "bpf", [CFS_TIER_PERSIST] = "persist",

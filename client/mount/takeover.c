@@ -29,6 +29,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/compat.h"
+
 #define SETTLE_MIN_MS	1000u	/* from reading a request to claiming its slot, far more than that takes */
 #define SETTLE_MAX_MS	10000u	/* under a load that never lets the queue of the kernel run empty */
 #define LATE_RETURN_MS	250u	/* a LEASE_RETURN of the one before may still be in the server's socket */

@@ -38,6 +38,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/compat.h"
+
 #define NAP_MS		20u
 #define IDLE_MAX	8u		/* readers that stay; more end, one a second, or at once beyond cfs_sizing.idle_workers */
 #define OVERFLOW_MAX	1024u		/* requests queued at the limit ... */

@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <string.h>
 
+#include "base/compat.h"
 #include "dev/nvme_i.h"
 
 #ifndef IORING_URING_CMD_FIXED
@@ -18,7 +19,7 @@
 static inline void cfs_nvme_sqe_fill(struct io_uring_sqe *sqe, const struct cfs_nvme_cmd *cmd, uint32_t nsid,
 				     int buf)
 {
-	struct nvme_uring_cmd c = {
+	struct cfs_nvme_uring_cmd c = {
 		.opcode = cmd->opcode,
 		.nsid = nsid,
 		.addr = (uintptr_t)cmd->data,
@@ -29,7 +30,7 @@ static inline void cfs_nvme_sqe_fill(struct io_uring_sqe *sqe, const struct cfs_
 		.cdw13 = cmd->cdw13,
 	};
 
-	sqe->cmd_op = cmd->n_iov ? NVME_URING_CMD_IO_VEC : NVME_URING_CMD_IO;
+	sqe->cmd_op = cmd->n_iov ? CFS_NVME_URING_CMD_IO_VEC : CFS_NVME_URING_CMD_IO;
 	if (buf >= 0) {
 		sqe->uring_cmd_flags = IORING_URING_CMD_FIXED;
 		sqe->buf_index = (uint16_t)buf;

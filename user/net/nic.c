@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/base.h"
+#include "base/compat.h"
 
 struct message {
 	struct nlmsghdr netlink;
@@ -72,9 +73,9 @@ bool cfs_nic_splits_headers(unsigned index)
 	const struct query family = { GENL_ID_CTRL, CTRL_CMD_GETFAMILY, &name, sizeof(name),
 				      CTRL_ATTR_FAMILY_ID };
 	struct query rings = { 0, ETHTOOL_MSG_RINGS_GET, &device, sizeof(device),
-			       ETHTOOL_A_RINGS_TCP_DATA_SPLIT };
+			       CFS_ETHTOOL_A_RINGS_TCP_DATA_SPLIT };
 	const int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_GENERIC);
-	uint8_t split = ETHTOOL_TCP_DATA_SPLIT_UNKNOWN;
+	uint8_t split = 0;
 
 	if (fd < 0)
 		return false;
@@ -82,7 +83,7 @@ bool cfs_nic_splits_headers(unsigned index)
 	if (rings.family)
 		ask(fd, &rings, &split, sizeof(split));
 	close(fd);
-	return split == ETHTOOL_TCP_DATA_SPLIT_ENABLED;
+	return split == CFS_ETHTOOL_TCP_DATA_SPLIT_ENABLED;
 }
 
 bool cfs_nic_steers_flows(const char *name)

@@ -15,6 +15,7 @@
 #include <xxhash.h>
 
 #include "base/base.h"
+#include "base/compat.h"
 
 #define LISTEN_BACKLOG 1024
 #define KEEPALIVE_IDLE_S 10
@@ -135,7 +136,7 @@ bool cfs_socket_is_multipath(int fd)
 	struct mptcp_info info = { 0 };
 	socklen_t len = sizeof(info);
 
-	return !getsockopt(fd, SOL_MPTCP, MPTCP_INFO, &info, &len) &&
+	return !getsockopt(fd, SOL_MPTCP, CFS_MPTCP_INFO, &info, &len) &&
 	       !(info.mptcpi_flags & MPTCP_INFO_FLAG_FALLBACK);
 }
 

@@ -9,6 +9,8 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "base/compat.h"
+
 /* For each of our ciphers, the kernel's struct is this header, 12 bytes of IV and key, and seq. */
 union crypto_info {
 	struct tls_crypto_info head;
@@ -61,7 +63,7 @@ int cfs_ktls_set_key(int fd, enum cfs_tls_direction direction, const struct cfs_
 	explicit_bzero(&info, sizeof(info));
 	/* Lets the kernel decrypt into the receiver's buffer. Before Linux 6.0 it copies instead. */
 	if (!rc && direction == CFS_TLS_RECEIVE)
-		(void)setsockopt(fd, SOL_TLS, TLS_RX_EXPECT_NO_PAD, &(int){ 1 }, sizeof(int));
+		(void)setsockopt(fd, SOL_TLS, CFS_TLS_RX_EXPECT_NO_PAD, &(int){ 1 }, sizeof(int));
 	return rc;
 }
 

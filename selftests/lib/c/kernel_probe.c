@@ -14,6 +14,8 @@
 #include <uapi/fuse_new.h>
 #include <unistd.h>
 
+#include "base/compat.h"
+
 enum { MINOR_STATX = 39, MINOR_EPOCH = 44, MINOR_SYNCFS = 45 };
 
 /* A FUSE connection whose superblock is mounted nowhere, and what the kernel offered in INIT. */
