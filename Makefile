@@ -99,7 +99,7 @@ clean:						## what was compiled; keeps build/deps and the data in build/up
 	rm -rf $(addprefix $(B)/,release* asan* tsan* fuzz* bpf dist man proto claudefs-csi.tar deb test-run)
 
 distclean: clean				## clean, and the libraries of `make deps`
-	rm -rf build/deps build/dl build/kmod build/debian13
+	rm -rf build/deps build/dl build/kmod build/debian13 $(B)/matrix
 
 help:						## this text
 	@echo 'make [target] [VARIANT=release|asan|tsan] [CC=gcc|clang] [V=1] [B=build/name]'

@@ -1,5 +1,5 @@
 # test.mk: the test lanes and the linters; see docs/internals/testing.md.
-.PHONY: test test-vm test-long test-portable test-tiers tests-build gate-programs check-clang lint lint-changed
+.PHONY: test test-vm test-long test-portable test-tiers tests-build gate-programs objects check-clang lint lint-changed
 
 TEST_VARIANTS := release asan fuzz tsan
 
@@ -24,6 +24,7 @@ test-long:					## fresh seeds, fuzzing, TSan, kill loops, packages, upgrade; T=,
 test-portable:					## other C libraries and compilers, the offline build and the packages; needs micromamba
 	@command -v micromamba >/dev/null || { echo "make test-portable needs micromamba, for other compilers and C libraries"; \
 		echo "0 passed, 1 failed, 0 skipped"; exit 1; }
+	-@scripts/dist.sh >/dev/null # fetches the pinned archives for portable/offline, which has no network
 	$(call run_tests,gate,--lane portable,gate)
 
 test-tiers:					## the POSIX, model, coherence, kill and crash suites in every tier, at full length
@@ -39,6 +40,8 @@ tests-build:
 
 # The gate runs the unit tests of the asan variant only.
 gate-programs: all $(LIBS) $(filter-out $(UNITS),$(TEST_PROGRAMS))
+
+objects: $(OBJECTS) $(call obj,$(SRC_mirror))	## compile every source and link nothing, as the compiler matrix does
 
 # Unlike those of gcc, the warnings of clang do not depend on code generation.
 check-clang: $(SKELETONS)			## every source passes clang without a warning; builds nothing
