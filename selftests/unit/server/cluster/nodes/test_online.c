@@ -95,8 +95,8 @@ static void a_report_of_64_targets_is_one_of_16_to_earlier_releases(void **state
 
 static void only_whole_addresses_of_this_cluster_are_remembered(void **state)
 {
-	const uint8_t ours[16] = { 0 }, theirs[16] = { 1 };
-	char dir[] = "members.XXXXXX", path[64];
+	static const uint8_t ours[16] = { 0 }, theirs[16] = { 1 };
+	char dir[32] = "members.XXXXXX", path[64];
 	struct cfs_address_list list;
 	FILE *file;
 
