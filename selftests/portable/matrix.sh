@@ -31,7 +31,7 @@ debian_unstable_sysroot() { # DIR
 }
 
 # RHEL's headers of Linux 5.14 have years of backports. These are Debian 11's of Linux 5.10, with
-# those additions of 5.11 to 5.13 that ClaudeFS uses.
+# those additions of 5.11 to 5.14 that ClaudeFS uses.
 mainline_headers() { # DIR
 	local mirror include=$1/usr/include
 	mirror=$(apt_mirror Debian) || return
@@ -40,12 +40,12 @@ mainline_headers() { # DIR
 		dpkg-deb -x "$1"/apt/*.deb "$1" && rm -r "$1/apt" && mv "$include"/*-linux-gnu/asm "$include" || return
 	sed -i '/^struct fuse_setxattr_in {/,/^}/s/^}/uint32_t setxattr_flags, padding; }/' "$include/linux/fuse.h"
 	printf '#define %s\n' 'FUSE_SETXATTR_ACL_KILL_SGID 1' 'FUSE_COMPAT_SETXATTR_IN_SIZE 8' 'FUSE_DEV_IOC_MAGIC 229' \
-		'FUSE_SETXATTR_EXT (1 << 29)' >>"$include/linux/fuse.h"
+		'FUSE_SETXATTR_EXT (1 << 29)' 'FUSE_SYNCFS 50' >>"$include/linux/fuse.h"
 	echo '#define __NR_mount_setattr 442' >>"$include/asm/unistd.h"
 	cat >>"$include/linux/mount.h" <<-'END'
 		#ifndef MOUNT_ATTR_IDMAP
 		#define MOUNT_ATTR_IDMAP 0x100000
-		struct mount_attr { __u64 attr_set, attr_clr, propagation, userns_fd; };
+		struct mount_attr { unsigned long long attr_set, attr_clr, propagation, userns_fd; };
 		#endif
 	END
 	cat >>"$include/linux/tls.h" <<-'END'
