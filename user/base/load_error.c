@@ -76,7 +76,7 @@ static enum lockdown lockdown_mode(void)
 	return strstr(text, "[integrity]") ? LOCKDOWN_INTEGRITY : LOCKDOWN_NONE;
 }
 
-static bool has_capability(unsigned capability)
+bool cfs_has_capability(unsigned capability)
 {
 	struct __user_cap_header_struct header = { .version = _LINUX_CAPABILITY_VERSION_3 };
 	struct __user_cap_data_struct data[_LINUX_CAPABILITY_U32S_3] = { 0 };
@@ -89,11 +89,11 @@ static bool explain_capability(unsigned capability, const char *name, char *why,
 {
 	char map[TEXT_BYTES];
 
-	if (geteuid() && !has_capability(capability))
+	if (geteuid() && !cfs_has_capability(capability))
 		return say(why, size, "needs root");
 	if (read_text(AT_FDCWD, "/proc/self/uid_map", map) && !strstr(map, " 4294967295"))
 		return say(why, size, "needs the host's root, and this is a user namespace");
-	if (!has_capability(capability))
+	if (!cfs_has_capability(capability))
 		return say(why, size, "root's %s was dropped, as in a container", name);
 	return false;
 }

@@ -10,6 +10,9 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+/* Return: whether @capability, such as CAP_SYS_ADMIN, is in the effective set. */
+bool cfs_has_capability(unsigned capability);
+
 /* Return: whether this process lacks CAP_SYS_ADMIN in the initial user namespace; then sets @why. */
 bool cfs_explain_privileges(char *why, size_t size);
 
