@@ -24,7 +24,7 @@ s3_prepare() {
 		"$AWS_ACCESS_KEY_ID" "$AWS_SECRET_ACCESS_KEY" >"$UP/s3/credentials.new")
 	mv "$UP/s3/credentials.new" "$UP/s3/credentials"
 	# The servers must not pick up the caller's own credentials or proxy.
-	unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_SESSION_TOKEN AWS_PROFILE
+	unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_SESSION_TOKEN AWS_PROFILE AWS_DEFAULT_PROFILE
 	export no_proxy=127.0.0.1
 }
 

@@ -231,7 +231,7 @@ profile, or the role of the pod or instance (docs/reference/s3-credentials.md).
 	The start of all keys: up to 254 letters, digits and "-.\_/". A final slash is implied.
 
 *region* = _NAME_
-	The region in signatures. Default: us-east-1.
+	The region in signatures. Default: *AWS_REGION*, *AWS_DEFAULT_REGION* or us-east-1.
 
 *mode* = cache | tiered
 	Upload all data and keep recovery points, or upload only cold data. Default: cache.
@@ -259,7 +259,8 @@ profile, or the role of the pod or instance (docs/reference/s3-credentials.md).
 	amazonaws.com and the bucket's name is one lower-case DNS label.
 
 *ca_file* = _PATH_
-	The absolute path of a PEM file with the only CAs to trust. Default: the system's.
+	The absolute path of a PEM file with the only CAs to trust. Default: *AWS_CA_BUNDLE*, or
+	the system's.
 
 *credentials_file* = _PATH_, *profile* = _NAME_
 	The absolute path of an AWS credentials file, and its section. Either overrides the

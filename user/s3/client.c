@@ -20,6 +20,7 @@
 
 #include "base/escape.h"
 #include "base/list.h"
+#include "base/obstacle.h"
 #include "s3/failure.h"
 #include "s3/multi.h"
 #include "s3/names.h"
@@ -584,8 +585,9 @@ static int check_ca_file(const char *path, char *err, size_t errlen)
 	if (!*path || !faccessat(AT_FDCWD, path, R_OK, AT_EACCESS))
 		return 0;
 	rc = -errno;
-	snprintf(err, errlen, "cannot read ca_file %s: %s", cfs_escape(path, shown, sizeof(shown)),
-		 strerror(-rc));
+	snprintf(err, errlen, "cannot read %s %s: %s",
+		 strcmp(path, cfs_s3_variable("AWS_CA_BUNDLE") ?: "") ? "ca_file" : "AWS_CA_BUNDLE",
+		 cfs_escape(path, shown, sizeof(shown)), strerror(-rc));
 	return rc;
 }
 
@@ -635,7 +637,7 @@ int cfs_s3_client_open(const struct cfs_s3_options *options, struct cfs_bucket *
 		rc = start_reactor(c);
 		if (rc)
 			snprintf(err, errlen, "cannot start the S3 client's io_uring reactor: %s",
-				 strerror(-rc));
+				 cfs_io_uring_strerror(rc));
 	}
 	if (rc)
 		free_client(c);

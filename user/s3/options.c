@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/base.h"
 #include "s3/names.h"
@@ -258,6 +259,36 @@ static const char *resolve_addressing(struct cfs_s3_options *o)
 			     "addressing = virtual needs a bucket name without capitals and \"_\"";
 }
 
+const char *cfs_s3_variable(const char *name)
+{
+	const char *value = name ? getenv(name) : NULL;
+
+	return value && *value ? value : NULL;
+}
+
+static const char *inherit_region(struct cfs_s3_options *o)
+{
+	const char *region = cfs_s3_variable("AWS_REGION") ?: cfs_s3_variable("AWS_DEFAULT_REGION");
+
+	if (o->region[0] || !set_region(o, region ?: DEFAULT_REGION))
+		return NULL;
+	return "AWS_REGION or AWS_DEFAULT_REGION must be 1 to 63 letters, digits and \"-._\"";
+}
+
+/* The path becomes absolute, because a daemon changes its directory. */
+static const char *inherit_ca_file(struct cfs_s3_options *o)
+{
+	const char *file = cfs_s3_variable("AWS_CA_BUNDLE");
+	char dir[PATH_MAX] = "", path[2 * PATH_MAX];
+
+	if (o->ca_file[0] || !file || strncmp(o->endpoint, "https:", strlen("https:")))
+		return NULL;
+	if (*file != '/' && !getcwd(dir, sizeof(dir)))
+		return "cannot locate AWS_CA_BUNDLE";
+	snprintf(path, sizeof(path), "%s%s%s", dir, *dir ? "/" : "", file);
+	return set_ca_file(o, path) ? "AWS_CA_BUNDLE is too long" : NULL;
+}
+
 int cfs_s3_options_check(struct cfs_s3_options *options, char *err, size_t errlen)
 {
 	const char *why;
@@ -271,13 +302,13 @@ int cfs_s3_options_check(struct cfs_s3_options *options, char *err, size_t errle
 	else if (options->kms_key_id[0] && options->encryption == CFS_S3_ENCRYPTION_AES256)
 		why = "kms_key_id needs encryption = aws:kms or aws:kms:dsse";
 	else
-		why = resolve_addressing(options);
+		why = resolve_addressing(options)     ?:
+			      inherit_region(options) ?:
+							inherit_ca_file(options);
 	if (why) {
 		snprintf(err, errlen, "%s", why);
 		return -EINVAL;
 	}
-	if (!options->region[0])
-		snprintf(options->region, sizeof(options->region), DEFAULT_REGION);
 	if (options->kms_key_id[0] && options->encryption == CFS_S3_ENCRYPTION_DEFAULT)
 		options->encryption = CFS_S3_ENCRYPTION_KMS;
 	options->connections = options->connections ?: DEFAULT_CONNECTIONS;

@@ -65,7 +65,13 @@ struct cfs_s3_options {
 int cfs_s3_options_set(struct cfs_s3_options *options, const char *key, const char *value,
 		       char *err, size_t errlen);
 
-/* Fills in defaults and resolves automatic addressing. Does no I/O. 0, or -EINVAL with @err. */
+/* The value of an environment variable; NULL if it is empty or unset, or if @name is NULL. */
+const char *cfs_s3_variable(const char *name);
+
+/*
+ * Fills in defaults, which for the region and the CA file come from AWS's variables, and resolves
+ * automatic addressing. Does no I/O. 0, or -EINVAL with @err.
+ */
 int cfs_s3_options_check(struct cfs_s3_options *options, char *err, size_t errlen);
 
 #endif

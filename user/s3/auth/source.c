@@ -30,13 +30,6 @@ struct chooser {
 	char *why;
 };
 
-static const char *variable(const char *name)
-{
-	const char *value = name ? getenv(name) : NULL;
-
-	return value && *value ? value : NULL;
-}
-
 static const char *from_profile(const struct chooser *c, enum cfs_aws_setting which)
 {
 	return c->credentials.values[which] ?: c->config.values[which];
@@ -44,7 +37,7 @@ static const char *from_profile(const struct chooser *c, enum cfs_aws_setting wh
 
 static const char *setting(const struct chooser *c, enum cfs_aws_setting which)
 {
-	return variable(cfs_aws_names[which].variable) ?: from_profile(c, which);
+	return cfs_s3_variable(cfs_aws_names[which].variable) ?: from_profile(c, which);
 }
 
 static const char *role_setting(const struct chooser *c, enum cfs_aws_setting which)
@@ -55,7 +48,7 @@ static const char *role_setting(const struct chooser *c, enum cfs_aws_setting wh
 /* Services often run without HOME. */
 static bool home_path(const char *rest, char path[PATH_MAX])
 {
-	const char *home = variable("HOME");
+	const char *home = cfs_s3_variable("HOME");
 	struct passwd entry, *found = NULL;
 	char strings[4096];
 
@@ -105,7 +98,7 @@ static bool has_keys(const struct cfs_aws_profile *p)
 static int use_environment(const struct chooser *c)
 {
 	for (enum cfs_aws_key key = 0; key < CFS_AWS_KEYS; key++) {
-		const char *name = cfs_aws_names[key].variable, *value = variable(name);
+		const char *name = cfs_aws_names[key].variable, *value = cfs_s3_variable(name);
 
 		if (!value && key != CFS_AWS_TOKEN)
 			return cfs_aws_fail(c->why, -EINVAL, "%s is not set", name);
@@ -166,8 +159,9 @@ static int use_service(const struct chooser *c, enum cfs_aws_source_kind kind, c
 
 static int use_web_identity(const struct chooser *c, const char *token_file)
 {
-	const char *url = variable("AWS_ENDPOINT_URL_STS") ?: setting(c, CFS_AWS_ENDPOINT_URL);
-	const char *region = variable("AWS_REGION") ?: setting(c, CFS_AWS_REGION);
+	const char *url =
+		cfs_s3_variable("AWS_ENDPOINT_URL_STS") ?: setting(c, CFS_AWS_ENDPOINT_URL);
+	const char *region = cfs_s3_variable("AWS_REGION") ?: setting(c, CFS_AWS_REGION);
 	const char *role = role_setting(c, CFS_AWS_ROLE_ARN);
 	const char *session = role_setting(c, CFS_AWS_ROLE_SESSION_NAME) ?: "claudefs";
 	struct cfs_aws_source *s = c->source;
@@ -189,10 +183,10 @@ static int use_container(const struct chooser *c, const char *relative_uri, cons
 	struct cfs_aws_source *s = c->source;
 	const char *defect = cfs_aws_container_endpoint(relative_uri, full_uri, &s->endpoint);
 
-	if (!COPY(s->token, variable("AWS_CONTAINER_AUTHORIZATION_TOKEN") ?: ""))
+	if (!COPY(s->token, cfs_s3_variable("AWS_CONTAINER_AUTHORIZATION_TOKEN") ?: ""))
 		defect = "AWS_CONTAINER_AUTHORIZATION_TOKEN is too long";
 	return use_service(c, CFS_AWS_CONTAINER, "the container agent", defect) ?:
-		       set_path(c, variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"),
+		       set_path(c, cfs_s3_variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"),
 				s->token_file);
 }
 
@@ -244,8 +238,8 @@ static int choose_machine_role(struct chooser *c)
 	static const enum cfs_aws_setting unsupported[] = { CFS_AWS_SSO_SESSION,
 							    CFS_AWS_SSO_START_URL,
 							    CFS_AWS_LOGIN_SESSION };
-	const char *relative_uri = variable("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
-	const char *full_uri = variable("AWS_CONTAINER_CREDENTIALS_FULL_URI");
+	const char *relative_uri = cfs_s3_variable("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
+	const char *full_uri = cfs_s3_variable("AWS_CONTAINER_CREDENTIALS_FULL_URI");
 
 	for (size_t i = 0; i < CFS_ARRAY_SIZE(unsupported); i++)
 		if (from_profile(c, unsupported[i]))
@@ -258,14 +252,14 @@ static int choose_machine_role(struct chooser *c)
 		return explain_absence(c);
 	if (relative_uri || full_uri)
 		return use_container(c, relative_uri, full_uri);
-	if (!strcasecmp(variable("AWS_EC2_METADATA_DISABLED") ?: "", "true"))
+	if (!strcasecmp(cfs_s3_variable("AWS_EC2_METADATA_DISABLED") ?: "", "true"))
 		return explain_absence(c);
 	return use_imds(c);
 }
 
 static const char *config_file(void)
 {
-	return variable("AWS_CONFIG_FILE") ?: "~/.aws/config";
+	return cfs_s3_variable("AWS_CONFIG_FILE") ?: "~/.aws/config";
 }
 
 /* The config file is read only for a warning, so a defect in it is no error. */
@@ -301,16 +295,18 @@ static int choose_with_config(struct chooser *c)
 static int choose(struct chooser *c)
 {
 	const struct cfs_s3_options *o = c->options;
-	const char *profile = o->profile[0] ? o->profile : variable("AWS_PROFILE");
+	const char *selector =
+		cfs_s3_variable("AWS_PROFILE") ? "AWS_PROFILE" : "AWS_DEFAULT_PROFILE";
+	const char *profile = o->profile[0] ? o->profile : cfs_s3_variable(selector);
 	const char *file = o->credentials_file[0] ? o->credentials_file :
-						    variable("AWS_SHARED_CREDENTIALS_FILE");
+						    cfs_s3_variable("AWS_SHARED_CREDENTIALS_FILE");
 	int rc;
 
 	if (!c->profile_only &&
-	    (variable("AWS_ACCESS_KEY_ID") || variable("AWS_SECRET_ACCESS_KEY")))
+	    (cfs_s3_variable("AWS_ACCESS_KEY_ID") || cfs_s3_variable("AWS_SECRET_ACCESS_KEY")))
 		return use_environment(c);
 	if (!COPY(c->source->profile, profile ?: "default"))
-		return cfs_aws_fail(c->why, -EINVAL, "AWS_PROFILE has more than %u characters",
+		return cfs_aws_fail(c->why, -EINVAL, "%s has more than %u characters", selector,
 				    CFS_S3_PROFILE_MAX - 1);
 	rc = read_profile(c, &c->credentials, file ?: "~/.aws/credentials", o->credentials_file[0]);
 	if (rc)

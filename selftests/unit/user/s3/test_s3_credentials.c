@@ -96,6 +96,9 @@ static void test_precedence(void **state)
 	setenv("AWS_SESSION_TOKEN", "T", 1);
 	setenv("AWS_ACCESS_KEY_ID", "", 1);
 	loads("A", "");
+	setenv("AWS_DEFAULT_PROFILE", "tier", 1);
+	loads("B", "");
+	setenv("AWS_DEFAULT_PROFILE", "default", 1);
 	setenv("AWS_PROFILE", "tier", 1);
 	loads("B", "");
 	setenv("AWS_SHARED_CREDENTIALS_FILE", "other", 1);

@@ -5,6 +5,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdlib.h>
 #include <string.h>
 #include <cmocka.h>
 
@@ -119,6 +120,38 @@ static void test_completeness(void **state)
 	assert_int_equal(cfs_s3_options_check(&options, err, sizeof(err)), -EINVAL);
 }
 
+static int clear_variables(void **state)
+{
+	(void)state;
+	return unsetenv("AWS_REGION") || unsetenv("AWS_DEFAULT_REGION") ||
+	       unsetenv("AWS_CA_BUNDLE");
+}
+
+static void test_variables(void **state)
+{
+	(void)state;
+	setenv("AWS_REGION", "", 1);
+	setenv("AWS_DEFAULT_REGION", "eu-west-1", 1);
+	setenv("AWS_CA_BUNDLE", "ca.pem", 1);
+	assert_int_equal(check("http://s3.example", "data", "auto"), 0);
+	assert_string_equal(options.region, "eu-west-1");
+	assert_string_equal(options.ca_file, "");
+	setenv("AWS_REGION", "eu-west-2", 1);
+	assert_int_equal(check("https://s3.example", "data", "auto"), 0);
+	assert_string_equal(options.region, "eu-west-2");
+	assert_int_equal(options.ca_file[0], '/');
+	assert_string_equal(strrchr(options.ca_file, '/'), "/ca.pem");
+
+	setenv("AWS_REGION", "no region", 1);
+	assert_int_equal(check("https://s3.example", "data", "auto"), -EINVAL);
+	assert_non_null(strstr(err, "AWS_REGION"));
+	set("region", "ours");
+	set("ca_file", "/ours.pem");
+	assert_int_equal(cfs_s3_options_check(&options, err, sizeof(err)), 0);
+	assert_string_equal(options.region, "ours");
+	assert_string_equal(options.ca_file, "/ours.pem");
+}
+
 static enum cfs_s3_addressing automatic(const char *endpoint, const char *bucket)
 {
 	assert_int_equal(check(endpoint, bucket, "auto"), 0);
@@ -146,8 +179,9 @@ int main(void)
 		cmocka_unit_test(test_normal_forms),
 		cmocka_unit_test(test_bad_values),
 		cmocka_unit_test(test_completeness),
+		cmocka_unit_test_teardown(test_variables, clear_variables),
 		cmocka_unit_test(test_addressing),
 	};
 
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	return cmocka_run_group_tests(tests, clear_variables, NULL);
 }
