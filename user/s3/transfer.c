@@ -15,6 +15,7 @@
 #include "s3/failure.h"
 #include "s3/names.h"
 #include "s3/signature.h"
+#include "s3/trust.h"
 
 #define BUFFER_BYTES (512L * 1024) /* libcurl's, for each direction */
 #define STALL_BYTES_PER_S 1024L
@@ -269,7 +270,7 @@ static void build_url(const struct cfs_s3_transfer *t, char url[URL_MAX])
 
 static bool set_connection(struct cfs_s3_attempt *a, const struct cfs_s3_options *o)
 {
-	if (o->ca_file[0] && !(SET(CAINFO, o->ca_file) && SET(CAPATH, NULL)))
+	if (!cfs_s3_set_trust(a->easy, o->ca_file))
 		return false;
 	/* A cancelled transfer does not wait for its name lookup. */
 	curl_easy_setopt(a->easy, CFS_CURLOPT_QUICK_EXIT, 1L);

@@ -10,6 +10,7 @@
 
 #include "base/compat.h"
 #include "s3/auth/document.h"
+#include "s3/trust.h"
 
 #define SET(option, value) (curl_easy_setopt(easy, CURLOPT_##option, value) == CURLE_OK)
 
@@ -51,7 +52,7 @@ static bool set_request(CURL *easy, struct cfs_aws_fetch *f, const struct cfs_aw
 	char url[2 * CFS_AWS_URL_MAX];
 
 	snprintf(url, sizeof(url), "%s%s", s->endpoint.url, r->path);
-	if (s->ca_file[0] && !(SET(CAINFO, s->ca_file) && SET(CAPATH, NULL)))
+	if (!cfs_s3_set_trust(easy, s->ca_file))
 		return false;
 	if (s->endpoint.local && !SET(PROXY, ""))
 		return false;
