@@ -5,6 +5,7 @@
 #include "client/core/session_i.h"
 
 #include "base/log.h"
+#include "base/obstacle.h"
 #include "client/core/conns.h"
 #include "client/core/persist.h"
 
@@ -146,7 +147,7 @@ int cfs_session_open_first(struct cfs_client *c, char *err, size_t errlen)
 				continue;
 			full = rc == EUSERS;
 			snprintf(err, errlen, "cannot reach %s: %s%s", c->nodes.addr[i], cfs_session_why(rc),
-				 rc == -ECONNREFUSED ? ": is claudefsd running?" : "");
+				 cfs_connect_hint(c->nodes.addr[i], rc));
 		}
 		if (full && !full_retries--)
 			return -EUSERS;

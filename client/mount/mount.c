@@ -12,6 +12,7 @@
 #include "base/cond.h"
 #include "base/log.h"
 #include "base/manager.h"
+#include "base/obstacle.h"
 #include "base/stdnull.h"
 #include "client/bpf/accel.h"
 #include "client/bpf/bpf_maps.h"
@@ -375,6 +376,15 @@ static int serve_early(void *arg, int fd)
 	return start_transport(m, fd);
 }
 
+/* libfuse says nothing if fusermount3 failed, which has printed its own message */
+static int fail_to_mount(struct mounted *m)
+{
+	const char *why = fuse_said[0] ? fuse_said : strerror(errno);
+	const char *obstacle = !fuse_said[0] || strstr(why, strerror(EACCES)) ? cfs_mount_obstacle() : NULL;
+
+	return fail(m, -EIO, "cannot mount at %s: %s%s%s", m->o->mountpoint, why, obstacle ? "; " : "", obstacle ?: "");
+}
+
 /* as fuseblk where that makes syncfs(2) durable. The /dev/fuse descriptor or -errno */
 static int attach(struct mounted *m)
 {
@@ -396,7 +406,7 @@ static int attach(struct mounted *m)
 	if (o->syncfs == CFS_TIER_WANT_AUTO)
 		cfs_info("syncfs(2) will not flush this mount: %s", c->mount->syncfs_why);
 	if (fuse_session_mount(c->kernel->se, o->mountpoint))
-		return fail(m, -EIO, "cannot mount at %s: %s", o->mountpoint, fuse_said[0] ? fuse_said : strerror(errno));
+		return fail_to_mount(m);
 	return fuse_session_fd(c->kernel->se);
 }
 

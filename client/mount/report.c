@@ -2,6 +2,7 @@
 /* report.c - see report.h. */
 #include "client/mount/report.h"
 
+#include "base/obstacle.h"
 #include "client/bpf/bpf_maps.h"
 #include "client/bpf/state.h"
 #include "client/core/client.h"
@@ -308,6 +309,7 @@ json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 	json_object_set_new(o, "nowsync", nowsync_state(c));
 	json_object_set_new(o, "tiers", cfs_report_tiers(c));
 	json_object_set_new(o, "syncfs", syncfs_state(c, mo));
+	json_object_set_new(o, "callers", json_pack("{s:s*}", "why", cfs_callers_obstacle()));
 	json_object_set_new(o, "options", cfs_mount_client_options(mo, false));
 	json_object_set_new(o, "bpf", bpf_state(c));
 	add_links(c, o);

@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/machine.h"
 #include "base/manager.h"
+#include "base/obstacle.h"
 #include "ring/loop.h"
 #include "s3/client.h"
 #include "server/node/config_probe.h"
@@ -319,10 +320,7 @@ static int start(struct server *s)
 	rc = cfs_dev_loop_create(RING_ENTRIES, (const char *const *)s->config.targets, CFS_NODE_TARGETS_MAX,
 				 &s->loop);
 	if (rc)
-		return cfs_process_complain(&s->process, "cannot set up io_uring: %s%s", strerror(-rc),
-				rc == -EPERM || rc == -ENOSYS ?
-					": the kernel or a sandbox forbids it" :
-					"");
+		return cfs_process_complain(&s->process, "cannot set up io_uring: %s", cfs_io_uring_strerror(rc));
 	signal_loop = s->loop;
 	s->clock = cfs_loop_clock(s->loop);
 	cfs_watchdog_starting(&s->watchdog, s->clock);

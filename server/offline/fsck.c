@@ -3,6 +3,7 @@
 #include "server/offline/fsck_i.h"
 
 #include "base/escape.h"
+#include "base/obstacle.h"
 #include "server/offline/fsck_node.h"
 #include "server/meta/db/proof.h"
 #include "server/node/disks.h"
@@ -240,7 +241,7 @@ int cfs_offline_fsck(const struct cfs_fsck_params *params, struct cfs_fsck_total
 
 	*totals = (struct cfs_fsck_totals){ .objects = 0 };
 	if (rc)
-		return fsck_fail(&f, "io_uring: %s", strerror(-rc));
+		return fsck_fail(&f, "io_uring: %s", cfs_io_uring_strerror(rc));
 	rc = cfs_fsck_scan_targets(&f);
 	if (!rc)
 		rc = f.config->storage ? check_storage_node(&f) : check_metadata_server(&f);

@@ -3,6 +3,7 @@
 #include "server/offline/console.h"
 
 #include "base/file.h"
+#include "base/obstacle.h"
 #include "base/size.h"
 #include "dev/holds.h"
 #include "dev/nvme.h"
@@ -199,7 +200,7 @@ int cfs_new_target_open(struct cfs_new_target *t, uint64_t size, bool force)
 		return rc;
 	rc = cfs_dev_loop_create(LOOP_ENTRIES, &t->path, 1, &t->loop);
 	if (rc)
-		return cfs_console_fail(t->console, "io_uring: %s", strerror(-rc));
+		return cfs_console_fail(t->console, "io_uring: %s", cfs_io_uring_strerror(rc));
 	rc = cfs_dev_open(t->loop, t->path, 0, &t->dev);
 	if (rc == -EBUSY)
 		return cfs_console_fail(

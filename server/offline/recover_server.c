@@ -2,6 +2,7 @@
 /* recover_server.c - see recover_i.h. */
 #include "server/offline/recover_i.h"
 
+#include "base/obstacle.h"
 #include "server/offline/fsck_node.h"
 #include "server/cluster/nodes/fence.h"
 #include "server/cluster/nodes/mark_file.h"
@@ -112,7 +113,7 @@ int cfs_recover_open(struct cfs_recover *r)
 		return CFS_OFFLINE_FAILED;
 	rc = cfs_dev_loop_create(RING_ENTRIES, (const char *const *)r->config->targets,
 				 CFS_NODE_TARGETS_MAX, &r->loop);
-	return rc ? recover_fail(r, "io_uring: %s", strerror(-rc)) : read_labels(r);
+	return rc ? recover_fail(r, "io_uring: %s", cfs_io_uring_strerror(rc)) : read_labels(r);
 }
 
 int cfs_recover_open_store(struct cfs_recover *r, size_t index, char *why, size_t len)

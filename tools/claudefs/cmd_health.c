@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* cmd_health.c - `claudefs health`: prints the health report of a server's STATUS document. */
 #include "access.h"
+#include "base/obstacle.h"
 #include "cmd.h"
 #include "health_print.h"
 
@@ -60,10 +61,15 @@ static json_t *fetch_report(const char *addr)
 					   "this storage node has no contact with a leader");
 	}
 	report = json_incref(json_object_get(status, "health"));
-	if (!status)
-		report = bare_report("unavailable", addr, cmd_server_strerror(rc));
-	else if (!report)
+	if (!status) {
+		char why[512];
+
+		snprintf(why, sizeof(why), "%s%s", cmd_server_strerror(rc),
+			 rc == -ECONNREFUSED ? "" : cfs_connect_hint(addr, rc));
+		report = bare_report("unavailable", addr, why);
+	} else if (!report) {
 		report = bare_report("unknown", addr, "the server is too old to report its health");
+	}
 	json_decref(status);
 	return report;
 }

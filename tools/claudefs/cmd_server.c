@@ -4,6 +4,7 @@
 
 #include "access.h"
 #include "base/addr.h"
+#include "base/obstacle.h"
 #include "rpc/codec.h"
 #include "rpc/conn.h"
 #include "tls/creds.h"
@@ -170,5 +171,5 @@ const char *cmd_server_strerror(int err)
 int cmd_fail_server(const char *verb, const char *addr, int err)
 {
 	return cmd_fail(CMD_FAIL, verb, "%s: %s%s", addr, cmd_server_strerror(err),
-			err == -ECONNREFUSED ? ": is claudefsd running?" : "");
+			cfs_connect_hint(addr, err));
 }

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/obstacle.h"
 #include "base/rng.h"
 #include "dev/holds.h"
 #include "dev/nvme.h"
@@ -279,7 +280,7 @@ int device_bench(int argc, char **argv)
 	name = argv[optind];
 	rc = cfs_dev_loop_create(256, &name, 1, &loop);
 	if (rc)
-		return cmd_fail(CMD_FAIL, "device", "io_uring: %s", strerror(-rc));
+		return cmd_fail(CMD_FAIL, "device", "io_uring: %s", cfs_io_uring_strerror(rc));
 	rc = open_ways(loop, name, destructive, ways, generic);
 	if (rc)
 		goto out;
