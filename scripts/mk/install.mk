@@ -9,6 +9,7 @@ MANDIR ?= $(PREFIX)/share/man
 UNITDIR ?= $(PREFIX)/lib/systemd/system
 GENERATORDIR ?= $(UNITDIR)-generators
 MODULESLOADDIR ?= $(PREFIX)/lib/modules-load.d
+FIREWALLDDIR ?= $(PREFIX)/lib/firewalld/services
 SHAREDIR ?= $(PREFIX)/share
 
 # A remount or unmount finds its helper by the type in the mount table.
@@ -37,6 +38,7 @@ install: all				## into DESTDIR, below PREFIX=/usr/local
 	$(call put,$(SHAREDIR)/doc/claudefs/examples,$(wildcard docs/*.example) $(SRC_examples),644)
 	$(call put,$(SHAREDIR)/doc/claudefs/examples,$(wildcard deploy/monitoring/alerts.yml deploy/monitoring/*.json),644)
 	$(foreach d,guide reference internals,$(call put,$(SHAREDIR)/doc/claudefs/docs/$(d),$(wildcard docs/$(d)/*.md),644)$(newline))
+	$(call put,$(FIREWALLDDIR),$(wildcard deploy/firewalld/*.xml),644)
 	install -D -m 644 deploy/systemd/modules-load.conf $(DESTDIR)$(MODULESLOADDIR)/claudefs.conf
 	install -D -m 755 deploy/systemd/claudefs-generator.sh $(DESTDIR)$(GENERATORDIR)/claudefs-generator
 	$(if $(UNIT_FILES),install -d $(DESTDIR)$(UNITDIR))
