@@ -542,6 +542,10 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	device-memory TCP. Exits 1 if a required feature is missing. It needs root to try the fast
 	paths, and loads the installed ClaudeFS kernel modules, as a mount does.
 
+	It names a sysctl, seccomp filter, SELinux or AppArmor policy that is a likely obstacle, and
+	the remedy. It says whether a client here could see its callers, as *status* does for a mount
+	(JSON: _callers.why_), and whether firewalld or ufw has a rule for the server's port.
+
 	If _FILE_ (default /etc/claudefs/claudefsd.conf) has an [s3] section, it also tries the
 	bucket, as *claudefsd --check-config* does.
 

@@ -4,9 +4,11 @@
  * not. Each line comes from asking the kernel, never from its version number.
  */
 #include "cmd.h"
+#include "firewall.h"
 
 #include "base/escape.h"
 #include "base/load_error.h"
+#include "base/obstacle.h"
 #include "client/bpf/bpf_maps.h"
 #include "client/bpf/kmod.h"
 #include "client/mount/fuse_probe.h"
@@ -29,8 +31,8 @@
 #include "sched/sched.h"
 #include "server/offline/offline.h"
 
-#define TEXT_MAX 224
-#define LINES_MAX 27
+#define TEXT_MAX 288
+#define LINES_MAX 30
 #define DEFAULT_CONFIG "/etc/claudefs/claudefsd.conf"
 #define FEATURE_COLUMNS 19	/* with USED and the gaps, the three make 100 */
 #define KERNEL_COLUMNS 26
@@ -124,10 +126,16 @@ static void check_fuse(struct report *r)
 	struct fuse_probe p = probe_fuse();
 	struct line *l = add(r, "fuse", !p.err, p.err == EPERM ? "needed to mount (sudo claudefs doctor)" :
 			     p.err ? "needed to mount (modprobe fuse)" : "every mount");
+	const char *obstacle = p.err == EACCES ? cfs_security_obstacle() : NULL;
 	bool expires;
 
 	l->required = true;
-	if (p.err == EPERM)
+	if (obstacle)
+		snprintf(l->note, TEXT_MAX, "needed to mount: %s", obstacle);
+	else if (p.err && !geteuid() && (p.err == EPERM || p.err == ENOENT))
+		snprintf(l->note, TEXT_MAX, "needed to mount (%sdocker run --device /dev/fuse --cap-add SYS_ADMIN)",
+			 p.err == ENOENT ? "modprobe fuse, or " : "");
+	if (p.err == EPERM && geteuid())
 		snprintf(l->kernel, TEXT_MAX, "asking needs root");
 	else if (p.err)
 		snprintf(l->kernel, TEXT_MAX, "%s", strerror(p.err));
@@ -204,10 +212,60 @@ static void check_io_uring(struct report *r)
 		plain = true;
 		io_uring_queue_exit(&ring);
 	}
-	l = add(r, "io_uring", !rc || plain, rc == -EPERM && !plain ? "needed by the server (sysctl kernel.io_uring_disabled=0)" :
-		"the server's network and disk");
+	l = add(r, "io_uring", !rc || plain, "the server's network and disk");
+	if (rc && !plain)
+		snprintf(l->note, TEXT_MAX, "needed by the server, but not by mounts or the library: %s",
+			 cfs_io_uring_strerror(rc));
 	l->required = true;
 	snprintf(l->kernel, TEXT_MAX, "%s", !rc ? "yes, deferred task work" : plain ? "yes, older" : strerror(-rc));
+}
+
+static void check_callers(struct report *r)
+{
+	const char *obstacle = cfs_callers_obstacle();
+	struct line *l = add(r, "callers", !obstacle, "a client sees the programs that use its mount");
+
+	snprintf(l->kernel, TEXT_MAX, "%s", obstacle ? "not all" : "yes");
+	if (obstacle)
+		snprintf(l->note, TEXT_MAX, "a client here %s: " CFS_UNSEEN_CALLERS_COST, obstacle);
+}
+
+static void check_security(struct report *r)
+{
+	const char *obstacle = cfs_mount_obstacle();
+	struct line *l = add(r, "security module", false, "neither SELinux nor AppArmor restricts this process");
+
+	snprintf(l->kernel, TEXT_MAX, "%s", obstacle ? "enforcing" : "none");
+	if (obstacle)
+		snprintf(l->note, TEXT_MAX, "if a mount or io_uring is denied: %s", obstacle);
+}
+
+static unsigned server_port(const char *path)
+{
+	struct cfs_config config;
+	unsigned long port = 0;
+	char why[TEXT_MAX];
+
+	if (!cfs_config_init(&config) && !cfs_config_read(&config, path ?: DEFAULT_CONFIG, why, sizeof(why))) {
+		const char *colon = strrchr(config.listen ?: "", ':');
+
+		port = colon && !strchr(colon, ']') ? strtoul(colon + 1, NULL, 10) : 0;
+	}
+	cfs_config_free(&config);
+	return port && port <= UINT16_MAX ? (unsigned)port : CFS_DEFAULT_PORT;
+}
+
+static void check_firewall(struct report *r, const char *path)
+{
+	const unsigned port = server_port(path);
+	const struct cmd_firewall f = cmd_firewall_probe(port);
+	struct line *l = add(r, "firewall", f.has_rule, "neither firewalld nor ufw is active");
+
+	snprintf(l->kernel, TEXT_MAX, "%s", f.name ?: "not involved");
+	if (f.has_rule)
+		snprintf(l->note, TEXT_MAX, "a rule admits TCP port %u", port);
+	else if (f.name)
+		snprintf(l->note, TEXT_MAX, "found no rule for TCP port %u, which a server needs (%s)", port, f.remedy);
 }
 
 static void check_sched(struct report *r)
@@ -394,9 +452,12 @@ int cmd_doctor(int argc, char **argv)
 	check_observe(&r);
 	check_tables(&r);
 	check_io_uring(&r);
+	check_callers(&r);
+	check_security(&r);
 	check_sched(&r);
 	check_nvme(&r);
 	check_network(&r);
+	check_firewall(&r, config);
 	check_s3(&r, config);
 	for (unsigned i = 0; i < r.n; i++)
 		if (r.lines[i].required && r.lines[i].used[0] != 'y')

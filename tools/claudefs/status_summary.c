@@ -3,6 +3,7 @@
  * status_summary.c - what `claudefs status` tells people: is all well, is there room, and what is not as it should be. Made from the document
  * that --json prints, of which an older or newer server may lack parts: what is not there is left out.
  */
+#include "base/obstacle.h"
 #include "cmd.h"
 #include "health_print.h"
 #include "status_links.h"
@@ -229,7 +230,7 @@ static void print_mount_shards(json_t *shards)
 void status_print_mount(json_t *root)
 {
 	json_int_t left = 0, names = 0, attrs = 0, dirs = 0, cached = 0, dirty = 0, lost = 0, fetched, local;
-	const char *dir = "", *state = "?", *leader = "?", *no_syncfs = NULL, *key;
+	const char *dir = "", *state = "?", *leader = "?", *no_syncfs = NULL, *unseen, *key;
 	json_t *tiers = NULL, *t;
 	char a[32], b[32];
 
@@ -248,6 +249,8 @@ void status_print_mount(json_t *root)
 		puts("syncfs    durable");
 	else if (no_syncfs)
 		printf("syncfs    flushes nothing (%s): use fsync, claudefs sync or -o flush_on_close\n", no_syncfs);
+	if (!json_unpack(root, "{s:{s:s}}", "callers", "why", &unseen))
+		printf("callers   the client %s: " CFS_UNSEEN_CALLERS_COST "\n", unseen);
 	if (json_is_true(json_object_get(json_object_get(root, "nowsync"), "enabled")))
 		printf("nowsync   %lld operations, %lld pending, %lld lost, %lld recalls\n",
 		       tier_counter(root, "nowsync", "operations"), tier_counter(root, "nowsync", "pending"),
