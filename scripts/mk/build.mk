@@ -16,7 +16,7 @@ DEBUG_INFO ?= -g
 CFLAGS_ALL = -std=gnu11 $(WARN) $(DEBUG_INFO) -fPIC -fno-semantic-interposition -fno-omit-frame-pointer -pthread $(FLAGS_$(VARIANT)) $(CFLAGS)
 LDFLAGS_ALL = $(SYSROOT_FLAG) -pthread $(filter -fsanitize=%,$(FLAGS_$(VARIANT))) -Wl,--as-needed,-z,relro,-z,now $(DEPS_LDFLAGS) $(LDFLAGS)
 FAST_LINKER := $(if $(SYSROOT),,$(if $(shell command -v ld.gold),-fuse-ld=gold))
-LDLIBS_ALL = $(DEPS_LIBS) $(DEPS_LMDB) -lisal -lxxhash -linih -ljansson -lgnutls -lcurl -lexpat -lmicrohttpd -lnuma -lnvme -lmount -lblkid -lelf -lz -ldl -lm $(LDLIBS)
+LDLIBS_ALL = $(DEPS_LIBS) $(DEPS_LMDB) -lisal -lxxhash -linih -ljansson -lgnutls -lcurl -lexpat -lmicrohttpd -lnuma -lmount -lblkid -lelf -lz -ldl -lm $(LDLIBS)
 
 # The packages contain this variant, so the tests run it with the same hardening.
 FLAGS_release := -O2 $(if $(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)

@@ -7,7 +7,7 @@
  *   nvme_zone.c   zones: report and management, blocking
  *   nvme_port.c   commands to the kernel: io_uring passthrough on the loop's ring, ioctl
  *   nvme_poll.c   the same through a polled ring of its own
- *   nvme_ident.c  what controller and namespace say of themselves (libnvme)
+ *   nvme_ident.c  what controller and namespace say of themselves
  *   nvme_find.c   namespaces of this machine, stable names, opening
  *
  * The port is a seam of its own: unit tests put a drive of memory with seeded faults below the device.

@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 
 #include "base/base.h"
 #include "dev/nvme_ident.h"
@@ -20,17 +21,45 @@
 #define CSI_ZNS		2
 #define SEGMENTS	127u	/* what the kernel's driver takes at least */
 
-/* libnvme answers with a status, or -1 and errno */
+/* the ioctl returns an NVMe status, or -1 and errno */
 static int nvme_rc(int rc)
 {
 	return rc < 0 ? -errno : rc > 0 ? -EIO : 0;
+}
+
+/* The commands are built here, so that the programs need only libnvme's headers. */
+static int identify(int fd, uint8_t cns, uint8_t csi, uint32_t nsid, void *page)
+{
+	struct nvme_passthru_cmd cmd = {
+		.opcode = nvme_admin_identify, .nsid = nsid, .addr = (uintptr_t)page,
+		.data_len = NVME_IDENTIFY_DATA_SIZE, .cdw10 = cns, .cdw11 = (uint32_t)csi << 24,
+	};
+
+	return nvme_rc(ioctl(fd, NVME_IOCTL_ADMIN_CMD, &cmd));
+}
+
+static bool read_smart(int fd, struct nvme_smart_log *log)
+{
+	struct nvme_passthru_cmd cmd = {
+		.opcode = nvme_admin_get_log_page, .nsid = NVME_NSID_ALL, .addr = (uintptr_t)log,
+		.data_len = sizeof(*log), .cdw10 = NVME_LOG_LID_SMART | (sizeof(*log) / 4 - 1) << 16,
+	};
+
+	return !ioctl(fd, NVME_IOCTL_ADMIN_CMD, &cmd);
+}
+
+static bool is_cache_off(int fd)
+{
+	struct nvme_passthru_cmd cmd = { .opcode = nvme_admin_get_features, .cdw10 = NVME_FEAT_FID_VOLATILE_WC };
+
+	return !ioctl(fd, NVME_IOCTL_ADMIN_CMD, &cmd) && !(cmd.result & 1);
 }
 
 static uint8_t find_csi(int fd, uint32_t nsid)
 {
 	uint8_t csi = CSI_NVM, *buf = aligned_alloc(PAGE_BYTES, PAGE_BYTES);
 
-	if (buf && !nvme_identify_ns_descs(fd, nsid, (struct nvme_ns_id_desc *)buf)) {
+	if (buf && !identify(fd, NVME_IDENTIFY_CNS_NS_DESC_LIST, CSI_NVM, nsid, buf)) {
 		for (unsigned at = 0; at + 4 < PAGE_BYTES && buf[at + 1]; at += 4u + buf[at + 1]) {
 			if (buf[at] == NVME_NIDT_CSI)
 				csi = buf[at + 4];
@@ -42,28 +71,27 @@ static uint8_t find_csi(int fd, uint32_t nsid)
 
 int cfs_nvme_pages_read(int fd, struct cfs_nvme_pages *p)
 {
-	uint32_t on = 0;
 	int rc;
 
 	memset(p, 0, sizeof(*p));
-	if (nvme_get_nsid(fd, &p->nsid))
+	rc = ioctl(fd, NVME_IOCTL_ID);
+	if (rc == -1)
 		return -ENOTTY;
-	rc = nvme_rc(nvme_identify_ctrl(fd, &p->ctrl));
+	p->nsid = (uint32_t)rc;
+	rc = identify(fd, NVME_IDENTIFY_CNS_CTRL, CSI_NVM, 0, &p->ctrl);
 	if (!rc)
-		rc = nvme_rc(nvme_identify_ns(fd, p->nsid, &p->ns));
+		rc = identify(fd, NVME_IDENTIFY_CNS_NS, CSI_NVM, p->nsid, &p->ns);
 	if (rc)
 		return rc;
 	p->csi = find_csi(fd, p->nsid);
 	if (p->csi == CSI_ZNS) {
-		rc = nvme_rc(nvme_zns_identify_ns(fd, p->nsid, &p->zns_ns));
+		rc = identify(fd, NVME_IDENTIFY_CNS_CSI_NS, CSI_ZNS, p->nsid, &p->zns_ns);
 		/* a controller without limits of its own may not have this page */
-		if (!rc && nvme_zns_identify_ctrl(fd, &p->zns_ctrl))
+		if (!rc && identify(fd, NVME_IDENTIFY_CNS_CSI_CTRL, CSI_ZNS, 0, &p->zns_ctrl))
 			memset(&p->zns_ctrl, 0, sizeof(p->zns_ctrl));
 	}
-	p->has_smart = !nvme_get_log_smart(fd, NVME_NSID_ALL, false, &p->smart);
-	if (p->ctrl.vwc & NVME_CTRL_VWC_PRESENT &&
-	    !nvme_get_features_volatile_wc(fd, NVME_GET_FEATURES_SEL_CURRENT, &on))
-		p->cache_off = !(on & 1);
+	p->has_smart = read_smart(fd, &p->smart);
+	p->cache_off = p->ctrl.vwc & NVME_CTRL_VWC_PRESENT && is_cache_off(fd);
 	return rc;
 }
 

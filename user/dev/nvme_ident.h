@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* nvme_ident.h - identify data as libnvme delivers it, and its decoding. For nvme_ident.c, nvme_find.c and tests. */
+/* nvme_ident.h - identify data in libnvme's types, and its decoding. For nvme_ident.c, nvme_find.c and tests. */
 #ifndef CFS_DEV_NVME_IDENT_H
 #define CFS_DEV_NVME_IDENT_H
 
