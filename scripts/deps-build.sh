@@ -30,6 +30,8 @@ build_fuse3() {
 	export CPPFLAGS="-I$prefix/include ${CPPFLAGS-} $hardening" LDFLAGS="-L$prefix/lib ${LDFLAGS-}"
 	export PKG_CONFIG_PATH=$prefix/lib/pkgconfig${PKG_CONFIG_PATH:+:$PKG_CONFIG_PATH}
 	if grep -q enable-custom-io meson_options.txt; then options+=(-Denable-custom-io=true); fi
+	# Otherwise the programs would first look for fusermount3 in the build directory.
+	sed -i 's|FUSERMOUNT_DIR "/"|"/usr/bin/"|' lib/mount.c
 	cpu=$($CC -dumpmachine | cut -d- -f1)
 	if [ "${cpu/powerpc/ppc}" != "$(uname -m)" ] || [ "${SYSROOT-}" ]; then
 		meson_cross_file "$cpu" >cross.ini
