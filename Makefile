@@ -30,13 +30,13 @@ SYSROOT_FLAG := $(if $(SYSROOT),--sysroot=$(SYSROOT))
 deps_sh = DEPS='$(DEPS)' scripts/deps.sh
 
 # Release packages have the pinned libraries and every optional part.
-ifneq ($(filter deb deb-fsal rpm portable image,$(MAKECMDGOALS)),)
+ifneq ($(filter deb deb-fsal image,$(MAKECMDGOALS)),)
 export PINNED ?= 1
 export COMPLETE ?= 1
 endif
 
 # Every goal that compiles reads deps.mk; when it is missing or old, make first makes it, then starts over.
-no_deps := help clean dist distclean down check-includes kmod install-dkms test-debian13
+no_deps := help clean dist distclean down check-includes kmod install-dkms test-debian13 portable rpm wheel
 ifneq ($(filter-out $(no_deps),$(or $(MAKECMDGOALS),all)),)
 include $(DEPS)/deps.mk
 $(DEPS)/deps.mk: $(wildcard scripts/deps*) $(if $(if $(filter 1,$(PINNED)),$(DEPS_PINNED),$(DEPS_LMDB)),,FORCE)
@@ -96,7 +96,7 @@ fuzz:						## every fuzz target, FUZZ_SECONDS=60 each
 
 clean:						## what was compiled; keeps build/deps and the data in build/up
 	case $$(readlink $(B)/test-run) in /var/tmp/claudefs-test.*) rm -rf "$$(readlink $(B)/test-run)" ;; esac
-	rm -rf $(addprefix $(B)/,release* asan* tsan* fuzz* bpf dist man proto claudefs-csi.tar deb test-run)
+	rm -rf $(addprefix $(B)/,release* asan* tsan* fuzz* bpf dist man proto claudefs-csi.tar deb portable rpm wheel test-run)
 
 distclean: clean				## clean, and the libraries of `make deps`
 	rm -rf build/deps build/dl build/kmod build/debian13 $(B)/matrix
