@@ -45,6 +45,7 @@
 #include "client/mount/kernel_mount.h"
 #include "client/mount/metrics.h"
 #include "client/mount/observe.h"
+#include "client/mount/own_root.h"
 #include "client/mount/state.h"
 #include "client/mount/subdir.h"
 #include "client/mount/takeover.h"
@@ -508,6 +509,8 @@ static int begin(struct mounted *m)
 
 	if (!rc)
 		rc = start_data(m);
+	if (!rc && m->o->own_root)
+		rc = cfs_mount_own_root(m->c, m->err, sizeof(m->err));
 	if (!rc)
 		rc = mount_fuse(m);
 	if (!rc)

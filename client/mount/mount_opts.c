@@ -101,6 +101,7 @@ static const struct opt {
 	{ "persist_deaths", O_COUNT, AT(persist_deaths), 1, 4000 },
 	{ "metrics", O_COUNT, AT(metrics_port), 1, 65535 },
 	{ "bpf_mem", O_SIZE, AT(bpf_mem), 1 << 16, 1ull << 36 },
+	{ "own_root", O_FLAG, AT(own_root), 0, 0 },
 #undef AT
 };
 _Static_assert(CFS_ARRAY_SIZE(opts) <= 64, "cfs_mount_opts.given has a bit for each option");

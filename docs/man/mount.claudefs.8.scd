@@ -43,6 +43,11 @@ docs/guide/tuning.md says which options suit which workload.
 	_off_ both calls return without flushing, and write-back starts when a file is closed.
 	*claudefs status* shows which applies.
 
+*own_root*
+	Gives the root directory of a new file system to the user who mounts, so that an ordinary
+	user can write to a server of their own. The mount fails if the directory has ever been
+	changed and is not theirs.
+
 *flush_on_close*, *noflush_on_close*
 	Whether *close*(2) of a file opened for writing waits until its data is durable, as on NFS.
 	Default: *noflush_on_close*.

@@ -32,7 +32,7 @@ _claudefs_mount_options()
 	uring | passthrough | bpf | persist | syncfs) _claudefs_words "$cur" 'auto on off' ;;
 	cachedir | log | tls) _claudefs_files "$cur" ;;
 	'') mapfile -t COMPREPLY < <(compgen -P "$done" -W 'ro rw nosuid suid nodev dev noexec exec sync async dirsync allow_other
-		nosymfollow symfollow remount syncfs= flush_on_close noflush_on_close wsync nowsync
+		own_root nosymfollow symfollow remount syncfs= flush_on_close noflush_on_close wsync nowsync
 		local_reads nolocal_reads umount_timeo= writeback_delay=
 		cachedir= keep_cache nokeep_cache cachesize= dirtysize= cache_entries= hard softerr timeo= cache= local_lock= through nothrough locklease nolocklease uring= passthrough= pass_min=
 		pass_max= bpf= bpf_mem= metrics= persist persist_deaths= workers_max= tls= log= debug
