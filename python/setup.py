@@ -1,4 +1,9 @@
-"""Puts libclaudefs into the wheel. It is built from the checkout, unless CLAUDEFS_LIBRARY names it."""
+"""Puts libclaudefs into the wheel.
+
+`make wheel` names a directory with the library, its dependencies and their licences in
+CLAUDEFS_BUNDLE, which makes a manylinux wheel. Otherwise the wheel is for this machine, and has the
+library that CLAUDEFS_LIBRARY names, or one built from the checkout.
+"""
 
 import os
 import re
@@ -12,8 +17,7 @@ from setuptools.command.build_py import build_py
 
 TOP = Path(__file__).resolve().parent.parent
 SONAME = "libclaudefs.so.1"
-# With their Debian packages. GnuTLS stays the system's, which gets security updates.
-BUNDLED = {"libisal.so.2": "libisal2", "libjansson.so.4": "libjansson4"}
+BUNDLE = os.environ.get("CLAUDEFS_BUNDLE")
 
 
 def build_library() -> Path:
@@ -30,21 +34,22 @@ def build_library() -> Path:
 class BuildWithLibrary(build_py):
     def run(self) -> None:
         super().run()
-        library, into = build_library(), Path(self.build_lib, "claudefs", "lib")
-        into.mkdir(parents=True, exist_ok=True)
-        subprocess.run(["strip", "--strip-debug", "-o", into / SONAME, library], check=True)
+        into = Path(self.build_lib, "claudefs", "lib")
+        shutil.rmtree(into, ignore_errors=True)
+        if BUNDLE:
+            shutil.copytree(BUNDLE, into)
+        else:
+            into.mkdir(parents=True)
+            subprocess.run(["strip", "--strip-debug", "-o", into / SONAME, build_library()], check=True)
         shutil.copy(TOP / "LICENSE", into)
-        needed = dict(re.findall(r"(\S+) => (/.*) \(", subprocess.check_output(["ldd", library], text=True)))
-        for soname, package in BUNDLED.items():
-            shutil.copy(needed[soname], into / soname)
-            shutil.copy(f"/usr/share/doc/{package}/copyright", into / f"LICENSE.{package}")
 
 
 header = TOP / "user/base/version.h"
 if not header.exists():
     raise SystemExit("claudefs builds only inside a checkout of ClaudeFS: run `make wheel` there")
+platform = sysconfig.get_platform()
 setup(
     version=re.findall(r'define CFS_VERSION "(.*)"', header.read_text())[0],
     cmdclass={"build_py": BuildWithLibrary},
-    options={"bdist_wheel": {"plat_name": sysconfig.get_platform()}},
+    options={"bdist_wheel": {"plat_name": platform.replace("linux-", "manylinux_2_34_") if BUNDLE else platform}},
 )

@@ -1,15 +1,17 @@
 #!/bin/bash
-# python-env.sh gate|test: creates build/dl/python-gate or python-test from conda-forge, for the tests
-# of python/. Debian 12's fsspec and PyTorch are too old for them. The second takes about 2 GiB.
+# python-env.sh build|gate|test: creates build/dl/python-NAME from conda-forge, for the packages or the
+# tests of python/. RHEL 9's setuptools, and Debian 12's fsspec and PyTorch, are too old for them. The
+# third takes about 2 GiB.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 die() { echo "python-env: $*" >&2 && exit 1; }
 
 packages=(python=3.12 'fsspec>=2025.3' pytest mypy=1.20 pip setuptools wheel)
 case ${1-} in
+build) timeout_s=300 packages=(python=3.12 pip setuptools wheel) ;;
 gate) timeout_s=300 ;;
 test) timeout_s=1800 packages+=('pytorch-cpu>=2.9' pyarrow pandas datasets safetensors) ;;
-*) die "usage: scripts/python-env.sh gate|test" ;;
+*) die "usage: scripts/python-env.sh build|gate|test" ;;
 esac
 env=$PWD/build/dl/python-$1
 mkdir -p build/dl

@@ -1,15 +1,9 @@
 # python.mk: the Python package in python/; see docs/guide/python.md.
-.PHONY: wheel install-python bench-python
+.PHONY: install-python bench-python
 PYTHON ?= python3
 PYTHONDIR ?= $(PREFIX)/lib/python3/dist-packages
 
-wheel: $(SHARED_LIB)				## the Python package with its library, in build/wheel; PYTHON needs pip, setuptools and wheel
-	rm -rf python/build
-	CLAUDEFS_LIBRARY='$(abspath $(SHARED_LIB))' $(PYTHON) -m pip wheel --quiet --no-deps --no-index \
-		--no-build-isolation --wheel-dir $(B)/wheel ./python
-	rm -rf python/build python/claudefs.egg-info
-
-# For the Debian package, which uses the installed library.
+# For the Debian and RPM packages, which use the installed library.
 install-python:
 	$(call put,$(PYTHONDIR)/claudefs,$(wildcard python/claudefs/*.py) python/claudefs/py.typed,644)
 	$(call put,$(PYTHONDIR)/claudefs/torch,$(wildcard python/claudefs/torch/*.py),644)
