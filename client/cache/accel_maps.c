@@ -5,6 +5,7 @@
  */
 #include "client/cache/accel_maps.h"
 
+#include "base/barrier.h"
 #include "base/base.h"
 #include "base/log.h"
 #include "claudefs/bpf_shared.h"
@@ -29,13 +30,18 @@ _Static_assert(CFS_BPF_SHARDS == CFS_SHARDS_MAX && CFS_BPF_SHARD_SHIFT == CFS_IN
 static int map_call(enum bpf_cmd cmd, int fd, const void *key, const void *value, uint64_t flags)
 {
 	union bpf_attr attr;
+	int rc;
 
 	memset(&attr, 0, sizeof(attr));
 	attr.map_fd = (uint32_t)fd;
 	attr.key = (uintptr_t)key;
 	attr.value = (uintptr_t)value;
 	attr.flags = flags;
-	return syscall(SYS_bpf, cmd, &attr, sizeof(attr)) ? -errno : 0;
+	/* Callers store a flag before a change and load the gate after it. A system call orders neither. */
+	cfs_barrier();
+	rc = syscall(SYS_bpf, cmd, &attr, sizeof(attr)) ? -errno : 0;
+	cfs_barrier();
+	return rc;
 }
 
 static int bpf_map_update_elem(int fd, const void *key, const void *value, uint64_t flags)

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: MIT
 /*
  * leasecheck.c - see leasecheck.h. The ring is written before gen is raised and read after gen was
- * read; a checker that might have been lapped while it read says "touched".
+ * read; a checker that might have been lapped while it read says "touched". As in a seqlock, the
+ * notes are stored with release and loaded with acquire: a checker that sees a part of a later note
+ * also sees the gen that came before it.
  */
 #include "client/cache/leasecheck.h"
 
@@ -24,10 +26,10 @@ uint64_t cfs_breaks_note(struct cfs_breaks *b, uint32_t flags, uint64_t dir, uin
 	uint64_t gen = __atomic_load_n(&b->gen, __ATOMIC_RELAXED) + 1;
 	struct cfs_break_note *n = &b->notes[SLOT(gen)];
 
-	__atomic_store_n(&n->dir, dir, __ATOMIC_RELAXED);
-	__atomic_store_n(&n->ino, ino, __ATOMIC_RELAXED);
-	__atomic_store_n(&n->name_hash, name ? cfs_breaks_name_hash(name, name_len) : 0, __ATOMIC_RELAXED);
-	__atomic_store_n(&n->flags, flags, __ATOMIC_RELAXED);
+	__atomic_store_n(&n->dir, dir, __ATOMIC_RELEASE);
+	__atomic_store_n(&n->ino, ino, __ATOMIC_RELEASE);
+	__atomic_store_n(&n->name_hash, name ? cfs_breaks_name_hash(name, name_len) : 0, __ATOMIC_RELEASE);
+	__atomic_store_n(&n->flags, flags, __ATOMIC_RELEASE);
 	__atomic_store_n(&b->gen, gen, __ATOMIC_SEQ_CST);
 	return gen;
 }
@@ -41,10 +43,10 @@ struct question {
 
 static bool note_touches(const struct cfs_break_note *n, const struct question *q)
 {
-	uint32_t flags = __atomic_load_n(&n->flags, __ATOMIC_RELAXED);
-	uint64_t dir = __atomic_load_n(&n->dir, __ATOMIC_RELAXED);
-	uint64_t ino = __atomic_load_n(&n->ino, __ATOMIC_RELAXED);
-	uint32_t hash = __atomic_load_n(&n->name_hash, __ATOMIC_RELAXED);
+	uint32_t flags = __atomic_load_n(&n->flags, __ATOMIC_ACQUIRE);
+	uint64_t dir = __atomic_load_n(&n->dir, __ATOMIC_ACQUIRE);
+	uint64_t ino = __atomic_load_n(&n->ino, __ATOMIC_ACQUIRE);
+	uint32_t hash = __atomic_load_n(&n->name_hash, __ATOMIC_ACQUIRE);
 
 	if (flags & CFS_BRK_ALL)
 		return true;
@@ -119,9 +121,9 @@ bool cfs_lease_kernel_keeps(uint64_t until_ns, uint64_t now_ns)
 
 void cfs_lease_raise(uint64_t *until, uint64_t until_ns)
 {
-	uint64_t old = __atomic_load_n(until, __ATOMIC_RELAXED);
+	uint64_t old = __atomic_load_n(until, __ATOMIC_SEQ_CST);
 
 	while (old < until_ns &&
-	       !__atomic_compare_exchange_n(until, &old, until_ns, true, __ATOMIC_SEQ_CST, __ATOMIC_RELAXED))
+	       !__atomic_compare_exchange_n(until, &old, until_ns, true, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST))
 		;
 }

@@ -2,6 +2,7 @@
 /* thread.c - see thread.h */
 #include "client/core/thread.h"
 
+#include "base/barrier.h"
 #include "client/core/client.h"
 #include "client/core/persist.h"
 #include "net/rdma/rdma_mem.h"
@@ -153,6 +154,7 @@ void cfs_reply_begin(struct cfs_client *c)
 	uint64_t s = __atomic_add_fetch(&t->section, 1, __ATOMIC_SEQ_CST);
 
 	CFS_ASSERT(s & 1);
+	cfs_barrier_after_atomic();	/* pairs with cfs_reply_barrier() */
 }
 
 void cfs_reply_end(struct cfs_client *c)
@@ -187,6 +189,7 @@ void cfs_reply_barrier(struct cfs_client *c)
 	struct cfs_list *pos;
 
 	pthread_mutex_lock(&c->threads.lock);
+	cfs_barrier_after_atomic();
 	cfs_list_for_each(pos, &c->threads.all)
 		wait_while_odd(&cfs_list_entry(pos, struct cfs_thread, link)->section);
 	pthread_mutex_unlock(&c->threads.lock);

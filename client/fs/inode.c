@@ -86,7 +86,8 @@ static struct cfs_inode *find_or_make(struct cfs_client *c, uint64_t ino, bool m
 	struct cfs_inode **bucket, *i;
 	struct inode_shard *s;
 
-	if (!make && !__atomic_load_n(&c->fs->inodes->n, __ATOMIC_RELAXED))
+	/* This replaces the lock: a recall finds the inode, or its maker finds the recall. */
+	if (!make && !__atomic_load_n(&c->fs->inodes->n, __ATOMIC_SEQ_CST))
 		return NULL;
 	s = shard_of(c, ino, &bucket);
 	pthread_mutex_lock(&s->lock);
@@ -99,7 +100,7 @@ static struct cfs_inode *find_or_make(struct cfs_client *c, uint64_t ino, bool m
 			pthread_mutex_init(&i->lock, NULL);
 			i->next = *bucket;
 			*bucket = i;
-			__atomic_add_fetch(&c->fs->inodes->n, 1, __ATOMIC_RELAXED);
+			__atomic_add_fetch(&c->fs->inodes->n, 1, __ATOMIC_SEQ_CST);
 		}
 	}
 	if (i)

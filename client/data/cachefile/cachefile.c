@@ -205,7 +205,7 @@ void cfs_cachefile_unpin(struct cfs_cachestore *s, struct cfs_cachefile *cf)
 static int64_t place(struct cfs_cachefile *cf, uint64_t off, uint64_t *len, bool add)
 {
 	uint64_t chunk = off / CFS_CACHE_FAR_CHUNK, in = off % CFS_CACHE_FAR_CHUNK;
-	uint64_t *far = __atomic_load_n(&cf->far, __ATOMIC_ACQUIRE);
+	uint64_t *far;
 	uint32_t n, i;
 
 	if (off < CFS_CACHE_FAR) {
@@ -214,6 +214,7 @@ static int64_t place(struct cfs_cachefile *cf, uint64_t off, uint64_t *len, bool
 	}
 	*len = cfs_min(*len, CFS_CACHE_FAR_CHUNK - in);
 	n = __atomic_load_n(&cf->n_far, __ATOMIC_ACQUIRE);
+	far = __atomic_load_n(&cf->far, __ATOMIC_ACQUIRE);	/* after n_far, because it is stored first */
 	for (i = 0; i < n && far[i] != chunk; i++)
 		;
 	if (i == n) {

@@ -92,7 +92,7 @@ void cfs_kernel_has_pages(struct cfs_client *c, uint64_t ino)
 {
 	uint64_t bit, *p = word_of(c->kernel->pages, ino, &bit);
 
-	if (!(__atomic_load_n(p, __ATOMIC_RELAXED) & bit))
+	if (!(__atomic_load_n(p, __ATOMIC_SEQ_CST) & bit))
 		__atomic_or_fetch(p, bit, __ATOMIC_SEQ_CST);
 }
 
