@@ -32,8 +32,8 @@ extern __u8 *cfs_fuse_reply(struct cfs_fuse_req *req, const __kernel_size_t rdwr
 #define CFS_ANSWER_INLINE static __always_inline
 #define cfs_now() bpf_ktime_get_boot_ns()
 #ifdef __TARGET_ARCH_x86	/* loads stay in their order */
-#define cfs_load(p) (*(volatile __u64 *)(p))
-#else
+#define cfs_load(p) (*(volatile typeof(*(p)) *)(p))
+#else	/* BPF has no fence, but an atomic that fetches is fully ordered */
 #define cfs_load(p) __sync_fetch_and_add(p, 0)
 #endif
 #define cfs_key(req, size) ((const void *)cfs_fuse_key(req, size))

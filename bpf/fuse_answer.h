@@ -17,7 +17,7 @@
 /*
  * From outside:
  *	cfs_now()			boot time in ns
- *	cfs_load(p)			what stands in a word of the gate, loaded before what is loaded after it
+ *	cfs_load(p)			what stands in a word of the gate, in program order with all other loads
  *	cfs_key(req, size)		struct cfs_bpf_name_key or cfs_bpf_long_key, or NULL; see bpf/kmod/claudefs_fuse.h
  *	cfs_room(req, size)		where the reply goes, which will be sent; NULL: that is not its size
  *	cfs_find_name(key), cfs_find_long(key), cfs_find_attr(ino), cfs_find_dir(ino)	the map's element, or NULL
@@ -108,8 +108,8 @@ CFS_ANSWER_INLINE int cfs_enter_shard(struct cfs_answer *a, uint64_t ino)
 /* the session still has its leases, and nothing of our own is under way on `dir` */
 CFS_ANSWER_INLINE int cfs_calm(const struct cfs_answer *a, uint64_t dir, uint64_t epoch)
 {
-	return epoch > *(volatile uint64_t *)&a->c->shards[cfs_bpf_shard(dir)].floor &&
-	       !*(volatile uint32_t *)&a->g->busy[cfs_bpf_hash(dir) % CFS_BPF_BUSY];
+	return epoch > cfs_load(&a->c->shards[cfs_bpf_shard(dir)].floor) &&
+	       !cfs_load(&a->g->busy[cfs_bpf_hash(dir) % CFS_BPF_BUSY]);
 }
 
 /* is the lease on `dir` the one that the entry stood under? */
@@ -143,7 +143,7 @@ CFS_ANSWER_INLINE int cfs_take_attr(struct cfs_answer *a, uint64_t ino, struct c
 		if (!cfs_believe(a, copy->home, copy->epoch))
 			return 0;
 	}
-	return !*(volatile uint32_t *)&a->g->busy[cfs_bpf_hash(ino) % CFS_BPF_BUSY];
+	return !cfs_load(&a->g->busy[cfs_bpf_hash(ino) % CFS_BPF_BUSY]);
 }
 
 /* the kernel is going to keep these attributes */

@@ -223,6 +223,7 @@ static int wait_open(struct gate *g, unsigned int mode, struct cfs_gate_range sp
 	list_add_tail(&w.link, &g->waiters);
 	spin_unlock(&g->lock);
 	atomic_inc(&g->waiting[mode]);
+	smp_mb__after_atomic();	/* with all that test `waiting` after a change */
 	want(g, mode);
 	left = wait_event_killable_timeout(g->wait, may_pass(g, mode, span) || READ_ONCE(g->set->dead) ||
 					   READ_ONCE(g->fails) != fails,
@@ -234,7 +235,7 @@ static int wait_open(struct gate *g, unsigned int mode, struct cfs_gate_range sp
 		err = left ? -EINTR : -ETIME;
 	else if (READ_ONCE(g->set->dead))
 		err = -EIO;
-	else if (READ_ONCE(g->fails) != fails)
+	else if (smp_load_acquire(&g->fails) != fails)	/* with CFS_GATE_FAIL */
 		err = READ_ONCE(g->fail_err);
 	if (err)
 		waited(g, mode);
@@ -456,7 +457,7 @@ static vm_fault_t fault_wait(struct gate *g, struct vm_fault *vmf, unsigned int 
 	struct cfs_gate_range span = page_span(vmf->pgoff);
 
 	/* what it could not be told when it had dropped its lock, it is told when it comes again */
-	if (READ_ONCE(g->set->dead) || (READ_ONCE(g->fails) && time_before(jiffies, READ_ONCE(g->fail_jiffies) + FAIL_JIFFIES)))
+	if (READ_ONCE(g->set->dead) || (smp_load_acquire(&g->fails) && time_before(jiffies, READ_ONCE(g->fail_jiffies) + FAIL_JIFFIES)))
 		return VM_FAULT_SIGBUS;
 	if (!(vmf->flags & FAULT_FLAG_ALLOW_RETRY)) {
 		int err = wait_open(g, mode, span, HELD_MS);
@@ -591,6 +592,7 @@ static void serve(struct gate *g)
 
 static void want_again(struct gate *g)
 {
+	smp_mb();	/* with wait_open() */
 	if (atomic_read(&g->waiting[CFS_GATE_READ]) && (!may_enter(g, CFS_GATE_READ) || outside(g, CFS_GATE_READ)))
 		want(g, CFS_GATE_READ);
 	if (atomic_read(&g->waiting[CFS_GATE_WRITE]) && (!may_enter(g, CFS_GATE_WRITE) || outside(g, CFS_GATE_WRITE)))
@@ -820,6 +822,7 @@ static void set_deadline(struct gate_set *set, u64 ns)
 	WRITE_ONCE(set->deadline, ns);
 	if (ns)
 		hrtimer_start(&set->timer, ns_to_ktime(ns), HRTIMER_MODE_ABS);
+	smp_mb();	/* with wait_open(): the waiter sees the deadline, or is seen */
 	list_for_each_entry(g, &set->gates, link)
 		if (atomic_read(&g->waiting[CFS_GATE_READ]) || atomic_read(&g->waiting[CFS_GATE_WRITE]))
 			wake_up_all(&g->wait);
