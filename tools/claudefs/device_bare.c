@@ -18,6 +18,7 @@
 #include "dev/nvme_sqe.h"
 
 struct bare {
+	bool unregistered;
 	struct io_uring ring;
 	const struct device_load *load;
 	struct cfs_rng rng;
@@ -81,8 +82,25 @@ static void bare_send(struct bare *b, uint64_t i)
 	memset(sqe, 0, 2 * sizeof(*sqe));
 	sqe->opcode = IORING_OP_URING_CMD;
 	sqe->flags = IOSQE_FIXED_FILE;
-	cfs_nvme_sqe_fill(sqe, &cmd, b->nsid, 0);
+	cfs_nvme_sqe_fill(sqe, &cmd, b->nsid, b->unregistered ? -1 : 0);
 	io_uring_sqe_set_data64(sqe, i);
+}
+
+/* One command finds out whether the kernel accepts registered memory; see part_done() in user/dev/nvme.c. */
+static int bare_probe(struct bare *b)
+{
+	struct io_uring_cqe *cqe;
+	int rc;
+
+	bare_send(b, 0);
+	rc = io_uring_submit(&b->ring);
+	if (rc >= 0)
+		rc = io_uring_wait_cqe(&b->ring, &cqe);
+	if (rc)
+		return rc;
+	b->unregistered = cqe->res == -EINVAL;
+	io_uring_cqe_seen(&b->ring, cqe);
+	return 0;
 }
 
 void device_run_bare(const char *generic, const struct device_load *load, uint64_t span, double seconds,
@@ -95,9 +113,11 @@ void device_run_bare(const char *generic, const struct device_load *load, uint64
 	unsigned head, n;
 
 	*ret = (struct device_rate){ .err = bare_open(&b, generic) };
+	cfs_rng_seed(&b.rng, 1);
+	if (!ret->err)
+		ret->err = bare_probe(&b);
 	if (ret->err)
 		goto out;
-	cfs_rng_seed(&b.rng, 1);
 	since = device_clock_now();
 	end = since.wall_ns + (uint64_t)(seconds * 1e9);
 	for (; flight < load->depth; flight++)

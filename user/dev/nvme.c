@@ -49,6 +49,7 @@ struct cfs_nvme_dev {
 	uint32_t part_max;
 	uint32_t pending;
 	bool away, gone;
+	bool unregistered;		/* the kernel has refused registered memory, see part_done() */
 	char name[CFS_NVME_NAME_MAX];
 };
 
@@ -185,6 +186,7 @@ static void start_part(struct cfs_nvme_dev *nd, struct slot *s, struct cfs_dev_r
 	s->tries = 0;
 	s->since_ns = 0;
 	s->step_ms = 0;
+	s->io.unregistered = nd->unregistered;
 	s->bytes = cfs_min(req->len - p->cut, (uint64_t)CFS_NVME_DISCARD_MAX);
 	if (moves_data(req))
 		n = cut_iov(nd, s, req);	/* decides how many bytes the command has */
@@ -326,7 +328,20 @@ static void part_done(struct cfs_nvme_io *io, int32_t res, uint64_t result)
 			nd->away = false;
 			cfs_info("%s: takes commands again", nd->name);
 		}
+		if (cfs_unlikely(io->unregistered && !nd->unregistered) && !s->since_ns) {
+			nd->unregistered = true;
+			cfs_info("%s: this kernel refuses registered buffers: using ordinary ones", nd->name);
+		}
 		finish_part(s, 0, result);
+		return;
+	}
+	/*
+	 * Linux 6.1 refuses a command that covers only a part of a registered page, and sends nothing. A
+	 * multipath node gives the same error during a reset, but then the repetition fails as well.
+	 */
+	if (res == -EINVAL && io->registered) {
+		io->unregistered = true;
+		nd->port->ops->submit(nd->port, io);
 		return;
 	}
 	v = cfs_nvme_judge(res, repeatable, &nd->lim);

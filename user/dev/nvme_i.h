@@ -62,6 +62,7 @@ struct cfs_nvme_io {
 	struct cfs_nvme_io *next;	/* the port's */
 	struct cfs_nvme_port *port;	/* the port's */
 	struct cfs_nvme_cmd cmd;
+	bool unregistered;		/* the port must not name the memory by its slot */
 	bool registered;		/* set by the port's submit(): its memory is known to the ring */
 	/* res: 0, an NVMe status, or -errno of the kernel; `result` is the command's own, of an append the LBA */
 	void (*done)(struct cfs_nvme_io *io, int32_t res, uint64_t result);

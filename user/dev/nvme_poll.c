@@ -80,7 +80,7 @@ static void poll_submit(struct cfs_nvme_port *port, struct cfs_nvme_io *io)
 {
 	struct poll_port *p = port_of(port);
 	struct io_uring_sqe *sqe;
-	int buf = io->cmd.n_iov || p->mem.failed ?
+	int buf = io->cmd.n_iov || io->unregistered || p->mem.failed ?
 			  -1 :
 			  cfs_loop_mem_find(p->loop, io->cmd.data, io->cmd.len);
 

@@ -46,7 +46,7 @@ static void loop_submit(struct cfs_nvme_port *port, struct cfs_nvme_io *io)
 {
 	struct loop_port *p = port_of(port);
 	struct io_uring_sqe *sqe = cfs_loop_sqe_cmd(p->loop, 0, p->slot >= 0 ? p->slot : p->fds.ng);
-	int buf = io->cmd.n_iov ? -1 : cfs_loop_mem_find(p->loop, io->cmd.data, io->cmd.len);
+	int buf = io->cmd.n_iov || io->unregistered ? -1 : cfs_loop_mem_find(p->loop, io->cmd.data, io->cmd.len);
 
 	io->port = port;
 	io->op.done = complete;

@@ -2,6 +2,7 @@
 /* fakenvme.c - see fakenvme.h. */
 #include "selftests/lib/c/fakenvme.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -188,7 +189,7 @@ static void turn(void *arg)
 
 		if (!io)
 			return;
-		res = run(f, &io->cmd, &result);
+		res = io->registered && f->refuses_registered ? -EINVAL : run(f, &io->cmd, &result);
 		f->flight--;
 		io->done(io, res, result);
 	}
@@ -201,6 +202,7 @@ static void fake_submit(struct cfs_nvme_port *port, struct cfs_nvme_io *io)
 	struct fakenvme *f = fake_of(port);
 
 	io->next = NULL;
+	io->registered = f->registers && !io->unregistered;
 	if (f->tail)
 		f->tail->next = io;
 	else

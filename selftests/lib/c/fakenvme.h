@@ -20,6 +20,7 @@ struct fakenvme_fault {
 
 struct fakenvme {
 	struct cfs_nvme_port port;
+	bool registers, refuses_registered;	/* memory counts as registered; such commands get -EINVAL */
 	struct cfs_loop *loop;
 	struct cfs_nvme_limits lim;
 	uint8_t *mem, *medium;	/* as commands see it; what a power cut leaves */

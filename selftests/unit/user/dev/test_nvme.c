@@ -300,6 +300,36 @@ static void test_multipath(void **state)
 	free(a);
 }
 
+/* A kernel that refuses registered memory costs one repetition. A reset is not mistaken for it. */
+static void test_registered_refused(void **state)
+{
+	struct cfs_nvme_limits lim = plain;
+	uint8_t *a = buf_of(4096, 6);
+	struct world w;
+
+	(void)state;
+	for (unsigned multipath = 0; multipath < 2; multipath++) {
+		lim.multipath = multipath;
+		make(&w, &lim, 1);
+		w.f->registers = w.f->refuses_registered = true;
+		for (unsigned i = 0; i < 3; i++)
+			assert_int_equal(rw(&w, CFS_DEV_WRITE, 0, 0, a, 512), 512);
+		assert_int_equal(w.f->by_opcode[CFS_NVME_WRITE], 3);
+		assert_int_equal(w.dev->stat.registered, 1);
+		assert_int_equal(w.dev->stat.reset_waits + w.dev->stat.errors, 0);
+		unmake(&w);
+	}
+	make(&w, &lim, 1);
+	w.f->registers = true;
+	fakenvme_fault(w.f, CFS_NVME_WRITE, 0, 2, -EINVAL, false);
+	for (unsigned i = 0; i < 3; i++)
+		assert_int_equal(rw(&w, CFS_DEV_WRITE, 0, 0, a, 512), 512);
+	assert_int_equal(w.dev->stat.reset_waits, 1);
+	assert_int_equal(w.dev->stat.registered, 3);
+	unmake(&w);
+	free(a);
+}
+
 static void test_gone(void **state)
 {
 	uint8_t *a = buf_of(262144, 6);
@@ -473,6 +503,7 @@ int main(void)
 		cmocka_unit_test(test_statuses),
 		cmocka_unit_test(test_delays),
 		cmocka_unit_test(test_multipath),
+		cmocka_unit_test(test_registered_refused),
 		cmocka_unit_test(test_gone),
 		cmocka_unit_test(test_zones),
 		cmocka_unit_test(test_no_second_append),
