@@ -11,6 +11,7 @@
 #include <sys/mman.h>
 
 #include "base/base.h"
+#include "base/pages.h"
 #include "dev/zones.h"
 #include "ring/loop.h"
 
@@ -52,7 +53,7 @@ static void mem_discard(struct mem_dev *m, uint64_t at, uint64_t len)
 
 	/* gives the memory back; what lies beside whole pages may stay: it is a hint */
 	if (from < to)
-		madvise(m->bytes + from, to - from, MADV_DONTNEED);
+		cfs_pages_zero(m->bytes + from, to - from);
 }
 
 /* what the zones say to a request; *at: where its bytes go */

@@ -10,8 +10,8 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 
+#include "base/pages.h"
 #include "dev/zones.h"
 #include "sim/sim_disk_i.h"
 
@@ -157,7 +157,7 @@ static int change(struct cfs_sim_disk *disk, enum cfs_dev_op op, uint64_t offset
 		return rc;
 	z->firm[zone_of(z, offset)] = 0;
 	forget_tails(z, zone_of(z, offset));
-	madvise(disk->cur + offset, z->g.zone_bytes, MADV_DONTNEED);
+	cfs_pages_zero(disk->cur + offset, z->g.zone_bytes);
 	return 0;
 }
 
