@@ -387,6 +387,7 @@ static int session_opened(struct cfs_shard *s, struct shard_op *op, const void *
 	cfs_cursor_init(&cur, op->body, op->len);
 	cfs_take_struct(&cur, &req);
 	name = cfs_take(&cur, cfs_le32_to_cpu(req.name_len), "name");
+	CFS_ASSERT(body != NULL);
 	cfs_cursor_init(&cur, body, len);
 	cfs_take_struct(&cur, &rep);
 	CFS_ASSERT(name && !cur.err);
