@@ -3,9 +3,10 @@
 #include "client/mount/fuseblk.h"
 
 #include "base/log.h"
-#include "client/mount/fuse_probe.h"
+#include "client/core/baseline.h"
 #include "client/mount/kernel_mount.h"
 #include "client/mount/mount.h"
+#include "client/mount/syncfs_probe.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -23,7 +24,7 @@
 
 #include "base/compat.h"
 
-enum { MINOR_SYNCFS = 45 /* FUSE 7.45 is Linux 6.18 */, LOOP_TRIES = 64, BLOCKED_S = 1 };
+enum { LOOP_TRIES = 64, BLOCKED_S = 1 };
 
 struct loop {
 	int fd;
@@ -87,16 +88,23 @@ static int open_loop(struct loop *loop)
 
 static int prepare(struct loop *loop, char *why, size_t len)
 {
-	struct cfs_tier_env env;
-	const int rc = geteuid() ? -EPERM : cfs_fuse_probe(&env);
+	int rc;
 
-	if (rc)
-		return explain(rc, rc == -EPERM ? "needs root" : "FUSE", why, len);
-	if (env.minor < MINOR_SYNCFS) {
-		snprintf(why, len, "needs Linux 6.18");
-		return -EOPNOTSUPP;
+	if (geteuid())
+		return explain(-EPERM, "needs root", why, len);
+	if (!cfs_baseline_forced()) {
+		rc = open_loop(loop);
+		if (rc)
+			return explain(rc, "no loop device", why, len);
+		rc = cfs_syncfs_probe(loop->path);
+		if (rc > 0)
+			return 0;
+		close(loop->fd);
+		if (rc)
+			return explain(rc, rc == -EPERM ? "needs root" : "FUSE", why, len);
 	}
-	return explain(open_loop(loop), "no loop device", why, len);
+	snprintf(why, len, "needs Linux 6.18");
+	return -EOPNOTSUPP;
 }
 
 int cfs_fuseblk_probe(char *why, size_t len)
