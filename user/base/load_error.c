@@ -103,14 +103,19 @@ bool cfs_explain_privileges(char *why, size_t size)
 	return explain_capability(CAP_SYS_ADMIN, "CAP_SYS_ADMIN", why, size);
 }
 
-static bool explain_kernel(const char *since, char *why, size_t size)
+static bool explain_btf(char *why, size_t size)
+{
+	return access("/sys/kernel/btf/vmlinux", F_OK) &&
+	       say(why, size, "this kernel has no BTF (/sys/kernel/btf/vmlinux)");
+}
+
+/* The last resort, after the load has failed: backports make the version number a mere hint. */
+static bool explain_age(const char *since, char *why, size_t size)
 {
 	struct utsname kernel;
 
 	if (!uname(&kernel) && strverscmp(kernel.release, since) < 0)
 		return say(why, size, "this kernel is too old: needs Linux %s", since);
-	if (access("/sys/kernel/btf/vmlinux", F_OK))
-		return say(why, size, "this kernel has no BTF (/sys/kernel/btf/vmlinux)");
 	return false;
 }
 
@@ -120,13 +125,15 @@ bool cfs_explain_bpf(int error, const char *since, char *why, size_t size)
 
 	if (error == -ENOSYS)
 		return say(why, size, "this kernel has no BPF (CONFIG_BPF_SYSCALL)");
-	if (cfs_explain_privileges(why, size) || explain_kernel(since, why, size))
+	if (cfs_explain_privileges(why, size) || explain_btf(why, size))
 		return true;
 	if (refused && lockdown_mode() == LOCKDOWN_CONFIDENTIALITY)
 		return say(why, size, "kernel lockdown (confidentiality) forbids this BPF program");
 	if (error == -EPERM)
 		return say(why, size,
 			   "a security policy (LSM or seccomp) forbids this BPF program");
+	if (explain_age(since, why, size))
+		return true;
 	say(why, size, "the kernel rejects the BPF program: %s", strerror(-error));
 	return false;
 }
@@ -162,10 +169,11 @@ bool cfs_explain_module(const char *name, int error, char *why, size_t size)
 
 	if (access("/proc/modules", F_OK))
 		return say(why, size, "this kernel cannot load modules");
-	if (explain_kernel(MODULES_SINCE, why, size))
+	if (explain_btf(why, size))
 		return true;
 	if (error == -ENOPKG)
-		return say(why, size, "kernel module %s is not installed for this kernel", name);
+		return explain_age(MODULES_SINCE, why, size) ||
+		       say(why, size, "kernel module %s is not installed for this kernel", name);
 	if (explain_capability(CAP_SYS_MODULE, "CAP_SYS_MODULE", why, size))
 		return true;
 	if (read_text(AT_FDCWD, "/proc/sys/kernel/modules_disabled", disabled) &&
