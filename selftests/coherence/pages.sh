@@ -41,12 +41,13 @@ for name in looked read; do
 	cleanup stop_pid $!
 	wait_for 60 test -s "$name.pinned"
 done
-is "$(pages looked) $(pages read)" "256 256" "two files are written, read and closed"
+all=$(((1 << 20) / $(getconf PAGESIZE)))
+is "$(pages looked) $(pages read)" "$all $all" "two files are written, read and closed"
 stat "$T_DIR/b/looked" >/dev/null
 wait_for 60 unasked looked && ok "one is soon not held exclusively any more, since somebody asks about it" || not_ok "it is held on"
-is "$(pages looked)" 256 "its pages stay"
+is "$(pages looked)" "$all" "its pages stay"
 try "the other one is read by the other mount" cksum "$T_DIR/b/read"
-is "$(pages read)" 256 "its pages stay, too"
+is "$(pages read)" "$all" "its pages stay, too"
 for name in looked read; do
 	printf 'new' | dd of="$T_DIR/b/$name" conv=notrunc status=none
 	is "$(head -c 3 "$T_DIR/a/$name")" new "when that one writes, it is seen"

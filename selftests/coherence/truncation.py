@@ -8,7 +8,7 @@ import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-PAGE = 4096
+PAGE = os.sysconf("SC_PAGE_SIZE")
 FULL = 64 * PAGE
 
 

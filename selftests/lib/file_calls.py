@@ -12,7 +12,8 @@ import struct
 import tempfile
 
 _libc = ctypes.CDLL(None, use_errno=True)
-_IO_SETUP, _IO_SUBMIT, _IO_GETEVENTS = (206, 209, 208) if platform.machine() == "x86_64" else (0, 2, 4)
+_AIO_CALLS = {"x86_64": (206, 209, 208), "ppc64le": (227, 230, 229)}
+_IO_SETUP, _IO_SUBMIT, _IO_GETEVENTS = _AIO_CALLS.get(platform.machine(), (0, 2, 4))
 _PIPE_BYTES = 32768
 _context = ctypes.c_ulong(0)
 libc_mmap = ctypes.CFUNCTYPE(ctypes.c_void_p, ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int, ctypes.c_int,

@@ -10,7 +10,8 @@
 
 #include <sched.h>
 
-#define PAGE	4096u
+#define PAGE	((unsigned)getpagesize())
+#define PAGE_MAX	65536u
 #define HALF	16u		/* pages that B changes; as many that A does */
 #define LOOKERS	3u
 #define SETTLE_US	1000000u	/* how a file is read and written is decided anew once its last close has arrived */
@@ -75,10 +76,10 @@ static void check_look(const char *what, unsigned page, uint64_t lo, uint64_t v)
 
 static uint64_t read_page(const char *what, int fd, unsigned page)
 {
-	uint64_t word[PAGE / 8];
+	uint64_t word[PAGE_MAX / 8];
 
 	IS(pread(fd, word, PAGE, page * PAGE), PAGE);
-	for (unsigned i = 1; i < N_OF(word) && page < HALF; i++)
+	for (unsigned i = 1; i < PAGE / 8 && page < HALF; i++)
 		if (word[i] != word[0] && word[i] != word[0] - 1 && word[i] != word[0] + 1)
 			die("page %u: %s gave %" PRIu64 " and %" PRIu64 " in one page", page, what, word[0], word[i]);
 	return word[0];
@@ -129,15 +130,15 @@ static void storer(const char *dir, uint64_t seed)
 
 static void change(int fd, volatile uint64_t *p, unsigned page)
 {
-	uint64_t v = sh->begun[page] + 1, word[PAGE / 8];
+	uint64_t v = sh->begun[page] + 1, word[PAGE_MAX / 8];
 
-	for (unsigned i = 0; i < N_OF(word); i++)
+	for (unsigned i = 0; i < PAGE / 8; i++)
 		word[i] = v;
 	set(&sh->begun[page], v);
 	if (v % 2)
 		IS(pwrite(fd, word, PAGE, page * PAGE), PAGE);
 	else
-		for (unsigned i = 0; i < N_OF(word); i++)
+		for (unsigned i = 0; i < PAGE / 8; i++)
 			p[page * PAGE / 8 + i] = v;
 	set(&sh->done[page], v);
 	sh->changes++;
@@ -163,7 +164,7 @@ int main(int argc, char **argv)
 		return 2;
 	fd = open_in(argv[2], O_RDWR | O_CREAT | O_TRUNC);
 	for (unsigned i = 0; i < 2 * HALF; i++)
-		IS(pwrite(fd, (char[PAGE]){ 0 }, PAGE, i * PAGE), PAGE);
+		IS(pwrite(fd, (char[PAGE_MAX]){ 0 }, PAGE, i * PAGE), PAGE);
 	OK(close(fd));
 	usleep(SETTLE_US);
 	fd = open_in(argv[2], O_RDWR);

@@ -172,7 +172,7 @@ static void look(int side)
 
 static void do_map(int side, off_t off, size_t len, bool store)
 {
-	off_t start = off & ~4095ll;
+	off_t start = off - off % getpagesize();
 	size_t span;
 	uint8_t *map;
 

@@ -16,7 +16,8 @@
 #include <sys/syscall.h>
 #include <sys/uio.h>
 
-#define PAGE	4096u
+#define PAGE	((unsigned)getpagesize())
+#define PAGE_MAX	65536u
 #define PAGES	64u
 #define SOON_MS	3000
 #ifndef MADV_COLLAPSE
@@ -196,7 +197,7 @@ CHECK(window, "I/O outside of the window waits, and names the range that it need
 {
 	struct cfs_gate_ranges window = { .n = 1, .range = { { PAGE, 2 * PAGE } } }, wanted;
 	struct later reading, loading;
-	char bytes[PAGE];
+	char bytes[PAGE_MAX];
 
 	begin();
 	OK(ioctl(gate, CFS_GATE_WINDOW, &window));

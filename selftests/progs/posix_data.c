@@ -656,21 +656,22 @@ CHECK(mmap_bounds, "beyond the end: zeros up to the page's end, then SIGBUS; aft
 {
 	char *map;
 	int fd = fresh("f");
+	const size_t page = (size_t)getpagesize(), size = page + 904, grown = 3 * page + 712;
 
-	put(fd, 1, 0, 5000);
-	map = mmap(NULL, 16384, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+	put(fd, 1, 0, size);
+	map = mmap(NULL, 4 * page, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
 	EXPECT(map != MAP_FAILED);
-	EXPECT(map[5000] == 0 && map[8191] == 0);
-	EXPECT(faults(map + 8192));
-	put(fd, 1, 5000, 8000);
-	EXPECT((uint8_t)map[12999] == pattern_byte(1, 12999));
+	EXPECT(map[size] == 0 && map[2 * page - 1] == 0);
+	EXPECT(faults(map + 2 * page));
+	put(fd, 1, (off_t)size, grown - size);
+	EXPECT((uint8_t)map[grown - 1] == pattern_byte(1, grown - 1));
 	OK(ftruncate(fd, 100));
-	EXPECT(faults(map + 4096));
-	EXPECT(map[100] == 0 && map[4095] == 0);
+	EXPECT(faults(map + page));
+	EXPECT(map[100] == 0 && map[page - 1] == 0);
 	map[200] = 'x';		/* beyond the end: not in the file */
 	OK(msync(map, 4096, MS_SYNC));
 	IS(fstat_of(fd).st_size, 100);
-	OK(munmap(map, 16384));
+	OK(munmap(map, 4 * page));
 	OK(ftruncate(fd, 4096));
 	forget(fd);
 	all_is(fd, 1, 0, 100);

@@ -281,7 +281,8 @@ CHECK(pieces, "one mount writes byte by byte without a pause, another one now an
 }
 
 /* ---- the same bytes ---------------------------------------------------------------------------------------- */
-enum { OVER = 65536, OVER_AT = 8192 };
+enum { OVER = 65536 };
+#define OVER_AT (2 * (off_t)getpagesize()) /* the kernel splits a write that starts inside a page */
 
 /* what a write's words are: its number and whose it is */
 static uint64_t word_of(unsigned id, uint64_t n)
@@ -463,11 +464,11 @@ CHECK(numbers, "each writes numbers next to the others', and reads theirs: never
  * One maps the file and stores, the others write(2) in other pages. (Not in the same ones: a page that was stored to is written back whole,
  * with what it had of the others' bytes.)
  */
-enum { MAPPED = 32 * 4096 };
+#define MAPPED (32 * (size_t)getpagesize())
 
 static off_t mapped_at(uint64_t n, unsigned id)
 {
-	return (off_t)((n % 16 * 2 + (id ? 1 : 0)) * 4096 + id * 8);
+	return (off_t)((n % 16 * 2 + (id ? 1 : 0)) * (size_t)getpagesize() + id * 8);
 }
 
 static void mapped(unsigned id, const char *path)
