@@ -84,6 +84,8 @@ static int check(const struct cfs_pst_head *h, uint64_t bytes, char *why, size_t
 	struct cfs_pst_head want;
 
 	layout(&want);
+	if (bytes >= sizeof(*h) && h->version == CFS_PST_VERSION_NO_EPOCH)
+		want.version = h->version;
 	if (bytes < sizeof(*h) || h->magic != want.magic) {
 		snprintf(why, len, "its state is none of ours");
 	} else if (h->version != want.version) {
@@ -286,8 +288,11 @@ bool cfs_persist_append_find(struct cfs_persist *p, uint64_t unique, uint64_t *r
 void cfs_persist_init_done(struct cfs_persist *p, const void *in, size_t in_len, const void *out, size_t out_len)
 {
 	struct cfs_pst_head *h = p->head;
+	struct cfs_tier_env env;
 
 	CFS_ASSERT(in_len <= CFS_PST_INIT_MAX && out_len <= CFS_PST_INIT_MAX);
+	if (cfs_tier_env_parse(in, in_len, &env) && env.minor < CFS_PST_MINOR_EPOCH)
+		h->version = CFS_PST_VERSION_NO_EPOCH;
 	memcpy(h->init_in, in, in_len);
 	h->init_in_len = (uint32_t)in_len;
 	memcpy(h->init_out, out, out_len);
@@ -350,6 +355,11 @@ struct cfs_pst_shard cfs_persist_saved(const struct cfs_persist *p, uint32_t sha
 	/* In an upgrade, the previous daemon may have grown it after cfs_persist_open(). */
 	CFS_ASSERT(!fstat(p->memfd, &st));
 	return (uint64_t)st.st_size > h->total_bytes ? p->shards->sessions[shard] : (struct cfs_pst_shard){ .session = 0 };
+}
+
+uint32_t *cfs_persist_connection(const struct cfs_persist *p)
+{
+	return (void *)((char *)p->head + CFS_PST_CONNECTION_OFF);
 }
 
 void cfs_persist_nonce_tail(struct cfs_client *c)

@@ -16,6 +16,12 @@
 
 #define CFS_PST_MAGIC		0x3150534654534643ull	/* "CFSTFSP1" */
 #define CFS_PST_VERSION		1u
+/*
+ * The same layout, on a kernel before FUSE 7.44. Earlier releases test for that number only after they
+ * have taken over, and then end the mount. This version makes them refuse beforehand.
+ */
+#define CFS_PST_VERSION_NO_EPOCH 2u
+#define CFS_PST_MINOR_EPOCH	44u
 #define CFS_PST_INIT_MAX	512u
 #define CFS_PST_ENTRY_DIV	10u			/* entry timeouts are limited to lease_ms / this */
 #define CFS_PST_OWNERS		65536u			/* of POSIX locks; more get ENOLCK */
@@ -127,6 +133,8 @@ _Static_assert(sizeof(struct cfs_pst_head) == 160 + 2 * CFS_PST_INIT_MAX + PATH_
 #define CFS_PST_NONCE_TAIL_OFF	sizeof(struct cfs_pst_head)
 /* One byte with the mount's enum cfs_numbering follows. Earlier releases leave CFS_NUMBERING_OWN. */
 #define CFS_PST_NUMBERING_OFF	(CFS_PST_NONCE_TAIL_OFF + 4)
+/* The mount's device number (32 bits), which /dev/fuse tells only from Linux 6.16. Earlier releases leave 0. */
+#define CFS_PST_CONNECTION_OFF	(CFS_PST_NUMBERING_OFF + 4)
 
 /*
  * The sessions on further shards, at total_bytes. The memfd grows by this when the first one is opened, so a release without shards can

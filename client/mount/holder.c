@@ -237,6 +237,16 @@ static uint64_t now_ns(void)
 	return (uint64_t)ts.tv_sec * CFS_NSEC_PER_SEC + (uint64_t)ts.tv_nsec;
 }
 
+bool cfs_holder_can_watch(void)
+{
+	const int fd = (int)syscall(SYS_pidfd_open, gettid(), PIDFD_THREAD_);
+
+	if (fd < 0)
+		return errno != EINVAL;
+	close(fd);
+	return true;
+}
+
 static void watch_thread(struct child *ch, pid_t tid)
 {
 	if (ch->thread < 0 && tid > 0)

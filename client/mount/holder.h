@@ -58,4 +58,7 @@ int cfs_holder_tell(int sock, char what, const char *text, int fd);
 /* the next message, waiting timeout_ms (-1: for ever): its letter, 0: the holder has gone, -ETIMEDOUT, or -errno */
 int cfs_holder_hear(int sock, int timeout_ms, char *text, size_t len);
 
+/* False if the kernel lacks the pidfd by which a holder learns of its daemon's death. */
+bool cfs_holder_can_watch(void);
+
 #endif

@@ -435,6 +435,8 @@ static int mount_fuse(struct mounted *m)
 	if (m->persist)
 		m->persist->fuse_fd = fd;
 	rc = cfs_mount_connection(o->mountpoint, &m->connection);
+	if (!rc && m->persist)
+		*cfs_persist_connection(m->persist) = m->connection;
 	__atomic_store_n(&c->kernel->device, m->connection, __ATOMIC_RELEASE);
 	if (!rc && !c->requests->transport)
 		rc = start_transport(m, fd);
@@ -576,14 +578,14 @@ static int await_map(struct mounted *m)
 /* a mount whose daemon died, or leaves */
 static int go_on(struct mounted *m)
 {
-	struct cfs_mount_entry entry;
 	int rc = await_turn(m);
 
-	if (!rc && !cfs_mount_find(m->o->mountpoint, &entry) && !cfs_mount_connection(m->o->mountpoint, &m->connection))
-		m->c->fs->has_syncfs = entry.fuseblk;
-	/* after a lazy unmount, the mount point may lead to another mount */
-	if (!rc && !cfs_mount_connection_of(m->persist->fuse_fd, &m->connection))
-		m->c->fs->has_syncfs = m->connection >> CFS_MINOR_BITS != 0;	/* only fuseblk has a block device */
+	/* not by the mount point, which may lead to another mount after a lazy unmount */
+	if (!rc)
+		m->connection = *cfs_persist_connection(m->persist);
+	if (!rc && !m->connection)	/* mounted by an earlier release, so this kernel can tell */
+		cfs_mount_connection_of(m->persist->fuse_fd, &m->connection);
+	m->c->fs->has_syncfs = m->connection >> CFS_MINOR_BITS != 0;	/* only fuseblk has a block device */
 	__atomic_store_n(&m->c->kernel->device, m->connection, __ATOMIC_RELEASE);
 	if (!rc)
 		rc = start_data(m);

@@ -2,24 +2,19 @@
 /* persist_tier.c - "persist" as one of the tiers (core/tier.h): what it needs of the kernel, and what there is to tell of it. */
 #include "client/core/client.h"
 #include "client/core/persist.h"
+#include "client/mount/holder.h"
 #include "uapi/fuse_new.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <unistd.h>
 
-/*
- * RESEND (7.40) is all that this daemon uses. But `claudefs upgrade` can also go back to an earlier release, which needs
- * FUSE_NOTIFY_INC_EPOCH to take over.
- */
-#define MINOR_EPOCH 44u		/* FUSE_NOTIFY_INC_EPOCH, Linux 6.16 */
-
 static int probe(const struct cfs_tier_env *env, char *why, size_t len)
 {
 	if (!(env->flags & FUSE_HAS_RESEND))
 		snprintf(why, len, "the kernel does not send requests again (needs FUSE 7.40, Linux 6.9)");
-	else if (env->minor < MINOR_EPOCH)
-		snprintf(why, len, "the kernel cannot forget all names (needs FUSE 7.44, Linux 6.16)");
+	else if (!cfs_holder_can_watch())
+		snprintf(why, len, "the kernel cannot watch a thread (needs PIDFD_THREAD, Linux 6.9)");
 	else
 		return 0;
 	return -EOPNOTSUPP;

@@ -160,7 +160,7 @@ docs/guide/tuning.md says which options suit which workload.
 	with a file descriptor store (_claudefs-mount@.service_), the mount survives the loss of all
 	its processes. Default: off.
 
-	This needs Linux 6.16. On older kernels *on*, or *persist* alone, fails, and *auto* mounts
+	This needs Linux 6.9. On older kernels *on*, or *persist* alone, fails, and *auto* mounts
 	without it. Writes on a persistent mount are synchronous, except those of the kernel's NFS
 	server. *uring* and *passthrough* are off, and setting either to *on* is an error.
 

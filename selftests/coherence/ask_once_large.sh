@@ -33,7 +33,7 @@ asks_at_most 10 "30 new files do not cost the entries of 3,000" b \
 	bash -c 'stat b/tree/files/sample_0000{0000..2999}.jpg'
 
 # In a storm, the kernel of heir has an absent name that its new process has never heard of.
-if kernel_has fuse-resend && kernel_has fuse-epoch; then
+if kernel_has fuse-resend; then
 	cluster_mount heir persist
 	mkdir plain/busy
 	touch plain/busy/old

@@ -20,7 +20,7 @@ cluster_mount b
 a=$T_DIR/a b=$T_DIR/b
 echo file >source
 # Without FUSE_EXPIRE_ONLY, only entries of directories are preserved.
-can_expire() { printf '6.5\n%s\n' "${CLAUDEFS_TEST_KERNEL:-$(uname -r)}" | sort -CV; }
+can_expire() { kernel_has fuse-expire; }
 
 occupy() { # DIR
 	top=$1
@@ -84,7 +84,7 @@ mv "$b/from/dir" "$b/via/dir"
 try "rename(2) finds a directory that another mount has just moved" \
 	python3 -c 'import os, sys; os.rename(*sys.argv[1:])' "$a/via/dir" "$a/to/dir"
 
-if [ -z "${T_TIER-}" ] && kernel_has fuse-resend && kernel_has fuse-epoch; then
+if [ -z "${T_TIER-}" ] && kernel_has fuse-resend; then
 	cluster_mount p persist
 	wait_for 20 daemon_answers p
 	occupy "$T_DIR/p/persistent"
@@ -98,7 +98,7 @@ if [ -z "${T_TIER-}" ] && kernel_has fuse-resend && kernel_has fuse-epoch; then
 	intact "a takeover"
 	vacate
 else
-	skip "needs Linux 6.16 and no forced fast path" "upgrade and takeover"
+	skip "needs Linux 6.9 and no forced fast path" "upgrade and takeover"
 fi
 cluster_end
 done_testing

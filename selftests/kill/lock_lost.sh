@@ -20,7 +20,7 @@ LEASE_MS=2000 cluster_start
 cluster_mount other
 evict leased passthrough=off
 evict unleased passthrough=off,nolocklease
-if kernel_has fuse-resend && kernel_has fuse-epoch; then
+if kernel_has fuse-resend; then
 	evict inherited persist=on takeover
 else
 	skip "the kernel cannot resend requests" "inherited locks"

@@ -17,8 +17,8 @@ modes=(strict cto nowsync persist nfs library)
 conditions=(failover tls erasure s3 full eviction)
 
 for mode in "${modes[@]}"; do
-	if [ "$mode" = persist ] && ! kernel_has fuse-epoch; then
-		skip "persist needs Linux 6.16"
+	if [ "$mode" = persist ] && ! kernel_has fuse-resend; then
+		skip "persist needs Linux 6.9"
 		continue
 	fi
 	for condition in "${conditions[@]}"; do

@@ -105,7 +105,7 @@ exec 8>&-
 wait "$namespace"
 
 # ---- persistent mounts
-if kernel_has fuse-resend && kernel_has fuse-epoch; then
+if kernel_has fuse-resend; then
 	serves() { # NAME FORMER-PID DIRECTORY: a new daemon has the only directory that starts so
 		local pid
 		pid=$(daemon_pid "$1") && [ "$pid" != "$2" ] && shows "$pid" "$3"*

@@ -6,7 +6,7 @@
 . "$T_TOP/selftests/lib/tap.sh"
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_real || skip_all "there is no client to upgrade"
-kernel_need fuse-resend fuse-epoch
+kernel_need fuse-resend
 
 cluster_start
 for mount in a b c; do

@@ -11,7 +11,7 @@
 # shellcheck source=selftests/persist/lib.sh
 . "$T_TOP/selftests/persist/lib.sh"
 cluster_real || skip_all "there is no client to kill"
-kernel_need fuse-resend fuse-epoch
+kernel_need fuse-resend
 kills=${T_KILLS-25}
 
 start() { # NAME COMMAND...: in the background, output in NAME.out

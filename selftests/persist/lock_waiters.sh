@@ -9,7 +9,7 @@
 # shellcheck source=selftests/persist/lib.sh
 . "$T_TOP/selftests/persist/lib.sh"
 cluster_real || skip_all "there is no client to replace"
-kernel_need fuse-resend fuse-epoch
+kernel_need fuse-resend
 
 taken_over() { [ "$(grep -c 'taken over:' client-a.log)" -ge "$1" ]; }
 

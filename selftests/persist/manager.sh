@@ -10,7 +10,7 @@
 # shellcheck source=selftests/persist/lib.sh
 . "$T_TOP/selftests/persist/lib.sh"
 cluster_real || skip_all "there is no client to kill"
-kernel_need fuse-resend fuse-epoch
+kernel_need fuse-resend
 log=$T_DIR/manager.log
 
 holder_pid() { sed -n 's/^started //p' "$log" | tail -n 1; }

@@ -10,7 +10,7 @@
 # shellcheck source=selftests/persist/lib.sh
 . "$T_TOP/selftests/persist/lib.sh"
 cluster_real || skip_all "there is no client to kill"
-kernel_need fuse-resend fuse-epoch
+kernel_need fuse-resend
 
 replace_daemon() { # statfs is never cached, so it returns when the successor serves
 	wait_for 30 daemon_kill a && stat -f a >/dev/null

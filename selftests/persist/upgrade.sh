@@ -11,7 +11,7 @@
 # shellcheck source=selftests/persist/lib.sh
 . "$T_TOP/selftests/persist/lib.sh"
 cluster_real || skip_all "there is no client to replace"
-kernel_need fuse-resend fuse-epoch
+kernel_need fuse-resend
 
 cluster_start
 for other in uring passthrough; do
@@ -56,7 +56,7 @@ like "$?: $out" "^1: .*does not take over: the mount has FUSE flags [0-9a-f]+, t
 alter 692
 alter 8		# version
 out=$(claudefs upgrade "$T_DIR/a" 2>&1)
-like "$?: $out" "^1: .*does not take over: its state has version 0, this program knows 1" "another version of the state is refused"
+like "$?: $out" "^1: .*does not take over: its state has version [03], this program knows 1" "another version of the state is refused"
 alter 8
 is "$(daemon_pid a)" "$old" "the old process stays"
 try "and serves" sh -c "echo still >'$T_DIR/a/still' && grep -q still '$T_DIR/b/still'"

@@ -19,7 +19,7 @@ chown 1000:1000 a/data
 chmod 755 a/data
 why=$("$T_PROGS/idmap" "$T_DIR/a/data" "$T_DIR/shown" 100000 65536)
 rc=$?
-if [ $rc = 77 ] && [ "$(printf '%s\n' 6.12 "$(uname -r)" | sort -V | head -1)" != 6.12 ]; then
+if [ $rc = 77 ] && ! kernel_has fuse-idmap; then
 	cluster_end >/dev/null
 	skip_all "$why (Linux 6.12)"
 fi

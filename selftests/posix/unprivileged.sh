@@ -48,7 +48,7 @@ try:
     print(mmap.mmap(fd, 0)[:].decode())
 except OSError as error:
     print(errno.errorcode[error.errno])')
-if printf '%s\n' 6.6 "$(uname -r)" | sort -VC; then expected=mapped; else expected=ENODEV; fi
+if kernel_has fuse-direct-mmap; then expected=mapped; else expected=ENODEV; fi
 is "$mapped" $expected "MAP_SHARED of an O_APPEND descriptor: $expected on this kernel"
 
 for dir in a b; do try "the user unmounts $dir" as_user claudefs umount $dir; done

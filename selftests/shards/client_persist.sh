@@ -12,7 +12,7 @@
 . "$T_TOP/selftests/lib/shard_client.sh"
 # shellcheck source=selftests/persist/lib.sh
 . "$T_TOP/selftests/persist/lib.sh"
-kernel_need fuse-resend fuse-epoch
+kernel_need fuse-resend
 
 cluster_start
 add_shards 2

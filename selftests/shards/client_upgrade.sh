@@ -12,7 +12,7 @@ UPGRADE_FROM=latest
 . "$T_TOP/selftests/lib/shard_client.sh"
 # shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
-kernel_need fuse-resend fuse-epoch
+kernel_need fuse-resend
 upgrade_begin
 
 install_client() { cp --remove-destination "$T_BIN/claudefs" installed/; }

@@ -16,7 +16,9 @@
 
 #include "base/compat.h"
 
+/* These have no flag in INIT. A wrong guess fails or skips a test, and never passes one. */
 enum { MINOR_STATX = 39, MINOR_EPOCH = 44, MINOR_SYNCFS = 45 };
+enum { BIT_HAS_EXPIRE_ONLY = 35, BIT_DIRECT_IO_ALLOW_MMAP = 36 };
 
 /* A FUSE connection whose superblock is mounted nowhere, and what the kernel offered in INIT. */
 struct connection {
@@ -146,6 +148,12 @@ bool cfs_kernel_has(enum cfs_kernel_feature feature)
 		return fuse_offers(0, FUSE_HAS_RESEND);
 	case CFS_KERNEL_FUSE_EPOCH:
 		return fuse_offers(MINOR_EPOCH, 0);
+	case CFS_KERNEL_FUSE_EXPIRE:
+		return fuse_offers(0, 1ULL << BIT_HAS_EXPIRE_ONLY);
+	case CFS_KERNEL_FUSE_DIRECT_MMAP:
+		return fuse_offers(0, 1ULL << BIT_DIRECT_IO_ALLOW_MMAP);
+	case CFS_KERNEL_FUSE_IDMAP:
+		return fuse_offers(0, FUSE_ALLOW_IDMAP);
 	case CFS_KERNEL_FUSE_STATX:
 		return fuse_offers(MINOR_STATX, 0);
 	case CFS_KERNEL_FUSE_SYNCFS:

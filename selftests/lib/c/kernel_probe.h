@@ -14,6 +14,9 @@ enum cfs_kernel_feature {
 	CFS_KERNEL_FUSE_PASSTHROUGH, /* with backing files in the working directory */
 	CFS_KERNEL_FUSE_RESEND,
 	CFS_KERNEL_FUSE_EPOCH,
+	CFS_KERNEL_FUSE_EXPIRE,
+	CFS_KERNEL_FUSE_DIRECT_MMAP,
+	CFS_KERNEL_FUSE_IDMAP,
 	CFS_KERNEL_FUSE_STATX,
 	CFS_KERNEL_FUSE_SYNCFS, /* to fuseblk mounts */
 	CFS_KERNEL_FUSE_TRACEPOINTS, /* for BPF programs */
