@@ -33,9 +33,10 @@ try "the daemon is killed" daemon_kill a
 is "$(timeout "$(slow 60)" cat /dev/fd/3/file)" kept "its successor serves the detached mount"
 try "and has started" wait_for 60 grep -q 'goes on with the mount' client-a.log
 kill -TERM "$(cluster_pid a)"
+wait_for 60 grep -q ': unmounting' client-a.log
+exec 3<&-
 cluster_reap a 0
 cluster_forget a
-exec 3<&-
 is "$(cat a/file)" other "when it ends, the other mount stays"
 cluster_end
 done_testing
