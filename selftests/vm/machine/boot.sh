@@ -3,6 +3,7 @@
 # machine's root file system, runs SCRIPT in it as root, and ends with its exit status.
 #
 #   --kernel SERIES   7 (default), 6.12, 6.1 ...: the newest that Debian has of it, see setup.sh
+#   --arch ARCH       amd64 (default), arm64 (6.12, 16 KiB pages) or ppc64el (6.1, 64 KiB); see README.md
 #   --mem SIZE        memory (2G)                    --cpus N       processors (2)
 #   --timeout SECONDS then it is killed (300; T_SLOW times as many)    --append TEXT  more of the kernel's command line
 #   --share DIR       writable at /share in the guest, and DIR outlives it
@@ -31,12 +32,14 @@ here=$(cd "$(dirname "$0")" && pwd)
 top=$(cd "$here/../../.." && pwd)
 vm=${VM_CACHE:-$top/build/dl/vm}
 die() { echo "vm: $*" >&2; exit 126; }
-usage() { sed -n 2,28p "$0" >&2; exit 2; }
+usage() { sed -n 2,29p "$0" >&2; exit 2; }
+# shellcheck source=selftests/vm/machine/arch.sh
+. "$here/arch.sh"
 
 accel=${VM_ACCEL:-tcg,thread=multi}
 # The emulator does "rep movsb" a byte at a time: kernel and libc must not be told that it is fast. With --icount the code is to be a real CPU's.
 no_fast_strings=,erms=off,fsrm=off,fzrm=off,fsrs=off,fsrc=off
-kernel=7 mem=2G cpus=2 limit=300 append='' share='' log='' expected='^$' shell='' restarts='' drives=0 devices=()
+arch=amd64 kernel='' mem=2G cpus=2 limit=300 append='' share='' log='' expected='^$' shell='' restarts='' drives=0 devices=()
 
 bytes() { numfmt --from=iec "$1" || die "not a size: '$1'"; }
 add_drive() { # virtio|nvme FILE,KEY=VALUE...
@@ -90,6 +93,7 @@ while [ $# -gt 0 ]; do
 	*) break ;;
 	esac
 	case $1 in
+	--arch) arch=$2 ;;
 	--kernel) kernel=$2 ;;
 	--mem) mem=$2 ;;
 	--cpus) cpus=$2 ;;
@@ -115,9 +119,26 @@ limit=$((limit * ${T_SLOW:-1}))
 [ -f "$1" ] || die "no script '$1'"
 [ -z "$share" ] || [ -d "$share" ] || die "no directory '$share' to share"
 
-"$here/setup.sh" qemu guest "$kernel" || die "the test machine cannot be had, see above"
+arch_select "$arch" || die "no architecture is called '$arch'"
+kernel=${kernel:-$arch_kernel} qemu=qemu-cross tools=root-$arch first_hvc=0
+case $arch in
+amd64)
+	qemu=qemu tools=guest system=x86_64 console="ttyS0 tsc=reliable no_timer_check"
+	board=(-M q35 -cpu "${VM_CPU:-max,la57=off$no_fast_strings}" -L "$vm/qemu/usr/share/seabios")
+	;;
+arm64) # a server CPU without SVE and pointer authentication, which are slow to emulate
+	kernel+=-$arch system=aarch64 console=ttyAMA0
+	board=(-M virt -cpu "${VM_CPU:-neoverse-n1}")
+	;;
+ppc64el) # its serial console precedes the virtio consoles
+	kernel+=-$arch system=ppc64 console=hvc0 first_hvc=1
+	board=(-M "pseries,cap-cfpc=broken,cap-sbbc=broken,cap-ibs=broken,cap-ccf-assist=off" -cpu "${VM_CPU:-power9}"
+		-vga none)
+	;;
+esac
+"$here/setup.sh" "$qemu" guest "$tools" "$kernel" || die "the test machine cannot be had, see above"
 release=$(basename "$vm/$kernel"/usr/lib/modules/*)
-qemu=$(cd "$vm/qemu" && pwd -P)
+qemu=$(cd "$vm/$qemu" && pwd -P)
 lib=$qemu/usr/lib/x86_64-linux-gnu
 busybox=$vm/guest/usr/bin/busybox
 
@@ -162,7 +183,7 @@ chmod +x "$work/i/job/script"
 script=$1
 shift
 shares=() tags=''
-for dir in "$vm/$kernel" "$vm/guest" /; do
+for dir in "$vm/$kernel" "$vm/$tools" /; do
 	tags+=" l${#shares[@]}"
 	shares+=(-virtfs "local,path=$(cd "$dir" && pwd -P),mount_tag=l${#shares[@]},security_model=none,readonly=on,multidevs=remap")
 done
@@ -170,6 +191,7 @@ done
 	shares+=(-virtfs "local,path=$(cd "$share" && pwd -P),mount_tag=share,security_model=none,multidevs=remap")
 {
 	printf 'TAGS=%q SHARE=%q SHELL_WANTED=%q RESTARTS=%q\n' "${tags# }" "$share" "$shell" "$restarts"
+	printf 'OUTPUT=/dev/hvc%d STATUS=/dev/hvc%d\n' "$first_hvc" $((first_hvc + 1))
 	printf 'export T_TOP=%q PATH=%q TERM=%q\n' "$top" "$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin" \
 		"${TERM-dumb}"
 	echo "export AWS_EC2_METADATA_DISABLED=true AWS_CONFIG_FILE=/dev/null AWS_SHARED_CREDENTIALS_FILE=/dev/null"
@@ -190,14 +212,14 @@ ends=(-no-reboot)
 # ---- the machine --------------------------------------------------------------------------------------------
 deathsig=(setpriv --pdeathsig KILL)
 "${deathsig[@]}" timeout --foreground -s KILL "$limit" "${deathsig[@]}" \
-	"$lib/ld-linux-x86-64.so.2" --library-path "$lib" "$qemu/usr/bin/qemu-system-x86_64" \
-	-L "$qemu/usr/share/qemu" -L "$qemu/usr/share/seabios" -pidfile "$work/pid" \
-	-M q35 -accel "$accel" -cpu "${VM_CPU:-max,la57=off$no_fast_strings}" -smp "$cpus" -m "$mem" \
+	"$lib/ld-linux-x86-64.so.2" --library-path "$lib" "$qemu/usr/bin/qemu-system-$system" \
+	-L "$qemu/usr/share/qemu" -pidfile "$work/pid" \
+	"${board[@]}" -accel "$accel" -smp "$cpus" -m "$mem" \
 	-nodefaults -no-user-config -display none "${ends[@]}" -nic none -serial "file:$log" \
 	-device virtio-serial-pci -chardev stdio,id=c0,signal=off -device virtconsole,chardev=c0 \
 	-chardev "file,id=c1,path=$work/status" -device virtconsole,chardev=c1 \
 	"${shares[@]}" "${devices[@]}" -kernel "$vm/$kernel/vmlinux" -initrd "$work/initrd" \
-	-append "console=ttyS0 panic=-1 mitigations=off nokaslr random.trust_cpu=on tsc=reliable no_timer_check ignore_loglevel$append" \
+	-append "console=$console panic=-1 mitigations=off nokaslr random.trust_cpu=on ignore_loglevel$append" \
 	<"$([ "$shell" ] && echo /dev/stdin || echo /dev/null)" &
 machine=$!
 wait "$machine"

@@ -5,6 +5,10 @@
 #   guest       tools that the host need not have: a static busybox, kmod, zstd, mke2fs
 #   nfs         what the kernel's NFS server and client need; installed, it would be a service of this machine
 #   7 6.1 ...   the newest kernel of that series in Debian's suites, with modules and an initial ramdisk
+#   qemu-cross  the same QEMU for the other architectures, arm64 and ppc64el (ARCH)
+#   cc-ARCH     the cross compiler
+#   root-ARCH   libraries, headers and tools of ARCH: the compiler's sysroot and the guest's root file system
+#   6.1-ARCH    a kernel for ARCH with large pages
 #
 # All of it comes from Debian, through apt lists of our own and under apt's signatures; packages are unpacked,
 # nothing is installed, the system's lists stay as they are. Each part lies in a directory with its version in
@@ -16,6 +20,7 @@ export LC_ALL=C
 vm=${VM_CACHE:-$PWD/build/dl/vm}
 tries=3 # versions of a kernel, newest first
 format=1 # goes up when the layout of a part changes
+. selftests/vm/machine/arch.sh
 say() { echo "vm: $*" >&2; }
 die() { say "$*"; exit 1; }
 
@@ -24,11 +29,11 @@ have_all() {
 	local part
 	for part in "$@"; do have "$part" || return 1; done
 }
-[ $# -gt 0 ] || { sed -n 2,8p "$0" >&2; exit 2; }
+[ $# -gt 0 ] || { sed -n 2,11p "$0" >&2; exit 2; }
 [ "$(uname -m)" = x86_64 ] || die "the test machine is an x86_64 one, this is $(uname -m)"
 have_all "$@" && exit 0
 
-mkdir -p "$vm/apt/lists/partial" "$vm/apt/cache/archives/partial"
+mkdir -p "$vm/apt"
 vm=$(cd "$vm" && pwd -P)
 exec 9>"$vm/lock"
 flock -w 900 9 || die "another setup.sh has held $vm/lock for 15 minutes: gave up"
@@ -36,25 +41,28 @@ new=$vm/new # the part being made
 trap 'rm -rf "$new"' EXIT
 
 net=(-qq -o Acquire::Retries=2 -o Acquire::http::Timeout=20 -o Acquire::https::Timeout=20)
-own=(-o Dir::Etc::sourcelist="$vm/apt/list" -o Dir::Etc::sourceparts=- -o Dir::State::Lists="$vm/apt/lists"
-	-o Dir::Cache="$vm/apt/cache" -o Dir::State::status="$vm/apt/status" -o APT::Sandbox::User=root
-	-o APT::Architecture=amd64 -o Debug::NoLocking=1 -o APT::Install-Recommends=false)
 lists_done=
-lists() { # reads the package lists, once
-	local mirror suite ask
-	[ -z "$lists_done" ] || return 0
+lists() { # ARCH: selects the package lists of an architecture, and reads them once
+	local mirror suite ask suites=(bullseye bookworm trixie trixie-backports)
+	apt=$vm/apt
+	[ "$1" = amd64 ] || apt=$vm/apt/$1 suites=(bookworm trixie)
+	own=(-o Dir::Etc::sourcelist="$apt/list" -o Dir::Etc::sourceparts=- -o Dir::State::Lists="$apt/lists"
+		-o Dir::Cache="$apt/cache" -o Dir::State::status="$apt/status" -o APT::Sandbox::User=root
+		-o APT::Architecture="$1" -o APT::Architectures="$1" -o Debug::NoLocking=1 -o APT::Install-Recommends=false)
+	[[ $lists_done != *" $1 "* ]] || return 0
+	mkdir -p "$apt/lists/partial" "$apt/cache/archives/partial"
 	# shellcheck disable=SC2016 # apt expands it
 	ask='$(REPO_URI)'
 	mirror=$(apt-get indextargets --format "$ask" 'Label: Debian' 'Created-By: Packages' | head -n 1)
 	mirror=${VM_MIRROR:-$mirror}
 	[ -n "$mirror" ] || die "apt has no package lists of Debian: run apt-get update, or set VM_MIRROR"
-	for suite in bullseye bookworm trixie trixie-backports; do
+	for suite in "${suites[@]}"; do
 		echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $suite main"
-	done >"$vm/apt/list"
-	: >"$vm/apt/status"
+	done >"$apt/list"
+	: >"$apt/status"
 	timeout 200 apt-get "${net[@]}" "${own[@]}" update >"$vm/apt/log" 2>&1 ||
 		say "warning: the registry did not answer in full ($(grep -m 1 '^[EW]:' "$vm/apt/log" || true))"
-	lists_done=1
+	lists_done+=" $1 "
 }
 download() { # DIR PACKAGE...: each alone, without what it depends on
 	local dir=$1
@@ -83,17 +91,18 @@ finish() { # PART VERSION: what stands in $new becomes that part
 	say "$1 $2"
 }
 
-make_qemu() {
-	local debs=$vm/apt/cache/archives version
+make_qemu() { # PART PACKAGE...
+	local part=$1 debs=$apt/cache/archives version
+	shift
 	rm -f "$debs"/*.deb
 	version=$(apt-cache "${own[@]}" show qemu-system-x86/trixie-backports 2>/dev/null | sed -n 's/^Version: //p' | head -n 1)
 	[ -n "$version" ] || die "trixie-backports has no qemu-system-x86: did the registry answer?"
 	say "fetching QEMU $version and the libraries beside it (about 70 MB)"
-	timeout 900 apt-get "${net[@]}" "${own[@]}" install -y -d qemu-system-{x86,common,data}/trixie-backports \
-		seabios/trixie-backports >>"$vm/apt/log" 2>&1 ||
+	timeout 900 apt-get "${net[@]}" "${own[@]}" install -y -d qemu-system-{common,data}/trixie-backports \
+		"${@/%//trixie-backports}" >>"$vm/apt/log" 2>&1 ||
 		die "QEMU could not be fetched: $(grep -m 1 '^E:' "$vm/apt/log" || echo "see $vm/apt/log")"
 	unpack "$new" "$debs"/*.deb
-	finish qemu "$version"
+	finish "$part" "$version"
 }
 
 make_tools() { # PART PACKAGE...: of the suite that the guest's root file system has
@@ -105,6 +114,19 @@ make_tools() { # PART PACKAGE...: of the suite that the guest's root file system
 	rmdir "$new/debs"
 	finish "$part" bookworm
 }
+make_root() { # PART PACKAGE...: with all that they depend on
+	local part=$1 debs=$apt/cache/archives link
+	shift
+	rm -f "$debs"/*.deb
+	say "fetching $part (about 100 MB)"
+	timeout 900 apt-get "${net[@]}" "${own[@]}" install -y -d -t bookworm "$@" >>"$vm/apt/log" 2>&1 ||
+		die "$part could not be fetched: $(grep '^E:' "$vm/apt/log" | tail -n 1)"
+	unpack "$new" "$debs"/*.deb
+	# The linker would follow absolute links out of the sysroot. /etc stays the host's, as in every guest.
+	find "$new/usr" -type l -lname '/*' | while read -r link; do ln -sfnr "$new$(readlink "$link")" "$link"; done
+	rm -rf "${new:?}"/{etc,var}
+	finish "$part" bookworm
+}
 tool() { # NAME ARGUMENT...: one of the guest's tools; depmod and modprobe are names of kmod
 	local name=$1 program=$1
 	shift
@@ -113,9 +135,9 @@ tool() { # NAME ARGUMENT...: one of the guest's tools; depmod and modprobe are n
 	exec -a "$name" "$vm/guest/usr/bin/$program" "$@")
 }
 
-make_kernel() { # SERIES
-	local version packages n=0
-	for version in $(apt-cache "${own[@]}" search --names-only "^linux-image-${1//./\\.}\\.[0-9a-z.+-]*-amd64\$" |
+make_kernel() { # PART
+	local version packages n=0 series=${1%-*}
+	for version in $(apt-cache "${own[@]}" search --names-only "^linux-image-${series//./\\.}\\.[0-9a-z.+-]*-$arch_flavour\$" |
 		sed -n 's/^linux-image-\([^ ]*\) .*/\1/p' | grep -vE -e '-(rt|cloud)-' | sort -Vr | head -n "$tries"); do
 		n=$((n + 1))
 		rm -rf "$new"
@@ -136,10 +158,8 @@ make_kernel() { # SERIES
 	done
 	die "no kernel of the series $1 could be had ($n tried): did the registry answer?"
 }
-build_kernel() { # VERSION: from the packages to what QEMU boots
-	local image=$new/boot/vmlinuz-$1 setup_sectors offset length n=0 m
-	[ -e "$image" ] || image=$new/usr/lib/modules/$1/vmlinuz
-	[ -e "$image" ] || die "the packages of kernel $1 hold no image"
+decompress_x86() { # VERSION IMAGE
+	local image=$2 setup_sectors offset length
 	# Booting the uncompressed kernel (by PVH) saves its decompression under emulation. Header: Linux/x86 boot protocol.
 	setup_sectors=$(od -An -tu1 -j $((0x1f1)) -N1 "$image")
 	offset=$(od -An -tu4 -j $((0x248)) -N4 "$image")
@@ -151,6 +171,19 @@ build_kernel() { # VERSION: from the packages to what QEMU boots
 	*) die "kernel $1 is compressed in a way not known here" ;;
 	esac >"$new/vmlinux"
 	rm "$new/payload"
+}
+build_kernel() { # VERSION: from the packages to what QEMU boots
+	local image n=0 m busybox=$vm/guest/usr/bin/busybox
+	for image in "$new/boot/"vmlinu[xz]"-$1" "$new/usr/lib/modules/$1/vmlinuz"; do
+		[ ! -e "$image" ] || break
+	done
+	[ -e "$image" ] || die "the packages of kernel $1 hold no image"
+	if [ "$arch" = amd64 ]; then
+		decompress_x86 "$1" "$image"
+	else
+		mv "$image" "$new/vmlinux"
+		busybox=$vm/root-$arch/usr/bin/busybox
+	fi
 	tool depmod -b "$new" "$1" 2>>"$vm/apt/log"
 	# The modules that mount the root file system, in the order of their dependencies.
 	mkdir -p "$new"/initrd/{bin,m,proc,sys,dev,l,rw,new}
@@ -165,24 +198,34 @@ build_kernel() { # VERSION: from the packages to what QEMU boots
 		*) cat "$m" ;;
 		esac >"$new/initrd/m/$(printf %02d $n).ko"
 	done
-	cp "$vm/guest/usr/bin/busybox" "$new/initrd/bin/"
+	cp "$busybox" "$new/initrd/bin/"
 	(cd "$new/initrd" && find . | "$vm/guest/usr/bin/busybox" cpio -o -H newc 2>/dev/null) >"$new/initrd.cpio"
 	rm -r "$new/initrd" "$new/order"
 }
 
 for part in "$@"; do
-	[ "$part" = guest ] || [ "$part" = qemu ] || have guest || set -- guest "$@" # kernels need its tools
+	case $part in # kernels need these tools
+	[5-9]*-*) set -- guest "root-${part#*-}" "$@" ;;
+	[5-9]*) set -- guest "$@" ;;
+	esac
 done
 for part in "$@"; do
 	! have "$part" || continue
-	lists
+	case $part in
+	cc-* | root-* | [5-9]*-*) arch_select "${part#*-}" ;;
+	*) arch_select amd64 ;;
+	esac || die "no part of the test machine is called '$part'"
+	if [[ $part == cc-* ]]; then lists amd64; else lists "$arch"; fi
 	rm -rf "$new"
 	mkdir "$new"
 	case $part in
-	qemu) make_qemu ;;
+	qemu) make_qemu qemu qemu-system-x86 seabios ;;
+	qemu-cross) make_qemu qemu-cross qemu-system-{arm,ppc} ;;
+	cc-*) make_tools "$part" {gcc-12,cpp-12,binutils}"-$arch_triplet" {libgcc-12-dev,libgcc-s1}"-$arch-cross" ;;
+	root-*) make_root "$part" "${arch_packages[@]}" ;;
 	guest) make_tools guest busybox-static kmod libkmod2 zstd e2fsprogs libext2fs2 libcom-err2 libss2 ;;
 	nfs) make_tools nfs nfs-common nfs-kernel-server libnfsidmap1 libevent-core-2.1-7 libwrap0 keyutils ;;
-	[5-9] | [5-9].*) make_kernel "$part" ;;
+	[5-9] | [5-9][.-]*) make_kernel "$part" ;;
 	*) die "no part of the test machine is called '$part'" ;;
 	esac
 done
