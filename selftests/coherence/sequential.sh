@@ -14,6 +14,7 @@
 cluster_start
 cluster_mount a
 cluster_mount b
-tap_from "$T_PROGS/coherence" --rounds "${T_ROUNDS-$(long "$(by_kernel 60 40 20)" 1000)}" "$T_DIR/a" "$T_DIR/b"
+read -ra checks <<<"${T_CHECKS-}" # all by default
+tap_from "$T_PROGS/coherence" --rounds "${T_ROUNDS-$(long "$(by_kernel 60 40 20)" 1000)}" "$T_DIR/a" "$T_DIR/b" "${checks[@]}"
 cluster_end
 done_testing

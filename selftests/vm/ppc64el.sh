@@ -1,0 +1,16 @@
+#!/bin/bash
+# ppc64el with 64 KiB pages: the mount, data and coherence cases.
+# lane: vm
+# timeout: 3600
+# parallel: yes
+# net: host
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/lib/vm.sh
+. "$T_TOP/selftests/lib/vm.sh"
+# shellcheck source=selftests/lib/arch/vm_cross.sh
+. "$T_TOP/selftests/lib/arch/vm_cross.sh"
+vm_cross_cases ppc64el
+done_testing
