@@ -5,10 +5,12 @@
 #include "base/log.h"
 #include "client/cache/memo.h"
 #include "client/fs/async.h"
+#include "client/fs/busy_dirs.h"
 #include "client/fs/intents.h"
 #include "client/fs/lockstate.h"
 #include "client/fs/orphans.h"
 
+#include <claudefs/wire_listing.h>
 #include <claudefs/wire_volume.h>
 
 /* ---- errors and requests ---- */
@@ -265,8 +267,14 @@ void cfs_op_changed_dir(struct cfs_client *c, uint64_t dir, const struct cfs_att
 		cfs_op_changed_attr(c, dirattr, CFS_V_ATTR, since, &ttl);
 		return;
 	}
-	cfs_client_note(c, CFS_BRK_DIRATTR, dir, 0, NULL, 0);
+	const uint64_t checked = cfs_breaks_gen(&c->breaks);
+	const bool has_access = dirattr && (valid & CFS_V_ACCESS) && cfs_attr_ino(dirattr) == dir &&
+				!cfs_breaks_attr(&c->breaks, since, dir, dir);
+	const uint64_t noted = cfs_client_note(c, CFS_BRK_DIRATTR, dir, 0, NULL, 0);
+
 	cfs_dcache_drop_attr(c->dcache, dir);
+	if (has_access && noted == checked + 1) /* else a recall may have come in between */
+		cfs_busy_dirs_put(c, dirattr, noted);
 }
 
 void cfs_op_overlay(struct cfs_client *c, struct cfs_attr *attr)

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* parts.c - see parts.h. */
+#include "client/fs/busy_dirs.h"
 #include "client/fs/parts.h"
 
 #include "client/cache/memo.h"
@@ -62,7 +63,7 @@ static int create_modules(struct cfs_client *c)
 	    cfs_fhtab_create(&fs->fhtab) || cfs_orphans_create(c, &fs->orphans) ||
 	    cfs_locallocks_create(c, &fs->locallocks) || cfs_owed_locks_create(&fs->owed) ||
 	    cfs_statfs_cache_create(&fs->statfs) || cfs_ahead_create(&fs->ahead) ||
-	    cfs_statahead_create(&fs->statahead) ||
+	    cfs_statahead_create(&fs->statahead) || cfs_busy_dirs_create(&fs->busy_dirs) ||
 	    cfs_memo_create(c->o.cache_entries * MEMO_BYTES_PER_ENTRY, &fs->memo))
 		return -ENOMEM;
 	return c->o.nowsync ? cfs_intents_create(c, &fs->intents) : 0;
@@ -146,6 +147,7 @@ void cfs_fs_destroy(struct cfs_client *c)
 	cfs_prefetch_destroy(fs->prefetch);
 	cfs_ahead_destroy(fs->ahead);
 	cfs_statahead_destroy(fs->statahead);
+	cfs_busy_dirs_destroy(fs->busy_dirs);
 	cfs_memo_destroy(fs->memo);
 	cfs_client_free(c);
 	free(fs);

@@ -21,6 +21,7 @@ struct cfs_fs {
 	struct cfs_prefetch *prefetch; /* atomic; NULL: directories are not fetched whole */
 	struct cfs_ahead *ahead;
 	struct cfs_statahead *statahead;
+	struct cfs_busy_dirs *busy_dirs;
 	struct cfs_memo *memo;
 	struct cfs_fhtab *fhtab; /* the open files that the front end has */
 	bool has_syncfs; /* the front end passes on syncfs(2) and waits for the unmount */

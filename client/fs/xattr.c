@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* xattr.c - extended attributes. Flags in the attributes often show that they are absent. */
+#include "client/fs/busy_dirs.h"
 #include "client/fs/fs.h"
 #include "client/fs/removed.h"
 
@@ -13,7 +14,8 @@ static bool known_absent(struct cfs_client *c, uint64_t ino, const char *name)
 		flag = CFS_IF_CAPS;
 	else if (name && !strncmp(name, "system.posix_acl_", 17))
 		flag = CFS_IF_ACL;
-	if (!cfs_op_ttl(c, ino).until_ns || !cfs_dcache_attr(c->dcache, ino, &attr))
+	if (!cfs_op_ttl(c, ino).until_ns ||
+	    !(cfs_dcache_attr(c->dcache, ino, &attr) || cfs_busy_dirs_get(c, ino, &attr)))
 		return false;
 	if (cfs_le32_to_cpu(attr.flags) & flag)
 		return false;

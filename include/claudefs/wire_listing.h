@@ -18,4 +18,10 @@
  */
 #define CFS_BRK_ABSENT 0x10000u
 
+/*
+ * MKNODE, LINK and UNLINK, instead of CFS_V_DIRATTR: the mode, owner and flags of `dirattr` may be
+ * kept. Their change is recalled with CFS_BRK_ATTR, but that of the other fields is not.
+ */
+#define CFS_V_ACCESS 128u
+
 #endif

@@ -9,6 +9,9 @@ from collections.abc import Callable
 
 FS_IOC_GETFLAGS = 0x80086601
 BLOCK = 1 << 16
+ACCESS_ACL = "system.posix_acl_access"
+# u::rwx,u:1002:r-x,g::rwx,m::rwx,o::rwx
+DENY_1002 = struct.pack("<I" + "HHi" * 5, 2, 1, 7, -1, 2, 5, 1002, 4, 7, -1, 16, 7, -1, 32, 7, -1)
 
 
 def result(call: Callable[..., object], *args: object) -> object:
@@ -168,7 +171,31 @@ def storm(writer: str, reader: str) -> None:
                     check(late[-1])
 
 
+def rivals(one: str, other: str, count: str) -> None:
+    """Two mounts create files in turns, as a user who does not own the directory."""
+    os.seteuid(1002)
+    for i in range(int(count)):
+        for number, top in enumerate((one, other)):
+            os.close(os.open(f"{top}/{count}.{i}.{number}", os.O_CREAT | os.O_WRONLY))
+    os.seteuid(0)
+
+
+def rivals_see_changes(one: str, other: str) -> None:
+    for round_ in range(4):
+        rivals(one, other, str(20 + round_))
+        assert os.stat(one).st_mtime_ns == os.stat(other).st_mtime_ns, "outdated times"
+        if round_ % 2:
+            os.chmod(other, 0o755)
+        else:
+            os.setxattr(other, ACCESS_ACL, DENY_1002)
+        os.seteuid(1002)
+        assert result(os.mkdir, f"{one}/denied") == "EACCES", "outdated permissions"
+        os.seteuid(0)
+        result(os.removexattr, other, ACCESS_ACL)
+        os.chmod(other, 0o777)
+
+
 COMMANDS: dict[str, Callable[..., None]] = {
-    f.__name__: f for f in (describe, changes, fill, scan, walk, storm)
+    f.__name__: f for f in (describe, changes, fill, scan, walk, storm, rivals, rivals_see_changes)
 }
 COMMANDS[sys.argv[1]](*sys.argv[2:])

@@ -71,6 +71,13 @@ try "the changes of a mount with nowsync are seen" probe changes a/one b/one
 try "and those of a plain mount" probe changes b/two a/two
 try "changes in a recall storm are seen" probe storm b/storm a/storm
 
+cluster_mount c
+mkdir -m 777 b/shared
+probe rivals b/shared c/shared 30
+asks_at_most 900 "300 creates beside another mount's cost two requests each" \
+	b probe rivals b/shared c/shared 300
+try "such a mount sees the directory's times and permissions" probe rivals_see_changes b/shared c/shared
+
 list_deleted() (cd b/project/.snap/first/pkg && ls && rmdir "$T_DIR/a/project/.snap/first" && ls)
 is_stale() { [[ $(list_deleted 2>&1) = *one.py*"Stale file handle" ]]; }
 try "a deleted snapshot cannot be listed again" is_stale

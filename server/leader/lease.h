@@ -33,6 +33,7 @@ enum cfs_dir_part {
 	CFS_DIR_ABSENT = 2,  /* absent names */
 	CFS_DIR_FILES = 4,   /* entries and attributes of non-directories */
 	CFS_DIR_SUBDIRS = 8, /* entries of directories */
+	CFS_DIR_ACCESS = 16, /* its mode, owner and ACLs, without the other attributes */
 	CFS_DIR_NAMES = CFS_DIR_ABSENT | CFS_DIR_FILES | CFS_DIR_SUBDIRS,
 	CFS_DIR_ALL = CFS_DIR_ATTR | CFS_DIR_NAMES,
 };
@@ -79,7 +80,7 @@ struct cfs_lease {
 	uint8_t mode;	   /* enum cfs_lease_mode; as the holder may still believe */
 	uint8_t keep;	   /* while breaking: the least that these recalls leave */
 	uint8_t open : 1;
-	uint8_t lacks : 4; /* enum cfs_dir_part: what the holder cannot have cached */
+	uint8_t lacks : 5; /* enum cfs_dir_part: what the holder cannot have cached */
 	uint8_t told : 1, policy : 7; /* the CFS_V_LIMITED and CFS_V_TRASH of an exclusive lease */
 	uint32_t volume_hash, conversions; /* of its inode, as a barrier found it after so many */
 };

@@ -172,7 +172,7 @@ static unsigned changed_parts(const struct shard_op *op, const struct cfs_fp_bre
 			      uint32_t flags)
 {
 	if (flags == CFS_BRK_ATTR)
-		return fb->ino == obj->ino ? CFS_DIR_ATTR : CFS_DIR_FILES;
+		return fb->ino == obj->ino ? CFS_DIR_ATTR | CFS_DIR_ACCESS : CFS_DIR_FILES;
 	if (flags != (CFS_BRK_NAME | CFS_BRK_DIRATTR) || cfs_ino_is_view(obj->ino))
 		return CFS_DIR_ALL;
 	switch (op->opcode) {
@@ -485,7 +485,7 @@ static void item_done(struct cfs_shard *s, struct shard_brk *b, const struct cfs
 	if (flags & CFS_BRK_DIR) {
 		l = cfs_lease_get(&s->leases, &b->sess->leases, dir);
 		if (l && l->breaking && (flags & CFS_BRK_ABSENT) && (how & CFS_BRKR_KEPT)) {
-			l->lacks |= CFS_DIR_ATTR | CFS_DIR_ABSENT;
+			l->lacks |= CFS_DIR_ATTR | CFS_DIR_ACCESS | CFS_DIR_ABSENT;
 			cfs_lease_break_end(&s->leases, l, CFS_LEASE_SHARED, l->open);
 		} else if (l && l->breaking) {
 			cfs_lease_break_end(&s->leases, l, CFS_LEASE_NONE, false);
@@ -494,7 +494,7 @@ static void item_done(struct cfs_shard *s, struct shard_brk *b, const struct cfs
 		/* the request still holds the directory's key, so the attributes have not been granted again */
 		l = cfs_lease_get(&s->leases, &b->sess->leases, dir);
 		if (l && l->mode == CFS_LEASE_SHARED && b->op->n_keys && cfs_lease_storm(l->obj, s->now_ns))
-			l->lacks |= CFS_DIR_ATTR;
+			l->lacks |= flags & CFS_BRK_ATTR && ino == dir ? CFS_DIR_ATTR | CFS_DIR_ACCESS : CFS_DIR_ATTR;
 	}
 	if (flags & (CFS_BRK_DATA | CFS_BRK_UNLINK)) {
 		l = cfs_lease_get(&s->leases, &b->sess->leases, ino);

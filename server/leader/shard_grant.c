@@ -15,6 +15,7 @@
 #include "server/leader/shard_volume.h"
 
 #include <claudefs/wire_intent.h>
+#include <claudefs/wire_listing.h>
 #include <sys/stat.h>
 
 /* Whether a storm lets the lease cover `parts` of a directory, or with 0 a file. */
@@ -46,7 +47,7 @@ static struct cfs_lease *hold_shared(struct cfs_shard *s, struct shard_sess *ses
 		return l;
 	l = cfs_lease_grant(&s->leases, &sess->leases, ino, parts != 0, CFS_LEASE_SHARED, false);
 	if (l && cfs_lease_storm(obj, s->now_ns))
-		l->lacks = CFS_DIR_ALL;
+		l->lacks = CFS_DIR_ALL | CFS_DIR_ACCESS;
 	return l;
 }
 
@@ -122,9 +123,15 @@ uint32_t grant_name(struct cfs_shard *s, struct shard_sess *sess, uint64_t dir, 
 }
 
 /* ---- replies of mutations ---------------------------------------------------------------------- */
-static uint32_t grant_dirattr(struct cfs_shard *s, struct shard_op *op, const struct cfs_make_rep *rep)
+/* `op` holds the directory's key, so no change of its permissions is under way. */
+static uint32_t grant_dirattr(struct cfs_shard *s, struct shard_op *op, const struct cfs_attr *dirattr)
 {
-	return rep->dirattr.ino && grant_attr(s, op->sess, &rep->dirattr, true, op) ? CFS_V_DIRATTR : 0;
+	const uint64_t dir = cfs_le64_to_cpu(dirattr->ino);
+
+	if (grant_attr(s, op->sess, dirattr, true, op))
+		return CFS_V_DIRATTR;
+	return dir && op->n_keys && cfs_lease_is_rival(&op->sess->leases, dir, s->now_ns) &&
+	       grant_dir(s, op->sess, dir, CFS_DIR_ACCESS) ? CFS_V_ACCESS : 0;
 }
 
 static void reply_mknode(struct cfs_shard *s, struct shard_op *op, bool replay, struct cfs_make_rep *rep)
@@ -155,7 +162,7 @@ static void reply_mknode(struct cfs_shard *s, struct shard_op *op, bool replay, 
 		if (name && !(cfs_le32_to_cpu(req.flags) & CFS_MK_TMPFILE))
 			valid |= grant_name(s, op->sess, cfs_le64_to_cpu(req.dir), name,
 					    cfs_le32_to_cpu(req.name_len), entry_part(rep->entry.attr.mode), op);
-		valid |= grant_attr(s, op->sess, &rep->entry.attr, true, op) | grant_dirattr(s, op, rep);
+		valid |= grant_attr(s, op->sess, &rep->entry.attr, true, op) | grant_dirattr(s, op, &rep->dirattr);
 	}
 	rep->entry.valid = cfs_cpu_to_le32(valid | quota_lease_bits(s, op->sess, ino));
 	rep->entry.lease = cfs_cpu_to_le32(lease_held(s, op->sess, ino));
@@ -173,7 +180,7 @@ static void reply_link(struct cfs_shard *s, struct shard_op *op, bool replay, st
 	name = cfs_take(&cur, cfs_le32_to_cpu(req.name_len), "name");
 	if (!replay && name)
 		valid = grant_name(s, op->sess, cfs_le64_to_cpu(req.dir), name, cfs_le32_to_cpu(req.name_len), CFS_DIR_FILES, op) |
-			grant_attr(s, op->sess, &rep->entry.attr, true, op) | grant_dirattr(s, op, rep);
+			grant_attr(s, op->sess, &rep->entry.attr, true, op) | grant_dirattr(s, op, &rep->dirattr);
 	rep->entry.valid = cfs_cpu_to_le32(valid);
 	rep->entry.lease = cfs_cpu_to_le32(lease_held(s, op->sess, cfs_le64_to_cpu(rep->entry.attr.ino)));
 }
@@ -194,8 +201,7 @@ static void reply_unlink(struct cfs_shard *s, struct shard_op *op, bool replay, 
 			valid |= grant_attr(s, op->sess, &rep->attr, false, op);
 		else if (op->victim)	/* not so a snapshot, whose leases are recalled later */
 			valid |= lease_gone(s, op, cfs_le64_to_cpu(rep->attr.ino));
-		if (grant_attr(s, op->sess, &rep->dirattr, true, op))
-			valid |= CFS_V_DIRATTR;
+		valid |= grant_dirattr(s, op, &rep->dirattr);
 	}
 	rep->valid = cfs_cpu_to_le32(valid);
 }

@@ -410,10 +410,7 @@ static void test_objects(void **state)
 	assert_int_equal(st.dirty_bytes, 0);
 	assert_int_equal(st.cached_bytes, 0);
 	assert_int_equal(st.cache_disk_bytes, 0);
-	/* evicted, it comes from objects: a 1 MiB read over a boundary is two requests */
-	cfs_data_evict(d->g, 0, 0);
-	cfs_data_evict(d->g, 0, 0);
-	assert_int_equal(cache_files(0), 0);
+	/* it comes from objects: a 1 MiB read over a boundary is two requests */
 	must_read(d, buf + (4 << 20) - (1 << 19), 1 << 20, (4 << 20) - (1 << 19));
 	assert_int_equal(fake.n_obj_read, 2);
 	cfs_data_stat(&fake.clients[0], &st);

@@ -16,6 +16,7 @@
 #include "server/leader/lease.h"
 
 #include <claudefs/wire_intent.h>
+#include <claudefs/wire_listing.h>
 #include <errno.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -170,13 +171,16 @@ static void rivals_do_not_recall_each_other(void **state)
 		client_create(t->b, ROOT, name, REG, 0, &rep);
 		if (i > 2) {
 			assert_int_equal(recalled, 0);
-			assert_int_equal(cfs_le32_to_cpu(rep.valid), BOTH);
+			assert_int_equal(cfs_le32_to_cpu(rep.valid), BOTH | CFS_V_ACCESS);
 			assert_int_equal(getattr(t->b), 0);
 			assert_int_equal(lookup(t->b, "absent"), 0);
 			assert_int_equal(lookup(t->b, "sub"), BOTH);
 		}
 		fake_clock_advance_ms(&t->w->clock, 20);
 	}
+	assert_int_equal(change(t, CFS_OP_SETATTR, body_chmod(t->buf, ROOT, 0700), 0),
+			 CFS_BRK_ATTR);
+	assert_int_equal(change(t, CFS_OP_SETATTR, body_chmod(t->buf, ROOT, 0755), 0), 0);
 	assert_int_equal(getattr(t->c), CFS_V_ATTR);
 	fake_clock_advance_ms(&t->w->clock, CFS_RIVAL_NS / CFS_NSEC_PER_MSEC);
 	assert_int_equal(getattr(t->b), CFS_V_ATTR);
