@@ -41,7 +41,8 @@ class SharedFile:
         self.model[off : off + len(data)] = data
 
     def write(self, turns):
-        for self.turn in range(self.turn + 1, self.turn + 1 + turns):
+        for _ in range(turns):
+            self.turn += 1
             for rank, fd in enumerate(self.fds):
                 interleaved = self.turn * len(self.fds) + rank
                 index = rank * self.region + self.turn if self.region else interleaved
@@ -92,8 +93,8 @@ def disturb(file):
     path, size = f"{mount}/{file.name}", len(file.model)
     off = max(0, size - rng.randrange(1, 8 * file.record))
     data = rng.randbytes(rng.randrange(1, 2 * file.record))
-    call = rng.choice((*"stat fstat scandir seek read pread map overwrite append truncate".split(),
-                       *"copy snapshot rename fsync".split()))
+    call = rng.choice(("stat", "fstat", "scandir", "seek", "read", "pread", "map", "overwrite",
+                       "append", "truncate", "copy", "snapshot", "rename", "fsync"))
     print("#", call, "on", mount, off, len(data))
     fd = rng.choice(file.fds)
     if call == "stat":
