@@ -197,6 +197,8 @@ bool cfs_data_set_times(struct cfs_data *d, const struct cfs_time *mtime);
 bool cfs_data_attr(struct cfs_data *d, struct cfs_attr *attr);
 /* the same for CB_ASK. As long as we hold the file nobody else can keep its attributes: it is idle soon after it was closed then */
 bool cfs_data_ask(struct cfs_data *d, struct cfs_attr *attr);
+/* After the answer. If another client seems to scan closed files, their exclusive leases become shared. May send requests. */
+void cfs_data_answered(struct cfs_data *d);
 /* Gives up the unused part of its quota allowance. Returns the ceiling that it keeps, or 0 */
 uint64_t cfs_data_trim(struct cfs_data *d);
 /* Would the trash keep it? Known only under the exclusive lease */

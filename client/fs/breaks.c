@@ -534,9 +534,12 @@ static void handle_ask(struct cfs_client *c, void *arg)
 			rep.ctime = attr.ctime;
 			rep.known = cfs_cpu_to_le32(1);
 		}
-		cfs_data_put(d);
 	}
 	cfs_session_answer(j->m, j->conn_gen, &j->hdr, 0, &rep, sizeof(rep));
+	if (d && !j->trim)
+		cfs_data_answered(d);
+	if (d)
+		cfs_data_put(d);
 	free_job(c, j);
 }
 

@@ -78,6 +78,19 @@ asks_at_most 900 "300 creates beside another mount's cost two requests each" \
 	b probe rivals b/shared c/shared 300
 try "such a mount sees the directory's times and permissions" probe rivals_see_changes b/shared c/shared
 
+cluster_mount writer
+mkdir writer/output
+for i in {1..200}; do echo result >writer/output/$i; done
+claudefs sync writer
+sleep 1 # the files must be idle for so long
+stat c/output/{1..4} >/dev/null
+has_returned() { requests writer | grep -q lease_return; }
+wait_for 30 has_returned
+asks_at_most 40 "a scan of files that another mount has just written is batched" c ls -l c/output
+
+cluster_umount writer
+cluster_umount c
+
 list_deleted() (cd b/project/.snap/first/pkg && ls && rmdir "$T_DIR/a/project/.snap/first" && ls)
 is_stale() { [[ $(list_deleted 2>&1) = *one.py*"Stale file handle" ]]; }
 try "a deleted snapshot cannot be listed again" is_stale

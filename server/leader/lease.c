@@ -256,6 +256,8 @@ void cfs_lease_note_change(struct cfs_lease_obj *dir, struct cfs_lease_owner *o,
 {
 	if (!cfs_lease_storm(dir, now_ns) || !dir->dir)
 		return;
+	if (o->scanned_dir == dir->ino)
+		o->scanned_dir = 0;
 	if (o->changed_dir != dir->ino) {
 		o->rival_ns = 0;
 	} else if (dir->writer != session && now_ns - o->changed_ns < CFS_RIVAL_NS) {
@@ -265,6 +267,21 @@ void cfs_lease_note_change(struct cfs_lease_obj *dir, struct cfs_lease_owner *o,
 	o->changed_dir = dir->ino;
 	o->changed_ns = now_ns;
 	dir->writer = session;
+}
+
+void cfs_lease_note_miss(const struct cfs_lease_obj *dir, struct cfs_lease_owner *o, uint64_t now_ns)
+{
+	if (!(cfs_lease_withheld(dir, o, now_ns) & ~CFS_DIR_ABSENT))
+		return;
+	if (o->scanned_dir != dir->ino || now_ns - o->scan_ns > CFS_SCAN_WINDOW_NS) {
+		o->scanned_dir = dir->ino;
+		o->scan_ns = now_ns;
+		o->misses = o->recalls_left = 0;
+	}
+	if (++o->misses == CFS_SCAN_MISSES) {
+		o->misses = 0;
+		o->recalls_left = CFS_SCAN_RECALLS;
+	}
 }
 
 static void set_contended(struct cfs_lease_obj *obj, uint64_t now_ns)

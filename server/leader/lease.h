@@ -22,6 +22,9 @@
 #define CFS_STORM_WINDOW_NS  CFS_NSEC_PER_SEC /* ... within this, and nothing is granted ... */
 #define CFS_STORM_QUIET_NS   CFS_NSEC_PER_SEC /* ... for this long */
 #define CFS_RIVAL_NS         (100 * CFS_NSEC_PER_MSEC) /* see cfs_lease_note_change() */
+#define CFS_SCAN_MISSES      32u /* see cfs_lease_note_miss() */
+#define CFS_SCAN_WINDOW_NS   (2 * CFS_NSEC_PER_SEC)
+#define CFS_SCAN_RECALLS     512u
 #define CFS_CONTEND_PASSES   4u		/* an exclusive lease goes to another session more often than this ... */
 #define CFS_CONTEND_WAIT_MS  100u	/* (once more for each time that it was waited for so long) */
 #define CFS_CONTEND_WINDOW_MS 5000u	/* ... within this, and the file is contended (each may take a while) ... */
@@ -43,6 +46,8 @@ struct cfs_lease_owner {
 	struct cfs_list leases; /* struct cfs_lease.owner_link */
 	uint64_t n, dirs, delegations;
 	uint64_t changed_dir, changed_ns; /* its last change of a name in a storm */
+	uint64_t scanned_dir, scan_ns; /* where and since when its misses are counted */
+	uint32_t misses, recalls_left;
 	uint64_t rival_ns; /* it is a rival in that directory until then */
 	bool collects; /* CFS_HELLO_COLLECTS: its files stay in `written` after the exclusive lease */
 };
@@ -162,10 +167,22 @@ static inline bool cfs_lease_is_rival(const struct cfs_lease_owner *o, uint64_t 
 {
 	return o->changed_dir == dir && now_ns < o->rival_ns;
 }
-/* The parts of a directory that nobody is granted now. The attributes are not among them: every path walk needs them. */
-static inline unsigned cfs_lease_withheld(const struct cfs_lease_obj *obj, uint64_t now_ns)
+/*
+ * A storm kept a session from caching an entry of this directory, or its attributes. After CFS_SCAN_MISSES of these within
+ * CFS_SCAN_WINDOW_NS the session is scanning, and its requests cost more than recalls would. It is then granted entries until it
+ * has had CFS_SCAN_RECALLS recalls of them, or changes the directory.
+ */
+void cfs_lease_note_miss(const struct cfs_lease_obj *dir, struct cfs_lease_owner *o, uint64_t now_ns);
+static inline bool cfs_lease_is_scanning(const struct cfs_lease_owner *o, uint64_t dir)
 {
-	return cfs_lease_storm(obj, now_ns) ? obj->stormy & CFS_DIR_NAMES : 0;
+	return o->scanned_dir == dir && o->recalls_left;
+}
+/* The parts of a directory that a session is not granted now. The attributes are not among them: every path walk needs them. */
+static inline unsigned cfs_lease_withheld(const struct cfs_lease_obj *obj, const struct cfs_lease_owner *o, uint64_t now_ns)
+{
+	if (!cfs_lease_storm(obj, now_ns))
+		return 0;
+	return obj->stormy & (cfs_lease_is_scanning(o, obj->ino) ? CFS_DIR_ABSENT : CFS_DIR_NAMES);
 }
 /*
  * Contended files (docs/internals/leases.md). note_writer: `session` gets the exclusive lease, which it has waited for, or writes without: was it another one before?

@@ -194,7 +194,7 @@ static unsigned changed_parts(const struct shard_op *op, const struct cfs_fp_bre
  */
 static uint32_t narrow(const struct cfs_shard *s, const struct cfs_lease *l, unsigned cached, uint32_t flags)
 {
-	const unsigned withheld = cached & cfs_lease_withheld(l->obj, s->now_ns);
+	const unsigned withheld = cached & cfs_lease_withheld(l->obj, l->owner, s->now_ns);
 
 	if (withheld & ~CFS_DIR_ABSENT)
 		return CFS_BRK_DIR;
@@ -275,6 +275,8 @@ static int item_add_all(struct cfs_shard *s, struct shard_op *op, unsigned i, co
 		rc = item_add(s, op, i, fb, l, partial ? narrow(s, l, changed & ~l->lacks, flags) : flags);
 		if (rc)
 			break;
+		if (cfs_lease_is_scanning(l->owner, ino))
+			l->owner->recalls_left--;
 	}
 	return rc;
 }

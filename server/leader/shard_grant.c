@@ -19,9 +19,9 @@
 #include <sys/stat.h>
 
 /* Whether a storm lets the lease cover `parts` of a directory, or with 0 a file. */
-static bool storm_allows(const struct cfs_shard *s, const struct cfs_lease_obj *obj, unsigned parts)
+static bool storm_allows(const struct cfs_shard *s, const struct shard_sess *sess, const struct cfs_lease_obj *obj, unsigned parts)
 {
-	return parts ? !(cfs_lease_withheld(obj, s->now_ns) & parts) : !cfs_lease_storm(obj, s->now_ns);
+	return parts ? !(cfs_lease_withheld(obj, &sess->leases, s->now_ns) & parts) : !cfs_lease_storm(obj, s->now_ns);
 }
 
 /* The holder may cache these parts from now on. Without a storm nobody keeps track of them. */
@@ -36,7 +36,7 @@ static struct cfs_lease *hold_shared(struct cfs_shard *s, struct shard_sess *ses
 	struct cfs_lease *l = cfs_lease_get(&s->leases, &sess->leases, ino);
 	const struct cfs_lease_obj *obj = l ? l->obj : cfs_lease_obj(&s->leases, ino);
 
-	if (!storm_allows(s, obj, parts) || (obj && obj->excl && obj->excl != l) || barrier_withholds(s, ino, CFS_LEASE_SHARED))
+	if (!storm_allows(s, sess, obj, parts) || (obj && obj->excl && obj->excl != l) || barrier_withholds(s, ino, CFS_LEASE_SHARED))
 		return NULL;
 	if (l ? l->breaking : !confine_covers(s, sess, ino)) /* recalls tell names */
 		return NULL;
@@ -97,7 +97,7 @@ uint32_t grant_attr(struct cfs_shard *s, struct shard_sess *sess, const struct c
 		return 0;
 	if (!may_grant) {
 		l = cfs_lease_get(&s->leases, &sess->leases, governor ? governor : ino);
-		if (!l || !l->mode || l->breaking || !storm_allows(s, l->obj, parts))
+		if (!l || !l->mode || l->breaking || !storm_allows(s, sess, l->obj, parts))
 			return 0;
 		cover(s, l, parts);
 		return CFS_V_ATTR;

@@ -49,6 +49,8 @@ static uint32_t patch_lookup(struct cfs_shard *s, struct shard_sess *sess, const
 		junction_show_attr(sess, &rep->attr);
 		valid |= grant_attr(s, sess, &rep->attr, true, NULL);
 		rep->lease = cfs_cpu_to_le32(lease_held(s, sess, ino));
+		if (!(valid & CFS_V_ENTRY))
+			cfs_lease_note_miss(cfs_lease_obj(&s->leases, cfs_le64_to_cpu(req.dir)), &sess->leases, s->now_ns);
 	}
 	rep->valid = cfs_cpu_to_le32(valid);
 	return len;
@@ -65,7 +67,7 @@ static void patch_readdir(struct cfs_shard *s, struct shard_sess *sess, const st
 
 	memcpy(&req, msg->body, sizeof(req));
 	dir = cfs_le64_to_cpu(req.dir);
-	withheld = cfs_lease_withheld(cfs_lease_obj(&s->leases, dir), s->now_ns);
+	withheld = cfs_lease_withheld(cfs_lease_obj(&s->leases, dir), &sess->leases, s->now_ns);
 	held = withheld != CFS_DIR_NAMES && grant_dir(s, sess, dir, CFS_DIR_NAMES & ~withheld) &&
 	       !keys_busy(s, dir, CFS_FP_ALL_NAMES, NULL);
 	quiet = !keys_busy(s, dir, 0, NULL); /* who changes names has the directory's key, too */

@@ -38,6 +38,7 @@
 #define BATCH		256u
 #define EXCL_IDLE_MS	60000u
 #define ASKED_IDLE_MS	1000u
+#define SCAN_ASKS	4u		/* questions about idle files that suggest a scan */
 #define CROWDED_IDLE_MS	1000u		/* what is used again at once stays, however many there are */
 #define SAMPLE		1024u		/* files whose age tells that of all */
 #define IDLE_LOOKS	65536u		/* with each heartbeat: to look at all of very many takes longer than their leases are worth */
@@ -529,7 +530,10 @@ static bool is_idle(struct cfs_data *d, uint32_t idle_ms, unsigned *ret_to)
 	*ret_to = d->lease.kept || unused_ms >= idle_ms ? CFS_LEASE_NONE : CFS_LEASE_SHARED;
 	if (*ret_to == CFS_LEASE_NONE)
 		return d->lease.kept || d->lease.mode != CFS_LEASE_NONE;
-	return d->lease.mode == CFS_LEASE_EXCL && unused_ms >= (d->lease.asked ? ASKED_IDLE_MS : EXCL_IDLE_MS);
+	const bool wanted = d->lease.asked ||
+			    cfs_data_now_ms() < __atomic_load_n(&cfs_data_queue_of(d->g, d->ino)->scanned_ms, __ATOMIC_RELAXED);
+
+	return d->lease.mode == CFS_LEASE_EXCL && unused_ms >= (wanted ? ASKED_IDLE_MS : EXCL_IDLE_MS);
 }
 
 static void return_leases(struct cfs_data_ctx *g, struct cfs_data **v, const uint8_t *to, unsigned n)
@@ -651,6 +655,30 @@ static unsigned give_back_idle(struct cfs_data_queue *q, uint32_t idle_ms, unsig
 	return (from + i) % CFS_DATA_SHARDS;
 }
 
+static void continue_idle(struct cfs_data_queue *q, uint32_t idle_ms)
+{
+	const unsigned from = __atomic_load_n(&q->idle_shard, __ATOMIC_RELAXED);
+
+	__atomic_store_n(&q->idle_shard, give_back_idle(q, idle_ms, from, IDLE_LOOKS), __ATOMIC_RELAXED);
+}
+
+void cfs_data_answered(struct cfs_data *d)
+{
+	struct cfs_data_queue *q = cfs_data_queue_of(d->g, d->ino);
+	unsigned to;
+	bool idle;
+
+	pthread_mutex_lock(&d->lock);
+	idle = is_idle(d, UINT32_MAX, &to);
+	pthread_mutex_unlock(&d->lock);
+	if (!idle || __atomic_add_fetch(&q->idle_asks, 1, __ATOMIC_RELAXED) % SCAN_ASKS ||
+	    __atomic_exchange_n(&q->yielding, true, __ATOMIC_ACQUIRE))
+		return;
+	__atomic_store_n(&q->scanned_ms, cfs_data_now_ms() + ASKED_IDLE_MS, __ATOMIC_RELAXED);
+	continue_idle(q, UINT32_MAX);
+	__atomic_store_n(&q->yielding, false, __ATOMIC_RELEASE);
+}
+
 void cfs_data_idle(struct cfs_client *c, uint32_t mds, uint32_t idle_ms)
 {
 	struct cfs_data_ctx *g = cfs_data_ctx_of(c);
@@ -663,7 +691,7 @@ void cfs_data_idle(struct cfs_client *c, uint32_t mds, uint32_t idle_ms)
 	if (q->n_dirty || __atomic_load_n(&g->n_inodes, __ATOMIC_RELAXED) > g->p.inodes / 2)
 		g->start_queue(q);
 	pthread_mutex_unlock(&g->list_lock);
-	q->idle_shard = give_back_idle(q, idle_ms, q->idle_shard, IDLE_LOOKS);
+	continue_idle(q, idle_ms);
 	cfs_local_idle(g->local);
 	cfs_slabs_idle(g->store.slabs);
 }

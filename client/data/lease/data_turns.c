@@ -5,7 +5,8 @@
  * Without turns, each read would take the lease from the writer and each write from the reader, and
  * `tail -f` would never reach the end of the file. So a writer that wrote during a reader's recall
  * leaves that reader time to finish, and then defers the next such recall while it keeps writing.
- * Both periods are multiples of what the hand-over took. They affect only performance.
+ * Both periods are multiples of what the hand-over took. They affect only performance. With several
+ * writers there are no turns: each would delay all the others.
  */
 #include "client/data/data_i.h"
 
@@ -18,6 +19,7 @@
 #define READERS_TURN_MAX_NS (50 * CFS_NSEC_PER_MSEC)
 #define WRITERS_TURN_FACTOR 6u /* of the time without the lease, so the writer loses a seventh */
 #define WRITERS_TURN_MAX_NS (250 * CFS_NSEC_PER_MSEC)
+#define RIVALS_NS CFS_NSEC_PER_SEC
 
 static void wait_until(struct cfs_data *d, uint64_t now_ns, uint64_t until_ns)
 {
@@ -32,8 +34,10 @@ void cfs_data_turn_given(struct cfs_data *d, uint64_t since_ns, uint32_t writes_
 	const bool busy =
 		turn->deferred || d->pages.n_writing || d->pages.writes_begun != writes_begun;
 
-	*turn = (struct cfs_data_turn){ .lowered_ns = 0 };
-	if (!busy || d->lease.mode != CFS_LEASE_SHARED)
+	*turn = (struct cfs_data_turn){ .rivals_ns = turn->rivals_ns };
+	if (d->lease.mode == CFS_LEASE_NONE)
+		turn->rivals_ns = now_ns + RIVALS_NS;
+	if (!busy || now_ns < turn->rivals_ns)
 		return;
 	turn->lowered_ns = since_ns;
 	turn->pause_ns =

@@ -35,6 +35,7 @@ struct cfs_data_queue;
 struct cfs_data_turn { /* data_turns.c */
 	uint64_t lowered_ns; /* when the readers' turn began; 0: it is not theirs */
 	uint64_t until_ns; /* the end of their turn, or else of the writer's */
+	uint64_t rivals_ns; /* another mount writes, too: no turns until then */
 	uint32_t pause_ns; /* the length of theirs, and a pause that ends the writer's */
 	bool deferred; /* the writer has used its turn while a recall waited */
 };

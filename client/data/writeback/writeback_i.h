@@ -107,7 +107,10 @@ struct cfs_data_queue {
 	uint64_t dirty_bytes; /* atomic: its part of g->dirty_bytes */
 	uint64_t stage_after_ms[2]; /* atomic: no small, no large write-through is staged before */
 	int last_error; /* atomic: of the last write-back, 0 when it worked */
-	unsigned idle_shard; /* where cfs_data_idle() continues; only its thread uses it */
+	unsigned idle_shard; /* atomic: where the search for idle leases continues */
+	unsigned idle_asks; /* atomic: counts questions about idle files */
+	bool yielding; /* atomic: cfs_data_answered() is returning leases */
+	uint64_t scanned_ms; /* atomic: until then, all closed files count as asked about */
 	unsigned n_bufs; /* in use; under buf_lock */
 
 	/* under list_lock */

@@ -114,7 +114,7 @@ static void test_storm(void **state)
 	assert_false(cfs_lease_storm(obj, now));
 	cfs_lease_note_break(&t->l, obj, CFS_DIR_ABSENT, now);
 	assert_true(cfs_lease_storm(obj, now));
-	assert_int_equal(cfs_lease_withheld(obj, now), CFS_DIR_ABSENT);
+	assert_int_equal(cfs_lease_withheld(obj, &(struct cfs_lease_owner){ .n = 0 }, now), CFS_DIR_ABSENT);
 	/* it outlives the holders */
 	cfs_lease_drop_owner(&t->l, &t->o[0]);
 	cfs_leases_sweep(&t->l, now + 999 * MS);

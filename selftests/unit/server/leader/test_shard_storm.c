@@ -83,6 +83,11 @@ static uint32_t remove_name(struct shard_test *t, const char *name, bool rmdir)
 	return change(t, CFS_OP_UNLINK, body_unlink(t->buf, ROOT, name, rmdir, 0, false), 0);
 }
 
+static uint32_t rename_file(struct shard_test *t, const char *from, const char *to)
+{
+	return change(t, CFS_OP_RENAME, body_rename(t->buf, ROOT, from, ROOT, to, 0), 0);
+}
+
 static void begin_create_storm(struct shard_test *t, uint8_t answer)
 {
 	client_create(t->a, ROOT, "file", REG, 0, NULL);
@@ -157,6 +162,28 @@ static void removals_leave_the_subdirectories(void **state)
 	assert_int_equal(remove_name(t, "11", false), CFS_BRK_DIRATTR);
 }
 
+static void a_scan_is_granted_entries_for_a_while(void **state)
+{
+	struct shard_test *t = *state;
+	const char *const names[] = { "one", "two" };
+	unsigned turn = 0, precise = 0;
+
+	client_create(t->a, ROOT, "one", REG, 0, NULL);
+	client_create(t->a, ROOT, "file", REG, 0, NULL);
+	assert_int_equal(lookup(t->b, "file"), BOTH);
+	for (uint32_t flags = 1; flags; turn++)
+		flags = rename_file(t, names[turn % 2], names[1 - turn % 2]);
+	for (unsigned i = 0; i < CFS_SCAN_MISSES; i++)
+		assert_int_equal(lookup(t->b, "file"), 0);
+	assert_int_equal(lookup(t->b, "file"), BOTH);
+	assert_int_equal(lookup(t->b, "absent"), 0);
+	assert_int_equal(lookup(t->c, "file"), 0);
+	for (; rename_file(t, names[turn % 2], names[1 - turn % 2]) == PRECISE; turn++)
+		assert_true(++precise <= CFS_SCAN_RECALLS);
+	assert_true(precise >= CFS_SCAN_RECALLS / 4);
+	assert_int_equal(lookup(t->b, "file"), 0);
+}
+
 static void rivals_do_not_recall_each_other(void **state)
 {
 	struct shard_test *t = *state;
@@ -227,6 +254,7 @@ int main(void)
 		T(kept_entries_are_recalled),
 		T(an_older_client_starts_afresh),
 		T(removals_leave_the_subdirectories),
+		T(a_scan_is_granted_entries_for_a_while),
 		T(rivals_do_not_recall_each_other),
 		T(a_new_leader_recalls_everything),
 		T(an_idle_holder_yields_to_a_delegation),
