@@ -8,7 +8,7 @@
 #include "client/fs/fs.h"
 #include "client/fs/privs.h"
 #include "client/fs/removed.h"
-#include "client/fs/statahead.h"
+#include "client/fs/ahead/statahead.h"
 
 #include <time.h>
 

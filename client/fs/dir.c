@@ -13,7 +13,7 @@
 #include "client/fs/prefetch.h"
 #include "client/fs/snapdir.h"
 #include "client/fs/removed.h"
-#include "client/fs/statahead.h"
+#include "client/fs/ahead/statahead.h"
 
 #include <stdlib.h>
 

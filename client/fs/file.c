@@ -7,7 +7,7 @@
 #include "client/data/data_coherence.h"
 #include "client/data/writeback/data_sync.h"
 #include "client/data/passthrough/pass.h"
-#include "client/fs/ahead.h"
+#include "client/fs/ahead/ahead.h"
 #include "client/fs/fs.h"
 #include "client/fs/intents.h"
 #include "client/fs/lockstate.h"

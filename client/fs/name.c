@@ -15,7 +15,7 @@
 #include "client/fs/prefetch.h"
 #include "client/fs/removals.h"
 #include "client/fs/snapdir.h"
-#include "client/fs/statahead.h"
+#include "client/fs/ahead/statahead.h"
 
 #include "base/log.h"
 

@@ -5,7 +5,7 @@
 
 #include "client/cache/memo.h"
 #include "client/data/data.h"
-#include "client/fs/ahead.h"
+#include "client/fs/ahead/ahead.h"
 #include "client/fs/breaks.h"
 #include "client/fs/giveback.h"
 #include "client/fs/intents.h"
@@ -15,7 +15,7 @@
 #include "client/fs/op.h"
 #include "client/fs/orphans.h"
 #include "client/fs/prefetch.h"
-#include "client/fs/statahead.h"
+#include "client/fs/ahead/statahead.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -8,7 +8,7 @@
  */
 #include "client/core/batch.h"
 #include "client/data/data_ahead.h"
-#include "client/fs/ahead.h"
+#include "client/fs/ahead/ahead.h"
 #include "client/lib/call.h"
 #include "client/lib/queue.h"
 

@@ -38,7 +38,8 @@ done
 refused "a missing directory" missing NFS_PATH=/missing
 refused "a missing TLS directory" "$T_DIR/tls" NFS_TLS="$T_DIR/tls"
 mkdir no-dir-chunk
-sed 's/MDCACHE { Dir_Chunk = 0; }//' "$GANESHA" >no-dir-chunk/script && chmod +x no-dir-chunk/script
+sed "s/MDCACHE { Dir_Chunk = 0; }//; s|^top=.*|top=$T_TOP|" "$GANESHA" >no-dir-chunk/script
+chmod +x no-dir-chunk/script
 GANESHA=no-dir-chunk/script refused "Ganesha's directory cache" Dir_Chunk
 
 for gateway in mds ds1 ds2; do ganesha_stop $gateway; done

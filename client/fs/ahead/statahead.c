@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* statahead.c - see statahead.h. The scans are in a set-associative table with LRU replacement. */
-#include "client/fs/statahead.h"
+#include "client/fs/ahead/statahead.h"
 
 #include "base/hash.h"
 #include "client/fs/listing.h"

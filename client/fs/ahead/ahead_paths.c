@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* ahead_paths.c - batched lookups for a list of paths. See ahead.h. */
 #include "client/core/batch.h"
-#include "client/fs/ahead.h"
+#include "client/fs/ahead/ahead.h"
 #include "client/fs/intents.h"
 #include "client/fs/junction.h"
 #include "client/fs/snapdir.h"
