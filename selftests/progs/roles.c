@@ -8,6 +8,7 @@
 
 #include <claudefs/wire_volume.h>
 #include <claudefs/wire_intent.h>
+#include <claudefs/wire_range.h>
 #include <claudefs/wire_s3.h>
 
 #include "base/crc32c.h"
@@ -304,6 +305,9 @@ static void changes(struct peer *p)
 		     .want = LE32(CFS_LEASE_EXCL)));
 	show(p, "allowance",
 	     REQUEST(CFS_OP_ALLOWANCE, struct cfs_allowance_req, "", made.file, LE64(4096)));
+	show(p, "range",
+	     REQUEST(CFS_OP_RANGE, struct cfs_range_req, "", .ino = made.file, .end = LE64(1),
+		     .len = LE64(1), .stride = LE64(1)));
 	show(p, "lock",
 	     REQUEST(CFS_OP_LOCK, struct cfs_lock_req, "", .ino = made.file,
 		     .space = CFS_LOCK_POSIX, .kind = CFS_LOCK_READ));
