@@ -31,6 +31,15 @@ static void put(struct cfs_data *d, uint64_t off, uint32_t len)
 	assert_int_equal(cfs_data_write(d, want + off, len, off, 0), len);
 }
 
+/* Backwards, because a stream would not stay cached. */
+static void put_all(struct cfs_data *d)
+{
+	for (uint64_t end = SIZE; end; end -= PART) {
+		put(d, end - PART, PART);
+		assert_int_equal(cfs_data_fsync(d), 0);
+	}
+}
+
 static uint64_t fetched(struct cfs_client *c)
 {
 	struct cfs_data_stat st;
@@ -64,10 +73,7 @@ static int setup(void **state)
 	a = fake_get(0, 1);
 	b = fake_get(1, 1);
 	memset(want, 0, sizeof(want));
-	for (uint64_t off = 0; off < SIZE; off += PART) {
-		put(a, off, PART);
-		assert_int_equal(cfs_data_fsync(a), 0);
-	}
+	put_all(a);
 	assert_int_equal(fake_file(1)->n_ext, SIZE / PART);
 	put(b, 5 * PART, 1000);
 	assert_int_equal(a->lease.mode, CFS_LEASE_NONE);
@@ -132,8 +138,7 @@ static void test_closed(void **state)
 	fake_start(0, &soon);
 	a = fake_get(0, 1);
 	g = a->g;
-	put(a, 0, SIZE);
-	assert_int_equal(cfs_data_fsync(a), 0);
+	put_all(a);
 	close_it(g);
 	a = fake_get(0, 1);
 	assert_true(look(a, SIZE) <= CFS_CRC_BLOCK);
@@ -141,8 +146,7 @@ static void test_closed(void **state)
 	cfs_data_evict(g, 0, 0);
 	await_none(g);
 	a = fake_get(0, 1);
-	put(a, 0, SIZE);
-	assert_int_equal(cfs_data_fsync(a), 0);
+	put_all(a);
 	g->p.inodes = 0;
 	close_it(g);
 	await_none(g);
