@@ -64,7 +64,7 @@ cat >expected <<-END
 	commit                ok      ok      ok      EROFS   EBUSY   ok      ok      EBUSY
 	open:write            ok      ok      ok      EROFS   EACCES  ok      ok      ENOENT
 	allowance             ok      ok      ok      EROFS   ESTALE  ok      ok      ESTALE
-	range                 EBUSY   EBUSY   EBUSY   EROFS   EBUSY   EBUSY   EBUSY   ENOENT
+	range                 EBUSY   EBUSY   EBUSY   EROFS   EBUSY   EBUSY   EBUSY   EBUSY
 	lock                  ok      ok      ok      ok      EACCES  ok      ok      ENOENT
 	setattr:chown         ok      ok      ok      EROFS   EPERM   EPERM   ok      ENOENT
 	release               ok      ok      ok      ok      ok      ok      ok      ok
