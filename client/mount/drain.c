@@ -7,7 +7,7 @@
 #include "client/data/writeback/data_sync.h"
 #include "client/fs/fs.h"
 #include "client/fs/intents.h"
-#include "client/mount/control.h"
+#include "client/mount/control/control.h"
 
 #include <errno.h>
 #include <limits.h>

@@ -77,7 +77,7 @@ unsigned long cfs_mount_flags(const struct cfs_mount_opts *o)
 	       (o->nosymfollow ? MS_NOSYMFOLLOW : 0);
 }
 
-/* Exits with an errno. fusermount3 prints its own reason and exits with 1, which is EPERM. */
+/* Exits with an errno. fusermount3 prints its own reason and exits with 1. */
 static _Noreturn void unmount_child(const char *dir, int flags)
 {
 	closefrom(STDERR_FILENO + 1);
@@ -87,7 +87,7 @@ static _Noreturn void unmount_child(const char *dir, int flags)
 		_exit(errno);
 	execlp("fusermount3", "fusermount3", flags & MNT_DETACH ? "-uz" : "-u", "--", dir,
 	       (char *)NULL);
-	_exit(EPERM);
+	_exit(ENOPKG);
 }
 
 int cfs_mount_unmount(const char *dir, int flags)
@@ -99,5 +99,7 @@ int cfs_mount_unmount(const char *dir, int flags)
 		unmount_child(dir, flags);
 	if (child < 0 || TEMP_FAILURE_RETRY(waitpid(child, &status, 0)) < 0)
 		return -errno;
-	return WIFEXITED(status) ? -WEXITSTATUS(status) : -EINTR;
+	if (!WIFEXITED(status))
+		return -EINTR;
+	return WEXITSTATUS(status) == 1 ? -ECANCELED : -WEXITSTATUS(status);
 }

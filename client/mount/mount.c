@@ -37,7 +37,7 @@
 #include "client/mount/assemble.h"
 #include "client/mount/backing_ops.h"
 #include "client/mount/cache_place.h"
-#include "client/mount/control.h"
+#include "client/mount/control/control.h"
 #include "client/mount/drain.h"
 #include "client/mount/fuseblk.h"
 #include "client/mount/gates.h"

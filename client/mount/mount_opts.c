@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* mount_opts.c - what can be said after -o, the source of a mount, and where its control socket is. Pure text. */
 #include "client/mount/mount.h"
+#include "client/mount/control/run_dir.h"
 
 #include "base/addr.h"
 #include "base/base.h"
@@ -395,8 +396,7 @@ static int canonical(const char *dir, char *out, size_t len)
 
 int cfs_mount_control_path(const char *dir, char *path, size_t len)
 {
-	char full[PATH_MAX], name[ESCAPED_MAX + 8], base[80];
-	const char *runtime = getenv("XDG_RUNTIME_DIR");
+	char full[PATH_MAX], name[ESCAPED_MAX + 8], base[CFS_RUN_DIR_MAX];
 	size_t n = 0;
 	int rc = canonical(dir, full, sizeof(full));
 
@@ -413,14 +413,10 @@ int cfs_mount_control_path(const char *dir, char *path, size_t len)
 	name[n] = 0;
 	if (n >= ESCAPED_MAX)
 		snprintf(name, sizeof(name), "%016llx", (unsigned long long)cfs_hash64(full, strlen(full), 0));
-	snprintf(base, sizeof(base), "/run/claudefs");
-	/* who is not root has a directory of his own; but he may also ask root's mounts */
-	if (geteuid() && ((size_t)snprintf(path, len, "%s/%s.sock", base, name) >= len || access(path, F_OK))) {
-		if (runtime && strlen(runtime) < 40)
-			snprintf(base, sizeof(base), "%s/claudefs", runtime);
-		else
-			snprintf(base, sizeof(base), "/tmp/claudefs-%u", (unsigned)geteuid());
-	}
+	/* anybody may ask root's mounts */
+	if ((size_t)snprintf(path, len, CFS_RUN_DIR_OF_ROOT "/%s.sock", name) < len && !access(path, F_OK))
+		return 0;
+	cfs_run_dir(base);
 	if ((size_t)snprintf(path, len, "%s/%s.sock", base, name) >= len)
 		return -ENAMETOOLONG;
 	return 0;

@@ -3,7 +3,7 @@
 #include "client/mount/warmup.h"
 
 #include "client/data/data_warm.h"
-#include "client/mount/control.h"
+#include "client/mount/control/control.h"
 
 #include <errno.h>
 #include <jansson.h>

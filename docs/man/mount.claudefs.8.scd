@@ -46,7 +46,9 @@ docs/guide/tuning.md says which options suit which workload.
 *own_root*
 	Gives the root directory of a new file system to the user who mounts, so that an ordinary
 	user can write to a server of their own. The mount fails if the directory has ever been
-	changed and is not theirs.
+	changed and is not theirs. An ordinary user needs *fusermount3*(1) and a passwd entry, or a
+	user namespace. IDs are stored as that namespace sees them, so it should keep the user's own
+	(*unshare -mc --keep-caps*).
 
 *flush_on_close*, *noflush_on_close*
 	Whether *close*(2) of a file opened for writing waits until its data is durable, as on NFS.
@@ -188,7 +190,8 @@ docs/guide/tuning.md says which options suit which workload.
 
 *log=*_FILE_
 	Appends the log to _FILE_. Default: /run/claudefs/_MOUNTPOINT_.log, with each inner /
-	replaced by -; in the foreground, standard error.
+	replaced by -; in the foreground, standard error. An ordinary user's log and control socket
+	are in $XDG_RUNTIME_DIR/claudefs, or else in claudefs-_UID_ in /tmp, $TMPDIR or /dev/shm.
 
 A _SIZE_ is a number with an optional unit in powers of 1024, such as 16M, 16MiB or 1.5T.
 

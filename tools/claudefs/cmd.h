@@ -64,7 +64,7 @@ const char *cmd_date(time_t when, char buf[16]);
 int cmd_parse_uuid(const char *text, uint8_t uuid[16]);
 void cmd_print_uuid(char out[37], const uint8_t uuid[16]);
 
-/* one line (client/mount/control.h) to the mount at `dir`, and its answer. 0; -ENOTCONN: no mount there; -errno */
+/* one line (client/mount/control/control.h) to the mount at `dir`, and its answer. 0; -ENOTCONN: no mount there; -errno */
 int cmd_ask_mount(const char *dir, const char *line, char *buf, uint32_t max, uint32_t *ret_len);
 /* once, before servers are asked: with the credentials in `dir`, or else in $CLAUDEFS_TLS, if any. An exit code, after a message */
 int cmd_use_tls(const char *verb, const char *dir);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* cmd_ask.c - one question to a mount on this machine through its control socket (client/mount/control.h). */
+/* cmd_ask.c - one question to a mount on this machine through its control socket (client/mount/control/control.h). */
 #include "cmd.h"
 
 #include "base/mount_table.h"

@@ -121,10 +121,34 @@ static void check_gate(struct report *r, const char *missing)
 		close(fd);
 }
 
+static bool is_in_path(const char *program)
+{
+	for (const char *dir = getenv("PATH") ?: ""; *dir; dir += *dir == ':') {
+		const int len = (int)strcspn(dir, ":");
+		char path[PATH_MAX];
+
+		snprintf(path, sizeof(path), "%.*s/%s", len, dir, program);
+		if (!access(path, X_OK))
+			return true;
+		dir += len;
+	}
+	return false;
+}
+
+/* Why an ordinary user cannot mount, or NULL. */
+static const char *user_obstacle(void)
+{
+	if (access("/dev/fuse", R_OK | W_OK))
+		return "no access to /dev/fuse";
+	return is_in_path("fusermount3") ? NULL : "no fusermount3";
+}
+
 static void check_fuse(struct report *r)
 {
 	struct fuse_probe p = probe_fuse();
-	struct line *l = add(r, "fuse", !p.err, p.err == EPERM ? "needed to mount (sudo claudefs doctor)" :
+	const bool user_mounts = geteuid() && !user_obstacle();
+	struct line *l = add(r, "fuse", !p.err || user_mounts, user_mounts ? "every mount (sudo claudefs doctor shows its features)" :
+			     p.err == EPERM ? "needed to mount (sudo claudefs doctor)" :
 			     p.err ? "needed to mount (modprobe fuse)" : "every mount");
 	const char *obstacle = p.err == EACCES ? cfs_security_obstacle() : NULL;
 	bool expires;
@@ -136,7 +160,7 @@ static void check_fuse(struct report *r)
 		snprintf(l->note, TEXT_MAX, "needed to mount (%sdocker run --device /dev/fuse --cap-add SYS_ADMIN)",
 			 p.err == ENOENT ? "modprobe fuse, or " : "");
 	if (p.err == EPERM && geteuid())
-		snprintf(l->kernel, TEXT_MAX, "asking needs root");
+		snprintf(l->kernel, TEXT_MAX, "%s", user_obstacle() ?: "through fusermount3");
 	else if (p.err)
 		snprintf(l->kernel, TEXT_MAX, "%s", strerror(p.err));
 	else

@@ -111,7 +111,9 @@ static int await_end(const struct client *client, const char *dir)
 
 static int unmount_failed(const char *dir, int rc)
 {
-	return cmd_fail(UMOUNT_FAIL, "umount", "%s: %s", dir, rc == -EINVAL ? "not mounted" : strerror(-rc));
+	return cmd_fail(UMOUNT_FAIL, "umount", "%s: %s", dir, rc == -EINVAL ? "not mounted" :
+			rc == -ENOPKG ? "an ordinary user needs fusermount3, which is not in PATH" :
+			rc == -ECANCELED ? "fusermount3 failed" : strerror(-rc));
 }
 
 /* The last reference to a fuseblk mount waits for write-back. A child holds it until this process has ended */
@@ -140,6 +142,18 @@ static int make_read_only(const char *dir)
 	return cmd_remount("umount", &o, true) ? cmd_fail(UMOUNT_OK, "umount", "%s is busy: remounted read-only", dir) : UMOUNT_FAIL;
 }
 
+/*
+ * Without its control socket, a client can only be reached through the mount. A dead client, or one that does not let this user in or
+ * lacks the ioctl, is no reason to keep the mount. Return: 0 or errno.
+ */
+static int sync_blindly(const char *dir)
+{
+	struct cfs_mount_entry entry;
+	const int err = cfs_mount_find(dir, &entry) ? 0 : cmd_sync_mount(dir);
+
+	return err == ENOTCONN || err == ECONNABORTED || err == EACCES || err == ENOTTY || err == ENOSYS || err == ESTALE || err == ENOENT ? 0 : err;
+}
+
 static int unmount(const struct client *client, const char *dir, int flags, bool or_read_only)
 {
 	int rc;
@@ -147,6 +161,9 @@ static int unmount(const struct client *client, const char *dir, int flags, bool
 	if (!(flags & MNT_FORCE) && client->sock >= 0 && (!client->answers || (client->reports && !cmd_drain("umount", dir))))
 		return cmd_fail(UMOUNT_FAIL, "umount", "%s stays mounted, because %s: try again, or use -f", dir,
 				client->answers ? "it has dirty data" : "its client does not answer");
+	rc = flags & MNT_FORCE || client->sock >= 0 ? 0 : sync_blindly(dir);
+	if (rc)
+		return cmd_fail(UMOUNT_FAIL, "umount", "%s stays mounted, because write-back failed (%s): try again, or use -f", dir, strerror(rc));
 	rc = cfs_mount_unmount(dir, flags);
 	if (rc)
 		return rc == -EBUSY && or_read_only ? make_read_only(dir) : unmount_failed(dir, rc);

@@ -27,8 +27,9 @@ struct cfs_warmup;
 struct json_t;
 
 /* 0 or -errno; a mount without it works as well */
-int cfs_control_start(struct cfs_client *c, const struct cfs_mount_opts *o, uint32_t connection, struct cfs_drain *drain,
-		      struct cfs_warmup *warmup, struct cfs_control **ret_k);
+int cfs_control_start(struct cfs_client *c, const struct cfs_mount_opts *o, uint32_t connection,
+		      struct cfs_drain *drain, struct cfs_warmup *warmup,
+		      struct cfs_control **ret_k);
 /* Sends a reply; gives up on a peer that does not read for two seconds */
 void cfs_control_send(int fd, const struct json_t *doc);
 /* removes the socket; NULL is fine */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* control.c - see control.h. One thread, one connection at a time, each bounded in time. */
-#include "client/mount/control.h"
+#include "client/mount/control/control.h"
 
 #include "base/cond.h"
 #include "base/log.h"
@@ -38,8 +38,8 @@ struct cfs_control {
 	struct cfs_drain *drain;
 	struct cfs_warmup *warmup;
 	struct sockaddr_un sa;
-	char alias[160];		/* a hard link: CFS_CONTROL_ALIAS */
-	struct stat bound;		/* the socket's inode: the next mount here may take over its name */
+	char alias[160]; /* a hard link: CFS_CONTROL_ALIAS */
+	struct stat bound; /* the socket's inode: the next mount here may take over its name */
 	int fd, stop_fd;
 	pthread_t thread;
 };
@@ -48,9 +48,9 @@ struct cfs_control {
 struct request {
 	struct cfs_control *k;
 	int fd;
-	bool owner;			/* root, or who mounted */
+	bool owner; /* root, or who mounted */
 	unsigned argc;
-	char *argv[WORDS_MAX];		/* argv[0] is the verb */
+	char *argv[WORDS_MAX]; /* argv[0] is the verb */
 };
 
 CFS_PRINTF(1, 2)
@@ -145,9 +145,13 @@ static json_t *do_trace(const struct request *r)
 	for (unsigned i = 0; i + 1 < r->argc; i++) {
 		v[i] = strtoull(r->argv[i + 1], &end, 10);
 		if (*end || (!i && v[i] > INT32_MAX))
-			return error("trace: '%.32s' is not a number that is meant here", r->argv[i + 1]);
+			return error("trace: '%.32s' is not a number that is meant here",
+				     r->argv[i + 1]);
 	}
-	return observe(r, &(struct cfs_observe_want){ .trace = true, .pid = (uint32_t)v[0], .ino = v[1], .dir = v[2],
+	return observe(r, &(struct cfs_observe_want){ .trace = true,
+						      .pid = (uint32_t)v[0],
+						      .ino = v[1],
+						      .dir = v[2],
 						      .name_sum = v[3] });
 }
 
@@ -202,10 +206,12 @@ static json_t *do_warmup(const struct request *r)
 
 static const struct {
 	const char *name;
-	json_t *(*run)(const struct request *r);	/* NULL: the connection is not ours any more */
-} verbs[] = { { "status", do_status }, { "tier", do_tier }, { "upgrade", do_upgrade }, { "top", do_top }, { "trace", do_trace },
-	      { "unstored", do_unstored }, { "drain", do_drain }, { "await-exit", do_await_exit }, { "warmup", do_warmup },
-	      { "uncache", do_uncache } };
+	json_t *(*run)(const struct request *r); /* NULL: the connection is not ours any more */
+} verbs[] = { { "status", do_status },	 { "tier", do_tier },
+	      { "upgrade", do_upgrade }, { "top", do_top },
+	      { "trace", do_trace },	 { "unstored", do_unstored },
+	      { "drain", do_drain },	 { "await-exit", do_await_exit },
+	      { "warmup", do_warmup },	 { "uncache", do_uncache } };
 
 static json_t *obey(struct cfs_control *k, int fd, char *line)
 {
@@ -214,7 +220,8 @@ static json_t *obey(struct cfs_control *k, int fd, char *line)
 	socklen_t len = sizeof(cred);
 	char *save = NULL;
 
-	r.owner = !getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &cred, &len) && (!cred.uid || cred.uid == geteuid());
+	r.owner = !getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &cred, &len) &&
+		  (!cred.uid || cred.uid == geteuid());
 	for (char *w = strtok_r(line, " \t\r", &save); w; w = strtok_r(NULL, " \t\r", &save)) {
 		if (r.argc == WORDS_MAX)
 			return error("more than %u words", WORDS_MAX);
@@ -282,7 +289,8 @@ static void *control_main(void *arg)
 	struct cfs_control *k = arg;
 
 	for (;;) {
-		struct pollfd p[2] = { { .fd = k->fd, .events = POLLIN }, { .fd = k->stop_fd, .events = POLLIN } };
+		struct pollfd p[2] = { { .fd = k->fd, .events = POLLIN },
+				       { .fd = k->stop_fd, .events = POLLIN } };
 		int fd;
 
 		if (poll(p, 2, -1) < 0 && errno != EINTR)
@@ -300,8 +308,9 @@ static void *control_main(void *arg)
 	return NULL;
 }
 
-int cfs_control_start(struct cfs_client *c, const struct cfs_mount_opts *o, uint32_t connection, struct cfs_drain *drain,
-		      struct cfs_warmup *warmup, struct cfs_control **ret_k)
+int cfs_control_start(struct cfs_client *c, const struct cfs_mount_opts *o, uint32_t connection,
+		      struct cfs_drain *drain, struct cfs_warmup *warmup,
+		      struct cfs_control **ret_k)
 {
 	struct cfs_control *k = calloc(1, sizeof(*k));
 	char dir[sizeof(k->sa.sun_path)];
@@ -327,8 +336,8 @@ int cfs_control_start(struct cfs_client *c, const struct cfs_mount_opts *o, uint
 	unlink(k->sa.sun_path); /* of a mount here that died */
 	k->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	k->stop_fd = eventfd(0, EFD_CLOEXEC);
-	if (k->fd < 0 || k->stop_fd < 0 || bind(k->fd, (struct sockaddr *)&k->sa, sizeof(k->sa)) || listen(k->fd, 8) ||
-	    stat(k->sa.sun_path, &k->bound)) {
+	if (k->fd < 0 || k->stop_fd < 0 || bind(k->fd, (struct sockaddr *)&k->sa, sizeof(k->sa)) ||
+	    listen(k->fd, 8) || stat(k->sa.sun_path, &k->bound)) {
 		rc = -errno;
 		goto fail;
 	}
