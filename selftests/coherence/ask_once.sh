@@ -80,7 +80,7 @@ try "such a mount sees the directory's times and permissions" probe rivals_see_c
 
 cluster_mount writer
 mkdir writer/output
-for i in {1..200}; do echo result >writer/output/$i; done
+for i in {1..200}; do echo result >"writer/output/$i"; done
 claudefs sync writer
 sleep 1 # the files must be idle for so long
 stat c/output/{1..4} >/dev/null
