@@ -74,7 +74,7 @@ try "changes in a recall storm are seen" probe storm b/storm a/storm
 cluster_mount c
 mkdir -m 777 b/shared
 probe rivals b/shared c/shared 30
-asks_at_most 900 "300 creates beside another mount's cost two requests each" \
+asks_at_most 1400 "300 creates beside another mount's cost no requests for the ACL" \
 	b probe rivals b/shared c/shared 300
 try "such a mount sees the directory's times and permissions" probe rivals_see_changes b/shared c/shared
 

@@ -83,18 +83,6 @@ bool cfs_syscall_writes(long number)
 	       number == SYS_io_submit;
 }
 
-/* A 32-bit program has other numbers. None of these is a variant of stat(2) there. */
-bool cfs_syscall_uses_names(long number)
-{
-#ifdef __x86_64__
-	if (number == SYS_mkdir || number == SYS_unlink || number == SYS_rename)
-		return true;
-#endif
-	return number == SYS_openat || number == SYS_mkdirat || number == SYS_mknodat ||
-	       number == SYS_unlinkat || number == SYS_linkat || number == SYS_symlinkat ||
-	       number == SYS_renameat2;
-}
-
 bool cfs_caller_read(uint32_t tid, unsigned long address, void *buf, size_t size)
 {
 	const struct iovec local = { buf, size }, remote = { (void *)address, size };

@@ -28,9 +28,6 @@ int cfs_caller_peek_syscall(uint32_t tid, struct cfs_syscall *ret_call);
 /* Whether this system call changes the content of a file, other than by truncation. */
 bool cfs_syscall_writes(long number);
 
-/* Whether it opens, creates, removes or renames by path, and so returns no attributes. */
-bool cfs_syscall_uses_names(long number);
-
 /* Copies a system call's argument from @address. False unless all @size bytes were read. */
 bool cfs_caller_read(uint32_t tid, unsigned long address, void *buf, size_t size);
 

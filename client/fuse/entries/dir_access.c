@@ -33,11 +33,6 @@ static bool is_outdated(uint64_t told, uint64_t now)
 	return told != now && told >> 32 == now >> 32;
 }
 
-bool cfs_dir_access_is_new(struct cfs_client *c, const struct cfs_attr *attr)
-{
-	return is_outdated(__atomic_load_n(slot_of(c, attr), __ATOMIC_ACQUIRE), digest(attr));
-}
-
 void cfs_dir_access_told(struct cfs_client *c, const struct cfs_attr *attr, bool applied)
 {
 	uint64_t *slot = slot_of(c, attr);
@@ -71,7 +66,8 @@ bool cfs_dir_access_refresh(struct cfs_op *op, const struct cfs_attr *attr)
 		.ino = ino, .generation = ino == FUSE_ROOT_ID ? 0 : cfs_le64_to_cpu(attr->gen)
 	};
 
-	if (!S_ISDIR(cfs_le32_to_cpu(attr->mode)) || !cfs_dir_access_is_new(op->c, attr) ||
+	if (!S_ISDIR(cfs_le32_to_cpu(attr->mode)) ||
+	    !is_outdated(__atomic_load_n(slot_of(op->c, attr), __ATOMIC_ACQUIRE), digest(attr)) ||
 	    cfs_task_is_own(op->tid))
 		return false;
 	cfs_op_unguard(op);

@@ -24,7 +24,4 @@ void cfs_dir_access_told(struct cfs_client *c, const struct cfs_attr *attr, bool
 /* For GETATTR, inside a guard. True if it has left the guard: fetch the attributes once more. */
 bool cfs_dir_access_refresh(struct cfs_op *op, const struct cfs_attr *attr);
 
-/* Whether the kernel was last told another mode or owner of this directory. */
-bool cfs_dir_access_is_new(struct cfs_client *c, const struct cfs_attr *attr);
-
 #endif

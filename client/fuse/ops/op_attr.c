@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* op_attr.c - FUSE handlers for attributes, statfs and extended attributes. */
 #include "client/data/data_coherence.h"
-#include "client/fs/busy_dirs.h"
 #include "client/fs/privs.h"
 #include "client/fuse/adapter.h"
 #include "client/fuse/caller/caller.h"
@@ -74,23 +73,6 @@ static void reply_attr(struct cfs_op *op, const struct cfs_entry *entry)
 	cfs_op_end(op);
 }
 
-/*
- * The kernel sends the same GETATTR for a permission check as for stat(2). The caller's system call
- * tells them apart. The reply has no timeout, so the outdated times reach no program.
- */
-static bool get_busy_dir_access(struct cfs_op *op, uint64_t ino, struct cfs_entry *ret_entry)
-{
-	const uint32_t wait_ms = 1;
-	struct cfs_syscall call;
-
-	*ret_entry = (struct cfs_entry){ .attr_timeout = 0 };
-	if (!cfs_busy_dirs_get(op->c, ino, &ret_entry->attr) ||
-	    !cfs_caller_syscall(op->tid, wait_ms, &call) || !cfs_syscall_uses_names(call.number))
-		return false;
-	/* Only the other path makes sure that the kernel applies a new mode. */
-	return !cfs_dir_access_is_new(op->c, &ret_entry->attr);
-}
-
 static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct cfs_op op = cfs_fuse_begin(req);
@@ -100,7 +82,7 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	cfs_follow_admit(op.c, ino, op.tid);
 	if (rc)
 		cfs_fuse_status(&op, -rc);
-	else if (get_busy_dir_access(&op, ino, &entry) || get_attr(&op, ino, fi, &entry))
+	else if (get_attr(&op, ino, fi, &entry))
 		reply_attr(&op, &entry);
 }
 
