@@ -67,6 +67,10 @@ def through():
     return sum(counter(mount, "writes_through") for mount in "ab")
 
 
+def unleased_writes(mount):
+    return counter(mount, "writes_through") + counter(mount, "writes_in_ranges")
+
+
 def requests():
     counts = (status(mount)["requests"] for mount in "ab")
     return sum(n for each in counts for op, n in each.items() if op not in ("heartbeat", "hello"))
@@ -85,6 +89,15 @@ def counts():
         file.close()
         check([counter(m, "dirty_bytes") for m in "ab"], [0, 0], "... but at the close")
         check(read(f"c/{file.name}") == file.model, True, "... and are stored")
+    file = SharedFile("watched", 5000)
+    file.write_until_cached()
+    before, turns = unleased_writes("a"), 20
+    for _ in range(turns):
+        assert os.pread(file.fds[0], len(file.model), 0) == file.model
+        file.write(1)
+    unleased = unleased_writes("a") - before
+    check(unleased >= turns, True, "a read on a writing mount does not bring back the exclusive lease")
+    file.close()
 
 
 def disturb(file):

@@ -62,8 +62,7 @@ static void drop_around(struct cfs_data *d, uint64_t off, uint64_t end)
 /*
  * Lock held: no lease any more, none being asked for, and no page of [off, end) in the kernel that could answer a read (cached: there may
  * be some; holds: the last one may be locked by this write, and is not up to date then). 0; CFS_DATA_UNLEASED: do it under the exclusive
- * lease: it is held, or READs do not let us have our way. So with a shared lease and a write that ends inside a page: whether that page is
- * up to date, and still there, or locked by this write, is not to be told from here, and waiting for it might be waiting for ourselves.
+ * lease: it is held, or READs do not let us have our way.
  */
 static int let_go(struct cfs_data *d, uint64_t off, uint64_t end, bool cached, bool holds)
 {
@@ -86,8 +85,6 @@ static int let_go(struct cfs_data *d, uint64_t off, uint64_t end, bool cached, b
 				return rc;
 			continue;
 		}
-		if (d->lease.mode == CFS_LEASE_SHARED && holds)
-			return CFS_DATA_UNLEASED;
 		if (d->lease.mode == CFS_LEASE_SHARED) {
 			cfs_data_give_up_shared(d);
 			dropped = !cached || first >= last;
