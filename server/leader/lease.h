@@ -177,6 +177,11 @@ static inline bool cfs_lease_is_scanning(const struct cfs_lease_owner *o, uint64
 {
 	return o->scanned_dir == dir && o->recalls_left;
 }
+/* One change has recalled `nth` scanning sessions so far. The more there are, the sooner their scans end. */
+static inline void cfs_lease_charge_scan(struct cfs_lease_owner *o, uint32_t nth)
+{
+	o->recalls_left -= cfs_min(o->recalls_left, nth);
+}
 /* The parts of a directory that a session is not granted now. The attributes are not among them: every path walk needs them. */
 static inline unsigned cfs_lease_withheld(const struct cfs_lease_obj *obj, const struct cfs_lease_owner *o, uint64_t now_ns)
 {

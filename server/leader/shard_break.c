@@ -250,7 +250,7 @@ static int item_add_all(struct cfs_shard *s, struct shard_op *op, unsigned i, co
 	struct cfs_lease_obj *obj = cfs_lease_obj(&s->leases, ino);
 	struct cfs_list *pos;
 	bool noted = false, partial;
-	unsigned changed;
+	unsigned changed, scanners = 0;
 	int rc = 0;
 
 	if (!obj)
@@ -276,7 +276,7 @@ static int item_add_all(struct cfs_shard *s, struct shard_op *op, unsigned i, co
 		if (rc)
 			break;
 		if (cfs_lease_is_scanning(l->owner, ino))
-			l->owner->recalls_left--;
+			cfs_lease_charge_scan(l->owner, ++scanners);
 	}
 	return rc;
 }

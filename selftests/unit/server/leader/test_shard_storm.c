@@ -184,6 +184,36 @@ static void a_scan_is_granted_entries_for_a_while(void **state)
 	assert_int_equal(lookup(t->b, "file"), 0);
 }
 
+static void one_of_two_scans_ends_sooner(void **state)
+{
+	struct shard_test *t = *state;
+	const char *const names[] = { "one", "two" };
+	unsigned turn = 0, renames = 0;
+
+	client_create(t->a, ROOT, "one", REG, 0, NULL);
+	client_create(t->a, ROOT, "file", REG, 0, NULL);
+	assert_int_equal(lookup(t->b, "file"), BOTH);
+	for (uint32_t flags = 1; flags; turn++)
+		flags = rename_file(t, names[turn % 2], names[1 - turn % 2]);
+	for (unsigned i = 0; i < CFS_SCAN_MISSES; i++)
+		assert_int_equal(lookup(t->b, "file") | lookup(t->c, "file"), 0);
+	assert_int_equal(lookup(t->b, "file") & lookup(t->c, "file"), BOTH);
+	for (; lookup(t->b, "file") == BOTH && lookup(t->c, "file") == BOTH; turn++) {
+		const size_t len =
+			body_rename(t->buf, ROOT, names[turn % 2], ROOT, names[1 - turn % 2], 0);
+		const uint64_t tag = client_send(t->a, CFS_OP_RENAME, 0, t->buf, len);
+		struct brk recalls[2];
+
+		client_break(t->b, &recalls[0]);
+		client_break(t->c, &recalls[1]);
+		client_answer(t->b, &recalls[0], 0);
+		client_answer(t->c, &recalls[1], 0);
+		assert_int_equal(client_reply(t->a, tag, NULL), 0);
+		assert_true(++renames <= CFS_SCAN_RECALLS / 2);
+	}
+	assert_int_equal(lookup(t->b, "file") | lookup(t->c, "file"), BOTH);
+}
+
 static void rivals_do_not_recall_each_other(void **state)
 {
 	struct shard_test *t = *state;
@@ -255,6 +285,7 @@ int main(void)
 		T(an_older_client_starts_afresh),
 		T(removals_leave_the_subdirectories),
 		T(a_scan_is_granted_entries_for_a_while),
+		T(one_of_two_scans_ends_sooner),
 		T(rivals_do_not_recall_each_other),
 		T(a_new_leader_recalls_everything),
 		T(an_idle_holder_yields_to_a_delegation),
