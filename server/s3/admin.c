@@ -13,62 +13,6 @@
 
 _Static_assert(CFS_S3_INODES_MAX <= CFS_TIER_STEP, "a request fits a record");
 
-/* Whether the bucket has been listed since the last flush began, and what it lacks is repaired. */
-static bool is_checked(const struct cfs_s3_tier *t)
-{
-	return t->term.audited_ns && t->term.audits_done == t->term.audits_wanted &&
-	       !cfs_upload_is_salvaging(t) && !tier_point_is_broken(t);
-}
-
-static json_t *flush(struct cfs_s3_tier *t, const struct cfs_s3_req *req)
-{
-	const struct cfs_s3_state *s = tier_state(t);
-	const uint64_t ticket = req->ticket ? cfs_le64_to_cpu(req->ticket) : s->next_ticket;
-	const uint64_t index = req->ticket ? cfs_le64_to_cpu(req->index) : s->changed_index;
-	const bool covered = t->p.policy.mode != CFS_S3_CACHE || s->points[0].index >= index;
-
-	if (!req->ticket)
-		t->term.repair_after_ns = 0;
-	t->term.flushes += !req->ticket;
-	t->term.audits_wanted += !req->ticket;
-	t->term.flush_ticket = cfs_max(t->term.flush_ticket, cfs_min(ticket, s->next_ticket));
-	t->term.point_index = cfs_max(t->term.point_index, cfs_min(index, s->changed_index));
-	return json_pack("{s:I, s:I, s:b, s:I, s:I, s:I}", "ticket", (json_int_t)ticket, "index",
-			 (json_int_t)index, "done",
-			 covered && cfs_tier_first_local(t) >= ticket && is_checked(t) &&
-				 cfs_fence_is_current(t) && cfs_claim_is_fresh(t),
-			 "pending_bytes", (json_int_t)s->residences[CFS_LOCAL].bytes,
-			 "damaged_blobs", (json_int_t)s->blobs[CFS_BLOBS_DAMAGED], "archived_blobs",
-			 (json_int_t)t->term.archived_blobs);
-}
-
-/* The first request replaces the term's jobs, so that a new epoch can begin. */
-static uint32_t take_over(struct cfs_s3_tier *t, const struct cfs_s3_req *req, json_t **ret_reply,
-			  const char **ret_why)
-{
-	const struct tier_failure *outage = cfs_tier_outage(t);
-
-	if (t->stale || t->term.restart)
-		return CFS_E_GRACE;
-	if (tier_refusal(t) && (req->ticket || (t->term.refusal[0] && t->term.refusal_is_final))) {
-		*ret_why = tier_refusal(t);
-		return EPERM;
-	}
-	if (outage && req->ticket) {
-		*ret_why = outage->why;
-		return EAGAIN;
-	}
-	if (!req->ticket) {
-		cfs_warn("S3: an administrator declares this metadata the current one");
-		t->taking_over = t->term.restart = true;
-		cfs_tier_kick(t);
-	}
-	*ret_reply = json_pack("{s:i, s:b, s:I}", "ticket", 1, "done",
-			       !t->taking_over && t->term.audited_ns, "damaged_blobs",
-			       (json_int_t)tier_state(t)->blobs[CFS_BLOBS_DAMAGED]);
-	return 0;
-}
-
 /* A request about files. It ends after CFS_TIER_STEP extents. */
 struct survey {
 	enum cfs_s3_action action;
@@ -273,13 +217,13 @@ uint32_t cfs_tier_command(struct cfs_s3_tier *t, const uint8_t *body, uint32_t l
 		return 0;
 	}
 	if (action == CFS_S3_TAKE_OVER)
-		return take_over(t, &req, ret_reply, ret_why);
+		return cfs_tier_take_over(t, &req, ret_reply, ret_why);
 	status = obstacle(t, (enum cfs_s3_action)action, ret_why);
 	if (status)
 		return status;
 	cfs_tier_kick(t);
 	if (action != CFS_S3_FLUSH)
 		return on_files(t, &req, body + sizeof(req), count, ret_reply);
-	*ret_reply = flush(t, &req);
+	*ret_reply = cfs_tier_flush(t, &req);
 	return 0;
 }

@@ -237,6 +237,14 @@ void cfs_tier_call(struct cfs_s3_tier *t, struct tier_call *call);
 /* The caller sets the key, and then submits it. */
 void cfs_tier_prepare_put(struct tier_call *call, void *bytes, size_t len);
 
+/* flush.c; see cfs_tier_command() */
+struct cfs_s3_req;
+struct json_t *cfs_tier_flush(struct cfs_s3_tier *t, const struct cfs_s3_req *req);
+uint32_t cfs_tier_take_over(struct cfs_s3_tier *t, const struct cfs_s3_req *req,
+			    struct json_t **ret_reply, const char **ret_why);
+/* activity.c */
+struct json_t *cfs_tier_activity_json(const struct cfs_s3_tier *t);
+
 /* claim.c: whether the owner and the tokens have just been checked. If not, they will be. */
 bool cfs_claim_is_fresh(struct cfs_s3_tier *t);
 /* fence.c: whether the bucket's only token names the newest blob and recovery point. */

@@ -14,6 +14,7 @@
 
 #define CFS_BUCKET_KEY_MAX 128u /* with the NUL; below the configured prefix */
 #define CFS_BUCKET_LIST_MAX 1000u
+#define CFS_BUCKET_DELETE_MAX 1000u
 #define CFS_BUCKET_WHY_MAX 200u
 
 enum cfs_bucket_verb {
@@ -24,11 +25,29 @@ enum cfs_bucket_verb {
 	CFS_BUCKET_VERBS,
 };
 
+/* Why a request is made, which explains the bill. */
+enum cfs_bucket_purpose {
+	CFS_BUCKET_FOR_CONTROL, /* the owner, fencing tokens and probes */
+	CFS_BUCKET_FOR_READ,
+	CFS_BUCKET_FOR_PROMOTION,
+	CFS_BUCKET_FOR_UPLOAD,
+	CFS_BUCKET_FOR_REPACK,
+	CFS_BUCKET_FOR_VERIFY, /* of a blob, before its flash copies are dropped */
+	CFS_BUCKET_FOR_POINT,
+	CFS_BUCKET_FOR_AUDIT,
+	CFS_BUCKET_FOR_DELETION,
+	CFS_BUCKET_PURPOSES,
+};
+
 /* What a failure says about free space. */
 enum cfs_bucket_space {
 	CFS_BUCKET_SPACE_UNKNOWN,
 	CFS_BUCKET_MAYBE_FULL, /* an internal error, as from MinIO when its disk fills during a PUT */
 	CFS_BUCKET_FULL, /* no space, or the quota is reached */
+};
+
+struct cfs_bucket_name {
+	char text[CFS_BUCKET_KEY_MAX];
 };
 
 struct cfs_bucket_entry {
@@ -40,6 +59,7 @@ struct cfs_bucket_entry {
 /* Owned by the caller, with everything that it points to, until done() has been called. */
 struct cfs_bucket_req {
 	enum cfs_bucket_verb verb;
+	enum cfs_bucket_purpose purpose;
 	/* Letters, digits and "-._/". LIST: the prefix of the keys, which may be empty. */
 	char key[CFS_BUCKET_KEY_MAX];
 	union {
@@ -58,6 +78,11 @@ struct cfs_bucket_req {
 			size_t got; /* result: less than len only where the object ends */
 			uint64_t size; /* result: of the whole object */
 		} get;
+		/* With a count, the keys are `key` followed by each name. It fails if any of them does. */
+		struct {
+			const struct cfs_bucket_name *names;
+			unsigned count; /* up to CFS_BUCKET_DELETE_MAX */
+		} del;
 		/* In byte order. Keys that this interface could not have written are skipped. */
 		struct {
 			char after[CFS_BUCKET_KEY_MAX]; /* empty: from the start */
