@@ -12,8 +12,12 @@
 #   s3_put KEY FILE
 #   s3_rm KEY
 #   s3_corrupt KEY [OFFSET]   inverts one byte, by default the middle one
-#   s3_count VERB [REGEX] requests that reached the proxy, with "KEY [FAULT...]" matching
-#   s3_count_reset
+#   s3_count VERB [REGEX] requests that reached the proxy, with "KEY [FAULT...]" matching.
+#                         DeleteObjects counts as a DELETE of each of its keys, marked "batched".
+#   s3_requests VERB [REGEX]   the same by KEY alone, with DeleteObjects as one, by its first key
+#   s3_bytes VERB [REGEX]      of objects, in the PUTs or GETs that have succeeded
+#   s3_peak VERB [REGEX]       the most requests at one time. In these three VERB is a regex too.
+#   s3_count_reset        for all four
 #   s3_fault KIND [NAME=VALUE...]   adds a fault; those of different kinds combine
 #   s3_fault_clear        removes all faults and releases the requests that they hold
 #
@@ -21,6 +25,8 @@
 # for count=N of them or until cleared. It spares requests that have the header unless=NAME.
 #   The store does not see the request:
 #     slowdown            503 SlowDown
+#     throttle            the same above rate=100 requests a second, after a burst of as many
+#     no_batch            501 for DeleteObjects, as from a store without it
 #     error               status=500 code=InternalError; with code= the body is empty
 #     error200            an error document with status 200
 #     redirect            301 to region=eu-west-1
@@ -29,6 +35,9 @@
 #     hang                no reply, until the client gives up or the fault is cleared
 #   The store sees it:
 #     latency             after ms=30
+#     bandwidth           bodies move at kib=8192 KiB/s on each connection; ignores skip and count
+#     shared_bandwidth    the same for all connections together
+#     key_error           DeleteObjects reports code=InternalError for the keys that match
 #     hold                once the fault is cleared, even if the client has gone
 #     corrupt_upload      with one bit of the body changed
 #     ignore_range        without Range
@@ -127,7 +136,17 @@ s3_corrupt() {
 }
 
 s3_count() { sed -n "s/^$1 //p" "$s3_dir/requests" | grep -cE -- "${2-}" || true; }
-s3_count_reset() { : >"$s3_dir/requests"; }
+s3_count_reset() { : >"$s3_dir/requests" && : >"$s3_dir/transfers"; }
+
+s3_transfers() { # FIGURE VERB [REGEX]
+	verb="^($2)\$" key=${3-} awk '$3 !~ ENVIRON["verb"] || $4 !~ ENVIRON["key"] { next }
+		$1 == "begin" { requests++; open[$2]; if (++now > peak) peak = now }
+		$1 == "end" && $2 in open { now--; bytes += $5 }
+		END { printf "%.0f\n", '"$1"' }' "$s3_dir/transfers"
+}
+s3_requests() { s3_transfers requests "$@"; }
+s3_bytes() { s3_transfers bytes "$@"; }
+s3_peak() { s3_transfers peak "$@"; }
 
 s3_control() { # PATH LINE...: a fault that cannot be set ends the case
 	local out

@@ -4,9 +4,11 @@
 It verifies signatures and payload hashes. Its keys, bucket and region are read from DIR/env for
 each request, so that a test can rotate them.
 """
+import base64
 import dataclasses
 import datetime
 import email.message
+import functools
 import hashlib
 import hmac
 import os
@@ -35,6 +37,16 @@ class Request:
         self.query = dict(urllib.parse.parse_qsl(query, keep_blank_values=True))
         self.bucket, _, self.key = urllib.parse.unquote(self.path[1:]).partition("/")
         self.verb = "LIST" if self.method == "GET" and not self.key else self.method
+        self.is_batch = self.method == "POST" and not self.key and "delete" in self.query
+        if self.is_batch:
+            self.verb = "DELETE"
+
+    @property
+    def keys(self) -> list[str]:
+        """Those of DeleteObjects, or the only key, or the prefix of a listing."""
+        if self.is_batch:
+            return re.findall(r"<Key>([^<]*)</Key>", self.body.decode()) or [""]
+        return [self.key or self.query.get("prefix", "")]
 
 
 @dataclasses.dataclass
@@ -61,6 +73,19 @@ def encode(text: str) -> str:
     return urllib.parse.quote(text, safe="")
 
 
+@functools.lru_cache(maxsize=16)
+def signing_key(secret: str, scope: str) -> bytes:
+    key = f"AWS4{secret}".encode()
+    for part in scope.split("/"):
+        key = hmac.digest(key, part.encode(), "sha256")
+    return key
+
+
+@functools.lru_cache(maxsize=16)
+def parse_date(text: str) -> float:
+    return datetime.datetime.strptime(text, "%Y%m%dT%H%M%S%z").timestamp()
+
+
 def signature(request: Request, secret: str, scope: str, signed: str) -> str:
     canonical = "\n".join([
         request.method, request.path,
@@ -69,10 +94,7 @@ def signature(request: Request, secret: str, scope: str, signed: str) -> str:
         signed, request.headers["x-amz-content-sha256"]])
     text = "\n".join(["AWS4-HMAC-SHA256", request.headers["x-amz-date"], scope,
                       hashlib.sha256(canonical.encode()).hexdigest()])
-    key = f"AWS4{secret}".encode()
-    for part in (*scope.split("/"), text):
-        key = hmac.digest(key, part.encode(), "sha256")
-    return key.hex()
+    return hmac.digest(signing_key(secret, scope), text.encode(), "sha256").hex()
 
 
 def refusal(request: Request, env: dict[str, str]) -> Reply | None:
@@ -82,7 +104,7 @@ def refusal(request: Request, env: dict[str, str]) -> Reply | None:
         return error(403, "AccessDenied")
     access_key, scope, region, signed, given = match.groups()
     required = {name.lower() for name in headers if name.lower().startswith("x-amz-")} | {"host"}
-    sent = datetime.datetime.strptime(headers["x-amz-date"], "%Y%m%dT%H%M%S%z").timestamp()
+    sent = parse_date(headers["x-amz-date"])
     token = headers.get("x-amz-security-token", "")
     if not required <= set(signed.split(";")):
         return error(403, "AccessDenied")
@@ -116,6 +138,8 @@ class Store:
             return reply
         if request.verb == "LIST" and request.query.get("list-type") == "2":
             return self.list_objects(request.query)
+        if request.is_batch:
+            return self.delete_objects(request)
         if not request.key or request.query or request.verb not in ("PUT", "GET", "DELETE"):
             return error(501, "NotImplemented")
         path = self.objects / f"_{encode(request.key)}"
@@ -127,6 +151,20 @@ class Store:
             return self.get(path, request.headers.get("range", ""))
         path.unlink(missing_ok=True)
         return Reply(204)
+
+    def delete_objects(self, request: Request) -> Reply:
+        md5 = base64.b64encode(hashlib.md5(request.body).digest()).decode()
+        if "content-md5" not in request.headers:
+            return error(400, "InvalidRequest")
+        if request.headers["content-md5"] != md5:
+            return error(400, "BadDigest")
+        keys = request.keys
+        if len(keys) > 1000 or not all(keys):
+            return error(400, "MalformedXML")
+        for key in keys:
+            (self.objects / f"_{encode(key)}").unlink(missing_ok=True)
+        return Reply(200, document("DeleteResult", "".join(
+            f"<Deleted>{element('Key', key)}</Deleted>" for key in keys)))
 
     def put(self, path: pathlib.Path, request: Request) -> Reply:
         fd, name = tempfile.mkstemp(dir=self.directory)
@@ -163,14 +201,14 @@ class Store:
         after = query.get("continuation-token", query.get("start-after", ""))
         limit = min(int(query.get("max-keys", 1000)), 1000)
         url_encoded = query.get("encoding-type") == "url"
-        paths = {urllib.parse.unquote(p.name[1:]): p for p in self.objects.iterdir()}
-        keys = sorted(k for k in paths if k > after and k.startswith(query.get("prefix", "")))
+        names = {urllib.parse.unquote(name[1:]): name for name in os.listdir(self.objects)}
+        keys = sorted(k for k in names if k > after and k.startswith(query.get("prefix", "")))
         content = element("IsTruncated", str(len(keys) > limit).lower())
         if len(keys) > limit:
             content += element("NextContinuationToken", keys[limit - 1])
         for key in keys[:limit]:
             try:
-                size = element("Size", paths[key].stat().st_size)
+                size = element("Size", (self.objects / names[key]).stat().st_size)
             except FileNotFoundError:
                 continue
             name = element("Key", encode(key) if url_encoded else key)
