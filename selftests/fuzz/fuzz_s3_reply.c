@@ -2,12 +2,14 @@
 /* lane: gate,long */
 /*
  * Fuzzes the decoders of S3 replies. The input is tried as a listing, an error document,
- * credentials and a Content-Range. Whatever is accepted must keep the promises of s3/bucket.h.
+ * a DeleteResult, credentials and a Content-Range.
+ * Whatever is accepted must keep the promises of s3/bucket.h.
  */
 #include <string.h>
 
 #include "base/base.h"
 #include "s3/auth/document.h"
+#include "s3/batch.h"
 #include "s3/names.h"
 #include "s3/reply.h"
 
@@ -36,6 +38,21 @@ static void try_listing(const char *xml, size_t len)
 	}
 }
 
+static void try_deletion(const char *xml, size_t len)
+{
+	static const struct cfs_bucket_name names[] = { { "1" }, { "2" }, { "1" } };
+	struct cfs_bucket_req req = { .verb = CFS_BUCKET_DELETE,
+				      .key = "b",
+				      .del = { names, CFS_ARRAY_SIZE(names) } };
+	struct cfs_s3_batch *batch = cfs_s3_batch_new(&req, "p/");
+	struct cfs_s3_error error;
+
+	CFS_ASSERT(batch);
+	cfs_s3_batch_decode(batch, xml, len, &error);
+	CFS_ASSERT(batch->left + batch->gone[0] + batch->gone[1] + batch->gone[2] == 3);
+	cfs_s3_batch_free(batch);
+}
+
 static void try_credentials(const char *text, size_t len)
 {
 	char why[CFS_AWS_WHY_MAX], code[CFS_AWS_CODE_MAX];
@@ -57,6 +74,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	char header[100] = "";
 
 	try_listing(input, size);
+	try_deletion(input, size);
 	try_credentials(input, size);
 	if (cfs_s3_decode_error(input, size, &error))
 		CFS_ASSERT(cfs_s3_name_valid(error.code, sizeof(error.code), ".:"));

@@ -67,6 +67,15 @@ check_objects() {
 	expect "download 8 24 100000" ok "eight threads call at once"
 }
 
+check_batches() {
+	ask "upload 8 24 10"
+	s3_count_reset
+	expect "purge load/ 20" ok "DELETE of several keys"
+	is "$(s3_requests DELETE) $(s3_ls fs/a/load/ | wc -l)" "1 4" "takes one request, and spares other keys"
+	expect "purge load/ 1000" ok "also of 1000, most of them missing"
+	is "$(s3_requests DELETE) $(s3_ls fs/a/load/ | wc -l)" "2 0" "with one more request"
+}
+
 check_listings() {
 	local key all="ok l/a:6 l/b:6 l/c/d:6 l/e:6 l/z:6"
 	for key in a b c/d e z; do ask "put l/$key small"; done

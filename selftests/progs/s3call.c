@@ -4,6 +4,7 @@
  * line. A failure prints the errno's name and the reason.
  *
  *	probe | delete KEY | put KEY FILE | create KEY FILE
+ *	purge PREFIX N			deletes the keys PREFIX0 to PREFIX<N-1> with one request
  *	get KEY OFFSET LEN FILE		"ok GOT SIZE"
  *	list PREFIX MAX [AFTER]		"ok KEY:SIZE..." of all pages; "-" is an empty key or prefix
  *	retry MS | urgent 0|1		apply to later requests
@@ -105,6 +106,18 @@ static void get(void)
 	}
 	close(fd);
 	free(req.get.buf);
+}
+
+static void purge(void)
+{
+	static struct cfs_bucket_name names[CFS_BUCKET_DELETE_MAX];
+	struct cfs_bucket_req req = request(CFS_BUCKET_DELETE, word());
+
+	req.del.names = names;
+	req.del.count = (unsigned)number();
+	for (unsigned i = 0; i < N_OF(names); i++)
+		snprintf(names[i].text, sizeof(names[i].text), "%u", i);
+	call(&req);
 }
 
 static void list(void)
@@ -250,6 +263,8 @@ static void run(const char *command)
 		struct cfs_bucket_req req = request(CFS_BUCKET_DELETE, word());
 
 		call(&req);
+	} else if (!strcmp(command, "purge")) {
+		purge();
 	} else if (!strcmp(command, "list")) {
 		list();
 	} else if (!strcmp(command, "retry")) {

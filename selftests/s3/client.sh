@@ -29,6 +29,7 @@ survives() { # COMMAND SUCCESS REASON FAULT...
 
 s3_start fake
 check_objects
+check_batches
 check_listings
 check_refusals
 expect_probe "EACCES .*in region us-east-1, not eu-north-1.*" "a wrong region is named" region=eu-north-1
@@ -45,7 +46,8 @@ before=$(sockets)
 ask "get f 0 1 got"
 is "$(sockets | wc -l) $(sockets)" "$((unconnected + 1)) $before" "one connection is kept and reused"
 s3_count_reset
-for command in "delete -" "delete ../b" "put a//b small" "get a?acl 0 1 got" "get k 0 0 got" "list a&b 1" "list - 0"; do
+for command in "delete -" "delete ../b" "put a//b small" "get a?acl 0 1 got" "get k 0 0 got" "list a&b 1" "purge ../ 2" "purge k 1001" \
+	"list - 0"; do
 	expect "$command" "EIO invalid key or range" "$command is refused"
 done
 is "$(wc -l <"$s3_dir/requests")" 0 "without a request"
@@ -68,6 +70,28 @@ survives "${list[@]}" "malformed XML" broken_xml
 survives "${list[@]}" "HTTP 200 InternalError" error200
 survives "${list[@]}" "bytes (remaining|missing)" truncate
 survives "delete k" ok "HTTP 200 InternalError" error200
+survives "purge k 3" ok "HTTP 200 InternalError" error200
+survives "purge k 3" ok "HTTP 500 InternalError" key_error key=k1
+survives "purge k 3" ok "bytes (remaining|missing)" truncate
+s3_count_reset
+s3_fault key_error key=k1 code=SlowDown count=1
+ask "purge k 3"
+is "$answer $(s3_requests DELETE) $(s3_count DELETE)" "ok 2 4" "only the keys that failed are deleted again"
+s3_fault key_error key=k1 code=NoSuchKey count=1
+expect "purge k 3" ok "a missing key is no error"
+s3_fault key_error key=k1 code=AccessDenied count=1
+expect "purge k 3" "EACCES .*s3:DeleteObject.*" "a denied key names the permission"
+ask "upload 8 24 10"
+s3_count_reset
+s3_fault no_batch
+s3_fault latency ms=100 verb=DELETE
+expect "purge load/ 24" ok "a store without DeleteObjects gets single DELETEs"
+is "$(s3_requests DELETE) $(s3_ls fs/a/load/)" "25 " "one for each key"
+try "in parallel" test "$(s3_peak DELETE)" -gt 1
+s3_fault error key=k1 status=400 code=Odd
+expect "purge k 3" "EIO .*Odd" "the failure of one fails the request"
+is "$(s3_requests DELETE)" 28 "the store is not asked for DeleteObjects again at once"
+s3_fault_clear
 
 s3_fault lost count=1
 expect "create claim small" "EEXIST .*" "an exclusive PUT whose reply was lost finds its own object"

@@ -19,6 +19,7 @@ fi
 
 S3_TLS=1 s3_start
 check_objects
+check_batches
 check_listings
 s3_fault corrupt_upload count=1
 expect "put damaged large" "EIO .*XAmzContentSHA256Mismatch" "the store verifies the digest"

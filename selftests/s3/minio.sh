@@ -20,6 +20,7 @@ configure_bucket() { # SUBRESOURCE DOCUMENT
 
 s3_start
 check_objects
+check_batches
 check_listings
 S3_ENDPOINT=$S3_DIRECT check_refusals
 expect_probe "EIO .*no storage_class NONE.*" "an unknown storage class is named" storage_class=NONE

@@ -24,6 +24,7 @@
 #include "s3/failure.h"
 #include "s3/multi.h"
 #include "s3/names.h"
+#include "s3/singles.h"
 #include "s3/transfer.h"
 
 #define NICENESS 10 /* transfers give way to metadata requests */
@@ -33,6 +34,7 @@
 #define KEYS_POLL_NS (10 * CFS_NSEC_PER_MSEC) /* while a job waits for a refresh */
 #define HASH_INLINE_BYTES (64 * CFS_KIB) /* larger bodies are hashed off the reactor */
 #define HASH_JOBS 2u /* the reactor's helper threads */
+#define NO_BATCH_NS (600 * CFS_NSEC_PER_SEC)
 #define READ_ATTEMPTS_MIN 3u
 #define URGENT_EXTRA_NS (25 * CFS_NSEC_PER_SEC) /* after the retry period, for those attempts */
 #define STALL_BYTES_PER_S (16 * CFS_KIB) /* less counts as a stall */
@@ -61,6 +63,7 @@ struct client {
 	unsigned n_jobs, n_hashing, n_running[LANES];
 	struct cfs_mail shutdown_mail, close_mail;
 	bool closing;
+	uint64_t no_batch_until_ns; /* the store has refused DeleteObjects */
 	enum cfs_s3_checksum checksum; /* of the last PUT that succeeded */
 
 	atomic_bool shut_down, versioned;
@@ -193,14 +196,44 @@ static bool has_connection(const struct client *c, enum lane lane)
 static void hash_body(void *arg)
 {
 	struct job *job = arg;
+	const struct cfs_bucket_req *req = job->transfer.req;
+	const bool is_put = req->verb == CFS_BUCKET_PUT;
 
-	cfs_s3_digest_compute(&job->transfer.digest, job->transfer.req, &job->client->shut_down);
+	cfs_s3_digest_compute(&job->transfer.digest, is_put ? req->put.iov : NULL,
+			      is_put ? req->put.iovcnt : 0, &job->client->shut_down);
+}
+
+static void on_singles_done(void *job)
+{
+	complete(job);
+}
+
+static void delete_singly(struct job *job)
+{
+	struct client *c = job->client;
+
+	cfs_s3_delete_singly(&c->bucket, c->clock, job->transfer.batch, on_singles_done, job);
+}
+
+/* The document has the keys that are left. It requires MD5, which FIPS mode may forbid. */
+static bool prepare_batch(struct job *job)
+{
+	struct cfs_s3_transfer *t = &job->transfer;
+	struct client *c = job->client;
+
+	if (cfs_clock_boot_ns(c->clock) < c->no_batch_until_ns || !cfs_s3_batch_encode(t->batch))
+		return false;
+	t->digest.kind = CFS_S3_CHECKSUM_MD5;
+	cfs_s3_digest_compute(&t->digest, &t->batch->body, 1, &c->shut_down);
+	return t->digest.sha256[0];
 }
 
 static void enqueue(struct job *job)
 {
 	if (job->client->shut_down) {
 		cancel(job);
+	} else if (job->transfer.batch && !prepare_batch(job)) {
+		delete_singly(job);
 	} else if (!job->transfer.digest.sha256[0]) {
 		cfs_s3_fail(job->transfer.req, -EIO, "cannot compute the body's checksum");
 		complete(job);
@@ -408,9 +441,11 @@ static void on_finished(CURL *easy, CURLcode result)
 	count_attempt(c, job->transfer.req);
 	learn_from_put(c, &job->transfer);
 	stop_attempt(c, job);
+	if (verdict == CFS_S3_NO_BATCH)
+		c->no_batch_until_ns = cfs_clock_boot_ns(c->clock) + NO_BATCH_NS;
 	if (job->transfer.req->rc == -EACCES)
 		on_denied(c, job);
-	else if (verdict == CFS_S3_NEXT_PAGE)
+	else if (verdict == CFS_S3_NEXT_PAGE || verdict == CFS_S3_NO_BATCH)
 		enqueue(job);
 	else if (verdict == CFS_S3_NEXT_CHECKSUM)
 		try_next_checksum(job);
@@ -432,6 +467,8 @@ static bool request_valid(const struct cfs_bucket_req *req)
 	if (req->verb == CFS_BUCKET_LIST)
 		return is_key_start(req->key) && is_key_start(req->list.after) && req->list.max &&
 		       req->list.max <= CFS_BUCKET_LIST_MAX;
+	if (cfs_s3_is_batch(req))
+		return cfs_s3_batch_valid(req);
 	if (req->verb == CFS_BUCKET_GET && (!req->get.len || req->get.len > INT64_MAX ||
 					    req->get.offset > INT64_MAX - req->get.len))
 		return false;
@@ -461,6 +498,13 @@ static void on_submitted(struct cfs_mail *mail)
 		.stall_timer.fn = on_stall_check,
 	};
 	c->n_jobs++;
+	if (cfs_s3_is_batch(req))
+		job->transfer.batch = cfs_s3_batch_new(req, c->options.prefix);
+	if (cfs_s3_is_batch(req) && !job->transfer.batch) {
+		cfs_s3_fail(req, -EIO, "out of memory");
+		complete(job);
+		return;
+	}
 	hash_and_enqueue(job);
 	dispatch(c);
 }

@@ -20,7 +20,7 @@ struct cfs_s3_digest {
 };
 
 /* Blocks. Leaves sha256 empty after a failure, or if @stop becomes true. */
-void cfs_s3_digest_compute(struct cfs_s3_digest *digest, const struct cfs_bucket_req *req,
+void cfs_s3_digest_compute(struct cfs_s3_digest *digest, const struct iovec *iov, unsigned iovcnt,
 			   const atomic_bool *stop);
 
 #endif

@@ -48,6 +48,17 @@ static bool is_full(const struct cfs_s3_failure *f)
 	return f->status == 507 || strstr(f->error.code, "QuotaExceeded");
 }
 
+long cfs_s3_status_of(const struct cfs_s3_error *error)
+{
+	if (!strcmp(error->code, "AccessDenied"))
+		return 403;
+	if (!strcmp(error->code, "InternalError"))
+		return 500;
+	if (!strcmp(error->code, "SlowDown") || !strcmp(error->code, "ServiceUnavailable"))
+		return 503;
+	return 400;
+}
+
 static bool refuses_header(const struct cfs_s3_failure *f)
 {
 	return f->status == 501 || is(f, "InvalidArgument") || is(f, "InvalidRequest");

@@ -16,6 +16,9 @@ struct cfs_s3_failure {
 bool cfs_s3_explain_failure(const struct cfs_s3_failure *failure,
 			    const struct cfs_s3_options *options, struct cfs_bucket_req *req);
 
+/* The HTTP status that goes with an error for one key of DeleteObjects, which has none. */
+long cfs_s3_status_of(const struct cfs_s3_error *error);
+
 /* Whether a refused PUT is worth repeating with the kind of checksum that follows @sent. */
 bool cfs_s3_may_need_checksum(const struct cfs_s3_failure *failure, enum cfs_s3_checksum sent);
 

@@ -259,9 +259,12 @@ static void build_url(const struct cfs_s3_transfer *t, char url[URL_MAX])
 		at += sprintf(at, "%.*s%s.%s/", (int)(host - o->endpoint), o->endpoint, o->bucket,
 			      host);
 	else
-		at += sprintf(at, "%s/%s%s", o->endpoint, o->bucket, is_list ? "" : "/");
+		at += sprintf(at, "%s/%s%s", o->endpoint, o->bucket,
+			      is_list || t->batch ? "" : "/");
 	if (is_list)
 		append_list_query(t, at);
+	else if (t->batch)
+		stpcpy(at, "?delete=");
 	else
 		sprintf(at, "%s%s", o->prefix, t->req->key);
 }
@@ -307,7 +310,7 @@ static bool set_headers(struct cfs_s3_transfer *t, const char *url, const struct
 		[CFS_BUCKET_LIST] = "GET",
 	};
 	struct cfs_s3_attempt *a = &t->attempt;
-	struct cfs_s3_signable request = { .method = methods[t->req->verb],
+	struct cfs_s3_signable request = { .method = t->batch ? "POST" : methods[t->req->verb],
 					   .url = url,
 					   .region = t->options->region,
 					   .digest = t->digest.sha256,
@@ -315,6 +318,10 @@ static bool set_headers(struct cfs_s3_transfer *t, const char *url, const struct
 
 	if (t->req->verb == CFS_BUCKET_PUT)
 		add_put_headers(t, &request);
+	if (t->batch) {
+		cfs_s3_add_header(&request, "content-md5", t->digest.checksum);
+		cfs_s3_add_header(&request, "content-type", "application/xml");
+	}
 	a->headers = cfs_s3_sign(&request, keys);
 	return a->headers && SET(HTTPHEADER, a->headers);
 }
@@ -337,7 +344,8 @@ static bool set_verb(struct cfs_s3_transfer *t)
 			 req->get.offset + req->get.len - 1);
 		return SET(RANGE, range);
 	case CFS_BUCKET_DELETE:
-		return SET(CUSTOMREQUEST, "DELETE");
+		return t->batch ? SET(POSTFIELDS, t->batch->body.iov_base) :
+				  SET(CUSTOMREQUEST, "DELETE");
 	default:
 		return true;
 	}
@@ -419,9 +427,27 @@ static enum cfs_s3_verdict judge_failure(struct cfs_s3_transfer *t, struct cfs_s
 		snprintf(f->error.region, sizeof(f->error.region), "%s", text);
 	if (cfs_s3_explain_failure(f, t->options, t->req))
 		return CFS_S3_TRANSIENT;
+	if (t->batch && t->req->rc != -EACCES && t->req->rc != -ENXIO)
+		return CFS_S3_NO_BATCH;
 	return t->req->verb == CFS_BUCKET_PUT && cfs_s3_may_need_checksum(f, t->digest.kind) ?
 		       CFS_S3_NEXT_CHECKSUM :
 		       CFS_S3_FINAL;
+}
+
+static enum cfs_s3_verdict judge_batch(struct cfs_s3_transfer *t)
+{
+	struct cfs_s3_failure failure = { 0 };
+	const char *defect = cfs_s3_batch_decode(t->batch, t->attempt.document,
+						 t->attempt.document_len, &failure.error);
+
+	if (defect)
+		return refuse_reply(t, defect);
+	if (!t->batch->left)
+		return CFS_S3_FINAL;
+	if (!failure.error.code[0])
+		return CFS_S3_NO_BATCH;
+	failure.status = cfs_s3_status_of(&failure.error);
+	return judge_failure(t, &failure);
 }
 
 enum cfs_s3_verdict cfs_s3_transfer_judge(struct cfs_s3_transfer *t, CURLcode result)
@@ -446,6 +472,8 @@ enum cfs_s3_verdict cfs_s3_transfer_judge(struct cfs_s3_transfer *t, CURLcode re
 		return judge_failure(t, &failure);
 	if (verb == CFS_BUCKET_LIST)
 		return judge_listing(t);
+	if (t->batch)
+		return judge_batch(t);
 	if (verb != CFS_BUCKET_DELETE && !a->reply_headers[CFS_S3_REPLY_ETAG])
 		return refuse_reply(t, "no ETag");
 	if (verb == CFS_BUCKET_GET || a->document_len)
@@ -467,4 +495,5 @@ void cfs_s3_transfer_fini(struct cfs_s3_transfer *t)
 {
 	cfs_s3_transfer_stop(t);
 	curl_free(t->page_token);
+	cfs_s3_batch_free(t->batch);
 }

@@ -3,6 +3,7 @@
 #ifndef CFS_S3_TRANSFER_H
 #define CFS_S3_TRANSFER_H
 
+#include "s3/batch.h"
 #include "s3/credentials.h"
 #include "s3/digest.h"
 #include "s3/reply.h"
@@ -13,6 +14,7 @@ enum cfs_s3_verdict {
 	CFS_S3_FINAL, /* req->rc is the result */
 	CFS_S3_TRANSIENT, /* req->rc is a failure that may pass */
 	CFS_S3_NEXT_CHECKSUM, /* the store may accept the PUT with the next kind of checksum */
+	CFS_S3_NO_BATCH, /* the store may accept the keys of a DELETE one by one */
 	CFS_S3_NEXT_PAGE, /* a listing had no usable key yet: start again */
 };
 
@@ -31,11 +33,12 @@ enum cfs_s3_sink {
 	CFS_S3_SINK_DOCUMENT,
 };
 
-/* The owner zeroes it and sets the first four fields. It serves all attempts of a request. */
+/* The owner zeroes it and sets the first five fields. It serves all attempts of a request. */
 struct cfs_s3_transfer {
 	const struct cfs_s3_options *options;
 	struct cfs_bucket_req *req;
 	struct cfs_s3_digest digest;
+	struct cfs_s3_batch *batch; /* of a DELETE with a count; freed with the transfer */
 	bool new_connection; /* idle connections may be dead */
 
 	char *page_token; /* URL-encoded */
