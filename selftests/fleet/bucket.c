@@ -10,6 +10,8 @@ struct request {
 	enum cfs_bucket_verb verb;
 	bool exclusive;
 	struct stored body;
+	struct cfs_bucket_name *names; /* to delete, after the key of `body` */
+	unsigned n_names;
 };
 
 static unsigned lower_bound(const char *key)
@@ -116,6 +118,7 @@ static void drop(struct request *r)
 {
 	cfs_list_del(&r->link);
 	free(r->body.bytes);
+	free(r->names);
 	free(r);
 }
 
@@ -149,6 +152,18 @@ static uint64_t delay_ns(void)
 	return (1 + pick(world->stormy && !pick(50) ? 4000 : 30)) * MS;
 }
 
+static void erase(const struct request *r)
+{
+	char key[2 * CFS_BUCKET_KEY_MAX];
+
+	if (!r->n_names)
+		bucket_erase(r->body.key);
+	for (unsigned i = 0; i < r->n_names; i++) {
+		snprintf(key, sizeof(key), "%s%s", r->body.key, r->names[i].text);
+		bucket_erase(key);
+	}
+}
+
 static int execute(struct request *r)
 {
 	trace("the bucket gets verb %u for %s from %s %u", r->verb, r->body.key,
@@ -158,7 +173,7 @@ static int execute(struct request *r)
 	if (r->verb == CFS_BUCKET_PUT)
 		return put(r);
 	if (r->verb == CFS_BUCKET_DELETE)
-		bucket_erase(r->body.key);
+		erase(r);
 	return !r->req || r->verb == CFS_BUCKET_DELETE ? 0 :
 	       r->verb == CFS_BUCKET_GET	       ? get(r->req) :
 							 list(r->req);
@@ -207,6 +222,12 @@ static void submit(struct cfs_bucket *bucket, struct cfs_bucket_req *req)
 		r->body.bytes = malloc(r->body.len);
 		CFS_ASSERT(req->put.iovcnt == 1 && r->body.bytes);
 		memcpy(r->body.bytes, req->put.iov->iov_base, r->body.len);
+	}
+	if (req->verb == CFS_BUCKET_DELETE && req->del.count) {
+		r->n_names = req->del.count;
+		r->names = calloc(r->n_names, sizeof(*r->names));
+		CFS_ASSERT(r->names);
+		memcpy(r->names, req->del.names, r->n_names * sizeof(*r->names));
 	}
 	cfs_list_add_tail(&world->bucket->requests, &r->link);
 	cfs_sim_at(world->sim, now() + delay_ns(), arrive, r);

@@ -3,7 +3,7 @@
 #include "bucket.h"
 
 #include "server/s3/blob.h"
-#include "server/s3/manifest.h"
+#include "server/s3/point/unpacker.h"
 #include "server/store/codec.h"
 
 #include <unistd.h>
@@ -80,22 +80,26 @@ static int note_need(void *arg, uint64_t ino, const struct cfs_extent *extent)
 	return 0;
 }
 
+static void on_finding(void *arg, const char *finding)
+{
+	(void)arg;
+	fail("the state is inconsistent: %s", finding);
+}
+
 static bool write_image(const struct cfs_manifest *m, const char *dir)
 {
-	char path[80];
-	bool ok = true;
-	FILE *file;
+	struct cfs_unpacker unpacker = { 0 };
+	bool ok = !cfs_unpacker_open(&unpacker, m, dir);
 
-	snprintf(path, sizeof(path), "%s/data.mdb", dir);
-	file = fopen(path, "we");
-	CFS_ASSERT(file);
 	for (uint32_t i = 0; ok && i < cfs_manifest_parts(m); i++) {
-		const struct stored *part = bucket_find(CFS_S3_STATE, cfs_le64_to_cpu(m->id), i);
+		const struct stored *part = bucket_find(CFS_S3_STATE, cfs_manifest_image_id(m), i);
 
-		ok = part && cfs_manifest_hash(part->bytes, part->len) == m->hashes[i] &&
-		     fwrite(part->bytes, part->len, 1, file) == 1;
+		ok = part &&
+		     cfs_manifest_hash(part->bytes, part->len) == cfs_manifest_part(m, i).hash &&
+		     !cfs_unpacker_add(&unpacker, part->bytes, part->len);
 	}
-	return !fclose(file) && ok;
+	cfs_unpacker_close(&unpacker);
+	return ok;
 }
 
 static void read_point(struct point_needs *needs, uint64_t id)
@@ -116,19 +120,55 @@ static void read_point(struct point_needs *needs, uint64_t id)
 	needs->last_blob = cfs_le64_to_cpu(m->last_blob);
 	memcpy(params.cluster, m->cluster, sizeof(params.cluster));
 	CFS_ASSERT(mkdtemp(dir));
-	if (write_image(m, dir) && !cfs_meta_open(&params, &image.meta, why, sizeof(why)))
+	if (write_image(m, dir) && !cfs_meta_open(&params, &image.meta, why, sizeof(why))) {
+		if (cfs_meta_applied(image.meta) != cfs_le64_to_cpu(m->index))
+			fail("recovery point %" PRIx64 " contradicts its manifest", id);
+		cfs_meta_check(image.meta, false, on_finding, NULL);
 		cfs_meta_walk_extents(image.meta, note_need, &image);
-	else
+	} else {
 		fail("recovery point %" PRIx64 ": %s", id, why);
+	}
 	cfs_meta_close(image.meta);
 	cfs_meta_discard(dir);
 	rmdir(dir);
 	world->bucket->points_checked++;
 }
 
+/* NULL if the bucket lacks it. */
+static const struct cfs_manifest *manifest_of(uint64_t id)
+{
+	const struct stored *stored = bucket_find(CFS_S3_MANIFEST, id, 0);
+
+	return stored ? (const void *)stored->bytes : NULL;
+}
+
+static bool has_all_keys(uint64_t id)
+{
+	const struct cfs_manifest *m = manifest_of(id);
+
+	for (uint32_t i = 0; m && i < cfs_manifest_parts(m); i++)
+		if (!bucket_find(CFS_S3_STATE, cfs_manifest_image_id(m), i))
+			return false;
+	return m;
+}
+
+/* An image stays whole, so it may have parts that no point needs. */
+static bool is_of_point(const char *key, const struct cfs_s3_state *state)
+{
+	for (unsigned i = 0; i < CFS_RECOVERY_POINTS; i++) {
+		const uint64_t id = state->points[i].id;
+		const struct cfs_manifest *m = id ? manifest_of(id) : NULL;
+
+		if (m && (cfs_s3_key_id(key, CFS_S3_MANIFEST) == id ||
+			  cfs_s3_key_id(key, CFS_S3_STATE) == cfs_manifest_image_id(m)))
+			return true;
+	}
+	return false;
+}
+
 static const char *point_fault(struct point_needs *needs, uint64_t id)
 {
-	if (!bucket_find(CFS_S3_MANIFEST, id, 0) || !bucket_find(CFS_S3_STATE, id, 0))
+	if (!has_all_keys(id))
 		return FAULT("recovery point %" PRIx64 " has been deleted", id);
 	if (needs->id != id)
 		read_point(needs, id);
@@ -249,12 +289,6 @@ const char *bucket_missing_key(void)
 	return meta ? missing_key(cfs_meta_tier(meta)) : NULL;
 }
 
-static void on_finding(void *arg, const char *finding)
-{
-	(void)arg;
-	fail("the state is inconsistent: %s", finding);
-}
-
 const char *bucket_obstacle(void)
 {
 	struct cfs_meta *meta = newest_state();
@@ -277,9 +311,11 @@ const char *bucket_obstacle(void)
 		return "the recovery point is old";
 	keys = 2 + s->blobs[CFS_BLOBS_FULL]; /* with the owner and one token */
 	for (unsigned i = 0; i < CFS_RECOVERY_POINTS; i++)
-		keys += s->points[i].id && (!i || s->points[i].id != s->points[0].id) ? 2 : 0;
+		if (s->points[i].id && !has_all_keys(s->points[i].id))
+			return "a recovery point lacks keys";
 	/* A follower that is elected during its probe leaves that key until its next one. */
 	for (unsigned i = 0; i < world->bucket->n_keys; i++)
-		keys += strncmp(world->bucket->keys[i].key, "probe/", 6) == 0;
+		keys += strncmp(world->bucket->keys[i].key, "probe/", 6) == 0 ||
+			is_of_point(world->bucket->keys[i].key, s);
 	return world->bucket->n_keys == keys ? NULL : "the bucket has orphans";
 }

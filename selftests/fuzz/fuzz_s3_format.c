@@ -36,7 +36,7 @@ static void try_manifest(const struct cfs_manifest *m, size_t size)
 	if (size < sizeof(*m) || cfs_manifest_check(m, size, cfs_le64_to_cpu(m->id)))
 		return;
 	for (uint32_t part = 0; part < cfs_manifest_parts(m); part++)
-		sum += cfs_manifest_part_bytes(m, part);
+		sum += cfs_manifest_part(m, part).bytes;
 	CFS_ASSERT(sum == cfs_le64_to_cpu(m->image_bytes));
 }
 

@@ -33,6 +33,29 @@ int cfs_meta_image_open_compact(struct cfs_meta *m, struct cfs_meta_image **ret_
 	return rc ? rc : cfs_db_image_open_compact(&m->db, ret_image);
 }
 
+int cfs_meta_export_open(struct cfs_meta *m, struct cfs_export **ret_export)
+{
+	const int rc = cfs_meta_settle(m);
+
+	return rc ? rc : cfs_export_open(&m->db, ret_export);
+}
+
+int cfs_meta_export_changes(struct cfs_meta *m, struct cfs_export *e, struct cfs_records *records,
+			    size_t until_bytes)
+{
+	const int rc = cfs_meta_settle(m);
+
+	return rc ? rc : cfs_export_changes(e, records, until_bytes);
+}
+
+void cfs_meta_export_close(struct cfs_meta *m, struct cfs_export *e)
+{
+	if (!e)
+		return;
+	m->group.tx.written = NULL;
+	cfs_export_close(e);
+}
+
 bool cfs_meta_can_shrink(const struct cfs_meta *m)
 {
 	return cfs_db_can_shrink(&m->db);

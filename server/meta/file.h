@@ -3,6 +3,7 @@
 #ifndef CFS_SERVER_META_FILE_H
 #define CFS_SERVER_META_FILE_H
 
+#include "server/meta/db/export.h"
 #include "server/meta/db/image.h"
 #include "server/meta/meta.h"
 
@@ -19,6 +20,14 @@ int cfs_meta_image_open(struct cfs_meta *m, struct cfs_meta_image **ret_image);
  * waits for its first MiB. One at a time. Reads fail if the state's map has to grow meanwhile.
  */
 int cfs_meta_image_open_compact(struct cfs_meta *m, struct cfs_meta_image **ret_image);
+
+/* Starts an export (db/export.h); one at a time. All calls are on the state's thread. 0 or -errno. */
+int cfs_meta_export_open(struct cfs_meta *m, struct cfs_export **ret_export);
+/* Settles the state, and does cfs_export_changes(). */
+int cfs_meta_export_changes(struct cfs_meta *m, struct cfs_export *e, struct cfs_records *records,
+			    size_t until_bytes);
+/* Accepts a NULL @e. */
+void cfs_meta_export_close(struct cfs_meta *m, struct cfs_export *e);
 
 /* Whether the file is mostly free pages, and the state small enough for cfs_meta_shrink(). */
 bool cfs_meta_can_shrink(const struct cfs_meta *m);

@@ -2,10 +2,10 @@
 /* restore_point.c - see restore_i.h. */
 #include "server/offline/restore_i.h"
 
-#include <fcntl.h>
+#include "server/s3/point/unpacker.h"
+
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 int cfs_restore_find_points(struct cfs_restore *r)
 {
@@ -25,11 +25,16 @@ void cfs_restore_free_listings(struct cfs_restore *r)
 
 static bool has_all_parts(const struct cfs_restore *r, const struct cfs_manifest *m)
 {
-	uint64_t bytes = 0;
+	uint32_t found = 0;
 
-	for (size_t i = 0; i < r->parts.count; i++)
-		bytes += r->parts.keys[i].id == cfs_le64_to_cpu(m->id) ? r->parts.keys[i].size : 0;
-	return bytes >= cfs_le64_to_cpu(m->image_bytes);
+	for (size_t i = 0; i < r->parts.count && found < cfs_manifest_parts(m); i++) {
+		const struct cfs_s3_listed *listed = &r->parts.keys[i];
+
+		if (listed->id == cfs_manifest_image_id(m) &&
+		    listed->size < cfs_manifest_part(m, found++).bytes)
+			return false;
+	}
+	return found == cfs_manifest_parts(m);
 }
 
 /* Return: 0, or -errno with the bucket's `why`. */
@@ -127,45 +132,59 @@ int cfs_restore_choose_point(struct cfs_restore *r)
 	return rc ? fail_point(r, point->id, rc) : 0;
 }
 
-static int download_part(struct cfs_restore *r, uint32_t part, uint8_t *buffer, FILE *image)
+/* The advice to try the older point is no use if that needs the same part. */
+static void exclude_older_if_shared(struct cfs_restore *r, uint32_t part)
 {
+	const struct cfs_s3_listed *older = cfs_s3_listing_find(&r->points, r->older_id);
+	char why[sizeof(r->bucket.why)];
+	struct cfs_manifest *m = NULL;
+
+	memcpy(why, r->bucket.why, sizeof(why));
+	if (!older || read_manifest(r, older, &m) ||
+	    (cfs_manifest_image_id(m) == cfs_manifest_image_id(r->manifest) &&
+	     part < cfs_manifest_parts(m)))
+		r->older_id = 0;
+	free(m);
+	memcpy(r->bucket.why, why, sizeof(why));
+}
+
+static int download_part(struct cfs_restore *r, uint32_t number, uint8_t *buffer)
+{
+	const struct cfs_manifest_part part = cfs_manifest_part(r->manifest, number);
 	const struct cfs_s3_key_range range = { .kind = CFS_S3_STATE,
-						.id = cfs_le64_to_cpu(r->manifest->id),
-						.part = part,
-						.len = cfs_manifest_part_bytes(r->manifest, part) };
+						.id = cfs_manifest_image_id(r->manifest),
+						.part = number,
+						.len = part.bytes };
 	int rc = cfs_s3_bucket_read(&r->bucket, &range, buffer);
 
-	if (!rc && cfs_manifest_hash(buffer, range.len) != r->manifest->hashes[part]) {
+	if (!rc && cfs_manifest_hash(buffer, range.len) != part.hash) {
 		snprintf(r->bucket.why, sizeof(r->bucket.why),
-			 "part %" PRIu32 " of its metadata is corrupt", part);
+			 "part %" PRIu32 " of its metadata is corrupt", number);
 		rc = -EBADMSG;
 	}
-	if (rc)
-		return fail_point(r, range.id, rc);
-	if (fwrite(buffer, range.len, 1, image) != 1 || fflush(image))
-		return restore_fail(r, "%s: %s", r->work_dir, strerror(errno));
-	return 0;
+	if (cfs_s3_is_damage(rc))
+		exclude_older_if_shared(r, number);
+	return rc ? fail_point(r, cfs_le64_to_cpu(r->manifest->id), rc) : 0;
 }
 
 int cfs_restore_download(struct cfs_restore *r)
 {
 	uint64_t left = cfs_le64_to_cpu(r->manifest->image_bytes);
 	uint8_t *buffer = malloc(CFS_MANIFEST_PART_BYTES_MAX);
-	char path[PATH_MAX + 16];
-	FILE *image;
-	int rc;
+	struct cfs_unpacker unpacker = { 0 };
+	int failed = 0;
+	int rc = buffer ? cfs_unpacker_open(&unpacker, r->manifest, r->work_dir) : -ENOMEM;
 
-	snprintf(path, sizeof(path), "%s/data.mdb", r->work_dir);
-	image = buffer ? fopen(path, "wxe") : NULL;
-	rc = image ? 0 : restore_fail(r, "%s: %s", path, strerror(errno));
-	for (uint32_t part = 0; image && !rc && part < cfs_manifest_parts(r->manifest); part++) {
+	for (uint32_t i = 0; !rc && !failed && i < cfs_manifest_parts(r->manifest); i++) {
+		const uint32_t bytes = cfs_manifest_part(r->manifest, i).bytes;
+
 		r->params->console->progress(left);
-		rc = download_part(r, part, buffer, image);
-		left -= cfs_manifest_part_bytes(r->manifest, part);
+		failed = download_part(r, i, buffer);
+		rc = failed ? 0 : cfs_unpacker_add(&unpacker, buffer, bytes);
+		left -= bytes;
 	}
 	r->params->console->progress_end();
-	if (image && fclose(image) && !rc)
-		rc = restore_fail(r, "%s: %s", path, strerror(errno));
+	cfs_unpacker_close(&unpacker);
 	free(buffer);
-	return rc;
+	return rc ? restore_fail(r, "%s: %s", r->work_dir, strerror(-rc)) : failed;
 }

@@ -135,7 +135,7 @@ static void judge(struct claim *c)
 		if (look_for_data(c))
 			return;
 		if (!t->term.claimed) {
-			t->term.audits_wanted++;
+			t->term.claim_check = ++t->term.checks_wanted;
 			t->term.audited_ns = 0;
 		}
 		t->term.claimed = true;

@@ -5,11 +5,11 @@
 #include <claudefs/wire_s3.h>
 #include <jansson.h>
 
-/* Whether the bucket has been listed since the last flush began, and what it lacks is repaired. */
+/* Whether the bucket has been checked since the last flush began, and what it lacks is repaired. */
 static bool is_checked(const struct cfs_s3_tier *t)
 {
-	return t->term.audited_ns && t->term.audits_done == t->term.audits_wanted &&
-	       !cfs_upload_is_salvaging(t) && !tier_point_is_broken(t);
+	return tier_has_checked(t, t->term.checks_wanted) && !cfs_upload_is_salvaging(t) &&
+	       !tier_point_is_broken(t);
 }
 
 json_t *cfs_tier_flush(struct cfs_s3_tier *t, const struct cfs_s3_req *req)
@@ -22,7 +22,7 @@ json_t *cfs_tier_flush(struct cfs_s3_tier *t, const struct cfs_s3_req *req)
 	if (!req->ticket)
 		t->term.repair_after_ns = 0;
 	t->term.flushes += !req->ticket;
-	t->term.audits_wanted += !req->ticket;
+	t->term.checks_wanted += !req->ticket;
 	t->term.flush_ticket = cfs_max(t->term.flush_ticket, cfs_min(ticket, s->next_ticket));
 	t->term.point_index = cfs_max(t->term.point_index, cfs_min(index, s->changed_index));
 	return json_pack("{s:I, s:I, s:b, s:I, s:I, s:I}", "ticket", (json_int_t)ticket, "index",
@@ -55,8 +55,9 @@ uint32_t cfs_tier_take_over(struct cfs_s3_tier *t, const struct cfs_s3_req *req,
 		t->taking_over = t->term.restart = true;
 		cfs_tier_kick(t);
 	}
-	*ret_reply = json_pack("{s:i, s:b, s:I}", "ticket", 1, "done",
-			       !t->taking_over && t->term.audited_ns, "damaged_blobs",
-			       (json_int_t)tier_state(t)->blobs[CFS_BLOBS_DAMAGED]);
+	*ret_reply =
+		json_pack("{s:i, s:b, s:I}", "ticket", 1, "done",
+			  !t->taking_over && tier_has_checked(t, t->term.claim_check),
+			  "damaged_blobs", (json_int_t)tier_state(t)->blobs[CFS_BLOBS_DAMAGED]);
 	return 0;
 }

@@ -62,6 +62,11 @@ uint64_t cfs_s3_key_id(const char *key, enum cfs_s3_kind kind)
 	return strcmp(key, again) == 0 ? id : 0;
 }
 
+uint32_t cfs_s3_key_part(const char *key)
+{
+	return (uint32_t)strtoul(strchr(key, '-') + 1, NULL, 16);
+}
+
 void cfs_s3_scope(char scope[CFS_BUCKET_SCOPE_MAX], struct cfs_shard_ref shard)
 {
 	scope[0] = 0;

@@ -27,6 +27,9 @@ void cfs_s3_key(char key[CFS_BUCKET_KEY_MAX], enum cfs_s3_kind kind, uint64_t id
 /* The id in a key, or 0 if cfs_s3_key() does not make that key. */
 uint64_t cfs_s3_key_id(const char *key, enum cfs_s3_kind kind);
 
+/* The number of the part, in a key of CFS_S3_STATE that has an id. */
+uint32_t cfs_s3_key_part(const char *key);
+
 /* An added shard has the same keys, except for the owner, below a scope. Shard 0 has an empty one. */
 #define CFS_S3_SHARDS_PREFIX "shards/"
 void cfs_s3_scope(char scope[CFS_BUCKET_SCOPE_MAX], struct cfs_shard_ref shard);

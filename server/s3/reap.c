@@ -4,65 +4,59 @@
 
 #include "server/meta/generation.h"
 
-#include <stdio.h>
-
-#define PAGE 64u
+#define PAGE CFS_TIER_STEP
 #define PASS_EVERY_NS (3600 * TIER_SECOND) /* unless a shard comes or goes */
 #define RETRY_NS (5 * TIER_SECOND)
 
 struct reaper {
 	struct tier_job job;
-	struct tier_call call;
-	bool called, passing, more;
+	struct tier_call listing;
+	struct tier_deletion keys;
+	const struct tier_call *called; /* one of those two, until its result is taken */
+	bool passing, more;
 	uint64_t digest, next_ns;
-	unsigned count, at;
+	unsigned count;
 	struct cfs_bucket_entry page[PAGE];
 	char after[CFS_BUCKET_KEY_MAX];
 };
 
-static void submit(struct reaper *r, const char *key)
-{
-	snprintf(r->call.req.key, sizeof(r->call.req.key), "%s", key);
-	r->called = true;
-	cfs_tier_call(r->job.tier, &r->call);
-}
-
 static void take_result(struct reaper *r)
 {
-	const struct cfs_bucket_req *req = &r->call.req;
+	const struct cfs_bucket_req *req = &r->called->req;
 
-	r->called = false;
+	r->called = NULL;
 	if (req->rc) {
 		r->passing = false;
 		r->next_ns = tier_now(r->job.tier) + RETRY_NS;
 	} else if (req->verb == CFS_BUCKET_LIST) {
 		r->count = req->list.count;
 		r->more = req->list.more;
-		r->at = 0;
 	}
 }
 
-/* False: the page is done. */
-static bool delete_next(struct reaper *r)
+/* False if the page has no key of a removed shard. */
+static bool delete_page(struct reaper *r)
 {
-	const struct cfs_s3_tier *t = r->job.tier;
+	struct cfs_s3_tier *t = r->job.tier;
 
-	while (r->at < r->count) {
-		const char *key = r->page[r->at++].key;
+	r->keys.count = 0;
+	for (unsigned i = 0; i < r->count; i++) {
+		const char *key = r->page[i].key;
 		const struct cfs_shard_ref shard = cfs_s3_scope_of(key);
 
 		memcpy(r->after, key, sizeof(r->after));
 		if (shard.id && t->p.shards->was_removed(t->p.arg, shard)) {
-			r->call.req = (struct cfs_bucket_req){ .verb = CFS_BUCKET_DELETE };
-			submit(r, key);
-			return true;
-		}
-		if (shard.id) { /* skips the rest of that shard: '0' follows '/' */
+			cfs_deletion_add(&r->keys, key);
+		} else if (shard.id) { /* skips the rest of that shard: '0' follows '/' */
 			cfs_s3_scope(r->after, shard);
 			r->after[strlen(r->after) - 1] = '0';
 		}
 	}
-	return false;
+	if (r->keys.count && cfs_deletion_submit(t, &r->keys)) {
+		r->called = &r->keys.call;
+		r->count = 0;
+	}
+	return r->keys.count;
 }
 
 static void step(struct tier_job *job)
@@ -71,7 +65,7 @@ static void step(struct tier_job *job)
 	struct cfs_s3_tier *t = job->tier;
 	const uint64_t digest = t->p.shards ? t->p.shards->digest(t->p.arg) : 0;
 
-	if (!digest || r->call.busy)
+	if (!digest || (r->called && r->called->busy))
 		return;
 	if (r->called)
 		take_result(r);
@@ -84,18 +78,22 @@ static void step(struct tier_job *job)
 		return;
 	if (!r->passing && tier_now(t) >= r->next_ns) {
 		r->passing = r->more = true;
-		r->count = r->at = 0;
+		r->count = 0;
 		r->after[0] = 0;
 		r->next_ns = tier_now(t) + PASS_EVERY_NS;
 	}
-	if (!r->passing || !cfs_claim_is_fresh(t) || delete_next(r))
+	if (!r->passing || delete_page(r))
 		return;
 	r->passing = r->more;
-	r->call.req = (struct cfs_bucket_req){ .verb = CFS_BUCKET_LIST,
-					       .list = { .entries = r->page, .max = PAGE } };
-	memcpy(r->call.req.list.after, r->after, sizeof(r->after));
-	if (r->more)
-		submit(r, CFS_S3_SHARDS_PREFIX);
+	if (!r->more)
+		return;
+	r->listing.req = (struct cfs_bucket_req){ .verb = CFS_BUCKET_LIST,
+						  .purpose = CFS_BUCKET_FOR_DELETION,
+						  .key = CFS_S3_SHARDS_PREFIX,
+						  .list = { .entries = r->page, .max = PAGE } };
+	memcpy(r->listing.req.list.after, r->after, sizeof(r->after));
+	r->called = &r->listing;
+	cfs_tier_call(t, &r->listing);
 }
 
 const struct tier_job_type cfs_reap_job = { .size = sizeof(struct reaper), .step = step };

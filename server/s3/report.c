@@ -32,7 +32,8 @@ static const char *error_of(const struct cfs_s3_tier *t)
 
 static bool is_audited(const struct cfs_s3_tier *t)
 {
-	return leads(t) && t->term.owner && t->term.audited_ns && !cfs_tier_outage(t);
+	return leads(t) && t->term.owner && tier_has_checked(t, t->term.claim_check) &&
+	       !cfs_tier_outage(t);
 }
 
 static json_t *point_json(const struct cfs_s3_tier *t, const struct cfs_s3_state *s)
@@ -70,7 +71,7 @@ static json_t *audit_json(const struct cfs_s3_tier *t)
 	const struct tier_term *term = &t->term;
 	json_t *audit;
 
-	if (!is_audited(t))
+	if (!is_audited(t) || !term->audited_ns)
 		return json_null();
 	audit = json_object();
 	put(audit, "age_seconds", (tier_now(t) - term->audited_ns) / TIER_SECOND);

@@ -31,11 +31,13 @@ enum tier_job_id {
 	TIER_CLAIM, /* claim.c: who owns the prefix */
 	TIER_FENCE, /* fence.c: whether this state is the current one for the prefix */
 	TIER_VERIFY, /* verify.c: whether the bucket has a blob */
-	TIER_POINT, /* point.c: recovery points */
+	TIER_POINT, /* point/point.c: recovery points */
 	TIER_EVICT, /* evict.c: what leaves flash */
 	TIER_UPLOAD, /* upload.c: new and repacked blobs */
 	TIER_PROMOTE, /* promote.c: what returns to flash */
-	TIER_COLLECT, /* collect.c: what leaves the bucket */
+	TIER_COLLECT, /* collect.c: dead blobs leave the bucket */
+	TIER_RETIRE, /* point/retire.c: so do old recovery points */
+	TIER_AUDIT, /* audit.c: blobs that are missing or unknown */
 	TIER_REAP, /* reap.c: the keys of removed shards */
 	TIER_JOBS
 };
@@ -52,7 +54,8 @@ struct tier_job_type {
 	void (*release)(struct tier_job *job); /* frees what it owns; may be NULL */
 };
 extern const struct tier_job_type cfs_claim_job, cfs_fence_job, cfs_verify_job, cfs_point_job,
-	cfs_evict_job, cfs_upload_job, cfs_promote_job, cfs_collect_job, cfs_reap_job;
+	cfs_evict_job, cfs_upload_job, cfs_promote_job, cfs_collect_job, cfs_retire_job,
+	cfs_audit_job, cfs_reap_job;
 
 struct tier_counters {
 	uint64_t uploaded_blobs, uploaded_bytes, repacked_bytes, promoted_bytes;
@@ -101,8 +104,10 @@ struct cfs_s3_tier {
 		uint64_t full_bytes; /* the largest PUT that did not fit */
 		uint64_t stated_full_ns; /* with `full`: since when each error says so, or 0 */
 		uint64_t archived_blobs; /* in use, at the last audit */
-		uint64_t audits_wanted, audits_done; /* listings of all keys */
-		uint64_t audited_ns; /* 0: none has ended in this term */
+		/* Checks of the bucket's keys are numbered. A claim and each flush ask for one. */
+		uint64_t checks_wanted, claim_check, points_checked, blobs_checked;
+		uint64_t audited_ns; /* when the audit last reached the end; 0: not in this term */
+		uint64_t deleted_low, deleted_high; /* blobs, since the audit asked for its page */
 		struct cfs_tier_usage quarantined, unproven; /* unknown blobs; those that stay */
 		uint64_t broken_index; /* a recovery point up to this index lacks keys */
 		uint64_t repair_after_ns; /* it is not replaced before */
@@ -114,6 +119,8 @@ struct cfs_s3_tier {
 		uint64_t flushes; /* each also looks at damaged blobs */
 		uint64_t point_index; /* a recovery point is due until one has this index */
 		uint64_t open_point; /* the id of the one that is being made */
+		uint64_t open_image; /* the id of its parts, or of those that the next one will use */
+		uint64_t damaged_image; /* it lacks parts, and no new point may use it */
 		bool point_blocked; /* an object that it waits for cannot be read */
 		char point_error[CFS_BUCKET_WHY_MAX]; /* of the last attempt, if it failed */
 		bool blobs_wait; /* dead blobs are kept for old recovery points */
@@ -181,6 +188,11 @@ static inline bool tier_full_for(const struct cfs_s3_tier *t, uint64_t ns)
 	return t->term.full.since_ns && !tier_within(t, t->term.full.since_ns, ns);
 }
 
+static inline bool tier_has_checked(const struct cfs_s3_tier *t, uint64_t check)
+{
+	return check && t->term.points_checked >= check && t->term.blobs_checked >= check;
+}
+
 static inline bool tier_point_is_broken(const struct cfs_s3_tier *t)
 {
 	const struct cfs_recovery_point *point = tier_state(t)->points;
@@ -236,6 +248,18 @@ struct tier_call {
 void cfs_tier_call(struct cfs_s3_tier *t, struct tier_call *call);
 /* The caller sets the key, and then submits it. */
 void cfs_tier_prepare_put(struct tier_call *call, void *bytes, size_t len);
+
+/* deletion.c: a batch of keys. Add some, submit them, and poll `call.busy`. */
+struct tier_deletion {
+	struct tier_call call;
+	unsigned count;
+	struct cfs_bucket_name names[CFS_TIER_STEP];
+};
+/* False if it is full. */
+bool cfs_deletion_add(struct tier_deletion *d, const char key[CFS_BUCKET_KEY_MAX]);
+/* False, and nothing is sent, until the fencing tokens have just been compared. */
+bool cfs_deletion_submit(struct cfs_s3_tier *t, struct tier_deletion *d);
+bool cfs_deletion_is_allowed(const struct cfs_s3_tier *t);
 
 /* flush.c; see cfs_tier_command() */
 struct cfs_s3_req;

@@ -2,6 +2,7 @@
 /* db.c - the few LMDB calls the state machine makes, with our keys and our errors. See db.h. */
 #include "server/meta/db/db.h"
 
+#include "server/meta/db/key_queue.h"
 #include "server/meta/db/view.h"
 
 int cfs_ms_db_err(int rc)
@@ -57,12 +58,19 @@ int cfs_ms_db_get_fixed(struct cfs_tx *t, const struct cfs_key *k, void *rec, si
 	return 0;
 }
 
+static void note_write(struct cfs_tx *t, const struct cfs_key *k)
+{
+	t->writes++;
+	if (t->written)
+		cfs_key_queue_add(t->written, k);
+}
+
 int cfs_ms_db_put(struct cfs_tx *t, const struct cfs_key *k, const void *v, size_t len)
 {
 	MDB_val key = { k->len, (void *)k->b }, val = { len, (void *)v };
 
 	CFS_ASSERT(!t->view);
-	t->writes++;
+	note_write(t, k);
 	return cfs_ms_db_err(mdb_put(t->txn, t->dbi, &key, &val, 0));
 }
 
@@ -71,7 +79,7 @@ int cfs_ms_db_del(struct cfs_tx *t, const struct cfs_key *k)
 	MDB_val key = { k->len, (void *)k->b };
 	int rc;
 
-	t->writes++;
+	note_write(t, k);
 	rc = cfs_ms_db_err(mdb_del(t->txn, t->dbi, &key, NULL));
 	return rc == ENOENT ? -EUCLEAN : rc;
 }

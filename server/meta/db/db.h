@@ -21,6 +21,7 @@ struct cfs_ts {
 	uint32_t nsec;
 };
 
+struct cfs_key_queue;
 struct cfs_meta;
 struct cfs_view;
 
@@ -29,6 +30,7 @@ struct cfs_tx {
 	MDB_dbi dbi;
 	MDB_cursor *cur;
 	uint64_t writes; /* puts and deletes so far */
+	struct cfs_key_queue *written; /* gets the key of each; or NULL */
 	struct cfs_view *view; /* reads see this snapshot; or NULL */
 
 	/* The rest belongs to the state machine. This folder only clears it. */

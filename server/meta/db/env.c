@@ -85,6 +85,7 @@ int cfs_db_begin(struct cfs_db *db, struct cfs_tx *t)
 
 	memset(t, 0, sizeof(*t));
 	t->dbi = db->dbi;
+	t->written = db->written;
 	rc = cfs_ms_db_err(mdb_txn_begin(db->env, NULL, 0, &t->txn));
 	if (rc)
 		return rc;

@@ -26,6 +26,7 @@ struct cfs_db {
 	struct cfs_tx rd; /* the one read transaction; txn is NULL until it is first used */
 	bool rd_fresh; /* it shows the last commit */
 	struct cfs_copier *copier; /* holds map_lock; or NULL */
+	struct cfs_key_queue *written; /* of the open export (export.h); or NULL */
 	unsigned n_images; /* that are open */
 	uint64_t room_end; /* bytes of the file that are reserved in the backing file system */
 	bool room_low; /* no more can be reserved */

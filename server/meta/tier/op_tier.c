@@ -361,6 +361,12 @@ static int deleted(struct cfs_tx *t, const struct record *r)
 	return each_blob(t, r, cfs_ms_blob_deleted);
 }
 
+static int audited(struct cfs_tx *t, const struct record *r)
+{
+	t->m->st.tier.audited_blob = r->id;
+	return 0;
+}
+
 static const struct {
 	int (*apply)(struct cfs_tx *t, const struct record *r);
 	uint32_t item_bytes, items_max;
@@ -380,6 +386,7 @@ static const struct {
 	[CFS_TIER_DAMAGED] = { damaged, sizeof(cfs_le64), CFS_TIER_STEP },
 	[CFS_TIER_DELETED] = { deleted, sizeof(cfs_le64), CFS_TIER_STEP },
 	[CFS_TIER_LOST] = { lose_all, sizeof(struct cfs_oid), CFS_TIER_STEP },
+	[CFS_TIER_AUDITED] = { audited, 1, 0 },
 };
 
 int cfs_ms_op_tier(struct cfs_tx *t, const uint8_t *body, uint32_t len)
@@ -394,7 +401,8 @@ int cfs_ms_op_tier(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	action = cfs_le32_to_cpu(head.action);
 	len -= (uint32_t)sizeof(head);
 	if (!action || action >= CFS_ARRAY_SIZE(actions) || len % actions[action].item_bytes ||
-	    len / actions[action].item_bytes > actions[action].items_max)
+	    len / actions[action].item_bytes > actions[action].items_max ||
+	    (action == CFS_TIER_AUDITED && t->version < CFS_LOG_VERSION_LEVEL_3))
 		return CFS_E_PROTO;
 	if (t->m->st.objects.phase != CFS_OBJECTS_READY ||
 	    (action != CFS_TIER_LEAD && !cfs_ms_tier_on(t)))

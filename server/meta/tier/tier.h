@@ -92,8 +92,9 @@ struct cfs_s3_state {
 	struct cfs_tier_usage residences[CFS_RESIDENCES], queues[CFS_QUEUES], pinned;
 	uint64_t blobs[CFS_BLOB_LISTS], blob_bytes;
 	struct cfs_recovery_point points[CFS_RECOVERY_POINTS]; /* newest first */
+	uint64_t audited_blob; /* the audit continues after this id; stored only if it is not 0 */
 };
-_Static_assert(sizeof(struct cfs_s3_state) == 344, "cfs_tier_state");
+_Static_assert(sizeof(struct cfs_s3_state) == 352, "cfs_tier_state");
 
 /* ---- the body of CFS_LOG_TIER: a header and its items ---- */
 
@@ -113,6 +114,7 @@ enum cfs_tier_action {
 	CFS_TIER_DAMAGED, /* le64[]: these blobs are missing or corrupt */
 	CFS_TIER_DELETED, /* le64[]: these dead blobs have left the bucket */
 	CFS_TIER_LOST, /* cfs_oid[]: their flash copies are incomplete, and go even if pinned */
+	CFS_TIER_AUDITED, /* sets `audited_blob` to `id`; since log version 10 */
 };
 
 struct cfs_tier_log {

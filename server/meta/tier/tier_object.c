@@ -11,7 +11,9 @@ int cfs_ms_tier_load(struct cfs_tx *t)
 	int rc;
 
 	cfs_key_init(&k, CFS_KEY_TIER);
-	rc = cfs_ms_db_get_fixed(t, &k, words, sizeof(words));
+	rc = cfs_ms_db_get_fixed(t, &k, words, sizeof(words) - sizeof(words[0]));
+	if (rc == -EUCLEAN)
+		rc = cfs_ms_db_get_fixed(t, &k, words, sizeof(words));
 	for (size_t i = 0; i < STATE_WORDS; i++)
 		words[i] = cfs_le64_to_cpu(words[i]);
 	memcpy(&t->m->st.tier, words, sizeof(words));
@@ -29,7 +31,8 @@ int cfs_ms_tier_store(struct cfs_tx *t)
 	for (size_t i = 0; i < STATE_WORDS; i++)
 		words[i] = cfs_cpu_to_le64(words[i]);
 	cfs_key_init(&k, CFS_KEY_TIER);
-	return cfs_ms_db_put(t, &k, words, sizeof(words));
+	return cfs_ms_db_put(t, &k, words,
+			     sizeof(words) - (t->m->st.tier.audited_blob ? 0 : sizeof(words[0])));
 }
 
 static void count_in(struct cfs_tier_usage *usage, uint32_t len, int sign)

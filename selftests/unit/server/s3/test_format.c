@@ -98,11 +98,14 @@ static void test_blocks(void **unused)
 	assert_int_equal(cfs_blob_get_range(&span, CFS_CRC_BLOCK, 1, NULL), -EBADMSG);
 }
 
-static void test_manifest(void **unused)
+static void check_manifest(enum cfs_manifest_version version, const char *golden, size_t len)
 {
-	struct cfs_manifest *m = cfs_manifest_new(6, 4);
+	const struct cfs_manifest_part parts[] = {
+		{ cfs_manifest_hash((const uint8_t *)"abcd", 4), 4 },
+		{ cfs_manifest_hash((const uint8_t *)"ef", 2), 2 },
+	};
+	struct cfs_manifest *m = cfs_manifest_new(version, ID - 2, parts, 2);
 
-	(void)unused;
 	assert_non_null(m);
 	memcpy(m->cluster, cluster, sizeof(cluster));
 	m->id = cfs_cpu_to_le64(ID);
@@ -110,20 +113,27 @@ static void test_manifest(void **unused)
 	m->time_ms = cfs_cpu_to_le64(1800000000000);
 	m->first_blob = cfs_cpu_to_le64(ID - 1);
 	m->last_blob = cfs_cpu_to_le64(ID + 1);
-	for (uint32_t part = 0; part < cfs_manifest_parts(m); part++)
-		m->hashes[part] = cfs_manifest_hash((const uint8_t *)"abcdef" + (size_t)4 * part,
-						    cfs_manifest_part_bytes(m, part));
 	cfs_manifest_seal(m);
-	expect_golden("s3-manifest-v1", (const uint8_t *)m, cfs_manifest_bytes(m));
-	assert_int_equal(cfs_manifest_check(m, 96, ID), 0);
-	assert_int_equal(cfs_manifest_check(m, 88, ID), -EBADMSG);
-	for (unsigned i = 0; i < 96; i++) {
-		((uint8_t *)m)[i] ^= 2;
-		assert_int_equal(cfs_manifest_check(m, 96, ID),
+	expect_golden(golden, (const uint8_t *)m, cfs_manifest_bytes(m));
+	assert_int_equal(cfs_manifest_check(m, len, ID), 0);
+	assert_int_equal(cfs_manifest_check(m, len - 8, ID), -EBADMSG);
+	assert_int_equal(cfs_manifest_image_id(m), version == CFS_MANIFEST_OF_FILE ? ID : ID - 2);
+	assert_int_equal(cfs_manifest_part(m, 1).hash, parts[1].hash);
+	assert_int_equal(cfs_manifest_part(m, 1).bytes, 2);
+	for (unsigned i = 0; i < len; i++) {
+		((uint8_t *)m)[i] ^= 4;
+		assert_int_equal(cfs_manifest_check(m, len, ID),
 				 i / 4 == 1 ? -EPROTONOSUPPORT : -EBADMSG);
-		((uint8_t *)m)[i] ^= 2;
+		((uint8_t *)m)[i] ^= 4;
 	}
 	free(m);
+}
+
+static void test_manifest(void **unused)
+{
+	(void)unused;
+	check_manifest(CFS_MANIFEST_OF_FILE, "s3-manifest-v1", 96);
+	check_manifest(CFS_MANIFEST_OF_RECORDS, "s3-manifest-v2", 120);
 }
 
 static void test_names(void **unused)

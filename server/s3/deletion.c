@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: MIT
+/* deletion.c - deletes keys in batches, each after a comparison of the fencing tokens. */
+#include "server/s3/tier_i.h"
+
+#include "server/meta/generation.h"
+
+bool cfs_deletion_add(struct tier_deletion *d, const char key[CFS_BUCKET_KEY_MAX])
+{
+	if (d->count == CFS_ARRAY_SIZE(d->names))
+		return false;
+	memcpy(d->names[d->count++].text, key, CFS_BUCKET_KEY_MAX);
+	return true;
+}
+
+bool cfs_deletion_submit(struct cfs_s3_tier *t, struct tier_deletion *d)
+{
+	if (!cfs_claim_is_fresh(t))
+		return false;
+	d->call.req = (struct cfs_bucket_req){ .verb = CFS_BUCKET_DELETE,
+					       .purpose = CFS_BUCKET_FOR_DELETION };
+	if (d->count == 1) {
+		memcpy(d->call.req.key, d->names[0].text, CFS_BUCKET_KEY_MAX);
+	} else {
+		d->call.req.del.names = d->names;
+		d->call.req.del.count = d->count;
+	}
+	cfs_tier_call(t, &d->call);
+	return true;
+}
+
+/* A full bucket may have no space for a token, and must be freed all the same. */
+bool cfs_deletion_is_allowed(const struct cfs_s3_tier *t)
+{
+	return (t->term.holds_token || tier_full_for(t, 0)) && !cfs_meta_holds_deletion(t->meta);
+}
