@@ -59,10 +59,11 @@ const char *cfs_config_s3_set(struct cfs_config_s3 *s3, const char *key, const c
 
 int cfs_config_s3_check(struct cfs_config_s3 *s3, char *errbuf, size_t errlen)
 {
-	const struct cfs_s3_policy *p = &s3->policy;
+	struct cfs_s3_policy *p = &s3->policy;
 
 	if (!s3->enabled)
 		return 0;
+	p->uploads_max = cfs_max(p->uploads_max, s3->store.connections / 2);
 	if (cfs_s3_options_check(&s3->store, s3->why, sizeof(s3->why)))
 		snprintf(errbuf, errlen, "[s3] %s", s3->why);
 	else if (p->low_percent >= p->high_percent)

@@ -10,6 +10,7 @@
 #include "server/node/revocation_notes.h"
 #include "server/node/revocations.h"
 #include "server/node/staged_read.h"
+#include "server/s3/budget.h"
 #include "server/s3/recall.h"
 
 #include <errno.h>
@@ -230,7 +231,9 @@ int cfs_node_create(const struct cfs_node_params *p, struct cfs_node **ret_node)
 	n->host.advertise = strdup(p->advertise ? p->advertise : p->listen);
 	n->host.state_dir = strdup(p->state_dir);
 	n->host.scratch = malloc(CFS_BODY_MAX);
-	if (!n->host.listen || !n->host.advertise || !n->host.state_dir || !n->host.scratch || !n->host.directory || !n->agent) {
+	n->host.p.s3.budget = cfs_s3_budget_new(&p->s3);
+	if (!n->host.listen || !n->host.advertise || !n->host.state_dir || !n->host.scratch || !n->host.directory || !n->agent ||
+	    !n->host.p.s3.budget) {
 		n->host.phase = CFS_HOST_STOPPED;
 		cfs_node_destroy(n);
 		return -ENOMEM;
@@ -330,6 +333,7 @@ void cfs_node_destroy(struct cfs_node *n)
 	cfs_overview_free(&n->overview);
 	cfs_service_free(n->host.service);
 	cfs_recall_free(n->cluster.recall);
+	cfs_s3_budget_free(n->host.p.s3.budget);
 	if (n->host.state_fd >= 0)
 		close(n->host.state_fd);
 	cfs_map_put(n->host.map);

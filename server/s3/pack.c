@@ -1,20 +1,29 @@
 // SPDX-License-Identifier: MIT
-/* pack.c - see pack.h. */
+/*
+ * pack.c - see pack.h. It first reads what flash has. The rest comes from blobs, with one GET for each
+ * run of neighbours.
+ */
 #include "server/s3/pack.h"
 
 #include "server/s3/names.h"
 #include "server/target/copies.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define LANES 4u
 #define GENTLE_BYTES (512u << 10) /* in flight from flash, unless it hurries */
+#define HURRY_BYTES ((uint32_t)(CFS_PACK_FLASH_BYTES / LANES))
+#define RUN_BYTES (CFS_PACK_FETCH_BYTES / LANES)
+#define GAP_BYTES CFS_MIB /* of dead data in a run, which costs less time than another GET */
 #define RETRY_MS 5000u
 
 struct lane {
 	struct packer *packer;
 	struct cfs_pack_item *item; /* NULL: idle */
+	struct cfs_pack_item *last; /* of the run that begins with `item` */
+	uint8_t *buffer; /* RUN_BYTES, or NULL */
 	struct cfs_copy_read from_flash;
 	struct cfs_bucket_req from_blob;
 };
@@ -22,7 +31,8 @@ struct lane {
 struct packer {
 	struct cfs_job job;
 	struct cfs_pack *pack;
-	uint32_t started, finished, reading_bytes;
+	uint32_t next, running, reading_bytes;
+	bool fetching; /* from blobs: the second pass */
 	bool advancing, store_failed;
 	struct lane lanes[LANES];
 };
@@ -53,116 +63,185 @@ static void reply(struct cfs_pack *pack)
 	cfs_clock_post(pack->reply_to, &pack->mail);
 }
 
-static void advance(struct packer *p);
-
-/* Of one read from flash. */
-static uint32_t piece_bytes(const struct cfs_pack *pack, const struct cfs_tier_object *o)
+static void free_buffers(struct cfs_job *job)
 {
-	if (cfs_is_evicted(o->residence))
-		return 0;
-	return pack->hurry ? o->len : cfs_min(o->len, GENTLE_BYTES);
+	struct packer *p = cfs_container_of(job, struct packer, job);
+
+	for (struct lane *lane = p->lanes; lane < p->lanes + LANES; lane++)
+		free(lane->buffer);
 }
 
-static void end_item(struct lane *lane, enum cfs_pack_result result)
+static void advance(struct packer *p);
+
+static void end_lane(struct lane *lane)
 {
-	lane->packer->reading_bytes -= piece_bytes(lane->packer->pack, &lane->item->object);
-	lane->item->result = result;
 	lane->item = NULL;
-	lane->packer->finished++;
+	lane->packer->running--;
 	advance(lane->packer);
 }
 
-static void blob_read(struct cfs_bucket_req *req)
+/* ---- from flash ---- */
+
+static uint32_t piece_bytes(const struct cfs_pack *pack, const struct cfs_tier_object *o)
 {
-	struct lane *lane = cfs_container_of(req, struct lane, from_blob);
-	const struct cfs_tier_object *o = &lane->item->object;
-	const struct cfs_blob_span span = { o->oid, o->len, 0, req->get.buf, req->get.got };
-
-	if (req->rc && req->rc != -ENOENT && req->rc != -ERANGE) {
-		lane->packer->store_failed = true;
-		end_item(lane, CFS_PACK_UNREADABLE);
-	} else if (req->rc || cfs_blob_get_range(&span, 0, o->len, NULL)) {
-		end_item(lane, CFS_PACK_BAD_BLOB);
-	} else {
-		end_item(lane, CFS_PACK_OK);
-	}
-}
-
-static void read_blob(struct lane *lane)
-{
-	const struct cfs_pack *pack = lane->packer->pack;
-	const struct cfs_tier_object *o = &lane->item->object;
-
-	if (!o->blob || lane->packer->store_failed) {
-		end_item(lane, CFS_PACK_UNREADABLE);
-		return;
-	}
-	lane->from_blob = (struct cfs_bucket_req){ .verb = CFS_BUCKET_GET,
-						   .get = { .buf = pack->bytes + lane->item->offset,
-							    .offset = o->offset,
-							    .len = cfs_blob_stored_bytes(o->len) },
-						   .retry_ms = RETRY_MS,
-						   .reply_to = cfs_reactor_clock(pack->reactor),
-						   .done = blob_read };
-	cfs_s3_key(lane->from_blob.key, CFS_S3_BLOB, o->blob, 0);
-	cfs_bucket_submit(pack->bucket, &lane->from_blob);
+	return cfs_min(o->len, pack->hurry ? HURRY_BYTES : GENTLE_BYTES);
 }
 
 static void flash_read(struct cfs_copy_read *r, int err, const uint8_t *data)
 {
 	struct lane *lane = cfs_container_of(r, struct lane, from_flash);
+	struct packer *p = lane->packer;
 
-	if (err) {
-		read_blob(lane);
-		return;
+	if (!err) {
+		cfs_blob_put_blocks(p->pack->bytes + lane->item->offset, &r->oid, r->off, data,
+				    r->len);
+		r->off += r->len;
+		r->len = cfs_min(r->len, r->obj_len - r->off);
+		if (r->len) {
+			cfs_copy_read(p->job.reactor, r);
+			return;
+		}
+		lane->item->result = CFS_PACK_OK;
 	}
-	cfs_blob_put_blocks(lane->packer->pack->bytes + lane->item->offset, &r->oid, r->off, data,
-			    r->len);
-	r->off += r->len;
-	r->len = cfs_min(r->len, r->obj_len - r->off);
-	if (r->len)
-		cfs_copy_read(lane->packer->job.reactor, r);
-	else
-		end_item(lane, CFS_PACK_OK);
+	p->reading_bytes -= piece_bytes(p->pack, &lane->item->object);
+	end_lane(lane);
 }
 
-static bool may_start(const struct packer *p)
+static void read_flash(struct packer *p, struct lane *lane)
 {
-	const struct cfs_pack *pack = p->pack;
+	const struct cfs_tier_object *o = &lane->item->object;
 
-	return p->started < pack->count &&
-	       (pack->hurry ||
-		p->reading_bytes + piece_bytes(pack, &pack->items[p->started].object) <=
-			GENTLE_BYTES);
-}
-
-static void start_item(struct packer *p, struct lane *lane)
-{
-	const struct cfs_tier_object *o = &p->pack->items[p->started].object;
-
-	lane->packer = p;
-	lane->item = &p->pack->items[p->started++];
 	lane->from_flash = (struct cfs_copy_read){
 		.oid = o->oid, .obj_len = o->len, .len = piece_bytes(p->pack, o), .done = flash_read
 	};
 	p->reading_bytes += lane->from_flash.len;
-	if (cfs_is_evicted(o->residence))
-		read_blob(lane);
-	else
-		cfs_copy_read(p->job.reactor, &lane->from_flash);
+	cfs_copy_read(p->job.reactor, &lane->from_flash);
 }
 
-/* A loop, since items may end before start_item() returns. */
+/* ---- from blobs ---- */
+
+static uint64_t end_in_blob(const struct cfs_pack_item *item)
+{
+	return (uint64_t)item->object.offset + cfs_blob_stored_bytes(item->object.len);
+}
+
+static struct cfs_pack_item *last_of_run(const struct cfs_pack *pack, struct cfs_pack_item *first)
+{
+	struct cfs_pack_item *last = first;
+
+	for (struct cfs_pack_item *item = first + 1; item < pack->items + pack->count; item++) {
+		if (item->object.blob != first->object.blob ||
+		    item->object.offset < end_in_blob(last) ||
+		    item->object.offset > end_in_blob(last) + GAP_BYTES ||
+		    end_in_blob(item) > first->object.offset + RUN_BYTES)
+			break;
+		if (item->result != CFS_PACK_OK)
+			last = item;
+	}
+	return last;
+}
+
+/* A truncated blob still yields the objects before its end. */
+static enum cfs_pack_result unpack(const struct cfs_bucket_req *req,
+				   const struct cfs_pack_item *item, uint8_t *to)
+{
+	const struct cfs_tier_object *o = &item->object;
+	const uint32_t stored = cfs_blob_stored_bytes(o->len);
+	const struct cfs_blob_span span = { o->oid, o->len, 0, to, stored };
+
+	if (req->rc || end_in_blob(item) > req->get.offset + req->get.got)
+		return CFS_PACK_BAD_BLOB;
+	if (to != req->get.buf)
+		memcpy(to, req->get.buf + (o->offset - req->get.offset), stored);
+	return cfs_blob_get_range(&span, 0, o->len, NULL) ? CFS_PACK_BAD_BLOB : CFS_PACK_OK;
+}
+
+static void blob_read(struct cfs_bucket_req *req)
+{
+	struct lane *lane = cfs_container_of(req, struct lane, from_blob);
+	const bool failed = req->rc && req->rc != -ENOENT && req->rc != -ERANGE;
+
+	lane->packer->store_failed |= failed;
+	for (struct cfs_pack_item *item = lane->item; !failed && item <= lane->last; item++)
+		if (item->result != CFS_PACK_OK)
+			item->result = unpack(req, item, lane->packer->pack->bytes + item->offset);
+	end_lane(lane);
+}
+
+/* A single object needs no buffer. */
+static void read_blob(struct packer *p, struct lane *lane)
+{
+	const struct cfs_pack *pack = p->pack;
+	const struct cfs_tier_object *o = &lane->item->object;
+
+	lane->last = last_of_run(pack, lane->item);
+	if (lane->last != lane->item && !lane->buffer)
+		lane->buffer = malloc(RUN_BYTES);
+	if (!lane->buffer)
+		lane->last = lane->item;
+	p->next = (uint32_t)(lane->last + 1 - pack->items);
+	lane->from_blob =
+		(struct cfs_bucket_req){ .verb = CFS_BUCKET_GET,
+					 .purpose = CFS_BUCKET_FOR_REPACK,
+					 .get = { .buf = lane->last == lane->item ?
+								 pack->bytes + lane->item->offset :
+								 lane->buffer,
+						  .offset = o->offset,
+						  .len = end_in_blob(lane->last) - o->offset },
+					 .retry_ms = RETRY_MS,
+					 .reply_to = cfs_reactor_clock(pack->reactor),
+					 .done = blob_read };
+	cfs_s3_key(lane->from_blob.key, CFS_S3_BLOB, o->blob, 0);
+	cfs_bucket_submit(pack->bucket, &lane->from_blob);
+}
+
+/* ---- the passes ---- */
+
+static bool is_in_pass(const struct packer *p, const struct cfs_pack_item *item)
+{
+	if (p->fetching)
+		return item->result != CFS_PACK_OK && item->object.blob && !p->store_failed;
+	return !cfs_is_evicted(item->object.residence);
+}
+
+/* NULL if none may start now. */
+static struct cfs_pack_item *take_item(struct packer *p)
+{
+	const struct cfs_pack *pack = p->pack;
+
+	while (p->next < pack->count && !is_in_pass(p, &pack->items[p->next]))
+		p->next++;
+	if (p->next == pack->count ||
+	    (!p->fetching && !pack->hurry &&
+	     p->reading_bytes + piece_bytes(pack, &pack->items[p->next].object) > GENTLE_BYTES))
+		return NULL;
+	return &pack->items[p->next++];
+}
+
+/* A loop, since reads from flash may end before they return. */
+static void fill_lanes(struct packer *p)
+{
+	p->advancing = true;
+	for (struct lane *lane = p->lanes; lane < p->lanes + LANES; lane++)
+		while (!lane->item && (lane->item = take_item(p))) {
+			lane->packer = p;
+			p->running++;
+			(p->fetching ? read_blob : read_flash)(p, lane);
+		}
+	p->advancing = false;
+}
+
 static void advance(struct packer *p)
 {
 	if (p->advancing)
 		return;
-	p->advancing = true;
-	for (struct lane *lane = p->lanes; lane < p->lanes + LANES; lane++)
-		while (!lane->item && may_start(p))
-			start_item(p, lane);
-	p->advancing = false;
-	if (p->finished < p->pack->count)
+	fill_lanes(p);
+	if (!p->running && !p->fetching) {
+		p->fetching = true;
+		p->next = 0;
+		fill_lanes(p);
+	}
+	if (p->running)
 		return;
 	reply(p->pack);
 	cfs_job_free(&p->job);
@@ -171,7 +250,7 @@ static void advance(struct packer *p)
 static void start(struct cfs_mail *mail)
 {
 	struct cfs_pack *pack = cfs_container_of(mail, struct cfs_pack, mail);
-	struct packer *p = cfs_job_new(pack->reactor, sizeof(*p), NULL);
+	struct packer *p = cfs_job_new(pack->reactor, sizeof(*p), free_buffers);
 
 	pack->size = cfs_blob_index_bytes(pack->count);
 	for (struct cfs_pack_item *item = pack->items; item < pack->items + pack->count; item++) {

@@ -7,6 +7,10 @@
 #include "server/s3/blob.h"
 #include "server/target/request.h"
 
+/* The most memory that packing takes beside the blob, for reads from flash and from other blobs. */
+#define CFS_PACK_FLASH_BYTES (8 * CFS_MIB)
+#define CFS_PACK_FETCH_BYTES (16 * CFS_MIB)
+
 enum cfs_pack_result {
 	CFS_PACK_OK,
 	CFS_PACK_UNREADABLE, /* for now */
@@ -35,7 +39,7 @@ struct cfs_pack {
 	struct cfs_mail mail; /* private */
 };
 
-/* Any thread. Reads up to four objects at a time. */
+/* Any thread. Items of one blob should follow each other by offset, so that they share GETs. */
 void cfs_pack_start(struct cfs_pack *pack);
 
 #endif

@@ -14,8 +14,9 @@ struct cfs_s3_policy {
 	uint64_t checkpoint_seconds; /* cache: between recovery points */
 	uint64_t high_percent, low_percent; /* of flash in use: eviction starts, and stops */
 	uint64_t blob_bytes, buffer_bytes;
-	unsigned uploads_max; /* 0: as many as buffer_bytes allows */
+	unsigned uploads_max; /* of the server, if buffer_bytes has room for them */
 	bool warn_of_versions; /* versioned = off */
+	struct cfs_s3_budget *budget; /* budget.h; the node makes it, for all its shards */
 };
 
 #define CFS_S3_TEXT_VERSIONED                                                                      \
@@ -29,6 +30,7 @@ struct cfs_s3_policy {
 				 .checkpoint_seconds = 300,    \
 				 .high_percent = 80,           \
 				 .low_percent = 70,            \
+				 .uploads_max = 16,            \
 				 .warn_of_versions = true,     \
 				 .blob_bytes = 64 * CFS_MIB,   \
 				 .buffer_bytes = 512 * CFS_MIB })
@@ -39,14 +41,23 @@ static inline const char *cfs_s3_mode_name(enum cfs_s3_mode mode)
 }
 
 /*
- * buffer_bytes holds the blobs that are being uploaded, the cache of reads, and a fixed part:
- * objects on their way to or from flash, one part of a recovery point, and libcurl's buffers.
+ * buffer_bytes holds libcurl's buffers, these classes, and the cache of reads. The sizes are those of
+ * the default, and grow with it.
  */
-#define CFS_S3_FIXED_BYTES (128 * CFS_MIB)
-#define CFS_S3_UPLOADS_MAX 16u
-#define CFS_S3_SPARE_BYTES_MIN (CFS_S3_FIXED_BYTES + 32 * CFS_MIB) /* beyond one blob */
+enum cfs_s3_budget_class {
+	CFS_S3_BUDGET_UPLOAD, /* four blobs */
+	CFS_S3_BUDGET_REPACK, /* 16 MiB: ranges of the blobs that are being repacked */
+	CFS_S3_BUDGET_POINT, /* at least 32 MiB: parts of recovery points */
+	CFS_S3_BUDGET_PROMOTE, /* at least 16 MiB: objects on their way to flash */
+	CFS_S3_BUDGET_CLASSES,
+};
 
-unsigned cfs_s3_uploads(const struct cfs_s3_policy *policy);
+#define CFS_S3_SPARE_BYTES_MIN (160 * CFS_MIB) /* beyond one blob */
+#define CFS_S3_PLAN_BYTES CFS_MIB /* the list of a blob's objects */
+
+uint64_t cfs_s3_budget_bytes(const struct cfs_s3_policy *policy, enum cfs_s3_budget_class kind);
+/* Of one blob on its way: itself, its plan, and its reads from flash. */
+uint64_t cfs_s3_upload_bytes(const struct cfs_s3_policy *policy);
 uint64_t cfs_s3_cache_bytes(const struct cfs_s3_policy *policy);
 
 #endif

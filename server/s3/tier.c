@@ -3,6 +3,7 @@
 #include "server/s3/tier_i.h"
 
 #include "server/meta/objects.h"
+#include "server/s3/upload.h"
 #include "base/errname.h"
 
 #define STEP_NS (250 * CFS_NSEC_PER_MSEC)
@@ -395,6 +396,8 @@ static void step(struct cfs_timer *timer)
 		return;
 	}
 	expire_failures(t);
+	if (!t->term.owner || t->taking_over)
+		cfs_upload_stand_by(t);
 	cfs_claim_job.step(t->jobs[TIER_CLAIM]);
 	if (!start_term(t))
 		return;

@@ -3,24 +3,28 @@
  * upload.c - chooses objects for a blob, has it packed, stores it, and commits it to the state.
  *
  * Objects come from the upload queues in the order of their commits, or else from sparse or damaged
- * blobs. One blob is packed at a time, while the others are on their way.
+ * blobs. One new blob and one repacked blob are packed at a time, while the others are on their way.
+ * Each has a slot, whose memory comes from the server's budget.
  */
-#include "server/s3/tier_i.h"
+#include "server/s3/upload.h"
 
 #include "server/meta/staged.h"
+#include "server/s3/budget.h"
 #include "server/s3/pack.h"
+#include "server/s3/tier_i.h"
 
 #define BATCH 128u
 #define RETRY_NS TIER_SECOND
-#define FULL_PAUSE_NS (5 * TIER_SECOND) /* in which a smaller, repacked blob gets its turn */
+#define ABANDON_PAUSE_NS (5 * TIER_SECOND) /* in which a smaller blob or another shard has a turn */
 #define REPACK_PAUSE_NS TIER_SECOND
 #define SALVAGE_PAUSE_NS (600 * TIER_SECOND)
 #define SALVAGE_RETRY_NS (5 * TIER_SECOND) /* if the store has failed meanwhile */
-#define IDLE_NS (5 * TIER_SECOND) /* after which a slot's buffer is freed */
+#define IDLE_NS (5 * TIER_SECOND) /* after which a slot is freed */
 
 enum slot_phase { SLOT_FREE, SLOT_PACKING, SLOT_PACKED, SLOT_STORING, SLOT_PAUSED, SLOT_LOGGING };
 
 struct slot {
+	struct slot *next;
 	struct uploader *uploader;
 	enum slot_phase phase;
 	uint64_t since_ns, record;
@@ -31,10 +35,13 @@ struct slot {
 	struct cfs_pack_item items[CFS_BLOB_OBJECTS_MAX];
 	uint64_t tickets[CFS_BLOB_OBJECTS_MAX]; /* of the items, sorted */
 };
+_Static_assert(sizeof(struct slot) <= CFS_S3_PLAN_BYTES, "the budget covers a slot");
 
 struct uploader {
 	struct tier_job job;
-	struct slot *slots[CFS_S3_UPLOADS_MAX];
+	struct slot *slots;
+	struct cfs_s3_account memory, repack_memory;
+	bool repacked_last; /* new data has the next turn */
 	uint64_t planned_ticket; /* the last plan has considered all below it */
 	uint64_t plan_after_ns, repack_after_ns, salvage_after_ns;
 	uint64_t next_sparse, next_damaged, damage_seen, flushes_seen;
@@ -50,21 +57,19 @@ struct load {
 	struct cfs_tier_usage new_data;
 	uint64_t first_id;
 	unsigned slots;
-	bool packing, repacking, salvaging;
+	bool packing_new, repacking, salvaging;
 };
 
 static struct load load_of(const struct uploader *u)
 {
 	struct load load = { .first_id = u->job.tier->term.last_id + 1 };
 
-	for (unsigned i = 0; i < CFS_S3_UPLOADS_MAX && u->slots[i]; i++) {
-		const struct slot *s = u->slots[i];
-
+	for (const struct slot *s = u->slots; s; s = s->next) {
 		if (s->phase == SLOT_FREE)
 			continue;
 		load.slots++;
 		load.first_id = cfs_min(load.first_id, s->pack.id);
-		load.packing |= s->phase == SLOT_PACKING;
+		load.packing_new |= s->phase == SLOT_PACKING && !s->repacks;
 		load.repacking |= s->repacks;
 		load.salvaging |= s->salvages;
 		load.new_data.objects += s->repacks ? 0 : s->pack.count;
@@ -80,10 +85,8 @@ uint64_t cfs_upload_first_open(const struct cfs_s3_tier *t)
 
 bool cfs_upload_is_open(const struct cfs_s3_tier *t, uint64_t id)
 {
-	const struct uploader *u = uploader_of(t);
-
-	for (unsigned i = 0; i < CFS_S3_UPLOADS_MAX && u->slots[i]; i++)
-		if (u->slots[i]->phase != SLOT_FREE && u->slots[i]->pack.id == id)
+	for (const struct slot *s = uploader_of(t)->slots; s; s = s->next)
+		if (s->phase != SLOT_FREE && s->pack.id == id)
 			return true;
 	return false;
 }
@@ -99,9 +102,7 @@ static int compare_tickets(const void *a, const void *b)
 
 static bool is_on_its_way(const struct uploader *u, uint64_t ticket)
 {
-	for (unsigned i = 0; i < CFS_S3_UPLOADS_MAX && u->slots[i]; i++) {
-		const struct slot *s = u->slots[i];
-
+	for (const struct slot *s = u->slots; s; s = s->next) {
 		if (s->phase != SLOT_FREE &&
 		    bsearch(&ticket, s->tickets, s->pack.count, sizeof(ticket), compare_tickets))
 			return true;
@@ -262,12 +263,22 @@ bool cfs_upload_is_salvaging(const struct cfs_s3_tier *t)
 	return salvage_is_due(u) || load_of(u).salvaging;
 }
 
-static void plan_repack(struct slot *s, bool salvage)
+static bool repack_is_due(struct uploader *u)
+{
+	const struct cfs_s3_tier *t = u->job.tier;
+
+	return !t->term.failures[CFS_BUCKET_GET].since_ns &&
+	       (salvage_is_due(u) ||
+		(tier_state(t)->blobs[CFS_BLOBS_SPARSE] && tier_now(t) >= u->repack_after_ns));
+}
+
+static void plan_repack(struct slot *s)
 {
 	struct uploader *u = s->uploader;
 
-	s->salvages = salvage;
-	if (salvage) {
+	s->repacks = true;
+	s->salvages = salvage_is_due(u);
+	if (s->salvages) {
 		if (!u->next_damaged) /* a report during a pass asks for another one */
 			u->salvage_after_ns = tier_now(u->job.tier) + SALVAGE_PAUSE_NS;
 		plan_list(s, CFS_BLOBS_DAMAGED, &u->next_damaged);
@@ -286,6 +297,13 @@ static void enter(struct slot *s, enum slot_phase phase)
 	s->since_ns = tier_now(s->uploader->job.tier);
 }
 
+static void end_blob(struct slot *s)
+{
+	if (s->repacks)
+		cfs_s3_budget_release(&s->uploader->repack_memory);
+	enter(s, SLOT_FREE);
+}
+
 static void packed(struct cfs_pack *pack)
 {
 	struct slot *s = cfs_container_of(pack, struct slot, pack);
@@ -298,6 +316,8 @@ static void start_packing(struct slot *s)
 {
 	struct cfs_s3_tier *t = s->uploader->job.tier;
 
+	if (!s->pack.count)
+		return;
 	if (!s->pack.bytes)
 		s->pack.bytes = malloc(cfs_blob_bytes_max((uint32_t)t->p.policy.blob_bytes));
 	if (!s->pack.bytes)
@@ -305,6 +325,7 @@ static void start_packing(struct slot *s)
 	qsort(s->tickets, s->pack.count, sizeof(s->tickets[0]), compare_tickets);
 	s->pack.id = ++t->term.last_id;
 	s->pack.hurry = tier_now(t) < t->term.hurry_until_ns;
+	s->uploader->repacked_last = s->repacks;
 	enter(s, SLOT_PACKING);
 	cfs_tier_begin(t);
 	cfs_pack_start(&s->pack);
@@ -352,6 +373,7 @@ static bool review(struct slot *s)
 static void store(struct slot *s)
 {
 	cfs_tier_prepare_put(&s->call, s->pack.bytes, s->pack.size);
+	s->call.req.purpose = s->repacks ? CFS_BUCKET_FOR_REPACK : CFS_BUCKET_FOR_UPLOAD;
 	s->call.req.put.lasting = true;
 	cfs_s3_key(s->call.req.key, CFS_S3_BLOB, s->pack.id, 0);
 	enter(s, SLOT_STORING);
@@ -382,18 +404,24 @@ static void commit(struct slot *s)
 	*(s->repacks ? &t->counters.repacked_bytes : &t->counters.uploaded_bytes) += s->payload;
 }
 
-/* The blob is planned anew, because files may be deleted to free space. */
-static void abandon_for_space(struct slot *s)
+/* The blob is planned anew, without the files that have been deleted by then. */
+static void abandon(struct slot *s)
 {
 	struct uploader *u = s->uploader;
-	const uint64_t after_ns = tier_now(u->job.tier) + FULL_PAUSE_NS;
+	const uint64_t after_ns = tier_now(u->job.tier) + ABANDON_PAUSE_NS;
 
 	*(s->salvages ? &u->salvage_after_ns :
 	  s->repacks  ? &u->repack_after_ns :
 			&u->plan_after_ns) = after_ns;
 	if (!s->repacks)
 		u->planned_ticket = 0;
-	enter(s, SLOT_FREE);
+	end_blob(s);
+}
+
+static bool blocks_others(const struct slot *s)
+{
+	return cfs_s3_budget_is_wanted(&s->uploader->memory) ||
+	       (s->repacks && cfs_s3_budget_is_wanted(&s->uploader->repack_memory));
 }
 
 static void step_slot(struct slot *s)
@@ -402,37 +430,34 @@ static void step_slot(struct slot *s)
 
 	switch (s->phase) {
 	case SLOT_FREE:
-		if (tier_within(t, s->since_ns, IDLE_NS))
-			break;
-		free(s->pack.bytes);
-		s->pack.bytes = NULL;
-		break;
 	case SLOT_PACKING:
 		break;
 	case SLOT_PACKED:
 		if (review(s))
 			store(s);
 		else
-			enter(s, SLOT_FREE);
+			end_blob(s);
 		break;
 	case SLOT_STORING:
 		if (s->call.busy && !cfs_tier_failure(t))
 			cfs_shard_room_progress(t->shard);
 		else if (!s->call.busy && s->call.full)
-			abandon_for_space(s);
+			abandon(s);
 		else if (!s->call.busy && s->call.req.rc)
 			enter(s, SLOT_PAUSED);
 		else if (!s->call.busy)
 			commit(s);
 		break;
 	case SLOT_PAUSED:
-		if (!tier_within(t, s->since_ns, RETRY_NS))
+		if (blocks_others(s))
+			abandon(s);
+		else if (!tier_within(t, s->since_ns, RETRY_NS))
 			store(s);
 		break;
 	case SLOT_LOGGING:
 		if (!tier_is_applied(t, s->record))
 			break;
-		enter(s, SLOT_FREE);
+		end_blob(s);
 		t->term.last_blob = s->pack.id;
 		if (s->salvages)
 			tier_break_points(t);
@@ -442,70 +467,159 @@ static void step_slot(struct slot *s)
 	}
 }
 
-/* NULL if all are in use. */
+/* ---- slots ---- */
+
+static struct slot *add_slot(struct uploader *u)
+{
+	struct cfs_s3_tier *t = u->job.tier;
+	const uint64_t bytes = cfs_s3_upload_bytes(&t->p.policy);
+	struct slot *s;
+
+	if (!cfs_s3_budget_take(t, &u->memory, CFS_S3_BUDGET_UPLOAD, bytes))
+		return NULL;
+	s = calloc(1, sizeof(*s));
+	if (!s) {
+		cfs_s3_budget_give(&u->memory, bytes);
+		return NULL;
+	}
+	s->uploader = u;
+	s->next = u->slots;
+	u->slots = s;
+	return s;
+}
+
+static void remove_slot(struct slot **link)
+{
+	struct slot *s = *link;
+	struct uploader *u = s->uploader;
+
+	*link = s->next;
+	free(s->pack.bytes);
+	free(s);
+	cfs_s3_budget_give(&u->memory, cfs_s3_upload_bytes(&u->job.tier->p.policy));
+}
+
+static void remove_idle_slots(struct uploader *u)
+{
+	for (struct slot **link = &u->slots; *link;) {
+		const struct slot *s = *link;
+
+		if (s->phase == SLOT_FREE && (!tier_within(u->job.tier, s->since_ns, IDLE_NS) ||
+					      cfs_s3_budget_is_wanted(&u->memory)))
+			remove_slot(link);
+		else
+			link = &(*link)->next;
+	}
+}
+
+/* An empty one, or NULL while the server has no memory for it. */
 static struct slot *take_slot(struct uploader *u)
 {
 	const struct cfs_s3_tier *t = u->job.tier;
+	struct slot *s = u->slots;
 
-	for (unsigned i = 0; i < cfs_s3_uploads(&t->p.policy); i++) {
-		struct slot *s = u->slots[i] ? u->slots[i] : calloc(1, sizeof(*s));
-
-		u->slots[i] = s;
-		if (!s)
-			break;
-		if (s->phase != SLOT_FREE)
-			continue;
-		s->uploader = u;
-		s->payload = 0;
-		s->salvages = false;
-		s->pack = (struct cfs_pack){ .reactor = cfs_service_bulk(t->p.service),
-					     .bucket = t->p.bucket,
-					     .cluster = cfs_service_cluster(t->p.service),
-					     .items = s->items,
-					     .bytes = s->pack.bytes,
-					     .reply_to = t->p.clock,
-					     .done = packed };
-		return s;
-	}
-	return NULL;
+	while (s && s->phase != SLOT_FREE)
+		s = s->next;
+	s = s ? s : add_slot(u);
+	if (!s)
+		return NULL;
+	s->payload = 0;
+	s->repacks = s->salvages = false;
+	s->pack = (struct cfs_pack){ .reactor = cfs_service_bulk(t->p.service),
+				     .bucket = t->p.bucket,
+				     .cluster = cfs_service_cluster(t->p.service),
+				     .items = s->items,
+				     .bytes = s->pack.bytes,
+				     .reply_to = t->p.clock,
+				     .done = packed };
+	return s;
 }
 
+/* ---- the job ---- */
+
+/* Return: whether it has begun. */
+static bool start_repack(struct uploader *u)
+{
+	struct slot *s;
+
+	if (!u->repack_memory.held_bytes &&
+	    !cfs_s3_budget_take(u->job.tier, &u->repack_memory, CFS_S3_BUDGET_REPACK,
+				CFS_PACK_FETCH_BYTES))
+		return false;
+	s = take_slot(u);
+	if (!s)
+		return false;
+	plan_repack(s);
+	start_packing(s);
+	if (s->phase == SLOT_FREE)
+		cfs_s3_budget_release(&u->repack_memory);
+	return s->phase != SLOT_FREE;
+}
+
+static void start_upload(struct uploader *u)
+{
+	struct slot *s = take_slot(u);
+
+	if (s) {
+		plan_new_data(s);
+		start_packing(s);
+	} else if (!cfs_tier_failure(u->job.tier)) { /* other shards' uploads precede this one */
+		cfs_shard_room_progress(u->job.tier->shard);
+	}
+}
+
+/* Repacking and new data take turns for a free slot. While PUTs fail, one blob tries at a time. */
 static void step(struct tier_job *job)
 {
 	struct uploader *u = cfs_container_of(job, struct uploader, job);
 	const struct cfs_s3_tier *t = job->tier;
+	const bool failing = t->term.failures[CFS_BUCKET_PUT].since_ns || tier_full_for(t, 0);
+	bool may_start, uploads, repacks;
 	struct load load;
-	struct slot *s;
 
-	for (unsigned i = 0; i < CFS_S3_UPLOADS_MAX && u->slots[i]; i++)
-		step_slot(u->slots[i]);
+	for (struct slot *s = u->slots; s; s = s->next)
+		step_slot(s);
+	remove_idle_slots(u);
 	load = load_of(u);
-	if (!t->term.holds_token || load.packing || (load.slots && cfs_tier_failure(t)))
-		return;
-	s = take_slot(u);
-	if (!s)
-		return;
-	if (new_data_is_due(u, &load))
-		plan_new_data(s);
-	s->repacks = !s->pack.count;
-	if (s->repacks && !load.repacking && !t->term.failures[CFS_BUCKET_GET].since_ns) {
-		const bool salvage = salvage_is_due(u);
-
-		if (salvage || tier_now(t) >= u->repack_after_ns)
-			plan_repack(s, salvage);
+	may_start = t->term.holds_token && !(failing && load.slots);
+	uploads = may_start && !load.packing_new && new_data_is_due(u, &load);
+	repacks = may_start && !load.repacking && repack_is_due(u);
+	if (!repacks && !load.repacking)
+		cfs_s3_budget_release(&u->repack_memory);
+	if (uploads && u->repacked_last) {
+		start_upload(u);
+		uploads = false;
+		repacks &= !failing || !load_of(u).slots;
 	}
-	if (s->pack.count)
-		start_packing(s);
+	if (repacks && start_repack(u) && failing)
+		return;
+	if (uploads)
+		start_upload(u);
+}
+
+void cfs_upload_stand_by(struct cfs_s3_tier *t)
+{
+	struct uploader *u = uploader_of(t);
+
+	for (struct slot *s = u->slots; s; s = s->next)
+		if (s->phase == SLOT_LOGGING)
+			step_slot(s);
+		else if (s->phase != SLOT_FREE && s->phase != SLOT_PACKING && !s->call.busy &&
+			 blocks_others(s))
+			abandon(s);
+	remove_idle_slots(u);
+	if (!load_of(u).repacking)
+		cfs_s3_budget_release(&u->repack_memory);
 }
 
 static void release(struct tier_job *job)
 {
 	struct uploader *u = cfs_container_of(job, struct uploader, job);
 
-	for (unsigned i = 0; i < CFS_S3_UPLOADS_MAX && u->slots[i]; i++) {
-		free(u->slots[i]->pack.bytes);
-		free(u->slots[i]);
-	}
+	while (u->slots)
+		remove_slot(&u->slots);
+	cfs_s3_budget_release(&u->memory);
+	cfs_s3_budget_release(&u->repack_memory);
 }
 
 const struct tier_job_type cfs_upload_job = { .size = sizeof(struct uploader),

@@ -6,8 +6,6 @@
 #include "server/member/load.h"
 #include "server/s3/names.h"
 
-#define UPLOADS_MAX 2u /* a node may lead many shards */
-
 static bool all_share_mode(void *runner)
 {
 	return cfs_directory_view(((struct cfs_runner *)runner)->host.directory)->head.s3_tiered;
@@ -31,7 +29,6 @@ static struct cfs_s3_tier *make_tier(struct cfs_runner *r)
 				     .flash_share = flash_share,
 				     .arg = r };
 
-	p.policy.uploads_max = UPLOADS_MAX;
 	r->bucket = cfs_s3_shard_bucket(
 		r->host.p.bucket,
 		(struct cfs_shard_ref){ r->member.replica.id,
