@@ -1,0 +1,27 @@
+# lib.sh: starts the counting bucket for a part of tier_targets.sh.
+# shellcheck shell=bash
+# shellcheck source=tools/bench/cluster.d/lib.sh
+. "$T_TOP/tools/bench/cluster.d/lib.sh"
+# shellcheck source=selftests/lib/s3.sh
+. "$T_TOP/selftests/lib/s3.sh"
+# shellcheck source=selftests/lib/tier.sh
+. "$T_TOP/selftests/lib/tier.sh"
+
+sized() { if [ "$QUICK" ]; then echo "$2"; else echo "$1"; fi; } # FULL QUICK
+defaults=("blob_size = 64M" "upload_seconds = 30")
+workload() { python3 -B "$T_TOP/tools/bench/tier.d/workloads.py" "$@"; }
+add_latency() { s3_fault latency ms=50; }
+
+one_server() { # FLASH [S3-LINE...]: with the mount `a`
+	cluster_start "$1"
+	tier_restart "${@:2}" "${defaults[@]}"
+	cluster_mount a
+}
+evict_all() { # then `a` has empty caches
+	tier evict a || exit 1
+	wait_for 120 tier_holds 's["evicting_bytes"] == 0' || exit 1
+	tier_remount a
+}
+
+s3_start fake
+add_latency
