@@ -3,11 +3,11 @@
 #include "server/s3/tier_i.h"
 
 #include <claudefs/wire_s3.h>
+#include <claudefs/wire_volume.h>
 
 #include "rpc/codec.h"
 
 #include <jansson.h>
-#include <sys/stat.h>
 
 #define RECORDS_MAX 4u /* outstanding, beyond which a command has to come again */
 
@@ -37,10 +37,11 @@ static bool is_damaged(struct cfs_meta *meta, const struct cfs_tier_object *o)
 }
 
 /* Return: whether its pin has to change. */
-static bool survey_extent(struct survey *s, struct cfs_meta *meta, const struct cfs_tier_extent *e)
+static bool survey_extent(struct survey *s, struct cfs_meta *meta, const struct cfs_tier_extent *e,
+			  bool sets_pin)
 {
 	const struct cfs_tier_object *o = &e->object;
-	const bool repin = s->action >= CFS_S3_PIN && e->pinned != (s->action == CFS_S3_PIN);
+	const bool repin = sets_pin && e->pinned != (s->action == CFS_S3_PIN);
 	bool pending = repin, leaves = false;
 
 	s->bytes[o->residence == CFS_UNTRACKED ? CFS_LOCAL : o->residence] += e->len;
@@ -64,18 +65,20 @@ static bool survey_extent(struct survey *s, struct cfs_meta *meta, const struct 
 static int survey_file(struct survey *s, struct cfs_meta *meta, uint64_t ino, uint64_t *off)
 {
 	const struct cfs_tier_range range = { cfs_cpu_to_le64(ino), cfs_cpu_to_le64(*off) };
-	const int got = cfs_meta_tier_extents(meta, ino, *off, s->extents, s->extents_left);
-	struct cfs_attr attr;
-	bool repin;
+	/* A snapshot's extents pin nothing, whatever their records say. */
+	const bool sets_pin = s->action >= CFS_S3_PIN && !cfs_ino_is_view(ino);
+	bool pinned = false, repin;
+	const int got =
+		sets_pin ?
+			cfs_meta_tier_pins(meta, ino, *off, s->extents, s->extents_left, &pinned) :
+			cfs_meta_tier_extents(meta, ino, *off, s->extents, s->extents_left);
 
-	if (got < 0 || cfs_meta_getattr(meta, ino, &attr))
-		return got < 0 && got != -ENOENT ? got : 1;
-	repin = s->action >= CFS_S3_PIN &&
-		!(cfs_le32_to_cpu(attr.flags) & CFS_IF_PINNED) == (s->action == CFS_S3_PIN) &&
-		(S_ISREG(cfs_le32_to_cpu(attr.mode)) || S_ISDIR(cfs_le32_to_cpu(attr.mode)));
+	if (got < 0)
+		return got == -ENOENT ? 1 : got;
+	repin = sets_pin && pinned != (s->action == CFS_S3_PIN);
 	s->pending += repin;
 	for (const struct cfs_tier_extent *e = s->extents; e < s->extents + got; e++) {
-		repin |= e->object.len && survey_extent(s, meta, e);
+		repin |= e->object.len && survey_extent(s, meta, e, sets_pin);
 		*off = e->off + e->len;
 	}
 	if (repin)
@@ -176,6 +179,14 @@ static uint32_t on_files(struct cfs_s3_tier *t, const struct cfs_s3_req *req, co
 	return status;
 }
 
+static bool names_snapshot(const uint8_t *inodes, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++)
+		if (cfs_ino_is_view(cfs_get_le64(inodes + i * sizeof(cfs_le64))))
+			return true;
+	return false;
+}
+
 /* 0 if the action can start now. */
 static uint32_t obstacle(struct cfs_s3_tier *t, enum cfs_s3_action action, const char **ret_why)
 {
@@ -218,6 +229,10 @@ uint32_t cfs_tier_command(struct cfs_s3_tier *t, const uint8_t *body, uint32_t l
 	}
 	if (action == CFS_S3_TAKE_OVER)
 		return cfs_tier_take_over(t, &req, ret_reply, ret_why);
+	if (action == CFS_S3_PIN && names_snapshot(body + sizeof(req), count)) {
+		*ret_why = "a snapshot cannot be pinned: pin the live files, or a clone of it";
+		return EROFS;
+	}
 	status = obstacle(t, (enum cfs_s3_action)action, ret_why);
 	if (status)
 		return status;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* op_tier.c - applies CFS_LOG_TIER records; see enum cfs_tier_action. */
 #include "server/meta/tier/tier_i.h"
+#include "server/meta/volume/records.h"
 
 #define EXTENT_BATCH 64u
 
@@ -263,8 +264,10 @@ static int pin_extents(struct cfs_tx *t, const struct cfs_inode *in, uint64_t of
 	return rc;
 }
 
+/* A file in the trash keeps its flag up to its last extent, so that a new leader finds it. */
 static int set_pins(struct cfs_tx *t, const struct record *r, uint32_t flag)
 {
+	const bool in_trash_too = !flag && t->version >= CFS_LOG_VERSION_LEVEL_3;
 	uint32_t left = CFS_TIER_STEP;
 
 	for (uint32_t i = 0; i < r->count; i++) {
@@ -273,15 +276,17 @@ static int set_pins(struct cfs_tx *t, const struct record *r, uint32_t flag)
 		int rc;
 
 		cfs_copy_elem(&range, r->items, i);
-		rc = cfs_ms_inode_get(t, cfs_le64_to_cpu(range.ino), &in);
+		rc = in_trash_too ? cfs_ms_inode_get_any(t, cfs_le64_to_cpu(range.ino), &in) :
+				    cfs_ms_inode_get(t, cfs_le64_to_cpu(range.ino), &in);
 		if (rc == ENOENT || (!rc && !S_ISREG(in.mode) && !S_ISDIR(in.mode)))
 			continue;
 		if (rc)
 			return rc;
 		in.flags = (in.flags & ~CFS_IF_PINNED) | flag;
-		rc = cfs_ms_inode_put(t, &in);
-		if (!rc && in.n_extents)
+		if (in.n_extents)
 			rc = pin_extents(t, &in, cfs_le64_to_cpu(range.off), &left);
+		if (!rc && (left || !in_trash_too || !(in.flags & CFS_IF_TRASHED)))
+			rc = cfs_ms_inode_put(t, &in);
 		if (rc)
 			return rc;
 	}

@@ -162,6 +162,18 @@ struct cfs_tier_extent {
 /* Those that end after @off. -ENOENT: no such inode. */
 int cfs_meta_tier_extents(struct cfs_meta *m, uint64_t ino, uint64_t off,
 			  struct cfs_tier_extent *ret, unsigned max);
+/* The same as pins see them: of a live file or directory, whichever state a replica shows. */
+int cfs_meta_tier_pins(struct cfs_meta *m, uint64_t ino, uint64_t off, struct cfs_tier_extent *ret,
+		       unsigned max, bool *ret_pinned);
+
+/* A pass over the trash entries with ids from `first_id` on. The other members start as 0. */
+struct cfs_trash_cursor {
+	uint64_t first_id, volume, id, off;
+	bool done;
+};
+/* The items of the next CFS_TIER_UNPIN record for deleted files; perhaps none. Advances @c. */
+int cfs_meta_trash_pins(struct cfs_meta *m, struct cfs_trash_cursor *c,
+			struct cfs_tier_range ret[CFS_TIER_STEP]);
 
 /* 0, -ENOENT or -errno */
 int cfs_meta_blob(struct cfs_meta *m, uint64_t id, struct cfs_blob *ret);

@@ -180,11 +180,27 @@ static int describe(struct cfs_tx *t, const struct cfs_ext *e, struct cfs_tier_e
 	return rc < 0 ? rc : 0;
 }
 
-int cfs_meta_tier_extents(struct cfs_meta *m, uint64_t ino, uint64_t off,
-			  struct cfs_tier_extent *ret, unsigned max)
+static int list_extents(struct cfs_tx *t, const struct cfs_inode *in, uint64_t off,
+			struct cfs_tier_extent *ret, unsigned max)
 {
 	struct cfs_ext batch[EXTENT_BATCH];
 	unsigned n = 0, got = EXTENT_BATCH;
+	int rc = 0;
+
+	while (!rc && in->n_extents && got == EXTENT_BATCH && n < max) {
+		rc = cfs_ms_ext_read(t, in, off, UINT64_MAX, batch, cfs_min(EXTENT_BATCH, max - n),
+				     &got);
+		for (unsigned i = 0; !rc && i < got; i++) {
+			rc = describe(t, &batch[i], &ret[n++]);
+			off = batch[i].off + batch[i].len;
+		}
+	}
+	return rc == ENOENT ? -ENOENT : rc ? rc : (int)n;
+}
+
+int cfs_meta_tier_extents(struct cfs_meta *m, uint64_t ino, uint64_t off,
+			  struct cfs_tier_extent *ret, unsigned max)
+{
 	struct cfs_view view;
 	struct cfs_inode in;
 	struct cfs_tx *t;
@@ -195,14 +211,24 @@ int cfs_meta_tier_extents(struct cfs_meta *m, uint64_t ino, uint64_t off,
 	rc = cfs_ms_view_enter(t, &ino, &view);
 	if (!rc)
 		rc = cfs_ms_inode_get(t, ino, &in);
-	while (!rc && in.n_extents && got == EXTENT_BATCH && n < max) {
-		rc = cfs_ms_ext_read(t, &in, off, UINT64_MAX, batch, cfs_min(EXTENT_BATCH, max - n),
-				     &got);
-		for (unsigned i = 0; !rc && i < got; i++) {
-			rc = describe(t, &batch[i], &ret[n++]);
-			off = batch[i].off + batch[i].len;
-		}
-	}
+	rc = rc == ENOENT ? -ENOENT : rc ? rc : list_extents(t, &in, off, ret, max);
 	cfs_ms_view_leave(t);
-	return rc == ENOENT ? -ENOENT : rc ? rc : (int)n;
+	return rc;
+}
+
+int cfs_meta_tier_pins(struct cfs_meta *m, uint64_t ino, uint64_t off, struct cfs_tier_extent *ret,
+		       unsigned max, bool *ret_pinned)
+{
+	struct cfs_inode in;
+	struct cfs_tx *t;
+	int rc = cfs_ms_state_rd(m, &t);
+
+	if (!rc)
+		rc = cfs_ms_inode_get(t, ino, &in);
+	if (!rc && !S_ISREG(in.mode) && !S_ISDIR(in.mode))
+		rc = ENOENT;
+	if (rc)
+		return rc == ENOENT ? -ENOENT : rc;
+	*ret_pinned = in.flags & CFS_IF_PINNED;
+	return list_extents(t, &in, off, ret, max);
 }
