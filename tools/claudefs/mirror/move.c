@@ -9,8 +9,10 @@
 #include "tools/claudefs/mirror/move.h"
 
 #include "base/hash.h"
+#include "tools/claudefs/access.h"
 #include "tools/claudefs/inode_number.h"
 #include "tools/claudefs/mirror/end.h"
+#include "tools/claudefs/s3/s3_verbs.h"
 #include "tools/claudefs/volume/create.h"
 #include "tools/claudefs/volume/place.h"
 #include "tools/claudefs/volume/report.h"
@@ -122,16 +124,32 @@ static int check_volume(const struct move *m)
 	return (!m->args->force && check_history(m, &totals)) || check_space(m, &totals);
 }
 
+/* Blobs belong to a shard, so the copy cannot refer to them. */
+static void announce_fetch(const struct move *m)
+{
+	const char *path = m->args->path;
+	uint64_t bytes;
+
+	if (!cmd_find_cluster("volume", &(struct cmd_access){ 0 }, path) ||
+	    !s3_evicted_bytes(path, &bytes))
+		puts("Data that is only in S3 is downloaded and uploaded again: see claudefs s3 where.");
+	else if (bytes)
+		printf("%s are only in S3, and will be downloaded and uploaded again.\n",
+		       report_bytes(bytes).text);
+}
+
 static int confirm(const struct move *m)
 {
 	char answer[8];
 
-	if (!m->args->json)
+	if (!m->args->json) {
 		puts("The volume stays in use while it is copied. For the last changes it is read-only, and\n"
 		     "writes fail with EROFS. Then its inode numbers change, and these become stale: open files,\n"
 		     "locks, working directories, NFS handles, and mounts of the volume or a part of it.\n"
 		     "Files lose their reservations and shared data. What is removed meanwhile does not reach\n"
 		     "the new trash.");
+		announce_fetch(m);
+	}
 	fflush(stdout);
 	if (m->args->yes)
 		return CMD_OK;

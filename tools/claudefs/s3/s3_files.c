@@ -35,6 +35,7 @@ static const char *const keys[FIGURES] = { "flash_only_bytes", "cached_bytes",	"
 struct pass {
 	const struct s3_cluster *cluster;
 	uint64_t files, figures[FIGURES];
+	bool one_shard; /* volumes on other shards are skipped */
 	uint32_t count;
 	struct {
 		struct cfs_s3_req head;
@@ -87,6 +88,11 @@ static int visit(struct pass *p, FTS *walk, FTSENT *entry)
 						   entry->fts_path, p->cluster->mount);
 	}
 	ino = inode_number(AT_FDCWD, entry->fts_accpath, 0, entry->fts_statp->st_ino);
+	if (p->one_shard && entry->fts_level &&
+	    cfs_le32_to_cpu(p->req.head.shard) != cfs_shard_of(ino)) {
+		fts_set(walk, entry, FTS_SKIP);
+		return CMD_OK;
+	}
 	if (cfs_le32_to_cpu(p->req.head.shard) != cfs_shard_of(ino) && send_inodes(p))
 		return CMD_FAIL;
 	p->req.head.shard = cfs_cpu_to_le32(cfs_shard_of(ino));
@@ -148,6 +154,36 @@ static int stalled(enum cfs_s3_action action, uint64_t pending_bytes)
 	return cmd_fail(CMD_FAIL, "s3", "%s have been pending for %u s: %ssee claudefs health",
 			cmd_human(pending_bytes, text, sizeof(text)), S3_STALL_SECONDS,
 			action == CFS_S3_PIN ? "the pin stays, but flash may be too small; " : "");
+}
+
+/* Without a message: 0, a status or -errno. */
+static int probe_leader(const struct s3_cluster *cluster)
+{
+	const struct cfs_s3_req req = { .action = cfs_cpu_to_le32(CFS_S3_WHERE) };
+	char reply[1024], leader[CFS_ADDR_BYTES];
+	uint32_t len = 0;
+	const int rc = cmd_call_server(cluster->server, CFS_OP_S3, &req, sizeof(req), reply,
+				       sizeof(reply), &len);
+
+	if (rc != CFS_E_NOTLEADER || !len)
+		return rc;
+	snprintf(leader, sizeof(leader), "%.*s", (int)len, reply);
+	return cmd_call_server(leader, CFS_OP_S3, &req, sizeof(req), reply, sizeof(reply), &len);
+}
+
+bool s3_evicted_bytes(const char *path, uint64_t *ret_bytes)
+{
+	char *const paths[] = { (char *)(uintptr_t)path, NULL };
+	struct s3_cluster cluster;
+	struct pass pass = { .cluster = &cluster,
+			     .one_shard = true,
+			     .req.head.action = cfs_cpu_to_le32(CFS_S3_WHERE) };
+	const int rc = s3_find_mount(path, &cluster) ? -ENOENT : probe_leader(&cluster);
+
+	if (rc != EOPNOTSUPP && ((rc && rc != CFS_E_GRACE) || run_pass(&pass, paths)))
+		return false;
+	*ret_bytes = pass.figures[EVICTED];
+	return true;
 }
 
 int s3_files(enum cfs_s3_action action, char *const *paths, bool json)

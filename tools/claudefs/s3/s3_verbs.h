@@ -42,6 +42,8 @@ static inline uint64_t s3_number(const json_t *object, const char *key)
 
 /* s3_files.c: CFS_S3_WHERE and the actions after it, on files and trees up to a NULL. */
 int s3_files(enum cfs_s3_action action, char *const *paths, bool json);
+/* Of the part of a tree on its own shard; 0 without a tier. False if the leader does not tell this caller. */
+bool s3_evicted_bytes(const char *path, uint64_t *ret_bytes);
 
 /* s3_restore.c: @argv starts with "restore". */
 int s3_restore(int argc, char **argv);
