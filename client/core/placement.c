@@ -403,6 +403,22 @@ bool cfs_client_pool_possible(struct cfs_client *c, enum cfs_pool_id pool)
 	return possible;
 }
 
+uint32_t cfs_client_metadata_servers(struct cfs_client *c, uint64_t ino)
+{
+	const struct cfs_mds *m = cfs_mds_of(c, ino);
+	uint32_t servers = 0;
+
+	pthread_rwlock_rdlock(&c->map_lock);
+	for (uint32_t i = 0; c->map && i < c->map->placement->n_nodes; i++)
+		servers += c->map->placement->nodes[i].metadata;
+	pthread_rwlock_unlock(&c->map_lock);
+	pthread_mutex_lock(&c->nodes.lock);
+	if (m->shard && m->n_members)
+		servers = cfs_min(servers, m->n_members);
+	pthread_mutex_unlock(&c->nodes.lock);
+	return servers;
+}
+
 unsigned cfs_client_pg_targets(struct cfs_client *c, const struct cfs_oid *oid, uint32_t *targets,
 			       unsigned max)
 {

@@ -29,6 +29,8 @@ bool cfs_client_new_oid_in(struct cfs_client *c, uint64_t ino, enum cfs_pool_id 
 void cfs_client_need_pool(struct cfs_client *c, enum cfs_pool_id pool);
 /* Fetches the map; see cfs_map_pool_possible(). */
 bool cfs_client_pool_possible(struct cfs_client *c, enum cfs_pool_id pool);
+/* The members of shard 0, or those of @ino's shard if they are fewer. 0: not known. */
+uint32_t cfs_client_metadata_servers(struct cfs_client *c, uint64_t ino);
 /* A hash that changes when a server restarts. */
 uint64_t cfs_client_starts(struct cfs_client *c);
 

@@ -211,9 +211,11 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 
 *layout* *get* _PATH_ | *set* _PATH_ _LAYOUT_
 	Shows or sets how the new data of a regular file or directory is stored: *replicated*, or
-	erasure-coded as *2+1*, *4+2* or *8+3* data and parity fragments. Existing data is not
-	converted. New files and directories inherit the layout of their directory, and a renamed
-	file keeps its own. *--json* prints _layout_, _data_ and _parity_.
+	erasure-coded as *2+1*, *4+2* or *8+3* data and parity fragments. New files and
+	directories inherit the layout of their directory, and a renamed file keeps its own. A file's
+	existing data is converted in the background if it would survive fewer failures than the
+	layout does. *set* warns if the metadata tolerates fewer. *--json* prints _layout_, _data_
+	and _parity_.
 
 	Only the owner and root may set a layout, and not on an immutable file. An erasure-coded
 	layout needs a cluster with erasure coding enabled and one node for each fragment.
@@ -465,6 +467,9 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	files inherit the pin of their directory. *unpin* lets them be evicted again. Like *flush*,
 	these wait until the work is done, and give up after 120 s without progress. They check
 	each blob in the bucket, and exit 1 if data is only in a missing or corrupt one.
+
+	A snapshot holds no pins: *pin* refuses it, and *unpin* changes nothing. A file loses its pin
+	in the trash.
 
 *s3 take-over*
 	Resumes uploads and deletions after the cluster has found that its metadata is not the newest

@@ -266,8 +266,8 @@ enum claudefs_layout {
 /* Returns an enum claudefs_layout, or a negative errno. */
 int claudefs_get_layout(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t ino);
 /*
- * For the owner of a regular file or directory. Existing data is not converted. -EOPNOTSUPP: the
- * cluster has erasure coding disabled, or too few nodes for @layout.
+ * For the owner of a regular file or directory. A file's existing data is converted only if it is less
+ * safe. -EOPNOTSUPP: the cluster has erasure coding disabled, or too few nodes for @layout.
  */
 int claudefs_set_layout(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t ino,
 			enum claudefs_layout layout);

@@ -16,6 +16,8 @@
  */
 #define CFS_IOC_GET_LAYOUT _IOR(0xcf, 0x81, uint32_t)
 #define CFS_IOC_SET_LAYOUT _IOW(0xcf, 0x82, uint32_t)
+/* The number of servers that hold the inode's metadata, or that of the way to it if that is less. */
+#define CFS_IOC_GET_METADATA_SERVERS _IOR(0xcf, 0x85, uint32_t)
 
 /* Proves for one minute that a caller has had a file or directory of this mount open. */
 struct cfs_ioc_token {

@@ -7,6 +7,7 @@
  * zeros up to the size: a hole costs nothing. See meta_i.h.
  */
 #include "server/meta/tier/tier_i.h"
+#include "server/meta/repack.h"
 #include "server/meta/volume/volume_i.h"
 
 #define CUT_BATCH	64u
@@ -204,6 +205,8 @@ int cfs_ms_ext_insert(struct cfs_tx *t, struct cfs_inode *in, const struct cfs_e
 		rc = cfs_ms_reserved_add(t, e, e->len);
 	if (!rc)
 		rc = cfs_ms_alloc_gap(t, in, e->off, e->off + e->len, &bytes);
+	if (!rc && !(e->flags & CFS_EXT_UNWRITTEN))
+		rc = cfs_ms_recode_note(t, in, &e->oid);
 	if (rc)
 		return rc;
 	if (!e->obj_off && !(e->flags & CFS_EXT_UNWRITTEN))

@@ -10,6 +10,8 @@
  * begins anew. The leader looks at those files (server/recovery/compact.c), writes what is left of
  * their emptiest objects into new ones, and has RELOCATE put these into their place.
  *
+ * A file also gets that key if some of its objects may survive fewer failures than its layout does.
+ *
  * RELOCATE changes no byte, no size, no time and no version of a file: nobody's lease has to do
  * with it. It says for each piece of the new object where it was found; objects never change, so an
  * extent that still leads there has the same bytes. What leads elsewhere by now was written over
@@ -20,11 +22,13 @@
  * wrote and did not bring into a file never will be there, and is garbage (objects.h). An object
  * comes with one RELOCATE, as dead.c wants it.
  */
+#include "placement/map.h"
 #include "server/meta/repack.h"
 #include "server/meta/volume/volume_i.h"
 
 #define WORN_MIN 16u /* blocks: less is not worth a look */
 #define COLLECT 16u
+#define SURVEY_STEP 2048u /* inodes */
 
 /* ---- which files ------------------------------------------------------------- */
 void cfs_ms_worn_add(struct cfs_inode *in, uint32_t bytes)
@@ -34,10 +38,27 @@ void cfs_ms_worn_add(struct cfs_inode *in, uint32_t bytes)
 	in->worn = in->worn > UINT32_MAX - blocks ? UINT32_MAX : in->worn + blocks;
 }
 
+static int mark(struct cfs_tx *t, uint64_t ino)
+{
+	const cfs_le64 index = cfs_cpu_to_le64(t->index);
+	struct cfs_key k;
+
+	cfs_key_u64(&k, CFS_KEY_WORN, ino);
+	return cfs_ms_db_put(t, &k, &index, sizeof(index));
+}
+
+int cfs_ms_recode_note(struct cfs_tx *t, const struct cfs_inode *in, const struct cfs_oid *oid)
+{
+	const uint32_t layout = (in->flags & CFS_IF_LAYOUT_MASK) >> CFS_IF_LAYOUT_SHIFT;
+
+	if (t->version < CFS_LOG_VERSION_LEVEL_3 || layout >= CFS_POOLS ||
+	    !cfs_layout_exceeds_replicas((enum cfs_pool_id)layout))
+		return 0;
+	return oid && cfs_pg_pool(cfs_oid_pg(oid)) == layout ? 0 : mark(t, in->ino);
+}
+
 int cfs_ms_worn_note(struct cfs_tx *t, struct cfs_inode *in)
 {
-	cfs_le64 index = cfs_cpu_to_le64(t->index);
-	struct cfs_key k;
 	int rc;
 
 	if (!in->n_extents)
@@ -47,8 +68,49 @@ int cfs_ms_worn_note(struct cfs_tx *t, struct cfs_inode *in)
 	in->worn = 0;
 	/* if only snapshots have it by then, nothing leads from the inode's number to such a map */
 	rc = in->map != in->ino ? cfs_ms_sparse_mark(t, in->map) : 0;
-	cfs_key_u64(&k, CFS_KEY_WORN, in->ino);
-	return rc ? rc : cfs_ms_db_put(t, &k, &index, sizeof(index));
+	return rc ? rc : mark(t, in->ino);
+}
+
+static int survey_position(struct cfs_tx *t, uint64_t *ret_ino)
+{
+	cfs_le64 ino = 0;
+	struct cfs_key k;
+	int rc;
+
+	cfs_key_u64(&k, CFS_KEY_WORN, CFS_WORN_SURVEY);
+	rc = cfs_ms_db_get_fixed(t, &k, &ino, sizeof(ino));
+	*ret_ino = cfs_le64_to_cpu(ino);
+	return cfs_ms_optional(rc);
+}
+
+static int survey_step(struct cfs_tx *t)
+{
+	struct cfs_inode in;
+	struct cfs_key k;
+	uint64_t ino;
+	cfs_le64 next;
+	MDB_val v;
+	int rc = survey_position(t, &ino);
+
+	for (unsigned i = 0; !rc && i < SURVEY_STEP; i++, ino++) {
+		rc = cfs_ms_next_id(t, CFS_KEY_INODE, &ino, &v);
+		if (!rc)
+			rc = cfs_ms_inode_get_any(t, ino, &in);
+		if (!rc && in.n_extents && !(in.flags & CFS_IF_HIDDEN))
+			rc = cfs_ms_recode_note(t, &in, NULL);
+	}
+	next = cfs_cpu_to_le64(rc == ENOENT ? UINT64_MAX : ino);
+	cfs_key_u64(&k, CFS_KEY_WORN, CFS_WORN_SURVEY);
+	return rc < 0 ? rc : cfs_ms_db_put(t, &k, &next, sizeof(next));
+}
+
+bool cfs_meta_survey_is_due(struct cfs_meta *m)
+{
+	struct cfs_tx *t;
+	uint64_t ino;
+
+	return m->st.level >= CFS_LEVEL_3 && !cfs_ms_state_rd(m, &t) && !survey_position(t, &ino) &&
+	       ino != UINT64_MAX;
 }
 
 int cfs_ms_op_looked(struct cfs_tx *t, const uint8_t *body, uint32_t len)
@@ -62,6 +124,12 @@ int cfs_ms_op_looked(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 		return CFS_E_PROTO;
 	for (uint32_t at = 0; at < len; at += sizeof(w)) {
 		memcpy(&w, body + at, sizeof(w));
+		if (cfs_le64_to_cpu(w.ino) == CFS_WORN_SURVEY && t->version >= CFS_LOG_VERSION_LEVEL_3) {
+			rc = survey_step(t);
+			if (rc)
+				return rc;
+			continue;
+		}
 		cfs_key_u64(&k, CFS_KEY_WORN, cfs_le64_to_cpu(w.ino));
 		rc = cfs_ms_db_get_fixed(t, &k, &index, sizeof(index));
 		if (!rc && index == w.index) /* else it is due again */
@@ -83,7 +151,7 @@ int cfs_meta_worn(struct cfs_meta *m, uint64_t from, struct cfs_worn *ret, unsig
 	rc = cfs_ms_state_rd(m, &t);
 	if (rc)
 		return rc;
-	cfs_key_u64(&k, CFS_KEY_WORN, from);
+	cfs_key_u64(&k, CFS_KEY_WORN, cfs_max(from, CFS_WORN_SURVEY + 1));
 	rc = cfs_ms_db_seek(t, &k, 1, &key, &v);
 	for (; !rc && n < max; rc = cfs_ms_db_next(t, &k, 1, &key, &v)) {
 		if (key.mv_size != 9 || v.mv_size != sizeof(ret->index))

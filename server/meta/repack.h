@@ -17,6 +17,13 @@
 /* In the number of a WORN key: the rest is a map, which may use little of some of its objects. */
 #define CFS_WORN_MAP (1ull << 63)
 
+/*
+ * The survey marks every file that may have objects from before level 3 that are less safe than its
+ * layout. The WORN key of this number has the next inode, or UINT64_MAX; LOOKED with it takes a step.
+ */
+#define CFS_WORN_SURVEY UINT64_C(0)
+bool cfs_meta_survey_is_due(struct cfs_meta *m);
+
 /* A map gives up an object that it shares once it uses at most this part of it. */
 #define CFS_SLIVER_DIVISOR 4u
 
@@ -42,9 +49,12 @@ struct cfs_repack_plan {
 /* For the number of a WORN key. */
 struct cfs_repack_plan cfs_meta_repack_plan(struct cfs_meta *m, uint64_t worn);
 
-/* ---- for relocate.c. Results are as in meta_i.h ---- */
+/* ---- inside the state machine. Results are as in meta_i.h ---- */
 
 struct cfs_tx;
+struct cfs_inode;
+/* Has the leader check the file against its layout, unless @oid is of that pool. NULL: any object. */
+int cfs_ms_recode_note(struct cfs_tx *t, const struct cfs_inode *in, const struct cfs_oid *oid);
 int cfs_ms_sparse_mark(struct cfs_tx *t, uint64_t map);
 /* @req has been checked, and its `n` is the count of @pieces. */
 int cfs_ms_repack(struct cfs_tx *t, const struct cfs_relocate *req, const uint8_t *pieces);

@@ -23,6 +23,9 @@
  * A file that a snapshot or the trash has is compacted in place, together with its saved extents
  * (server/meta/repack.h). That needs format level 3, and joins nothing.
  *
+ * From that level on, objects that survive fewer failures than their file's layout are moved too,
+ * even if another file shares them: those of older clients, of copies, and of a pool's outage.
+ *
  * What is left alone: objects that another file shares, unless this one has only a sliver of
  * them; what cannot be read, so rot is never copied as good data. A file with more objects than
  * the largest table holds is done in parts, by the objects' names, and its pieces are not joined.
@@ -46,6 +49,7 @@
 
 #include "base/errname.h"
 #include "base/hash.h"
+#include "server/meta/level.h"
 #include "server/meta/repack.h"
 #include "server/meta/staged.h"
 #include "server/meta/tier/tier.h"
@@ -79,6 +83,7 @@ struct object {
 	uint32_t extents;
 	uint64_t run_end, run_shift;		/* its last range in the file, which later records may repeat */
 	bool move;
+	bool weak;				/* less safe than the file's layout */
 	bool bad;				/* another file's, too, or damaged */
 	bool sure;				/* that it is not bad */
 };
@@ -124,6 +129,8 @@ struct cfs_compact {
 	/* the file */
 	struct cfs_worn file;
 	struct cfs_repack_plan plan;
+	enum cfs_pool_id layout;
+	bool recode;				/* this part has weak objects */
 	bool again;				/* it is not done with */
 	bool rest;				/* nobody writes to it */
 	bool join;				/* its pieces are being joined */
@@ -204,9 +211,19 @@ static int scan_begin(struct cfs_compact *c)
 	c->table = calloc(c->places, sizeof(c->table[0]));
 	c->off = c->off_epoch = 0;
 	c->n_objects = 0;
+	c->recode = false;
 	c->what = C_SCAN;
 	later(c, SCAN_PAUSE_NS);
 	return c->table ? 0 : -ENOMEM;
+}
+
+static enum cfs_pool_id layout_of_file(const struct cfs_compact *c)
+{
+	struct cfs_attr a;
+
+	if (!c->plan.has_file || cfs_meta_getattr(c->r->meta, cfs_le64_to_cpu(c->file.ino), &a))
+		return CFS_POOL_REPLICATED;
+	return cfs_attr_layout(&a) < CFS_POOLS ? (enum cfs_pool_id)cfs_attr_layout(&a) : CFS_POOL_REPLICATED;
 }
 
 static int file_begin(struct cfs_compact *c)
@@ -218,6 +235,7 @@ static int file_begin(struct cfs_compact *c)
 	if (!c->w || !c->buf)
 		return -ENOMEM;
 	c->again = false;
+	c->layout = layout_of_file(c);
 	c->places = TABLE_MIN;
 	c->parts = 1;
 	c->part = 0;
@@ -279,6 +297,17 @@ static bool maps_are_due(struct cfs_compact *c)
 	return c->in_maps;
 }
 
+/* One step for each round, which has dealt with the files of the last step. */
+static void continue_survey(struct cfs_compact *c)
+{
+	bool needed = false;
+
+	for (enum cfs_pool_id pool = CFS_POOL_REPLICATED; pool < CFS_POOLS; pool++)
+		needed |= cfs_layout_exceeds_replicas(pool) && c->r->host->map->pools[pool].n_pgs;
+	if (needed && cfs_meta_survey_is_due(c->r->meta))
+		c->looked[c->n_looked++] = (struct cfs_worn){ .ino = cfs_cpu_to_le64(CFS_WORN_SURVEY) };
+}
+
 /* the next file that is due, or the end of the round */
 static void next_file(struct cfs_compact *c)
 {
@@ -305,6 +334,8 @@ static void next_file(struct cfs_compact *c)
 		c->what = C_IDLE;
 		later(c, SCAN_PAUSE_NS);
 	} else {
+		if (c->r->host->map)
+			continue_survey(c);
 		round_over(c);
 	}
 }
@@ -420,6 +451,22 @@ static void forget_runs(struct cfs_compact *c)
 		c->table[i].run_end = 0;
 }
 
+static uint32_t failures_survived(const struct cfs_compact *c, enum cfs_pool_id pool)
+{
+	return pool == CFS_POOL_REPLICATED ? cfs_map_replicas(c->r->host->map) - 1 : cfs_pool_code(pool).parity;
+}
+
+/* An object that is in the bucket does not depend on its targets. */
+static bool is_weak(const struct cfs_compact *c, const struct cfs_oid *oid)
+{
+	const enum cfs_pool_id pool = cfs_pg_pool(cfs_oid_pg(oid));
+	struct cfs_tier_object object;
+
+	return c->layout != CFS_POOL_REPLICATED && pool < CFS_POOLS && cfs_meta_level(c->r->meta) >= CFS_LEVEL_3 &&
+	       failures_survived(c, pool) < failures_survived(c, c->layout) &&
+	       (cfs_meta_tier_object(c->r->meta, oid, &object) || !object.blob);
+}
+
 /* false: the table is full */
 static bool add_up(struct cfs_compact *c, const struct cfs_extent *x)
 {
@@ -432,6 +479,8 @@ static bool add_up(struct cfs_compact *c, const struct cfs_extent *x)
 		c->n_objects++;
 		o->oid = x->oid;
 		o->len = cfs_le32_to_cpu(x->obj_len);
+		o->weak = is_weak(c, &x->oid);
+		c->recode |= o->weak;
 	}
 	fresh = cover(o, x);
 	o->live += cfs_min(fresh, o->len - o->live); /* a file may have bytes of an object twice */
@@ -472,6 +521,8 @@ static void batch_begin(struct cfs_compact *c)
  */
 static unsigned share(const struct object *o)
 {
+	if (o->weak && !o->bad && o->live * 2ull > room(o->len))
+		return SHARES - 1;
 	return !o->bad && o->live * 2ull <= room(o->len) ?
 		       (unsigned)(o->live * 2ull * (SHARES - 1) / room(o->len)) :
 		       SHARES;
@@ -508,16 +559,31 @@ static uint64_t choose_objects(struct cfs_compact *c, uint64_t free_bytes)
 	return gain;
 }
 
+static bool place(struct cfs_compact *c, enum cfs_pool_id pool, struct cfs_oid *ret_oid);
+
+/* Its pool cannot be written. The file keeps its key, and the round goes on with the others. */
+static void postpone(struct cfs_compact *c)
+{
+	c->again = c->short_of_room = true;
+	file_over(c);
+}
+
 static void choose(struct cfs_compact *c)
 {
 	uint64_t free_bytes = room_look(c);
 	uint64_t gain = choose_objects(c, free_bytes);
 	struct cfs_attr a;
+	struct cfs_oid oid;
 
+	batch_begin(c);
+	if (c->recode && !place(c, c->layout, &oid)) {
+		postpone(c);
+		return;
+	}
 	c->join = c->rest && !c->plan.map && c->parts == 1 && !c->again &&
 		  !cfs_meta_getattr(c->r->meta, cfs_le64_to_cpu(c->file.ino), &a) &&
 		  cfs_le64_to_cpu(a.alloc) <= free_bytes / 4;
-	if (!c->join && gain < (c->r->host->p.compact_ms ? 1 : GAIN_MIN)) {
+	if (!c->join && !c->recode && gain < (c->r->host->p.compact_ms ? 1 : GAIN_MIN)) {
 		next_part(c);
 		return;
 	}
@@ -580,7 +646,7 @@ static bool may_move(struct cfs_compact *c, const struct cfs_extent *x, bool joi
 		return false;
 	if (!o->sure) {
 		o->sure = true;
-		o->bad = cfs_meta_object_extents(c->r->meta, &o->oid) > o->extents && !is_sliver(c, o);
+		o->bad = !o->weak && cfs_meta_object_extents(c->r->meta, &o->oid) > o->extents && !is_sliver(c, o);
 	}
 	o->bad = o->bad || snapshot_has(c, x); /* one that was taken since the scan */
 	return !o->bad;
@@ -714,6 +780,8 @@ static void read_done(struct cfs_copy_read *r, int err, const uint8_t *data)
 	if (err) { /* stores tell of rot. Gone: all of it was written over since */
 		find(c, &r->oid)->bad = true;
 		c->n_failed += err != -ENOENT;
+		if (err != -ENOENT && err != -EBADMSG && err != -ERANGE && find(c, &r->oid)->weak) /* its targets may return */
+			c->again = c->short_of_room = true;
 		collect_again(c);
 		return;
 	}
@@ -858,30 +926,33 @@ static bool place(struct cfs_compact *c, enum cfs_pool_id pool, struct cfs_oid *
 	return false;
 }
 
-/* by the file's layout, or without a file as before */
+/* by the file's layout, or without a file by the widest code among the old objects */
 static enum cfs_pool_id pool_of_batch(const struct cfs_compact *c)
 {
-	struct cfs_attr a;
-	uint32_t pool;
+	enum cfs_pool_id layout = c->layout;
 
-	if (c->len >= CFS_EC_MIN_BYTES && !c->plan.has_file)
-		return cfs_pg_pool(cfs_oid_pg(&c->w->pieces[0].oid));
-	if (c->len < CFS_EC_MIN_BYTES || cfs_meta_getattr(c->r->meta, cfs_le64_to_cpu(c->file.ino), &a))
-		return CFS_POOL_REPLICATED;
-	pool = (cfs_le32_to_cpu(a.flags) & CFS_IF_LAYOUT_MASK) >> CFS_IF_LAYOUT_SHIFT;
-	return pool < CFS_POOLS ? (enum cfs_pool_id)pool : CFS_POOL_REPLICATED;
+	for (unsigned i = 0; !c->plan.has_file && i < c->n_pieces; i++)
+		layout = cfs_max(layout, cfs_pg_pool(cfs_oid_pg(&c->w->pieces[i].oid)));
+	return cfs_object_pool(layout, c->len);
 }
 
 static void write_it(struct cfs_compact *c)
 {
+	const enum cfs_pool_id pool = pool_of_batch(c);
 	struct cfs_oid oid;
+	bool placed;
 
 	if (!c->owner) { /* the first one of this leader */
 		c->what = C_NAME;
 		propose(c, CFS_LOG_MOVER, NULL, 0);
 		return;
 	}
-	if (!place(c, pool_of_batch(c), &oid) && !place(c, CFS_POOL_REPLICATED, &oid)) {
+	placed = place(c, pool, &oid);
+	if (!placed && failures_survived(c, CFS_POOL_REPLICATED) < failures_survived(c, pool)) {
+		postpone(c);
+		return;
+	}
+	if (!placed && !place(c, CFS_POOL_REPLICATED, &oid)) {
 		c->short_of_room = true;
 		round_over(c);
 		return;

@@ -20,7 +20,8 @@ static int usage(int code)
 	fputs("Usage: claudefs layout get [--json] PATH\n"
 	      "       claudefs layout set PATH replicated|2+1|4+2|8+3\n"
 	      "Shows or sets how the new data of a file or directory is stored: replicated, or\n"
-	      "erasure-coded as DATA+PARITY fragments. Existing data is not converted.\n"
+	      "erasure-coded as DATA+PARITY fragments. A file's existing data is converted\n"
+	      "in the background if it would survive fewer failures than the layout does.\n"
 	      "New files and directories inherit the layout of their directory.\n",
 	      code == CMD_OK ? stdout : stderr);
 	return code;
@@ -78,6 +79,22 @@ static int get(const char *path, bool json)
 	return CMD_OK;
 }
 
+/* An older mount does not know the number of servers. */
+static void warn_about_metadata(const char *path, enum cfs_pool_id pool)
+{
+	const uint32_t parity = cfs_pool_code(pool).parity;
+	uint32_t servers = 0;
+
+	if (layout_ioctl(path, CFS_IOC_GET_METADATA_SERVERS, &servers) || !servers ||
+	    servers > 2 * parity)
+		return;
+	cmd_fail(
+		CMD_OK, "layout",
+		"warning: the metadata, which also holds files of up to 4 KiB, tolerates fewer failed "
+		"nodes than %s: %u instead of %u. It needs %u servers for that, and has %u",
+		cfs_pool_name(pool), (servers - 1) / 2, parity, 2 * parity + 1, servers);
+}
+
 static int set(const char *path, const char *name)
 {
 	enum cfs_pool_id pool;
@@ -94,7 +111,10 @@ static int set(const char *path, const char *name)
 			CMD_FAIL, "layout",
 			"%s: the cluster has no %s pool: run claudefs cluster enable erasure; %s needs %u nodes",
 			path, name, name, cfs_pool_code(pool).data + cfs_pool_code(pool).parity);
-	return err ? fail(path, err) : CMD_OK;
+	if (err)
+		return fail(path, err);
+	warn_about_metadata(path, pool);
+	return CMD_OK;
 }
 
 int cmd_layout(int argc, char **argv)

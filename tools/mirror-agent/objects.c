@@ -3,6 +3,7 @@
 #include "tools/mirror-agent/objects.h"
 
 #include "client/core/grant.h"
+#include "client/core/placement.h"
 #include "client/data/objects/data_fetch.h"
 #include "client/data/objects/object_write.h"
 #include "client/lib/call.h"
@@ -154,7 +155,7 @@ struct object {
 	struct cfs_object_source source;
 };
 
-/* Replicated objects whose first attempts are in flight together. */
+/* Replicated and short coded objects, whose first attempts are in flight together. */
 struct batch {
 	struct cfs_client *c;
 	const struct cfs_page *page;
@@ -226,6 +227,7 @@ static int flush_batch(struct batch *b)
 			name_object(b->page, &b->objects[i], write->oid);
 		else if (!rc)
 			rc = write_alone(b, &b->objects[i]);
+		free(b->objects[i].source.scratch);
 	}
 	b->n_objects = b->n_calls = 0;
 	return rc;
@@ -233,11 +235,20 @@ static int flush_batch(struct batch *b)
 
 static int add_to_batch(struct batch *b, const struct object *object)
 {
-	const unsigned i = b->n_objects++;
+	const unsigned i = b->n_objects;
+	struct cfs_object_source *src = &b->objects[i].source;
 
 	b->objects[i] = *object;
-	b->n_calls += cfs_object_write_prepare(b->c, &b->writes[i], &b->objects[i].source,
-					       b->calls + b->n_calls, b->targets + b->n_calls);
+	if (src->pool != CFS_POOL_REPLICATED) {
+		if (src->len < CFS_EC_MIN_BYTES)
+			src->scratch = malloc(cfs_object_scratch_len(src->len));
+		if (!src->scratch)
+			return write_alone(b, object);
+		cfs_client_need_pool(b->c, src->pool);
+	}
+	b->n_objects++;
+	b->n_calls += cfs_object_write_prepare(b->c, &b->writes[i], src, b->calls + b->n_calls,
+					       b->targets + b->n_calls);
 	if (b->n_objects < CFS_FLIGHT_MAX && b->n_calls + CFS_OBJECT_CALLS_MAX <= CFS_FLIGHT_MAX)
 		return 0;
 	return flush_batch(b);
@@ -257,11 +268,12 @@ int cfs_objects_write(const struct cfs_site *site, const struct cfs_page *page,
 		next_object(page, &object);
 		object.source.pool = cfs_object_pool(
 			layout_of(cfs_page_extent(page, object.first), layout), object.source.len);
-		rc = object.source.pool == CFS_POOL_REPLICATED ? add_to_batch(&batch, &object) :
-								 write_alone(&batch, &object);
+		rc = add_to_batch(&batch, &object);
 	}
 	if (!rc)
 		rc = flush_batch(&batch);
+	for (unsigned i = 0; i < batch.n_objects; i++)
+		free(batch.objects[i].source.scratch);
 	cfs_lib_end(&call);
 	return rc;
 }

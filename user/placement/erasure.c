@@ -11,7 +11,6 @@
 #define DATA_MAX 8u
 #define PARITY_MAX 3u
 #define TABLE_BYTES 32u /* ISA-L's multiplication table for one coefficient */
-#define FRAGMENT_ALIGN 4096u
 _Static_assert(DATA_MAX + PARITY_MAX == CFS_EC_WIDTH_MAX, "the widest code");
 
 static const struct {
@@ -49,9 +48,9 @@ bool cfs_pool_parse(const char *text, enum cfs_pool_id *ret)
 
 uint32_t cfs_fragment_len(enum cfs_pool_id pool, uint32_t obj_len)
 {
-	const uint64_t stripe = (uint64_t)cfs_pool_code(pool).data * FRAGMENT_ALIGN;
+	const uint64_t stripe = (uint64_t)cfs_pool_code(pool).data * CFS_EC_ALIGN;
 
-	return (uint32_t)((obj_len + stripe - 1) / stripe * FRAGMENT_ALIGN);
+	return (uint32_t)((obj_len + stripe - 1) / stripe * CFS_EC_ALIGN);
 }
 
 /* Row i of the matrix, `data` coefficients long, gives fragment i from the data fragments. */

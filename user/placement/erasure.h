@@ -16,7 +16,8 @@
 #include <stdint.h>
 
 #define CFS_EC_WIDTH_MAX 11u /* data + parity of the widest code */
-#define CFS_EC_MIN_BYTES (256u << 10) /* smaller objects stay replicated */
+#define CFS_EC_MIN_BYTES (256u << 10) /* see cfs_object_pool() */
+#define CFS_EC_ALIGN 4096u /* of a fragment's length */
 
 struct cfs_code {
 	uint32_t data, parity;
@@ -30,6 +31,19 @@ static inline uint32_t cfs_attr_layout(const struct cfs_attr *attr)
 
 /* {1, 0} for the replicated pool. */
 struct cfs_code cfs_pool_code(enum cfs_pool_id pool);
+
+/* Whether it survives more failures than two replicas, which any cluster with a coded pool has. */
+static inline bool cfs_layout_exceeds_replicas(enum cfs_pool_id layout)
+{
+	return cfs_pool_code(layout).parity > 1;
+}
+
+/* The pool for an object of @len bytes. A short one is replicated if that is as safe. */
+static inline enum cfs_pool_id cfs_object_pool(enum cfs_pool_id layout, uint64_t len)
+{
+	return len >= CFS_EC_MIN_BYTES || cfs_layout_exceeds_replicas(layout) ? layout :
+										CFS_POOL_REPLICATED;
+}
 
 /* "replicated", "2+1", "4+2" or "8+3". */
 const char *cfs_pool_name(enum cfs_pool_id pool);

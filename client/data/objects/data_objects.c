@@ -383,8 +383,12 @@ static bool add_buffer(struct cfs_data_objects *o)
 /* room for len bytes at the next aligned place; NULL: the round is full */
 static unsigned char *room(struct cfs_data_objects *o, uint32_t len)
 {
+	const struct object *last = o->n_objects ? &o->objects[o->n_objects - 1] : NULL;
 	uint32_t at = (uint32_t)cfs_align_up(o->used, ALIGN);
 
+	/* a short object's scratch area is longer than its share of the buffer's */
+	if (last && last->len < 32 * CFS_OBJECT_SCRATCH_EXTRA && cfs_object_pool(last->layout, last->len) != CFS_POOL_REPLICATED)
+		at += CFS_OBJECT_SCRATCH_EXTRA;
 	if (o->first_buf == o->end_buf || at + len > CFS_OBJECT_MAX) {
 		if (!add_buffer(o))
 			return NULL;
@@ -418,7 +422,7 @@ static struct object *object_for(struct cfs_data_objects *o, struct cfs_data_job
 	last->ino = j->d->ino;
 	last->data = data;
 	last->layout = j->pool;
-	last->scratch = data - o->used + CFS_OBJECT_MAX + cfs_object_scratch_len(o->used);
+	last->scratch = data - o->used + CFS_OBJECT_MAX + cfs_object_scratch_len(o->used) - CFS_OBJECT_SCRATCH_EXTRA;
 	last->buf = o->end_buf - 1;
 	last->len = last->file.len = 0;
 	last->slab = NULL;

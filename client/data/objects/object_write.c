@@ -74,18 +74,25 @@ static void prepare_replicas(struct cfs_client *c, struct cfs_object_write *w,
 		add_call(w, i, targets[i], &whole, calls);
 }
 
-/* Data fragments stay where they are, but for a last one that needs padding. */
+/*
+ * Data fragments stay where they are, but for one that needs padding. Any after that are all zeros,
+ * which happens only if a fragment has fewer blocks than the code has data fragments.
+ */
 static void cut(const struct cfs_object_source *src, uint32_t len, struct payload *fragments)
 {
+	static unsigned char zeros[CFS_EC_WIDTH_MAX * CFS_EC_ALIGN];
 	const struct cfs_code code = cfs_pool_code(src->pool);
 	unsigned char *padded = src->scratch + (size_t)code.parity * len;
 
-	CFS_ASSERT((code.data - 1) * len < src->len &&
+	CFS_ASSERT(((code.data - 1) * len < src->len || len <= sizeof(zeros)) &&
 		   (size_t)(code.parity + 1) * len <= cfs_object_scratch_len(src->len));
 	for (uint32_t i = 0, off = 0; i < code.data; i++, off += len) {
-		const uint32_t left = src->len - off;
+		const uint32_t left = src->len - cfs_min(off, src->len);
 
-		fragments[i] = (struct payload){ .data = src->data + off, .len = len };
+		fragments[i] =
+			(struct payload){ .data = left ? src->data + off : zeros, .len = len };
+		if (!left)
+			continue;
 		if (left < len) {
 			memcpy(padded, src->data + off, left);
 			memset(padded + left, 0, len - left);

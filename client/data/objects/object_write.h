@@ -37,16 +37,13 @@ struct cfs_object_write {
 	cfs_le32 crcs[CFS_OBJECT_CRCS * 3 / 2 + CFS_EC_WIDTH_MAX];
 };
 
-/* The pool for an object of @len bytes in a file with this layout. */
-static inline enum cfs_pool_id cfs_object_pool(enum cfs_pool_id layout, uint64_t len)
-{
-	return len >= CFS_EC_MIN_BYTES ? layout : CFS_POOL_REPLICATED;
-}
+/* What rounding can add to the parity fragments and one padded data fragment. */
+#define CFS_OBJECT_SCRATCH_EXTRA (4 * CFS_EC_ALIGN)
 
-/* Room for the parity and a padded data fragment, in any pool. Additive for aligned lengths. */
+/* Space for those fragments, in any pool. */
 static inline size_t cfs_object_scratch_len(uint32_t len)
 {
-	return (size_t)len + len / 32;
+	return (size_t)len + len / 32 + CFS_OBJECT_SCRATCH_EXTRA;
 }
 
 /* The most calls that an object of this pool takes, even if it falls back to replicas. */

@@ -215,7 +215,8 @@ static void store(struct flush *f)
 	struct cfs_extent object;
 	bool doomed;
 
-	if (f->len <= CFS_STAGE_LARGE_MAX && f->batch->n_extents <= STAGED_EXTENTS_MAX) {
+	if (!cfs_layout_exceeds_replicas(f->pool) && f->len <= CFS_STAGE_LARGE_MAX &&
+	    f->batch->n_extents <= STAGED_EXTENTS_MAX) {
 		object.oid = cfs_client_new_oid(d->g->c, d->ino);
 		f->rc = commit(f, &object.oid, true);
 	} else {

@@ -177,7 +177,7 @@ static int write_through(struct cfs_data *d, bool inl, bool empty, enum cfs_pool
 
 	if (len <= CFS_INLINE_MAX && (inl || (empty && len <= PATCH_MAX)))
 		rc = patch(d, buf, len, off, flags, ci);
-	if (rc == -EMSGSIZE && may_stage(d, len))
+	if (rc == -EMSGSIZE && !cfs_layout_exceeds_replicas(layout) && may_stage(d, len))
 		rc = staged(d, buf, len, off, flags, ci);
 	if (rc == -EMSGSIZE)
 		rc = object(d, layout, buf, len, off, flags, ci);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* op_ioctl.c - the FUSE handler for ioctl(2). */
 #include "claudefs/ioctl.h"
+#include "client/core/placement.h"
 #include "client/fuse/adapter.h"
 #include "client/fuse/caller/caller.h"
 #include "client/fuse/ops/fuse_sync.h"
@@ -100,6 +101,10 @@ static void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned cmd, void *arg,
 	} else if (cmd == CFS_IOC_SET_LAYOUT && in_size == sizeof(value.flags)) {
 		memcpy(&value.flags, in, in_size);
 		err = set_layout(&op, ino, value.flags);
+	} else if (cmd == CFS_IOC_GET_METADATA_SERVERS) {
+		reply_size = cfs_min(out_size, sizeof(value.flags));
+		value.flags = cfs_client_metadata_servers(op.c, ino);
+		err = 0;
 	} else if (cmd == FS_IOC_GETFLAGS || cmd == FS_IOC_FSGETXATTR) {
 		reply_size =
 			cfs_min(out_size, extended ? sizeof(value.extended) : sizeof(value.flags));

@@ -5,6 +5,7 @@
  * writes.
  */
 #include "server/meta/meta_i.h"
+#include "server/meta/repack.h"
 
 #include <sys/xattr.h>
 
@@ -112,6 +113,8 @@ static int set_immutable(struct cfs_tx *t, struct cfs_inode *in, bool immutable)
 
 static int set_layout(struct cfs_tx *t, struct cfs_inode *in, uint32_t pool)
 {
+	int rc;
+
 	if (t->version < CFS_LOG_VERSION_LAYOUT || pool >= CFS_POOLS ||
 	    (!S_ISREG(in->mode) && !S_ISDIR(in->mode)))
 		return EINVAL;
@@ -120,7 +123,8 @@ static int set_layout(struct cfs_tx *t, struct cfs_inode *in, uint32_t pool)
 	in->flags = (in->flags & ~CFS_IF_LAYOUT_MASK) | pool << CFS_IF_LAYOUT_SHIFT;
 	cfs_ms_inode_touch(t, in);
 	attr_reply(t, in);
-	return cfs_ms_inode_put(t, in);
+	rc = in->n_extents ? cfs_ms_recode_note(t, in, NULL) : 0;
+	return rc ? rc : cfs_ms_inode_put(t, in);
 }
 
 int cfs_ms_op_setattr(struct cfs_tx *t, const uint8_t *body, uint32_t len)

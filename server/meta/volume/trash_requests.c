@@ -2,6 +2,8 @@
 /* trash_requests.c - the requests that switch, list, empty and restore the trash. */
 #include "server/meta/volume/trash_i.h"
 
+#include "server/meta/repack.h"
+
 #include <claudefs/wire_trash.h>
 #include <unistd.h>
 
@@ -264,6 +266,8 @@ static int revive(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inod
 	cfs_key_u64(&k, CFS_KEY_INODE, old.ino);
 	if (!rc)
 		rc = cfs_ms_vol_del(t, old.volume, &k);
+	if (!rc && in->n_extents)
+		rc = cfs_ms_recode_note(t, in, NULL);
 	return rc ? rc : cfs_ms_inode_put(t, in);
 }
 

@@ -149,7 +149,7 @@ static void test_format(void **state)
 static void test_replicated_exceptions(void **state)
 {
 	(void)state;
-	store(CFS_POOL_EC_4_2, CFS_EC_MIN_BYTES - 1);
+	store(CFS_POOL_EC_2_1, CFS_EC_MIN_BYTES - 1);
 	assert_int_equal(pool_of(first_extent()), CFS_POOL_REPLICATED);
 	fake.pools_unknown = true;
 	store(CFS_POOL_EC_4_2, CFS_EC_MIN_BYTES);
@@ -158,6 +158,29 @@ static void test_replicated_exceptions(void **state)
 	store(CFS_POOL_EC_4_2, ODD_LEN);
 	assert_int_equal(pool_of(first_extent()), CFS_POOL_REPLICATED);
 	read_file(ODD_LEN);
+}
+
+static void lose_first_slots(enum cfs_pool_id pool)
+{
+	memset(fake.map_down, 0, sizeof(fake.map_down));
+	for (uint32_t slot = 0; slot < cfs_pool_code(pool).parity; slot++)
+		fake.map_down[target_of(slot)] = fake.target_down[target_of(slot)] = true;
+}
+
+/* Two replicas would survive fewer failures. Some data fragments of these are all zeros. */
+static void test_short_objects_are_coded(void **state)
+{
+	(void)state;
+	for (enum cfs_pool_id pool = CFS_POOL_EC_4_2; pool < CFS_POOLS; pool++) {
+		for (uint32_t len = CFS_INLINE_MAX + 1; len < CFS_EC_MIN_BYTES; len += 4095) {
+			store(pool, len);
+			assert_int_equal(pool_of(first_extent()), pool);
+			lose_first_slots(pool);
+			assert_int_equal(fetch(0, len), 0);
+			memset(fake.map_down, 0, sizeof(fake.map_down));
+			memset(fake.target_down, 0, sizeof(fake.target_down));
+		}
+	}
 }
 
 static void test_failing_pool_falls_back(void **state)
@@ -341,6 +364,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(test_format),
 		TEST(test_replicated_exceptions),
+		TEST(test_short_objects_are_coded),
 		TEST(test_failing_pool_falls_back),
 		TEST(test_healthy_read_is_minimal),
 		TEST(test_every_loss),

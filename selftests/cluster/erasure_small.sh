@@ -1,0 +1,155 @@
+#!/bin/bash
+# With two replicas, every byte of a 4+2 file survives two failed nodes: short objects are coded
+# however they are written, and the leader codes those that reach the file as replicas.
+# lane: long
+# timeout: 600
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/lib/servers.sh
+. "$T_TOP/selftests/lib/servers.sh"
+# shellcheck source=selftests/lib/coded.sh
+. "$T_TOP/selftests/lib/coded.sh"
+UPGRADE_FROM=third
+# shellcheck source=selftests/upgrade/lib.sh
+. "$T_TOP/selftests/upgrade/lib.sh"
+
+upgrade_begin
+SERVER_SIZE=512M
+mkdir want
+for size in 4097 8192 12289 20000 28673 32768 65537 100000 262143 4194305 4294304; do
+	head -c $size /dev/urandom >want/$size
+done
+head -c $((16 * 8192)) /dev/urandom >records
+
+# Six nodes have one fragment each of a coded object. Node 1 also has checkpoints.
+object_counts() { coded_each 's["targets"][0]["objects"]' | tail -n +2 | sort -u | wc -l; }
+all_coded() { [ "$(object_counts)" = 1 ]; }
+moved() { cluster_status 's["compact"]["objects"]'; }
+moved_since() { (($(moved) >= $1 + $2)); } # BEFORE COUNT
+lose() { # NODE NODE
+	cluster_kill9 "server$1"
+	cluster_kill9 "server$2"
+	try "the map has lost nodes $*" wait_for 60 coded_up 4
+}
+regain() { # NODE NODE
+	server_start "$1"
+	server_start "$2"
+	try "nodes $* are back" wait_for 120 coded_settled 6
+}
+write_records() { # FILE...: the same file through these mounts in turn, with small synced writes
+	python3 - "$@" <<-'EOF'
+		import os, sys
+		data = open("records", "rb").read()
+		fds = [os.open(path, os.O_WRONLY | os.O_CREAT, 0o644) for path in sys.argv[1:]]
+		for i in range(16):
+		    fd = fds[i % len(fds)]
+		    for at in i * 8192, i * 8192 + 4096:
+		        os.pwrite(fd, data[at:at + 4096], at)
+		    os.fsync(fd)
+	EOF
+}
+share() { # SOURCE DESTINATION: the copies refer to the same objects
+	python3 - "$@" <<-'EOF'
+		import os, sys
+		os.mkdir(sys.argv[2])
+		for name in os.listdir(sys.argv[1]):
+		    with open(f"{sys.argv[1]}/{name}") as old, open(f"{sys.argv[2]}/{name}", "w") as new:
+		        while os.copy_file_range(old.fileno(), new.fileno(), 1 << 30):
+		            pass
+	EOF
+}
+mirror_once() { # and leaves only the replica
+	local agent
+	claudefs-mirror --listen 127.0.0.1 "$CLUSTER_ADDR" >agent.log 2>&1 &
+	agent=$!
+	cleanup stop_pid $agent
+	claudefs volume create a/primary && claudefs volume create a/replica &&
+		claudefs layout set a/replica 4+2 && cp want/* a/primary &&
+		claudefs mirror add a/replica --replica --address 127.0.0.1 >token &&
+		claudefs mirror add a/primary --to token --interval 1d && claudefs mirror sync a/primary &&
+		stop_pid $agent && claudefs mirror remove --force a/primary && rm a/primary/*
+}
+all_readable() {
+	local path
+	for path in fresh/coded/*/ fresh/coded/.snap/one/old fresh/replica; do diff -r want "$path" || return; done
+	for path in synced contended staged; do cmp records fresh/coded/$path || return; done
+}
+
+released coded_begin "down_out_seconds = 0"
+released coded_grow 6
+try "two replicas" claudefs member copies 2 "$CLUSTER_ADDR"
+try "erasure is enabled" claudefs cluster enable erasure "$CLUSTER_ADDR"
+released cluster_mount old
+try "a volume" claudefs volume create old/coded
+try "an older mount sets the layout" claudefs layout set old/coded 4+2
+try "the release stores short objects as replicas" cp -r want old/coded/before
+released cluster_umount old
+servers_stop
+for i in "${SERVERS[@]}"; do server_start "$i"; done
+try "the cluster is upgraded" wait_for 120 claudefs cluster finalize "$CLUSTER_ADDR"
+try "the leader codes them" wait_for 90 moved_since 0 11
+
+cluster_mount a
+cluster_mount b nowsync
+cluster_mount c cache=cto
+like "$(claudefs layout set a/coded 4+2 2>&1; echo "exit $?")" \
+	"warning: the metadata.* 0 instead of 2. It needs 5 servers for that, and has 1.exit 0" \
+	"layout set says that the metadata tolerates fewer failures"
+is "$(claudefs layout set a replicated 2>&1)" "" "and is silent for replicas"
+
+before=$(moved)
+for name in a b c; do try "files are written through mount $name" cp -r want $name/coded/$name; done
+try "small synced writes" write_records a/coded/synced
+try "small writes to a contended file" write_records a/coded/contended b/coded/contended
+try "a mirror writes to a replica with the layout" mirror_once
+for name in b c; do cluster_umount $name; done
+sync a/coded/a/*
+try "no replica is left" wait_for 150 all_coded
+is "$(moved)" "$before" "the clients have coded their objects themselves"
+
+before=$(moved)
+released cluster_mount old
+try "a released client writes short objects as replicas" cp -r want old/coded/released
+try "and stages others" write_records old/coded/staged
+try "it reads short coded objects" diff -r want old/coded/a
+released cluster_umount old
+try "the leader codes what it wrote" wait_for 90 moved_since "$before" 12
+
+before=$(moved)
+cp -r want a/plain
+sync a/plain/*
+try "replicated files are copied into the directory" share a/plain a/coded/copied
+rm -r a/plain
+try "the leader codes the copies" wait_for 90 moved_since "$before" 11
+
+before=$(moved)
+mkdir a/coded/old
+claudefs layout set a/coded/old replicated
+cp want/* a/coded/old
+mkdir a/coded/.snap/one
+for path in a/coded/old/*; do claudefs layout set "$path" 4+2 2>/dev/null; done
+try "and files that get the layout later, with their snapshot" wait_for 90 moved_since "$before" 11
+
+before=$(moved)
+lose 2 3
+try "files are written while the pool is down" cp -r want a/coded/outage
+sync a/coded/outage/*
+regain 2 3
+try "the leader codes them afterwards" wait_for 150 moved_since "$before" 11
+cluster_umount a
+try "no replica is left" wait_for 150 all_coded
+
+for pair in "2 4" "5 6"; do
+	lose "${pair% *}" "${pair#* }"
+	cluster_mount fresh
+	try "everything is readable without nodes $pair" all_readable
+	cluster_umount fresh
+	regain "${pair% *}" "${pair#* }"
+done
+servers_stop
+for i in "${SERVERS[@]}"; do try "fsck finds nothing on node $i" server_fsck "$i"; done
+cluster_end
+done_testing
