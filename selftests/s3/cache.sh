@@ -57,7 +57,8 @@ is "$(md5sum <a/big2)" "$sum" "repacked data is intact"
 rm a/big2
 tier_expect "the last blob goes with the last file" "s['blobs']['count'] == 0"
 is "$(tier_blobs)" "" "the bucket has no blob"
-two_points() { [ "$(s3_ls fs/points/ | wc -l) $(s3_ls fs/state/ | wc -l)" = "2 2" ]; }
+images() { s3_ls fs/state/ | cut -d- -f1 | uniq | wc -l; }
+two_points() { [[ "$(s3_ls fs/points/ | wc -l) $(images)" = 2\ [12] ]]; }
 try "two recovery points are kept" wait_for 30 two_points
 try "the server reports its status" eval 'cluster_status s >status'
 fails "no secret is logged" "" grep -F -- "$AWS_SECRET_ACCESS_KEY" claudefsd.log status

@@ -27,10 +27,10 @@ for damage in s3_rm s3_put; do
 	try "$damage: after it has been uploaded again" tier_verify "a/$damage" 1
 done
 
-for key in points/ID state/ID-00000000; do
+for key in points/ state/; do
 	tier flush a
 	id=$(point)
-	s3_rm "fs/${key/ID/$id}"
+	s3_rm "$(s3_ls "fs/$key" | tail -n 1 | cut -d' ' -f1)"
 	[[ $key = points* ]] || like "$(tier restore --config claudefsd.conf --list)" \
 		"$id +its manifest names metadata that is missing" "restore --list marks an incomplete point"
 	tier flush a
