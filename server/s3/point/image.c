@@ -10,28 +10,37 @@
 
 /* ---- parts ---- */
 
-static void free_part(struct cfs_image_part *part)
+static void free_part(struct cfs_image *image, struct cfs_image_part *part)
 {
+	if (part->phase != CFS_PART_FREE)
+		cfs_s3_budget_give(&image->memory, CFS_IMAGE_PART_BYTES);
 	free(part->records.bytes);
 	*part = (struct cfs_image_part){ .phase = CFS_PART_FREE };
 }
 
+struct cfs_image_part *cfs_image_filling(struct cfs_image *image)
+{
+	for (unsigned i = 0; i < CFS_IMAGE_UPLOADS; i++)
+		if (image->uploads[i].phase == CFS_PART_FILLING &&
+		    image->uploads[i].image_id == image->id)
+			return &image->uploads[i];
+	return NULL;
+}
+
 struct cfs_image_part *cfs_image_open_part(struct cfs_image *image)
 {
-	struct cfs_image_part *unused = NULL;
+	struct cfs_image_part *part = cfs_image_filling(image);
 
-	for (unsigned i = 0; i < CFS_IMAGE_UPLOADS; i++) {
-		struct cfs_image_part *part = &image->uploads[i];
-
-		if (part->phase == CFS_PART_FILLING)
-			return part->image_id == image->id ? part : NULL;
-		if (part->phase == CFS_PART_FREE)
-			unused = part;
-	}
-	if (unused)
-		*unused =
-			(struct cfs_image_part){ .phase = CFS_PART_FILLING, .image_id = image->id };
-	return unused;
+	if (part)
+		return part;
+	for (part = image->uploads; part->phase != CFS_PART_FREE;)
+		if (++part == image->uploads + CFS_IMAGE_UPLOADS)
+			return NULL;
+	if (!cfs_s3_budget_take(image->tier, &image->memory, CFS_S3_BUDGET_POINT,
+				CFS_IMAGE_PART_BYTES))
+		return NULL;
+	*part = (struct cfs_image_part){ .phase = CFS_PART_FILLING, .image_id = image->id };
+	return part;
 }
 
 static bool reserve_entry(struct cfs_image *image)
@@ -63,7 +72,7 @@ bool cfs_image_seal_part(struct cfs_image *image, struct cfs_image_part *part)
 	const struct cfs_records *records = &part->records;
 
 	if (!records->len) {
-		free_part(part);
+		free_part(image, part);
 		return true;
 	}
 	if (!reserve_entry(image)) {
@@ -101,7 +110,7 @@ static void step_part(struct cfs_image *image, struct cfs_image_part *part)
 	if (part->phase == CFS_PART_FREE || part->call.busy || part == image->file.reading)
 		return;
 	if (stored || part->image_id != image->id)
-		free_part(part);
+		free_part(image, part);
 	else if (part->phase == CFS_PART_FILLING)
 		return;
 	else if (part->phase == CFS_PART_PAUSED ?
@@ -133,7 +142,8 @@ void cfs_image_fail(struct cfs_image *image, const char *why)
 void cfs_image_free(struct cfs_image *image)
 {
 	for (unsigned i = 0; i < CFS_IMAGE_UPLOADS; i++)
-		free_part(&image->uploads[i]);
+		free_part(image, &image->uploads[i]);
+	cfs_s3_budget_release(&image->memory);
 	free(image->parts);
 }
 

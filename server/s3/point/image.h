@@ -10,6 +10,7 @@
 #define CFS_SERVER_S3_POINT_IMAGE_H
 
 #include "server/meta/file.h"
+#include "server/s3/budget.h"
 #include "server/s3/manifest.h"
 #include "server/s3/tier_i.h"
 
@@ -36,6 +37,7 @@ struct cfs_image {
 	char error[CFS_BUCKET_WHY_MAX]; /* why the current attempt must end, or empty */
 	bool has_point;
 	struct cfs_image_part uploads[CFS_IMAGE_UPLOADS];
+	struct cfs_s3_account memory; /* of those */
 	struct cfs_manifest_part *parts; /* all that have been sealed */
 	uint32_t count, capacity;
 	uint32_t cut_count; /* of those that the open point needs */
@@ -85,7 +87,9 @@ static inline bool cfs_put_is_worth_repeating(const struct tier_call *call, unsi
 
 /* Drops the image, and ends the attempt. */
 void cfs_image_fail(struct cfs_image *image, const char *why);
-/* The part that is being filled, or else a free one. NULL while there is none. */
+/* The part that is being filled, or NULL. */
+struct cfs_image_part *cfs_image_filling(struct cfs_image *image);
+/* That one, or else a free one. NULL while there is none. */
 struct cfs_image_part *cfs_image_open_part(struct cfs_image *image);
 /* Stores it, unless it is empty. False after cfs_image_fail(). */
 bool cfs_image_seal_part(struct cfs_image *image, struct cfs_image_part *part);

@@ -69,27 +69,30 @@ static struct cfs_image_part *fill(struct cfs_image *image, enum source source)
 	return NULL;
 }
 
+/* False while some are pending. No part stays open, because other shards need its memory. */
+static bool send_changes(struct cfs_image *image)
+{
+	struct cfs_image_part *part = fill(image, FROM_CHANGES);
+
+	return part && !cfs_export_status(image->stream.export).pending_bytes &&
+	       cfs_image_seal_part(image, part);
+}
+
 void cfs_stream_step(struct cfs_image *image)
 {
 	const struct cfs_export_status status = cfs_export_status(image->stream.export);
 
 	if (status.overflowed)
 		cfs_image_fail(image, "the metadata changes faster than the bucket takes it");
-	else if (status.pending_bytes > PENDING_BYTES)
-		fill(image, FROM_CHANGES);
 	else if (status.scanning)
-		fill(image, FROM_SCAN);
+		fill(image, status.pending_bytes > PENDING_BYTES ? FROM_CHANGES : FROM_SCAN);
+	else if (status.pending_bytes > PENDING_BYTES || cfs_image_filling(image))
+		send_changes(image);
 }
 
 bool cfs_stream_cut(struct cfs_image *image)
 {
-	struct cfs_image_part *part = fill(image, FROM_CHANGES);
-	struct cfs_export_status status;
-
-	if (!part)
-		return false;
-	status = cfs_export_status(image->stream.export);
-	if (status.pending_bytes || status.overflowed || !cfs_image_seal_part(image, part))
+	if (!send_changes(image) || cfs_export_status(image->stream.export).overflowed)
 		return false;
 	image->cut_count = image->count;
 	return true;
