@@ -101,9 +101,20 @@ static int visit(struct pass *p, FTS *walk, FTSENT *entry)
 	return p->count == CFS_S3_INODES_MAX ? send_inodes(p) : CMD_OK;
 }
 
+static uint64_t number_of(const FTSENT *entry)
+{
+	return entry->fts_info == FTS_F || entry->fts_info == FTS_D ? entry->fts_statp->st_ino : 0;
+}
+
+/* Files that were created one after the other are neighbours in a blob, and share a GET. */
+static int by_creation(const FTSENT **a, const FTSENT **b)
+{
+	return (number_of(*a) > number_of(*b)) - (number_of(*a) < number_of(*b));
+}
+
 static int run_pass(struct pass *p, char *const *paths)
 {
-	FTS *walk = fts_open(paths, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR, NULL);
+	FTS *walk = fts_open(paths, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR, by_creation);
 	FTSENT *entry;
 	int rc = CMD_OK;
 
