@@ -17,7 +17,7 @@ static const struct tier_job_type *const job_types[TIER_JOBS] = {
 	[TIER_EVICT] = &cfs_evict_job,	   [TIER_UPLOAD] = &cfs_upload_job,
 	[TIER_PROMOTE] = &cfs_promote_job, [TIER_COLLECT] = &cfs_collect_job,
 	[TIER_RETIRE] = &cfs_retire_job,   [TIER_AUDIT] = &cfs_audit_job,
-	[TIER_REAP] = &cfs_reap_job,
+	[TIER_REAP] = &cfs_reap_job,	   [TIER_UNPIN] = &cfs_unpin_job,
 };
 
 void cfs_tier_kick(struct cfs_s3_tier *t)

@@ -39,6 +39,7 @@ enum tier_job_id {
 	TIER_RETIRE, /* point/retire.c: so do old recovery points */
 	TIER_AUDIT, /* audit.c: blobs that are missing or unknown */
 	TIER_REAP, /* reap.c: the keys of removed shards */
+	TIER_UNPIN, /* unpin.c: the pins of files in the trash */
 	TIER_JOBS
 };
 
@@ -55,7 +56,7 @@ struct tier_job_type {
 };
 extern const struct tier_job_type cfs_claim_job, cfs_fence_job, cfs_verify_job, cfs_point_job,
 	cfs_evict_job, cfs_upload_job, cfs_promote_job, cfs_collect_job, cfs_retire_job,
-	cfs_audit_job, cfs_reap_job;
+	cfs_audit_job, cfs_reap_job, cfs_unpin_job;
 
 struct tier_counters {
 	uint64_t uploaded_blobs, uploaded_bytes, repacked_bytes, promoted_bytes;
