@@ -5,8 +5,11 @@
 #include "client/data/passthrough/backing.h"
 
 #include <limits.h>
+#include <stdlib.h>
+#include <string.h>
 
 #define DRAIN_POLL_MS 20u
+#define SORTED_MAX 65536u /* files that a sync puts in order at a time */
 
 /* @rc: of the collection. What it has found is stored even if it failed. */
 static int store_collected(struct cfs_data *d, int rc)
@@ -134,6 +137,61 @@ static int sync_batch(struct cfs_client *c, struct scan *s)
 	return rc;
 }
 
+static int by_inode(const void *a, const void *b)
+{
+	const uint64_t left = (*(struct cfs_data *const *)a)->ino;
+	const uint64_t right = (*(struct cfs_data *const *)b)->ino;
+
+	return (left > right) - (left < right);
+}
+
+/*
+ * Takes the files' references. They are stored in the order of their creation, as by the flushers,
+ * so that they become neighbours on flash and in S3. @rc: the sync's result so far.
+ */
+static int sync_in_order(struct cfs_client *c, struct cfs_data **files, unsigned count, int rc)
+{
+	struct scan batch;
+
+	qsort(files, count, sizeof(*files), by_inode);
+	for (unsigned at = 0; at < count; at += CFS_DATA_FLUSH_MANY) {
+		int err;
+
+		batch.n = cfs_min(count - at, CFS_DATA_FLUSH_MANY);
+		memcpy(batch.v, files + at, batch.n * sizeof(*files));
+		err = cfs_given_up(rc) ? 0 : sync_batch(c, &batch);
+		rc = err ? err : rc;
+		while (batch.n)
+			cfs_data_put(batch.v[--batch.n]);
+	}
+	return rc;
+}
+
+static int sync_files(struct cfs_client *c)
+{
+	struct cfs_data **files = malloc(SORTED_MAX * sizeof(*files));
+	struct scan s = { 0 };
+	unsigned count = 0;
+	int rc = 0;
+
+	for (; scan_next(cfs_data_ctx_of(c), &s); s.n = 0) {
+		if (!files) {
+			rc = sync_in_order(c, s.v, s.n, rc);
+			continue;
+		}
+		if (count + s.n > SORTED_MAX) {
+			rc = sync_in_order(c, files, count, rc);
+			count = 0;
+		}
+		memcpy(files + count, s.v, s.n * sizeof(*files));
+		count += s.n;
+	}
+	if (count)
+		rc = sync_in_order(c, files, count, rc);
+	free(files);
+	return rc;
+}
+
 void cfs_data_count_loss(struct cfs_client *c, int err)
 {
 	struct cfs_data_ctx *g = cfs_data_ctx_of(c);
@@ -160,14 +218,8 @@ uint32_t cfs_data_loss_seq(struct cfs_client *c)
 int cfs_data_sync_all(struct cfs_client *c, uint32_t *seen)
 {
 	struct cfs_data_ctx *g = cfs_data_ctx_of(c);
-	struct scan s = { 0 };
-	int rc = 0;
+	int rc = sync_files(c);
 
-	while (scan_next(g, &s)) {
-		int err = cfs_given_up(rc) ? 0 : sync_batch(c, &s);
-
-		rc = err ? err : rc;
-	}
 	if (!g || cfs_given_up(rc))
 		return rc;
 	pthread_mutex_lock(&g->list_lock);
