@@ -204,6 +204,19 @@ static uint32_t serve_list(struct object_op *op, struct cfs_cursor *c)
 	return submit(op, CFS_REQUEST_LIST, listed);
 }
 
+static uint64_t count_objects(const struct cfs_reactor *r)
+{
+	uint64_t objects = 0;
+
+	for (unsigned i = 0; i < r->n_targets; i++) {
+		struct cfs_target_status status;
+
+		cfs_target_snapshot(r->targets[i], &status);
+		objects += status.store.objects;
+	}
+	return objects;
+}
+
 static uint32_t serve_heat(struct object_op *op, struct cfs_cursor *c)
 {
 	const struct cfs_reactor *r = op->job.reactor;
@@ -211,6 +224,7 @@ static uint32_t serve_heat(struct object_op *op, struct cfs_cursor *c)
 	const size_t count = cfs_min(c->left / sizeof(struct cfs_oid), (size_t)CFS_OBJ_HEAT_MAX);
 	cfs_le64 ages[CFS_OBJ_HEAT_MAX];
 
+	cfs_heat_reserve(r->service->heat, count_objects(r));
 	for (size_t i = 0; i < count; i++) {
 		struct cfs_oid oid;
 

@@ -485,7 +485,7 @@ void cfs_service_free(struct cfs_service *s)
 	cfs_map_put(s->map);
 	pthread_mutex_destroy(&s->map_lock);
 	cfs_link_table_destroy(&s->links);
-	free(s->heat);
+	cfs_heat_free(s->heat);
 	free(s);
 }
 
