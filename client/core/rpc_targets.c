@@ -6,6 +6,7 @@
 #include "client/core/route.h"
 #include "net/direct.h"
 
+#include <claudefs/wire_s3.h>
 #include <errno.h>
 
 #define TARGET_PATIENCE_MS 3000u	/* for a target of several: another one may have the same bytes */
@@ -257,6 +258,7 @@ static int insist(struct cfs_client *c, struct cfs_thread *t, uint32_t target, s
 {
 	struct cfs_mds *m = cfs_call_mds(c, call);
 	uint64_t start = cfs_boot_ns(), gen = __atomic_load_n(&m->session_gen, __ATOMIC_ACQUIRE);
+	uint64_t waited_ms = 0;	/* until the server last said that the read waits for S3 */
 	uint32_t patience = 0, pause = 10, aborts = 0;
 	struct cfs_flight f;
 	bool interrupted = false;
@@ -289,7 +291,9 @@ static int insist(struct cfs_client *c, struct cfs_thread *t, uint32_t target, s
 		spent_ms = (cfs_boot_ns() - start) / CFS_NSEC_PER_MSEC;
 		if (c->o.softerr && spent_ms >= c->o.timeo_ms)
 			return -ETIMEDOUT;
-		if (patience && spent_ms >= patience)
+		if (call->opcode == CFS_OP_OBJ_READ && rc > 0 && cfs_obj_read_is_waiting((uint32_t)rc, call->rep_len))
+			waited_ms = spent_ms;
+		if (patience && spent_ms - waited_ms >= patience)
 			return rc < 0 && !cfs_given_up(rc) ? rc : -EHOSTUNREACH;
 		if (interrupted && spent_ms >= CFS_SILENT_MS)
 			return -EINTR;

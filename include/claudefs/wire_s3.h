@@ -4,11 +4,37 @@
 #define CLAUDEFS_WIRE_S3_H
 
 #include <claudefs/wire.h>
+#include <stdbool.h>
+#include <stddef.h>
 
 /* Flags of an OBJ_READ that one server passes on to another. The target is ignored. */
 #define CFS_OBJ_READ_BLOB 16u /* read it from its blob */
 #define CFS_OBJ_READ_LEADER 32u /* with BLOB: the receiver should lead, and does not pass it on */
 #define CFS_OBJ_READ_HOT 64u /* with BLOB: it is being read again, and worth promoting */
+/* A receiver without a bucket refuses these two with EOPNOTSUPP, an earlier release with CFS_E_PROTO. */
+#define CFS_OBJ_READ_SPREAD 256u /* with BLOB, to a storage node */
+#define CFS_OBJ_READ_PLACED 512u /* with BLOB: a struct cfs_blob_place comes last; not passed on */
+
+struct cfs_blob_place {
+	cfs_le64 life, blob; /* life: of the object's shard */
+	cfs_le32 len, offset; /* of the object */
+	cfs_le32 flags, pad;
+};
+_Static_assert(sizeof(struct cfs_blob_place) == 32, "cfs_blob_place");
+#define CFS_BLOB_PLACE_BACKGROUND 1u /* no application waits for it */
+
+/*
+ * The body of a CFS_E_GRACE reply to OBJ_READ, if the read waits for the bucket. Another target would
+ * do no better, and the server ends the wait with EIO if the bucket fails. Released clients ignore it.
+ */
+struct cfs_obj_read_waiting {
+	cfs_le32 pad;
+};
+
+static inline bool cfs_obj_read_is_waiting(uint32_t status, size_t body_len)
+{
+	return status == CFS_E_GRACE && body_len == sizeof(struct cfs_obj_read_waiting);
+}
 
 /*
  * OBJ_HEAT, between servers. The body is up to CFS_OBJ_HEAT_MAX ids as extents have them. The reply

@@ -43,7 +43,7 @@ struct bucket {
 		struct cfs_bucket bucket;
 		struct server *server;
 		bool denied;
-	} access[METADATA_MAX], clone_access[METADATA_MAX];
+	} access[SERVERS_MAX], clone_access[METADATA_MAX];
 	struct clone {
 		struct cfs_sim *sim; /* NULL: there is none */
 		struct server servers[METADATA_MAX];

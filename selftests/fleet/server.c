@@ -144,7 +144,7 @@ void server_start(struct server *s)
 									  disk == s->disks[0])) };
 		CFS_ASSERT(!disk || !cfs_sim_disk_open(disk, &t->dev));
 	}
-	if (world->bucket && is_metadata(s)) {
+	if (world->bucket && (is_metadata(s) || s->index % 2)) {
 		p.bucket = bucket_for(s);
 		p.s3 = world->bucket->policy;
 	}

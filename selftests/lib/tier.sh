@@ -61,3 +61,13 @@ tier_remount() { # NAME: with empty caches
 	cluster_umount "$1"
 	cluster_mount "$1"
 }
+
+tier_reads() { python3 "$T_TOP/selftests/lib/tier_reads.py" "$@"; }
+tier_evict() { # PATH...: until the flash copies are gone
+	try "$* leaves flash" tier evict "$@"
+	wait_for 60 tier_holds 'not s["evicting_bytes"]' || not_ok "the flash copies of $* go"
+}
+tier_at_most() { # WHAT LIMIT COUNT
+	diag "$1: $3"
+	try "$1: at most $2" test "$3" -gt 0 -a "$3" -le "$2"
+}

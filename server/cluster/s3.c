@@ -81,6 +81,7 @@ struct lookup {
 	struct cfs_locate *locate;
 	struct cfs_raft_read confirm;
 	struct cfs_shard_call call;
+	struct cfs_peer_call leader_call;
 	struct cfs_locate_req req;
 };
 
@@ -135,29 +136,12 @@ static void leadership_confirmed(struct cfs_raft_read *confirm, int err)
 	cfs_job_free(&l->job);
 }
 
-/* Blobs never change, so any state's location will do. Only the leader can say that there is none. */
-static void locate_blob(void *node, struct cfs_locate *locate)
+static void confirm_and_answer(struct cfs_cluster_node *n, struct cfs_locate *locate)
 {
-	struct cfs_cluster_node *n = node;
-	const uint32_t shard =
-		cfs_shard_of(locate->ino ? locate->ino : cfs_le64_to_cpu(locate->oid.owner));
-	struct lookup *l;
+	struct lookup *l = cfs_job_new(n->host->reactor, sizeof(*l), NULL);
 
-	if (n->tier && shard) {
-		ask_shard(n->host, shard, locate);
-		return;
-	}
-	if (n->tier && !locate->hot && usable_state(n) && !cfs_locate_in(n->root->meta, locate) &&
-	    (locate->ino || locate->objects->blob != locate->bad_blob)) {
-		locate->done(locate, 0);
-		return;
-	}
-	l = n->root->raft_leads && usable_state(n) ?
-		    cfs_job_new(cfs_service_main(n->host->service), sizeof(*l), NULL) :
-		    NULL;
 	if (!l) {
-		locate->done(locate,
-			     cfs_cluster_leader_addr(n, locate->leader) ? -EREMOTE : -EAGAIN);
+		locate->done(locate, -EAGAIN);
 		return;
 	}
 	l->node = n;
@@ -167,16 +151,80 @@ static void locate_blob(void *node, struct cfs_locate *locate)
 		leadership_confirmed(&l->confirm, 0);
 }
 
+/* A leader of an earlier release does not know the question, but takes the read. */
+static void leader_answered(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
+{
+	struct lookup *l = cfs_container_of(call, struct lookup, leader_call);
+
+	l->locate->done(l->locate, err || cfs_locate_take_reply(l->locate, reply) ? -EREMOTE : 0);
+	cfs_job_free(&l->job);
+}
+
+static void ask_leader(const struct cfs_host *host, struct cfs_locate *locate)
+{
+	struct lookup *l = cfs_job_new(host->reactor, sizeof(*l), NULL);
+	int rc;
+
+	if (!l) {
+		locate->done(locate, -EREMOTE);
+		return;
+	}
+	l->locate = locate;
+	l->req = cfs_locate_request(locate);
+	l->leader_call = (struct cfs_peer_call){ .opcode = CFS_OP_SHARD_LOCATE,
+						 .body = &l->req,
+						 .body_len = sizeof(l->req),
+						 .done = leader_answered };
+	rc = cfs_peer_call(host->peers, locate->leader, &l->leader_call);
+	if (rc)
+		leader_answered(&l->leader_call, rc, NULL);
+}
+
+/*
+ * Blobs never change, so any state's location will do. Only the leader can say that there is none.
+ * A storage node never declares a blob damaged, because nothing verifies which bucket it uses.
+ */
+static void locate_blob(void *node, struct cfs_locate *locate)
+{
+	struct cfs_cluster_node *n = node;
+	const uint32_t shard = cfs_locate_shard(locate);
+	const bool may_ask = n->host->p.bucket && !locate->bad_blob;
+
+	if (shard && (n->tier || may_ask))
+		ask_shard(n->host, shard, locate);
+	else if (n->tier && !locate->hot && usable_state(n) &&
+		 !cfs_locate_in(n->root->meta, locate) &&
+		 (locate->ino || locate->objects->blob != locate->bad_blob))
+		locate->done(locate, 0);
+	else if (n->root->raft_leads && usable_state(n))
+		confirm_and_answer(n, locate);
+	else if (!cfs_cluster_leader_addr(n, locate->leader))
+		locate->done(locate, -EAGAIN);
+	else if (may_ask && (locate->hot || n->host->p.storage))
+		ask_leader(n->host, locate);
+	else
+		locate->done(locate, -EREMOTE);
+}
+
+void cfs_cluster_s3_locate(struct cfs_cluster_node *n, struct cfs_caller *caller,
+			   const struct cfs_msg *msg)
+{
+	if (n->tier && usable_state(n))
+		cfs_locate_serve(n->root->meta, n->tier, caller, msg);
+	else
+		cfs_caller_reply(caller, &msg->hdr, CFS_E_GRACE, NULL, 0);
+}
+
 int cfs_cluster_s3_open(struct cfs_cluster_node *n)
 {
 	static const struct cfs_tier_shards shards = { shards_digest, was_removed };
-	/* A storage node uses its bucket only for added shards. */
+	/* A storage node uses its bucket only for reads and for added shards. */
 	struct cfs_bucket *bucket = n->host->p.storage ? NULL : n->host->p.bucket;
 	const struct cfs_recall_params recall = {
 		.reactor = cfs_service_bulk(n->host->service),
 		.main_clock = n->host->p.clock,
-		.bucket = bucket,
-		.cache_bytes = bucket ? cfs_s3_cache_bytes(&n->host->p.s3) : 0,
+		.bucket = n->host->p.bucket,
+		.cache_bytes = n->host->p.bucket ? cfs_s3_cache_bytes(&n->host->p.s3) : 0,
 		.address = n->host->advertise,
 		.locate = locate_blob,
 		.arg = n,

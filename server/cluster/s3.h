@@ -20,6 +20,9 @@ void cfs_cluster_s3_applied(struct cfs_cluster_node *n);
 /* CFS_OP_S3. With @is_admin false, only the actions that change nothing. */
 void cfs_cluster_s3_command(struct cfs_cluster_node *n, struct cfs_caller *caller,
 			    const struct cfs_msg *msg, bool is_admin);
+/* SHARD_LOCATE, on the leader of shard 0. */
+void cfs_cluster_s3_locate(struct cfs_cluster_node *n, struct cfs_caller *caller,
+			   const struct cfs_msg *msg);
 /* Whether the bucket works from a server that does not lead. The leader reports for itself. */
 void cfs_cluster_s3_notes(struct cfs_cluster_node *n, struct cfs_notes *notes);
 /* As in struct cfs_node_facts. */

@@ -11,7 +11,7 @@
 #include "server/node/revocations.h"
 #include "server/node/staged_read.h"
 #include "server/s3/budget.h"
-#include "server/s3/recall.h"
+#include "server/s3/read/recall.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -115,6 +115,11 @@ static void on_s3(struct cfs_port *port, struct cfs_msg *msg)
 	cfs_cluster_s3_command(&node_of(port)->cluster, port->caller, msg, is_admin(port));
 }
 
+static void on_locate(struct cfs_port *port, struct cfs_msg *msg)
+{
+	cfs_cluster_s3_locate(&node_of(port)->cluster, port->caller, msg);
+}
+
 /* Of a leader. */
 static struct json_t *list_json(struct cfs_cluster_node *cluster, uint32_t action)
 {
@@ -182,6 +187,7 @@ const struct cfs_handler cfs_node_services[] = {
 	CFS_HANDLER(CFS_OP_TARGETS, PEER_TO_MEMBER | CFS_ONE_WAY, on_targets),
 	CFS_HANDLER(CFS_OP_NODE_REPORT, PEER_TO_MEMBER, on_node_report),
 	CFS_HANDLER(CFS_OP_HEALTH_REPORT, PEER_TO_MEMBER, on_health),
+	CFS_HANDLER(CFS_OP_SHARD_LOCATE, PEER_TO_MEMBER | CFS_NEEDS_LEADER, on_locate),
 	CFS_HANDLER(CFS_OP_SHARD_REPORT, PEER_TO_MEMBER | CFS_NEEDS_LEADER, on_shard_report),
 	{ 0 },
 };

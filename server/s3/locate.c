@@ -3,6 +3,7 @@
 #include "server/s3/locate.h"
 
 #include "server/meta/shards.h"
+#include "server/s3/promote.h"
 
 #include <errno.h>
 
@@ -42,7 +43,7 @@ int cfs_locate_as_leader(struct cfs_meta *meta, struct cfs_s3_tier *tier, struct
 		return -EBADMSG;
 	}
 	if (locate->hot && tier)
-		cfs_tier_want(tier, locate->objects);
+		cfs_promote_want(tier, locate->objects);
 	return 0;
 }
 

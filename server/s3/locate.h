@@ -3,7 +3,7 @@
 #ifndef CFS_SERVER_S3_LOCATE_H
 #define CFS_SERVER_S3_LOCATE_H
 
-#include "server/s3/recall.h"
+#include "server/s3/read/recall.h"
 #include "server/s3/tier.h"
 #include "server/target/serve.h"
 
@@ -13,7 +13,7 @@ int cfs_locate_in(struct cfs_meta *meta, struct cfs_locate *locate);
 int cfs_locate_as_leader(struct cfs_meta *meta, struct cfs_s3_tier *tier,
 			 struct cfs_locate *locate);
 
-/* SHARD_LOCATE, to the leader of an added shard. The reply is an array of struct cfs_located. */
+/* SHARD_LOCATE, to the leader of a shard. The reply is an array of struct cfs_located. */
 struct cfs_locate_req {
 	struct cfs_oid oid;
 	cfs_le64 hot, bad_blob;

@@ -1,19 +1,31 @@
 // SPDX-License-Identifier: MIT
-/* promote.c - writes hot and pinned objects back to their targets, under their old ids. */
-#include "server/s3/tier_i.h"
+/*
+ * promote.c - writes hot and pinned objects back to their targets, under their old ids.
+ *
+ * Many small objects are copied at once, so that neighbours in a blob share a GET. Findings and
+ * results are logged in batches, one at a time.
+ */
+#include "server/s3/promote.h"
 
+#include "server/s3/budget.h"
+#include "server/s3/tier_i.h"
 #include "server/store/codec.h"
 #include "server/target/copies.h"
 
-#define LANES 4u
+#define LANES 128u
+#define WRITES_MAX (CFS_PEER_CALLS_MAX / 2) /* each has at most one call to a node */
+#define WANTS_MAX (16 * CFS_TIER_STEP)
 #define PAUSE_MIN_NS (TIER_SECOND / 4) /* after a failure; it doubles until a success */
 #define PAUSE_MAX_NS (30 * TIER_SECOND)
 
+_Static_assert(LANES <= CFS_TIER_STEP, "one record for all lanes");
+
 struct lane {
-	struct cfs_s3_tier *tier;
-	enum { LANE_FREE, LANE_COPYING, LANE_COPIED, LANE_LOGGING } phase;
+	struct promoter *promoter;
+	enum { LANE_FREE, LANE_READING, LANE_READ, LANE_WRITING, LANE_COPIED, LANE_LOGGING } phase;
 	int err;
-	uint64_t record, map_epoch;
+	uint64_t map_epoch;
+	uint8_t *data; /* while it waits for its turn to write */
 	struct cfs_copy_read read;
 	struct cfs_copy_write write;
 };
@@ -21,8 +33,43 @@ struct lane {
 struct promoter {
 	struct tier_job job;
 	uint64_t next_ns, pause_ns;
+	uint64_t results_record, wants_record;
+	struct cfs_s3_account memory; /* of the objects that are being copied */
+	unsigned writing, n_wants;
 	struct lane lanes[LANES];
+	struct cfs_oid wants[WANTS_MAX];
 };
+
+/* ---- findings ---- */
+
+void cfs_promote_want(struct cfs_s3_tier *t, const struct cfs_tier_object *object)
+{
+	struct promoter *p;
+
+	if (!t->meta || t->stale || !t->jobs[TIER_PROMOTE] || object->residence != CFS_EVICTED ||
+	    object->queue != CFS_QUEUE_NONE)
+		return;
+	p = cfs_container_of(t->jobs[TIER_PROMOTE], struct promoter, job);
+	if (p->n_wants < WANTS_MAX)
+		p->wants[p->n_wants++] = object->oid;
+	if (tier_is_applied(t, p->wants_record))
+		cfs_tier_kick(t);
+}
+
+static void log_wants(struct promoter *p)
+{
+	struct cfs_s3_tier *t = p->job.tier;
+
+	if (!p->n_wants || !tier_is_applied(t, p->wants_record))
+		return;
+	for (unsigned at = 0; at < p->n_wants; at += CFS_TIER_STEP)
+		cfs_tier_log_objects(t, CFS_TIER_WANT, p->wants + at,
+				     cfs_min(p->n_wants - at, CFS_TIER_STEP));
+	p->n_wants = 0;
+	p->wants_record = t->term.logged;
+}
+
+/* ---- copying ---- */
 
 static uint64_t map_epoch(const struct cfs_s3_tier *t)
 {
@@ -33,79 +80,125 @@ static void copied(struct lane *lane, int err)
 {
 	lane->err = err;
 	lane->phase = LANE_COPIED;
-	cfs_tier_end(lane->tier);
+	cfs_s3_budget_give(&lane->promoter->memory, lane->read.len);
 }
 
 /* EEXIST is a failure too: a leftover copy may be corrupt, and recovery would not look again. */
 static void written(struct cfs_copy_write *w, int err)
 {
-	copied(cfs_container_of(w, struct lane, write), err);
+	struct lane *lane = cfs_container_of(w, struct lane, write);
+
+	lane->promoter->writing--;
+	copied(lane, err);
+	cfs_tier_end(lane->promoter->job.tier);
+}
+
+static void start_write(struct promoter *p, struct lane *lane)
+{
+	struct cfs_s3_tier *t = p->job.tier;
+
+	lane->phase = LANE_WRITING;
+	lane->map_epoch = map_epoch(t);
+	lane->write = (struct cfs_copy_write){
+		.oid = lane->read.oid, .data = lane->data, .len = lane->read.len, .done = written
+	};
+	p->writing++;
+	cfs_tier_begin(t);
+	cfs_copy_write(t->p.reactor, &lane->write);
+	free(lane->data);
+	lane->data = NULL;
 }
 
 static void was_read(struct cfs_copy_read *r, int err, const uint8_t *data)
 {
 	struct lane *lane = cfs_container_of(r, struct lane, read);
 
-	if (err || lane->tier->stale) {
-		copied(lane, err ? err : -ECANCELED);
-		return;
+	lane->data = err ? NULL : malloc(r->len);
+	if (lane->data) {
+		memcpy(lane->data, data, r->len);
+		lane->phase = LANE_READ;
+	} else {
+		copied(lane, err ? err : -ENOMEM);
 	}
-	lane->map_epoch = map_epoch(lane->tier);
-	lane->write = (struct cfs_copy_write){
-		.oid = r->oid, .data = data, .len = r->len, .done = written
-	};
-	cfs_copy_write(lane->tier->p.reactor, &lane->write);
+	cfs_tier_end(lane->promoter->job.tier);
 }
 
-static void start(struct cfs_s3_tier *t, struct lane *lane, const struct cfs_tier_object *o)
+static void start_read(struct promoter *p, struct lane *lane, const struct cfs_tier_object *o)
 {
-	*lane = (struct lane){ .tier = t,
-			       .phase = LANE_COPYING,
+	*lane = (struct lane){ .promoter = p,
+			       .phase = LANE_READING,
 			       .read = { .oid = o->oid,
 					 .obj_len = o->len,
 					 .len = o->len,
 					 .evicted = true,
 					 .done = was_read } };
-	cfs_tier_begin(t);
-	cfs_copy_read(t->p.reactor, &lane->read);
+	cfs_tier_begin(p->job.tier);
+	cfs_copy_read(p->job.tier->p.reactor, &lane->read);
 }
 
-/* After a failure, LOST deletes what was written. Only a pinned object is then queued again. */
-static void step_lane(struct promoter *p, struct lane *lane)
+/* ---- results ---- */
+
+static void note_result(struct promoter *p, const struct lane *lane)
 {
 	struct cfs_s3_tier *t = p->job.tier;
 
-	if (lane->phase == LANE_COPIED) {
+	if (!lane->err) {
+		t->counters.promoted_bytes += lane->read.len;
+		p->pause_ns = 0;
+		return;
+	}
+	cfs_debug("S3: a promotion fails: %s", strerror(-lane->err));
+	if (tier_now(t) >= p->next_ns) {
+		p->pause_ns = cfs_min(2 * p->pause_ns + PAUSE_MIN_NS, PAUSE_MAX_NS);
+		p->next_ns = tier_now(t) + p->pause_ns;
+	}
+}
+
+/* After a failure, LOST deletes what was written. Only a pinned object is then queued again. */
+static void log_results(struct promoter *p)
+{
+	struct cfs_oid promoted[LANES] = { 0 }, lost[LANES] = { 0 };
+	struct cfs_s3_tier *t = p->job.tier;
+	unsigned n_promoted = 0, n_lost = 0;
+
+	if (!tier_is_applied(t, p->results_record))
+		return;
+	for (struct lane *lane = p->lanes; lane < p->lanes + LANES; lane++) {
+		if (lane->phase == LANE_LOGGING)
+			lane->phase = LANE_FREE;
+		if (lane->phase != LANE_COPIED)
+			continue;
 		if (!lane->err && lane->map_epoch != map_epoch(t))
 			lane->err = -ESTALE; /* the group may have moved */
 		if (lane->err)
-			cfs_debug("S3: a promotion fails: %s", strerror(-lane->err));
-		lane->record = cfs_tier_log_objects(
-			t, lane->err ? CFS_TIER_LOST : CFS_TIER_PROMOTED, &lane->read.oid, 1);
+			lost[n_lost++] = lane->read.oid;
+		else
+			promoted[n_promoted++] = lane->read.oid;
+		note_result(p, lane);
 		lane->phase = LANE_LOGGING;
-		if (!lane->err) {
-			t->counters.promoted_bytes += lane->read.len;
-			p->pause_ns = 0;
-		} else if (tier_now(t) >= p->next_ns) {
-			p->pause_ns = cfs_min(2 * p->pause_ns + PAUSE_MIN_NS, PAUSE_MAX_NS);
-			p->next_ns = tier_now(t) + p->pause_ns;
-		}
 	}
-	if (lane->phase == LANE_LOGGING && tier_is_applied(t, lane->record))
-		lane->phase = LANE_FREE;
+	cfs_tier_log_objects(t, CFS_TIER_PROMOTED, promoted, n_promoted);
+	cfs_tier_log_objects(t, CFS_TIER_LOST, lost, n_lost);
+	if (n_promoted || n_lost)
+		p->results_record = t->term.logged;
 }
 
-/* NULL if all are busy, or one has this object. */
-static struct lane *lane_for(struct promoter *p, const struct cfs_oid *oid)
-{
-	struct lane *free_lane = NULL;
+/* ---- choosing ---- */
 
+static bool is_in_lane(const struct promoter *p, const struct cfs_oid *oid)
+{
+	for (const struct lane *lane = p->lanes; lane < p->lanes + LANES; lane++)
+		if (lane->phase != LANE_FREE && cfs_oid_eq(&lane->read.oid, oid))
+			return true;
+	return false;
+}
+
+static struct lane *free_lane(struct promoter *p)
+{
 	for (struct lane *lane = p->lanes; lane < p->lanes + LANES; lane++)
 		if (lane->phase == LANE_FREE)
-			free_lane = lane;
-		else if (cfs_oid_eq(&lane->read.oid, oid))
-			return NULL;
-	return free_lane;
+			return lane;
+	return NULL;
 }
 
 /* It may pass the high watermark, so that eviction starts, but leaves room for writers. */
@@ -118,25 +211,54 @@ static bool has_room(const struct cfs_s3_tier *t)
 	       !tier_within(t, t->term.starved_ns, TIER_SECOND);
 }
 
-static void step(struct tier_job *job)
+/* The queue keeps an object until its result is applied, so its head has those of the lanes too. */
+static void fill_lanes(struct promoter *p)
 {
-	struct promoter *p = cfs_container_of(job, struct promoter, job);
 	struct cfs_tier_queued heads[LANES];
-	struct cfs_s3_tier *t = job->tier;
+	struct cfs_s3_tier *t = p->job.tier;
+	unsigned busy = 0;
 	int got;
 
-	for (struct lane *lane = p->lanes; lane < p->lanes + LANES; lane++)
-		step_lane(p, lane);
-	if (!tier_state(t)->queues[CFS_QUEUE_PROMOTE].objects || tier_now(t) < p->next_ns ||
-	    !has_room(t))
+	for (const struct lane *lane = p->lanes; lane < p->lanes + LANES; lane++)
+		busy += lane->phase != LANE_FREE;
+	if (tier_state(t)->queues[CFS_QUEUE_PROMOTE].objects <= busy || busy > LANES / 4 * 3 ||
+	    tier_now(t) < p->next_ns || !has_room(t))
 		return;
 	got = cfs_meta_tier_queue(t->meta, CFS_QUEUE_PROMOTE, 0, heads, LANES);
 	for (int i = 0; i < got; i++) {
-		struct lane *lane = lane_for(p, &heads[i].object.oid);
+		const struct cfs_tier_object *o = &heads[i].object;
+		struct lane *lane;
 
-		if (lane)
-			start(t, lane, &heads[i].object);
+		if (is_in_lane(p, &o->oid))
+			continue;
+		lane = free_lane(p);
+		if (!lane || !cfs_s3_budget_take(t, &p->memory, CFS_S3_BUDGET_PROMOTE, o->len))
+			break;
+		start_read(p, lane, o);
 	}
 }
 
-const struct tier_job_type cfs_promote_job = { .size = sizeof(struct promoter), .step = step };
+static void step(struct tier_job *job)
+{
+	struct promoter *p = cfs_container_of(job, struct promoter, job);
+
+	log_wants(p);
+	for (struct lane *lane = p->lanes; lane < p->lanes + LANES; lane++)
+		if (lane->phase == LANE_READ && p->writing < WRITES_MAX)
+			start_write(p, lane);
+	log_results(p);
+	fill_lanes(p);
+}
+
+static void release(struct tier_job *job)
+{
+	struct promoter *p = cfs_container_of(job, struct promoter, job);
+
+	for (unsigned i = 0; i < LANES; i++)
+		free(p->lanes[i].data);
+	cfs_s3_budget_release(&p->memory);
+}
+
+const struct tier_job_type cfs_promote_job = { .size = sizeof(struct promoter),
+					       .step = step,
+					       .release = release };

@@ -108,6 +108,7 @@ static void ask(struct verifier *v, struct lane *lane, struct check *check)
 	check->asked = true;
 	lane->id = check->id;
 	lane->call.req = (struct cfs_bucket_req){ .verb = CFS_BUCKET_GET,
+						  .purpose = CFS_BUCKET_FOR_VERIFY,
 						  .get = { .buf = (uint8_t *)&lane->head,
 							   .len = sizeof(lane->head) },
 						  .urgent = true };

@@ -17,6 +17,13 @@ struct cfs_local_target;
 
 struct cfs_clock *cfs_reactor_clock(const struct cfs_reactor *r);
 struct cfs_peers *cfs_reactor_peers(const struct cfs_reactor *r);
+/*
+ * Reads that wait for the bucket have their own connections, so that they delay no other call. Each
+ * hop has its own too: calls that wait for further calls must not use up the credits of those.
+ */
+enum cfs_relay_hop { CFS_HOP_FIRST, CFS_HOP_LAST, CFS_RELAY_HOPS };
+/* Only on cfs_service_bulk(). */
+struct cfs_peers *cfs_reactor_relay_peers(const struct cfs_reactor *r, enum cfs_relay_hop hop);
 /* The newest map, or NULL. Valid until the next call on this reactor. */
 struct cfs_map *cfs_reactor_map(struct cfs_reactor *r);
 /* NULL if this node has no such target. */

@@ -27,6 +27,7 @@ struct object_op {
 	struct cfs_obj_read_req read;
 	uint32_t read_flags;
 	struct cfs_file_pos pos;
+	struct cfs_blob_place place;
 	uint32_t miss_status; /* the answer if the store lacks the object; 0: look elsewhere first */
 	struct read_through *through;
 	struct cfs_task backfill;
@@ -43,6 +44,7 @@ struct object_read {
 	struct cfs_obj_read_req req;
 	struct cfs_obj_read_opts opts;
 	struct cfs_file_pos pos;
+	struct cfs_blob_place place;
 };
 bool cfs_object_read_decode(struct cfs_cursor *c, struct object_read *ret_read);
 /* serve_read.c: 0 if it has started, or the status to end with */

@@ -12,7 +12,9 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#define BLOB_FLAGS (CFS_OBJ_READ_BLOB | CFS_OBJ_READ_LEADER | CFS_OBJ_READ_HOT)
+#define BLOB_FLAGS                                                                          \
+	(CFS_OBJ_READ_BLOB | CFS_OBJ_READ_LEADER | CFS_OBJ_READ_HOT | CFS_OBJ_READ_SPREAD | \
+	 CFS_OBJ_READ_PLACED)
 #define READ_FLAGS                                                                            \
 	(CFS_OBJ_READ_EXACT | CFS_OBJ_READ_STAGED | CFS_OBJ_READ_DIRECT | CFS_OBJ_READ_FILE | \
 	 CFS_OBJ_READ_UNCHECKED | BLOB_FLAGS)
@@ -184,6 +186,14 @@ static void read_previous(struct object_op *op)
 	cfs_fetch(op->job.reactor, &op->through->fetch);
 }
 
+static void reply_waiting(struct object_op *op)
+{
+	const struct cfs_obj_read_waiting waiting = { 0 };
+
+	cfs_caller_reply(op->caller, &op->hdr, CFS_E_GRACE, &waiting, sizeof(waiting));
+	cfs_job_free(&op->job);
+}
+
 static void blob_done(struct cfs_request *r)
 {
 	struct object_op *op = op_of(r);
@@ -194,6 +204,10 @@ static void blob_done(struct cfs_request *r)
 				       .len = q->ret_len,
 				       .obj_len = q->obj_len };
 
+	if (r->status == EINPROGRESS) {
+		reply_waiting(op);
+		return;
+	}
 	if (r->status) {
 		cfs_object_op_end(op,
 				  op->miss_status == CFS_E_NOOBJECT ? r->status : op->miss_status);
@@ -216,6 +230,7 @@ static void read_blob(struct object_op *op, uint32_t miss_status)
 							.off = cfs_le32_to_cpu(op->read.off),
 							.len = cfs_le32_to_cpu(op->read.len),
 							.pos = op->pos,
+							.place = op->place,
 							.flags = op->read_flags & BLOB_FLAGS } };
 	cfs_request_submit(op->job.reactor, &op->request);
 }
@@ -299,6 +314,8 @@ bool cfs_object_read_decode(struct cfs_cursor *c, struct object_read *ret_read)
 		cfs_take_struct(c, &ret_read->opts);
 	if (cfs_le32_to_cpu(ret_read->opts.flags) & CFS_OBJ_READ_FILE)
 		cfs_take_struct(c, &ret_read->pos);
+	if (cfs_le32_to_cpu(ret_read->opts.flags) & CFS_OBJ_READ_PLACED)
+		cfs_take_struct(c, &ret_read->place);
 	return !cfs_cursor_end(c) && !(cfs_le32_to_cpu(ret_read->opts.flags) & ~READ_FLAGS);
 }
 
@@ -312,6 +329,7 @@ uint32_t cfs_serve_read(struct object_op *op, struct cfs_cursor *c)
 	op->read = read.req;
 	op->read_flags = cfs_le32_to_cpu(read.opts.flags);
 	op->pos = read.pos;
+	op->place = read.place;
 	if (op->read_flags & BLOB_FLAGS && !op->caller->is_server)
 		return CFS_E_PROTO;
 	if (!(op->read_flags & (CFS_OBJ_READ_STAGED | CFS_OBJ_READ_BLOB)))

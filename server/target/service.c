@@ -28,6 +28,11 @@ struct cfs_peers *cfs_reactor_peers(const struct cfs_reactor *r)
 	return r->peers;
 }
 
+struct cfs_peers *cfs_reactor_relay_peers(const struct cfs_reactor *r, enum cfs_relay_hop hop)
+{
+	return r->relay_peers[hop];
+}
+
 struct cfs_reactor *cfs_service_main(struct cfs_service *s)
 {
 	return s->reactors;
@@ -309,6 +314,9 @@ int cfs_service_open(struct cfs_service *s, const struct cfs_node_target *first,
 
 		memcpy(peers.cluster, s->cluster, sizeof(peers.cluster));
 		rc = cfs_peers_create(&peers, &r->peers);
+		for (unsigned hop = 0; r == cfs_service_bulk(s) && hop < CFS_RELAY_HOPS && !rc;
+		     hop++)
+			rc = cfs_peers_create(&peers, &r->relay_peers[hop]);
 	}
 	return rc;
 }
@@ -392,6 +400,8 @@ static void close_reactor(struct step *step)
 			cfs_scrub_close(r->service->targets[i]);
 	if (r->peers)
 		cfs_peers_close(r->peers);
+	for (unsigned hop = 0; hop < CFS_RELAY_HOPS && r->relay_peers[hop]; hop++)
+		cfs_peers_close(r->relay_peers[hop]);
 }
 
 void cfs_service_close(struct cfs_service *s)
@@ -400,11 +410,19 @@ void cfs_service_close(struct cfs_service *s)
 	run_everywhere(s, close_reactor);
 }
 
+static bool has_connections(const struct cfs_reactor *r)
+{
+	for (unsigned hop = 0; hop < CFS_RELAY_HOPS && r->relay_peers[hop]; hop++)
+		if (cfs_peers_busy(r->relay_peers[hop]))
+			return true;
+	return !cfs_list_empty(&r->conns) || (r->peers && cfs_peers_busy(r->peers));
+}
+
 static void check_busy(struct step *step)
 {
 	const struct cfs_reactor *r = step->reactor;
 
-	if (!cfs_list_empty(&r->conns) || (r->peers && cfs_peers_busy(r->peers)))
+	if (has_connections(r))
 		step->busy = "data connections are closing";
 	else if (!cfs_list_empty(&r->jobs))
 		step->busy = "object requests are under way";
@@ -462,6 +480,8 @@ static void free_reactor(struct step *step)
 		if (t->home == r && !atomic_load(&t->closed))
 			cfs_detached_close(t);
 	cfs_peers_destroy(r->peers);
+	for (unsigned hop = 0; hop < CFS_RELAY_HOPS; hop++)
+		cfs_peers_destroy(r->relay_peers[hop]);
 	cfs_map_put(r->map);
 	cfs_server_opstat_free(r->opstat);
 }

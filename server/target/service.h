@@ -14,6 +14,8 @@
 #ifndef CFS_SERVER_TARGET_SERVICE_H
 #define CFS_SERVER_TARGET_SERVICE_H
 
+#include <claudefs/wire_s3.h>
+
 #include <claudefs/wire_access.h>
 #include <claudefs/wire_shard.h>
 
@@ -66,9 +68,13 @@ struct cfs_recall_query {
 	struct cfs_oid oid; /* of an object or a fragment */
 	uint32_t off, len;
 	struct cfs_file_pos pos; /* ino 0: unknown */
-	uint32_t flags; /* CFS_OBJ_READ_BLOB, _LEADER and _HOT, as received */
+	uint32_t flags; /* those of wire_s3.h, as received */
+	struct cfs_blob_place place; /* with CFS_OBJ_READ_PLACED */
 	bool background; /* no client reads it */
-	/* @err: 0; -ENOENT: it is in no blob; -EAGAIN: ask again; -EBADMSG; or another -errno */
+	/*
+	 * @err: 0; -ENOENT: it is in no blob; -EAGAIN: ask again; -EINPROGRESS: the same, because it
+	 * waits for the bucket; -EBADMSG; or another -errno
+	 */
 	void (*done)(struct cfs_recall_query *query, int err);
 	/* Results: the whole checksum blocks of the range, verified. The caller frees `data`. */
 	uint8_t *data;

@@ -31,6 +31,7 @@ struct cfs_reactor {
 	struct cfs_clock *clock;
 	struct cfs_net *net;
 	struct cfs_peers *peers; /* data connections to other nodes */
+	struct cfs_peers *relay_peers[CFS_RELAY_HOPS];
 	struct cfs_map *map; /* see cfs_reactor_map() */
 	unsigned n_targets; /* its copy of the service's table */
 	struct cfs_local_target *targets[CFS_NODE_TARGETS_MAX];

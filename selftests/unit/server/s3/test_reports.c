@@ -2,7 +2,7 @@
 /* lane: gate */
 /* When failed reads become errors, and which recovery point stands for several shards. */
 #include "s3/status.h"
-#include "server/s3/read_failures.h"
+#include "server/s3/read/read_failures.h"
 #include "server/s3/tier.h"
 
 #include <jansson.h>

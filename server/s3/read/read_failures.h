@@ -32,6 +32,8 @@ void cfs_read_failures_clear(struct cfs_read_failures *f, uint64_t blob);
 /* Records a GET that began at @start_ns. Returns whether the failure is final. */
 bool cfs_read_failures_add(struct cfs_read_failures *f, uint64_t blob, const char *why,
 			   uint64_t start_ns, uint64_t now_ns);
+/* Whether a GET of the blob has failed in the 30 s before @at_ns, with no success since. */
+bool cfs_read_failures_ongoing(const struct cfs_read_failures *f, uint64_t blob, uint64_t at_ns);
 /* True just after a slow final failure, so that the client's and the kernel's retries end soon. */
 bool cfs_read_failures_refuse(const struct cfs_read_failures *f, uint64_t blob, uint64_t now_ns);
 /* Whether the last GET has failed, within the last 10 s. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* read_failures.c - see read_failures.h. */
-#include "server/s3/read_failures.h"
+#include "server/s3/read/read_failures.h"
 
 #include "base/base.h"
 #include "base/log.h"
@@ -77,6 +77,13 @@ bool cfs_read_failures_add(struct cfs_read_failures *f, uint64_t blob, const cha
 		entry->refused_until_ns = now_ns + REFUSAL_NS;
 	pthread_mutex_unlock(&f->lock);
 	return is_final(&entry->period);
+}
+
+bool cfs_read_failures_ongoing(const struct cfs_read_failures *f, uint64_t blob, uint64_t at_ns)
+{
+	const struct cfs_failing_blob *entry = &f->blobs[index_of(f, blob)];
+
+	return entry->id == blob && ended_within(&entry->period, PATIENCE_NS, at_ns);
 }
 
 bool cfs_read_failures_refuse(const struct cfs_read_failures *f, uint64_t blob, uint64_t now_ns)

@@ -3,16 +3,20 @@
  * recall.h - reads of objects that are not on flash. Runs on the node's bulk reactor.
  *
  * Any node may be asked, because clients go to an object's targets. It passes the read on to the
- * metadata server that the file's inode number selects, so that one cache and one read-ahead window
- * serve all replicas and fragments. That server looks the blob up in its own state. It passes the
- * read on to the leader if its state may be out of date, or if the object is worth promoting. For
- * an object of an added shard, it asks that shard's leader.
+ * server that the inode number and each 256 MiB of the file select (readers.h), so that one cache,
+ * one read-ahead window and one history serve all replicas and fragments. That server looks the blob
+ * up. It passes the read of a small file on to the server that the blob selects, which fetches
+ * neighbours together. The leader reads for a server that cannot get a reliable location.
+ *
+ * A read that still waits for the bucket is answered before its request times out, and comes again.
  *
  * A server that cannot use the bucket, for example with an outdated key, asks the other metadata
  * servers in turn, and then prefers the one that has answered.
  */
-#ifndef CFS_SERVER_S3_RECALL_H
-#define CFS_SERVER_S3_RECALL_H
+#ifndef CFS_SERVER_S3_READ_RECALL_H
+#define CFS_SERVER_S3_READ_RECALL_H
+
+#include <claudefs/wire_shard.h>
 
 #include "s3/bucket.h"
 #include "server/meta/tier/tier.h"
@@ -34,6 +38,11 @@ struct cfs_locate {
 	unsigned count;
 	char leader[CFS_ADDR_BYTES];
 };
+
+static inline uint32_t cfs_locate_shard(const struct cfs_locate *locate)
+{
+	return cfs_shard_of(locate->ino ? locate->ino : cfs_le64_to_cpu(locate->oid.owner));
+}
 
 struct cfs_recall_params {
 	struct cfs_reactor *reactor;

@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: MIT */
+/* promote.h - what reads tell the leader's promotion job. */
+#ifndef CFS_SERVER_S3_PROMOTE_H
+#define CFS_SERVER_S3_PROMOTE_H
+
+#include "server/s3/tier.h"
+
+/* The object is being read again. Up to 8,192 such findings wait for the log; others are dropped. */
+void cfs_promote_want(struct cfs_s3_tier *t, const struct cfs_tier_object *object);
+
+#endif
