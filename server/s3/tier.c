@@ -84,13 +84,6 @@ bool cfs_tier_takes_findings(const struct cfs_s3_tier *t)
 	       tier_state(t)->epoch && t->term.logged - t->term.applied < 64;
 }
 
-void cfs_tier_want(struct cfs_s3_tier *t, const struct cfs_tier_object *object)
-{
-	if (cfs_tier_takes_findings(t) && object->residence == CFS_EVICTED &&
-	    object->queue == CFS_QUEUE_NONE)
-		cfs_tier_log_objects(t, CFS_TIER_WANT, &object->oid, 1);
-}
-
 void cfs_tier_bad_blob(struct cfs_s3_tier *t, uint64_t id)
 {
 	const cfs_le64 item = cfs_cpu_to_le64(id);

@@ -54,8 +54,7 @@ bool cfs_tier_making_room(struct cfs_s3_tier *t);
 
 /* The oldest outstanding CFS_LOG_TIER record has been applied. */
 void cfs_tier_applied(struct cfs_s3_tier *t, uint32_t status);
-/* Findings of reads. */
-void cfs_tier_want(struct cfs_s3_tier *t, const struct cfs_tier_object *object);
+/* A finding of a read. */
 void cfs_tier_bad_blob(struct cfs_s3_tier *t, uint64_t id);
 /* A finding of recovery. True if the object is in a blob, which then serves it. Accepts NULL. */
 bool cfs_tier_rescue(struct cfs_s3_tier *t, const struct cfs_oid *oid);
