@@ -175,11 +175,17 @@ static void step(struct tier_job *job)
 {
 	struct verifier *v = cfs_container_of(job, struct verifier, job);
 	struct cfs_s3_tier *t = job->tier;
+	const uint64_t seen_ns = cfs_min(t->term.owner_seen_ns, t->term.token_seen_ns);
+	/* A command does not ask while it waits for a check of the owner and the tokens. */
+	const bool waits = t->term.owner_wanted_ns > seen_ns ||
+			   (tier_within(t, seen_ns, EXPIRY_NS) &&
+			    tier_within(t, t->term.owner_wanted_ns, TIER_CHECK_NS));
+	const uint64_t expiry_ns = waits ? TIER_CHECK_NS : EXPIRY_NS;
 
 	for (unsigned i = v->n_checks; i-- > 0;) {
 		struct check *check = &v->checks[i];
 
-		if (!tier_within(t, check->wanted_ns, EXPIRY_NS) &&
+		if (!tier_within(t, check->wanted_ns, expiry_ns) &&
 		    (!check->asked || check->verdict != BLOB_PENDING))
 			*check = v->checks[--v->n_checks];
 	}
