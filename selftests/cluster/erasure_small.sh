@@ -22,7 +22,7 @@ mkdir want
 for size in 4097 8192 12289 20000 28673 32768 65537 100000 262143 4194305 4294304; do
 	head -c $size /dev/urandom >want/$size
 done
-head -c $((16 * 8192)) /dev/urandom >records
+head -c $((32 * 8192)) /dev/urandom >records # shorter ones would be compacted anyway
 
 # Six nodes have one fragment each of a coded object. Node 1 also has checkpoints.
 object_counts() { coded_each 's["targets"][0]["objects"]' | tail -n +2 | sort -u | wc -l; }
@@ -39,17 +39,22 @@ regain() { # NODE NODE
 	server_start "$2"
 	try "nodes $* are back" wait_for 120 coded_settled 6
 }
-write_records() { # FILE...: the same file through these mounts in turn, with small synced writes
+write_records() { # sync|cache FILE...: the same file through these mounts in turn
 	python3 - "$@" <<-'EOF'
 		import os, sys
 		data = open("records", "rb").read()
-		fds = [os.open(path, os.O_WRONLY | os.O_CREAT, 0o644) for path in sys.argv[1:]]
-		for i in range(16):
+		fds = [os.open(path, os.O_WRONLY | os.O_CREAT, 0o644) for path in sys.argv[2:]]
+		for i in range(32):
 		    fd = fds[i % len(fds)]
-		    for at in i * 8192, i * 8192 + 4096:
-		        os.pwrite(fd, data[at:at + 4096], at)
-		    os.fsync(fd)
+		    os.pwrite(fd, data[i * 8192:(i + 1) * 8192], i * 8192)
+		    if sys.argv[1] == "sync":
+		        os.fsync(fd)
 	EOF
+}
+write_in_ranges() { # true once a range lease has covered some writes
+	rm -f a/coded/ranges
+	write_records cache {a,b}/coded/ranges &&
+		claudefs status --json a | grep -E '"writes_in_ranges": *[1-9]'
 }
 share() { # SOURCE DESTINATION: the copies refer to the same objects
 	python3 - "$@" <<-'EOF'
@@ -75,7 +80,7 @@ mirror_once() { # and leaves only the replica
 all_readable() {
 	local path
 	for path in fresh/coded/*/ fresh/coded/.snap/one/old fresh/replica; do diff -r want "$path" || return; done
-	for path in synced contended staged; do cmp records fresh/coded/$path || return; done
+	for path in synced contended ranges staged; do cmp records fresh/coded/$path || return; done
 }
 
 released coded_begin "down_out_seconds = 0"
@@ -102,8 +107,9 @@ is "$(claudefs layout set a replicated 2>&1)" "" "and is silent for replicas"
 
 before=$(moved)
 for name in a b c; do try "files are written through mount $name" cp -r want $name/coded/$name; done
-try "small synced writes" write_records a/coded/synced
-try "small writes to a contended file" write_records a/coded/contended b/coded/contended
+try "small synced writes" write_records sync a/coded/synced
+try "small writes to a contended file" write_records sync a/coded/contended b/coded/contended
+try "and under range leases" wait_for 30 write_in_ranges
 try "a mirror writes to a replica with the layout" mirror_once
 for name in b c; do cluster_umount $name; done
 sync a/coded/a/*
@@ -113,7 +119,7 @@ is "$(moved)" "$before" "the clients have coded their objects themselves"
 before=$(moved)
 released cluster_mount old
 try "a released client writes short objects as replicas" cp -r want old/coded/released
-try "and stages others" write_records old/coded/staged
+try "and stages others" write_records sync old/coded/staged
 try "it reads short coded objects" diff -r want old/coded/a
 released cluster_umount old
 try "the leader codes what it wrote" wait_for 90 moved_since "$before" 12
