@@ -225,7 +225,7 @@ profile, or the role of the pod or instance (docs/reference/s3-credentials.md).
 	*http_proxy*, *https_proxy* and *no_proxy* apply.
 
 *bucket* = _NAME_
-	Required. An existing bucket.
+	Required. An existing bucket. Directory buckets (S3 Express One Zone) are not supported.
 
 *prefix* = _TEXT_
 	The start of all keys: up to 254 letters, digits and "-.\_/". A final slash is implied.
@@ -252,7 +252,10 @@ profile, or the role of the pod or instance (docs/reference/s3-credentials.md).
 	The data in one blob, from 4M to 64M. Default: 64M.
 
 *buffer_size* = _SIZE_
-	Memory for uploads and reads, at least *blob_size* plus 160M. Default: 512M.
+	The server's memory for uploads, reads and recovery points, however many shards it leads;
+	at least *blob_size* plus 160M. With the default *blob_size*, 512M allow four uploads at a
+	time, 1G eight, and 2G sixteen. More than sixteen also need two *connections* each.
+	Default: 512M.
 
 *addressing* = auto | path | virtual
 	*auto*, the default, puts the bucket into the host name if the endpoint is below

@@ -55,6 +55,8 @@ struct cfs_shard_params {
 	void (*proposed)(void *arg, uint16_t opcode, uint32_t status);
 	/* somebody finds no room: will there be dead objects soon? May be NULL; calls nothing here */
 	bool (*making_room)(void *arg);
+	/* whether a shortage of flash is the S3 tier's to end, and not the trash's. May be NULL */
+	bool (*tier_frees_flash)(void *arg);
 	/*
 	 * Other shards. All three may be NULL, and none calls anything here.
 	 * place() chooses the shard of a new volume. CFS_SHARD_ANY is the least loaded one that is up, perhaps

@@ -14,10 +14,21 @@
 #define REST_NS (CFS_NSEC_PER_MSEC / 10) /* for each record of a pass: 1.5 s for 5,000 homes */
 /* The shard with the oldest entry passes the next one's age by this part, to take fewer turns. */
 #define OVERSHOOT_DIVISOR 8u
+#define TIER_GRACE_NS (5 * CFS_NSEC_PER_SEC) /* until the targets report what it has freed */
+
+/* Writers then wait for uploads and eviction, and the trash stays. */
+static bool tier_frees_flash(struct cfs_shard *s)
+{
+	const uint64_t now_ns = cfs_clock_boot_ns(s->p.clock);
+
+	if (s->p.tier_frees_flash && s->p.tier_frees_flash(s->p.arg))
+		s->trash.spared_until_ns = now_ns + TIER_GRACE_NS;
+	return now_ns < s->trash.spared_until_ns;
+}
 
 static bool lacks_data_space(struct cfs_shard *s)
 {
-	return space_pool(s) < s->space_total / PRESSURE_DIVISOR;
+	return space_pool(s) < s->space_total / PRESSURE_DIVISOR && !tier_frees_flash(s);
 }
 
 static bool lacks_state_space(const struct cfs_shard *s)
@@ -53,7 +64,7 @@ struct cfs_trash_offer cfs_shard_trash_offer(struct cfs_shard *s)
 	const struct trash_choice *last = &s->trash.pass.last;
 
 	if (!has_chosen(s) || !last->frees_data || !cfs_meta_volumes(s->p.meta)->trash_entries ||
-	    cfs_meta_holds_deletion(s->p.meta))
+	    cfs_meta_holds_deletion(s->p.meta) || tier_frees_flash(s))
 		return (struct cfs_trash_offer){ 0 };
 	return (struct cfs_trash_offer){ last->largest_uid, last->largest_bytes,
 					 last->found ? batch_elapsed_ns(s) - last->elapsed_ns + 1 :

@@ -40,6 +40,7 @@ struct trash_choice {
 };
 
 struct shard_trash {
+	uint64_t spared_until_ns; /* because the S3 tier frees flash */
 	uint64_t epoch; /* of the leadership that `pass` belongs to */
 	struct {
 		enum trash_phase phase;

@@ -2,11 +2,13 @@
 /* load.c - see load.h. */
 #include "server/member/load.h"
 
+#include "server/meta/level.h"
 #include "server/meta/objects.h"
 #include "server/meta/shards.h"
 
 /* For a shortage to reach the other shards, and for their answer to come back. */
 #define ROUND_TRIP_NS (3 * CFS_NSEC_PER_SEC)
+#define EVICTABLE_DIVISOR 100u /* less than this part of flash is not worth waiting for */
 
 static uint64_t now(const struct cfs_replica *r)
 {
@@ -107,6 +109,26 @@ double cfs_replica_flash_share(const struct cfs_replica *r)
 
 	sum_others(r, &others);
 	return others.evictable_bytes ? own / (own + (double)others.evictable_bytes) : 1;
+}
+
+/* Below level 3, early expiry also takes the entries that are only in S3, and frees nothing. */
+static bool expiry_is_blind(struct cfs_replica *r)
+{
+	return cfs_meta_level(r->meta) < CFS_LEVEL_3 &&
+	       cfs_meta_tier(r->meta)->residences[CFS_EVICTED].objects;
+}
+
+bool cfs_replica_tier_frees_flash(struct cfs_replica *r)
+{
+	struct cfs_shard_load others;
+	uint64_t total, free_bytes;
+
+	if (!r->host->p.bucket || (r->jobs->tier_is_stuck(r) && !expiry_is_blind(r)))
+		return false;
+	if (sum_others(r, &others) && !cfs_directory_is_fresh(r->host->directory))
+		return true;
+	r->hooks->space(r->arg, &total, &free_bytes);
+	return evictable_bytes(r) + others.evictable_bytes > total / EVICTABLE_DIVISOR;
 }
 
 struct cfs_shard_load cfs_replica_load(struct cfs_replica *r)

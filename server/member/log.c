@@ -109,6 +109,11 @@ static bool making_room(void *arg)
 	return r->jobs->making_room(r) || cfs_replica_space_returning(r) || others;
 }
 
+static bool tier_frees_flash(void *arg)
+{
+	return cfs_replica_tier_frees_flash(arg);
+}
+
 static int place(void *arg, uint32_t wanted, struct cfs_shard_ref *ret)
 {
 	const struct cfs_replica *r = arg;
@@ -142,6 +147,7 @@ int cfs_replica_make_shard(struct cfs_replica *r)
 		.delete_objects = delete_objects,
 		.proposed = proposed,
 		.making_room = making_room,
+		.tier_frees_flash = tier_frees_flash,
 		.place = place,
 		.is_gone = is_gone,
 		.send = send_to_shard,

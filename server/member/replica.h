@@ -62,6 +62,8 @@ struct cfs_replica_jobs {
 	void (*delete_objects)(struct cfs_replica *r, const struct cfs_dead *dead, unsigned count);
 	void (*proposed)(struct cfs_replica *r, uint16_t opcode, uint32_t status);
 	bool (*making_room)(struct cfs_replica *r);
+	/* cfs_tier_is_stuck() */
+	bool (*tier_is_stuck)(struct cfs_replica *r);
 };
 
 /* The owner zeroes it and sets the members up to `journal_target`. */

@@ -9,6 +9,7 @@
 #define STEP_NS (250 * CFS_NSEC_PER_MSEC)
 #define FAILURE_NS (15 * TIER_SECOND) /* for which a failure counts if no request follows it */
 #define MAYBE_FULL_NS (30 * TIER_SECOND) /* of internal errors, which then mean the same */
+#define STUCK_NS (5 * TIER_SECOND) /* of failures; half of a writer's wait for space */
 #define RETRY_MS 3000u /* short, so that an outage shows; the jobs repeat their requests */
 
 static const struct tier_job_type *const job_types[TIER_JOBS] = {
@@ -260,6 +261,13 @@ uint64_t cfs_tier_first_local(const struct cfs_s3_tier *t)
 			first = cfs_min(first, got < 0 ? 0 : head.object.ticket);
 	}
 	return first;
+}
+
+bool cfs_tier_is_stuck(const struct cfs_s3_tier *t)
+{
+	const struct tier_failure *failure = t ? cfs_tier_failure(t) : NULL;
+
+	return !t || tier_refusal(t) || (failure && !tier_within(t, failure->since_ns, STUCK_NS));
 }
 
 bool cfs_tier_making_room(struct cfs_s3_tier *t)

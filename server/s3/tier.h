@@ -51,6 +51,8 @@ void cfs_tier_abandon(struct cfs_s3_tier *t);
 void cfs_tier_free(struct cfs_s3_tier *t);
 /* A writer finds no space. True if the tier has data that it can move off flash. */
 bool cfs_tier_making_room(struct cfs_s3_tier *t);
+/* Whether it cannot be expected to move any data, because the bucket has been failing. */
+bool cfs_tier_is_stuck(const struct cfs_s3_tier *t);
 
 /* The oldest outstanding CFS_LOG_TIER record has been applied. */
 void cfs_tier_applied(struct cfs_s3_tier *t, uint32_t status);

@@ -63,6 +63,11 @@ static bool making_room(struct cfs_replica *r)
 	return cfs_compact_making_room(m->compact) || evicting;
 }
 
+static bool tier_is_stuck(struct cfs_replica *r)
+{
+	return cfs_tier_is_stuck(cfs_member_of(r)->tier);
+}
+
 static const struct cfs_replica_jobs jobs = {
 	.applied = applied,
 	.resign = resign,
@@ -70,6 +75,7 @@ static const struct cfs_replica_jobs jobs = {
 	.delete_objects = delete_objects,
 	.proposed = proposed,
 	.making_room = making_room,
+	.tier_is_stuck = tier_is_stuck,
 };
 
 /* ---- starting ---- */

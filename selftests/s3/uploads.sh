@@ -1,0 +1,68 @@
+#!/bin/bash
+# Uploads of all shards share one server's buffers, and go on during repacking. A burst of writes
+# leaves the trash alone.
+# lane: gate,long
+# parallel: yes
+. "$T_TOP/selftests/lib/tap.sh"
+. "$T_TOP/selftests/lib/cluster.sh"
+. "$T_TOP/selftests/lib/s3.sh"
+. "$T_TOP/selftests/lib/tier.sh"
+
+cfs() { "$T_BIN/claudefs" "$@"; }
+arrived() { [ "$(s3_count "$1" "$3")" -ge "$2" ]; } # VERB N REGEX
+fill() { dd if=/dev/zero of="$1" bs=1M count="$2" conv=fsync status=none; } # PATH MIB
+
+s3_start fake
+cluster_start 256M
+tier_restart "blob_size = 4M" "buffer_size = 208M" "upload_seconds = 0" # nine uploads
+cluster_mount a
+try "a shard is added" cfs shard add "$CLUSTER_ADDR"
+cfs volume create --shard 1 a/one
+tier flush a
+
+s3_fault hold verb=PUT key=blobs/
+fill a/one/data 44
+try "one volume on an added shard uploads on nine connections" wait_for 20 arrived PUT 9 blobs/
+fill a/data 12
+sleep 1
+is "$(s3_peak PUT blobs/)" 9 "another shard takes no memory beyond theirs"
+s3_fault_clear
+try "both finish" tier flush a
+rm a/data a/one/data
+
+mkdir a/set
+python3 -c 'for i in range(400): open(f"a/set/{i}", "wb").write(bytes([i % 251]) * 6000)'
+tier flush a
+tier evict a/set
+tier_expect "small files are evicted" 's["evicted_bytes"] == 400 * 6000'
+s3_fault hold verb=GET key=blobs/
+s3_count_reset
+rm a/set/*[0-5]
+try "their blob is being repacked" wait_for 20 arrived GET 1 blobs/
+fill a/new 8
+tier_expect "new data is uploaded meanwhile" 's["flash_only_bytes"] == 0'
+s3_fault_clear
+tier_expect "the repacking ends" 's["activity"]["repacked_bytes"] >= 160 * 6000 and not s["blobs"]["sparse"]'
+gets=$(tier_value 's["traffic"]["purposes"]["repack"]["requests"]["get"]')
+try "with few GETs for 160 files: $gets" test "$gets" -le 16
+tier_remount a
+try "which are intact" python3 -c 'import os
+assert all(open(f"a/set/{i}", "rb").read() == bytes([int(i) % 251]) * 6000 for i in os.listdir("a/set"))'
+
+cfs trash on a --keep 7d
+entries() { cfs trash ls a | grep -c thesis || true; }
+is_short() { [ "$(($(stat -f -c '%a * 100 / %b' a)))" -lt 8 ]; }
+s3_fault hold verb=PUT key=blobs/
+for i in 1 2 3; do fill "a/thesis$i" 1; done
+rm a/thesis*
+for i in $(seq 64); do is_short || fill "a/one/burst$i" 4; done
+try "a burst on the other shard leaves less than a tenth of flash" is_short
+sleep 2
+is "$(entries)" 3 "the trash stays while uploads can free flash"
+if ! in_gate; then
+	has_expired() { [ "$(entries)" = 0 ]; }
+	s3_fault error verb='GET|PUT' status=403 code=AccessDenied
+	try "and gives way when the bucket fails" wait_for 90 has_expired
+fi
+s3_fault_clear
+done_testing
