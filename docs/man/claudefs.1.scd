@@ -457,7 +457,10 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 
 *s3 status* | *flush*
 	*status* shows the S3 tier of a cluster: the upload backlog, where
-	the data is, the blobs, errors, and the age of the recovery point. *flush* uploads all data
+	the data is, the blobs, errors, and the age of the recovery point. It adds up the requests
+	and bytes of all servers by purpose, each since its start, and names the servers that give
+	no figures. In JSON that sum is _traffic_, and _activity_ is the leader's own.
+	*flush* uploads all data
 	and, in cache mode, makes a recovery point. Given a mount, it syncs that first. It
 	uploads again what the bucket has lost, and exits 1 if that data is not on flash.
 

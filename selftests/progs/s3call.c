@@ -7,7 +7,7 @@
  *	purge PREFIX N			deletes the keys PREFIX0 to PREFIX<N-1> with one request
  *	get KEY OFFSET LEN FILE		"ok GOT SIZE"
  *	list PREFIX MAX [AFTER]		"ok KEY:SIZE..." of all pages; "-" is an empty key or prefix
- *	retry MS | urgent 0|1		apply to later requests
+ *	retry MS | urgent 0|1 | purpose N	apply to later requests
  *	submit N BYTES			starts N PUTs that reply to a reactor
  *	reap				waits for them: "ok SUCCEEDED CANCELED"
  *	upload|download THREADS N BYTES	moves N objects with blocking calls, and compares them
@@ -27,6 +27,7 @@
 static struct cfs_bucket *bucket;
 static uint32_t retry_ms;
 static bool urgent;
+static enum cfs_bucket_purpose purpose;
 
 static const char *word(void)
 {
@@ -48,6 +49,7 @@ static struct cfs_bucket_req request(enum cfs_bucket_verb verb, const char *key)
 	req.verb = verb;
 	req.retry_ms = retry_ms;
 	req.urgent = urgent;
+	req.purpose = purpose;
 	snprintf(req.key, sizeof(req.key), "%s", key);
 	return req;
 }
@@ -63,7 +65,11 @@ static bool report(int rc, const char *why)
 
 static bool call(struct cfs_bucket_req *req)
 {
-	return report(cfs_bucket_call(bucket, req), req->why);
+	const bool ok = report(cfs_bucket_call(bucket, req), req->why);
+
+	if (!ok && req->deferred)
+		printf(" (deferred)");
+	return ok;
 }
 
 static uint8_t *allocate(size_t size)
@@ -271,6 +277,8 @@ static void run(const char *command)
 		retry_ms = (uint32_t)number();
 	} else if (!strcmp(command, "urgent")) {
 		urgent = number();
+	} else if (!strcmp(command, "purpose")) {
+		purpose = (enum cfs_bucket_purpose)number();
 	} else if (!strcmp(command, "submit")) {
 		submit();
 	} else if (!strcmp(command, "reap")) {

@@ -18,6 +18,7 @@
 #include "base/uuid.h"
 #include "base/version.h"
 #include "ring/loop.h"
+#include "s3/traffic.h"
 #include "sched/sched.h"
 #include "tls/creds.h"
 
@@ -224,6 +225,16 @@ static json_t *scrub_json(const struct cfs_node *n)
 			 COUNT(n, SCRUBBED), "bytes", COUNT(n, SCRUBBED_BYTES), "damaged", COUNT(n, SCRUB_DAMAGED), "mended", COUNT(n, MENDED));
 }
 
+static json_t *s3_traffic_json(const struct cfs_bucket *bucket)
+{
+	struct cfs_bucket_stat stat;
+
+	if (!bucket)
+		return json_null();
+	bucket->ops->stat(bucket, &stat);
+	return cfs_s3_traffic_json(&stat);
+}
+
 static void add_metadata(struct cfs_node *n, json_t *root)
 {
 	json_object_set_new(root, "members", cfs_members_json(&n->cluster));
@@ -314,6 +325,7 @@ char *cfs_node_status(struct cfs_node *n)
 	json_object_set_new(root, "refilled_objects", json_integer(COUNT(n, BACKFILLED)));
 	json_object_set_new(root, "refilled_bytes", json_integer(COUNT(n, BACKFILLED_BYTES)));
 	json_object_set_new(root, "scrub", scrub_json(n));
+	json_object_set_new(root, "s3_traffic", s3_traffic_json(n->host.p.bucket));
 	add_links(n, root);
 	if (n->root->raft)
 		add_metadata(n, root);

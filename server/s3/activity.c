@@ -2,6 +2,8 @@
 /* activity.c - what this server has asked of the bucket since it started. */
 #include "server/s3/tier_i.h"
 
+#include "s3/traffic.h"
+
 #include <jansson.h>
 
 static void put(json_t *object, const char *key, uint64_t value)
@@ -11,17 +13,11 @@ static void put(json_t *object, const char *key, uint64_t value)
 
 json_t *cfs_tier_activity_json(const struct cfs_s3_tier *t)
 {
-	static const char *const verbs[CFS_BUCKET_VERBS] = { "put", "get", "delete", "list" };
-	json_t *activity = json_object(), *requests = json_object();
 	struct cfs_bucket_stat stat;
+	json_t *activity;
 
 	t->p.bucket->ops->stat(t->p.bucket, &stat);
-	for (enum cfs_bucket_verb verb = 0; verb < CFS_BUCKET_VERBS; verb++)
-		put(requests, verbs[verb], stat.requests[verb]);
-	json_object_set_new(activity, "requests", requests);
-	put(activity, "failed_requests", stat.failures);
-	put(activity, "sent_bytes", stat.bytes_sent);
-	put(activity, "received_bytes", stat.bytes_received);
+	activity = cfs_s3_totals_json(&stat);
 	put(activity, "uploaded_blobs", t->counters.uploaded_blobs);
 	put(activity, "uploaded_bytes", t->counters.uploaded_bytes);
 	put(activity, "repacked_bytes", t->counters.repacked_bytes);

@@ -187,14 +187,16 @@ static void call_done(struct cfs_bucket_req *req)
 	struct cfs_s3_tier *t = call->tier;
 	struct tier_failure *failure = failure_of(call);
 	const bool was_failing = cfs_tier_failure(t);
+	const bool deferred = req->rc == -EIO && req->deferred;
 
 	failure->pending--;
 	call->full = shows_full(t, req, failure);
 	if (req->verb == CFS_BUCKET_PUT)
 		note_space(t, call);
-	if ((req->rc == -EIO && !call->full) || req->rc == -EACCES || req->rc == -ENXIO)
+	if ((req->rc == -EIO && !call->full && !deferred) || req->rc == -EACCES ||
+	    req->rc == -ENXIO)
 		note_failure(t, failure, req);
-	else if (req->rc != -ECANCELED)
+	else if (req->rc != -ECANCELED && !deferred)
 		failure->since_ns = 0;
 	/* A PUT that fails during an outage of reads says nothing about space. */
 	if (req->verb == CFS_BUCKET_LIST && req->rc && t->term.failures[CFS_BUCKET_PUT].since_ns)

@@ -94,7 +94,8 @@ struct cfs_bucket_req {
 	};
 	/*
 	 * Failures that may pass are retried with backoff for this long; a GET or LIST that fails
-	 * slowly, for longer. 0: one attempt.
+	 * slowly, for longer. 0: one attempt. While the store accepts other requests, queuing and
+	 * throttling do not count, except for a DELETE, and for a PUT of CFS_BUCKET_FOR_CONTROL.
 	 */
 	uint32_t retry_ms;
 	/* An application waits for it: it is not queued behind other requests. */
@@ -109,6 +110,7 @@ struct cfs_bucket_req {
 	 */
 	int rc;
 	enum cfs_bucket_space space; /* with -EIO */
+	bool deferred; /* with -EIO: only throttled, by a store that works; decide anew, and repeat it */
 	char why[CFS_BUCKET_WHY_MAX]; /* with rc: one line of printable text, without credentials */
 
 	/* private to the implementation */
@@ -120,10 +122,16 @@ struct cfs_bucket_req {
 	} scoped; /* scoped.h */
 };
 
+struct cfs_bucket_usage {
+	uint64_t requests[CFS_BUCKET_VERBS], bytes_sent, bytes_received;
+};
+
 struct cfs_bucket_stat {
 	uint64_t requests[CFS_BUCKET_VERBS]; /* attempts */
 	uint64_t failures; /* attempts that failed, except with -ENOENT, -EEXIST or -ERANGE */
+	uint64_t throttled; /* those of them that were told to slow down */
 	uint64_t bytes_sent, bytes_received; /* of objects */
+	struct cfs_bucket_usage purposes[CFS_BUCKET_PURPOSES]; /* the parts of these totals */
 	bool versioned; /* at the last PUT: the bucket keeps what is deleted */
 	const char *credentials; /* their source, for messages; owned by the bucket */
 	char warning[256]; /* about the credentials, or empty */

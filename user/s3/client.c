@@ -2,7 +2,7 @@
 /*
  * client.c - see client.h. Queues requests, bounds their connections and retries them.
  *
- * A request becomes a job, which is hashed, waits for a connection, runs, and after a transient
+ * A request becomes a job, which is hashed, waits for its turn (queue.h, pace.h), runs, and after a transient
  * failure backs off and waits again. Other threads only post mail and access the atomic fields.
  */
 #include "s3/client.h"
@@ -24,6 +24,8 @@
 #include "s3/failure.h"
 #include "s3/multi.h"
 #include "s3/names.h"
+#include "s3/pace.h"
+#include "s3/queue.h"
 #include "s3/singles.h"
 #include "s3/transfer.h"
 
@@ -35,13 +37,18 @@
 #define HASH_INLINE_BYTES (64 * CFS_KIB) /* larger bodies are hashed off the reactor */
 #define HASH_JOBS 2u /* the reactor's helper threads */
 #define NO_BATCH_NS (600 * CFS_NSEC_PER_SEC)
-#define READ_ATTEMPTS_MIN 3u
+#define ATTEMPTS_MIN 3u
+#define THROTTLED_NS (60 * CFS_NSEC_PER_SEC) /* of nothing but SlowDown, which is then a failure */
+#define THROTTLED_BACKOFF_NS (400 * CFS_NSEC_PER_MSEC) /* at most: the shared rate does the rest */
+#define THROTTLED_VOTES 3u /* SlowDowns of one job that lower the rate; more may concern its key */
 #define URGENT_EXTRA_NS (25 * CFS_NSEC_PER_SEC) /* after the retry period, for those attempts */
 #define STALL_BYTES_PER_S (16 * CFS_KIB) /* less counts as a stall */
 #define STALL_S 2u /* of an urgent read, before it starts again; doubles */
 #define STALLS_MAX 2u /* after that, the configured timeout applies */
 
-enum lane { LANE_URGENT, LANE_BULK, LANES };
+struct usage {
+	_Atomic uint64_t requests[CFS_BUCKET_VERBS], bytes_sent, bytes_received;
+};
 
 struct client {
 	struct cfs_bucket bucket;
@@ -59,28 +66,34 @@ struct client {
 	struct cfs_clock *clock;
 	struct cfs_s3_multi multi;
 
-	struct cfs_list unhashed, waiting[LANES], running, backing_off;
-	unsigned n_jobs, n_hashing, n_running[LANES];
+	struct cfs_list unhashed, running, backing_off;
+	struct cfs_s3_queue queue;
+	struct cfs_s3_pace pace;
+	struct cfs_timer pace_timer;
+	unsigned n_jobs, n_hashing;
+	uint64_t throttled_ns[CFS_BUCKET_VERBS]; /* the first SlowDown after the last success, or 0 */
 	struct cfs_mail shutdown_mail, close_mail;
 	bool closing;
 	uint64_t no_batch_until_ns; /* the store has refused DeleteObjects */
 	enum cfs_s3_checksum checksum; /* of the last PUT that succeeded */
 
 	atomic_bool shut_down, versioned;
-	_Atomic uint64_t requests[CFS_BUCKET_VERBS], failures, bytes_sent, bytes_received;
+	_Atomic uint64_t failures, throttled;
+	struct usage purposes[CFS_BUCKET_PURPOSES];
 };
 
 struct job {
 	struct cfs_list link;
 	struct client *client;
 	struct cfs_s3_transfer transfer;
-	enum lane lane;
+	struct cfs_s3_line *line;
 	uint64_t generation; /* of the keys in the last attempt */
 	unsigned denials;
 	uint64_t ticket, ticket_deadline_ns; /* of the refresh that it waits for */
-	uint64_t deadline_ns, backoff_ns;
+	uint64_t queued_ns, started_ns, throttled_ns, deadline_ns, backoff_ns;
 	struct cfs_timer timer, stall_timer;
-	unsigned n_failures, n_stalls;
+	unsigned n_failures, n_throttled, n_stalls;
+	unsigned keys_left; /* of a batch, when the attempt began */
 	uint64_t received; /* by the attempt, when stall_timer was set */
 };
 
@@ -139,7 +152,18 @@ static uint64_t update_keys(struct client *c)
 	return c->generation;
 }
 
-/* A write must not outlast its retry period: the caller may lose its right to the prefix. */
+/* It must not outlast its retry period: the caller may lose its right to the prefix. */
+static bool is_fenced_write(const struct cfs_bucket_req *req)
+{
+	return req->verb == CFS_BUCKET_DELETE ||
+	       (req->verb == CFS_BUCKET_PUT && req->purpose == CFS_BUCKET_FOR_CONTROL);
+}
+
+static bool may_wait(const struct cfs_bucket_req *req)
+{
+	return req->retry_ms && !is_fenced_write(req);
+}
+
 static bool is_repeatable_read(const struct cfs_bucket_req *req)
 {
 	return req->retry_ms && (req->verb == CFS_BUCKET_GET || req->verb == CFS_BUCKET_LIST);
@@ -149,7 +173,7 @@ static void watch_for_stall(struct client *c, struct job *job)
 {
 	const uint64_t stall_s = STALL_S << job->n_stalls;
 
-	if (job->lane != LANE_URGENT || !is_repeatable_read(job->transfer.req) ||
+	if (!job->line->urgent || !is_repeatable_read(job->transfer.req) ||
 	    job->n_stalls == STALLS_MAX || stall_s >= c->options.timeout_s)
 		return;
 	job->received = job->transfer.attempt.received;
@@ -168,11 +192,16 @@ static void start_attempt(struct client *c, struct job *job)
 		on_denied(c, job);
 		return;
 	}
-	c->requests[t->req->verb]++;
+	job->started_ns = cfs_clock_boot_ns(c->clock);
+	job->keys_left = t->batch ? t->batch->left : 0;
+	if (may_wait(t->req) && c->pace.success_ns > job->queued_ns)
+		job->deadline_ns += c->pace.success_ns - job->queued_ns;
+	c->purposes[t->req->purpose].requests[t->req->verb]++;
 	if (cfs_s3_transfer_start(t, &c->keys)) {
 		curl_easy_setopt(t->attempt.easy, CURLOPT_PRIVATE, job);
 		if (!curl_multi_add_handle(c->multi.curl, t->attempt.easy)) {
-			c->n_running[job->lane]++;
+			cfs_s3_queue_started(&c->queue, job->line);
+			cfs_s3_pace_started(&c->pace, job->started_ns);
 			cfs_list_add_tail(&c->running, &job->link);
 			watch_for_stall(c, job);
 			return;
@@ -181,16 +210,6 @@ static void start_attempt(struct client *c, struct job *job)
 	}
 	c->failures++;
 	complete(job);
-}
-
-/* A quarter of the connections is reserved for urgent requests, and one for the others. */
-static bool has_connection(const struct client *c, enum lane lane)
-{
-	const unsigned total = c->options.connections;
-	const unsigned reserved = lane == LANE_BULK ? (total + 3) / 4 : 1;
-
-	return c->n_running[LANE_URGENT] + c->n_running[LANE_BULK] < total &&
-	       c->n_running[lane] < total - reserved;
 }
 
 static void hash_body(void *arg)
@@ -228,6 +247,16 @@ static bool prepare_batch(struct job *job)
 	return t->digest.sha256[0];
 }
 
+/* A job that has had an attempt has already waited for its turn. */
+static void join_line(struct job *job)
+{
+	job->queued_ns = cfs_clock_boot_ns(job->client->clock);
+	if (job->started_ns)
+		cfs_list_add_head(&job->line->waiting, &job->link);
+	else
+		cfs_list_add_tail(&job->line->waiting, &job->link);
+}
+
 static void enqueue(struct job *job)
 {
 	if (job->client->shut_down) {
@@ -238,7 +267,7 @@ static void enqueue(struct job *job)
 		cfs_s3_fail(job->transfer.req, -EIO, "cannot compute the body's checksum");
 		complete(job);
 	} else {
-		cfs_list_add_tail(&job->client->waiting[job->lane], &job->link);
+		join_line(job);
 	}
 }
 
@@ -263,6 +292,8 @@ static void on_hashed(void *arg);
 
 static void dispatch(struct client *c)
 {
+	struct cfs_s3_line *line;
+
 	if (c->shut_down)
 		return;
 	while (c->n_hashing < HASH_JOBS && !cfs_list_empty(&c->unhashed)) {
@@ -273,9 +304,21 @@ static void dispatch(struct client *c)
 		else
 			c->n_hashing++;
 	}
-	for (enum lane lane = 0; lane < LANES; lane++)
-		while (has_connection(c, lane) && !cfs_list_empty(&c->waiting[lane]))
-			start_attempt(c, take_first(&c->waiting[lane]));
+	while ((line = cfs_s3_queue_next(&c->queue))) {
+		const uint64_t now_ns = cfs_clock_boot_ns(c->clock);
+		const uint64_t next_ns = cfs_s3_pace_next_ns(&c->pace, now_ns);
+
+		if (next_ns > now_ns) {
+			cfs_timer_set(c->clock, &c->pace_timer, next_ns);
+			break;
+		}
+		start_attempt(c, take_first(&line->waiting));
+	}
+}
+
+static void on_paced(struct cfs_timer *timer)
+{
+	dispatch(cfs_container_of(timer, struct client, pace_timer));
 }
 
 static void on_hashed(void *arg)
@@ -301,24 +344,59 @@ static void on_backoff_end(struct cfs_timer *timer)
 /* An urgent read that timed out has already been repeated after its stalls. */
 static bool outlasts_deadline(const struct job *job, CURLcode result, uint64_t now_ns)
 {
-	return is_repeatable_read(job->transfer.req) && job->n_failures < READ_ATTEMPTS_MIN &&
-	       (job->lane == LANE_BULK || (result != CURLE_OPERATION_TIMEDOUT &&
-					   now_ns < job->deadline_ns + URGENT_EXTRA_NS));
+	const struct cfs_bucket_req *req = job->transfer.req;
+
+	if (!may_wait(req) || job->n_failures >= ATTEMPTS_MIN)
+		return false;
+	if (req->verb == CFS_BUCKET_PUT)
+		return job->client->pace.success_ns > job->started_ns;
+	return !job->line->urgent ||
+	       (result != CURLE_OPERATION_TIMEDOUT && now_ns < job->deadline_ns + URGENT_EXTRA_NS);
 }
 
-static void retry_or_complete(struct client *c, struct job *job, CURLcode result)
+static void back_off(struct client *c, struct job *job)
 {
 	const uint64_t now_ns = cfs_clock_boot_ns(c->clock), half_ns = job->backoff_ns / 2;
 	const uint64_t retry_ns = now_ns + half_ns + c->clock->ops->random(c->clock) % half_ns;
 
-	job->n_failures++;
-	if (now_ns >= job->deadline_ns && !outlasts_deadline(job, result, now_ns)) {
-		complete(job);
-		return;
-	}
 	job->backoff_ns = cfs_min(2 * job->backoff_ns, BACKOFF_MAX_NS);
 	cfs_list_add_tail(&c->backing_off, &job->link);
 	cfs_timer_set(c->clock, &job->timer, cfs_min(retry_ns, job->deadline_ns));
+}
+
+static void retry_or_complete(struct client *c, struct job *job, CURLcode result)
+{
+	const uint64_t now_ns = cfs_clock_boot_ns(c->clock);
+
+	job->n_failures++;
+	if (now_ns < job->deadline_ns || outlasts_deadline(job, result, now_ns))
+		back_off(c, job);
+	else
+		complete(job);
+}
+
+/* Not a failure, as long as the store has accepted some request within the retry period. */
+static void on_throttled(struct client *c, struct job *job)
+{
+	struct cfs_bucket_req *req = job->transfer.req;
+	const uint64_t now_ns = cfs_clock_boot_ns(c->clock);
+	const uint64_t until_ns = c->pace.success_ns + req->retry_ms * CFS_NSEC_PER_MSEC;
+	const bool progress = c->pace.success_ns && now_ns < until_ns;
+
+	if (job->n_throttled++ < THROTTLED_VOTES)
+		cfs_s3_pace_throttled(&c->pace, job->started_ns, now_ns);
+	job->throttled_ns = job->throttled_ns ?: now_ns;
+	c->throttled_ns[req->verb] = c->throttled_ns[req->verb] ?: now_ns;
+	if (progress)
+		job->backoff_ns = cfs_min(job->backoff_ns, THROTTLED_BACKOFF_NS);
+	if (progress && may_wait(req) && now_ns - job->throttled_ns < THROTTLED_NS) {
+		job->deadline_ns = cfs_max(job->deadline_ns, until_ns);
+		back_off(c, job);
+		return;
+	}
+	req->deferred = progress && is_fenced_write(req) &&
+			now_ns - c->throttled_ns[req->verb] < THROTTLED_NS;
+	retry_or_complete(c, job, CURLE_OK);
 }
 
 /* Retries a denied request if the keys have changed, or if their source may recover. */
@@ -377,14 +455,24 @@ static void on_denied(struct client *c, struct job *job)
 	cfs_timer_set(c->clock, &job->timer, now_ns);
 }
 
-static void count_attempt(struct client *c, const struct cfs_bucket_req *req)
+static void count_attempt(struct client *c, const struct job *job, enum cfs_s3_verdict verdict)
 {
-	if (req->rc && req->rc != -ENOENT && req->rc != -EEXIST && req->rc != -ERANGE)
-		c->failures++;
+	const struct cfs_s3_transfer *t = &job->transfer;
+	const struct cfs_bucket_req *req = t->req;
+	const bool failed =
+		req->rc && req->rc != -ENOENT && req->rc != -EEXIST && req->rc != -ERANGE;
+	const uint64_t now_ns = cfs_clock_boot_ns(c->clock);
+
+	c->failures += failed;
+	if (!failed || (t->batch && t->batch->left < job->keys_left)) {
+		cfs_s3_pace_accepted(&c->pace, now_ns);
+		c->throttled_ns[req->verb] = 0;
+	}
+	c->throttled += verdict == CFS_S3_THROTTLED;
 	if (!req->rc)
-		c->bytes_sent += cfs_s3_body_size(req);
+		c->purposes[req->purpose].bytes_sent += cfs_s3_body_size(req);
 	if (!req->rc && req->verb == CFS_BUCKET_GET)
-		c->bytes_received += req->get.got;
+		c->purposes[req->purpose].bytes_received += req->get.got;
 }
 
 static void stop_attempt(struct client *c, struct job *job)
@@ -393,7 +481,7 @@ static void stop_attempt(struct client *c, struct job *job)
 	curl_multi_remove_handle(c->multi.curl, job->transfer.attempt.easy);
 	cfs_s3_transfer_stop(&job->transfer);
 	cfs_list_del(&job->link);
-	c->n_running[job->lane]--;
+	cfs_s3_queue_stopped(&c->queue, job->line);
 }
 
 static void on_stall_check(struct cfs_timer *timer)
@@ -409,7 +497,7 @@ static void on_stall_check(struct cfs_timer *timer)
 	stop_attempt(c, job);
 	job->n_stalls++;
 	job->transfer.new_connection = true;
-	cfs_list_add_head(&c->waiting[job->lane], &job->link);
+	join_line(job);
 	dispatch(c);
 }
 
@@ -438,7 +526,7 @@ static void on_finished(CURL *easy, CURLcode result)
 	job = (struct job *)private;
 	c = job->client;
 	verdict = cfs_s3_transfer_judge(&job->transfer, result);
-	count_attempt(c, job->transfer.req);
+	count_attempt(c, job, verdict);
 	learn_from_put(c, &job->transfer);
 	stop_attempt(c, job);
 	if (verdict == CFS_S3_NO_BATCH)
@@ -451,6 +539,8 @@ static void on_finished(CURL *easy, CURLcode result)
 		try_next_checksum(job);
 	else if (verdict == CFS_S3_TRANSIENT)
 		retry_or_complete(c, job, result);
+	else if (verdict == CFS_S3_THROTTLED)
+		on_throttled(c, job);
 	else
 		complete(job);
 	dispatch(c);
@@ -464,6 +554,8 @@ static bool is_key_start(const char *text)
 /* Keys may come from a damaged bucket or disk, and an empty one would address the bucket itself. */
 static bool request_valid(const struct cfs_bucket_req *req)
 {
+	if (req->purpose >= CFS_BUCKET_PURPOSES)
+		return false;
 	if (req->verb == CFS_BUCKET_LIST)
 		return is_key_start(req->key) && is_key_start(req->list.after) && req->list.max &&
 		       req->list.max <= CFS_BUCKET_LIST_MAX;
@@ -491,7 +583,7 @@ static void on_submitted(struct cfs_mail *mail)
 		.link = CFS_LIST_INIT(job->link),
 		.client = c,
 		.transfer = { .options = &c->options, .req = req, .digest.kind = c->checksum },
-		.lane = req->urgent ? LANE_URGENT : LANE_BULK,
+		.line = cfs_s3_queue_line(&c->queue, req->purpose, req->urgent),
 		.deadline_ns = cfs_clock_boot_ns(c->clock) + req->retry_ms * CFS_NSEC_PER_MSEC,
 		.backoff_ns = BACKOFF_MIN_NS,
 		.timer.fn = on_backoff_end,
@@ -509,24 +601,30 @@ static void on_submitted(struct cfs_mail *mail)
 	dispatch(c);
 }
 
+static void cancel_all(struct client *c, struct cfs_list *jobs)
+{
+	struct cfs_list *link, *next;
+
+	cfs_list_for_each_safe(link, next, jobs) {
+		struct job *job = cfs_list_entry(link, struct job, link);
+
+		if (jobs == &c->running)
+			stop_attempt(c, job);
+		cancel(job);
+	}
+}
+
 /* Jobs that are being hashed are cancelled when their helper thread has let go of the body. */
 static void on_shutdown(struct cfs_mail *mail)
 {
 	struct client *c = cfs_container_of(mail, struct client, shutdown_mail);
-	struct cfs_list *const lists[] = { &c->running, &c->unhashed, &c->waiting[LANE_URGENT],
-					   &c->waiting[LANE_BULK], &c->backing_off };
 
-	for (size_t i = 0; i < CFS_ARRAY_SIZE(lists); i++) {
-		struct cfs_list *link, *next;
-
-		cfs_list_for_each_safe(link, next, lists[i]) {
-			struct job *job = cfs_list_entry(link, struct job, link);
-
-			if (lists[i] == &c->running)
-				stop_attempt(c, job);
-			cancel(job);
-		}
-	}
+	cfs_timer_cancel(c->clock, &c->pace_timer);
+	cancel_all(c, &c->running);
+	cancel_all(c, &c->unhashed);
+	cancel_all(c, &c->backing_off);
+	for (unsigned i = 0; i < CFS_S3_LINES; i++)
+		cancel_all(c, &c->queue.lines[i].waiting);
 }
 
 static void on_close(struct cfs_mail *mail)
@@ -553,11 +651,21 @@ static void client_stat(const struct cfs_bucket *bucket, struct cfs_bucket_stat 
 {
 	const struct client *c = client_of(bucket);
 
-	for (enum cfs_bucket_verb verb = 0; verb < CFS_BUCKET_VERBS; verb++)
-		ret_stat->requests[verb] = c->requests[verb];
+	*ret_stat = (struct cfs_bucket_stat){ .throttled = c->throttled };
 	ret_stat->failures = c->failures;
-	ret_stat->bytes_sent = c->bytes_sent;
-	ret_stat->bytes_received = c->bytes_received;
+	for (enum cfs_bucket_purpose purpose = 0; purpose < CFS_BUCKET_PURPOSES; purpose++) {
+		const struct usage *from = &c->purposes[purpose];
+		struct cfs_bucket_usage *to = &ret_stat->purposes[purpose];
+
+		for (enum cfs_bucket_verb verb = 0; verb < CFS_BUCKET_VERBS; verb++) {
+			to->requests[verb] = from->requests[verb];
+			ret_stat->requests[verb] += to->requests[verb];
+		}
+		to->bytes_sent = from->bytes_sent;
+		to->bytes_received = from->bytes_received;
+		ret_stat->bytes_sent += to->bytes_sent;
+		ret_stat->bytes_received += to->bytes_received;
+	}
 	ret_stat->credentials = cfs_s3_credentials_source(c->credentials);
 	cfs_s3_credentials_warning(c->credentials, ret_stat->warning, sizeof(ret_stat->warning));
 	ret_stat->versioned = c->versioned;
@@ -666,11 +774,10 @@ int cfs_s3_client_open(const struct cfs_s3_options *options, struct cfs_bucket *
 	c->options = *options;
 	c->shutdown_mail.fn = on_shutdown;
 	c->close_mail.fn = on_close;
+	c->pace_timer.fn = on_paced;
 	pthread_mutex_init(&c->lock, NULL);
 	pthread_cond_init(&c->started, NULL);
 	cfs_list_init(&c->unhashed);
-	cfs_list_init(&c->waiting[LANE_URGENT]);
-	cfs_list_init(&c->waiting[LANE_BULK]);
 	cfs_list_init(&c->running);
 	cfs_list_init(&c->backing_off);
 
@@ -678,6 +785,7 @@ int cfs_s3_client_open(const struct cfs_s3_options *options, struct cfs_bucket *
 	rc = rc ?: check_ca_file(c->options.ca_file, err, errlen);
 	rc = rc ?: cfs_s3_credentials_open(&c->options, &c->credentials, err, errlen);
 	if (!rc) {
+		cfs_s3_queue_init(&c->queue, c->options.connections);
 		rc = start_reactor(c);
 		if (rc)
 			snprintf(err, errlen, "cannot start the S3 client's io_uring reactor: %s",

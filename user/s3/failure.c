@@ -18,6 +18,7 @@ void cfs_s3_fail(struct cfs_bucket_req *req, int rc, const char *format, ...)
 
 	req->rc = rc;
 	req->space = CFS_BUCKET_SPACE_UNKNOWN;
+	req->deferred = false;
 	va_start(args, format);
 	vsnprintf(req->why, sizeof(req->why), format, args);
 	va_end(args);

@@ -64,6 +64,8 @@ static const char *set_bucket(struct cfs_s3_options *o, const char *value)
 	if (len < 3 || !cfs_s3_name_valid(value, sizeof(o->bucket), "-._") ||
 	    strchr("-._", value[0]) || strchr("-._", value[len - 1]) || strstr(value, ".."))
 		return "must be 3 to 63 letters, digits and \"-._\", with a letter or digit at each end";
+	if (len > strlen("--x-s3") && !strcmp(value + len - strlen("--x-s3"), "--x-s3"))
+		return "must be a general purpose bucket: directory buckets do not list keys in order";
 	memcpy(o->bucket, value, len + 1);
 	return NULL;
 }

@@ -111,7 +111,7 @@ static const char *add_entry(struct listing *l)
 	if (!cfs_s3_key_valid(key, CFS_BUCKET_KEY_MAX))
 		return NULL;
 	if (strcmp(key, req->list.count ? next[-1].key : req->list.after) <= 0)
-		return "keys out of order";
+		return "keys out of order; directory buckets are not supported";
 	if (req->list.count == req->list.max) {
 		req->list.more = true;
 		return NULL;

@@ -58,8 +58,10 @@ static void on_deleted(struct cfs_bucket_req *req)
 	struct singles *s = lane->singles;
 
 	s->running--;
-	if (req->rc && !s->batch->req->rc)
+	if (req->rc && (!s->batch->req->rc || s->batch->req->deferred)) {
 		cfs_s3_fail(s->batch->req, req->rc, "%s", req->why);
+		s->batch->req->deferred = req->deferred;
+	}
 	start_next(s, lane);
 	end_if_idle(s);
 }

@@ -426,7 +426,7 @@ static enum cfs_s3_verdict judge_failure(struct cfs_s3_transfer *t, struct cfs_s
 	if (text && cfs_s3_name_valid(text, sizeof(f->error.region), "-._"))
 		snprintf(f->error.region, sizeof(f->error.region), "%s", text);
 	if (cfs_s3_explain_failure(f, t->options, t->req))
-		return CFS_S3_TRANSIENT;
+		return f->status == 429 || f->status == 503 ? CFS_S3_THROTTLED : CFS_S3_TRANSIENT;
 	if (t->batch && t->req->rc != -EACCES && t->req->rc != -ENXIO)
 		return CFS_S3_NO_BATCH;
 	return t->req->verb == CFS_BUCKET_PUT && cfs_s3_may_need_checksum(f, t->digest.kind) ?

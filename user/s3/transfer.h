@@ -13,6 +13,7 @@
 enum cfs_s3_verdict {
 	CFS_S3_FINAL, /* req->rc is the result */
 	CFS_S3_TRANSIENT, /* req->rc is a failure that may pass */
+	CFS_S3_THROTTLED, /* the same, and the store asks for fewer requests */
 	CFS_S3_NEXT_CHECKSUM, /* the store may accept the PUT with the next kind of checksum */
 	CFS_S3_NO_BATCH, /* the store may accept the keys of a DELETE one by one */
 	CFS_S3_NEXT_PAGE, /* a listing had no usable key yet: start again */

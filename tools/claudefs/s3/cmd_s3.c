@@ -7,6 +7,7 @@
 #include "tools/claudefs/cmd.h"
 #include "tools/claudefs/health_print.h"
 #include "s3/status.h"
+#include "s3_traffic.h"
 
 #include <getopt.h>
 #include <inttypes.h>
@@ -25,7 +26,7 @@ static int usage(int code)
 	      "       claudefs s3 where|evict|pin|unpin [OPTION]... PATH...\n"
 	      "       claudefs s3 take-over [--force] [OPTION]... [HOST[:PORT]|MOUNT]\n"
 	      "       claudefs s3 restore --config FILE [OPTION]...\n"
-	      "  status   backlog, blobs, errors and the age of the recovery point\n"
+	      "  status   backlog, blobs, errors, requests by purpose, and the recovery point\n"
 	      "  flush    upload all data; in cache mode, also make a recovery point\n"
 	      "  where    how much of these files and trees is on flash, and in S3\n"
 	      "  evict    move them off flash, except for what is pinned\n"
@@ -60,8 +61,7 @@ static void print_audit(const json_t *audit)
 static void print_status(const json_t *status)
 {
 	const json_t *blobs = json_object_get(status, "blobs");
-	const json_t *activity = json_object_get(status, "activity");
-	const json_t *requests = json_object_get(activity, "requests");
+	const json_t *traffic = json_object_get(status, "traffic");
 	char text[128];
 
 	health_print_line("mode      ", json_object_get(status, "mode"));
@@ -81,11 +81,7 @@ static void print_status(const json_t *status)
 		 s3_number(blobs, "damaged"));
 	print_bytes("bucket", blobs, "bytes", text);
 	print_audit(json_object_get(status, "audit"));
-	printf("requests  %" PRIu64 " PUT, %" PRIu64 " GET, %" PRIu64 " DELETE, %" PRIu64
-	       " LIST; %" PRIu64 " failed\n",
-	       s3_number(requests, "put"), s3_number(requests, "get"),
-	       s3_number(requests, "delete"), s3_number(requests, "list"),
-	       s3_number(activity, "failed_requests"));
+	s3_traffic_print(json_is_object(traffic) ? traffic : json_object_get(status, "activity"));
 	health_print_recovery_point("restore   ", status);
 }
 
@@ -117,6 +113,7 @@ static int show_status(const struct s3_cluster *cluster, bool json)
 		cfs_tier_json_merge(status, part);
 		json_decref(part);
 	}
+	json_object_set_new(status, "traffic", s3_traffic_gather(cluster->server) ?: json_null());
 	if (json) {
 		json_object_set_new(status, "schema", json_integer(1));
 		json_dumpf(status, stdout, JSON_INDENT(1));

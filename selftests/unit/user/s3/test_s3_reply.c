@@ -12,6 +12,7 @@
 #include "base/base.h"
 #include "s3/failure.h"
 
+#define UNORDERED "keys out of order; directory buckets are not supported"
 #define ENTRY(key, size) "<Contents><Key>" key "</Key><Size>" size "</Size></Contents>"
 #define PAGE(truncated, content)                                                              \
 	"<?xml version=\"1.0\"?>\n<ListBucketResult xmlns=\"urn:s3\"><IsTruncated>" truncated \
@@ -79,8 +80,8 @@ static void test_damaged_listings(void **state)
 	lists("<!DOCTYPE a [<!ENTITY b \"c\">]><ListBucketResult/>", "document type declaration");
 	lists(PAGE("maybe", ""), "no IsTruncated element");
 	lists(PAGE("true", ""), "no continuation token");
-	lists(PAGE("false", ENTRY("p/b1", "1")), "keys out of order");
-	lists(PAGE("false", ENTRY("p/b3", "1") ENTRY("p/b2", "1")), "keys out of order");
+	lists(PAGE("false", ENTRY("p/b1", "1")), UNORDERED);
+	lists(PAGE("false", ENTRY("p/b3", "1") ENTRY("p/b2", "1")), UNORDERED);
 	lists(PAGE("false", ENTRY("q/b2", "1")), "key outside the requested prefix");
 	lists(PAGE("false", ENTRY("p/c", "1")), "key outside the requested prefix");
 	lists(PAGE("false", ENTRY("p/b2", "-1")), "entry without key or size");
