@@ -39,6 +39,8 @@ for mode in tiered cache; do
 	is $failed 0 "$mode: more than the flash capacity is written"
 	below_high_watermark() { [ "$(cluster_status 's["space"]["free_bytes"] * 5 >= s["space"]["total_bytes"]')" = True ]; }
 	try "$mode: flash use falls below the high watermark" wait_for 60 below_high_watermark
+	fails "$mode: a pin that cannot fit is refused" "can still be pinned" timeout "$(slow 30)" claudefs s3 pin a
+	is "$(tier_value 's["pinned_bytes"]')" 0 "$mode: and changes nothing"
 	tier_remount a
 	for i in {1..24}; do tier_verify "a/$mode$i" 32 || failed=$((failed + 1)); done
 	is $failed 0 "$mode: a scan reads it all back"

@@ -6,6 +6,7 @@
 #include <claudefs/wire_volume.h>
 
 #include "rpc/codec.h"
+#include "server/s3/promote.h"
 
 #include <jansson.h>
 
@@ -19,6 +20,7 @@ struct survey {
 	unsigned extents_left, n_demoted, n_ranges, n_uploaded;
 	uint64_t bytes[CFS_RESIDENCES], pinned_bytes, pending_bytes, pending;
 	uint64_t damaged_bytes, unverified_bytes;
+	uint64_t unpinned_bytes[CFS_POOLS];
 	struct uploaded {
 		struct cfs_tier_object object;
 		uint32_t len;
@@ -42,10 +44,13 @@ static bool survey_extent(struct survey *s, struct cfs_meta *meta, const struct 
 {
 	const struct cfs_tier_object *o = &e->object;
 	const bool repin = sets_pin && e->pinned != (s->action == CFS_S3_PIN);
+	const enum cfs_pool_id pool = cfs_pg_pool(cfs_oid_pg(&o->oid));
 	bool pending = repin, leaves = false;
 
 	s->bytes[o->residence == CFS_UNTRACKED ? CFS_LOCAL : o->residence] += e->len;
 	s->pinned_bytes += o->pins ? e->len : 0;
+	if (!o->pins && pool < CFS_POOLS)
+		s->unpinned_bytes[pool] += e->len;
 	if (s->action == CFS_S3_PIN)
 		pending |= cfs_is_evicted(o->residence) && !is_damaged(meta, o);
 	if (s->action == CFS_S3_EVICT && !o->pins && !cfs_is_evicted(o->residence)) {
@@ -144,6 +149,31 @@ static void start_work(struct cfs_s3_tier *t, const struct survey *s)
 		cfs_shard_delete_soon(t->shard);
 }
 
+/* In the unit of cfs_tier_space(), which is a replicated byte. */
+static uint64_t flash_for_pin(const struct cfs_s3_tier *t, const struct survey *s)
+{
+	const struct cfs_map *map = cfs_reactor_map(t->p.reactor);
+	uint64_t bytes = s->unpinned_bytes[CFS_POOL_REPLICATED];
+
+	for (enum cfs_pool_id pool = CFS_POOL_REPLICATED + 1; map && pool < CFS_POOLS; pool++) {
+		const struct cfs_code code = cfs_pool_code(pool);
+
+		bytes += s->unpinned_bytes[pool] * (code.data + code.parity) / code.data /
+			 cfs_map_replicas(map);
+	}
+	return bytes;
+}
+
+static void describe_pin(const struct cfs_s3_tier *t, const struct survey *s, json_t *reply)
+{
+	const uint64_t limit = cfs_promote_limit(t);
+	const uint64_t left = limit - cfs_min(limit, tier_state(t)->pinned.bytes);
+
+	json_object_set_new(reply, "pin_needs_bytes",
+			    json_integer((json_int_t)flash_for_pin(t, s)));
+	json_object_set_new(reply, "pinnable_bytes", json_integer((json_int_t)left));
+}
+
 static uint32_t on_files(struct cfs_s3_tier *t, const struct cfs_s3_req *req, const uint8_t *inodes,
 			 uint32_t count, json_t **ret_reply)
 {
@@ -174,6 +204,7 @@ static uint32_t on_files(struct cfs_s3_tier *t, const struct cfs_s3_req *req, co
 			"pinned_bytes", (json_int_t)s->pinned_bytes, "damaged_bytes",
 			(json_int_t)s->damaged_bytes, "unverified_bytes",
 			(json_int_t)s->unverified_bytes);
+		describe_pin(t, s, *ret_reply);
 	}
 	free(s);
 	return status;

@@ -202,12 +202,15 @@ static struct lane *free_lane(struct promoter *p)
 }
 
 /* It may pass the high watermark, so that eviction starts, but leaves room for writers. */
+uint64_t cfs_promote_limit(const struct cfs_s3_tier *t)
+{
+	return cfs_tier_space(t).total / 200 *
+	       (100 + cfs_max(t->p.policy.high_percent, (uint64_t)80));
+}
+
 static bool has_room(const struct cfs_s3_tier *t)
 {
-	const struct tier_space space = cfs_tier_space(t);
-
-	return space.used < space.total / 200 *
-				    (100 + cfs_max(t->p.policy.high_percent, (uint64_t)80)) &&
+	return cfs_tier_space(t).used < cfs_promote_limit(t) &&
 	       !tier_within(t, t->term.starved_ns, TIER_SECOND);
 }
 

@@ -7,5 +7,7 @@
 
 /* The object is being read again. Up to 8,192 such findings wait for the log; others are dropped. */
 void cfs_promote_want(struct cfs_s3_tier *t, const struct cfs_tier_object *object);
+/* The use of flash at which promotion pauses. */
+uint64_t cfs_promote_limit(const struct cfs_s3_tier *t);
 
 #endif

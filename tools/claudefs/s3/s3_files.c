@@ -26,15 +26,17 @@ enum figure {
 	UNVERIFIED,
 	PENDING_BYTES,
 	PENDING,
+	PIN_NEEDS,
 	FIGURES
 };
 static const char *const keys[FIGURES] = { "flash_only_bytes", "cached_bytes",	"evicted_bytes",
 					   "pinned_bytes",     "damaged_bytes", "unverified_bytes",
-					   "pending_bytes",    "pending" };
+					   "pending_bytes",    "pending",	"pin_needs_bytes" };
 
 struct pass {
 	const struct s3_cluster *cluster;
 	uint64_t files, figures[FIGURES];
+	uint64_t pinnable_bytes; /* of the last reply */
 	bool one_shard; /* volumes on other shards are skipped */
 	uint32_t count;
 	struct {
@@ -54,6 +56,7 @@ static int send_inodes(struct pass *p)
 			return CMD_FAIL;
 		for (enum figure f = 0; f < FIGURES; f++)
 			p->figures[f] += s3_number(reply, keys[f]);
+		p->pinnable_bytes = s3_number(reply, "pinnable_bytes");
 		done = (uint32_t)cfs_min(s3_number(reply, "inodes"), (uint64_t)p->count);
 		p->req.head.off = cfs_cpu_to_le64(s3_number(reply, "off"));
 		p->count -= done;
@@ -197,6 +200,19 @@ bool s3_evicted_bytes(const char *path, uint64_t *ret_bytes)
 	return true;
 }
 
+static int refuse_if_too_large(const struct s3_cluster *cluster, char *const *paths)
+{
+	struct pass pass = { .cluster = cluster, .req.head.action = cfs_cpu_to_le32(CFS_S3_WHERE) };
+	const int rc = run_pass(&pass, paths);
+	char needed[32], left[32];
+
+	if (rc || !pass.figures[EVICTED] || pass.figures[PIN_NEEDS] <= pass.pinnable_bytes)
+		return rc;
+	return cmd_fail(CMD_FAIL, "s3", "that needs %s of flash, but only %s can still be pinned",
+			cmd_human(pass.figures[PIN_NEEDS], needed, sizeof(needed)),
+			cmd_human(pass.pinnable_bytes, left, sizeof(left)));
+}
+
 int s3_files(enum cfs_s3_action action, char *const *paths, bool json)
 {
 	struct s3_progress progress = { 0 };
@@ -208,6 +224,8 @@ int s3_files(enum cfs_s3_action action, char *const *paths, bool json)
 		rc = cmd_fail(CMD_FAIL, "s3", "%s: %s", paths[0], strerror(ENOENT));
 	if (!rc)
 		rc = s3_sync(&cluster);
+	if (!rc && action == CFS_S3_PIN)
+		rc = refuse_if_too_large(&cluster, paths);
 	while (!rc) {
 		const uint64_t start_ns = cfs_boot_ns();
 
