@@ -12,7 +12,7 @@
 #define STREAM_SLACK (16 * CFS_MIB) /* the kernel's read-ahead arrives in any order */
 #define STREAM_MIN (256 * CFS_KIB)
 #define STREAM_ACTIVE_NS (2 * CFS_NSEC_PER_SEC)
-#define STREAM_LIFE_NS (16 * CFS_NSEC_PER_SEC)
+#define STREAM_LIFE_NS (60 * CFS_NSEC_PER_SEC) /* under load, a read waits long on its way here */
 #define WINDOW_MIN (8 * CFS_MIB)
 #define WINDOW_GROWTH 8u /* times what the stream has read */
 #define PAGE_SETS 16384u
@@ -21,7 +21,8 @@
 
 struct stream {
 	uint64_t ino, start, end, bytes; /* it has read `bytes` of [start, end) */
-	uint64_t ahead, used_ns, advanced_ns;
+	uint64_t ahead, used_ns;
+	uint64_t fresh_ns; /* of its last read that was no repeat */
 	bool hot; /* it is a second pass */
 };
 
@@ -60,6 +61,11 @@ static bool is_sequential(const struct stream *s)
 	return s->bytes >= STREAM_MIN && s->bytes >= (s->end - s->start) / 2;
 }
 
+static struct stream stream_from(const struct cfs_access *a)
+{
+	return (struct stream){ .ino = a->ino, .start = a->file_off, .end = a->file_off };
+}
+
 static struct stream *stream_of(struct cfs_pattern *p, const struct cfs_access *a)
 {
 	struct stream *oldest = p->streams;
@@ -71,7 +77,7 @@ static struct stream *stream_of(struct cfs_pattern *p, const struct cfs_access *
 		if (s->used_ns < oldest->used_ns)
 			oldest = s;
 	}
-	*oldest = (struct stream){ .ino = a->ino, .start = a->file_off, .end = a->file_off };
+	*oldest = stream_from(a);
 	return oldest;
 }
 
@@ -89,7 +95,7 @@ static uint64_t window(const struct cfs_pattern *p, const struct stream *of)
 /* A second pass begins at the stream's start, or advances it. */
 static bool is_within_scan(const struct stream *s, const struct cfs_access *a)
 {
-	return !s->hot && is_sequential(s) && a->now_ns - s->advanced_ns < STREAM_LIFE_NS &&
+	return !s->hot && is_sequential(s) && a->now_ns - s->fresh_ns < STREAM_LIFE_NS &&
 	       a->file_off > s->start && a->file_off < s->end;
 }
 
@@ -103,9 +109,11 @@ struct cfs_fetch_ahead cfs_pattern_follow(struct cfs_pattern *p, const struct cf
 		return ahead;
 	s = stream_of(p, a);
 	ahead.hot &= !is_within_scan(s, a);
+	if (ahead.hot && a->file_off == s->start)
+		*s = stream_from(a);
 	s->hot |= ahead.hot;
-	if (a->file_off + a->len > s->end)
-		s->advanced_ns = a->now_ns;
+	if (!a->repeats)
+		s->fresh_ns = a->now_ns;
 	s->start = cfs_min(s->start, a->file_off);
 	s->end = cfs_max(s->end, a->file_off + a->len);
 	s->bytes =

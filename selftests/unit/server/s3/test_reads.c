@@ -78,9 +78,9 @@ static void dropped_read_ahead_is_no_second_pass(void **unused)
 	(void)unused;
 	for (uint32_t mib = 0; mib < 4; mib++)
 		assert_false(is_hot(p, mib, AT(mib)));
-	assert_false(is_hot(p, 2, AT(5)));
+	assert_false(is_hot(p, 2, AT(40)));
 	for (uint32_t mib = 0; mib < 4; mib++)
-		assert_true(is_hot(p, mib, AT(6)));
+		assert_true(is_hot(p, mib, AT(41)));
 	cfs_pattern_free(p);
 }
 
