@@ -29,6 +29,18 @@ is "$(s3_peak PUT blobs/)" 9 "another shard takes no memory beyond theirs"
 s3_fault_clear
 try "both finish" tier flush a
 rm a/data a/one/data
+if ! in_gate; then
+	s3_count_reset
+	s3_fault latency verb=PUT 'key=shards/.*blobs/' ms=2000
+	s3_fault error verb=PUT 'key=shards/.*blobs/' status=403 code=AccessDenied
+	fill a/one/data 44
+	wait_for 20 arrived PUT 9 blobs/
+	fill a/data 12
+	try "a shard whose uploads fail leaves its memory to others" wait_for 30 arrived PUT 3 ^fs/blobs/
+	s3_fault_clear
+	tier_expect "and resumes later" 's["flash_only_bytes"] == 0'
+	rm a/data a/one/data
+fi
 
 mkdir a/set
 python3 -c 'for i in range(400): open(f"a/set/{i}", "wb").write(bytes([i % 251]) * 6000)'

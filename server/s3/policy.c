@@ -6,9 +6,7 @@
 #include "server/s3/pack.h"
 
 #define CONNECTION_BYTES (32 * CFS_MIB) /* libcurl's buffers */
-#define SHARE_MIN_BYTES (16 * CFS_MIB)
-
-_Static_assert(CFS_PACK_FETCH_BYTES <= SHARE_MIN_BYTES, "one repack always fits");
+#define SHARE_MIN_BYTES CFS_PACK_FETCH_BYTES /* so that one repack always fits */
 
 static uint64_t share_bytes(const struct cfs_s3_policy *policy)
 {

@@ -55,11 +55,12 @@ void cfs_s3_traffic_add(json_t *sum, const json_t *part)
 	json_object_foreach(sum, key, value)
 	{
 		const json_t *other = json_object_get(part, key);
+		json_int_t total;
 
 		if (json_is_object(value))
 			cfs_s3_traffic_add(value, other);
-		else
-			json_integer_set(value, (json_int_t)((uint64_t)json_integer_value(value) +
-							     (uint64_t)json_integer_value(other)));
+		else if (!__builtin_add_overflow(json_integer_value(value),
+						 json_integer_value(other), &total))
+			json_integer_set(value, total);
 	}
 }
