@@ -67,6 +67,7 @@ is_short() { [ "$(($(stat -f -c '%a * 100 / %b' a)))" -lt 8 ]; }
 s3_fault hold verb=PUT key=blobs/
 for i in 1 2 3; do fill "a/thesis$i" 1; done
 rm a/thesis*
+fill a/one/burst "$(($(stat -f -c '%a * %S * 3 / 4' a) >> 20))"
 for i in $(seq 64); do is_short || fill "a/one/burst$i" 4; done
 try "a burst on the other shard leaves less than a tenth of flash" is_short
 sleep 2
