@@ -153,12 +153,12 @@ static int sync_in_order(struct cfs_client *c, struct cfs_data **files, unsigned
 {
 	struct scan batch;
 
-	qsort(files, count, sizeof(*files), by_inode);
+	qsort(files, count, sizeof(struct cfs_data *), by_inode);
 	for (unsigned at = 0; at < count; at += CFS_DATA_FLUSH_MANY) {
 		int err;
 
 		batch.n = cfs_min(count - at, CFS_DATA_FLUSH_MANY);
-		memcpy(batch.v, files + at, batch.n * sizeof(*files));
+		memcpy(batch.v, files + at, batch.n * sizeof(struct cfs_data *));
 		err = cfs_given_up(rc) ? 0 : sync_batch(c, &batch);
 		rc = err ? err : rc;
 		while (batch.n)
@@ -169,7 +169,7 @@ static int sync_in_order(struct cfs_client *c, struct cfs_data **files, unsigned
 
 static int sync_files(struct cfs_client *c)
 {
-	struct cfs_data **files = malloc(SORTED_MAX * sizeof(*files));
+	struct cfs_data **files = malloc(SORTED_MAX * sizeof(struct cfs_data *));
 	struct scan s = { 0 };
 	unsigned count = 0;
 	int rc = 0;
@@ -183,7 +183,7 @@ static int sync_files(struct cfs_client *c)
 			rc = sync_in_order(c, files, count, rc);
 			count = 0;
 		}
-		memcpy(files + count, s.v, s.n * sizeof(*files));
+		memcpy(files + count, s.v, s.n * sizeof(struct cfs_data *));
 		count += s.n;
 	}
 	if (count)

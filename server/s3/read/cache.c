@@ -95,7 +95,8 @@ struct cfs_chunk *cfs_cache_add(struct cfs_cache *cache, const struct cfs_blob_n
 	};
 	cfs_list_init(&c->lru);
 	cfs_list_init(&c->readers);
-	memmove(at + 1, at, (size_t)(cache->sorted + cache->count++ - at) * sizeof(*at));
+	memmove(at + 1, at,
+		(size_t)(cache->sorted + cache->count++ - at) * sizeof(struct cfs_chunk *));
 	*at = c;
 	cache->bytes += length(c);
 	cache->pools[pool].bytes += length(c);
@@ -108,7 +109,8 @@ void cfs_cache_drop(struct cfs_cache *cache, struct cfs_chunk *c)
 
 	while (*at != c)
 		at--;
-	memmove(at, at + 1, (size_t)(cache->sorted + --cache->count - at) * sizeof(*at));
+	memmove(at, at + 1,
+		(size_t)(cache->sorted + --cache->count - at) * sizeof(struct cfs_chunk *));
 	cfs_list_del(&c->lru);
 	cache->bytes -= length(c);
 	cache->pools[c->pool].bytes -= length(c);

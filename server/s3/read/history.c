@@ -62,7 +62,8 @@ static bool open_table(struct cfs_history *h, uint64_t now_ns)
 	if (!t)
 		return false;
 	t->opened_ns = now_ns;
-	memmove(h->tables + 1, h->tables, (CFS_HISTORY_TABLES - 1) * sizeof(h->tables[0]));
+	memmove(h->tables + 1, h->tables,
+		(CFS_HISTORY_TABLES - 1) * sizeof(struct cfs_history_table *));
 	h->tables[0] = t;
 	return true;
 }
