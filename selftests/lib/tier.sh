@@ -71,3 +71,11 @@ tier_at_most() { # WHAT LIMIT COUNT
 	diag "$1: $3"
 	try "$1: at most $2" test "$3" -gt 0 -a "$3" -le "$2"
 }
+# By the running servers of servers.sh, for reads and promotion. The proxy also counts the body of a
+# GET that a server has given up before its first byte, as happens on a busy machine.
+tier_fetched_bytes() {
+	local i
+	for i in "${SERVERS[@]}"; do
+		server_status "$i" 'sum(s["s3_traffic"]["purposes"][p]["received_bytes"] for p in ("read", "promotion"))'
+	done | awk '{sum += $1} END {printf "%.0f\n", sum}'
+}

@@ -58,7 +58,7 @@ s3_count_reset
 s3_fault latency verb=GET key=blobs/ ms=50
 gets >before
 try "$READERS readers get their files" tier_reads read a/large $READERS "$bytes" $READERS
-tier_at_most "percent of the data fetched" 120 $((100 * $(s3_bytes GET blobs/) / (READERS * bytes)))
+tier_at_most "percent of the data fetched" 120 $((100 * $(tier_fetched_bytes) / (READERS * bytes)))
 gets_since before >each
 tier_at_most "GETs of the busiest server" $(($(s3_requests GET blobs/) / 3)) "$(tail -n 1 each)"
 try "every server with a bucket reads" test "$(head -n 1 each)" -gt 0

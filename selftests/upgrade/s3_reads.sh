@@ -58,10 +58,10 @@ for i in 4 $((leader % 3 + 1)) $(((leader + 1) % 3 + 1)) "$leader" 5; do
 done
 
 released cluster_mount old
-s3_count_reset
+before=$(tier_fetched_bytes)
 s3_fault shared_bandwidth verb=GET key=blobs/ kib=32768
 try "96 readers of the released client succeed" tier_reads read old/crowd 96 $((4 * MIB)) 96
-tier_at_most "percent of the data fetched" 120 $((100 * $(s3_bytes GET blobs/) / (96 * 4 * MIB)))
+tier_at_most "percent of the data fetched" 120 $((100 * ($(tier_fetched_bytes) - before) / (96 * 4 * MIB)))
 cluster_umount old
 servers_stop
 cluster_end
