@@ -43,6 +43,15 @@ rm a/data
 try "dead blobs are deleted while a listing hangs" wait_for 120 s3_has_none fs/blobs/
 try "in batches" test "$(s3_requests DELETE blobs/)" -le 6
 s3_fault_clear
+tier_write a/more 400
+tier evict a/more >/dev/null
+s3_fault no_batch
+s3_fault latency verb=DELETE key=blobs/ ms=1200
+s3_count_reset
+rm a/more
+try "a slow store without DeleteObjects gets there too" wait_for 180 s3_has_none fs/blobs/
+is "$(s3_count DELETE 'blobs/[0-9a-f]* latency$')" 100 "with one DELETE for each blob"
+s3_fault_clear
 tier_expect_health "all is well again" "health +healthy"
 is "$(tier_value 's["activity"]["deleted_orphans"]')" 0 "no deleted blob is taken for an orphan"
 cluster_end

@@ -288,11 +288,11 @@ static void step(struct tier_job *job)
 		return;
 	}
 	update_check(a);
-	if (t->term.blobs_checked < a->check.number)
-		list_page(a);
-	else if (quarantine_is_over(a))
+	const bool checking = t->term.blobs_checked < a->check.number;
+
+	if (!checking && quarantine_is_over(a))
 		delete_orphans(a);
-	else if (tier_now(t) >= a->page_after_ns)
+	else if (checking || tier_now(t) >= a->page_after_ns)
 		list_page(a);
 }
 

@@ -16,13 +16,14 @@ bool cfs_deletion_submit(struct cfs_s3_tier *t, struct tier_deletion *d)
 {
 	if (!cfs_claim_is_fresh(t))
 		return false;
+	d->gone = d->call.req.rc && d->count > 1 ? d->gone + d->call.req.del.gone : 0;
 	d->call.req = (struct cfs_bucket_req){ .verb = CFS_BUCKET_DELETE,
 					       .purpose = CFS_BUCKET_FOR_DELETION };
 	if (d->count == 1) {
 		memcpy(d->call.req.key, d->names[0].text, CFS_BUCKET_KEY_MAX);
 	} else {
-		d->call.req.del.names = d->names;
-		d->call.req.del.count = d->count;
+		d->call.req.del.names = d->names + d->gone;
+		d->call.req.del.count = d->count - d->gone;
 	}
 	cfs_tier_call(t, &d->call);
 	return true;

@@ -79,7 +79,7 @@ static void submit(struct tier_probe *p, void (*done)(struct cfs_bucket_req *req
 static bool has_failed(struct tier_probe *p)
 {
 	if (p->req.rc)
-		end_round(p, p->req.rc == -ECANCELED ? NULL : p->req.why);
+		end_round(p, p->req.rc == -ECANCELED || p->req.deferred ? NULL : p->req.why);
 	return p->req.rc;
 }
 

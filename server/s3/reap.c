@@ -40,6 +40,7 @@ static bool delete_page(struct reaper *r)
 	struct cfs_s3_tier *t = r->job.tier;
 
 	r->keys.count = 0;
+	r->keys.call.req.rc = 0; /* this is no repetition */
 	for (unsigned i = 0; i < r->count; i++) {
 		const char *key = r->page[i].key;
 		const struct cfs_shard_ref shard = cfs_s3_scope_of(key);

@@ -254,6 +254,7 @@ void cfs_tier_prepare_put(struct tier_call *call, void *bytes, size_t len);
 struct tier_deletion {
 	struct tier_call call;
 	unsigned count;
+	unsigned gone; /* the first so many; submitting again after a failure skips them */
 	struct cfs_bucket_name names[CFS_TIER_STEP];
 };
 /* False if it is full. */

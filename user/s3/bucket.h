@@ -82,6 +82,7 @@ struct cfs_bucket_req {
 		struct {
 			const struct cfs_bucket_name *names;
 			unsigned count; /* up to CFS_BUCKET_DELETE_MAX */
+			unsigned gone; /* result of a failure: at least the first so many are deleted */
 		} del;
 		/* In byte order. Keys that this interface could not have written are skipped. */
 		struct {
@@ -110,7 +111,7 @@ struct cfs_bucket_req {
 	 */
 	int rc;
 	enum cfs_bucket_space space; /* with -EIO */
-	bool deferred; /* with -EIO: only throttled, by a store that works; decide anew, and repeat it */
+	bool deferred; /* with -EIO: the store works, but took too long; decide anew, and repeat it */
 	char why[CFS_BUCKET_WHY_MAX]; /* with rc: one line of printable text, without credentials */
 
 	/* private to the implementation */

@@ -3,6 +3,7 @@
 #include "s3/singles.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
 
 #include "base/base.h"
@@ -16,10 +17,12 @@ struct singles {
 	const struct cfs_s3_batch *batch;
 	void (*done)(void *arg);
 	void *arg;
-	unsigned next, running;
+	uint64_t deadline_ns; /* 0: none */
+	unsigned next, running, first_failed;
 	struct lane {
 		struct singles *singles;
 		struct cfs_bucket_req req;
+		unsigned index;
 	} lanes[LANES];
 };
 
@@ -27,13 +30,19 @@ static void on_deleted(struct cfs_bucket_req *req);
 
 static void start_next(struct singles *s, struct lane *lane)
 {
-	const struct cfs_bucket_req *all = s->batch->req;
+	struct cfs_bucket_req *all = s->batch->req;
 
 	while (s->next < all->del.count && s->batch->gone[s->next])
 		s->next++;
 	if (s->next == all->del.count || all->rc)
 		return;
+	if (s->deadline_ns && cfs_clock_boot_ns(s->clock) > s->deadline_ns) {
+		cfs_s3_fail(all, -EIO, "the store deletes slowly");
+		all->deferred = true;
+		return;
+	}
 	lane->singles = s;
+	lane->index = s->next;
 	lane->req = (struct cfs_bucket_req){ .verb = CFS_BUCKET_DELETE,
 					     .purpose = all->purpose,
 					     .retry_ms = all->retry_ms,
@@ -48,6 +57,7 @@ static void end_if_idle(struct singles *s)
 {
 	if (s->running)
 		return;
+	s->batch->req->del.gone = cfs_min(s->next, s->first_failed);
 	s->done(s->arg);
 	free(s);
 }
@@ -58,6 +68,8 @@ static void on_deleted(struct cfs_bucket_req *req)
 	struct singles *s = lane->singles;
 
 	s->running--;
+	if (req->rc)
+		s->first_failed = cfs_min(s->first_failed, lane->index);
 	if (req->rc && (!s->batch->req->rc || s->batch->req->deferred)) {
 		cfs_s3_fail(s->batch->req, req->rc, "%s", req->why);
 		s->batch->req->deferred = req->deferred;
@@ -76,7 +88,10 @@ void cfs_s3_delete_singly(struct cfs_bucket *bucket, struct cfs_clock *clock,
 		done(arg);
 		return;
 	}
-	*s = (struct singles){ bucket, clock, batch, done, .arg = arg };
+	*s = (struct singles){ bucket, clock, batch, done, .arg = arg, .first_failed = UINT_MAX };
+	if (batch->req->retry_ms)
+		s->deadline_ns =
+			cfs_clock_boot_ns(clock) + batch->req->retry_ms * CFS_NSEC_PER_MSEC;
 	batch->req->rc = 0;
 	for (struct lane *lane = s->lanes; lane < s->lanes + LANES; lane++)
 		start_next(s, lane);
