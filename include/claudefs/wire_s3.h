@@ -62,7 +62,7 @@ struct cfs_s3_req { /* followed by le64 inode numbers */
 	cfs_le32 action;
 	cfs_le32 shard; /* of all inodes. A reply has `next_shard` if a higher one exists */
 	cfs_le64 off; /* in the first inode: where the previous reply stopped */
-	cfs_le64 ticket, index; /* FLUSH, TAKE_OVER: 0, and then those of the first reply */
+	cfs_le64 ticket, index; /* FLUSH, TAKE_OVER, EVICT: 0, and then those of a reply */
 };
 _Static_assert(sizeof(struct cfs_s3_req) == 32, "cfs_s3_req");
 

@@ -1,6 +1,6 @@
 #!/bin/bash
 # The S3 client waits for a store that throttles it, and still reports one that accepts nothing.
-# lane: gate
+# lane: gate,long
 # parallel: yes
 . "$T_TOP/selftests/lib/tap.sh"
 . "$T_TOP/selftests/lib/s3.sh"
@@ -17,6 +17,18 @@ expect "upload 64 400 10" ok "64 writers outlast a limit of 100 requests a secon
 try "with few refusals" test "$(s3_count PUT throttle)" -lt 200
 diag "$(s3_count PUT throttle) refusals"
 s3_fault_clear
+
+if ! in_gate; then
+	client_open
+	ask "purpose $upload"
+	ask "retry 3000"
+	s3_fault throttle rate=1
+	s3_count_reset
+	expect "upload 24 24 10" ok "24 writers outlast a limit of one request a second"
+	try "without a storm of retries" test "$(s3_count PUT throttle)" -lt 300
+	diag "$(s3_count PUT throttle) refusals"
+	s3_fault_clear
+fi
 
 client_open
 ask "retry 500"

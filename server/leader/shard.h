@@ -57,6 +57,8 @@ struct cfs_shard_params {
 	bool (*making_room)(void *arg);
 	/* whether a shortage of flash is the S3 tier's to end, and not the trash's. May be NULL */
 	bool (*tier_frees_flash)(void *arg);
+	/* whether the S3 tier works, and has data to move off flash. May be NULL */
+	bool (*tier_is_evicting)(void *arg);
 	/*
 	 * Other shards. All three may be NULL, and none calls anything here.
 	 * place() chooses the shard of a new volume. CFS_SHARD_ANY is the least loaded one that is up, perhaps

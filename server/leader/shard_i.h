@@ -123,6 +123,7 @@ struct shard_sess {
 	uint32_t n_slots;
 	uint64_t granted;	/* bytes of its space grant */
 	struct cfs_patience space_wait;
+	uint64_t tier_wait_ns; /* since when that wait has been for the S3 tier */
 	struct shard_shortage shortage;
 	struct shard_credits *credits;	/* shard_quota.c; NULL before the first */
 	uint64_t credits_trim_tag;	/* of the CB_ASK that ends them, or 0 */

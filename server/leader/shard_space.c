@@ -24,6 +24,7 @@
 #define SHARE_DIVISOR 4u /* all unused grants together take this part of the pool */
 #define GRANT_MAX (1ull << 43) /* of one session; keeps the sum from overflowing */
 #define REPORT_LAG_NS (1250 * CFS_NSEC_PER_MSEC) /* other servers report once a second */
+#define TIER_WAIT_NS (900 * CFS_NSEC_PER_SEC)
 #define RECALL_NS CFS_NSEC_PER_SEC /* shares stay 0 for this long after a shortage */
 #define SHARD_NEWS_NS (1500 * CFS_NSEC_PER_MSEC)
 #define LIMIT_EVERY_NS (20 * CFS_NSEC_PER_MSEC)
@@ -148,6 +149,15 @@ static bool have(struct cfs_shard *s, uint64_t need)
 	return available(s) >= need;
 }
 
+/* A slow link may carry many blobs for minutes before the first one frees any flash. */
+static bool waits_for_tier(struct cfs_shard *s, struct shard_sess *sess, uint64_t wait_ns)
+{
+	if (!sess->space_wait.since_ns || s->now_ns - sess->space_wait.moved_ns > 2 * wait_ns)
+		sess->tier_wait_ns = s->now_ns;
+	return s->p.tier_is_evicting && s->now_ns - sess->tier_wait_ns < TIER_WAIT_NS &&
+	       s->p.tier_is_evicting(s->p.arg);
+}
+
 /* A request finds too little space. True, for a bounded time, if it should be repeated. */
 static bool worth_waiting(struct cfs_shard *s, struct shard_sess *sess, bool only_promised)
 {
@@ -166,6 +176,11 @@ static bool worth_waiting(struct cfs_shard *s, struct shard_sess *sess, bool onl
 		return false;
 	}
 	s->space.recall_until_ns = s->now_ns + RECALL_NS;
+	if (waits_for_tier(s, sess, wait_ns) && waited->since_ns &&
+	    s->now_ns - waited->since_ns > wait_ns) {
+		sess->space_wait = (struct cfs_patience){ s->now_ns - wait_ns, s->now_ns };
+		return true;
+	}
 	if (s->space.freed_ns > sess->space_wait.moved_ns)
 		cfs_patience_moved(&sess->space_wait, s->space.freed_ns);
 	if (cfs_patience(&sess->space_wait, s->now_ns, wait_ns))

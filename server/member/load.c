@@ -118,17 +118,26 @@ static bool expiry_is_blind(struct cfs_replica *r)
 	       cfs_meta_tier(r->meta)->residences[CFS_EVICTED].objects;
 }
 
-bool cfs_replica_tier_frees_flash(struct cfs_replica *r)
+static bool has_evictable_data(struct cfs_replica *r)
 {
 	struct cfs_shard_load others;
 	uint64_t total, free_bytes;
 
-	if (!r->host->p.bucket || (r->jobs->tier_is_stuck(r) && !expiry_is_blind(r)))
-		return false;
 	if (sum_others(r, &others) && !cfs_directory_is_fresh(r->host->directory))
 		return true;
 	r->hooks->space(r->arg, &total, &free_bytes);
 	return evictable_bytes(r) + others.evictable_bytes > total / EVICTABLE_DIVISOR;
+}
+
+bool cfs_replica_tier_frees_flash(struct cfs_replica *r)
+{
+	return r->host->p.bucket && (!r->jobs->tier_is_stuck(r) || expiry_is_blind(r)) &&
+	       has_evictable_data(r);
+}
+
+bool cfs_replica_tier_is_evicting(struct cfs_replica *r)
+{
+	return r->host->p.bucket && !r->jobs->tier_is_stuck(r) && has_evictable_data(r);
 }
 
 struct cfs_shard_load cfs_replica_load(struct cfs_replica *r)

@@ -13,6 +13,7 @@ struct cfs_shard_load cfs_replica_load(struct cfs_replica *r);
 /* Its part, from 0 to 1, of the data on flash that the running shards can evict. */
 double cfs_replica_flash_share(const struct cfs_replica *r);
 /* As in struct cfs_shard_params. */
+bool cfs_replica_tier_is_evicting(struct cfs_replica *r);
 bool cfs_replica_tier_frees_flash(struct cfs_replica *r);
 /* A request finds no space. True while another shard may be about to free some. */
 bool cfs_replica_others_make_room(struct cfs_replica *r);

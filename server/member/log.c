@@ -114,6 +114,11 @@ static bool tier_frees_flash(void *arg)
 	return cfs_replica_tier_frees_flash(arg);
 }
 
+static bool tier_is_evicting(void *arg)
+{
+	return cfs_replica_tier_is_evicting(arg);
+}
+
 static int place(void *arg, uint32_t wanted, struct cfs_shard_ref *ret)
 {
 	const struct cfs_replica *r = arg;
@@ -148,6 +153,7 @@ int cfs_replica_make_shard(struct cfs_replica *r)
 		.proposed = proposed,
 		.making_room = making_room,
 		.tier_frees_flash = tier_frees_flash,
+		.tier_is_evicting = tier_is_evicting,
 		.place = place,
 		.is_gone = is_gone,
 		.send = send_to_shard,

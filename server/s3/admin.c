@@ -17,6 +17,7 @@ _Static_assert(CFS_S3_INODES_MAX <= CFS_TIER_STEP, "a request fits a record");
 /* A request about files. It ends after CFS_TIER_STEP extents. */
 struct survey {
 	enum cfs_s3_action action;
+	uint64_t ticket; /* unless it is 0, EVICT leaves newer objects alone */
 	unsigned extents_left, n_demoted, n_ranges, n_uploaded;
 	uint64_t bytes[CFS_RESIDENCES], pinned_bytes, pending_bytes, pending;
 	uint64_t damaged_bytes, unverified_bytes;
@@ -53,7 +54,8 @@ static bool survey_extent(struct survey *s, struct cfs_meta *meta, const struct 
 		s->unpinned_bytes[pool] += e->len;
 	if (s->action == CFS_S3_PIN)
 		pending |= cfs_is_evicted(o->residence) && !is_damaged(meta, o);
-	if (s->action == CFS_S3_EVICT && !o->pins && !cfs_is_evicted(o->residence)) {
+	if (s->action == CFS_S3_EVICT && !o->pins && !cfs_is_evicted(o->residence) &&
+	    (!s->ticket || o->ticket < s->ticket || o->queue == CFS_QUEUE_LEAVING)) {
 		pending = true;
 		leaves = o->blob;
 		if (!leaves && o->queue != CFS_QUEUE_LEAVING)
@@ -164,6 +166,17 @@ static uint64_t flash_for_pin(const struct cfs_s3_tier *t, const struct survey *
 	return bytes;
 }
 
+static uint64_t unwritable_bytes(const struct cfs_s3_tier *t, const struct survey *s)
+{
+	uint64_t bytes = 0;
+
+	for (const struct uploaded *u = s->uploaded; u < s->uploaded + s->n_uploaded; u++)
+		if (cfs_is_evicted(u->object.residence) &&
+		    !cfs_promote_can_write(t, &u->object.oid))
+			bytes += u->len;
+	return bytes;
+}
+
 static void describe_pin(const struct cfs_s3_tier *t, const struct survey *s, json_t *reply)
 {
 	const uint64_t limit = cfs_promote_limit(t);
@@ -171,6 +184,8 @@ static void describe_pin(const struct cfs_s3_tier *t, const struct survey *s, js
 
 	json_object_set_new(reply, "pin_needs_bytes",
 			    json_integer((json_int_t)flash_for_pin(t, s)));
+	json_object_set_new(reply, "unwritable_bytes",
+			    json_integer((json_int_t)unwritable_bytes(t, s)));
 	json_object_set_new(reply, "pinnable_bytes", json_integer((json_int_t)left));
 }
 
@@ -185,6 +200,7 @@ static uint32_t on_files(struct cfs_s3_tier *t, const struct cfs_s3_req *req, co
 	if (!s)
 		return ENOMEM;
 	s->action = (enum cfs_s3_action)cfs_le32_to_cpu(req->action);
+	s->ticket = cfs_le64_to_cpu(req->ticket);
 	s->extents_left = CFS_TIER_STEP;
 	for (; done < count; done++, off = 0) {
 		rc = survey_file(s, t->meta, cfs_get_le64(inodes + done * sizeof(cfs_le64)), &off);
@@ -205,6 +221,9 @@ static uint32_t on_files(struct cfs_s3_tier *t, const struct cfs_s3_req *req, co
 			(json_int_t)s->damaged_bytes, "unverified_bytes",
 			(json_int_t)s->unverified_bytes);
 		describe_pin(t, s, *ret_reply);
+		json_object_set_new(*ret_reply, "ticket",
+				    json_integer((json_int_t)tier_state(t)->next_ticket));
+		json_object_set_new(*ret_reply, "uploading", json_boolean(tier_is_uploading(t)));
 	}
 	free(s);
 	return status;

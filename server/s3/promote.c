@@ -76,6 +76,13 @@ static uint64_t map_epoch(const struct cfs_s3_tier *t)
 	return cfs_reactor_map(t->p.reactor)->epoch;
 }
 
+bool cfs_promote_can_write(const struct cfs_s3_tier *t, const struct cfs_oid *oid)
+{
+	const struct cfs_map *map = cfs_reactor_map(t->p.reactor);
+
+	return map && cfs_map_access(map, cfs_map_group(map, oid)) != CFS_GROUP_UNWRITABLE;
+}
+
 static void copied(struct lane *lane, int err)
 {
 	lane->err = err;
@@ -132,6 +139,10 @@ static void start_read(struct promoter *p, struct lane *lane, const struct cfs_t
 					 .len = o->len,
 					 .evicted = true,
 					 .done = was_read } };
+	if (!cfs_promote_can_write(p->job.tier, &o->oid)) {
+		copied(lane, -EHOSTDOWN);
+		return;
+	}
 	cfs_tier_begin(p->job.tier);
 	cfs_copy_read(p->job.tier->p.reactor, &lane->read);
 }

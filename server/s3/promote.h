@@ -9,5 +9,7 @@
 void cfs_promote_want(struct cfs_s3_tier *t, const struct cfs_tier_object *object);
 /* The use of flash at which promotion pauses. */
 uint64_t cfs_promote_limit(const struct cfs_s3_tier *t);
+/* An object returns to its own placement group, which may be unwritable while a node is down. */
+bool cfs_promote_can_write(const struct cfs_s3_tier *t, const struct cfs_oid *oid);
 
 #endif

@@ -265,11 +265,20 @@ uint64_t cfs_tier_first_local(const struct cfs_s3_tier *t)
 	return first;
 }
 
+static bool has_lasted(const struct cfs_s3_tier *t, const struct tier_failure *failure)
+{
+	return failure->since_ns && !tier_within(t, failure->since_ns, STUCK_NS);
+}
+
+/* During an outage of listings, the age of a PUT's failure is reset again and again. */
 bool cfs_tier_is_stuck(const struct cfs_s3_tier *t)
 {
-	const struct tier_failure *failure = t ? cfs_tier_failure(t) : NULL;
-
-	return !t || tier_refusal(t) || (failure && !tier_within(t, failure->since_ns, STUCK_NS));
+	if (!t || tier_refusal(t))
+		return true;
+	for (enum cfs_bucket_verb verb = 0; verb < CFS_BUCKET_VERBS; verb++)
+		if (has_lasted(t, &t->term.failures[verb]))
+			return true;
+	return has_lasted(t, &t->term.token_failure) || has_lasted(t, &t->term.full);
 }
 
 bool cfs_tier_making_room(struct cfs_s3_tier *t)

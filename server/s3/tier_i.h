@@ -189,6 +189,13 @@ static inline bool tier_full_for(const struct cfs_s3_tier *t, uint64_t ns)
 	return t->term.full.since_ns && !tier_within(t, t->term.full.since_ns, ns);
 }
 
+/* A PUT that stalls ends with a failure. */
+static inline bool tier_is_uploading(const struct cfs_s3_tier *t)
+{
+	return t->term.failures[CFS_BUCKET_PUT].pending &&
+	       !t->term.failures[CFS_BUCKET_PUT].since_ns;
+}
+
 static inline bool tier_has_checked(const struct cfs_s3_tier *t, uint64_t check)
 {
 	return check && t->term.points_checked >= check && t->term.blobs_checked >= check;

@@ -46,9 +46,23 @@ static int call_leader(const char *server, const struct cmd_request *req, char *
 int cmd_leader_call(const char *verb, const char *server, const struct cmd_request *req,
 		    const char *refusal, json_t **ret_reply)
 {
+	return cmd_leader_call_any(verb, (struct cmd_servers){ .first = server }, req, refusal,
+				   ret_reply);
+}
+
+int cmd_leader_call_any(const char *verb, struct cmd_servers servers, const struct cmd_request *req,
+			const char *refusal, json_t **ret_reply)
+{
 	char *reply = malloc(CFS_BODY_MAX + 1), leader[CFS_ADDR_BYTES] = "";
+	const char *server = servers.first;
 	int rc = reply ? call_leader(server, req, reply, leader) : -ENOMEM;
 
+	for (unsigned i = 0; reply && rc < 0 && rc != -ETIME && i < servers.n_others; i++) {
+		if (!strcmp(servers.others[i], servers.first))
+			continue;
+		server = servers.others[i];
+		rc = call_leader(server, req, reply, leader);
+	}
 	if (!rc && ret_reply) {
 		*ret_reply = json_loads(reply, 0, NULL);
 		rc = *ret_reply ? 0 : -EPROTO;

@@ -28,6 +28,14 @@ struct cmd_request {
 };
 int cmd_leader_call(const char *verb, const char *server, const struct cmd_request *req,
 		    const char *refusal, struct json_t **ret_reply);
+/* The same for a request that may be repeated. If a server cannot be reached, the next is asked. */
+struct cmd_servers {
+	const char *first;
+	const char (*others)[256];
+	unsigned n_others;
+};
+int cmd_leader_call_any(const char *verb, struct cmd_servers servers, const struct cmd_request *req,
+			const char *refusal, struct json_t **ret_reply);
 
 struct cfs_map;
 /* The cluster map as @server has it, for cfs_map_put(). Return: an exit code, after a message. */

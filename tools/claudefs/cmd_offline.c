@@ -22,7 +22,7 @@ static void print_line(enum cfs_console_line kind, const char *line)
 
 static void show_progress(uint64_t pending_bytes)
 {
-	s3_progress(&transfer, pending_bytes);
+	s3_progress(&transfer, pending_bytes, false);
 }
 
 static void end_progress(void)

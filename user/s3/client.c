@@ -40,7 +40,7 @@
 #define ATTEMPTS_MIN 3u
 #define THROTTLED_NS (60 * CFS_NSEC_PER_SEC) /* of nothing but SlowDown, which is then a failure */
 #define THROTTLED_BACKOFF_NS (400 * CFS_NSEC_PER_MSEC) /* at most: the shared rate does the rest */
-#define THROTTLED_VOTES 3u /* SlowDowns of one job that lower the rate; more may concern its key */
+#define THROTTLED_VOTES 3u /* more SlowDowns of one job alone may concern only its key */
 #define URGENT_EXTRA_NS (25 * CFS_NSEC_PER_SEC) /* after the retry period, for those attempts */
 #define STALL_BYTES_PER_S (16 * CFS_KIB) /* less counts as a stall */
 #define STALL_S 2u /* of an urgent read, before it starts again; doubles */
@@ -72,6 +72,7 @@ struct client {
 	struct cfs_timer pace_timer;
 	unsigned n_jobs, n_hashing;
 	uint64_t throttled_ns[CFS_BUCKET_VERBS]; /* the first SlowDown after the last success, or 0 */
+	uint64_t last_serial, last_refused; /* of jobs; the latter is 0 after a success */
 	struct cfs_mail shutdown_mail, close_mail;
 	bool closing;
 	uint64_t no_batch_until_ns; /* the store has refused DeleteObjects */
@@ -87,6 +88,7 @@ struct job {
 	struct client *client;
 	struct cfs_s3_transfer transfer;
 	struct cfs_s3_line *line;
+	uint64_t serial;
 	uint64_t generation; /* of the keys in the last attempt */
 	unsigned denials;
 	uint64_t ticket, ticket_deadline_ns; /* of the refresh that it waits for */
@@ -383,8 +385,10 @@ static void on_throttled(struct client *c, struct job *job)
 	const uint64_t until_ns = c->pace.success_ns + req->retry_ms * CFS_NSEC_PER_MSEC;
 	const bool progress = c->pace.success_ns && now_ns < until_ns;
 
-	if (job->n_throttled++ < THROTTLED_VOTES)
+	if (job->n_throttled++ < THROTTLED_VOTES ||
+	    (c->last_refused && c->last_refused != job->serial))
 		cfs_s3_pace_throttled(&c->pace, job->started_ns, now_ns);
+	c->last_refused = job->serial;
 	job->throttled_ns = job->throttled_ns ?: now_ns;
 	c->throttled_ns[req->verb] = c->throttled_ns[req->verb] ?: now_ns;
 	if (progress)
@@ -466,7 +470,7 @@ static void count_attempt(struct client *c, const struct job *job, enum cfs_s3_v
 	c->failures += failed;
 	if (!failed || (t->batch && t->batch->left < job->keys_left)) {
 		cfs_s3_pace_accepted(&c->pace, now_ns);
-		c->throttled_ns[req->verb] = 0;
+		c->throttled_ns[req->verb] = c->last_refused = 0;
 	}
 	c->throttled += verdict == CFS_S3_THROTTLED;
 	if (!req->rc)
@@ -484,13 +488,38 @@ static void stop_attempt(struct client *c, struct job *job)
 	cfs_s3_queue_stopped(&c->queue, job->line);
 }
 
+static uint64_t receive_rate(const struct job *job, uint64_t now_ns)
+{
+	return job->transfer.attempt.received * 1000 /
+	       ((now_ns - job->started_ns) / CFS_NSEC_PER_MSEC + 1);
+}
+
+/* Whether the other reads are not much faster, so that a new connection would not help. */
+static bool shares_slow_link(struct client *c, const struct job *job)
+{
+	const uint64_t now_ns = cfs_clock_boot_ns(c->clock);
+	uint64_t sum = 0, count = 0;
+	struct cfs_list *link;
+
+	cfs_list_for_each(link, &c->running) {
+		const struct job *other = cfs_list_entry(link, struct job, link);
+
+		if (other != job && other->transfer.attempt.received) {
+			sum += receive_rate(other, now_ns);
+			count++;
+		}
+	}
+	return count && 4 * receive_rate(job, now_ns) >= sum / count;
+}
+
 static void on_stall_check(struct cfs_timer *timer)
 {
 	struct job *job = cfs_container_of(timer, struct job, stall_timer);
 	struct client *c = job->client;
 	const uint64_t progress = job->transfer.attempt.received - job->received;
 
-	if (progress >= STALL_BYTES_PER_S * (STALL_S << job->n_stalls)) {
+	if (progress >= STALL_BYTES_PER_S * (STALL_S << job->n_stalls) ||
+	    (job->transfer.attempt.received && shares_slow_link(c, job))) {
 		watch_for_stall(c, job);
 		return;
 	}
@@ -582,6 +611,7 @@ static void on_submitted(struct cfs_mail *mail)
 	*job = (struct job){
 		.link = CFS_LIST_INIT(job->link),
 		.client = c,
+		.serial = ++c->last_serial,
 		.transfer = { .options = &c->options, .req = req, .digest.kind = c->checksum },
 		.line = cfs_s3_queue_line(&c->queue, req->purpose, req->urgent),
 		.deadline_ns = cfs_clock_boot_ns(c->clock) + req->retry_ms * CFS_NSEC_PER_MSEC,

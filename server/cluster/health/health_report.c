@@ -357,7 +357,12 @@ static void add_space(const struct cfs_cluster_node *n, struct verdict *verdict,
 	    cfs_replica_load(n->root).full)
 		return;
 	cfs_shard_space(n->root->shard, &total, &free_bytes);
-	if (free_bytes < cfs_min(total / FULL_PART, (uint64_t)FULL_BYTES_MAX))
+	const bool full = free_bytes < cfs_min(total / FULL_PART, (uint64_t)FULL_BYTES_MAX);
+
+	if (full && cfs_replica_tier_is_evicting(n->root))
+		add_problem(verdict, DEGRADED,
+			    "the cluster is full, and writers wait until data has moved to S3");
+	else if (full)
 		add_problem(verdict, DEGRADED,
 			    "the cluster is full, with %" PRIu64
 			    " MiB free: delete files or snapshots, or add a disk",

@@ -156,7 +156,8 @@ static int await(const struct s3_cluster *cluster, enum cfs_s3_action action,
 			progress.moved_ns = cfs_boot_ns();
 			done = false;
 		}
-		moving = rc || s3_progress(&progress, s3_number(reply, "pending_bytes"));
+		moving = rc || s3_progress(&progress, s3_number(reply, "pending_bytes"),
+					   json_is_true(json_object_get(reply, "uploading")));
 		json_decref(reply);
 	}
 	s3_progress_end(&progress);

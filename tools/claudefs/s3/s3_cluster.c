@@ -55,6 +55,8 @@ int s3_find_mount(const char *name, struct s3_cluster *ret)
 	if (cfs_mount_parse_source(&source, entry.source, why, sizeof(why)))
 		return cmd_fail(CMD_FAIL, "s3", "%s: %s", ret->mount, why);
 	ret->device = st.st_dev;
+	ret->n_others = source.n_servers > 1 ? source.n_servers : 0;
+	memcpy(ret->others, source.servers, sizeof(ret->others));
 	for (unsigned i = 0; i < source.n_servers; i++) {
 		snprintf(ret->server, sizeof(ret->server), "%s", source.servers[i]);
 		if (i + 1 < source.n_servers && answers(ret->server))
@@ -84,11 +86,12 @@ int s3_call(const struct s3_cluster *cluster, const struct cfs_s3_req *req, size
 	    json_t **ret_reply)
 {
 	const struct cmd_request request = { CFS_OP_S3, req, len };
+	const struct cmd_servers servers = { cluster->server, cluster->others, cluster->n_others };
 
-	return cmd_leader_call("s3", cluster->server, &request, "", ret_reply);
+	return cmd_leader_call_any("s3", servers, &request, "", ret_reply);
 }
 
-bool s3_progress(struct s3_progress *p, uint64_t pending_bytes)
+bool s3_progress(struct s3_progress *p, uint64_t pending_bytes, bool uploading)
 {
 	const uint64_t now_ns = cfs_boot_ns();
 
@@ -96,12 +99,14 @@ bool s3_progress(struct s3_progress *p, uint64_t pending_bytes)
 		p->start_ns = p->moved_ns = now_ns;
 	if (pending_bytes != p->pending)
 		p->moved_ns = now_ns;
+	p->active_ns = uploading ? now_ns : cfs_max(p->active_ns, p->moved_ns);
 	p->pending = pending_bytes;
 	p->total = cfs_max(p->total, pending_bytes);
 	if (isatty(STDERR_FILENO))
 		progress_draw(p->total - pending_bytes, p->total,
 			      (double)(now_ns - p->start_ns) / CFS_NSEC_PER_SEC);
-	return now_ns - p->moved_ns < S3_STALL_SECONDS * CFS_NSEC_PER_SEC;
+	return now_ns - p->active_ns < S3_STALL_SECONDS * CFS_NSEC_PER_SEC &&
+	       now_ns - p->moved_ns < S3_UPLOAD_SECONDS * CFS_NSEC_PER_SEC;
 }
 
 void s3_progress_end(const struct s3_progress *p)

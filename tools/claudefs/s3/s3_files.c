@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: MIT
 /*
  * s3_files.c - `claudefs s3 evict|pin|unpin|where`. Each pass walks the trees and sends their inode
- * numbers to the leader. Passes repeat until one finds nothing pending.
+ * numbers to the leader. Passes repeat until one finds nothing pending. Eviction does not wait for
+ * what has been written since the first pass.
  */
 #include "s3_verbs.h"
 
@@ -27,16 +28,21 @@ enum figure {
 	PENDING_BYTES,
 	PENDING,
 	PIN_NEEDS,
+	UNWRITABLE,
 	FIGURES
 };
 static const char *const keys[FIGURES] = { "flash_only_bytes", "cached_bytes",	"evicted_bytes",
 					   "pinned_bytes",     "damaged_bytes", "unverified_bytes",
-					   "pending_bytes",    "pending",	"pin_needs_bytes" };
+					   "pending_bytes",    "pending",	"pin_needs_bytes",
+					   "unwritable_bytes" };
 
 struct pass {
 	const struct s3_cluster *cluster;
 	uint64_t files, figures[FIGURES];
 	uint64_t pinnable_bytes; /* of the last reply */
+	const uint64_t *tickets; /* by shard, from the first pass; or NULL */
+	uint64_t ret_tickets[CFS_SHARDS_MAX];
+	bool uploading;
 	bool one_shard; /* volumes on other shards are skipped */
 	uint32_t count;
 	struct {
@@ -47,6 +53,9 @@ struct pass {
 
 static int send_inodes(struct pass *p)
 {
+	const uint32_t shard = cfs_le32_to_cpu(p->req.head.shard) % CFS_SHARDS_MAX;
+
+	p->req.head.ticket = cfs_cpu_to_le64(p->tickets ? p->tickets[shard] : 0);
 	for (p->req.head.off = 0; p->count;) {
 		json_t *reply = NULL;
 		uint32_t done;
@@ -56,6 +65,8 @@ static int send_inodes(struct pass *p)
 			return CMD_FAIL;
 		for (enum figure f = 0; f < FIGURES; f++)
 			p->figures[f] += s3_number(reply, keys[f]);
+		p->ret_tickets[shard] = s3_number(reply, "ticket");
+		p->uploading |= json_is_true(json_object_get(reply, "uploading"));
 		p->pinnable_bytes = s3_number(reply, "pinnable_bytes");
 		done = (uint32_t)cfs_min(s3_number(reply, "inodes"), (uint64_t)p->count);
 		p->req.head.off = cfs_cpu_to_le64(s3_number(reply, "off"));
@@ -161,13 +172,15 @@ static int fail_damaged(uint64_t bytes)
 			cmd_human(bytes, text, sizeof(text)));
 }
 
-static int stalled(enum cfs_s3_action action, uint64_t pending_bytes)
+static int stalled(enum cfs_s3_action action, uint64_t pending_bytes, bool targets_down)
 {
+	const char *cause = targets_down ? "the pin stays, but targets are down; " :
+					   "the pin stays, but flash may be too small; ";
 	char text[32];
 
 	return cmd_fail(CMD_FAIL, "s3", "%s have been pending for %u s: %ssee claudefs health",
 			cmd_human(pending_bytes, text, sizeof(text)), S3_STALL_SECONDS,
-			action == CFS_S3_PIN ? "the pin stays, but flash may be too small; " : "");
+			action == CFS_S3_PIN ? cause : "");
 }
 
 /* Without a message: 0, a status or -errno. */
@@ -200,12 +213,17 @@ bool s3_evicted_bytes(const char *path, uint64_t *ret_bytes)
 	return true;
 }
 
-static int refuse_if_too_large(const struct s3_cluster *cluster, char *const *paths)
+static int refuse_impossible_pin(const struct s3_cluster *cluster, char *const *paths)
 {
 	struct pass pass = { .cluster = cluster, .req.head.action = cfs_cpu_to_le32(CFS_S3_WHERE) };
 	const int rc = run_pass(&pass, paths);
 	char needed[32], left[32];
 
+	if (!rc && pass.figures[UNWRITABLE])
+		return cmd_fail(
+			CMD_FAIL, "s3",
+			"%s cannot return to flash while their targets are down: see claudefs health",
+			cmd_human(pass.figures[UNWRITABLE], needed, sizeof(needed)));
 	if (rc || !pass.figures[EVICTED] || pass.figures[PIN_NEEDS] <= pass.pinnable_bytes)
 		return rc;
 	return cmd_fail(CMD_FAIL, "s3", "that needs %s of flash, but only %s can still be pinned",
@@ -216,6 +234,7 @@ static int refuse_if_too_large(const struct s3_cluster *cluster, char *const *pa
 int s3_files(enum cfs_s3_action action, char *const *paths, bool json)
 {
 	struct s3_progress progress = { 0 };
+	uint64_t tickets[CFS_SHARDS_MAX] = { 0 };
 	struct s3_cluster cluster;
 	struct pass pass;
 	int rc = s3_find_mount(paths[0], &cluster);
@@ -225,18 +244,22 @@ int s3_files(enum cfs_s3_action action, char *const *paths, bool json)
 	if (!rc)
 		rc = s3_sync(&cluster);
 	if (!rc && action == CFS_S3_PIN)
-		rc = refuse_if_too_large(&cluster, paths);
+		rc = refuse_impossible_pin(&cluster, paths);
 	while (!rc) {
 		const uint64_t start_ns = cfs_boot_ns();
 
 		pass = (struct pass){ .cluster = &cluster,
+				      .tickets = tickets,
 				      .req.head.action = cfs_cpu_to_le32(action) };
 		rc = run_pass(&pass, paths);
 		if (rc || !pass.figures[PENDING])
 			break;
-		if (!s3_progress(&progress, pass.figures[PENDING_BYTES])) {
+		for (unsigned shard = 0; shard < CFS_SHARDS_MAX; shard++)
+			tickets[shard] = tickets[shard] ? tickets[shard] : pass.ret_tickets[shard];
+		if (!s3_progress(&progress, pass.figures[PENDING_BYTES],
+				 action == CFS_S3_EVICT && pass.uploading)) {
 			s3_progress_end(&progress);
-			return stalled(action, progress.pending);
+			return stalled(action, progress.pending, pass.figures[UNWRITABLE]);
 		}
 		/* A long pass is followed by a pause of up to a second. */
 		usleep(S3_POLL_US +

@@ -3,6 +3,8 @@
 #ifndef CFS_TOOLS_S3_VERBS_H
 #define CFS_TOOLS_S3_VERBS_H
 
+#include "client/mount/mount.h"
+
 #include <claudefs/wire_s3.h>
 #include <jansson.h>
 #include <limits.h>
@@ -10,10 +12,13 @@
 #include <sys/types.h>
 
 #define S3_STALL_SECONDS 120u /* without progress, after which a command gives up */
+#define S3_UPLOAD_SECONDS 900u /* the same while the leader has uploads under way */
 #define S3_POLL_US 100000u
 
 struct s3_cluster {
 	char server[512];
+	char others[CFS_MOUNT_SERVERS_MAX][256]; /* of the mount, in case that one fails */
+	unsigned n_others;
 	char mount[PATH_MAX]; /* empty if it was named by a server */
 	dev_t device;
 };
@@ -29,10 +34,10 @@ int s3_call(const struct s3_cluster *cluster, const struct cfs_s3_req *req, size
 
 /* Draws a bar on a terminal while `pending` falls. */
 struct s3_progress {
-	uint64_t start_ns, moved_ns, total, pending;
+	uint64_t start_ns, moved_ns, active_ns, total, pending;
 };
-/* False once nothing has changed for S3_STALL_SECONDS. */
-bool s3_progress(struct s3_progress *p, uint64_t pending_bytes);
+/* False once nothing has changed for too long. */
+bool s3_progress(struct s3_progress *p, uint64_t pending_bytes, bool uploading);
 void s3_progress_end(const struct s3_progress *p);
 
 static inline uint64_t s3_number(const json_t *object, const char *key)
