@@ -468,7 +468,8 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	*where* shows how much of these files and trees is on flash, and in S3. *evict* moves them
 	off flash, except for what is pinned. *pin* brings them to flash and keeps them there; new
 	files inherit the pin of their directory. *unpin* lets them be evicted again. Like *flush*,
-	these wait until the work is done, and give up after 120 s without progress. They check
+	these wait until the work is done, and give up after 120 s without progress, or 15 minutes
+	while uploads are under way. They check
 	each blob in the bucket, and exit 1 if data is only in a missing or corrupt one.
 
 	A snapshot holds no pins: *pin* refuses it, and *unpin* changes nothing. A file loses its pin

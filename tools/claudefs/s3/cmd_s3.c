@@ -36,7 +36,8 @@ static int usage(int code)
 	      "           without --force, only say what that means\n"
 	      "  restore  rebuild the file system from the bucket; see restore --help\n"
 	      "  --json   print the result as JSON\n" CMD_ACCESS_HELP
-	      "Commands wait until the work is done, and give up after 120 s without progress.\n",
+	      "Commands wait until the work is done, and give up after 120 s without progress\n"
+	      "(15 minutes during uploads).\n",
 	      code == CMD_OK ? stdout : stderr);
 	return code;
 }
