@@ -43,7 +43,7 @@ static void try_deletion(const char *xml, size_t len)
 	static const struct cfs_bucket_name names[] = { { "1" }, { "2" }, { "1" } };
 	struct cfs_bucket_req req = { .verb = CFS_BUCKET_DELETE,
 				      .key = "b",
-				      .del = { names, CFS_ARRAY_SIZE(names) } };
+				      .del = { .names = names, .count = CFS_ARRAY_SIZE(names) } };
 	struct cfs_s3_batch *batch = cfs_s3_batch_new(&req, "p/");
 	struct cfs_s3_error error;
 
