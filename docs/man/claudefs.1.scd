@@ -346,12 +346,13 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	It warns 30 days before the certificate of a node, a CA or a mounted client expires, and while
 	a server has *tls_migration* set. Warnings do not change the exit status.
 
-*node* *ls* | *add* _HOST:PORT_ | *drain* _ID_ | *remove* _ID_ | *ok-to-stop* _ID_
+*node* *ls* | *add* _HOST:PORT_ | *drain* _NODE_ | *remove* _NODE_ | *ok-to-stop* _NODE_
 	Lists or changes the nodes of a cluster. _SERVER_ is the address of any of them.
-	A node's _ID_ is that of its first target when it joined.
+	_NODE_ is a name from *ls*, with or without its domain; an address, with or without its
+	port; or an ID, which is that of the node's first target when it joined.
 
 	*add* admits a node that was started with *join* in its configuration. *drain* moves a
-	node's data to the others, and *add* _ID_ undoes that. *remove* drains it and then forgets
+	node's data to the others, and *add* _NODE_ undoes that. *remove* drains it and then forgets
 	it. Keep it running until *ls* omits it or shows it as _waiting_; if it is down, the other
 	replicas are used. A change that would endanger the quorum or the last replica is refused.
 	*--force* abandons data whose only replicas are on a down node.
@@ -360,7 +361,7 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	*ok-to-stop* exits 0 if all data stays available without that node, and otherwise 1 with the
 	reason. See docs/reference/cluster.md.
 
-*node* *maintenance* _ID_ *on*|*off*
+*node* *maintenance* _NODE_ *on*|*off*
 	Keeps the node's targets from being rebuilt elsewhere while they are down, until *off* or
 	for *--for* _TIME_: a number with s, m, h or d. Default: 1h; at most 7d.
 
@@ -378,8 +379,9 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	The same as *node*, for targets. *ls* shows each one's device, if its server has reported
 	it. *add* undoes *drain* or *remove*. A removed target stays listed while its server has it.
 	*weight* gives a target the share of data that one of _SIZE_ would get; *auto* is its size.
+	An _ID_ can also be given as _NODE_:_DEVICE_, or as a _NODE_ that has one target.
 
-*shard* *ls* | *add* [*--members* 3|5 | *--nodes* _ID_,...]++
+*shard* *ls* | *add* [*--members* 3|5 | *--nodes* _NODE_,...]++
 *shard* *drain* [*--cancel*] _ID_ | *remove* [*--force*] _ID_ | *abandon* _ID_
 	*ls* lists the metadata shards. *add* starts one on the least loaded nodes, or on three or
 	five given ones, and waits up to 60 s for it. After *drain* a shard gets no new volumes.

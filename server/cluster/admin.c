@@ -29,6 +29,11 @@ struct admin {
 
 #define REFUSE(a, status, ...) (snprintf((a)->why, CFS_MEMBER_WHY_MAX, __VA_ARGS__), (status))
 
+static const char *name_of(const struct admin *a, const char *addr)
+{
+	return cfs_node_name(a->node, addr);
+}
+
 static int propose(const struct admin *a)
 {
 	const int rc = cfs_membership_propose(a->node->membership, a->map);
@@ -186,7 +191,7 @@ static int end_drain(const struct admin *a)
 	if (!node)
 		return no_such_node(a);
 	if (node->leaving)
-		return REFUSE(a, EBUSY, "%s is being removed", node->addr);
+		return REFUSE(a, EBUSY, "%s is being removed", name_of(a, node->addr));
 	for (struct cfs_target *t = a->map->targets; t < a->map->targets + a->map->n_targets; t++)
 		if (is_on(a->map, t, node) && t->state == CFS_TARGET_DRAINED) {
 			t->state = CFS_TARGET_IN;
@@ -303,7 +308,7 @@ static int reserve_target(const struct admin *a)
 	if (!node)
 		return no_such_node(a);
 	if (node->leaving)
-		return REFUSE(a, EBUSY, "%s is being removed", node->addr);
+		return REFUSE(a, EBUSY, "%s is being removed", name_of(a, node->addr));
 	t = cfs_target_reservation(a->map, (uint32_t)(node - a->map->nodes));
 	if (t) {
 		snprintf(a->why, CFS_MEMBER_WHY_MAX, "{\"id\": %" PRIu32 "}", t->id);
@@ -326,7 +331,7 @@ static int check_journal_replaceable(const struct admin *a)
 			return REFUSE(a, EHOSTDOWN,
 				      "target %" PRIu32 " has a journal, so all other metadata "
 				      "servers must be up, and %s is not",
-				      a->id, m->addr);
+				      a->id, name_of(a, m->addr));
 	if (!cfs_members_quorum_without(ms, id, 0))
 		return REFUSE(a, EPERM,
 			      "target %" PRIu32 " has a journal, and the other metadata servers "
@@ -398,7 +403,7 @@ static int change_target(const struct admin *a, enum cfs_member_action action)
 		return check_replaceable(a, t);
 	case CFS_MEMBER_TARGET_ADD:
 		if (node->leaving)
-			return REFUSE(a, EBUSY, "%s is being removed", node->addr);
+			return REFUSE(a, EBUSY, "%s is being removed", name_of(a, node->addr));
 		if (t->state <= CFS_TARGET_OUT)
 			return 0;
 		t->state = CFS_TARGET_IN;
@@ -408,7 +413,7 @@ static int change_target(const struct admin *a, enum cfs_member_action action)
 			return REFUSE(a, EPERM,
 				      "target %" PRIu32
 				      " has the journal of %s: drain it, or remove the node",
-				      t->id, node->addr);
+				      t->id, name_of(a, node->addr));
 		*removal = (struct cfs_removal){ t->id, now_ns + REPEAT_NS };
 		return retire(a, t, CFS_TARGET_REMOVED) ? propose_without(a) : 0;
 	default:
@@ -458,7 +463,7 @@ static int finalize(const struct admin *a)
 	for (const struct member *m = members->m; m < members->m + members->count; m++)
 		if (m->role && !cfs_map_node(a->map, (uint32_t)(m->id - 1)))
 			return REFUSE(a, EHOSTDOWN, "%s is still joining: start it or remove it",
-				      m->addr);
+				      name_of(a, m->addr));
 	node = cfs_membership_below(ms, a->map, CFS_LEVEL_MAX);
 	if (!node) {
 		rc = cfs_membership_propose_at(ms, a->map, CFS_LEVEL_MAX);
@@ -469,11 +474,11 @@ static int finalize(const struct admin *a)
 		return EAGAIN;
 	case CFS_LIVE_DOWN:
 		return REFUSE(a, EHOSTDOWN, "node %" PRIu32 " (%s) is down: start it or remove it",
-			      node->id, node->addr);
+			      node->id, name_of(a, node->addr));
 	default:
 		return REFUSE(a, EPERM,
 			      "node %" PRIu32 " (%s) runs an older release: upgrade it first",
-			      node->id, node->addr);
+			      node->id, name_of(a, node->addr));
 	}
 }
 

@@ -109,6 +109,8 @@ static json_t *targets_json(struct cfs_membership *ms, uint32_t first, uint32_t 
 					"weight_bytes", (json_int_t)(t->weight * CFS_MIB), "moving",
 					(json_int_t)usage[i].moving, "device", device_json(ms, i));
 
+		json_object_set_new(row, "node_name",
+				    cfs_node_name_json(ms->node, map->nodes[t->node].addr));
 		with_usage(row, &usage[i]);
 		if (cfs_target_is_reserved(t))
 			json_object_set_new(row, "placement", json_string("reserved"));
@@ -191,6 +193,16 @@ static bool is_surveyed(const struct cfs_membership *ms, const struct cfs_roster
 	return false;
 }
 
+static void add_names(const struct cfs_cluster_node *n, const json_t *rows)
+{
+	for (size_t i = 0; i < json_array_size(rows); i++) {
+		json_t *row = json_array_get(rows, i);
+		const char *addr = json_string_value(json_object_get(row, "address"));
+
+		json_object_set_new(row, "name", cfs_node_name_json(n, addr));
+	}
+}
+
 json_t *cfs_membership_nodes_json(struct cfs_membership *ms)
 {
 	const struct node_members *members = ms->node->members;
@@ -225,5 +237,6 @@ json_t *cfs_membership_nodes_json(struct cfs_membership *ms)
 							   report->head.rack, true),
 						 entry));
 	}
+	add_names(ms->node, rows);
 	return rows;
 }

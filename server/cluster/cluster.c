@@ -80,6 +80,7 @@ int cfs_cluster_open(struct cfs_cluster_node *n)
 void cfs_cluster_close(struct cfs_cluster_node *n)
 {
 	cfs_heartbeat_close(n->heartbeat);
+	cfs_names_close(n->names);
 	cfs_rivals_close(n);
 	cfs_recovery_resign(n->recovery);
 	if (n->host->p.bucket)
@@ -106,5 +107,6 @@ void cfs_cluster_free(struct cfs_cluster_node *n)
 	cfs_recovery_free(n->recovery);
 	cfs_peers_destroy(n->recovery_peers);
 	cfs_membership_free(n->membership);
+	cfs_names_free(n->names);
 	cfs_heartbeat_free(n->heartbeat);
 }

@@ -10,12 +10,14 @@
  *   members_i.h   the servers of the Raft group
  *   coordinator.h the added shards
  *   health.h      the health report
+ *   names.h       the nodes' host names
  *   s3.h          connects the S3 tier
  */
 #ifndef CFS_SERVER_CLUSTER_CLUSTER_H
 #define CFS_SERVER_CLUSTER_CLUSTER_H
 
 #include "rpc/codec.h"
+#include "server/cluster/names.h"
 #include "server/cluster/nodes/contacts.h"
 #include "server/cluster/health/health.h"
 #include "server/cluster/nodes/heartbeat.h"
@@ -46,6 +48,8 @@ struct cfs_cluster_node {
 	const struct cfs_cluster_hooks *hooks;
 	void *arg; /* of the hooks, and of met() below */
 	struct cfs_heartbeat *heartbeat;
+	const char *host_name; /* NULL: it announces none */
+	struct cfs_names *names;
 	struct cfs_contacts contacts;
 	struct cfs_lineage lineage;
 	struct cfs_recall *recall;

@@ -53,6 +53,8 @@ struct cfs_shard_params {
 	void (*delete_objects)(void *arg, const struct cfs_dead *dead, unsigned n);
 	/* what cfs_shard_propose() took is applied, with this result. May be NULL; calls nothing here */
 	void (*proposed)(void *arg, uint16_t opcode, uint32_t status);
+	/* A session is fenced; @why completes "it ...". May be NULL; calls nothing here */
+	void (*evicted)(void *arg, uint64_t session, const char *name, const char *why);
 	/* somebody finds no room: will there be dead objects soon? May be NULL; calls nothing here */
 	bool (*making_room)(void *arg);
 	/* whether a shortage of flash is the S3 tier's to end, and not the trash's. May be NULL */

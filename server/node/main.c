@@ -4,6 +4,7 @@
  * a journal went away and came back. Without the one that has the journal it waits, without others it serves.
  */
 #include <errno.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -66,6 +67,7 @@ struct server {
 	bool started, failed, stopped;
 	bool has_served;		/* a target was in use before this start */
 	bool again;			/* a device that was gone is back: start anew */
+	char host_name[HOST_NAME_MAX + 1];
 	char why[1024];
 };
 
@@ -362,6 +364,8 @@ static int start(struct server *s)
 	rc = cfs_node_create(&p, &s->node);
 	if (rc)
 		return cfs_process_complain(&s->process, "cannot start: %s", strerror(-rc));
+	gethostname(s->host_name, sizeof(s->host_name) - 1);
+	cfs_node_set_host_name(s->node, s->host_name);
 	s->peers_look.fn = on_peers_look;
 	cfs_timer_set(s->clock, &s->peers_look, cfs_clock_boot_ns(s->clock) + PEERS_LOOK_NS);
 	while (!rc && !s->started && !s->failed && !want_stop)

@@ -150,6 +150,7 @@ void cfs_node_serve(struct cfs_node *n)
 	cfs_lineage_tick(&n->cluster);
 	cfs_service_start(n->host.service);
 	cfs_heartbeat_start(n->cluster.heartbeat);
+	cfs_names_start(n->cluster.names);
 	cfs_agent_start(n->agent);
 	n->host.p.started(n->host.p.arg, 0, NULL);
 }
@@ -167,7 +168,8 @@ static int open_service(struct cfs_node *n)
 
 	n->host.service = cfs_service_new(&p);
 	n->cluster.heartbeat = cfs_heartbeat_new(&n->cluster);
-	rc = n->host.service && n->cluster.heartbeat ? cfs_disks_open(n) : -ENOMEM;
+	n->cluster.names = cfs_names_new(&n->cluster);
+	rc = n->host.service && n->cluster.heartbeat && n->cluster.names ? cfs_disks_open(n) : -ENOMEM;
 	if (rc)
 		return rc;
 	if (n->host.p.storage && !cfs_service_n_targets(n->host.service)) {
@@ -242,6 +244,11 @@ int cfs_node_create(const struct cfs_node_params *p, struct cfs_node **ret_node)
 	cfs_timer_set(n->host.p.clock, &n->timer, n->born_ns);
 	*ret_node = n;
 	return 0;
+}
+
+void cfs_node_set_host_name(struct cfs_node *n, const char *name)
+{
+	n->cluster.host_name = name;
 }
 
 /* ---- stop ------------------------------------------------------------------------------------ */

@@ -100,6 +100,14 @@ static void on_node_report(struct cfs_port *port, struct cfs_msg *msg)
 			 (uint32_t)(report.facts.bytes ? sizeof(rep) : strlen(rep.leader)));
 }
 
+static void on_node_name(struct cfs_port *port, struct cfs_msg *msg)
+{
+	reply(port, msg,
+	      cfs_names_receive(node_of(port)->cluster.names, msg->body,
+				cfs_le32_to_cpu(msg->hdr.body_len)),
+	      "");
+}
+
 static void on_shard_report(struct cfs_port *port, struct cfs_msg *msg)
 {
 	cfs_coordinator_serve(node_of(port)->cluster.coordinator, port->caller, msg);
@@ -186,6 +194,7 @@ const struct cfs_handler cfs_node_services[] = {
 	CFS_HANDLER(CFS_OP_ACCESS, PEER_TO_MEMBER, on_access),
 	CFS_HANDLER(CFS_OP_TARGETS, PEER_TO_MEMBER | CFS_ONE_WAY, on_targets),
 	CFS_HANDLER(CFS_OP_NODE_REPORT, PEER_TO_MEMBER, on_node_report),
+	CFS_HANDLER(CFS_OP_NODE_NAME, PEER_TO_MEMBER, on_node_name),
 	CFS_HANDLER(CFS_OP_HEALTH_REPORT, PEER_TO_MEMBER, on_health),
 	CFS_HANDLER(CFS_OP_SHARD_LOCATE, PEER_TO_MEMBER | CFS_NEEDS_LEADER, on_locate),
 	CFS_HANDLER(CFS_OP_SHARD_REPORT, PEER_TO_MEMBER | CFS_NEEDS_LEADER, on_shard_report),

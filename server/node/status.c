@@ -237,7 +237,12 @@ static json_t *s3_traffic_json(const struct cfs_bucket *bucket)
 
 static void add_metadata(struct cfs_node *n, json_t *root)
 {
-	json_object_set_new(root, "members", cfs_members_json(&n->cluster));
+	json_t *members = cfs_members_json(&n->cluster), *member;
+	size_t i;
+
+	json_array_foreach(members, i, member)
+		json_object_set_new(member, "name", cfs_node_name_json(&n->cluster, json_string_value(json_object_get(member, "address"))));
+	json_object_set_new(root, "members", members);
 	json_object_set_new(root, "staged_objects", json_integer(n->root->meta ? cfs_meta_staged_count(n->root->meta) : 0));
 	json_object_set_new(root, "garbage_pending", json_boolean(cfs_recovery_garbage_pending(n->cluster.recovery)));
 	json_object_set_new(root, "compact", cfs_compact_json(n->member.compact));
@@ -291,6 +296,7 @@ char *cfs_node_status(struct cfs_node *n)
 	add_scheduler(node, n);
 	json_object_set_new(node, "ring", ring_json(n));
 	add_placement(node, n);
+	json_object_set_new(node, "name", cfs_node_name_json(&n->cluster, n->host.advertise));
 	json_object_set_new(node, "version", json_string(CFS_VERSION));
 	json_object_set_new(node, "role", json_string(n->host.p.storage ? "storage" : "metadata"));
 	json_object_set_new(node, "format_level", n->root->meta ? json_integer(cfs_meta_level(n->root->meta)) : json_null());

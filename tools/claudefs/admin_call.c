@@ -7,6 +7,7 @@
 #include "base/addr.h"
 #include "base/boottime.h"
 #include "cmd.h"
+#include "node_operand.h"
 #include "placement/map_feed.h"
 
 #include <errno.h>
@@ -17,6 +18,7 @@
 
 #define PATIENCE_NS (30 * CFS_NSEC_PER_SEC)
 #define FIRST_MAP_NS (15 * CFS_NSEC_PER_SEC) /* for a cluster that is just forming */
+#define COLUMNS_MAX 16u
 #define PAUSE_US 200000u
 
 /* Return: 0, a status with the reason in @reply, -ETIME, or an error of @server. */
@@ -190,13 +192,24 @@ static const char *cell_text(const struct cmd_column *column, const json_t *valu
 	}
 }
 
+/* A column of text grows to its longest cell, unless it is the last. */
+static int column_width(const struct cmd_column *column, const json_t *rows)
+{
+	size_t width = (size_t)column->width;
+
+	for (size_t i = 0; column[1].title && i < json_array_size(rows); i++)
+		width = cfs_max(width, json_string_length(json_object_get(json_array_get(rows, i),
+									  column->key)));
+	return (int)width;
+}
+
 /* @row NULL: the titles */
-static void print_row(const struct cmd_column *columns, const json_t *row)
+static void print_row(const struct cmd_column *columns, const int *widths, const json_t *row)
 {
 	for (const struct cmd_column *column = columns; column->title; column++) {
 		char buf[32];
 
-		printf("%-*s%c", column->width,
+		printf("%-*s%c", widths[column - columns],
 		       row ? cell_text(column, json_object_get(row, column->key), buf,
 				       sizeof(buf)) :
 			     column->title,
@@ -206,14 +219,34 @@ static void print_row(const struct cmd_column *columns, const json_t *row)
 
 void cmd_print_rows(const struct cmd_column *columns, const json_t *rows, bool json)
 {
+	int widths[COLUMNS_MAX] = { 0 };
+
 	if (json) {
 		json_dumpf(rows, stdout, JSON_INDENT(1));
 		putchar('\n');
 		return;
 	}
-	print_row(columns, NULL);
+	for (size_t i = 0; columns[i].title; i++) {
+		CFS_ASSERT(i < COLUMNS_MAX);
+		widths[i] = column_width(&columns[i], rows);
+	}
+	print_row(columns, widths, NULL);
 	for (size_t i = 0; i < json_array_size(rows); i++)
-		print_row(columns, json_array_get(rows, i));
+		print_row(columns, widths, json_array_get(rows, i));
+}
+
+static void add_label(json_t *row, enum cfs_member_action action)
+{
+	const bool is_node = action == CFS_MEMBER_LIST;
+	json_t *name = json_object_get(row, is_node ? "name" : "node_name");
+
+	if (json_is_string(name) || is_node)
+		json_object_set(row, "label",
+				json_is_string(name) ? name : json_object_get(row, "address"));
+	else
+		json_object_set_new(row, "label",
+				    json_sprintf("%lld",
+						 json_integer_value(json_object_get(row, "node"))));
 }
 
 int cmd_admin_list(const char *verb, const char *server, enum cfs_member_action action,
@@ -224,6 +257,10 @@ int cmd_admin_list(const char *verb, const char *server, enum cfs_member_action 
 
 	if (cmd_admin_call(verb, server, &req, "", &rows))
 		return CMD_FAIL;
+	for (size_t i = 0; !json && i < json_array_size(rows); i++)
+		add_label(json_array_get(rows, i), action);
+	if (!json)
+		cmd_sort_rows(rows, "label");
 	cmd_print_rows(columns, rows, json);
 	json_decref(rows);
 	return CMD_OK;

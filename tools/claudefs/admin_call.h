@@ -54,7 +54,10 @@ struct cmd_column {
 	int width;
 };
 void cmd_print_rows(const struct cmd_column *columns, const struct json_t *rows, bool json);
-/* Fetches a list and prints it. Return: an exit code. */
+/*
+ * Fetches the list of nodes or targets and prints it. A table is ordered by node, and its rows have
+ * a key "label": the node's name, or else its address or ID. Return: an exit code.
+ */
 int cmd_admin_list(const char *verb, const char *server, enum cfs_member_action action,
 		   const struct cmd_column *columns, bool json);
 

@@ -91,6 +91,8 @@ static void print_members(json_t *root)
 	json_array_foreach(members, i, m) {
 		part = "";
 		json_unpack(m, "{s?s}", "part", &part);
+		if (!strcmp(json_string_value(json_object_get(m, "address")) ?: "", leader))
+			leader = json_string_value(json_object_get(m, "name")) ?: leader;
 		count += strcmp(part, "none") && strcmp(part, "waiting");
 	}
 	printf("cluster   %zu server%s, led by %s\n", count, count == 1 ? "" : "s",
@@ -98,6 +100,7 @@ static void print_members(json_t *root)
 	json_array_foreach(members, i, m) {
 		addr = "?", part = "", heard = -1, here = 1;
 		json_unpack(m, "{s?s, s?s, s?b, s?I}", "address", &addr, "part", &part, "here", &here, "heard_ms", &heard);
+		addr = json_string_value(json_object_get(m, "name")) ?: addr;
 		if (!strcmp(part, "leaving"))
 			printf("! server %s is being removed: keep it running until its data has moved\n", addr);
 		if (here)

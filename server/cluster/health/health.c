@@ -124,7 +124,7 @@ static bool is_rejoining(const struct cfs_health *h)
 static json_t *no_quorum_report(const struct cfs_health *h)
 {
 	const struct node_members *ms = h->node->members;
-	char text[256] = "no quorum: this server has no contact with a leader";
+	char text[320] = "no quorum: this server has no contact with a leader";
 	const size_t len = strlen(text);
 
 	for (const struct member *m = ms->m + 1; m < ms->m + ms->count; m++)
@@ -133,7 +133,7 @@ static json_t *no_quorum_report(const struct cfs_health *h)
 				text + len, sizeof(text) - len,
 				", and %s has an empty journal, so it cannot vote; start the other "
 				"servers, or put the previous journal disks back",
-				m->addr);
+				cfs_node_name(h->node, m->addr));
 	if (cfs_lineage_is_behind(h->node))
 		snprintf(text + len, sizeof(text) - len,
 			 ", and its journal lacks committed entries; start a server that has them "

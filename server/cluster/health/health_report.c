@@ -40,6 +40,11 @@ static CFS_PRINTF(3, 4) void add_problem(struct verdict *verdict, enum severity 
 	va_end(args);
 }
 
+static const char *node_name(const struct cfs_health *h, uint32_t index)
+{
+	return cfs_node_name(h->node, h->node->host->map->nodes[index].addr);
+}
+
 enum server_state { SERVER_UP, SERVER_UNKNOWN, SERVER_DOWN, SERVER_LAGGING };
 
 struct servers {
@@ -59,6 +64,7 @@ static void add_server(const struct cfs_health *h, struct verdict *verdict, stru
 	enum server_state state = live == CFS_LIVE_UP	? SERVER_UP :
 				  live == CFS_LIVE_DOWN ? SERVER_DOWN :
 							  SERVER_UNKNOWN;
+	const char *name = cfs_node_name(h->node, node->addr);
 	uint64_t behind = 0;
 
 	if (state == SERVER_UP && entry->disconnected)
@@ -79,20 +85,21 @@ static void add_server(const struct cfs_health *h, struct verdict *verdict, stru
 							      CFS_NODE_MEMBERS_MAX + LISTED_MAX))
 		return;
 	if (state == SERVER_UNKNOWN)
-		add_problem(verdict, UNKNOWN, "server %s has not answered yet", node->addr);
+		add_problem(verdict, UNKNOWN, "server %s has not answered yet", name);
 	else if (entry && entry->verdict > CFS_VERDICT_ACCEPTED)
-		add_problem(verdict, DEGRADED, "server %s is refused: it %s", node->addr,
+		add_problem(verdict, DEGRADED, "server %s is refused: it %s", name,
 			    cfs_verdict_text(entry->verdict));
 	else if (state == SERVER_DOWN)
 		add_problem(verdict, node->metadata ? DEGRADED : HEALTHY, "server %s is down",
-			    node->addr);
+			    name);
 	else if (state == SERVER_LAGGING)
 		add_problem(verdict, DEGRADED, "server %s is lagging by %" PRIu64 " log entries",
-			    node->addr, behind);
+			    name, behind);
 	json_array_append_new(
 		servers->rows,
-		json_pack("{s:I, s:s, s:s, s:o}", "target", (json_int_t)node->id, "address",
-			  node->addr, "state", states[state], "lag_entries",
+		json_pack("{s:I, s:s, s:o, s:s, s:o}", "target", (json_int_t)node->id, "address",
+			  node->addr, "name", cfs_node_name_json(h->node, node->addr), "state",
+			  states[state], "lag_entries",
 			  live == CFS_LIVE_UP ? json_integer((json_int_t)behind) : json_null()));
 }
 
@@ -104,7 +111,8 @@ static void add_servers(struct cfs_health *h, struct verdict *verdict, json_t *r
 	for (const struct member *m = members->m; m < members->m + members->count; m++)
 		if (m->role && !cfs_map_node(h->node->host->map, (uint32_t)(m->id - 1)))
 			add_problem(verdict, cfs_member_is_here(members, m) ? UNKNOWN : DEGRADED,
-				    "server %s has not finished joining", m->addr);
+				    "server %s has not finished joining",
+				    cfs_node_name(h->node, m->addr));
 	for (uint32_t i = 0; i < h->node->host->map->n_nodes; i++)
 		add_server(h, verdict, &servers, i);
 	json_object_set_new(report, "servers", servers.rows);
@@ -119,23 +127,23 @@ static void add_notes(const struct cfs_health *h, struct verdict *verdict, json_
 
 	for (uint32_t i = 0; i < h->node->host->map->n_nodes; i++) {
 		const struct cfs_roster_entry *entry = ms->survey.nodes[i];
-		const char *addr = h->node->host->map->nodes[i].addr;
 
 		if (cfs_roster_node_live(&ms->roster, entry) != CFS_LIVE_UP)
 			continue;
 		for (uint32_t k = 0; k < entry->report.notes.count; k++) {
 			const struct cfs_node_note *note = &entry->report.notes.items[k];
+			const char *name = node_name(h, i);
 
 			if (note->severity == CFS_NOTE_WARNING) {
 				if (hints++ < LISTED_MAX)
 					json_array_append_new(warnings,
-							      json_sprintf("server %s: %s", addr,
+							      json_sprintf("server %s: %s", name,
 									   note->text));
 				continue;
 			}
 			raise_to(verdict, note->severity == CFS_NOTE_UNKNOWN ? UNKNOWN : DEGRADED);
 			if (problems++ < LISTED_MAX)
-				add_problem(verdict, HEALTHY, "server %s: %s", addr, note->text);
+				add_problem(verdict, HEALTHY, "server %s: %s", name, note->text);
 		}
 	}
 	if (cfs_meta_level(h->node->root->meta) < CFS_LEVEL_MAX &&
@@ -172,11 +180,11 @@ static void add_unused_targets(const struct cfs_health *h, struct verdict *verdi
 					    " of %s is not in use, because that id "
 					    "belongs to %s: move the disk back, or format it with "
 					    "an unused id",
-					    id, map->nodes[i].addr, map->nodes[t->node].addr);
+					    id, node_name(h, i), node_name(h, t->node));
 			else
 				add_problem(verdict, UNKNOWN,
 					    "target %" PRIu32 " of %s is not in use yet", id,
-					    map->nodes[i].addr);
+					    node_name(h, i));
 		}
 	}
 }
@@ -210,7 +218,7 @@ static void add_targets(const struct cfs_health *h, struct verdict *verdict, jso
 		if ((!is_down && !untracked) || lines++ >= LISTED_MAX)
 			continue;
 		add_problem(verdict, HEALTHY, "target %" PRIu32 " of %s %s", t->id,
-			    map->nodes[t->node].addr,
+			    node_name(h, t->node),
 			    untracked ? "has too many corrupt replicas to count" :
 			    matters   ? "is down" :
 			    wanted    ? "is down, and its data has been rebuilt: bring it back, "
@@ -329,7 +337,7 @@ static void add_s3(const struct cfs_cluster_node *n, struct verdict *verdict, js
 		if (cfs_cluster_s3_has_data(n))
 			add_problem(verdict, UNAVAILABLE,
 				    "there is data in S3, but server %s has no [s3] section",
-				    n->host->advertise);
+				    cfs_node_name(n, n->host->advertise));
 		return;
 	}
 	for (unsigned i = 0, count = cfs_tier_problems(n->tier, problems); i < count; i++)
@@ -396,7 +404,7 @@ static bool add_outsiders(const struct cfs_cluster_node *n, struct verdict *verd
 	for (unsigned i = 0; i < found.count; i++)
 		add_problem(verdict, DEGRADED,
 			    "server %s " CFS_OUTSIDER_TEXT ": run 'claudefs node add %s'",
-			    found.addrs[i], found.addrs[i]);
+			    cfs_node_name(n, found.addrs[i]), found.addrs[i]);
 	counts->unreachable += counts->lost;
 	counts->lost = 0;
 	return true;

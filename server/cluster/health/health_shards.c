@@ -237,7 +237,9 @@ static void add_members(const struct cfs_coordinator *c, struct verdict *verdict
 			add_line(verdict,
 				 settled && cfs_shard_may_have_files(e) ? DEGRADED : UNKNOWN,
 				 json_sprintf("shard %" PRIu32 ": its member on %s %s", shard,
-					      addr ? addr : "a removed node", texts[condition]));
+					      addr ? cfs_node_name(c->node, addr) :
+						     "a removed node",
+					      texts[condition]));
 	}
 	if (e->n_members < e->voters && c->node->host->map->n_nodes >= CFS_SHARD_VOTERS_DEFAULT)
 		add_line(verdict, DEGRADED,
@@ -250,14 +252,15 @@ static void add_unknown(const struct cfs_coordinator *c, struct verdict *verdict
 {
 	const struct cfs_shard_journals *journals = &c->table.shards[shard].journals;
 	const struct cfs_map *map = c->node->host->map;
-	char places[CFS_SHARD_MEMBERS_MAX * (CFS_ADDR_BYTES + sizeof(", "))], *end = places;
+	char places[CFS_SHARD_MEMBERS_MAX * (CFS_NODE_NAME_BYTES + sizeof(", "))], *end = places;
 
 	for (uint64_t i = 0; i < journals->n_unknown; i++) {
 		const struct cfs_target *t =
 			cfs_map_target(map, (uint32_t)journals->unknown[i].target);
 
 		end = stpcpy(stpcpy(end, i ? ", " : ""),
-			     t ? map->nodes[t->node].addr : "a node outside the cluster");
+			     t ? cfs_node_name(c->node, map->nodes[t->node].addr) :
+				 "a node outside the cluster");
 	}
 	if (journals->n_unknown)
 		add_line(

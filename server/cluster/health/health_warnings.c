@@ -51,20 +51,20 @@ static void check_nodes(const struct cfs_cluster_node *n, struct expiring *e)
 
 	for (uint32_t i = 0; i < n->host->map->n_nodes; i++) {
 		const struct cfs_roster_entry *entry = n->membership->survey.nodes[i];
-		const char *addr = n->host->map->nodes[i].addr;
+		const char *name = cfs_node_name(n, n->host->map->nodes[i].addr);
 		time_t authority;
 
 		if (!entry)
 			continue;
-		check_expiry(e, "the certificate of server", addr,
+		check_expiry(e, "the certificate of server", name,
 			     (time_t)cfs_le64_to_cpu(entry->report.head.cert_expires));
 		authority = (time_t)cfs_le64_to_cpu(entry->report.head.authority_expires);
 		if (authority && (!first_authority || authority < first_authority)) {
 			first_authority = authority;
-			authority_at = addr;
+			authority_at = name;
 		}
 		if (cfs_report_has(&entry->report, CFS_REPORT_TLS_MIGRATION) && !migrating++)
-			migrating_at = addr;
+			migrating_at = name;
 	}
 	end_list(e, "servers");
 	check_expiry(e, "a CA certificate of server", authority_at, first_authority);
@@ -93,7 +93,8 @@ static void check_revocations(const struct cfs_cluster_node *n, json_t *lines)
 		json_array_append_new(
 			lines, json_sprintf("servers %s and %s revoke different certificates: "
 					    "claudefs cert publish shows why",
-					    first->head.addr, entry->report.head.addr));
+					    cfs_node_name(n, first->head.addr),
+					    cfs_node_name(n, entry->report.head.addr)));
 		return;
 	}
 }
@@ -110,8 +111,9 @@ static void check_clients(const struct cfs_cluster_node *n, struct expiring *e)
 	end_list(e, "clients");
 }
 
-static void check_reservations(const struct cfs_map *map, json_t *lines)
+static void check_reservations(const struct cfs_cluster_node *n, json_t *lines)
 {
+	const struct cfs_map *map = n->host->map;
 	unsigned count = 0;
 
 	for (const struct cfs_target *t = map->targets; t < map->targets + map->n_targets; t++)
@@ -121,7 +123,7 @@ static void check_reservations(const struct cfs_map *map, json_t *lines)
 				json_sprintf("target %" PRIu32
 					     " of %s is being added: if that was interrupted, "
 					     "repeat the command, or remove the target",
-					     t->id, map->nodes[t->node].addr));
+					     t->id, cfs_node_name(n, map->nodes[t->node].addr)));
 }
 
 static void check_clock(const struct cfs_cluster_node *n, json_t *lines)
@@ -141,7 +143,7 @@ static void check_clock(const struct cfs_cluster_node *n, json_t *lines)
 			lines,
 			json_sprintf("a leader's clock has shown %s, which is ahead of that "
 				     "of %s: %s",
-				     date, n->host->advertise,
+				     date, cfs_node_name(n, n->host->advertise),
 				     elapsed_ns ? "one of them has given files wrong timestamps" :
 						  "changes get this timestamp until then, or until "
 						  "claudefs cluster finalize"));
@@ -170,7 +172,7 @@ json_t *cfs_health_warnings(const struct cfs_health *h)
 	check_clock(h->node, e.lines);
 	check_clients(h->node, &e);
 	check_map_size(h->node, e.lines);
-	check_reservations(h->node->host->map, e.lines);
+	check_reservations(h->node, e.lines);
 	cfs_maintenance_warn(h->node->host->map, h->node, e.lines);
 	return e.lines;
 }

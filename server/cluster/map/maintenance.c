@@ -91,11 +91,12 @@ void cfs_maintenance_warn(const struct cfs_map *map, const struct cfs_cluster_no
 
 	for (const struct cfs_map_node *node = map->nodes; node < map->nodes + map->n_nodes; node++)
 		if (cfs_maintenance_left_s(node, n) && count++ < LISTED_MAX)
-			json_array_append_new(
-				lines, json_sprintf("node %" PRIu32
-						    " (%s) is in maintenance until %s: its "
-						    "targets are not rebuilt",
-						    node->id, node->addr, end_text(node, n, text)));
+			json_array_append_new(lines,
+					      json_sprintf("node %" PRIu32
+							   " (%s) is in maintenance until %s: its "
+							   "targets are not rebuilt",
+							   node->id, cfs_node_name(n, node->addr),
+							   end_text(node, n, text)));
 	if (count > LISTED_MAX)
 		json_array_append_new(lines, json_sprintf("%u more nodes are in maintenance",
 							  count - LISTED_MAX));

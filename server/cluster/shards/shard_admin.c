@@ -244,10 +244,11 @@ static json_t *member_json(const struct cfs_coordinator *c, uint64_t target,
 	const struct cfs_map *map = c->node->host->map;
 	const struct cfs_target *t = cfs_map_target(map, (uint32_t)target);
 
-	return json_pack("{s:o, s:s, s:I, s:s, s:b}", "node",
+	return json_pack("{s:o, s:s, s:I, s:s, s:b, s:o}", "node",
 			 t ? json_integer(map->nodes[t->node].id) : json_null(), "address",
 			 t ? map->nodes[t->node].addr : "", "target", (json_int_t)target, "state",
-			 names[condition], "leaving", leaving);
+			 names[condition], "leaving", leaving, "name",
+			 cfs_node_name_json(c->node, t ? map->nodes[t->node].addr : ""));
 }
 
 static void insert_by_node(json_t *rows, json_t *row)

@@ -5,6 +5,7 @@
  */
 #include "tools/claudefs/admin_call.h"
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/node_operand.h"
 
 #include <getopt.h>
 #include <jansson.h>
@@ -15,7 +16,7 @@ static void usage(FILE *f)
 {
 	fputs("Usage: claudefs member ls [--json] [SERVER]\n"
 	      "       claudefs member add TARGET@HOST:PORT [SERVER]\n"
-	      "       claudefs member remove TARGET [SERVER]\n"
+	      "       claudefs member remove NODE [SERVER]\n"
 	      "       claudefs member copies N [SERVER]\n"
 	      "The servers of a cluster, each by the number of its first target; SERVER is any of them.\n"
 	      "  ls      list the servers, their roles, and whether their backfill is complete\n"
@@ -39,7 +40,9 @@ static int print_list(const char *server, json_t *root, bool json)
 		printf("%s is alone\n", server);
 		return CMD_OK;
 	}
-	printf("%-8s %-24s %-8s %-6s %s\n", "target", "address", "part", "there", "copies");
+	cmd_sort_rows(members, "name");
+	printf("%-8s %-24s %-8s %-6s %-12s %s\n", "target", "address", "part", "there", "copies",
+	       "name");
 	json_array_foreach(members, i, m)
 	{
 		const char *addr = "?", *part = "?";
@@ -48,11 +51,12 @@ static int print_list(const char *server, json_t *root, bool json)
 
 		json_unpack(m, "{s?I, s?s, s?s, s?b, s?b}", "target", &target, "address", &addr,
 			    "part", &part, "here", &here, "filled", &filled);
-		printf("%-8lld %-24s %-8s %-6s %s\n", (long long)target, addr, part,
+		printf("%-8lld %-24s %-8s %-6s %-12s %s\n", (long long)target, addr, part,
 		       here ? "yes" : "no",
 		       strcmp(part, "voter") && strcmp(part, "learner") ? "-" :
 		       filled						? "all" :
-									  "not yet all");
+									  "not yet all",
+		       json_string_value(json_object_get(m, "name")) ?: "-");
 	}
 	return CMD_OK;
 }
@@ -85,12 +89,12 @@ static bool parse(const char *what, const char *arg, struct cfs_member_req *req)
 		req->action = cfs_cpu_to_le32(CFS_MEMBER_ADD);
 		return cmd_admin_parse_server(arg, req) && req->member;
 	}
-	if (!cmd_admin_parse_id(arg, req))
-		return false;
 	if (!strcmp(what, "remove")) {
 		req->action = cfs_cpu_to_le32(CFS_MEMBER_REMOVE);
 		return true;
 	}
+	if (!cmd_admin_parse_id(arg, req))
+		return false;
 	req->action = cfs_cpu_to_le32(CFS_MEMBER_COPIES);
 	req->value = cfs_cpu_to_le32((uint32_t)(cfs_le64_to_cpu(req->member) - 1));
 	return !strcmp(what, "copies");
@@ -137,6 +141,9 @@ int cmd_member(int argc, char **argv)
 	}
 	server = cmd_find_cluster("member", &access, args == (ls ? 2 : 3) ? argv[argc - 1] : NULL);
 	if (!server)
+		return CMD_FAIL;
+	if (!ls && cfs_le32_to_cpu(req.action) == CFS_MEMBER_REMOVE &&
+	    cmd_resolve_node("member", server, argv[optind + 1], &req))
 		return CMD_FAIL;
 	return ls ? list(server, json) : cmd_admin_call("member", server, &req, "", NULL);
 }

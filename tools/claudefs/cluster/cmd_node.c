@@ -2,6 +2,7 @@
 /* cmd_node.c - `claudefs node`: list and change the nodes of a cluster. */
 #include "tools/claudefs/admin_call.h"
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/node_operand.h"
 
 #include <claudefs/wire_map.h>
 #include <getopt.h>
@@ -14,7 +15,7 @@
 
 static const struct cmd_column columns[] = {
 	{ "id", "id", CMD_COLUMN_NUMBER, 6 },
-	{ "address", "address", CMD_COLUMN_TEXT, 22 },
+	{ "name", "label", CMD_COLUMN_TEXT, 8 },
 	{ "role", "role", CMD_COLUMN_TEXT, 8 },
 	{ "rack", "rack", CMD_COLUMN_TEXT, 8 },
 	{ "state", "up", CMD_COLUMN_UP, 6 },
@@ -23,6 +24,7 @@ static const struct cmd_column columns[] = {
 	{ "size", "total_bytes", CMD_COLUMN_BYTES, 10 },
 	{ "free", "free_bytes", CMD_COLUMN_BYTES, 10 },
 	{ "version", "version", CMD_COLUMN_TEXT, 8 },
+	{ "address", "address", CMD_COLUMN_TEXT, 8 },
 	{ "maintenance", "maintenance_until", CMD_COLUMN_TEXT, 0 },
 	{ 0 },
 };
@@ -30,13 +32,13 @@ static const struct cmd_column columns[] = {
 static int usage(int code)
 {
 	fputs("Usage: claudefs node ls [--json] [SERVER]\n"
-	      "       claudefs node add HOST:PORT|ID [SERVER]\n"
-	      "       claudefs node drain ID [SERVER]\n"
-	      "       claudefs node remove [--force] ID [SERVER]\n"
-	      "       claudefs node ok-to-stop ID [SERVER]\n"
-	      "       claudefs node maintenance [--for TIME] ID on|off [SERVER]\n"
-	      "The nodes of the cluster that SERVER belongs to.\n"
-	      "  add         admit a node that was started with \"join\"; with an ID, end its drain\n"
+	      "       claudefs node add HOST:PORT|NODE [SERVER]\n"
+	      "       claudefs node drain NODE [SERVER]\n"
+	      "       claudefs node remove [--force] NODE [SERVER]\n"
+	      "       claudefs node ok-to-stop NODE [SERVER]\n"
+	      "       claudefs node maintenance [--for TIME] NODE on|off [SERVER]\n"
+	      "The nodes of the cluster that SERVER belongs to. NODE is a name, address or ID.\n"
+	      "  add         admit a node that was started with \"join\"; or end a node's drain\n"
 	      "  drain       move its data to other nodes\n"
 	      "  remove      drain it and remove it; keep it running until ls omits it\n"
 	      "              or shows it as waiting\n"
@@ -48,7 +50,7 @@ static int usage(int code)
 	return code;
 }
 
-static bool parse(const char *what, const char *arg, struct cfs_member_req *req)
+static bool parse(const char *what, struct cfs_member_req *req)
 {
 	static const struct {
 		const char *name;
@@ -62,10 +64,7 @@ static bool parse(const char *what, const char *arg, struct cfs_member_req *req)
 		if (strcmp(what, actions[i].name) != 0)
 			continue;
 		req->action = cfs_cpu_to_le32(actions[i].action);
-		if (req->value && actions[i].action != CFS_MEMBER_REMOVE)
-			return false;
-		return cmd_admin_parse_id(arg, req) ||
-		       (actions[i].action == CFS_MEMBER_ADD && cmd_admin_parse_server(arg, req));
+		return !req->value || actions[i].action == CFS_MEMBER_REMOVE;
 	}
 	return false;
 }
@@ -95,26 +94,50 @@ static int maintenance(const struct cmd_access *access, const char *duration, in
 	const bool on = argc > 2 && !strcmp(argv[2], "on");
 	const char *server;
 
-	if (argc < 3 || argc > 4 || !cmd_admin_parse_id(argv[1], &req) ||
-	    (!on && (duration || strcmp(argv[2], "off") != 0)))
+	if (argc < 3 || argc > 4 || (!on && (duration || strcmp(argv[2], "off") != 0)))
 		return usage(CMD_USAGE);
 	if (!seconds)
 		return cmd_fail(CMD_USAGE, VERB,
 				"--for takes a time from 1s to 7d, such as 30m or 4h");
 	req.value = cfs_cpu_to_le32(on ? seconds : 0);
 	server = cmd_find_cluster(VERB, access, argc > 3 ? argv[3] : NULL);
-	return server ? cmd_admin_call(VERB, server, &req, "", NULL) : CMD_FAIL;
+	if (!server || cmd_resolve_node(VERB, server, argv[1], &req))
+		return CMD_FAIL;
+	return cmd_admin_call(VERB, server, &req, "", NULL);
 }
 
-static int ok_to_stop(const char *server, const struct cfs_member_req *req)
+/* A listed node is admitted if it waits, and otherwise its drain ends. Any other text is an address. */
+static int add(const char *server, const char *text, struct cfs_member_req *req)
 {
-	const unsigned long long id = cfs_le64_to_cpu(req->member) - 1;
-	char refusal[64];
+	const struct cfs_member_req list = { .action = cfs_cpu_to_le32(CFS_MEMBER_LIST) };
+	const char *placement = "", *address = text;
+	json_auto_t *rows = NULL;
+	const json_t *row = NULL;
 
-	snprintf(refusal, sizeof(refusal), "do not stop server %llu: ", id);
+	if (cmd_admin_parse_id(text, req))
+		return cmd_admin_call(VERB, server, req, "", NULL);
+	if (cmd_admin_call(VERB, server, &list, "", &rows))
+		return CMD_FAIL;
+	if (cmd_match_node(rows, text, &row) == 1) {
+		placement = json_string_value(json_object_get(row, "placement")) ?: "";
+		address = json_string_value(json_object_get(row, "address")) ?: text;
+	}
+	if (!strncmp(placement, "drain", strlen("drain")))
+		req->member = cfs_cpu_to_le64(
+			(uint64_t)json_integer_value(json_object_get(row, "id")) + 1);
+	else if (!cmd_admin_parse_server(address, req))
+		return usage(CMD_USAGE);
+	return cmd_admin_call(VERB, server, req, "", NULL);
+}
+
+static int ok_to_stop(const char *server, const char *name, const struct cfs_member_req *req)
+{
+	char refusal[128];
+
+	snprintf(refusal, sizeof(refusal), "do not stop server %.100s: ", name);
 	if (cmd_admin_call(VERB, server, req, refusal, NULL))
 		return CMD_FAIL;
-	printf("server %llu can be stopped\n", id);
+	printf("server %s can be stopped\n", name);
 	return CMD_OK;
 }
 
@@ -195,15 +218,19 @@ int cmd_node(int argc, char **argv)
 	ls = argc && !strcmp(argv[0], "ls");
 	needed = ls ? 1 : 2;
 	if (duration || argc < needed || argc > needed + 1 ||
-	    (ls ? req.value != 0 : json || !parse(argv[0], argv[1], &req)))
+	    (ls ? req.value != 0 : json || !parse(argv[0], &req)))
 		return usage(CMD_USAGE);
 	server = cmd_find_cluster(VERB, &access, argc > needed ? argv[needed] : NULL);
 	if (!server)
 		return CMD_FAIL;
 	if (ls)
 		return cmd_admin_list(VERB, server, CFS_MEMBER_LIST, columns, json);
+	if (cfs_le32_to_cpu(req.action) == CFS_MEMBER_ADD)
+		return add(server, argv[1], &req);
+	if (cmd_resolve_node(VERB, server, argv[1], &req))
+		return CMD_FAIL;
 	if (cfs_le32_to_cpu(req.action) == CFS_MEMBER_OK_TO_STOP)
-		return ok_to_stop(server, &req);
+		return ok_to_stop(server, argv[1], &req);
 	if (cfs_le32_to_cpu(req.action) == CFS_MEMBER_REMOVE && check_exists(server, &req))
 		return CMD_FAIL;
 	return cmd_admin_call(VERB, server, &req, "", NULL);

@@ -2,6 +2,7 @@
 /* cmd_shard.c - `claudefs shard`: list, add, drain and remove metadata shards. */
 #include "tools/claudefs/admin_call.h"
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/node_operand.h"
 
 #include "base/boottime.h"
 
@@ -33,7 +34,7 @@ static const struct cmd_column columns[] = {
 static int usage(int code)
 {
 	fputs("Usage: claudefs shard ls [--json] [SERVER]\n"
-	      "       claudefs shard add [--members 3|5 | --nodes ID,ID,ID] [SERVER]\n"
+	      "       claudefs shard add [--members 3|5 | --nodes NODE,NODE,NODE] [SERVER]\n"
 	      "       claudefs shard drain [--cancel] ID [SERVER]\n"
 	      "       claudefs shard remove [--force] ID [SERVER]\n"
 	      "       claudefs shard abandon ID [SERVER]\n"
@@ -82,21 +83,27 @@ static json_t *fetch_one(const char *server, json_int_t id)
 	return row;
 }
 
-/* Adds "nodes", such as "1 2 3(down)". */
+/* Adds "nodes", such as "a b c(down)", and names the leader. A node without a name has its ID. */
 static void summarize_members(json_t *row)
 {
-	const json_t *members = json_object_get(row, "members");
+	json_t *members = json_object_get(row, "members");
 
+	cmd_sort_rows(members, "name");
 	for (size_t i = 0; i < json_array_size(members); i++) {
 		const json_t *m = json_array_get(members, i);
 		const char *state = json_is_true(json_object_get(m, "leaving")) ?
 					    "leaving" :
 					    text_of(m, "state");
 		const bool fine = !strcmp(state, "leader") || !strcmp(state, "follower");
+		const char *name = text_of(m, "name");
+		char id[24];
 
+		snprintf(id, sizeof(id), "%lld", number(m, "node"));
+		if (*name && !strcmp(text_of(m, "address"), text_of(row, "leader")))
+			json_object_set_new(row, "leader", json_string(name));
 		json_object_set_new(row, "nodes",
-				    json_sprintf("%s%s%lld%s%s%s", text_of(row, "nodes"),
-						 i ? " " : "", number(m, "node"), fine ? "" : "(",
+				    json_sprintf("%s%s%s%s%s%s", text_of(row, "nodes"),
+						 i ? " " : "", *name ? name : id, fine ? "" : "(",
 						 fine ? "" : state, fine ? "" : ")"));
 	}
 }
@@ -114,23 +121,28 @@ static int list(const char *server, bool json)
 	return CMD_OK;
 }
 
-static bool parse_nodes(char *text, struct cfs_member_req *req)
+/* Return: an exit code, after a message unless it is CMD_USAGE. */
+static int parse_nodes(const char *server, char *text, struct cfs_member_req *req)
 {
 	cfs_le32 ids[CFS_SHARD_VOTERS_MAX] = { 0 };
 	uint32_t count = 0;
 
 	for (const char *word; (word = strsep(&text, ",")); count++) {
-		if (count == CFS_SHARD_VOTERS_MAX || !cmd_admin_parse_id(word, req) ||
-		    cfs_le64_to_cpu(req->member) > UINT32_MAX)
-			return false;
+		if (count == CFS_SHARD_VOTERS_MAX || !*word)
+			return CMD_USAGE;
+		if (cmd_resolve_node(VERB, server, word, req))
+			return CMD_FAIL;
+		if (cfs_le64_to_cpu(req->member) > UINT32_MAX)
+			return CMD_USAGE;
 		ids[count] = cfs_cpu_to_le32((uint32_t)cfs_le64_to_cpu(req->member));
 		for (uint32_t i = 0; i < count; i++)
 			if (ids[i] == ids[count])
-				return false;
+				return CMD_USAGE;
 	}
 	memcpy(req->addr, ids, sizeof(ids));
 	req->value = cfs_cpu_to_le32(count);
-	return count == CFS_SHARD_VOTERS_DEFAULT || count == CFS_SHARD_VOTERS_MAX;
+	return count == CFS_SHARD_VOTERS_DEFAULT || count == CFS_SHARD_VOTERS_MAX ? CMD_OK :
+										    CMD_USAGE;
 }
 
 static int await_formed(const char *server, json_int_t id)
@@ -164,15 +176,19 @@ static int add(const char *server, const char *members, char *nodes)
 				      .value = cfs_cpu_to_le32(CFS_SHARD_VOTERS_DEFAULT) };
 	json_t *reply = NULL;
 	json_int_t id;
+	int rc;
 
 	if (members && !strcmp(members, "5"))
 		req.value = cfs_cpu_to_le32(CFS_SHARD_VOTERS_MAX);
 	else if (members && strcmp(members, "3") != 0)
 		return cmd_fail(CMD_USAGE, VERB, "a shard has 3 or 5 members");
-	if (nodes && !parse_nodes(nodes, &req))
+	rc = nodes ? parse_nodes(server, nodes, &req) : CMD_OK;
+	if (rc == CMD_FAIL)
+		return rc;
+	if (rc)
 		return cmd_fail(
 			CMD_USAGE, VERB,
-			"--nodes takes 3 or 5 different ids from claudefs node ls, such as 1,2,3");
+			"--nodes takes 3 or 5 different nodes from claudefs node ls, such as a,b,c");
 	if (getrandom(&req.member, sizeof(req.member), 0) != sizeof(req.member))
 		return cmd_fail(CMD_FAIL, VERB, "cannot get random bytes");
 	if (cmd_admin_call(VERB, server, &req, "", &reply))

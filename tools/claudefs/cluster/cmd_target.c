@@ -3,6 +3,7 @@
 #include "tools/claudefs/admin_call.h"
 #include "base/size.h"
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/node_operand.h"
 #include "target_change.h"
 
 #include <getopt.h>
@@ -12,7 +13,7 @@
 
 static const struct cmd_column columns[] = {
 	{ "id", "id", CMD_COLUMN_NUMBER, 6 },
-	{ "node", "node", CMD_COLUMN_NUMBER, 6 },
+	{ "node", "label", CMD_COLUMN_TEXT, 6 },
 	{ "state", "up", CMD_COLUMN_UP, 6 },
 	{ "placement", "placement", CMD_COLUMN_TEXT, 10 },
 	{ "weight", "weight_bytes", CMD_COLUMN_BYTES, 10 },
@@ -41,7 +42,8 @@ static int usage(int code)
 	      "       claudefs target add|drain ID [SERVER]\n"
 	      "       claudefs target remove [--force] ID [SERVER]\n"
 	      "       claudefs target weight ID SIZE|auto [SERVER]\n"
-	      "The targets of the cluster that SERVER belongs to.\n"
+	      "The targets of the cluster that SERVER belongs to. An ID can also be NODE:DEVICE, or\n"
+	      "a NODE that has one target.\n"
 	      "  add        on a server: format DEVICE and use it; with an ID: use a drained or\n"
 	      "             removed target again\n"
 	      "  replace    on a server: use DEVICE instead; a disk that works is drained first\n"
@@ -67,24 +69,30 @@ static int parse_weight(const char *text, struct cfs_member_req *req)
 	return CMD_OK;
 }
 
+static bool is_node_and_device(const char *text)
+{
+	const char *slash = strchr(text, '/');
+
+	return slash && slash > text && slash[-1] == ':';
+}
+
 /* A number is an ID, so a file of such a name needs a "./". */
 static bool names_device(int argc, char **argv)
 {
 	return argc > 1 && (!strcmp(argv[0], "replace") ||
-			    (!strcmp(argv[0], "add") && argv[1][strspn(argv[1], "0123456789")]));
+			    (!strcmp(argv[0], "add") && argv[1][strspn(argv[1], "0123456789")] &&
+			     !is_node_and_device(argv[1])));
 }
 
 static int change_disk(struct cmd_target_change *change, int argc, char **argv)
 {
-	struct cfs_member_req req = { 0 };
 	int operands;
 
 	change->replaces = !strcmp(argv[0], "replace");
 	operands = change->replaces ? 3 : 2;
-	if (argc < operands || argc > operands + 1 ||
-	    (change->replaces ? !cmd_admin_parse_id(argv[1], &req) : change->abandon))
+	if (argc < operands || argc > operands + 1 || (!change->replaces && change->abandon))
 		return usage(CMD_USAGE);
-	change->old_id = (uint32_t)(cfs_le64_to_cpu(req.member) - 1);
+	change->old = argv[1];
 	change->device = argv[operands - 1];
 	change->server = argc > operands ? argv[operands] : NULL;
 	return cmd_target_change(change);
@@ -132,8 +140,7 @@ int cmd_target(int argc, char **argv)
 		a = strcmp(argv[0], actions[i].name) != 0 ? a : &actions[i];
 	if (!a || size || change.abandon || argc < a->operands || argc > a->operands + 1 ||
 	    (json && a->action != CFS_MEMBER_TARGET_LIST) ||
-	    (req.value && a->action != CFS_MEMBER_TARGET_REMOVE) ||
-	    (a->operands > 1 && !cmd_admin_parse_id(argv[1], &req)))
+	    (req.value && a->action != CFS_MEMBER_TARGET_REMOVE))
 		return usage(CMD_USAGE);
 	if (a->action == CFS_MEMBER_TARGET_WEIGHT && parse_weight(argv[2], &req))
 		return CMD_USAGE;
@@ -143,6 +150,8 @@ int cmd_target(int argc, char **argv)
 		return CMD_FAIL;
 	if (a->action == CFS_MEMBER_TARGET_LIST)
 		return cmd_admin_list(VERB, server, a->action, columns, json);
+	if (cmd_resolve_target(VERB, server, argv[1], &req))
+		return CMD_FAIL;
 	req.action = cfs_cpu_to_le32(a->action);
 	return cmd_admin_call(VERB, server, &req, "", NULL);
 }

@@ -14,6 +14,7 @@
 #include "base/boottime.h"
 #include "base/escape.h"
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/node_operand.h"
 #include "dev/nvme.h"
 #include "local_server.h"
 #include "tools/claudefs/cmd_offline.h"
@@ -545,7 +546,18 @@ static int replace(struct change *c)
 			id);
 }
 
-int cmd_target_change(const struct cmd_target_change *args)
+static int resolve_old(struct change *c, struct cmd_target_change *args)
+{
+	struct cfs_member_req req = { 0 };
+
+	if (cmd_resolve_target(VERB, c->server.servers, args->old, &req))
+		return CMD_FAIL;
+	args->old_id = (uint32_t)(cfs_le64_to_cpu(req.member) - 1);
+	snprintf(c->note, sizeof(c->note), "replace %" PRIu32, args->old_id);
+	return CMD_OK;
+}
+
+int cmd_target_change(struct cmd_target_change *args)
 {
 	struct change c = { .args = args, .note = "add", .id = CMD_NO_ID };
 	int rc = cmd_config_check_name(args->device);
@@ -553,9 +565,9 @@ int cmd_target_change(const struct cmd_target_change *args)
 	if (rc)
 		return rc;
 	setvbuf(stdout, NULL, _IOLBF, 0);
-	if (args->replaces)
-		snprintf(c.note, sizeof(c.note), "replace %" PRIu32, args->old_id);
 	rc = cmd_local_open(&c.server, &args->access, args->server);
+	if (!rc && args->replaces)
+		rc = resolve_old(&c, args);
 	if (!rc)
 		rc = find_earlier_work(&c);
 	if (!rc)

@@ -14,10 +14,11 @@ struct cmd_target_change {
 	uint64_t size_bytes; /* of a sparse file to create; 0: none */
 	bool force; /* overwrite what the device holds */
 	bool replaces, abandon;
-	uint32_t old_id;
+	const char *old; /* the target to replace, as in node_operand.h */
+	uint32_t old_id; /* cmd_target_change() sets it */
 };
 
 /* Return: an exit code, after a message. */
-int cmd_target_change(const struct cmd_target_change *args);
+int cmd_target_change(struct cmd_target_change *args);
 
 #endif

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * node_operand.h - nodes and targets as an administrator names them.
+ *
+ * NODE is an ID, a name from `claudefs node ls`, that name without its domain, or an address with
+ * or without its port. TARGET is an ID, NODE:DEVICE, or a NODE that has only one target.
+ */
+#ifndef CFS_TOOLS_NODE_OPERAND_H
+#define CFS_TOOLS_NODE_OPERAND_H
+
+#include <claudefs/wire.h>
+
+struct json_t;
+
+/* Return: how many of the rows of `node ls` @text names; @ret_row is one of them. */
+unsigned cmd_match_node(const struct json_t *rows, const char *text, const struct json_t **ret_row);
+/* These set req->member, and ask the leader unless @text is an ID. Return: an exit code. */
+int cmd_resolve_node(const char *verb, const char *server, const char *text,
+		     struct cfs_member_req *req);
+int cmd_resolve_target(const char *verb, const char *server, const char *text,
+		       struct cfs_member_req *req);
+
+/* Sorts rows by the text at @key, in natural order. Rows with equal texts keep their order. */
+void cmd_sort_rows(struct json_t *rows, const char *key);
+
+#endif
