@@ -8,12 +8,16 @@ claudefs-csi - the Kubernetes CSI driver of ClaudeFS
 
 *claudefs-csi* controller|node|mounter [_OPTION_]...
 
+*claudefs-csi* probe [--endpoint _SOCKET_ | --run-dir _DIR_]
+
 # DESCRIPTION
 
 The *controller* creates and deletes volumes and snapshots, and issues their certificates. The
 *node* driver serves the kubelet. The *mounter* runs a node's clients, so that they outlive the
 driver; it finds *claudefs*(1) in PATH. The program ships in the image that *make image* builds, and
 the Helm chart starts all three roles. See docs/guide/kubernetes.md.
+
+*probe* succeeds if the driver at _SOCKET_, or else the mounter, answers within 10 seconds.
 
 # OPTIONS
 
@@ -39,7 +43,8 @@ the Helm chart starts all three roles. See docs/guide/kubernetes.md.
 	The driver's name in Kubernetes. Default: claudefs.
 
 *--period* _SECONDS_
-	Between passes that renew certificates and remove emptied volumes. Default: 300.
+	Between passes that renew certificates and remove emptied volumes, abandoned creations and
+	unused caches. Default: 300.
 
 ## Controller
 

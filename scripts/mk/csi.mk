@@ -20,7 +20,7 @@ $(CSI_MESSAGES): $(O)/obj/proto/%.o: $(B)/proto/%.pb-c.c
 $(CSI_OBJECTS) $(call obj,selftests/fuzz/fuzz_csi.c) check-clang: $(CSI_HEADERS)
 
 $(CSI): private LDLIBS_ALL += $(SHARED_LIB) $(CSI_LIBS) -Wl,-rpath,'$$ORIGIN/../lib'
-$(CSI): $(call obj,tools/claudefs/volume/call.c)
+$(CSI): $(call obj,tools/claudefs/volume/call.c tools/claudefs/volume/claim.c)
 $(CSI): $(CSI_OBJECTS) $(CSI_MESSAGES) $(LIB_client) $(LIB_user) $(O)/lib/libclaudefs.so.1
 	$(call say,LD,$@)
 	$(call link)

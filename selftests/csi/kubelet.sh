@@ -26,18 +26,25 @@ cluster_mount a
 mkdir a/shared && echo precious >a/shared/file
 try "the chart installs" kube_install "${values[@]}" || exit 1
 try "it has a snapshot class" kubectl get volumesnapshotclass claudefs
-try "the API server accepts it with sidecars and without TLS" validate_chart -a snapshot.storage.k8s.io/v1 \
+try "the API server accepts it with sidecars and without TLS" validate_chart --set snapshots=true,metrics.enabled=true \
 	--set "servers={$CLUSTER_ADDR},tls.enabled=false,driverName=other,storageClass.name=other,snapshotClass.name=" \
 	--set-json storageClass.parameters.inodes=5000000
 is "$(kubectl auth can-i -n claudefs get secrets --as system:serviceaccount:claudefs:claudefs-controller)" no \
 	"its account reads no secrets"
+for right in "update volumesnapshots" "watch volumeattributesclasses"; do
+	try "but may $right" kubectl auth can-i -A "${right% *}" "${right#* }" --as system:serviceaccount:claudefs:claudefs-controller
+done
 
 try "a claim is provisioned" kube_claim shared 16Mi
 data=$(echo a/kubernetes/volumes/*/data)
+like "$(claudefs volume ls a)" '/pvc-[-0-9a-f]+ \(claim default/shared\)' "the listing names its claim"
 try "a pod starts" kube_pod one shared || exit 1
+kube_sh one 'echo old >/data/old'
 try "and one without root" kube_pod two shared 'securityContext: {runAsUser: 1000, fsGroup: 2000}'
 kube_sh two 'echo first >/data/file'
 is "$(kube_sh one 'cat /data/file; stat -c %u:%g /data/file' | xargs)" "first 1000:2000" "they share the volume"
+try "its fsGroup applies to an existing file" kube_sh two 'echo new >>/data/old'
+try "the mounter passes its probe" kubectl -n claudefs wait --for condition=Ready --timeout "$(slow 60)s" pod -l app=claudefs-mounter
 try "the kubelet fetches statistics" wait_for 120 has_metric 'volume_stats_capacity_bytes.*shared.* 1.6777216e+07'
 fill='dd if=/dev/zero of=/data/large bs=1M count=24 conv=fsync'
 like "$(kube_sh one "$fill" 2>&1)" 'quota exceeded' "the quota is reached"
@@ -66,9 +73,11 @@ load='cd /data; while fio --name=load --size=8M --bs=64k --rw=randwrite --verify
 touch "$data/rounds"
 try "fio starts" kube_pod load shared 'restartPolicy: Never' "command: [sh, -c, '$load']"
 node=$(uid_of node) clients=$(uid_of mounter)
-try "the chart is upgraded" kube_helm "${values[@]}" --set periodSeconds=2,mounter.resources.requests.cpu=1m
+try "the chart is upgraded" kube_helm --reuse-values --set periodSeconds=2,mounter.resources.requests.cpu=1m
 try "which replaces the driver, and not the mounter" test "$(uid_of node)" != "$node" -a "$(uid_of mounter)" = "$clients"
 survives "the driver's replacement"
+try "the volume's mount options are edited" kubectl patch pv "$(kubectl get pvc shared -o 'jsonpath={.spec.volumeName}')" \
+	-p '{"spec": {"mountOptions": ["writeback_delay=3600", "cachesize=1G"]}}'
 try "the kubelet is killed" kill -KILL "$(<kubernetes/kubelet.pid)"
 try "the next one starts a pod" kube_pod three shared
 survives "the kubelet's restart"

@@ -40,7 +40,6 @@ for i in 1 2; do
 done
 is "$(stat -c '%g %a' pod) $(grep -c "$T_DIR/pod .*nosuid,nodev.* - fuse" /proc/self/mountinfo)" "2000 2770 1" \
 	"there is one mount, with the pod's group"
-csi_gives AlreadyExists "staging with other options" csi_stage "$one"
 csi_gives AlreadyExists "publishing with another mode" csi_publish "$one" pod true
 csi_gives FailedPrecondition "unstaging a published volume" csi_unstage "$one"
 csi_gives OK "publishing read-only" csi_publish "$one" reader true

@@ -54,12 +54,13 @@ def provision(claim: Any, storage_class: Any, source: Any) -> None:
     meta, spec = claim["metadata"], claim["spec"]
     name, options = f"pvc-{meta['uid']}", storage_class.get("mountOptions", [])
     modes = [{"mode": MODES.get(mode, "SINGLE_NODE_WRITER")} for mode in spec["accessModes"]]
+    names = {f"csi.storage.k8s.io/pvc/{field}": meta[field] for field in ("name", "namespace")}
     volume = call(
         "CreateVolume",
         name=name,
         capacityRange={"requiredBytes": size(spec["resources"]["requests"]["storage"])},
         volumeCapabilities=[{"mount": {"mountFlags": options}, "accessMode": m} for m in modes],
-        parameters=storage_class.get("parameters"),
+        parameters=storage_class.get("parameters", {}) | names,
         volumeContentSource=source,
     )["volume"]
     if volume.get("contentSource") != source:

@@ -112,6 +112,8 @@ static enum grpc_code check_options(struct grpc_call *call, const Csi__Mount *mo
 					 "the mount options exceed 1 KiB");
 	}
 	access->read_only |= parsed.ro;
+	access->no_exec = parsed.noexec;
+	access->no_symlinks = parsed.nosymfollow;
 	return GRPC_OK;
 }
 
@@ -137,6 +139,7 @@ enum grpc_code csi_check_capability(struct grpc_call *call, const Csi__Capabilit
 	*ret_access = (struct csi_access){
 		.read_only = mode == CSI__ACCESS__MODE__SINGLE_NODE_READER_ONLY ||
 			     mode == CSI__ACCESS__MODE__MULTI_NODE_READER_ONLY,
+		.many_nodes = mode >= CSI__ACCESS__MODE__MULTI_NODE_READER_ONLY,
 		.has_group = *mount->volume_mount_group,
 		.group = (uint32_t)group,
 	};
@@ -159,34 +162,58 @@ bool csi_is_metadata(const Csi__Pair *pair)
 	return after(pair->key, "csi.storage.k8s.io/");
 }
 
-static bool take_parameter(const Csi__Pair *pair, struct csi_parameters *parameters)
+static const char *take_layout(const char *value, struct csi_parameters *parameters)
 {
 	static const char *const layouts[] = { "replicated", "2+1", "4+2", "8+3" };
 
-	if (!strcmp(pair->key, "inodes"))
-		return csi_parse_number(pair->value, 10, INT64_MAX, &parameters->inodes);
-	if (!strcmp(pair->key, "mode"))
-		return csi_parse_number(pair->value, 8, 07777, &parameters->mode);
-	if (!strcmp(pair->key, "shard"))
-		return csi_parse_number(pair->value, 10, CFS_SHARDS_MAX - 1, &parameters->shard);
-	if (strcmp(pair->key, "layout"))
-		return csi_is_metadata(pair);
 	parameters->layout = CFS_ARRAY_SIZE(layouts) - 1;
-	while (parameters->layout >= 0 && strcmp(pair->value, layouts[parameters->layout]))
+	while (parameters->layout >= 0 && strcmp(value, layouts[parameters->layout]))
 		parameters->layout--;
-	return parameters->layout >= 0;
+	return parameters->layout >= 0 ? NULL : "it must be replicated, 2+1, 4+2 or 8+3";
+}
+
+static const char *unless(bool valid, const char *fault)
+{
+	return valid ? NULL : fault;
+}
+
+/* Returns what is wrong, or NULL. */
+static const char *take_parameter(const Csi__Pair *pair, struct csi_parameters *parameters)
+{
+	if (!strcmp(pair->key, "inodes"))
+		return unless(csi_parse_number(pair->value, 10, INT64_MAX, &parameters->inodes),
+			      "it must be a number without a unit");
+	if (!strcmp(pair->key, "mode"))
+		return unless(csi_parse_number(pair->value, 8, 07777, &parameters->mode),
+			      "it must be octal, up to 7777");
+	if (!strcmp(pair->key, "shard"))
+		return unless(csi_parse_number(pair->value, 10, CFS_SHARDS_MAX - 1,
+					       &parameters->shard),
+			      "it must be a number that claudefs shard ls shows");
+	if (!strcmp(pair->key, "layout"))
+		return take_layout(pair->value, parameters);
+	if (!strcmp(pair->key, "csi.storage.k8s.io/pvc/namespace"))
+		parameters->claim_namespace = pair->value;
+	if (!strcmp(pair->key, "csi.storage.k8s.io/pvc/name"))
+		parameters->claim_name = pair->value;
+	return unless(csi_is_metadata(pair), "only inodes, mode, layout and shard are known");
 }
 
 enum grpc_code csi_check_parameters(struct grpc_call *call, const Csi__CreateRequest *request,
 				    struct csi_parameters *ret_parameters)
 {
-	*ret_parameters =
-		(struct csi_parameters){ .mode = 0777, .shard = CLAUDEFS_ANY_SHARD, .layout = -1 };
-	for (size_t i = 0; i < request->n_parameters; i++)
-		if (!take_parameter(request->parameters[i], ret_parameters))
-			return grpc_fail(
-				call, GRPC_INVALID_ARGUMENT,
-				"parameter '%.64s' is unknown or has a bad value: see claudefs-csi(8)",
-				request->parameters[i]->key);
+	*ret_parameters = (struct csi_parameters){ .mode = 0777,
+						   .shard = CLAUDEFS_ANY_SHARD,
+						   .layout = -1,
+						   .claim_namespace = "",
+						   .claim_name = "" };
+	for (size_t i = 0; i < request->n_parameters; i++) {
+		const Csi__Pair *pair = request->parameters[i];
+		const char *fault = take_parameter(pair, ret_parameters);
+
+		if (fault)
+			return grpc_fail(call, GRPC_INVALID_ARGUMENT, "parameter %.64s=%.64s: %s",
+					 pair->key, pair->value, fault);
+	}
 	return GRPC_OK;
 }

@@ -22,7 +22,7 @@ enum grpc_code csi_require(struct grpc_call *call, const char *field, const char
 
 struct csi_access {
 	char options[CSI_OPTIONS_BYTES]; /* each after a comma */
-	bool read_only, has_group;
+	bool read_only, no_exec, no_symlinks, many_nodes, has_group;
 	uint32_t group;
 };
 
@@ -35,6 +35,7 @@ enum grpc_code csi_check_capabilities(struct grpc_call *call, Csi__Capability *c
 struct csi_parameters {
 	uint64_t inodes, mode, shard;
 	int layout; /* enum claudefs_layout; -1: inherited */
+	const char *claim_namespace, *claim_name; /* borrowed from the request; may be empty */
 };
 
 /* Whether a sidecar has added the parameter. */

@@ -26,6 +26,7 @@ struct csi_config csi_config = {
 
 static const char usage[] =
 	"Usage: claudefs-csi controller|node|mounter [OPTION]...\n"
+	"       claudefs-csi probe [--endpoint SOCKET | --run-dir DIR]\n"
 	"The Kubernetes CSI driver of ClaudeFS.\n"
 	"  --run-dir DIR            keys and the mounter's socket (/run/claudefs-csi)\n"
 	"  --help, --version\n"
@@ -188,7 +189,7 @@ static void check_driver(const struct csi_config *config)
 
 void csi_config_parse(int argc, char **argv)
 {
-	static const char *const roles[CSI_ROLES] = { "controller", "node", "mounter" };
+	static const char *const roles[CSI_ROLES] = { "controller", "node", "mounter", "probe" };
 	int letter, index = 0;
 
 	while ((letter = getopt_long(argc, argv, "h", options, &index)) != -1)
@@ -197,7 +198,7 @@ void csi_config_parse(int argc, char **argv)
 	       (argc - optind != 1 || strcmp(argv[optind], roles[csi_config.role])))
 		csi_config.role++;
 	if (csi_config.role == CSI_ROLES)
-		errx(EXIT_USAGE, "name one role: controller, node or mounter");
-	if (csi_config.role != CSI_MOUNTER)
+		errx(EXIT_USAGE, "name one role: controller, node, mounter or probe");
+	if (csi_config.role == CSI_CONTROLLER || csi_config.role == CSI_NODE)
 		check_driver(&csi_config);
 }

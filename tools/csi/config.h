@@ -7,7 +7,7 @@
 
 #define CSI_STATICS_MAX 256u
 
-enum csi_role { CSI_CONTROLLER, CSI_NODE, CSI_MOUNTER, CSI_ROLES };
+enum csi_role { CSI_CONTROLLER, CSI_NODE, CSI_MOUNTER, CSI_PROBE, CSI_ROLES };
 
 struct csi_static {
 	const char *name, *path;

@@ -22,30 +22,10 @@ bool csi_is_static(const char *id)
 	return !strncmp(id, CSI_STATIC_PREFIX, strlen(CSI_STATIC_PREFIX));
 }
 
-/* The sidecars repeat a call after UNAVAILABLE even if its claim is gone, so nothing leaks. */
-enum grpc_code csi_status(struct grpc_call *call, int rc, const char *what)
+bool csi_is_volume_id(const char *text)
 {
-	if (rc >= 0)
-		return GRPC_OK;
-	grpc_set_error(call, "%s: %s", what, strerror(-rc));
-	switch (-rc) {
-	case EMLINK:
-		return grpc_fail(
-			call, GRPC_RESOURCE_EXHAUSTED,
-			"%s: the cluster has too many volumes, snapshots or running clones", what);
-	case ENOSPC:
-	case EDQUOT:
-		return GRPC_RESOURCE_EXHAUSTED;
-	case EPERM:
-	case EACCES:
-	case EXDEV:
-	case ENOTDIR:
-	case ENOTEMPTY:
-	case EOPNOTSUPP:
-		return GRPC_FAILED_PRECONDITION;
-	default:
-		return GRPC_UNAVAILABLE;
-	}
+	return csi_is_id(text) && (csi_is_static(text) ||
+				   !strncmp(text, CSI_VOLUME_PREFIX, strlen(CSI_VOLUME_PREFIX)));
 }
 
 enum grpc_code csi_fs_connect(struct grpc_call *call, const char *tls_dir, uint64_t flags,
@@ -81,8 +61,13 @@ int csi_fs_find(struct claudefs *fs, const char *path, uint64_t *ret_ino)
 static enum grpc_code find_index(struct grpc_call *call, struct claudefs *fs, uint64_t *ret_dir)
 {
 	const struct csi_path path = csi_path("%s/index", csi_config.root);
+	const int rc = csi_fs_find(fs, path.text, ret_dir);
 
-	return csi_status(call, csi_fs_find(fs, path.text, ret_dir), path.text);
+	if (rc == -ENOENT)
+		return grpc_fail(call, GRPC_UNAVAILABLE,
+				 "%s does not exist: no controller has run with this --root",
+				 path.text);
+	return csi_status(call, rc, path.text);
 }
 
 #define COPY(array, text) memccpy(array, text, 0, sizeof(array))

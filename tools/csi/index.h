@@ -11,16 +11,18 @@
 
 #include "tls/rights.h"
 #include "tools/csi/check.h"
+#include "tools/csi/status.h"
 
 #include <claudefs/claudefs.h>
 
 #define CSI_STATIC_PREFIX "static-"
+#define CSI_VOLUME_PREFIX "vol-"
 #define CSI_PEM_BYTES 3072u
 
 /* These values are stored. */
 enum csi_state {
 	CSI_ABSENT = 0,
-	CSI_CREATING = 1,
+	CSI_CREATING = 1, /* no caller has been told its ID, and no node can mount it */
 	CSI_READY = 2,
 	CSI_DELETED = 3, /* snapshots, the trash or an unfinished removal still need the volume */
 };
@@ -31,7 +33,8 @@ struct csi_record {
 	char path[CFS_RIGHTS_DIR_MAX + 1]; /* what a node mounts; empty for a snapshot */
 	char source[CSI_ID_MAX + 1]; /* the ID that it was made from, or empty */
 	char parameters[96];
-	long long bytes, created_s;
+	long long bytes;
+	long long created_s; /* while it is being created: of the last progress */
 	int read_only;
 	char pem[CSI_PEM_BYTES]; /* a key and its certificate; empty without TLS */
 	long long issued_s, issuer; /* the latter is a hash of the CA's certificate */
@@ -40,8 +43,8 @@ struct csi_record {
 extern const struct claudefs_caller csi_caller;
 
 bool csi_is_static(const char *id);
-/* The status for a result of libclaudefs or a system call; GRPC_OK unless @rc is negative. */
-enum grpc_code csi_status(struct grpc_call *call, int rc, const char *what);
+/* By its form alone. */
+bool csi_is_volume_id(const char *text);
 enum grpc_code csi_fs_connect(struct grpc_call *call, const char *tls_dir, uint64_t flags,
 			      struct claudefs **ret_fs);
 /* Returns 0 or -errno. Follows no symbolic link in the last component. */

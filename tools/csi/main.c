@@ -6,6 +6,7 @@
 #include "tools/csi/grpc/server.h"
 #include "tools/csi/mounter.h"
 #include "tools/csi/node/node.h"
+#include "tools/csi/probe.h"
 #include "tools/csi/services.h"
 
 #include <err.h>
@@ -45,12 +46,20 @@ static int set_up_process(void)
 	return need(fd < 0 ? -errno : fd, "signalfd");
 }
 
+/* The sweep comes first, because it needs no server. */
+static enum grpc_code maintain_node(struct grpc_call *call)
+{
+	const enum grpc_code code = csi_sweep(call);
+
+	return csi_renew_keys(call) ?: code;
+}
+
 static void *maintain(void *arg)
 {
 	for (;;) {
 		struct grpc_call call = { 0 };
 		const enum grpc_code code = csi_config.role == CSI_NODE ?
-						    csi_node_maintain(&call) :
+						    maintain_node(&call) :
 						    csi_controller_maintain(&call);
 
 		if (code)
@@ -88,6 +97,8 @@ int main(int argc, char **argv)
 	int stop_fd;
 
 	csi_config_parse(argc, argv);
+	if (csi_config.role == CSI_PROBE)
+		return need(csi_probe(), csi_config.endpoint ?: "the mounter");
 	cfs_log_init("claudefs-csi", NULL, CFS_LOG_INFO);
 	stop_fd = set_up_process();
 	need(csi_make_dir(csi_config.run_dir), csi_config.run_dir);

@@ -38,6 +38,11 @@ static struct csi_path socket_path(void)
 	return csi_path("%s/mounter.sock", csi_config.run_dir);
 }
 
+int csi_mounter_connect(void)
+{
+	return csi_connect(socket_path().text, SOCK_SEQPACKET);
+}
+
 enum grpc_code csi_mounter_call(struct grpc_call *call, const char *id, const char *source,
 				const char *target, const char *options)
 {
@@ -45,17 +50,20 @@ enum grpc_code csi_mounter_call(struct grpc_call *call, const char *id, const ch
 					 target, "options", options);
 	char packet[REQUEST_BYTES], reply[GRPC_ERROR_BYTES] = "";
 	const size_t size = json_dumpb(request, packet, sizeof(packet), 0);
-	CSI_FD fd = csi_connect(socket_path().text, SOCK_SEQPACKET);
+	CSI_FD fd = csi_mounter_connect();
 
 	if (!size || size > sizeof(packet))
 		return grpc_fail(call, GRPC_INVALID_ARGUMENT, "the path is not UTF-8");
 	if (fd < 0)
 		return grpc_fail(call, GRPC_UNAVAILABLE,
 				 "the mounter is not running on this node: %s", strerror(-fd));
-	if (write(fd, packet, size) < 0 || !csi_await_input(fd, WAIT_MS) ||
-	    read(fd, reply, sizeof(reply) - 1) <= 0)
+	call->activity = "the volume's client is starting";
+	if (write(fd, packet, size) >= 0 && !csi_await_input(fd, WAIT_MS))
 		return grpc_fail(call, GRPC_UNAVAILABLE,
-				 "the mount has not completed: see the mounter's log");
+				 "the client has not mounted in %d s: see the mounter's log",
+				 WAIT_MS / 1000);
+	if (read(fd, reply, sizeof(reply) - 1) <= 0)
+		return grpc_fail(call, GRPC_UNAVAILABLE, "the mounter has ended during the mount");
 	return strcmp(reply, REPLY_OK) ? grpc_fail(call, GRPC_UNAVAILABLE, "%s", reply) : GRPC_OK;
 }
 
@@ -116,7 +124,7 @@ static void relay(struct client *client, const char *id, FILE *log, char error[G
 	}
 }
 
-static void reap(struct client *client, const char *id)
+static void reap(struct client *client, const char *id, char error[GRPC_ERROR_BYTES])
 {
 	const pid_t pid = client->pid;
 	int status = 0;
@@ -125,6 +133,9 @@ static void reap(struct client *client, const char *id)
 	client->pid = 0;
 	pthread_mutex_unlock(&mutex);
 	waitpid(pid, &status, 0);
+	if (WIFSIGNALED(status))
+		snprintf(error, GRPC_ERROR_BYTES, "the client was ended by a signal: %s",
+			 strsignal(WTERMSIG(status)));
 	if (status)
 		cfs_err("the client of %s has ended: %s", id,
 			WIFSIGNALED(status) ? strsignal(WTERMSIG(status)) : "it reported an error");
@@ -149,7 +160,7 @@ static void *supervise(void *arg)
 
 		relay(client, id, log, error);
 		fclose(log);
-		reap(client, id);
+		reap(client, id, error);
 		answer(client, error);
 	} else {
 		answer(client, csi_path("cannot start claudefs: %s", strerror(errno)).text);

@@ -13,6 +13,8 @@
 
 /* Serves until @stop_fd is readable, and then ends the clients in order. Returns 0 or -errno. */
 int csi_mounter_serve(int stop_fd);
+/* Returns a socket, or -errno. */
+int csi_mounter_connect(void);
 /* Waits up to a minute for the mount. */
 enum grpc_code csi_mounter_call(struct grpc_call *call, const char *id, const char *source,
 				const char *target, const char *options);

@@ -25,7 +25,10 @@ enum grpc_code csi_discard(struct grpc_call *call, struct csi_record *record);
 /* Removes a deleted volume and its record if nothing is left in it. */
 enum grpc_code csi_reap(struct grpc_call *call, struct csi_record *record);
 
-/* Publishes the static volumes, renews certificates, and reaps. */
+/* Deletes a snapshot and its record. */
+enum grpc_code csi_drop_snapshot(struct grpc_call *call, struct csi_record *record);
+
+/* Publishes the static volumes, renews certificates, reaps, and removes abandoned creations. */
 enum grpc_code csi_controller_maintain(struct grpc_call *call);
 
 #endif

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* create.c - CreateVolume. The record comes first, and a repeated call resumes after any step. */
-#include "base/log.h"
+#include "tools/claudefs/volume/claim.h"
+#include "tools/csi/audit.h"
 #include "tools/csi/config.h"
 #include "tools/csi/controller/controller.h"
 #include "tools/csi/controller/issuer.h"
@@ -125,9 +126,42 @@ static enum grpc_code make_volume(struct grpc_call *call, const char *id, uint32
 		return grpc_fail(call, GRPC_FAILED_PRECONDITION,
 				 "shard %u does not exist or is draining: see claudefs shard ls",
 				 shard);
+	if (rc == -EXDEV)
+		return grpc_fail(call, GRPC_FAILED_PRECONDITION,
+				 "a directory quota applies to %s, and cannot span shards",
+				 csi_config.root);
 	if (!rc || rc == -EEXIST)
 		rc = csi_find_in_volume(id, "", ret_ino);
 	return csi_status(call, rc, "creating the volume");
+}
+
+static enum grpc_code record_claim(struct grpc_call *call, const struct csi_parameters *given,
+				   uint64_t volume)
+{
+	const struct csi_path text =
+		csi_path("%.1024s/%.1024s", given->claim_namespace, given->claim_name);
+	const struct volume_claim claim = volume_claim_parse(text.text, strlen(text.text));
+
+	if (!claim.text[0])
+		return GRPC_OK;
+	return csi_status(call,
+			  claudefs_setxattr(csi_fs, &csi_caller, volume, VOLUME_CLAIM_ATTRIBUTE,
+					    claim.text, strlen(claim.text), 0),
+			  "recording the claim");
+}
+
+/* A repeat that finds the result must not wait for the source's writers again. */
+static int clone_once(struct grpc_call *call, uint64_t source, uint64_t volume)
+{
+	int rc = claudefs_lookup(csi_fs, &csi_caller, volume, CSI_DATA, NULL);
+
+	if (rc != -ENOENT)
+		return rc;
+	call->activity =
+		"the source is being cloned, after its clients have stored their dirty data";
+	rc = claudefs_clone(csi_fs, &csi_caller, source, volume, CSI_DATA);
+	call->activity = NULL;
+	return rc;
 }
 
 static enum grpc_code make_data(struct grpc_call *call, const struct creation *job, const char *id,
@@ -140,9 +174,13 @@ static enum grpc_code make_data(struct grpc_call *call, const struct creation *j
 	int rc;
 
 	if (job->source_ino)
-		rc = claudefs_clone(csi_fs, &csi_caller, job->source_ino, volume, CSI_DATA);
+		rc = clone_once(call, job->source_ino, volume);
 	else
 		rc = claudefs_mkdir(csi_fs, &csi_caller, volume, CSI_DATA, 0700, NULL);
+	if (rc == -EXDEV)
+		return grpc_fail(call, GRPC_FAILED_PRECONDITION,
+				 "%s contains another volume, and cannot be cloned",
+				 job->source_id);
 	if (!rc || rc == -EEXIST)
 		rc = csi_find_in_volume(id, "/" CSI_DATA, &data);
 	if (!rc && !job->source_ino)
@@ -167,6 +205,7 @@ static enum grpc_code build(struct grpc_call *call, struct creation *job, struct
 	if (!code && record->state == CSI_ABSENT)
 		code = begin(call, job, record);
 	code = code ?: make_volume(call, record->id, (uint32_t)job->parameters.shard, &volume);
+	code = code ?: record_claim(call, &job->parameters, volume);
 	code = code ?: make_data(call, job, record->id, volume);
 	if (code)
 		return code;
@@ -188,6 +227,7 @@ static enum grpc_code undo(const char *id)
 static enum grpc_code create(struct grpc_call *call, struct creation *job,
 			     struct csi_record *record)
 {
+	struct csi_path description;
 	enum grpc_code code;
 
 	if (record->state == CSI_DELETED)
@@ -201,9 +241,14 @@ static enum grpc_code create(struct grpc_call *call, struct creation *job,
 				 "%s exists with another size, source or parameters", record->id);
 	if (record->state == CSI_READY)
 		return GRPC_OK;
-	code = build(call, job, record) ?: csi_commit(call, record, CSI_READY);
+	code = build(call, job, record);
+	record->created_s = time(NULL);
 	if (!code)
-		cfs_info("created %s", record->id);
+		description = csi_describe(record->id);
+	code = code ?: csi_finish(call, record);
+	if (!code)
+		csi_audit("created %s%s%s", description.text, *job->source_id ? " from " : "",
+			  job->source_id);
 	if (!code || code == GRPC_UNAVAILABLE || code == GRPC_ABORTED)
 		return code;
 	/* After any other code, the provisioner assumes that no volume exists. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* delete.c - DeleteVolume, and the later removal of what its snapshots have kept. */
-#include "base/log.h"
+#include "tools/csi/audit.h"
 #include "tools/csi/controller/controller.h"
 
 #include <errno.h>
@@ -28,8 +28,10 @@ enum grpc_code csi_reap(struct grpc_call *call, struct csi_record *record)
 	rc = rc ?: claudefs_rmdir(csi_fs, &csi_caller, parent, name);
 	if (rc == -ENOTEMPTY || rc == -EBUSY)
 		return GRPC_OK;
-	return rc && rc != -ENOENT ? csi_status(call, rc, record->id) :
-				     csi_commit(call, record, CSI_ABSENT);
+	if (rc && rc != -ENOENT)
+		return csi_status(call, rc, record->id);
+	csi_audit("removed the empty directory of %s", record->id);
+	return csi_commit(call, record, CSI_ABSENT);
 }
 
 /* The removal is atomic, so a volume that is refused stays intact and mountable. */
@@ -37,6 +39,8 @@ enum grpc_code csi_discard(struct grpc_call *call, struct csi_record *record)
 {
 	uint64_t volume;
 	int rc = csi_find_in_volume(record->id, "", &volume);
+	const struct csi_path description =
+		rc ? csi_path("%s", record->id) : csi_describe(record->id);
 
 	rc = rc ?: claudefs_remove_tree(csi_fs, &csi_caller, volume, CSI_DATA);
 	if (rc == -ENOTEMPTY)
@@ -44,14 +48,15 @@ enum grpc_code csi_discard(struct grpc_call *call, struct csi_record *record)
 			call, GRPC_FAILED_PRECONDITION,
 			"%s has snapshots that were taken outside Kubernetes: see claudefs snapshot ls",
 			record->path);
-	if (rc == -EPERM || rc == -EBUSY)
-		return grpc_fail(
-			call, GRPC_FAILED_PRECONDITION,
-			"%s contains an immutable file or another volume, or is being cloned",
-			record->path);
+	if (rc == -EPERM)
+		return grpc_fail(call, GRPC_FAILED_PRECONDITION,
+				 "%s contains an immutable file: see lsattr -R", record->path);
+	if (rc == -EBUSY)
+		return grpc_fail(call, GRPC_FAILED_PRECONDITION,
+				 "%s contains another volume, or is being cloned", record->path);
 	if (rc && rc != -ENOENT)
 		return csi_status(call, rc, record->path);
-	cfs_info("deleted %s", record->id);
+	csi_audit("deleted %s", description.text);
 	record->pem[0] = 0;
 	return csi_commit(call, record, CSI_DELETED) ?: csi_reap(call, record);
 }

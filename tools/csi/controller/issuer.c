@@ -84,7 +84,7 @@ static enum grpc_code collect(struct grpc_call *call, const char *dir, char pem[
 	if (rc >= 0)
 		rc = csi_read_file(csi_path("%s/tls.crt", dir).text, pem + rc,
 				   CSI_PEM_BYTES - (size_t)rc);
-	return csi_status(call, rc, dir);
+	return csi_local_status(call, rc, dir);
 }
 
 enum grpc_code csi_issue(struct grpc_call *call, struct csi_record *record)

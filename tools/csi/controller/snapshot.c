@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: MIT
 /* snapshot.c - CreateSnapshot and DeleteSnapshot. */
-#include "base/log.h"
+#include "tools/csi/audit.h"
 #include "tools/csi/controller/controller.h"
 
 #include <errno.h>
 #include <string.h>
 #include <time.h>
 
-static enum grpc_code drop(struct grpc_call *call, struct csi_record *record)
+enum grpc_code csi_drop_snapshot(struct grpc_call *call, struct csi_record *record)
 {
 	uint64_t dir;
 	int rc = csi_find_in_volume(record->source, "/.snap", &dir);
@@ -15,7 +15,7 @@ static enum grpc_code drop(struct grpc_call *call, struct csi_record *record)
 	rc = rc ?: claudefs_rmdir(csi_fs, &csi_caller, dir, csi_id_name(CSI_SNAPSHOT, record->id));
 	if (rc && rc != -ENOENT)
 		return csi_status(call, rc, record->id);
-	cfs_info("deleted %s", record->id);
+	csi_audit("deleted %s of %s", record->id, record->source);
 	return csi_commit(call, record, CSI_ABSENT);
 }
 
@@ -32,6 +32,7 @@ static enum grpc_code begin(struct grpc_call *call, const struct csi_record *vol
 	if (rc != -ENOENT)
 		return csi_status(call, rc, name);
 	memcpy(record->source, volume->id, sizeof(record->source));
+	record->created_s = time(NULL);
 	return csi_commit(call, record, CSI_CREATING);
 }
 
@@ -48,14 +49,19 @@ static enum grpc_code take(struct grpc_call *call, const char *volume_id, struct
 		code = begin(call, &volume.record, dir, record);
 	if (code)
 		return code;
+	call->activity =
+		"the snapshot waits until the volume's clients have stored their dirty data";
 	rc = claudefs_mkdir(csi_fs, &csi_caller, dir, csi_id_name(CSI_SNAPSHOT, record->id), 0700,
 			    NULL);
 	if (rc && rc != -EEXIST)
 		return csi_status(call, rc, "taking the snapshot");
 	record->bytes = volume.record.bytes;
-	record->created_s = time(NULL);
-	cfs_info("created %s", record->id);
-	return csi_commit(call, record, CSI_READY) ? GRPC_UNAVAILABLE : GRPC_OK;
+	if (!rc || !record->created_s)
+		record->created_s = time(NULL);
+	code = csi_finish(call, record);
+	if (!code)
+		csi_audit("created %s of %s", record->id, volume_id);
+	return code;
 }
 
 static enum grpc_code create(struct grpc_call *call, const char *volume_id,
@@ -71,7 +77,7 @@ static enum grpc_code create(struct grpc_call *call, const char *volume_id,
 	code = take(call, volume_id, record);
 	if (record->state != CSI_CREATING || code == GRPC_UNAVAILABLE || code == GRPC_ABORTED)
 		return code;
-	return drop(call, record) ?: code;
+	return csi_drop_snapshot(call, record) ?: code;
 }
 
 static enum grpc_code describe(struct grpc_call *call, const struct csi_record *record)
@@ -121,5 +127,6 @@ enum grpc_code csi_delete_snapshot(struct grpc_call *call, const void *message)
 	if (code || !csi_id_name(CSI_SNAPSHOT, id))
 		return code;
 	code = csi_hold(call, id, CLAUDEFS_LOCK_EXCLUSIVE, &held);
-	return code || held.record.state == CSI_ABSENT ? code : drop(call, &held.record);
+	return code || held.record.state == CSI_ABSENT ? code :
+							 csi_drop_snapshot(call, &held.record);
 }

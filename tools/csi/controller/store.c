@@ -3,6 +3,7 @@
 #include "tools/csi/controller/store.h"
 
 #include "base/hash.h"
+#include "tools/claudefs/volume/claim.h"
 #include "tools/csi/config.h"
 #include "tools/csi/controller/issuer.h"
 #include "tools/csi/local.h"
@@ -26,7 +27,7 @@
 struct claudefs *csi_fs;
 static char tag[TAG_LENGTH + 1];
 static uint64_t root_ino;
-static const char *const prefixes[] = { [CSI_VOLUME] = "vol-", [CSI_SNAPSHOT] = "snap-" };
+static const char *const prefixes[] = { [CSI_VOLUME] = CSI_VOLUME_PREFIX, [CSI_SNAPSHOT] = "snap-" };
 
 static int make_dir(uint64_t parent, const char *name, uint32_t mode, uint64_t *ret_ino)
 {
@@ -80,7 +81,7 @@ enum grpc_code csi_store_open(struct grpc_call *call)
 	clock_gettime(CLOCK_MONOTONIC, &until);
 	until.tv_sec += OPEN_WAIT_S;
 	if (pthread_mutex_clocklock(&mutex, CLOCK_MONOTONIC, &until))
-		return grpc_fail(call, GRPC_UNAVAILABLE, "still connecting to %s",
+		return grpc_fail(call, GRPC_UNAVAILABLE, "the ClaudeFS servers %s do not answer",
 				 csi_config.servers);
 	if (!csi_fs) {
 		const struct csi_path dir = csi_own_credentials();
@@ -187,6 +188,31 @@ enum grpc_code csi_commit(struct grpc_call *call, struct csi_record *record, enu
 {
 	record->state = state;
 	return csi_index_write(call, csi_fs, record);
+}
+
+enum grpc_code csi_finish(struct grpc_call *call, struct csi_record *record)
+{
+	if (!call->abandoned)
+		return csi_commit(call, record, CSI_READY) ? GRPC_UNAVAILABLE : GRPC_OK;
+	if (csi_commit(call, record, CSI_CREATING))
+		return GRPC_UNAVAILABLE;
+	return grpc_fail(call, GRPC_ABORTED, "%s is complete, but the caller has stopped waiting",
+			 record->id);
+}
+
+struct csi_path csi_describe(const char *id)
+{
+	struct volume_claim claim = { "" };
+	char value[sizeof(claim)];
+	uint64_t volume;
+	int rc = csi_find_in_volume(id, "", &volume);
+
+	rc = rc	   ?:
+		     claudefs_getxattr(csi_fs, &csi_caller, volume, VOLUME_CLAIM_ATTRIBUTE, value,
+				       sizeof(value));
+	if (rc > 0)
+		claim = volume_claim_parse(value, (size_t)rc);
+	return claim.text[0] ? csi_path("%s (claim %s)", id, claim.text) : csi_path("%s", id);
 }
 
 int csi_find_volumes(uint64_t *ret_ino)

@@ -9,6 +9,7 @@
 #define CFS_CSI_STORE_H
 
 #include "tools/csi/index.h"
+#include "tools/csi/local.h"
 
 enum csi_kind { CSI_VOLUME, CSI_SNAPSHOT };
 
@@ -38,6 +39,13 @@ enum grpc_code csi_hold(struct grpc_call *call, const char *id, enum claudefs_lo
 enum grpc_code csi_hold_ready(struct grpc_call *call, enum csi_kind kind, const char *id,
 			      enum claudefs_lock_type type, struct csi_held *held);
 enum grpc_code csi_commit(struct grpc_call *call, struct csi_record *record, enum csi_state state);
+/*
+ * Ends a creation. Without a caller to tell, the record stays CSI_CREATING: a repeat completes it,
+ * and otherwise the periodic pass removes it.
+ */
+enum grpc_code csi_finish(struct grpc_call *call, struct csi_record *record);
+/* For the log: the ID, with the claim if it is of a volume that has one. */
+struct csi_path csi_describe(const char *id);
 
 /* Resolve ROOT/volumes, and a path in one of them. Both return 0 or -errno. */
 int csi_find_volumes(uint64_t *ret_ino);

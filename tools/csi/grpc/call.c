@@ -28,6 +28,13 @@ void grpc_set_error(struct grpc_call *call, const char *format, ...)
 	cfs_escape(text, call->error, sizeof(call->error));
 }
 
+const char *grpc_activity(const struct grpc_call *call)
+{
+	const char *activity = call->activity;
+
+	return activity ?: "it is waiting for the ClaudeFS servers or a client";
+}
+
 enum grpc_code grpc_reply(struct grpc_call *call, const ProtobufCMessage *message)
 {
 	const size_t size = message ? protobuf_c_message_get_packed_size(message) : 0;

@@ -47,11 +47,15 @@ struct grpc_call {
 	char error[GRPC_ERROR_BYTES];
 	int wake_fd; /* an eventfd, signalled after `done` */
 	atomic_bool done;
+	atomic_bool abandoned; /* set by the connection: the caller will not get the reply */
+	const char *_Atomic activity; /* a constant clause that explains a long wait, or NULL */
 	atomic_uint references;
 };
 
 void grpc_set_error(struct grpc_call *call, const char *format, ...) CFS_PRINTF(2, 3);
 #define grpc_fail(call, code, ...) (grpc_set_error(call, __VA_ARGS__), (enum grpc_code)(code))
+/* Thread-safe, and never NULL. */
+const char *grpc_activity(const struct grpc_call *call);
 enum grpc_code grpc_reply(struct grpc_call *call, const ProtobufCMessage *message);
 
 /* Decodes the request and runs the handler in the calling thread. */

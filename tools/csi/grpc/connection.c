@@ -75,6 +75,15 @@ static void answer(nghttp2_session *session, struct stream *stream, enum grpc_co
 		nghttp2_session_terminate_session(session, NGHTTP2_INTERNAL_ERROR);
 }
 
+static void answer_overdue(nghttp2_session *session, struct stream *stream)
+{
+	char error[GRPC_ERROR_BYTES];
+
+	stream->call->abandoned = true;
+	snprintf(error, sizeof(error), "the call continues: %s", grpc_activity(stream->call));
+	answer(session, stream, GRPC_DEADLINE_EXCEEDED, error);
+}
+
 static struct stream *receiving(nghttp2_session *session, int32_t id)
 {
 	struct stream *stream = nghttp2_session_get_stream_user_data(session, id);
@@ -172,6 +181,7 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
 static void release(struct stream *stream)
 {
 	if (stream && stream->state != UNUSED) {
+		stream->call->abandoned = true;
 		grpc_call_put(stream->call);
 		stream->state = UNUSED;
 	}
@@ -263,8 +273,7 @@ short grpc_connection_send(struct grpc_connection *connection)
 		if (stream->call->done)
 			answer(session, stream, stream->call->code, stream->call->error);
 		else if (now_ns > stream->deadline_ns)
-			answer(session, stream, GRPC_DEADLINE_EXCEEDED,
-			       "the call has not finished: repeat it");
+			answer_overdue(session, stream);
 	}
 	if (nghttp2_session_send(session))
 		return 0;

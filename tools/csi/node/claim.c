@@ -22,20 +22,25 @@ static struct csi_claim **find(const char *key)
 
 enum grpc_code csi_claim(struct grpc_call *call, const char *key, struct csi_claim *claim)
 {
+	const struct csi_claim *other;
+	enum grpc_code code = GRPC_OK;
 	struct timespec end;
 	int err = 0;
 
 	clock_gettime(CLOCK_MONOTONIC, &end);
 	end.tv_sec += WAIT_S;
 	pthread_mutex_lock(&mutex);
-	while (!err && *find(key))
+	while ((other = *find(key)) && !err)
 		err = pthread_cond_clockwait(&released, &mutex, CLOCK_MONOTONIC, &end);
-	if (!err) {
-		*claim = (struct csi_claim){ key, claims };
+	if (other) {
+		code = grpc_fail(call, GRPC_ABORTED, "an earlier call is using %.300s: %s", key,
+				 grpc_activity(other->holder));
+	} else {
+		*claim = (struct csi_claim){ key, call, claims };
 		claims = claim;
 	}
 	pthread_mutex_unlock(&mutex);
-	return err ? grpc_fail(call, GRPC_ABORTED, "another operation is using %s", key) : GRPC_OK;
+	return code;
 }
 
 void csi_unclaim(struct csi_claim *claim)

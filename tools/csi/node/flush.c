@@ -23,13 +23,14 @@ static size_t receive(void *buf, size_t size, void *arg)
 }
 
 /* The report of client/mount/drain.h, or NULL. */
-static json_t *drain(dev_t device)
+static json_t *drain(struct grpc_call *call, dev_t device)
 {
 	static const char request[] = "drain\n";
 	const unsigned connection = major(device) << CFS_MINOR_BITS | minor(device);
 	CSI_FD fd = csi_connect(csi_path("/run/claudefs/" CFS_CONTROL_ALIAS, connection).text,
 				SOCK_STREAM);
 
+	call->activity = "the volume's dirty data is being stored";
 	if (fd < 0 || write(fd, request, sizeof(request) - 1) < 0)
 		return NULL;
 	return json_load_callback(receive, &(int){ fd }, JSON_DISABLE_EOF_CHECK, NULL);
@@ -37,7 +38,7 @@ static json_t *drain(dev_t device)
 
 enum grpc_code csi_flush(struct grpc_call *call, const char *path, const struct csi_mount *mount)
 {
-	json_auto_t *report = drain(mount->device);
+	json_auto_t *report = drain(call, mount->device);
 	const long long lost = json_integer_value(json_object_get(report, "lost"));
 	const long long saved = json_integer_value(json_object_get(report, "saved"));
 	const char *why = "the client or the servers do not answer";

@@ -19,6 +19,7 @@
 
 #define GUARD_SOURCE "claudefs-csi-guard"
 #define TIMEOUT_S 10
+#define POD_ATTRIBUTES (MOUNT_ATTR_NOEXEC | MOUNT_ATTR_NOSYMFOLLOW)
 
 static void describe(const struct cfs_mount_info *info, struct csi_mount *mount)
 {
@@ -75,6 +76,7 @@ int csi_mount_find(const char *path, struct csi_mount *ret_mount)
 struct job {
 	const char *path, *target;
 	unsigned argument;
+	struct stat st;
 	struct statfs usage;
 	uint64_t used_bytes, used_inodes;
 	int rc;
@@ -144,20 +146,20 @@ int csi_mount_usage(const char *path, struct csi_usage *ret_usage)
 	return rc;
 }
 
-static bool try_group(struct job *job)
+static bool try_stat(struct job *job)
 {
-	const mode_t bits = S_ISGID | S_IRWXG;
-	struct stat st;
-
-	if (stat(job->path, &st) ||
-	    (st.st_gid != job->argument && chown(job->path, (uid_t)-1, job->argument)))
-		return true;
-	return (st.st_mode & bits) != bits && chmod(job->path, st.st_mode | bits);
+	return stat(job->path, &job->st);
 }
 
-int csi_mount_set_group(const char *path, gid_t group)
+int csi_mount_has_group(const char *path, gid_t group)
 {
-	return in_child(try_group, &(struct job){ .path = path, .argument = group });
+	struct job job = { .path = path };
+	const int rc = in_child(try_stat, &job);
+
+	if (rc)
+		return rc;
+	return job.st.st_gid == group &&
+	       (job.st.st_mode & CSI_GROUP_DIR_BITS) == CSI_GROUP_DIR_BITS;
 }
 
 int csi_mount_guard(const char *target)
@@ -172,7 +174,8 @@ int csi_mount_guard(const char *target)
 static bool try_bind(struct job *job)
 {
 	const int tree = cfs_open_tree(AT_FDCWD, job->path, OPEN_TREE_CLONE | AT_SYMLINK_NOFOLLOW);
-	struct mount_attr attr = { .attr_set = job->argument };
+	struct mount_attr attr = { .attr_set = job->argument,
+				   .attr_clr = POD_ATTRIBUTES & ~job->argument };
 
 	if (tree < 0 || fstatfs(tree, &job->usage))
 		return true;
@@ -182,11 +185,13 @@ static bool try_bind(struct job *job)
 	       cfs_move_mount(tree, "", AT_FDCWD, job->target, MOVE_MOUNT_F_EMPTY_PATH);
 }
 
-int csi_mount_bind(const char *source, const char *target, bool read_only)
+int csi_mount_bind(const char *source, const char *target, const struct csi_access *access)
 {
 	struct job job = { .path = source,
 			   .target = target,
-			   .argument = read_only ? MOUNT_ATTR_RDONLY : 0 };
+			   .argument = (access->read_only ? MOUNT_ATTR_RDONLY : 0) |
+				       (access->no_exec ? MOUNT_ATTR_NOEXEC : 0) |
+				       (access->no_symlinks ? MOUNT_ATTR_NOSYMFOLLOW : 0) };
 
 	return in_child(try_bind, &job);
 }

@@ -6,10 +6,13 @@
 #ifndef CFS_CSI_KERNEL_H
 #define CFS_CSI_KERNEL_H
 
-#include "base/base.h"
+#include "tools/csi/check.h"
 
+#include <sys/stat.h>
 #include <sys/types.h>
 #include <sys/vfs.h>
+
+#define CSI_GROUP_DIR_BITS (S_ISGID | S_IRWXG) /* of a directory under an fsGroup */
 
 struct csi_mount {
 	enum { CSI_UNMOUNTED, CSI_CLAUDEFS, CSI_GUARD, CSI_FOREIGN } kind;
@@ -31,12 +34,12 @@ int csi_mount_find(const char *path, struct csi_mount *ret_mount);
 bool csi_mount_is_dead(const char *path);
 /* Succeeds only if the servers answer for the directory. */
 int csi_mount_usage(const char *path, struct csi_usage *ret_usage);
-/* Gives the directory itself to @group, with g+rwxs. */
-int csi_mount_set_group(const char *path, gid_t group);
+/* 1 if the directory has @group and CSI_GROUP_DIR_BITS. */
+int csi_mount_has_group(const char *path, gid_t group);
 /* An empty read-only file system. Below a volume, it keeps writes off the node's disk. */
 int csi_mount_guard(const char *target);
-/* Atomic, and never of a local directory. */
-int csi_mount_bind(const char *source, const char *target, bool read_only);
+/* Atomic, and never of a local directory. @access replaces the source's noexec and nosymfollow. */
+int csi_mount_bind(const char *source, const char *target, const struct csi_access *access);
 /* @end_client: also if another mount namespace has a private copy of the mount. */
 int csi_mount_detach(const char *path, bool end_client);
 

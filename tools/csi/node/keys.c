@@ -63,6 +63,11 @@ static enum grpc_code read_record(struct grpc_call *call, struct claudefs **fs, 
 	code = code ?: csi_index_read(call, *fs, id, ret_record);
 	if (code)
 		return code;
+	if (ret_record->state != CSI_READY && csi_is_static(id))
+		return grpc_fail(call, GRPC_NOT_FOUND,
+				 "the controller does not offer %s: add it to staticVolumes", id);
+	if (ret_record->state == CSI_DELETED)
+		return grpc_fail(call, GRPC_NOT_FOUND, "%s has been deleted", id);
 	if (ret_record->state != CSI_READY || !ret_record->path[0])
 		return grpc_fail(call, GRPC_NOT_FOUND, "%s is not a volume of this cluster", id);
 	if (csi_config.tls && !ret_record->pem[0])
@@ -71,13 +76,21 @@ static enum grpc_code read_record(struct grpc_call *call, struct claudefs **fs, 
 	return GRPC_OK;
 }
 
-enum grpc_code csi_fetch_keys(struct grpc_call *call, const char *id, struct csi_record *ret_record)
+enum grpc_code csi_read_record(struct grpc_call *call, const char *id,
+			       struct csi_record *ret_record)
 {
 	struct claudefs *fs = NULL;
 	const enum grpc_code code = read_record(call, &fs, id, ret_record);
-	int rc;
 
 	claudefs_disconnect(fs, NULL, 0);
+	return code;
+}
+
+enum grpc_code csi_fetch_keys(struct grpc_call *call, const char *id, struct csi_record *ret_record)
+{
+	const enum grpc_code code = csi_read_record(call, id, ret_record);
+	int rc;
+
 	if (code)
 		return code;
 	rc = csi_make_dir(csi_state_path(id, "").text);
@@ -85,7 +98,7 @@ enum grpc_code csi_fetch_keys(struct grpc_call *call, const char *id, struct csi
 		rc = install(ret_record) ?:
 					   csi_write_file(csi_state_path(id, "rights").text,
 							  rights_of(ret_record).text);
-	return csi_status(call, rc, csi_config.run_dir);
+	return csi_local_status(call, rc, csi_config.run_dir);
 }
 
 /* A certificate with other rights would end the client's session, and strand its dirty data. */
@@ -102,17 +115,17 @@ static enum grpc_code renew(struct grpc_call *call, struct claudefs **fs, const 
 	if (strcmp(rights, rights_of(&record).text))
 		return grpc_fail(call, GRPC_FAILED_PRECONDITION,
 				 "its path or access has changed: stop all its pods on this node");
-	return csi_status(call, install(&record), csi_config.run_dir);
+	return csi_local_status(call, install(&record), csi_config.run_dir);
 }
 
-enum grpc_code csi_node_maintain(struct grpc_call *call)
+enum grpc_code csi_renew_keys(struct grpc_call *call)
 {
 	DIR *dir = csi_config.tls ? opendir(csi_config.run_dir) : NULL;
 	enum grpc_code code = GRPC_OK;
 	struct claudefs *fs = NULL;
 
 	if (!dir)
-		return csi_status(call, csi_config.tls ? -errno : 0, csi_config.run_dir);
+		return csi_local_status(call, csi_config.tls ? -errno : 0, csi_config.run_dir);
 	for (const struct dirent *entry; !code && (entry = readdir(dir));) {
 		if (!csi_is_id(entry->d_name) || !renew(call, &fs, entry->d_name))
 			continue;

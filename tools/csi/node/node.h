@@ -16,6 +16,7 @@ grpc_handler csi_stage, csi_unstage, csi_publish, csi_unpublish, csi_get_stats;
 
 struct csi_claim {
 	const char *key; /* borrowed; NULL: not held */
+	const struct grpc_call *holder;
 	struct csi_claim *next;
 };
 #define CSI_CLAIM(variable) \
@@ -28,11 +29,31 @@ void csi_unclaim(struct csi_claim *claim);
 
 /* RUN-DIR/ID/@file */
 struct csi_path csi_state_path(const char *id, const char *file);
+/* GRPC_NOT_FOUND unless the volume can be mounted. */
+enum grpc_code csi_read_record(struct grpc_call *call, const char *id,
+			       struct csi_record *ret_record);
 /* Reads a volume's record, and makes RUN-DIR/ID its directory of credentials. */
 enum grpc_code csi_fetch_keys(struct grpc_call *call, const char *id,
 			      struct csi_record *ret_record);
 /* Installs the renewed certificates of all staged volumes. */
-enum grpc_code csi_node_maintain(struct grpc_call *call);
+enum grpc_code csi_renew_keys(struct grpc_call *call);
+
+/* ---- cache.c ---- */
+
+/* CACHE-DIR/ID */
+struct csi_path csi_cache_path(const char *id);
+bool csi_client_runs(const char *id);
+/* These need the volume's claim. They remove its cache and state, but no recovery directory. */
+void csi_remove_local(const char *id);
+void csi_remove_if_unused(const char *id);
+/* Calls the latter for every volume that has a cache or state. */
+enum grpc_code csi_sweep(struct grpc_call *call);
+
+/* ---- group.c ---- */
+
+/* Of a volume for many nodes, only if the top directory at @staged lacks the group. */
+enum grpc_code csi_apply_group(struct grpc_call *call, const char *id, const char *staged,
+			       const struct csi_access *access);
 
 /* ---- flush.c ---- */
 

@@ -18,30 +18,53 @@ static enum grpc_code prepare_target(struct grpc_call *call, const char *target,
 		if (!csi_mount_is_dead(target))
 			return grpc_fail(call, GRPC_ALREADY_EXISTS,
 					 "%s has another volume, or another access mode", target);
-		code = csi_status(call, csi_mount_detach(target, false), target) ?:
+		code = csi_local_status(call, csi_mount_detach(target, false), target) ?:
 			       csi_inspect(call, target, found);
 	}
 	if (code || found->kind != CSI_UNMOUNTED)
 		return code;
-	return csi_status(call, csi_make_dir(target) ?: csi_mount_guard(target), target);
+	return csi_local_status(call, csi_make_dir(target) ?: csi_mount_guard(target), target);
+}
+
+/* A writer gets a read-only mount only of a static volume that is offered read-only. */
+static enum grpc_code check_read_only(struct grpc_call *call, const char *id)
+{
+	struct csi_record record;
+	const enum grpc_code code = csi_read_record(call, id, &record);
+
+	if (code || record.read_only)
+		return code;
+	return grpc_fail(call, GRPC_FAILED_PRECONDITION,
+			 "%s is still mounted read-only on this node: stop all its pods here", id);
+}
+
+/* For a new pod, and not for the repair of a running one's mount. */
+static enum grpc_code admit_writer(struct grpc_call *call, const Csi__PublishRequest *request,
+				   const struct csi_access *access, const struct csi_mount *staged)
+{
+	if (staged->read_only)
+		return check_read_only(call, request->volume_id);
+	if (!access->has_group || csi_is_static(request->volume_id))
+		return GRPC_OK;
+	return csi_apply_group(call, request->volume_id, request->staging_target_path, access);
 }
 
 /* The kubelet does not unpublish after a final error, so the guard comes as late as possible. */
 static enum grpc_code publish(struct grpc_call *call, const Csi__PublishRequest *request,
-			      const struct csi_access *access, const struct csi_mount *staged)
+			      struct csi_access *access, const struct csi_mount *staged)
 {
 	const char *source = request->staging_target_path, *target = request->target_path;
-	const bool read_only = request->readonly || access->read_only || staged->read_only;
+	const bool writes = !request->readonly && !access->read_only;
 	struct csi_mount found;
 	enum grpc_code code = csi_inspect(call, target, &found);
 
-	if (code || (found.device == staged->device && found.read_only == read_only))
+	access->read_only = !writes || staged->read_only;
+	if (code || (found.device == staged->device && found.read_only == access->read_only))
 		return code;
-	if (access->has_group && !read_only && !csi_is_static(request->volume_id))
-		code = csi_status(call, csi_mount_set_group(source, access->group),
-				  "setting the volume's group");
+	if (writes && found.kind == CSI_UNMOUNTED)
+		code = admit_writer(call, request, access, staged);
 	code = code ?: prepare_target(call, target, &found);
-	if (!code && csi_status(call, csi_mount_bind(source, target, read_only), target))
+	if (!code && csi_local_status(call, csi_mount_bind(source, target, access), target))
 		return GRPC_UNAVAILABLE;
 	return code;
 }
@@ -79,7 +102,9 @@ enum grpc_code csi_unpublish(struct grpc_call *call, const void *message)
 			break;
 		if (found.kind == CSI_CLAUDEFS && !found.read_only)
 			code = csi_flush(call, target, &found);
-		code = code ?: csi_status(call, csi_mount_detach(target, false), target);
+		code = code ?: csi_local_status(call, csi_mount_detach(target, false), target);
 	}
-	return code ?: csi_status(call, rmdir(target) && errno != ENOENT ? -errno : 0, target);
+	return code  ?:
+		       csi_local_status(call, rmdir(target) && errno != ENOENT ? -errno : 0,
+					target);
 }

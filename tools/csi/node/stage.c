@@ -5,10 +5,7 @@
 #include "tools/csi/mounter.h"
 #include "tools/csi/node/node.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <string.h>
-#include <sys/file.h>
 #include <unistd.h>
 
 /* A node has many mounts, so each gets less than a client's default. */
@@ -27,17 +24,12 @@ enum grpc_code csi_check_place(struct grpc_call *call, const char *id, const cha
 
 enum grpc_code csi_inspect(struct grpc_call *call, const char *path, struct csi_mount *ret_mount)
 {
-	const enum grpc_code code = csi_status(call, csi_mount_find(path, ret_mount), path);
+	const enum grpc_code code = csi_local_status(call, csi_mount_find(path, ret_mount), path);
 
 	if (!code && ret_mount->kind == CSI_FOREIGN)
 		return grpc_fail(call, GRPC_FAILED_PRECONDITION,
 				 "another file system is mounted at %s", path);
 	return code;
-}
-
-static struct csi_path cache_of(const char *id)
-{
-	return csi_path("%s/%s", csi_config.cache_dir, id);
 }
 
 static bool state_is(const char *id, const char *file, const char *wanted)
@@ -49,17 +41,9 @@ static bool state_is(const char *id, const char *file, const char *wanted)
 	       !strcmp(text, wanted);
 }
 
-/* A client locks its cache directory until it ends. */
-static bool client_runs(const char *id)
-{
-	CSI_FD dir = open(cache_of(id).text, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-
-	return dir < 0 ? errno != ENOENT : flock(dir, LOCK_SH | LOCK_NB);
-}
-
 static enum grpc_code await_exit(struct grpc_call *call, const char *id)
 {
-	for (unsigned i = 0; client_runs(id); i++) {
+	for (unsigned i = 0; csi_client_runs(id); i++) {
 		if (i == EXIT_TRIES)
 			return grpc_fail(call, GRPC_UNAVAILABLE,
 					 "a client of %s is still running: see the mounter's log",
@@ -82,9 +66,10 @@ static enum grpc_code start_client(struct grpc_call *call, const char *id, const
 	rc = csi_write_file(csi_state_path(id, "options").text, options);
 	rc = rc ?: csi_write_file(csi_state_path(id, "staged").text, path);
 	if (rc)
-		return csi_status(call, rc, csi_config.run_dir);
-	all = csi_path(DEFAULT_OPTIONS "%s%s,cachedir=%s", options, record.read_only ? ",ro" : "",
-		       cache_of(id).text);
+		return csi_local_status(call, rc, csi_config.run_dir);
+	/* The client serves all pods. The last option wins, and each bind mount has its own. */
+	all = csi_path(DEFAULT_OPTIONS "%s,%s,cachedir=%s", options, record.read_only ? "ro" : "rw",
+		       csi_cache_path(id).text);
 	if (csi_config.tls)
 		all = csi_path("%s,tls=%s", all.text, csi_state_path(id, "").text);
 	return csi_mounter_call(call, id, csi_path("%s:%s", csi_config.servers, record.path).text,
@@ -98,7 +83,7 @@ static enum grpc_code ensure_mounted(struct grpc_call *call, const char *id, con
 
 	if (!code && mount->kind == CSI_CLAUDEFS && csi_mount_is_dead(path)) {
 		cfs_warn("the client of %s has died: mounting it again", id);
-		code = csi_status(call, csi_mount_detach(path, false), path) ?:
+		code = csi_local_status(call, csi_mount_detach(path, false), path) ?:
 			       csi_inspect(call, path, mount);
 	}
 	if (!code && mount->kind == CSI_UNMOUNTED)
@@ -120,8 +105,19 @@ enum grpc_code csi_restage(struct grpc_call *call, const char *id, const char *p
 		return grpc_fail(call, GRPC_FAILED_PRECONDITION, "%.128s is not staged at %s", id,
 				 path);
 	rc = csi_read_file(csi_state_path(id, "options").text, options, sizeof(options));
-	return csi_status(call, rc, csi_config.run_dir) ?:
+	return csi_local_status(call, rc, csi_config.run_dir) ?:
 		       ensure_mounted(call, id, path, options, ret_mount);
+}
+
+/* A kubelet that restarts stages each volume again, and starts no pod until that succeeds. */
+static enum grpc_code note_options(struct grpc_call *call, const char *id, const char *options)
+{
+	if (state_is(id, "options", options))
+		return GRPC_OK;
+	cfs_warn("the client of %s keeps its mount options until its pods on this node have ended",
+		 id);
+	return csi_local_status(call, csi_write_file(csi_state_path(id, "options").text, options),
+				csi_config.run_dir);
 }
 
 enum grpc_code csi_stage(struct grpc_call *call, const void *message)
@@ -130,7 +126,6 @@ enum grpc_code csi_stage(struct grpc_call *call, const void *message)
 	const char *id = request->volume_id, *path = request->staging_target_path;
 	enum grpc_code code = csi_check_place(call, id, "staging_target_path", path);
 	struct csi_access access;
-	struct csi_path options;
 	struct csi_mount mount;
 	CSI_CLAIM(claim);
 
@@ -141,12 +136,11 @@ enum grpc_code csi_stage(struct grpc_call *call, const void *message)
 		return grpc_fail(
 			call, GRPC_NOT_FOUND,
 			"the volume ID is malformed: that of a static volume is static-NAME");
-	options = csi_path("%s%s", access.options, access.read_only ? ",ro" : "");
-	code = csi_claim(call, id, &claim) ?: ensure_mounted(call, id, path, options.text, &mount);
-	if (!code && !(state_is(id, "staged", path) && state_is(id, "options", options.text)))
-		return grpc_fail(call, GRPC_ALREADY_EXISTS,
-				 "%s has another volume, or other options", path);
-	return code;
+	code = csi_claim(call, id, &claim) ?:
+					     ensure_mounted(call, id, path, access.options, &mount);
+	if (!code && !state_is(id, "staged", path))
+		return grpc_fail(call, GRPC_ALREADY_EXISTS, "%s has another volume", path);
+	return code ?: note_options(call, id, access.options);
 }
 
 static enum grpc_code end_client(struct grpc_call *call, const char *path,
@@ -154,7 +148,8 @@ static enum grpc_code end_client(struct grpc_call *call, const char *path,
 {
 	if (mount->is_bound)
 		return grpc_fail(call, GRPC_FAILED_PRECONDITION, "the volume is still published");
-	return csi_flush(call, path, mount) ?: csi_status(call, csi_mount_detach(path, true), path);
+	return csi_flush(call, path, mount) ?:
+		       csi_local_status(call, csi_mount_detach(path, true), path);
 }
 
 enum grpc_code csi_unstage(struct grpc_call *call, const void *message)
@@ -166,15 +161,18 @@ enum grpc_code csi_unstage(struct grpc_call *call, const void *message)
 	CSI_CLAIM(claim);
 
 	code = code ?: csi_claim(call, id, &claim);
-	if (code || !state_is(id, "staged", path))
+	if (code || !csi_is_volume_id(id))
 		return code;
+	if (!state_is(id, "staged", path)) {
+		csi_remove_if_unused(id); /* a reboot has emptied the run directory */
+		return GRPC_OK;
+	}
 	code = csi_inspect(call, path, &mount);
 	if (!code && mount.kind == CSI_CLAUDEFS)
 		code = end_client(call, path, &mount);
 	code = code ?: await_exit(call, id);
 	if (code)
 		return code;
-	csi_remove_dir(cache_of(id).text); /* leaves the recovery directory */
-	csi_remove_dir(csi_state_path(id, "").text);
+	csi_remove_local(id);
 	return GRPC_OK;
 }

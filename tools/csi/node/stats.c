@@ -5,7 +5,6 @@
 #include "tools/csi/node/node.h"
 
 #include <errno.h>
-#include <string.h>
 
 static Csi__Usage usage_of(Csi__Usage__Unit unit, uint64_t scale, uint64_t total, uint64_t used,
 			   uint64_t available)
@@ -25,14 +24,12 @@ static const char *diagnose(const char *id, int rc, char why[CFS_CREDS_WHY_MAX])
 	struct cfs_creds *creds = NULL;
 
 	if (rc == -ENOTCONN || rc == -ECONNABORTED)
-		return "the client has died: restart the pod";
+		return csi_local_cause(rc);
 	if (csi_config.tls &&
 	    cfs_creds_open(csi_state_path(id, "").text, CFS_CERT_CLIENT, why, &creds))
 		return why;
 	cfs_creds_close(creds);
-	if (rc == -ETIMEDOUT)
-		return "the client or the servers do not answer";
-	return rc ? strerror(-rc) : NULL;
+	return rc ? csi_local_cause(rc) : NULL;
 }
 
 static enum grpc_code report(struct grpc_call *call, const struct csi_usage *used,
@@ -67,7 +64,7 @@ enum grpc_code csi_get_stats(struct grpc_call *call, const void *message)
 	int rc;
 
 	if (!code && csi_is_id(id) && csi_is_path(path))
-		code = csi_status(call, csi_mount_find(path, &mount), path);
+		code = csi_local_status(call, csi_mount_find(path, &mount), path);
 	if (code)
 		return code;
 	if (mount.kind != CSI_CLAUDEFS && mount.kind != CSI_GUARD)
