@@ -20,9 +20,10 @@ tls:
 periodSeconds: 300
 
 # Existing directories, as NAME: PATH or NAME: PATH:ro. The volumeHandle is static-NAME.
+# NAME has lower-case letters, digits and hyphens.
 staticVolumes: {}
 
-# An empty name omits a class. The snapshot class also needs the snapshot CRDs.
+# An empty name omits a class.
 # To change reclaimPolicy or parameters, delete the StorageClass before the upgrade. Existing volumes
 # keep their settings.
 storageClass:
@@ -32,21 +33,35 @@ storageClass:
   # See claudefs-csi(8). Quote the mode, which YAML would convert from octal.
   parameters: {}
   mountOptions: []
+# auto: if the cluster has the snapshot CRDs. `helm template` cannot see them, and needs true.
+snapshots: auto
 snapshotClass:
   name: claudefs
   deletionPolicy: Delete
 
 # An empty image omits a sidecar.
 sidecars:
-  provisioner: registry.k8s.io/sig-storage/csi-provisioner:v5.2.0
-  resizer: registry.k8s.io/sig-storage/csi-resizer:v1.13.2
-  snapshotter: registry.k8s.io/sig-storage/csi-snapshotter:v8.2.1
+  provisioner: registry.k8s.io/sig-storage/csi-provisioner:v6.4.0
+  resizer: registry.k8s.io/sig-storage/csi-resizer:v2.3.0
+  snapshotter: registry.k8s.io/sig-storage/csi-snapshotter:v8.7.0
+# Further arguments, which override the chart's. Example: {provisioner: [--worker-threads=20]}
+sidecarArgs: {}
+
+# Liveness probes, and a readiness probe for the mounter. They need an image as new as this chart.
+probes: true
+metrics:
+  # A headless Service for each sidecar, with the port "metrics" and prometheus.io annotations.
+  enabled: false
+  # The sidecars' probes use these ports too.
+  ports: {provisioner: 9810, resizer: 9811, snapshotter: 9812}
 
 controller:
   replicas: 1
   hostNetwork: false
   # The CA's key reaches the nodes that match.
   nodeSelector: {}
+  # Empty: the replicas prefer different nodes.
+  affinity: {}
   tolerations: []
   resources: {requests: {cpu: 10m, memory: 64Mi}}
 node:

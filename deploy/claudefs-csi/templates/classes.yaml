@@ -1,5 +1,8 @@
 apiVersion: storage.k8s.io/v1
 kind: CSIDriver
+{{- if not (include "claudefs.snapshots" .) }}
+# {{ include "claudefs.noSnapshots" . }}
+{{- end }}
 metadata:
   name: {{ quote .Values.driverName }}
 spec:
@@ -23,7 +26,7 @@ mountOptions: {{ toJson .Values.storageClass.mountOptions }}
 {{- with .Values.storageClass.parameters }}
 parameters:
   {{- range $key, $value := . }}
-  {{ quote $key }}: {{ kindIs "float64" $value | ternary (int64 $value) $value | quote }}
+  {{ quote $key }}: {{ include "claudefs.parameter" $value | quote }}
   {{- end }}
 {{- end }}
 {{- end }}

@@ -18,6 +18,17 @@ spec:
       dnsPolicy: ClusterFirstWithHostNet
       imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
       nodeSelector: {{ toJson .Values.controller.nodeSelector }}
+      {{- with .Values.controller.affinity }}
+      affinity: {{ toJson . }}
+      {{- else }}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector: {matchLabels: {app: {{ $name }}}}
+      {{- end }}
       tolerations: {{ toJson .Values.controller.tolerations }}
       securityContext:
         runAsNonRoot: true
@@ -30,13 +41,18 @@ spec:
           {{- include "claudefs.image" . | nindent 10 }}
           {{- include "claudefs.unprivileged" . | nindent 10 }}
           resources: {{ toJson .Values.controller.resources }}
+          {{- if .Values.probes }}
+          {{- include "claudefs.driverProbes" "/csi/csi.sock" | nindent 10 }}
+          {{- end }}
           args:
             - controller
             - --endpoint=/csi/csi.sock
             - --run-dir=/var/tmp/run
             {{- include "claudefs.args" . | nindent 12 }}
             {{- range $volume, $path := .Values.staticVolumes }}
+            {{- if $path }}
             - {{ print "--static=" $volume "=" $path | quote }}
+            {{- end }}
             {{- end }}
             {{- if .Values.tls.enabled }}
             - --ca=/etc/claudefs/ca
@@ -48,21 +64,41 @@ spec:
             {{- if .Values.tls.enabled }}
             - {name: ca, mountPath: /etc/claudefs/ca, readOnly: true}
             {{- end }}
-        {{- range $sidecar, $image := .Values.sidecars }}
-        {{- if and $image (or (ne $sidecar "snapshotter") (include "claudefs.snapshots" $)) }}
+        {{- range $sidecar := include "claudefs.sidecars" . | fromJsonArray }}
+        {{- $port := include "claudefs.port" (list $ $sidecar) }}
         - name: {{ $sidecar }}
-          image: {{ quote $image }}
+          image: {{ get $.Values.sidecars $sidecar | quote }}
           {{- include "claudefs.unprivileged" $ | nindent 10 }}
           resources: {{ toJson $.Values.controller.resources }}
+          {{- if $port }}
+          ports: [{containerPort: {{ $port }}}]
+          {{- if $.Values.probes }}
+          livenessProbe:
+            httpGet: {path: /healthz/leader-election, port: {{ $port }}}
+            periodSeconds: 30
+            timeoutSeconds: 15
+            failureThreshold: 4
+          {{- end }}
+          {{- end }}
           args:
             - --csi-address=/csi/csi.sock
             - --leader-election
             - --timeout=120s
-            {{- if eq $sidecar "resizer" }}
+            {{- if eq $sidecar "provisioner" }}
+            - --extra-create-metadata
+            {{- else if eq $sidecar "resizer" }}
             - --handle-volume-inuse-error=false
+            {{- else if eq $sidecar "snapshotter" }}
+            # Otherwise it watches group snapshots, which the driver and its role do not have.
+            - --feature-gates=CSIVolumeGroupSnapshot=false
+            {{- end }}
+            {{- if $port }}
+            - --http-endpoint=:{{ $port }}
+            {{- end }}
+            {{- range get ($.Values.sidecarArgs | default dict) $sidecar | default list }}
+            - {{ quote . }}
             {{- end }}
           volumeMounts: [{name: socket, mountPath: /csi}]
-        {{- end }}
         {{- end }}
       volumes:
         - {name: socket, emptyDir: {}}

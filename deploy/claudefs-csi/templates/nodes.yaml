@@ -1,6 +1,7 @@
 {{- $node := .Values.node }}
 {{- $kubelet := clean $node.kubeletDir }}
 {{- $driver := .Values.driverName }}
+{{- $endpoint := print $kubelet "/plugins/" $driver ".sock" }}
 {{- range $role := list "node" "mounter" }}
 {{- $name := print $.Release.Name "-" $role }}
 {{- $tls := and $.Values.tls.enabled (eq $role "node") }}
@@ -39,11 +40,18 @@ spec:
           resources: {{ toJson (get $.Values $role).resources }}
           terminationMessagePath: /tmp/termination-log
           env: [{name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}]
+          {{- if and $.Values.probes (eq $role "node") }}
+          {{- include "claudefs.driverProbes" $endpoint | nindent 10 }}
+          {{- else if $.Values.probes }}
+          # No liveness probe: a restart would end every mount of the node.
+          readinessProbe:
+            {{- include "claudefs.probe" list | nindent 12 }}
+          {{- end }}
           args:
             - {{ $role }}
             {{- if eq $role "node" }}
             - --node-id=$(NODE)
-            - {{ print "--endpoint=" $kubelet "/plugins/" $driver ".sock" | quote }}
+            - {{ print "--endpoint=" $endpoint | quote }}
             - {{ print "--registration=" $kubelet "/plugins_registry/" $driver ".sock" | quote }}
             {{- include "claudefs.args" $ | nindent 12 }}
             {{- end }}

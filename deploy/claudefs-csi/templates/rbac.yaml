@@ -14,7 +14,7 @@ rules:
   - {apiGroups: [""], resources: [persistentvolumeclaims/status], verbs: [get, patch]}
   - {apiGroups: [""], resources: [events], verbs: [create, update, patch]}
   - {apiGroups: [""], resources: [nodes], verbs: [get, list, watch]}
-  - {apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [get, list, watch]}
+  - {apiGroups: [storage.k8s.io], resources: [storageclasses, volumeattributesclasses], verbs: [get, list, watch]}
 {{- if include "claudefs.snapshots" . }}
   - apiGroups: [snapshot.storage.k8s.io]
     resources: [volumesnapshots, volumesnapshotclasses, volumesnapshotcontents]
@@ -22,6 +22,8 @@ rules:
   - apiGroups: [snapshot.storage.k8s.io]
     resources: [volumesnapshotcontents, volumesnapshotcontents/status]
     verbs: [update, patch]
+  # The provisioner puts a finalizer on a snapshot while it restores it.
+  - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshots], verbs: [update]}
 {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
