@@ -32,7 +32,7 @@ try "a writer follows" csi_publish static-shared writer
 try "the writer writes" touch writer/file
 try "and runs a program through a link" writer/link
 fails "the reader does not write" Read-only touch reader/other
-fails "or run programs" "Permission denied" reader/true
+fails "or run programs" "Permission denied" sh -c "reader/true || exit 1"
 fails "or follow links" "Too many levels" cat reader/link
 
 try "a kubelet that restarts stages edited options" with $writers "$(flags cachesize=3G)" csi_stage static-shared

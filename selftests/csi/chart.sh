@@ -11,7 +11,7 @@
 . "$T_TOP/selftests/lib/csi.sh"
 
 chart=$T_TOP/deploy/claudefs-csi
-render() { helm template one "$chart" --set 'servers={127.0.0.1}' "$@"; }
+render() { helm template one "$chart" --set-json 'servers=["127.0.0.1"]' "$@"; }
 verdict() { if "$@" >verdict.log 2>&1; then echo accepts; else echo refuses; fi; }
 agree() { # WHAT EXPECTED JSON-VALUE COMMAND...
 	is "$(verdict render --set-json "$3") $(verdict "${@:4}")" "$2 $2" "the chart and the driver: $2 $1"
