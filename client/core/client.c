@@ -44,7 +44,7 @@ int cfs_client_new(const struct cfs_client_opts *o, struct cfs_bpf_gate *gate, s
 	c->o = *o;
 	snprintf(c->name, sizeof(c->name), "%s", o->name ? o->name : "client");
 	pthread_mutex_init(&c->nodes.lock, NULL);
-	c->sizing = cfs_sizing_here();
+	c->sizing = o->guest ? cfs_sizing_guest(cfs_resources_here()) : cfs_sizing_here();
 	cfs_conn_reaper_init(&c->nodes.reaper);
 	cfs_link_table_init(&c->nodes.links);
 	pthread_mutex_init(&c->lock, NULL);

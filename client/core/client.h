@@ -65,6 +65,7 @@ struct cfs_client_opts {
 	bool delay_given;		/* writeback_delay=: closing a file never starts its write-back */
 	uint32_t umount_timeo_ms;	/* an unmount gives up when write-back has stalled for so long */
 	size_t cache_entries;
+	bool guest;			/* the process is an application's: see cfs_sizing_guest() */
 	bool bpf;			/* BPF programs may answer the kernel */
 };
 
@@ -128,6 +129,7 @@ struct cfs_client {
 	bool resting;			/* cfs_session_rest() was called */
 	uint32_t lease_ms;		/* atomic: the longest of all shards */
 	bool short_lease;		/* atomic: CFS_HELLO_SHORT_LEASE; set only before the session starts */
+	uint32_t n_holds;		/* atomic: cfs_session_hold() */
 	uint64_t features;		/* atomic: CFS_FEAT_* of the leader */
 	uint8_t cluster[16];
 	bool stopping;			/* atomic */
@@ -341,6 +343,12 @@ void cfs_session_report_lost(struct cfs_mds *m, uint64_t session);
 void cfs_session_kick(struct cfs_mds *m);
 /* Ends `short_lease`: the next heartbeat asks for the full lease time. Does not wait. */
 void cfs_session_want_full_lease(struct cfs_client *c);
+/*
+ * With `short_lease`: between these, the leaders wait the full lease time before they evict the client (wire_idle.h). Holds nest.
+ * The first and the last wait, for a second at most, until the report is sent.
+ */
+void cfs_session_hold(struct cfs_client *c);
+void cfs_session_release(struct cfs_client *c);
 /* what is done now and then has ended when this returns, and does not come again: the data path is about to end */
 void cfs_session_rest(struct cfs_client *c);
 /* wait until the session is live and its deadline ahead. 0, -ESTALE (no such shard), -EINTR, -ETIMEDOUT, -ESHUTDOWN */

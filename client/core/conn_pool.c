@@ -171,6 +171,8 @@ static bool short_of_descriptors(const struct cfs_client *c)
 {
 	struct rlimit limit;
 
+	if (c->sizing.sockets)
+		return cfs_conns_in_process() >= c->sizing.sockets;
 	return !getrlimit(RLIMIT_NOFILE, &limit) &&
 	       __atomic_load_n(&c->nodes.n_conns, __ATOMIC_RELAXED) >= limit.rlim_cur / 2;
 }
@@ -187,7 +189,7 @@ static int create(struct cfs_client *c, const struct cfs_conn_key *key, bool spa
 		sweep(c, true);
 	}
 	m = calloc(1, sizeof(*m));
-	rc = m ? cfs_node_conn_open(c, &m->nc, key, spare, by_ns) : -ENOMEM;
+	rc = m ? cfs_node_conn_open_needed(c, &m->nc, key, spare, by_ns) : -ENOMEM;
 	if (rc) {
 		free(m);
 		return rc;

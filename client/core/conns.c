@@ -4,6 +4,7 @@
 
 #include <claudefs/wire_conn.h>
 #include <claudefs/wire_map_delta.h>
+#include <errno.h>
 #include <string.h>
 
 #include "base/log.h"
@@ -12,6 +13,18 @@
 #define CONNECT_MS 2000u
 #define HELLO_MS (CFS_CONN_OPEN_MS - CONNECT_MS)
 #define REFUSAL_LOG_NS (10 * CFS_NSEC_PER_SEC)
+
+static unsigned n_in_process; /* atomic */
+
+unsigned cfs_conns_in_process(void)
+{
+	return __atomic_load_n(&n_in_process, __ATOMIC_RELAXED);
+}
+
+void cfs_conns_reset_in_child(void)
+{
+	n_in_process = 0;
+}
 
 struct cfs_link_entry *cfs_conns_publish(struct cfs_client *c, const struct cfs_rpc_conn *conn,
 					 const char *use)
@@ -27,6 +40,7 @@ void cfs_node_conn_retire(struct cfs_node_conn *nc)
 	cfs_link_entry_free(nc->entry);
 	cfs_rpc_close(nc->conn);
 	__atomic_sub_fetch(&nc->c->nodes.n_conns, 1, __ATOMIC_RELAXED);
+	__atomic_sub_fetch(&n_in_process, 1, __ATOMIC_RELAXED);
 	*nc = (struct cfs_node_conn){ 0 };
 }
 
@@ -79,6 +93,14 @@ static void log_refusal(struct cfs_client *c, uint32_t node)
 int cfs_node_conn_open(struct cfs_client *c, struct cfs_node_conn *nc,
 		       const struct cfs_conn_key *key, bool spare, uint64_t by_ns)
 {
+	if (c->sizing.sockets && cfs_conns_in_process() >= c->sizing.sockets / 2)
+		return -EMFILE;
+	return cfs_node_conn_open_needed(c, nc, key, spare, by_ns);
+}
+
+int cfs_node_conn_open_needed(struct cfs_client *c, struct cfs_node_conn *nc,
+			      const struct cfs_conn_key *key, bool spare, uint64_t by_ns)
+{
 	static const uint8_t any[sizeof(c->cluster)];
 	const uint32_t shard = key->kind == CFS_CONN_SHARD ? cfs_shard_of(key->session) : 0;
 	const bool data = key->kind == CFS_CONN_DATA;
@@ -120,6 +142,7 @@ int cfs_node_conn_open(struct cfs_client *c, struct cfs_node_conn *nc,
 	}
 	cfs_node_answered(c, key->node);
 	__atomic_add_fetch(&c->nodes.n_conns, 1, __ATOMIC_RELAXED);
+	__atomic_add_fetch(&n_in_process, 1, __ATOMIC_RELAXED);
 	fresh.credits = cfs_max(1u, cfs_le32_to_cpu(rep.credits));
 	fresh.entry = cfs_conns_publish(c, fresh.conn, data ? "data" : "control");
 	*nc = fresh;
@@ -147,7 +170,8 @@ int cfs_node_conn(struct cfs_client *c, struct cfs_thread *t, uint32_t node, uin
 			 !cfs_node_conn_current(nc, session)))
 		cfs_node_conn_close(nc);
 	if (!nc->conn)
-		rc = cfs_node_conn_open(c, nc, &key, false, cfs_leader_deadline_ns(c, node, by_ns));
+		rc = cfs_node_conn_open_needed(c, nc, &key, false,
+					       cfs_leader_deadline_ns(c, node, by_ns));
 	else if (cfs_link_entry_due(nc->entry))
 		cfs_link_entry_update(nc->entry, cfs_rpc_describe(nc->conn));
 	if (!rc)

@@ -39,10 +39,16 @@ bool cfs_node_conn_current(const struct cfs_node_conn *nc, uint64_t session);
 /**
  * cfs_node_conn_open() - connect a closed @nc, and say HELLO by @by_ns.
  * @spare: see CFS_HELLO_SPARE
- * Return: 0, the server's status, or -errno.
+ * Return: 0, the server's status, or -errno. -EMFILE: half of cfs_sizing.sockets are in use.
  */
 int cfs_node_conn_open(struct cfs_client *c, struct cfs_node_conn *nc,
 		       const struct cfs_conn_key *key, bool spare, uint64_t by_ns);
+/* The same for a connection that the caller cannot do without, and so beyond cfs_sizing.sockets. */
+int cfs_node_conn_open_needed(struct cfs_client *c, struct cfs_node_conn *nc,
+			      const struct cfs_conn_key *key, bool spare, uint64_t by_ns);
+/* Of all clients in this process. */
+unsigned cfs_conns_in_process(void);
+void cfs_conns_reset_in_child(void);
 /* @by_ns, or the earlier time at which a search for the leader gives up connecting to @node. */
 uint64_t cfs_leader_deadline_ns(const struct cfs_client *c, uint32_t node, uint64_t by_ns);
 

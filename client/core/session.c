@@ -9,6 +9,7 @@
  */
 #include "client/core/session_i.h"
 
+#include "base/cond.h"
 #include "base/log.h"
 #include "client/core/conns.h"
 #include "client/core/crowd.h"
@@ -16,6 +17,7 @@
 #include "client/core/persist.h"
 #include "client/core/route.h"
 
+#include <claudefs/wire_idle.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
@@ -28,6 +30,7 @@
 #define DRAIN_POLL_MS	5
 #define WATCH_PING_MS	1000u	/* between heartbeats at most, if another server could take over */
 #define WATCH_SLICE_MS	100u
+#define REPORT_WAIT_MS	1000u
 
 struct answer {
 	struct cfs_list link;
@@ -81,6 +84,71 @@ void cfs_session_want_full_lease(struct cfs_client *c)
 {
 	if (cfs_session_wants_short_lease(c) && __atomic_exchange_n(&c->short_lease, false, __ATOMIC_ACQ_REL))
 		cfs_session_kick_all(c);
+}
+
+static enum cfs_idle_report report_due(const struct cfs_client *c)
+{
+	return __atomic_load_n(&c->n_holds, __ATOMIC_SEQ_CST) ? CFS_REPORTED_BUSY : CFS_REPORTED_IDLE;
+}
+
+/* The process may be stopped or killed as soon as the caller returns. */
+static void await_reports(struct cfs_client *c)
+{
+	struct timespec until;
+
+	if (!cfs_session_wants_short_lease(c))
+		return;
+	until = cfs_cond_after(REPORT_WAIT_MS);
+	cfs_session_kick_all(c);
+	pthread_mutex_lock(&c->lock);
+	for (struct cfs_mds *m = c->mds; m; m = cfs_mds_next(m))
+		while (cfs_session_wants_short_lease(c) && cfs_mds_responsive(m) && m->sess->reported != report_due(c) &&
+		       cfs_cond_wait(&c->cond, &c->lock, &until))
+			;
+	pthread_mutex_unlock(&c->lock);
+}
+
+void cfs_session_hold(struct cfs_client *c)
+{
+	if (!__atomic_fetch_add(&c->n_holds, 1, __ATOMIC_SEQ_CST))
+		await_reports(c);
+}
+
+void cfs_session_release(struct cfs_client *c)
+{
+	if (!__atomic_sub_fetch(&c->n_holds, 1, __ATOMIC_SEQ_CST))
+		await_reports(c);
+}
+
+static void set_reported(struct cfs_session *s, enum cfs_idle_report report)
+{
+	pthread_mutex_lock(&s->c->lock);
+	s->reported = report;
+	pthread_cond_broadcast(&s->c->cond);
+	pthread_mutex_unlock(&s->c->lock);
+}
+
+/* A leader that takes no reports cannot shorten a lease again, so the first hold ends the short one. */
+static int report_holds(struct cfs_session *s)
+{
+	const enum cfs_idle_report due = report_due(s->c);
+	struct cfs_idle_req req = { .busy = cfs_cpu_to_le32(due == CFS_REPORTED_BUSY) };
+	struct iovec body = { &req, sizeof(req) };
+	struct cfs_msg_hdr hdr;
+	int rc = 0;
+
+	if (!s->short_lease || s->reported == due)
+		return 0;
+	if (s->takes_reports) {
+		cfs_hdr_init(&hdr, CFS_OP_HEARTBEAT);
+		hdr.tag = cfs_cpu_to_le64(++s->tag);
+		hdr.session = cfs_cpu_to_le64(cfs_mds_session(s->m));
+		rc = cfs_rpc_send(s->conn, &hdr, &body, 1, NULL, 0, cfs_boot_ns() + ms_ns(IO_MS));
+	} else if (due == CFS_REPORTED_BUSY) {
+		cfs_session_want_full_lease(s->c);
+	}
+	set_reported(s, due);
+	return rc;
 }
 
 /* False if the session has ended already. */
@@ -245,6 +313,8 @@ static int connect_callback(struct cfs_session *s)
 	if (!rc) {
 		cfs_node_answered(c, leader);
 		adopt_lease(s, &rep);
+		s->takes_reports = cfs_le64_to_cpu(rep.features) & CFS_FEAT_IDLE;
+		set_reported(s, CFS_REPORTED_NOTHING);
 		if (!s->m->shard || !__atomic_load_n(&c->features, __ATOMIC_RELAXED))
 			__atomic_store_n(&c->features, cfs_le64_to_cpu(rep.features), __ATOMIC_RELAXED);
 		s->entry = cfs_conns_publish(c, s->conn, "callback");
@@ -611,6 +681,8 @@ static void turn(struct cfs_session *s)
 	if (c->up->callbacks_pending(s->m))
 		silent_ns = ms_ns(s->full_lease_ms);
 	rc = send_answers(s);
+	if (!rc)
+		rc = report_holds(s);
 	if (!rc && !s->ping_tag && !c->up->callbacks_pending(s->m) && __atomic_exchange_n(&s->answer_lost, false, __ATOMIC_ACQ_REL))
 		rc = -ECONNRESET;
 	/* the leader reports a client's expiry by this connection: show it a renewed certificate */

@@ -33,6 +33,8 @@ struct cfs_grant {
 	bool wanted;			/* a heartbeat is due early */
 };
 
+enum cfs_idle_report { CFS_REPORTED_NOTHING, CFS_REPORTED_IDLE, CFS_REPORTED_BUSY };
+
 struct cfs_session {
 	struct cfs_grant grant;
 	struct cfs_client *c;
@@ -48,6 +50,8 @@ struct cfs_session {
 	time_t cert_expires;		/* of the certificate that it was opened with */
 	uint32_t node;			/* whose it is */
 	bool short_lease;		/* it was opened with CFS_HELLO_SHORT_LEASE */
+	bool takes_reports;		/* its server has CFS_FEAT_IDLE */
+	enum cfs_idle_report reported;	/* on it; written under cfs_client.lock */
 	uint32_t full_lease_ms;		/* of its server; bounds the wait for a heartbeat's reply */
 	uint64_t conn_gen;		/* counts callback connections */
 	uint64_t tag, ping_tag;		/* ping_tag 0: none outstanding */

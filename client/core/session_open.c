@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/obstacle.h"
 #include "client/core/conns.h"
+#include "client/core/interrupt.h"
 #include "client/core/persist.h"
 
 #include <claudefs/wire_map_delta.h>
@@ -19,6 +20,14 @@
 #define OPEN_PATIENCE_MS 30000u		/* at mount, for a server that answers but is not ready */
 #define OPEN_FULL_RETRIES 3u		/* a second apart: the server reclaims idle connections meanwhile */
 #define OPEN_TLS_RETRIES 2u		/* after timeouts: a busy server is slow to finish a handshake */
+
+/* The first session is opened by the caller of the library, who may cancel that. */
+static int interrupt_fd(struct cfs_client *c)
+{
+	const struct cfs_thread *t = cfs_thread_self(c);
+
+	return t->cancellable ? t->intr_fd : -1;
+}
 
 static int session_open_request(struct cfs_mds *m, struct cfs_rpc_conn *conn, struct cfs_session_open_rep *rep)
 {
@@ -34,7 +43,7 @@ static int session_open_request(struct cfs_mds *m, struct cfs_rpc_conn *conn, st
 	memcpy(req.nonce, m->sess->nonce, 16);
 	cfs_hdr_init(&hdr, CFS_OP_SESSION_OPEN);
 	hdr.tag = cfs_cpu_to_le64(1);
-	rc = cfs_rpc_call(conn, &hdr, body, 2, NULL, 0, &r, -1, cfs_boot_ns() + ms_ns(IO_MS));
+	rc = cfs_rpc_call(conn, &hdr, body, 2, NULL, 0, &r, interrupt_fd(c), cfs_boot_ns() + ms_ns(IO_MS));
 	if (rc)
 		return rc;
 	rc = (int)cfs_le32_to_cpu(r.hdr.status);
@@ -69,7 +78,7 @@ int cfs_session_open_at(struct cfs_mds *m, uint32_t node)
 	rc = cfs_rpc_connect(c->nodes.addr[node], cfs_client_link(c), CONNECT_MS, &conn);
 	if (rc)
 		return rc;
-	rc = cfs_rpc_hello_with(conn, &greeting, &hello, -1, cfs_boot_ns() + ms_ns(IO_MS));
+	rc = cfs_rpc_hello_with(conn, &greeting, &hello, interrupt_fd(c), cfs_boot_ns() + ms_ns(IO_MS));
 	if (!rc && cfs_client_is_superseded(m, &hello))
 		rc = CFS_E_NOTLEADER;
 	if (!rc)
@@ -136,6 +145,10 @@ int cfs_session_open_first(struct cfs_client *c, char *err, size_t errlen)
 				if (errlen)	/* forget the servers that refused before */
 					err[0] = 0;
 				return 0;
+			}
+			if (cfs_interrupted(cfs_thread_self(c))) {
+				snprintf(err, errlen, "connecting was cancelled");
+				return -EINTR;
 			}
 			if (rc == CFS_E_NOTLEADER || rc == CFS_E_GRACE)
 				soft = rc;

@@ -47,14 +47,34 @@ struct cfs_sizing cfs_sizing_for(struct cfs_resources resources)
 
 _Static_assert(CFS_WRITE_BUFFERS_MAX == CFS_FLUSHERS_MAX * FLUSHER_BUFFERS, "they fit");
 
-struct cfs_sizing cfs_sizing_here(void)
+struct cfs_sizing cfs_sizing_guest(struct cfs_resources resources)
+{
+	struct cfs_sizing s = cfs_sizing_for(resources);
+
+	/* Each thread has a descriptor, and so may each write buffer. */
+	s.workers = within(resources.descriptors / 256, 4, 32);
+	s.idle_workers = within(resources.descriptors / 128, 4, 64);
+	s.flushers = within(resources.descriptors / 512, 2, s.flushers);
+	s.write_buffers = s.flushers * FLUSHER_BUFFERS;
+	s.cache_descriptors = within(resources.descriptors / 64, 8, 1024);
+	s.sockets = within(resources.descriptors / 12, 16, 1u << 20);
+	return s;
+}
+
+struct cfs_resources cfs_resources_here(void)
 {
 	struct rlimit files;
 
-	return cfs_sizing_for((struct cfs_resources){
-		.cores = cfs_machine_cores(),
-		.memory_bytes = cfs_machine_memory(),
-		.descriptors = getrlimit(RLIMIT_NOFILE, &files) ? 0 : files.rlim_cur });
+	return (struct cfs_resources){ .cores = cfs_machine_cores(),
+				       .memory_bytes = cfs_machine_memory(),
+				       .descriptors = getrlimit(RLIMIT_NOFILE, &files) ?
+							      0 :
+							      files.rlim_cur };
+}
+
+struct cfs_sizing cfs_sizing_here(void)
+{
+	return cfs_sizing_for(cfs_resources_here());
 }
 
 unsigned cfs_sizing_background(const struct cfs_sizing *sizing)

@@ -17,7 +17,7 @@ struct cfs_resources {
 };
 
 struct cfs_sizing {
-	unsigned workers; /* threads that serve the kernel, most of which may be waiting */
+	unsigned workers; /* threads that serve the kernel or one queue, most of which may be waiting */
 	unsigned idle_workers; /* that stay after a burst */
 	unsigned flushers; /* of each shard */
 	unsigned write_buffers;
@@ -25,6 +25,7 @@ struct cfs_sizing {
 	unsigned engines;
 	unsigned cache_descriptors; /* of cache files that stay open between uses */
 	unsigned data_conns; /* to one server, before threads share them */
+	unsigned sockets; /* of the process; beyond, only those that a request needs. 0: half the limit */
 	uint64_t cache_entries; /* the default of that mount option */
 	uint64_t read_ahead_bytes; /* of all streams */
 	uint64_t history_bytes; /* for what was read once */
@@ -32,7 +33,10 @@ struct cfs_sizing {
 };
 
 struct cfs_sizing cfs_sizing_for(struct cfs_resources resources);
-/* For this process. Reads a few files. */
+/* For a client inside an application, which needs most of the descriptors itself. */
+struct cfs_sizing cfs_sizing_guest(struct cfs_resources resources);
+/* For this process. Both read a few files. */
+struct cfs_resources cfs_resources_here(void);
 struct cfs_sizing cfs_sizing_here(void);
 /* The kernel's budget of background requests. It leaves workers for the other requests. */
 unsigned cfs_sizing_background(const struct cfs_sizing *sizing);

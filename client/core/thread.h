@@ -59,6 +59,7 @@ struct cfs_thread {
 	uint64_t tag;
 	int intr_fd;			/* eventfd: a request was interrupted, maybe this one; mux.c wakes by it too */
 	void *req;			/* fuse_req_t being served, or NULL */
+	bool cancellable;		/* it is a call of the library with a token */
 	const void *in;			/* its bytes as they came from the kernel */
 	size_t in_len;
 	uint64_t took_ns;		/* when it was taken (transport/serving.h); 0: it is counted */

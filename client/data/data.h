@@ -29,7 +29,9 @@
 struct cfs_client;
 struct cfs_file_range;
 struct cfs_data;
+struct cfs_detach_ops;
 struct cfs_pass;
+struct cfs_sizing;
 struct fuse_bufvec;
 
 /* how files are passed through (gates.h); called with locks held, they ask nobody */
@@ -53,7 +55,10 @@ struct cfs_data_backing_ops {
 };
 
 struct cfs_data_params {
-	const char *cachedir;		/* private to this mount; created 0700 */
+	const char *cachedir;		/* private to this mount; created 0700. "": none, so large writes go through */
+	uint64_t reserve_bytes;		/* of its file system: cache files leave so much free */
+	const struct cfs_sizing *sizing;	/* NULL: that of a mount */
+	const struct cfs_detach_ops *detach;	/* writeback/detach.h; or NULL */
 	bool keep_cache;		/* clean cache files stay for the next mount; otherwise it is emptied */
 	const uint8_t *cluster;		/* 16 bytes, borrowed: the cluster's id by the time a lease is granted; or NULL */
 	int cache_fd;			/* of it, locked, by the process before (takeover.h); 0: none. The data path closes it */
@@ -214,6 +219,8 @@ int cfs_data_truncate(struct cfs_data *d, uint64_t size);
 /* the same with kill_priv; *attr, if given, gets the server's reply (attr->ino 0: nothing was asked), then overlaid with
  * what the holder knows better as by cfs_data_attr() */
 int cfs_data_setsize(struct cfs_data *d, uint64_t size, bool kill_priv, struct cfs_attr *attr);
+/* gives the lease of a closed file back now, as cfs_data_idle() would later; waits for a second at most */
+void cfs_data_return_lease(struct cfs_client *c, uint64_t ino);
 /* evicts the clean data of a file from the cache, unless I/O is using it */
 void cfs_data_uncache(struct cfs_client *c, uint64_t ino);
 /* the inode lost its last name and is not open here, or is gone: drop everything, flush nothing */

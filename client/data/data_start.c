@@ -97,7 +97,8 @@ static struct cfs_data_ctx *ctx_new(struct cfs_client *c, const struct cfs_data_
 	cfs_cond_init(&g->inval_cond);
 	cfs_list_init(&g->inval_now);
 	cfs_list_init(&g->inval_later);
-	g->sizing = cfs_sizing_here();
+	g->sizing = p->sizing ? *p->sizing : cfs_sizing_here();
+	g->p.sizing = NULL;
 	cfs_extcache_set_budget(cfs_min(g->sizing.extent_bytes, g->p.cache_bytes / 16));
 	cfs_write_window_init(&g->write_window,
 			      cfs_min(g->sizing.read_ahead_bytes, g->p.dirty_bytes / 2));
@@ -150,6 +151,7 @@ int cfs_data_start(struct cfs_client *c, const struct cfs_data_params *p)
 					 mem, g->sizing.cache_descriptors, cfs_data_restore, g);
 	if (rc)
 		goto fail;
+	g->store.reserve_bytes = p->reserve_bytes;
 	g->store.slabs =
 		g->p.cto ? NULL : cfs_slabs_new(g->p.dirty_bytes, cfs_data_slabs_wanted(g));
 	rc = cfs_data_inval_start(g);

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "client/core/payload.h"
 #include "client/data/passthrough/pass.h"
+#include "client/data/writeback/detach.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -312,6 +313,14 @@ static void cut_there(void *arg)
 	pthread_mutex_unlock(&d->lock);
 }
 
+/* true: the caller has stopped waiting, and the truncation goes on */
+static bool cut_steadily(struct cut *t)
+{
+	if (!cfs_data_may_detach(t->d))
+		return cfs_call_steadily(t->d->g->c, cut_there, t);
+	return cfs_data_detach(t->d, &(struct cfs_detach_work){ .fn = cut_there, .arg = t, .arg_bytes = sizeof(*t) });
+}
+
 /*
  * Smaller than the server knows: it must be told. Lock held, dropped meanwhile; under EXCL, or with any lease or none (then nothing is
  * dirty)
@@ -333,7 +342,7 @@ static int shrink(struct cfs_data *d, uint64_t size, bool kill_priv, struct cfs_
 		d->meta.size = d->extents.srv_size = size;
 	}
 	pthread_mutex_unlock(&d->lock);
-	if (cfs_call_steadily(d->g->c, cut_there, &t)) {
+	if (cut_steadily(&t)) {
 		/* the kernel was told that it failed: it has the old size and pages yet */
 		cfs_client_changed(d->g->c, d->ino);
 		cfs_data_inval_later(d, size, UINT64_MAX);

@@ -198,6 +198,10 @@ static int setattr(struct claudefs *fs, const struct claudefs_caller *caller, ui
 	if (rc)
 		return rc;
 	rc = apply_changes(&call, ino, file, &changes, ret_attr);
+	if (file)
+		cfs_lib_hold_file(&call, file);
+	else if (changes.mask & CLAUDEFS_SET_SIZE) /* it may be cached, and no fsync will follow */
+		cfs_session_want_full_lease(fs->c);
 	cfs_lib_end(&call);
 	return rc;
 }

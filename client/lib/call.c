@@ -49,7 +49,7 @@ static int borrow_thread(struct cfs_lib_call *call)
 static void return_thread(struct claudefs *fs)
 {
 	pthread_mutex_lock(&fs->lock);
-	if (fs->n_idle < CFS_LIB_IDLE_THREADS_MAX) {
+	if (fs->n_idle < cfs_min(fs->c->sizing.idle_workers, (unsigned)CFS_LIB_IDLE_THREADS_MAX)) {
 		fs->idle[fs->n_idle++] = cfs_thread_detach(fs->c);
 	} else {
 		pthread_mutex_unlock(&fs->lock);
@@ -103,6 +103,7 @@ int cfs_lib_begin(struct cfs_lib_call *call, struct claudefs *fs,
 	if (rc)
 		return rc;
 	begin_op(call);
+	call->op.t->cancellable = call->caller.cancel;
 	cfs_interrupt_watch(call->op.t, call->id);
 	rc = cfs_cancel_register(call);
 	if (rc)
@@ -116,8 +117,23 @@ int cfs_lib_begin_change(struct cfs_lib_call *call, struct claudefs *fs,
 	const int rc = fs->read_only ? -EROFS : cfs_lib_begin(call, fs, caller);
 
 	if (!rc)
-		cfs_session_want_full_lease(fs->c);
+		cfs_lib_hold(call);
 	return rc;
+}
+
+void cfs_lib_hold(struct cfs_lib_call *call)
+{
+	if (!call->holds)
+		cfs_session_hold(call->fs->c);
+	call->holds = true;
+}
+
+void cfs_lib_hold_file(struct cfs_lib_call *call, struct claudefs_file *file)
+{
+	cfs_lib_hold(call); /* so that a concurrent fsync cannot release the last hold */
+	cfs_session_hold(call->fs->c);
+	if (__atomic_exchange_n(&file->holds, true, __ATOMIC_SEQ_CST))
+		cfs_session_release(call->fs->c);
 }
 
 int cfs_lib_begin_anonymous(struct cfs_lib_call *call, struct claudefs *fs)
@@ -140,6 +156,8 @@ void cfs_lib_end(struct cfs_lib_call *call)
 	cfs_upcall_own_changes(call);
 	cfs_lib_unlock(call);
 	cfs_cancel_unregister(call);
+	if (call->holds)
+		cfs_session_release(call->fs->c);
 	__atomic_store_n(&call->op.t->serves, 0, __ATOMIC_SEQ_CST);
 	return_thread(call->fs);
 }

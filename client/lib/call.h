@@ -29,6 +29,7 @@ struct cfs_lib_call {
 	uint64_t id; /* as a FUSE request number: even, and not 0 */
 	uint64_t op_start_ns; /* not later than the start of op; 0 without a store upcall */
 	struct cfs_lib_changed changed;
+	bool holds; /* it has a cfs_session_hold() */
 	struct cfs_list cancel_link;
 	struct cfs_list locker_link; /* claudefs.inode_lockers */
 	uint64_t locked[2];
@@ -45,7 +46,11 @@ int cfs_lib_begin(struct cfs_lib_call *call, struct claudefs *fs,
 /* The same for a call that changes the file system. May fail with -EROFS. */
 int cfs_lib_begin_change(struct cfs_lib_call *call, struct claudefs *fs,
 			 const struct claudefs_caller *caller);
-/* The same for a call that needs no credentials and cannot be cancelled. */
+/* From now on, an eviction would make the call fail. */
+void cfs_lib_hold(struct cfs_lib_call *call);
+/* The same for the changes that the call has made through @file, until they are durable. */
+void cfs_lib_hold_file(struct cfs_lib_call *call, struct claudefs_file *file);
+/* cfs_lib_begin() for a call that needs no credentials and cannot be cancelled. */
 int cfs_lib_begin_anonymous(struct cfs_lib_call *call, struct claudefs *fs);
 /* Ends the current operation and its guard, and prepares the next. Returns -@err. */
 int cfs_lib_step(struct cfs_lib_call *call, int err);

@@ -71,3 +71,18 @@ void cfs_cancel_unregister(struct cfs_lib_call *call)
 	cfs_list_del(&call->cancel_link);
 	pthread_mutex_unlock(&cancel->lock);
 }
+
+static bool is_cancellable(struct cfs_client *c)
+{
+	const struct cfs_thread *t = cfs_thread_self(c);
+
+	return t->req && t->cancellable;
+}
+
+static int submit_detached(struct cfs_client *c, void (*fn)(struct cfs_client *c, void *arg),
+			   void *arg)
+{
+	return cfs_jobs_submit(cfs_lib_of_client(c)->detached, fn, arg);
+}
+
+const struct cfs_detach_ops cfs_cancel_detach_ops = { is_cancellable, submit_detached };

@@ -8,9 +8,13 @@
 #include "client/core/path.h"
 #include "client/data/cachefile/cache_dir.h"
 #include "client/data/writeback/data_sync.h"
+#include "client/data/writeback/detach.h"
 #include "client/lib/abi.h"
 #include "client/lib/acl.h"
+#include "client/lib/call.h"
+#include "client/lib/cancel.h"
 #include "client/lib/front.h"
+#include "client/lib/identity.h"
 #include "client/lib/process.h"
 #include "client/lib/stored.h"
 #include "client/lib/temp_cache.h"
@@ -34,6 +38,7 @@ enum {
 #define CACHE_BYTES_MIN (16ull << 20)
 #define DEFAULT_CACHE_BYTES_MIN (64ull << 20)
 #define DEFAULT_CACHE_BYTES_MAX (16ull << 30)
+#define RESERVE_BYTES_MAX (4ull << 30)
 #define DIRTY_BYTES_MIN (1ull << 20)
 #define DEFAULT_DIRTY_BYTES_MAX (1ull << 30)
 
@@ -85,6 +90,7 @@ static int import_config(struct claudefs *fs, struct claudefs_config *config,
 			      CLAUDEFS_CONNECT_DIRECT_READS))
 		return fail(why, -EINVAL, "flags has a flag that this libclaudefs lacks");
 	fs->read_only = config->flags & CLAUDEFS_CONNECT_READ_ONLY;
+	fs->short_lease = fs->read_only || (config->flags & CLAUDEFS_CONNECT_SHORT_LEASE);
 	fs->direct_reads = config->flags & CLAUDEFS_CONNECT_DIRECT_READS;
 	return 0;
 }
@@ -149,6 +155,7 @@ static int create_client(struct claudefs *fs, const struct claudefs_config *conf
 		.delay_given = config->writeback_ms,
 		.umount_timeo_ms = config->disconnect_ms ? config->disconnect_ms : DISCONNECT_MS,
 		.cache_entries = config->cache_entries,
+		.guest = true,
 	};
 	int rc = n_servers < 0 ? n_servers : import_link(config, &opts.link, why);
 
@@ -160,17 +167,33 @@ static int create_client(struct claudefs *fs, const struct claudefs_config *conf
 		rc = cfs_creds_open(config->tls_dir, CFS_CERT_CLIENT, why->text, &fs->creds);
 	if (rc)
 		return rc;
+	if (fs->creds)
+		cfs_identity_check_key(config->tls_dir, fs->creds);
 	gethostname(host, sizeof(host) - 1);
 	snprintf(name, sizeof(name), "%s:%.160s[%u]", host, program_invocation_short_name, fs->pid);
 	opts.link.creds = fs->creds;
 	rc = cfs_fs_assemble(&opts, &params, &fs->c);
-	if (!rc)
-		fs->c->short_lease =
-			fs->read_only || (config->flags & CLAUDEFS_CONNECT_SHORT_LEASE);
+	if (rc)
+		return rc;
+	fs->c->short_lease = fs->short_lease;
+	return cfs_jobs_create_with(fs->c, CFS_DETACHED_MAX, &fs->detached);
+}
+
+static int start_session(struct claudefs *fs, struct claudefs_cancel *cancel, struct message *why)
+{
+	const struct claudefs_caller caller = { .struct_size = sizeof(caller), .cancel = cancel };
+	struct cfs_lib_call call;
+	int rc = cfs_lib_begin(&call, fs, &caller);
+
+	if (rc)
+		return rc;
+	rc = cfs_fs_start(fs->c, why->text, sizeof(why->text));
+	cfs_lib_end(&call);
+	cfs_lib_quiesce(fs);
 	return rc;
 }
 
-/* Returns the descriptor of a temporary directory, or 0 for the @given one. */
+/* Returns the descriptor of a temporary directory, or 0 for the @given one or none. */
 static int make_cache_dir(struct claudefs *fs, const char *given, struct message *why)
 {
 	int rc;
@@ -179,6 +202,10 @@ static int make_cache_dir(struct claudefs *fs, const char *given, struct message
 		cfs_temp_cache_sweep();
 		rc = cfs_temp_cache_create(fs->cache_dir);
 		fs->temporary_cache_dir = rc > 0;
+		if (rc < 0 && rc != -EMFILE) {
+			fs->cache_dir[0] = 0;
+			return 0;
+		}
 	} else if ((!mkdir(given, 0700) || errno == EEXIST) && realpath(given, fs->cache_dir)) {
 		rc = cfs_cache_dir_choose(fs->cache_dir, fs->cache_dir);
 	} else {
@@ -200,11 +227,23 @@ static uint64_t default_cache_bytes(const char *dir)
 	return cfs_max(bytes, DEFAULT_CACHE_BYTES_MIN);
 }
 
+/* What the caches of all processes together leave free in a temporary directory. */
+static uint64_t reserve_bytes(const char *dir)
+{
+	struct statvfs sv;
+
+	return statvfs(dir, &sv) ?
+		       0 :
+		       cfs_min((uint64_t)sv.f_blocks * sv.f_frsize / 4, RESERVE_BYTES_MAX);
+}
+
 static int start_data(struct claudefs *fs, const struct claudefs_config *config,
 		      struct message *why)
 {
 	struct cfs_data_params params = {
 		.cachedir = fs->cache_dir,
+		.sizing = &fs->c->sizing,
+		.detach = &cfs_cancel_detach_ops,
 		.cache_bytes = config->cache_bytes,
 		.dirty_bytes = config->dirty_bytes,
 		.flush_ms = config->writeback_ms ? config->writeback_ms : WRITEBACK_MS,
@@ -220,6 +259,8 @@ static int start_data(struct claudefs *fs, const struct claudefs_config *config,
 	if (rc < 0)
 		return rc;
 	params.cache_fd = rc;
+	if (fs->temporary_cache_dir)
+		params.reserve_bytes = reserve_bytes(fs->cache_dir);
 	if (!params.cache_bytes)
 		params.cache_bytes = default_cache_bytes(fs->cache_dir);
 	if (!params.dirty_bytes)
@@ -242,6 +283,7 @@ static int start_data(struct claudefs *fs, const struct claudefs_config *config,
 /* The data path must have stopped, or never started. */
 static void destroy(struct claudefs *fs)
 {
+	cfs_jobs_destroy(fs->detached);
 	if (fs->c) {
 		cfs_fs_stop(fs->c);
 		cfs_data_free(fs->c);
@@ -260,9 +302,11 @@ static void destroy(struct claudefs *fs)
 	cfs_process_remove_connection();
 }
 
-static int enter_root(struct claudefs *fs, const char *path, struct message *why)
+static int enter_root(struct claudefs *fs, const char *path, struct claudefs_cancel *cancel,
+		      struct message *why)
 {
-	const struct claudefs_caller superuser = { .struct_size = sizeof(superuser) };
+	const struct claudefs_caller superuser = { .struct_size = sizeof(superuser),
+						   .cancel = cancel };
 	struct claudefs_attr attr;
 	char shown[PATH_MAX];
 	int rc = claudefs_walk(fs, &superuser, CLAUDEFS_ROOT_INO, path, 0, &attr);
@@ -300,7 +344,7 @@ int claudefs_connect(const struct claudefs_config *given, char *error, size_t er
 	if (!rc)
 		rc = create_client(fs, &config, &why);
 	if (!rc)
-		rc = cfs_fs_start(fs->c, why.text, sizeof(why.text));
+		rc = start_session(fs, config.cancel, &why);
 	if (!rc)
 		rc = start_data(fs, &config, &why);
 	if (rc) {
@@ -308,7 +352,7 @@ int claudefs_connect(const struct claudefs_config *given, char *error, size_t er
 		return report(cfs_tls_is_refusal(rc) ? -EKEYREJECTED : rc, &why, error, error_size);
 	}
 	cfs_thread_drop(fs->c); /* this thread may end, or outlive the connection */
-	rc = config.root ? enter_root(fs, config.root, &why) : 0;
+	rc = config.root ? enter_root(fs, config.root, config.cancel, &why) : 0;
 	if (rc)
 		claudefs_disconnect(fs, NULL, 0);
 	else
@@ -367,6 +411,7 @@ static int stop_data(struct claudefs *fs, struct message *why)
 	struct cfs_client *c = fs->c;
 	int rc;
 
+	cfs_jobs_stop(fs->detached);
 	cfs_fh_close_all(c);
 	cfs_session_rest(c);
 	cfs_data_unstored(c, count_unstored, &unstored);

@@ -20,7 +20,7 @@ struct claudefs {
 	uint32_t pid;
 	unsigned fork_depth; /* of the process that connected */
 	uint64_t root;
-	bool read_only, direct_reads;
+	bool read_only, direct_reads, short_lease;
 	uint32_t sync_seen; /* for cfs_fs_sync(), under whose lock it is */
 
 	/* call.c */
@@ -33,6 +33,7 @@ struct claudefs {
 
 	/* connection.c */
 	struct cfs_creds *creds;
+	struct cfs_jobs *detached; /* for cfs_cancel_detach_ops */
 	const char *servers[CFS_LIB_SERVERS_MAX];
 	char addresses[CFS_LIB_SERVERS_MAX][256];
 	char cache_dir[PATH_MAX];
@@ -43,6 +44,7 @@ struct claudefs {
 struct claudefs_file {
 	struct cfs_fh fh;
 	bool used_flock; /* atomic */
+	bool holds; /* atomic: it has a cfs_session_hold(), for changes since the last fsync */
 };
 
 struct claudefs_dir {

@@ -5,6 +5,8 @@
 #include "client/lib/permission.h"
 #include "client/lib/upcall.h"
 
+#include <claudefs/wire_idle.h>
+
 enum {
 	KEPT_FLAGS = O_ACCMODE | O_APPEND | O_TRUNC | O_SYNC | O_EXCL,
 	IGNORED_FLAGS = O_CLOEXEC | O_DIRECT | O_NOATIME | O_NOCTTY | O_NOFOLLOW | O_NONBLOCK,
@@ -45,7 +47,7 @@ static int open_existing(struct cfs_lib_call *call, const struct cfs_attr *attr,
 	if (rc)
 		return rc;
 	if (open->flags & (O_WRONLY | O_RDWR | O_TRUNC))
-		cfs_session_want_full_lease(call->fs->c);
+		cfs_lib_hold(call);
 	if (open->flags & O_TRUNC)
 		cfs_upcall_changing_inode(call, ino);
 	rc = cfs_lib_step(call, cfs_fs_open(&call->op, ino, open));
@@ -53,10 +55,14 @@ static int open_existing(struct cfs_lib_call *call, const struct cfs_attr *attr,
 	return rc;
 }
 
-static struct claudefs_file *hand_out(struct claudefs *fs, struct cfs_fh *fh)
+static struct claudefs_file *hand_out(struct cfs_lib_call *call, struct cfs_fh *fh)
 {
-	cfs_lib_adopt(fs, fh);
-	return cfs_container_of(fh, struct claudefs_file, fh);
+	struct claudefs_file *file = cfs_container_of(fh, struct claudefs_file, fh);
+
+	cfs_lib_adopt(call->fs, fh);
+	if (call->holds)
+		cfs_lib_hold_file(call, file);
+	return file;
 }
 
 int claudefs_open(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t ino,
@@ -75,7 +81,7 @@ int claudefs_open(struct claudefs *fs, const struct claudefs_caller *caller, uin
 	if (!rc)
 		rc = open_existing(&call, &attr, &open);
 	if (!rc)
-		*ret_file = hand_out(fs, open.fh);
+		*ret_file = hand_out(&call, open.fh);
 	cfs_lib_end(&call);
 	return rc;
 }
@@ -89,7 +95,7 @@ static int create_new(struct cfs_lib_call *call, const struct cfs_attr *dir, str
 
 	if (rc)
 		return rc;
-	cfs_session_want_full_lease(call->fs->c);
+	cfs_lib_hold(call);
 	mk.mode = cfs_perm_new_mode(call, dir, mk.mode);
 	if (mk.name)
 		cfs_upcall_changing_entry(call, mk.dir, mk.name);
@@ -178,17 +184,29 @@ int claudefs_create(struct claudefs *fs, const struct claudefs_caller *caller, u
 	rc = name ? create_named(&call, &mk, &open, &attr) :
 		    create_unnamed(&call, &mk, &open, &attr);
 	if (!rc) {
-		*ret_file = hand_out(fs, open.fh);
+		*ret_file = hand_out(&call, open.fh);
 		cfs_abi_export_attr(&attr, ret_attr);
 	}
 	cfs_lib_end(&call);
 	return rc;
 }
 
+/* After a file that was open for writing is closed, with all its data stored. */
+static void leave_clean(struct claudefs *fs, uint64_t ino)
+{
+	if (fs->direct_reads)
+		cfs_data_uncache(fs->c, ino);
+	/* If the process died now, such a leader would make the file's readers wait a full lease. */
+	if (fs->short_lease && !(cfs_client_features(fs->c) & CFS_FEAT_IDLE) &&
+	    cfs_mds_responsive(cfs_mds_of(fs->c, ino)))
+		cfs_data_return_lease(fs->c, ino);
+}
+
 int claudefs_close(struct claudefs_file *file)
 {
 	struct cfs_lib_call call;
-	bool used_flock;
+	bool used_flock, holds, wrote, dirty;
+	uint64_t ino;
 	int rc;
 
 	if (!file)
@@ -200,7 +218,17 @@ int claudefs_close(struct claudefs_file *file)
 	rc = cfs_lib_step(&call, cfs_fs_flush(&call.op, &file->fh, CFS_LIB_NO_LOCK_OWNER));
 	cfs_fs_release(&call.op, &file->fh, used_flock ? &file->fh.id : NULL);
 	cfs_lib_step(&call, 0);
+	holds = __atomic_load_n(&file->holds, __ATOMIC_SEQ_CST);
+	wrote = cfs_lib_writable(file);
+	dirty = (holds || wrote) && cfs_data_unsaved(file->fh.i->data);
+	ino = file->fh.i->ino;
 	cfs_fh_put(call.fs->c, &file->fh);
+	if (holds && dirty) /* no call will tell when it is stored */
+		cfs_session_want_full_lease(call.fs->c);
+	else if (holds)
+		cfs_session_release(call.fs->c);
+	if (wrote && !dirty)
+		leave_clean(call.fs, ino);
 	cfs_lib_end(&call);
 	/* The errors of cfs_lib_begin() tell the application that the file is still open. */
 	return rc == -ENOMEM || rc == -EMFILE || rc == -EDEADLK ? -EIO : rc;

@@ -66,6 +66,7 @@ static int64_t write_all(struct cfs_lib_call *call, struct claudefs_file *file, 
 	int64_t n = 0;
 	int rc;
 
+	cfs_lib_hold(call);
 	cfs_upcall_changing_inode(call, file->fh.i->ino);
 	while (done < size) {
 		struct cfs_io io = {
@@ -85,6 +86,7 @@ static int64_t write_all(struct cfs_lib_call *call, struct claudefs_file *file, 
 			break;
 		done += (size_t)n;
 	}
+	cfs_lib_hold_file(call, file);
 	cfs_lib_unlock(call);
 	if (!done)
 		return n;
@@ -110,6 +112,27 @@ int64_t claudefs_write(struct claudefs_file *file, const struct claudefs_caller 
 	return rc;
 }
 
+int claudefs_write_next(struct claudefs_file *file, const struct claudefs_caller *caller,
+			const void *buf, size_t size, int64_t *position, size_t *ret_written)
+{
+	int64_t start = __atomic_load_n(position, __ATOMIC_SEQ_CST), end, n;
+
+	do {
+		if (!is_valid_range(start, size))
+			return -EINVAL;
+		end = start + (int64_t)size;
+	} while (!__atomic_compare_exchange_n(position, &start, end, false, __ATOMIC_SEQ_CST,
+					      __ATOMIC_SEQ_CST));
+	n = claudefs_write(file, caller, buf, size, start);
+	if (n < (int64_t)size)
+		__atomic_compare_exchange_n(position, &end, start + (n < 0 ? 0 : n), false,
+					    __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST);
+	if (n < 0)
+		return (int)n;
+	*ret_written = (size_t)n;
+	return 0;
+}
+
 int claudefs_fsync(struct claudefs_file *file, const struct claudefs_caller *caller)
 {
 	struct cfs_lib_call call;
@@ -117,7 +140,10 @@ int claudefs_fsync(struct claudefs_file *file, const struct claudefs_caller *cal
 
 	if (rc)
 		return rc;
+	call.holds = __atomic_exchange_n(&file->holds, false, __ATOMIC_SEQ_CST);
 	rc = -cfs_fs_fsync(&call.op, &file->fh);
+	if (rc && call.holds)
+		cfs_lib_hold_file(&call, file);
 	cfs_lib_end(&call);
 	return rc;
 }
@@ -158,8 +184,10 @@ int claudefs_fallocate(struct claudefs_file *file, const struct claudefs_caller 
 		return rc;
 	rc = cfs_lib_lock(&call, file->fh.i->ino, 0);
 	if (!rc) {
+		cfs_lib_hold(&call);
 		cfs_upcall_changing_inode(&call, file->fh.i->ino);
 		rc = -cfs_fs_fallocate(&call.op, &file->fh, (int)flags, offset, length);
+		cfs_lib_hold_file(&call, file);
 	}
 	cfs_lib_end(&call);
 	return rc;
@@ -209,7 +237,9 @@ int64_t claudefs_copy_range(struct claudefs_file *in, const struct claudefs_call
 	rc = in_offset < 0 || out_offset < 0 ? -EINVAL : begin(&call, in, caller);
 	if (rc)
 		return rc;
+	cfs_lib_hold(&call);
 	rc = copy(&call, in, (uint64_t)in_offset, out, (uint64_t)out_offset, length);
+	cfs_lib_hold_file(&call, out);
 	cfs_lib_end(&call);
 	return rc;
 }

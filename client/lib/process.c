@@ -6,6 +6,7 @@
 #include "client/lib/process.h"
 
 #include "base/log.h"
+#include "client/core/conns.h"
 #include "net/send_buffer.h"
 
 #include <claudefs/claudefs.h>
@@ -30,6 +31,7 @@ static void reset_in_child(void)
 	pthread_mutex_init(&log_lock, NULL);
 	cfs_log_reset_in_child();
 	cfs_send_buffer_reset_in_child();
+	cfs_conns_reset_in_child();
 	n_connections = 0;
 	fork_depth += has_connected;
 }

@@ -236,7 +236,7 @@ static int equip(struct claudefs_queue *q, unsigned depth)
 	if (q->caller.n_groups)
 		memcpy(q->groups, q->caller.groups, q->caller.n_groups * sizeof(*q->groups));
 	q->caller.groups = q->groups;
-	rc = cfs_jobs_create(q->fs->c, &q->jobs);
+	rc = cfs_jobs_create_with(q->fs->c, q->fs->c->sizing.workers, &q->jobs);
 	return rc ? rc : cfs_engine_create(q->fs->c, depth, q->wake_fd, &q->engine);
 }
 

@@ -135,7 +135,10 @@ enum claudefs_transport {
 #define CLAUDEFS_NET_NO_LOCAL_READS 8u /* read replicas on this machine through their server too */
 
 #define CLAUDEFS_CONNECT_READ_ONLY UINT64_C(1) /* implies CLAUDEFS_CONNECT_SHORT_LEASE */
-/* Until its first change or lock, the connection delays others by a second at most if it dies. */
+/*
+ * If the connection dies with all its changes durable, it delays others by a second at most. A lock,
+ * or closing a file without an fsync of its changes, ends that.
+ */
 #define CLAUDEFS_CONNECT_SHORT_LEASE UINT64_C(2)
 #define CLAUDEFS_CONNECT_DIRECT_READS UINT64_C(4) /* reads bypass the cache, as with O_DIRECT */
 
@@ -145,7 +148,7 @@ struct claudefs_config {
 	const char *servers; /* "HOST[:PORT][,HOST[:PORT]...]", at most 16 */
 	const char *tls_dir; /* client credentials (docs/guide/security.md). NULL: no TLS */
 	const char *name; /* of the session, for administrators. NULL: host, program and pid */
-	/* For file data; private to the connection. NULL: a new one in $TMPDIR or /var/tmp. */
+	/* For file data; private to the connection. NULL: in $TMPDIR or /var/tmp, or none. */
 	const char *cache_dir;
 	uint64_t cache_bytes; /* at least 16 MiB. 0: half the free space, from 64 MiB to 16 GiB */
 	uint64_t dirty_bytes; /* from 1 MiB to cache_bytes. 0: a quarter of that, at most 1 GiB */
@@ -157,6 +160,7 @@ struct claudefs_config {
 	uint32_t net_flags; /* CLAUDEFS_NET_* */
 	uint64_t flags; /* CLAUDEFS_CONNECT_* */
 	const char *root; /* the directory that paths start at; resolved as user 0. NULL: "/" */
+	struct claudefs_cancel *cancel; /* for claudefs_connect() itself. May be NULL */
 };
 
 /*
@@ -202,12 +206,24 @@ struct claudefs_caller {
 	struct claudefs_cancel *cancel; /* may be NULL */
 };
 
+struct claudefs_identity {
+	uint32_t uid, gid;
+	uint32_t in_user_namespace; /* 1: getgroups(2) does not give the host's numbers; use none */
+	uint32_t reserved[5];
+};
+
+/*
+ * The effective user and group of this thread as the host sees them, for a program that calls on its
+ * own behalf. In a user namespace this starts a short-lived child. -EPERM: they cannot be determined.
+ */
+int claudefs_get_identity(struct claudefs_identity *ret_identity);
+
 /* A token may be used by any number of calls, on any connection. */
 int claudefs_cancel_create(struct claudefs_cancel **ret_cancel);
 /*
  * Cancels the calls that use the token now or later. Not for signal handlers or callbacks. A wait
- * for a lock ends at once, and a wait for servers once they have been silent for two seconds,
- * unless the call is writing data back or truncating. A call that completes returns its result.
+ * for a lock ends at once, and a wait for servers once they have been silent for two seconds. A
+ * write-back or truncation then goes on in the background. A call that completes returns its result.
  */
 void claudefs_cancel_request(struct claudefs_cancel *cancel);
 /* No call may use the token any more. @cancel may be NULL. */
@@ -363,6 +379,12 @@ int64_t claudefs_read(struct claudefs_file *file, const struct claudefs_caller *
 /* With O_APPEND @offset is ignored, and up to io_size bytes are appended atomically. */
 int64_t claudefs_write(struct claudefs_file *file, const struct claudefs_caller *caller,
 		       const void *buf, size_t size, int64_t offset);
+/*
+ * claudefs_write() at *@position, which it advances atomically, as write(2) does. Processes may share
+ * the position in memory. With O_APPEND it is not the end of the file.
+ */
+int claudefs_write_next(struct claudefs_file *file, const struct claudefs_caller *caller,
+			const void *buf, size_t size, int64_t *position, size_t *ret_written);
 /* Makes the file's data durable in the cluster. Reports each lost write once per open file. */
 int claudefs_fsync(struct claudefs_file *file, const struct claudefs_caller *caller);
 

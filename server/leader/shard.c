@@ -651,6 +651,8 @@ static void request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_
 	uint16_t opcode = cfs_le16_to_cpu(msg->hdr.opcode);
 	uint32_t status = 0;
 
+	if (sess_idle_report(s, c, msg))
+		return;
 	if (!s->leader)
 		status = CFS_E_NOTLEADER;
 	else if (!s->ready)

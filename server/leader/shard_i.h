@@ -91,6 +91,7 @@ struct shard_conn {
 	bool follows_large_map;	   /* CFS_HELLO_LARGE_MAP */
 	bool collects;		   /* CFS_HELLO_COLLECTS */
 	bool short_lease;	   /* CFS_HELLO_SHORT_LEASE */
+	bool busy;		   /* its last cfs_idle_req */
 	bool answers;		   /* CFS_HELLO_ANSWERS */
 };
 
@@ -129,9 +130,10 @@ struct shard_sess {
 	uint64_t credits_trim_tag;	/* of the CB_ASK that ends them, or 0 */
 	int64_t credit_balance;		/* units granted, less the inodes that its intents made under limits */
 	bool knows_volumes;	/* as its connections say */
-	uint64_t lease_ns;	/* the longest that a heartbeat has asked for; 0 before the first */
+	uint64_t lease_ns;	/* the longest that a heartbeat has asked for since it was idle; 0 before the first */
 	bool follows_junctions;	/* likewise */
 	bool follows_large_map;	/* likewise */
+	bool was_busy;		/* wire_idle.h: it may have open files that have no name */
 	bool reclaimed;
 	bool follows_moves;	/* see cfs_shard_has_legacy_writer() */
 	bool leases_known;	/* it did not miss this leader's grace period */
@@ -430,6 +432,8 @@ void sess_note_reclaimed(struct cfs_shard *s, struct shard_sess *sess);
 void sess_sweep(struct cfs_shard *s);
 void sess_held_up(struct cfs_shard *s, uint64_t ns);
 void sess_end_grace_if_complete(struct cfs_shard *s);
+/* Takes a cfs_idle_req, in any state of the shard. False: @msg is something else. */
+bool sess_idle_report(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg);
 void sess_heartbeat(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg);
 void sess_reclaim(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg);
 void sess_lease_return(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg);

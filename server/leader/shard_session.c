@@ -13,6 +13,7 @@
 #include "server/leader/shard_share.h"
 #include "server/leader/shard_volume.h"
 
+#include <claudefs/wire_idle.h>
 #include <sys/stat.h>
 
 struct shard_sess *sess_find(struct cfs_shard *s, uint64_t id)
@@ -237,8 +238,27 @@ static void renew(const struct cfs_shard *s, const struct shard_conn *c)
 {
 	const uint64_t short_ns = cfs_min(s->lease_ns, CFS_SHORT_LEASE_MS * CFS_NSEC_PER_MSEC);
 
-	c->sess->lease_ns = cfs_max(c->sess->lease_ns, c->short_lease ? short_ns : s->lease_ns);
+	c->sess->lease_ns = cfs_max(c->sess->lease_ns, c->short_lease && !c->busy ? short_ns : s->lease_ns);
 	c->sess->deadline_ns = s->now_ns + c->sess->lease_ns;
+	c->sess->was_busy |= c->busy;
+}
+
+bool sess_idle_report(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
+{
+	struct shard_sess *sess = c->sess;
+
+	if (cfs_le16_to_cpu(msg->hdr.opcode) != CFS_OP_HEARTBEAT ||
+	    cfs_le32_to_cpu(msg->hdr.body_len) != sizeof(struct cfs_idle_req))
+		return false;
+	c->busy = cfs_get_le32(msg->body);
+	/* A later connection may have been promised the full lease time. */
+	if (sess && sess->cb == c && c->short_lease && !sess->evicting && !sess->fencing && !overdue(s, c) &&
+	    !holds_up_grace(s, sess)) {
+		sess->lease_ns = 0;
+		renew(s, c);
+	}
+	shard_reply_hdr(s, c, &msg->hdr, 0, NULL, 0);
+	return true;
 }
 
 void sess_heartbeat(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
@@ -356,7 +376,7 @@ void sess_sweep(struct cfs_shard *s)
 			why = "holds locks that others want";
 		else if (holds_up_grace(s, sess))
 			why = "missed the grace period, perhaps with pending operations";
-		else if (s->now_ns >= sess->deadline_ns + SHARD_LEASE_LIVES * lease_ns)
+		else if (s->now_ns >= sess->deadline_ns + SHARD_LEASE_LIVES * (sess->was_busy ? s->lease_ns : lease_ns))
 			why = "has not been heard of";
 		if (why)
 			fence(s, sess, why);

@@ -4,6 +4,7 @@
 
 #include "tls/creds.h"
 
+#include <claudefs/wire_idle.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -60,7 +61,7 @@ struct cfs_hello_rep cfs_port_hello_reply(const struct cfs_port *port)
 	struct cfs_hello_rep rep = {
 		.version = cfs_cpu_to_le32(CFS_WIRE_VERSION),
 		.lease_ms = cfs_cpu_to_le32(r->host->p.lease_ms),
-		.features = cfs_cpu_to_le64((CFS_FEAT_ALL & ~withheld) |
+		.features = cfs_cpu_to_le64((CFS_FEAT_ALL & ~withheld) | CFS_FEAT_IDLE |
 					    (r->host->p.bucket ? CFS_FEAT_S3 : 0)),
 		.leader_epoch = cfs_cpu_to_le64(r->shard ? cfs_shard_leader_epoch(r->shard) : 0),
 		.body_max = cfs_cpu_to_le32(CFS_BODY_MAX),

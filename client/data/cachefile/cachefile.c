@@ -93,6 +93,12 @@ int cfs_cachestore_open_keeping(struct cfs_cachestore *s, const char *dir, int f
 	struct statvfs sv;
 	int rc;
 
+	if (!*dir) {
+		*s = (struct cfs_cachestore){ .dirfd = -1, .max_open = max_open, .mem_limit = mem_limit, .block_bytes = 4096 };
+		cfs_list_init(&s->lru);
+		pthread_mutex_init(&s->lock, NULL);
+		return 0;
+	}
 	if (fd < 0) {
 		if (mkdir(dir, 0700) && errno != EEXIST)
 			return -errno;
@@ -128,7 +134,8 @@ void cfs_cachestore_close(struct cfs_cachestore *s)
 {
 	CFS_ASSERT(!s->n_open && !s->mem_bytes);
 	cfs_slabs_free(s->slabs);
-	close(s->dirfd);
+	if (s->dirfd >= 0)
+		close(s->dirfd);
 	pthread_mutex_destroy(&s->lock);
 }
 
@@ -155,6 +162,8 @@ int cfs_cachefile_pin(struct cfs_cachestore *s, struct cfs_cachefile *cf)
 
 	if (cf->mem)
 		return -EAGAIN;
+	if (s->dirfd < 0 && !cf->bypass)
+		return -ENOSPC;
 	pthread_mutex_lock(&s->lock);
 	if (cf->fd >= 0) {
 		cfs_list_del(&cf->link);
@@ -379,6 +388,14 @@ void cfs_cachefile_wrote(struct cfs_cachestore *s, struct cfs_cachefile *cf, uin
 	set_length(cf, cfs_max(cf->length, end));
 }
 
+/* Other processes fill the same file system, so this asks each time. */
+static bool needs_reserve(const struct cfs_cachestore *s, uint64_t len)
+{
+	struct statvfs sv;
+
+	return s->reserve_bytes && !fstatvfs(s->dirfd, &sv) && (uint64_t)sv.f_bavail * sv.f_frsize < s->reserve_bytes + len;
+}
+
 static int file_pwrite(struct cfs_cachestore *s, struct cfs_cachefile *cf, const void *buf, uint64_t len, uint64_t off)
 {
 	const unsigned char *p = buf;
@@ -386,6 +403,8 @@ static int file_pwrite(struct cfs_cachestore *s, struct cfs_cachefile *cf, const
 	/* extending a truncated file would turn what is missing into zeros */
 	if (cf->length && actual_length(cf) < cf->length)
 		return -ENODATA;
+	if (!cf->bypass && needs_reserve(s, len))
+		return -ENOSPC;
 	while (len) {
 		uint64_t part = len;
 		int64_t at = place(cf, off, &part, true);

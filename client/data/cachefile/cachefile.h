@@ -27,7 +27,8 @@
 #define CFS_CACHE_FAR_SLOTS	4095u	/* ext4 ends one block before 16 TiB */
 
 struct cfs_cachestore {
-	int dirfd;
+	int dirfd;			/* -1: there is no directory, and only bypassing files exist */
+	uint64_t reserve_bytes;		/* set by who opened it: writes that leave less free fail with -ENOSPC */
 	pthread_mutex_t lock;		/* lru, n_open; pins and fd of every cache file */
 	struct cfs_list lru;		/* open ones, least recently used first */
 	unsigned n_open, max_open;
@@ -63,6 +64,7 @@ struct cfs_cachefile {
 
 /*
  * @dir: created 0700 if absent; files named like ours are removed. 0 or -errno; -EBUSY: used by another process.
+ *       "": there is none.
  * @fd: of dir, and locked already by who opened it; taken over. -1: none
  */
 int cfs_cachestore_open(struct cfs_cachestore *s, const char *dir, int fd, uint64_t mem_limit, unsigned max_open);

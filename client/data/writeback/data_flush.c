@@ -6,6 +6,7 @@
 #include "client/data/writeback/data_stage.h"
 #include "client/data/objects/object_write.h"
 #include "client/data/writeback/data_ranges.h"
+#include "client/data/writeback/detach.h"
 #include "client/data/writeback/job_i.h"
 
 #include "client/core/placement.h"
@@ -143,13 +144,11 @@ static int flush_once(struct cfs_data *d, bool for_break)
 	return cfs_call_steadily(d->g->c, for_break ? run_one : run_synced, &job) ? -EINTR : job.rc;
 }
 
-int cfs_data_flush_inode(struct cfs_data *d, bool for_break)
+static int flush_inode(struct cfs_data *d)
 {
 	uint32_t err_seq, lost_seq;
 	int rc = 0;
 
-	if (for_break)
-		return flush_once(d, true);
 	pthread_mutex_lock(&d->lock);
 	err_seq = d->wb.loss.seq;
 	rc = cfs_ranges_flush(d);
@@ -177,6 +176,41 @@ int cfs_data_flush_inode(struct cfs_data *d, bool for_break)
 		rc = d->wb.loss.err;
 	pthread_mutex_unlock(&d->lock);
 	return rc;
+}
+
+struct flush_call {
+	struct cfs_data *d;
+	int rc;
+};
+
+static void run_flush_call(void *arg)
+{
+	struct flush_call *call = arg;
+
+	call->rc = flush_inode(call->d);
+}
+
+static bool is_pending(struct cfs_data *d)
+{
+	bool pending;
+
+	pthread_mutex_lock(&d->lock);
+	pending = cfs_data_pending(d);
+	pthread_mutex_unlock(&d->lock);
+	return pending;
+}
+
+int cfs_data_flush_inode(struct cfs_data *d, bool for_break)
+{
+	struct flush_call call = { .d = d };
+	int rc;
+
+	if (for_break)
+		return flush_once(d, true);
+	if (!cfs_data_may_detach(d) || !is_pending(d))
+		return flush_inode(d);
+	rc = cfs_data_detach(d, &(struct cfs_detach_work){ .fn = run_flush_call, .arg = &call, .arg_bytes = sizeof(call) });
+	return rc ? rc : call.rc;
 }
 
 void cfs_data_preflush(struct cfs_data *d)

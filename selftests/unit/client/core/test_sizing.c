@@ -46,6 +46,16 @@ static void confined_client(void **state)
 	assert_int_equal(s.engines, 1);
 }
 
+static void guest_takes_a_small_share(void **state)
+{
+	const struct cfs_sizing s =
+		cfs_sizing_guest((struct cfs_resources){ 256, 1024 * GIB, 1024 });
+
+	(void)state;
+	assert_in_range(s.sockets + s.cache_descriptors + s.write_buffers + s.idle_workers, 64,
+			136);
+}
+
 static void server_connections(void **state)
 {
 	(void)state;
@@ -60,6 +70,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(large_client),
 		cmocka_unit_test(confined_client),
+		cmocka_unit_test(guest_takes_a_small_share),
 		cmocka_unit_test(server_connections),
 	};
 

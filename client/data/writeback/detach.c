@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: MIT
+/* detach.c - see detach.h. The inode's lock decides whether the caller or the thread frees a task. */
+#include "client/data/writeback/detach.h"
+
+#include "client/data/data_i.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct task {
+	struct cfs_data *d;
+	void (*fn)(void *arg);
+	bool done, abandoned;
+	max_align_t arg[];
+};
+
+bool cfs_data_may_detach(const struct cfs_data *d)
+{
+	return d->g->p.detach && d->g->p.detach->cancellable(d->g->c);
+}
+
+static void run_task(struct cfs_client *c, void *arg)
+{
+	struct task *task = arg;
+	struct cfs_data *d = task->d;
+	bool abandoned;
+
+	(void)c;
+	task->fn(task->arg);
+	__atomic_sub_fetch(&d->g->n_detached, 1, __ATOMIC_RELAXED);
+	pthread_mutex_lock(&d->lock);
+	task->done = true;
+	abandoned = task->abandoned;
+	pthread_cond_broadcast(&d->cond);
+	pthread_mutex_unlock(&d->lock);
+	if (abandoned)
+		free(task);
+	cfs_data_put(d);
+}
+
+/* A task never waits for a thread, because running ones may be waiting for it. */
+static struct task *start_task(struct cfs_data *d, const struct cfs_detach_work *work)
+{
+	struct cfs_data_ctx *g = d->g;
+	struct task *task = g->p.detach ? calloc(1, sizeof(*task) + work->arg_bytes) : NULL;
+
+	if (!task)
+		return NULL;
+	task->d = d;
+	task->fn = work->fn;
+	memcpy(task->arg, work->arg, work->arg_bytes);
+	cfs_data_ref(d);
+	if (__atomic_add_fetch(&g->n_detached, 1, __ATOMIC_RELAXED) <= CFS_DETACHED_MAX &&
+	    !g->p.detach->submit(g->c, run_task, task))
+		return task;
+	__atomic_sub_fetch(&g->n_detached, 1, __ATOMIC_RELAXED);
+	cfs_data_put(d);
+	free(task);
+	return NULL;
+}
+
+int cfs_data_detach(struct cfs_data *d, const struct cfs_detach_work *work)
+{
+	struct task *task = start_task(d, work);
+	uint64_t since_ms = 0;
+	bool done;
+	int rc = 0;
+
+	if (!task) {
+		cfs_call_steadily(d->g->c, work->fn, work->arg);
+		return 0;
+	}
+	pthread_mutex_lock(&d->lock);
+	while (!task->done && !rc) {
+		rc = cfs_data_wait(d->g, &d->cond, &d->lock, &since_ms);
+		if (work->timeout_ms && cfs_data_now_ms() - since_ms >= work->timeout_ms)
+			rc = -ETIMEDOUT;
+	}
+	done = task->done;
+	task->abandoned = !done;
+	pthread_mutex_unlock(&d->lock);
+	if (!done)
+		return rc;
+	memcpy(work->arg, task->arg, work->arg_bytes);
+	free(task);
+	return 0;
+}
