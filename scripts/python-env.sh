@@ -10,7 +10,10 @@ packages=(python=3.12 'fsspec>=2025.3' pytest mypy=1.20 pip setuptools wheel)
 case ${1-} in
 build) timeout_s=300 packages=(python=3.12 pip setuptools wheel) ;;
 gate) timeout_s=300 ;;
-test) timeout_s=1800 packages+=('pytorch-cpu>=2.9' pyarrow pandas datasets safetensors) ;;
+test)
+	timeout_s=1800
+	packages+=('pytorch-cpu>=2.9' pyarrow pandas datasets safetensors h5py universal_pathlib python-libarchive-c distributed)
+	;;
 *) die "usage: scripts/python-env.sh build|gate|test" ;;
 esac
 env=$PWD/build/dl/python-$1

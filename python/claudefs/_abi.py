@@ -12,7 +12,7 @@ NET_NO_LOCAL_READS = 8
 WALK_NOFOLLOW = 1
 READDIR_ATTRS = 1
 RENAME_NOREPLACE = 1
-SET_SIZE, SET_ATIME_NOW, SET_MTIME_NOW = 1 << 3, 1 << 6, 1 << 7
+SET_MODE, SET_SIZE, SET_ATIME_NOW, SET_MTIME_NOW = 1, 1 << 3, 1 << 6, 1 << 7
 QUOTA_DIRECTORY, QUOTA_USER, QUOTA_GROUP = 0, 1, 2
 QUOTA_KEEP = 2**64 - 1
 
@@ -62,7 +62,12 @@ class Config(Structure):
         ("net_flags", c_uint32),
         ("flags", c_uint64),
         ("root", c_char_p),
+        ("cancel", c_void_p),
     )
+
+
+class Identity(Structure):
+    _fields_ = (("uid", c_uint32), ("gid", c_uint32), ("in_user_namespace", c_uint32), ("reserved", c_uint32 * 5))
 
 
 class Caller(Structure):
@@ -167,12 +172,14 @@ _RET_ATTR, _RET_OBJECT = POINTER(Attr), POINTER(c_void_p)
 _PROTOTYPES: dict[str, tuple[type | None, ...]] = {  # the result, then the parameters
     "connect": (c_int, POINTER(Config), c_char_p, c_size_t, _RET_OBJECT),
     "disconnect": (c_int, c_void_p, c_char_p, c_size_t),
+    "get_identity": (c_int, POINTER(Identity)),
     "cancel_create": (c_int, _RET_OBJECT),
     "cancel_request": (None, c_void_p),
     "walk": (c_int, *_CALL, *_ENTRY, c_uint, _RET_ATTR),
     "getattr": (c_int, *_CALL, c_uint64, _RET_ATTR),
     "setattr": (c_int, *_CALL, c_uint64, POINTER(Changes), _RET_ATTR),
     "mkdir": (c_int, *_CALL, *_ENTRY, c_uint32, _RET_ATTR),
+    "symlink": (c_int, *_CALL, *_ENTRY, c_char_p, _RET_ATTR),
     "unlink": (c_int, *_CALL, *_ENTRY),
     "rmdir": (c_int, *_CALL, *_ENTRY),
     "remove_tree": (c_int, *_CALL, *_ENTRY),
@@ -185,7 +192,7 @@ _PROTOTYPES: dict[str, tuple[type | None, ...]] = {  # the result, then the para
     "close": (c_int, c_void_p),
     "fsetattr": (c_int, *_CALL, POINTER(Changes), _RET_ATTR),
     "read": (c_int64, *_CALL, c_void_p, c_size_t, c_int64),
-    "write": (c_int64, *_CALL, c_void_p, c_size_t, c_int64),
+    "write_next": (c_int, *_CALL, c_void_p, c_size_t, POINTER(c_int64), POINTER(c_size_t)),
     "fsync": (c_int, *_CALL),
     "copy_range": (c_int64, *_CALL, c_int64, c_void_p, c_int64, c_uint64),
     "queue_create": (c_int, *_CALL, c_uint, _RET_OBJECT),

@@ -4,7 +4,7 @@ import contextlib
 import errno
 import os
 from collections.abc import Sequence
-from ctypes import Array
+from ctypes import Array, c_void_p
 from typing import NamedTuple
 
 from . import _queue
@@ -42,7 +42,12 @@ def _file_error(code: int, path: str) -> OSError:
 
 
 def _call_read_files(connection: Connection, files: Array[WholeFile]) -> None:
-    check(connection.run_queued(lambda queue: lib.claudefs_read_files(queue, ROOT_INO, files, len(files))), None)
+    def read(queue: c_void_p) -> None:
+        count = check(lib.claudefs_read_files(queue, ROOT_INO, files, len(files)), None)
+        if count < len(files) and any(file.result == -errno.EINTR for file in files):
+            raise os_error(errno.EINTR, None)
+
+    connection.run_queued(read)
 
 
 def read_small(connection: Connection, paths: Sequence[str], limit: int = _queue.PIECE_BYTES) -> list[Result | None]:

@@ -1,10 +1,12 @@
 """Connections: one for each process and Settings, opened on first use and closed at exit."""
 
+import contextlib
 import errno
 import io
 import multiprocessing.util
 import os
 import re
+import resource
 import sys
 import threading
 from collections import deque
@@ -13,18 +15,35 @@ from ctypes import c_uint32, c_void_p, create_string_buffer, sizeof
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TypedDict, TypeVar
-from weakref import WeakSet
+from weakref import WeakKeyDictionary
 
 from . import _abi
 from ._abi import Caller, check, encode, in_range, lib, os_error
-from ._interrupt import cancellable, detachable
+from ._interrupt import cancellable, is_main_thread, limited
 
 T = TypeVar("T")
 QUEUE_DEPTH = 64
 _IDLE_QUEUES_MAX = 8
+_DESCRIPTORS_PER_QUEUE = 128  # of the limit; a queue and its threads take about eight
+_EXIT_WAIT_S = 30.0
 _MESSAGE_BYTES = 8192
 _TIMEOUT_MAX_S = 4_000_000
 _EXIT_PRIORITY = -1000  # multiprocessing runs negative ones after it has joined the children
+_REPEATABLE = {
+    f"claudefs_{name}"
+    for name in (
+        "walk",
+        "getattr",
+        "setattr",
+        "fsetattr",
+        "open",
+        "read",
+        "fsync",
+        "copy_range",
+        "get_totals",
+        "get_quota",
+    )
+}
 
 
 class Options(TypedDict, total=False):
@@ -60,13 +79,14 @@ class Settings:
         if self.cache_bytes is not None:
             in_range("cache_bytes", self.cache_bytes, 16 << 20)
 
-    def to_config(self) -> _abi.Config:
+    def to_config(self, token: int) -> _abi.Config:
         """Return the argument of claudefs_connect()."""
         access = _abi.CONNECT_READ_ONLY if self.read_only else _abi.CONNECT_SHORT_LEASE
         return _abi.Config(
             struct_size=sizeof(_abi.Config),
             servers=encode(self.servers),
             root=encode(self.root),
+            cancel=token,
             tls_dir=encode(self.tls_dir) if self.tls_dir else None,
             timeout_ms=round((self.timeout or 0) * 1000),
             cache_bytes=self.cache_bytes or 0,
@@ -82,30 +102,48 @@ def _umask() -> int:
     return int(found[1], 8) if found else 0o022
 
 
+def _credentials() -> Caller:
+    identity = _abi.Identity()
+    if result := lib.claudefs_get_identity(identity):
+        raise OSError(-result, "cannot determine the host's user ID in this user namespace: use a mount")
+    groups = [] if identity.in_user_namespace else os.getgroups()
+    return Caller(
+        struct_size=sizeof(Caller),
+        uid=identity.uid,
+        gid=identity.gid,
+        umask=_umask(),
+        n_groups=len(groups),
+        groups=(c_uint32 * len(groups))(*groups),
+    )
+
+
+def is_repeatable(function: Callable[..., int]) -> bool:
+    """Return whether a call of a library function may be repeated after it was cancelled."""
+    return function.__name__ in _REPEATABLE
+
+
 class Connection:
     """A session with the credentials that the process had when it connected. Thread-safe."""
 
     def __init__(self, settings: Settings) -> None:
-        groups = os.getgroups()
-        self._credentials = Caller(
-            struct_size=sizeof(Caller),
-            uid=os.geteuid(),
-            gid=os.getegid(),
-            umask=_umask(),
-            n_groups=len(groups),
-            groups=(c_uint32 * len(groups))(*groups),
-        )
+        self._credentials = _credentials()
         self._idle_queues: deque[tuple[int | None, c_void_p]] = deque()  # with their tokens
+        descriptors, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+        self._queue_slots = threading.Semaphore(max(descriptors // _DESCRIPTORS_PER_QUEUE, 2))
         self._calls: set[int] = set()
-        self.streams: WeakSet[io.IOBase] = WeakSet()  # text and compressed files, which have buffers
+        self._closing = threading.RLock()
         self.pointer = c_void_p()
         message = create_string_buffer(_MESSAGE_BYTES)
-        if result := lib.claudefs_connect(settings.to_config(), message, len(message), self.pointer):
-            raise OSError(-result, os.fsdecode(message.value))
+
+        def open_session(token: int) -> None:
+            if result := lib.claudefs_connect(settings.to_config(token), message, len(message), self.pointer):
+                raise OSError(-result, os.fsdecode(message.value))
+
+        cancellable(open_session, repeatable=True)
         self.usable = True
 
-    def run(self, work: Callable[[Caller], T]) -> T:
-        """Call ``work``, during which the connection stays open and Ctrl-C cancels the caller."""
+    def run(self, work: Callable[[Caller], T], *, repeatable: bool = False) -> T:
+        """Call ``work``, during which the connection stays open and signals cancel the caller."""
         caller = Caller.from_buffer_copy(self._credentials)
 
         def with_token(token: int) -> T:
@@ -113,19 +151,26 @@ class Connection:
             return work(caller)
 
         try:
-            self._calls.add(id(caller))
-            if not self.usable:
-                raise os_error(errno.ENOTCONN, None)
-            return cancellable(with_token)
+            if self.usable:  # after a fork, the lock may be held for ever
+                with self._closing:
+                    self._calls.add(id(caller))
+            if self.usable:
+                return cancellable(with_token, repeatable=repeatable)
+            if _registry.exiting and threading.current_thread().daemon:
+                raise SystemExit
+            raise os_error(errno.ENOTCONN, None)
         finally:
             self._calls.discard(id(caller))
 
-    def call(self, path: str, function: Callable[..., int], *args: object) -> int:
+    def call(self, path: str, function: Callable[..., int], *args: object, repeatable: bool = False) -> int:
         """Call a function whose first parameters are a connection and a caller. Errors name ``path``."""
-        return check(self.run(lambda caller: function(self.pointer, caller, *args)), path)
+        return self.run(
+            lambda caller: check(function(self.pointer, caller, *args), path),
+            repeatable=repeatable or is_repeatable(function),
+        )
 
     def run_queued(self, work: Callable[[c_void_p], T]) -> T:
-        """Call ``work`` with an idle queue. Nothing is in flight afterwards, even if it raises."""
+        """Call ``work``, which must be repeatable, with an idle queue. Nothing is in flight afterwards."""
 
         def with_queue(caller: Caller) -> T:
             queue, reusable = self._take_queue(caller), False
@@ -139,7 +184,9 @@ class Connection:
                 else:
                     lib.claudefs_queue_destroy(queue)
 
-        return self.run(with_queue)
+        # The main thread never waits for a slot: its signal handlers may need another.
+        with contextlib.nullcontext() if is_main_thread() or sys.is_finalizing() else self._queue_slots:
+            return self.run(with_queue, repeatable=True)
 
     def _take_queue(self, caller: Caller) -> c_void_p:
         for _ in range(len(self._idle_queues)):
@@ -158,51 +205,94 @@ class Connection:
         return queue
 
     def close(self) -> None:
-        """Write dirty data back and disconnect, unless another thread is still in a call."""
-        for stream in list(self.streams):
-            try:
-                stream.flush()
-            except ValueError:  # closed or detached
-                continue
-            except OSError as error:
-                print(f"claudefs: {error}", file=sys.stderr)
-        self.usable = False
-        if self._calls:
-            self.usable = True
-            return
+        """Write dirty data back and disconnect. Raises OSError with EBUSY if a call is in progress."""
+        with self._closing:
+            if self._calls:
+                raise OSError(errno.EBUSY, "cannot disconnect while a call is in progress")
+            if not self.usable:
+                return
+            self.usable = False
         while self._idle_queues:
             lib.claudefs_queue_destroy(self._idle_queues.pop()[1])
         message = create_string_buffer(_MESSAGE_BYTES)
-        if lib.claudefs_disconnect(self.pointer, message, len(message)):
-            print(f"claudefs: {os.fsdecode(message.value)}", file=sys.stderr)
+        if result := lib.claudefs_disconnect(self.pointer, message, len(message)):
+            raise OSError(-result, os.fsdecode(message.value))
 
 
 class _Registry:
+    """The connections and the writable files of this process."""
+
     def __init__(self) -> None:
+        self.exiting = False
         self._connections: dict[Settings, Connection] = {}
-        self._locks: dict[Settings, threading.Lock] = {}
+        self._forget()
         os.register_at_fork(after_in_child=self._forget)
 
     def _forget(self) -> None:
         for connection in self._connections.values():
             connection.usable = False
-        self._connections, self._locks = {}, {}
+        self._connections = {}
+        self._locks: dict[Settings, threading.RLock] = {}  # a signal handler or finalizer may connect too
+        self._writers: WeakKeyDictionary[io.IOBase, Settings] = WeakKeyDictionary()
+        self._hooked = False
 
     def _find(self, settings: Settings) -> Connection | None:
         connection = self._connections.get(settings)
         return connection if connection and connection.usable else None
 
     def _open(self, settings: Settings) -> Connection:
-        with self._locks.setdefault(settings, threading.Lock()):
-            if not (connection := self._find(settings)):
-                connection = self._connections[settings] = Connection(settings)
+        with self._locks.setdefault(settings, threading.RLock()):
+            if connection := self._find(settings):
+                return connection
+            if not self._hooked:
                 # Unlike atexit, this also runs in the workers of multiprocessing and DataLoader.
-                multiprocessing.util.Finalize(None, connection.close, exitpriority=_EXIT_PRIORITY)
+                multiprocessing.util.Finalize(None, self._exit, exitpriority=_EXIT_PRIORITY)
+                self._hooked = True
+            connection = Connection(settings)
+            if nested := self._find(settings):
+                connection.close()
+                return nested
+            self._connections[settings] = connection
             return connection
 
     def connect(self, settings: Settings) -> Connection:
         """Return this process's connection."""
-        return self._find(settings) or detachable(lambda: self._open(settings))
+        return self._find(settings) or self._open(settings)
+
+    def add_writer(self, settings: Settings, file: io.IOBase) -> None:
+        """Have a file flushed before a disconnect."""
+        self._writers[file] = settings
+
+    def disconnect(self, settings: Settings) -> None:
+        """Flush the files and disconnect. Raises the first error, after it has tried all."""
+        errors = []
+        for reference in reversed(self._writers.keyrefs()):  # wrappers first
+            if (file := reference()) is not None and self._writers.get(file) == settings:
+                try:
+                    file.flush()
+                except ValueError:  # closed or detached
+                    continue
+                except OSError as error:
+                    errors.append(error)
+        try:
+            if connection := self._find(settings):
+                connection.close()
+        except OSError as error:
+            errors.append(error)
+        if errors:
+            raise errors[0]
+
+    def _exit(self) -> None:
+        """A daemon thread may keep a session open. Nothing is dirty then, so its lease is short."""
+        self.exiting = True
+        for settings in list(self._connections):
+            try:
+                with limited(_EXIT_WAIT_S):
+                    self.disconnect(settings)
+            except OSError as error:
+                if error.errno != errno.EBUSY:
+                    print(f"claudefs: {error}", file=sys.stderr)
 
 
-connect = _Registry().connect
+_registry = _Registry()
+connect, disconnect, add_writer = _registry.connect, _registry.disconnect, _registry.add_writer

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import copy
 import errno
-import functools
 import io
 import os
 import posixpath
@@ -14,21 +13,20 @@ import uuid
 from collections.abc import Callable, Sequence
 from ctypes import sizeof
 from types import TracebackType
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from . import _namespace
-from ._abi import SET_SIZE, Attr, Changes, in_range, lib, os_error
-from ._connection import Settings, connect
+from ._abi import SET_SIZE, Changes, in_range, lib, os_error
+from ._connection import Settings, add_writer, connect
 from ._handle import Handle
-from ._interrupt import detachable
+from ._interrupt import limited
 from ._memory import blank_bytes
+from ._raw import Inode, RawFile, WriteBuffer
 
 if TYPE_CHECKING:
     from _typeshed import ReadableBuffer, WriteableBuffer
 
 BUFFER_BYTES = 256 << 10
-_DETACHED_WRITE_BYTES_MIN = 1 << 20  # below this, a thread costs more than the write
-_WRITE_BYTES_MAX = 16 << 20  # how much may still be written after Ctrl-C
 _COPY_BYTES_MAX = 1 << 30
 _INTERRUPTED_CLOSE_S = 2.0
 _CREATION_FLAGS = {"r": 0, "w": os.O_CREAT | os.O_TRUNC, "x": os.O_CREAT | os.O_EXCL, "a": os.O_CREAT | os.O_APPEND}
@@ -52,65 +50,76 @@ def _writable_view(buffer: WriteableBuffer) -> memoryview:
 
 
 class File(io.RawIOBase):
-    """An unbuffered binary file from ClaudeFileSystem.open(). Closing it makes its data durable.
+    """A binary file from ClaudeFileSystem.open(). flush() and close() make its data durable.
 
-    Transfers use the caller's buffer, release the GIL, and are short only at the end of the file.
+    Small writes are buffered. Other transfers use the caller's memory, release the GIL, and are short
+    only at the end of the file.
     """
 
-    _handle: Handle | None = None
+    _raw: RawFile
+    _buffer: WriteBuffer | None = None
+    _buffer_bytes = 0
+    _opened = False
 
-    def __init__(self, settings: Settings, path: str, mode: str) -> None:
+    def __init__(
+        self, settings: Settings, path: str, mode: str, *, buffer_bytes: int = BUFFER_BYTES, permissions: int = 0o666
+    ) -> None:
         flags = open_flags(mode)
+        handle = Handle(connect(settings), path, flags, permissions)
+        attr = handle.open()
+        inode = Inode(settings, path, flags & (os.O_ACCMODE | os.O_APPEND), attr.ino, attr.generation)
         self.path, self.mode = path, mode
-        self._settings, self._flags = settings, flags & (os.O_ACCMODE | os.O_APPEND)
-        self._handle = Handle(connect(settings), path, flags)
-        attr = detachable(self._handle.open) if flags & os.O_TRUNC else self._handle.open()
-        self._ino, self._generation = attr.ino, attr.generation
-        self._position: int = attr.size if flags & os.O_APPEND else 0
+        self._attach(inode, handle, attr.size if flags & os.O_APPEND else 0, min(buffer_bytes, BUFFER_BYTES))
+
+    def _attach(self, inode: Inode, handle: Handle | None, position: int, buffer_bytes: int) -> None:
+        self._raw, self._buffer_bytes = RawFile(inode, handle, position, max(buffer_bytes, 1)), buffer_bytes
+        self._opened = True
+        if self._raw.writable():
+            self._buffer = WriteBuffer(self._raw, max(buffer_bytes, 1))
+            if buffer_bytes and type(self).write is File.write:
+                vars(self)["write"] = self._buffer.write  # a Python method would cost three times as much
+            add_writer(inode.settings, self)
 
     def __repr__(self) -> str:
         return f"<claudefs.File {self.path!r} mode={self.mode!r}>"
 
     def __getstate__(self) -> dict[str, object]:
-        self._check_open()
-        return {**self.__dict__, "_handle": None}
+        raw = self._drained()
+        state = {name: value for name, value in vars(self).items() if name not in ("write", "_buffer")}
+        return {**state, "_raw": (raw.inode, None, raw.tell(), self._buffer_bytes)}
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update(state, _opened=False)
+        self._attach(*state["_raw"])
 
     def __reduce__(self) -> tuple[Callable[..., File], tuple[type[File]], dict[str, object]]:
         return _blank_file, (type(self),), self.__getstate__()
 
-    def _check_open(self) -> None:
+    def _check(self, permitted: bool = True) -> None:
         if self.closed:
             raise ValueError("I/O operation on closed file")
-
-    def _stat(self) -> Attr:
-        attr = Attr()
-        connect(self._settings).call(self.path, lib.claudefs_getattr, self._ino, attr)
-        if attr.generation != self._generation:
-            raise os_error(errno.ESTALE, self.path)
-        return attr
-
-    def _current(self, permitted: bool = True) -> Handle:
-        self._check_open()
         if not permitted:
             raise io.UnsupportedOperation(f"{self.path} is open with mode {self.mode!r}")
-        if not self._handle or not self._handle.connection.usable:
-            handle = Handle(connect(self._settings), self.path, self._flags)
-            handle.open_inode(self._stat().ino)
-            self._handle = handle
-        return self._handle
+
+    def _drained(self, permitted: bool = True) -> RawFile:
+        """Return the raw file, once the library has all that was written."""
+        self._check(permitted)
+        if self._buffer:
+            self._buffer.flush()
+        return self._raw
 
     @property
     def size(self) -> int:
         """The current length in bytes."""
-        return int(self._stat().size)
+        return int((self._raw if self.closed else self._drained()).stat().size)
 
     def readable(self) -> bool:
         """Return whether the mode permits reading."""
-        return self._flags & os.O_ACCMODE != os.O_WRONLY
+        return self._raw.readable()
 
     def writable(self) -> bool:
         """Return whether the mode permits writing."""
-        return self._flags & os.O_ACCMODE != os.O_RDONLY
+        return self._raw.writable()
 
     def seekable(self) -> bool:
         """Return True."""
@@ -118,106 +127,99 @@ class File(io.RawIOBase):
 
     def seek(self, offset: int, whence: int = os.SEEK_SET) -> int:
         """Set and return the position."""
-        self._check_open()
-        if in_range("whence", whence, os.SEEK_SET, os.SEEK_END) != os.SEEK_SET:
-            offset += self._position if whence == os.SEEK_CUR else self.size
-        if offset < 0:
-            raise os_error(errno.EINVAL, self.path)
-        self._position = in_range("offset", offset)
-        return self._position
+        return self._drained().seek(offset, whence)
 
-    def _read(self, into: memoryview) -> int:
-        handle = self._current(self.readable())
-        with handle.lock:
-            count = handle.read(into, self._position)
-            self._position += count
-        return count
+    def tell(self) -> int:
+        """Return the position."""
+        if self._buffer and not self.closed and not self._raw.inode.flags & os.O_APPEND:
+            return self._buffer.tell()
+        return self._drained().tell()
 
     def readinto(self, buffer: WriteableBuffer) -> int:
         """Fill ``buffer``, and return the number of bytes."""
-        return self._read(_writable_view(buffer))
+        return self._drained(self.readable()).read(_writable_view(buffer))
 
     def readinto_ranges(self, ranges: Sequence[tuple[int, WriteableBuffer]]) -> list[int]:
         """Fill each ``(offset, buffer)`` concurrently, and return the counts. The position is unchanged."""
         views = [(in_range("offset", offset), _writable_view(buffer)) for offset, buffer in ranges]
-        return self._current(self.readable()).read_many(views)
+        return self._drained(self.readable()).handle().read_many(views)
 
     def read(self, size: int | None = -1) -> bytes:
         """Read ``size`` bytes, or to the end of the file."""
         if size is None or size < 0:
             return self.readall()
         data = blank_bytes(size)
-        return data[: self._read(memoryview(data))]
+        return data[: self._drained(self.readable()).read(memoryview(data))]
 
     def readall(self) -> bytes:
         """Read to the end of the file."""
         return self.read(max(self.size - self.tell(), 0))
 
     def write(self, data: ReadableBuffer) -> int:
-        """Write all of ``data`` to the library's cache. Other clients see it at once."""
-        handle, view = self._current(self.writable()), memoryview(data)
-        if view.nbytes < _DETACHED_WRITE_BYTES_MIN:
-            self._write(handle, view)
-            return view.nbytes
-        for start in range(0, view.nbytes, _WRITE_BYTES_MAX):
-            piece = view.cast("B")[start : start + _WRITE_BYTES_MAX]
-            if piece.obj is None:  # C code frees such memory after Ctrl-C, while the write continues
-                piece = memoryview(piece.tobytes())
-            detachable(functools.partial(self._write, handle, piece))
-        return view.nbytes
-
-    def _write(self, handle: Handle, view: memoryview) -> None:
-        with handle.lock:
-            handle.write(view, self._position)
-            self._position = self.size if self._flags & os.O_APPEND else self._position + view.nbytes
+        """Write all of ``data``. Other clients see it once it has left the buffer."""
+        self._check(self.writable())
+        assert self._buffer
+        count = self._buffer.write(data)
+        if not self._buffer_bytes:
+            self._buffer.flush()
+        return count
 
     def truncate(self, size: int | None = None) -> int:
         """Set the length, by default to the position."""
-        handle = self._current(self.writable())
-        size = in_range("size", self._position if size is None else size)
-        changes = Changes(struct_size=sizeof(Changes), mask=SET_SIZE, size=size)
-        detachable(lambda: handle.call(lib.claudefs_fsetattr, changes, None))
+        raw = self._drained(self.writable())
+        size = in_range("size", raw.tell() if size is None else size)
+        raw.handle().call(lib.claudefs_fsetattr, Changes(struct_size=sizeof(Changes), mask=SET_SIZE, size=size), None)
         return size
 
     def copy_from(self, source: File) -> None:
         """Replace the content by that of a file of the same file system. The servers share the data."""
-        reader, writer, offset = source._current(source.readable()), self._current(self.writable()), 0
+        reader, writer = source._drained(source.readable()).handle(), self._drained(self.writable()).handle()
         if reader.connection is not writer.connection:
             raise os_error(errno.EXDEV, self.path)
-        if source._ino == self._ino:
+        if source._raw.inode.ino == self._raw.inode.ino:
             raise shutil.SameFileError(f"{source.path!r} and {self.path!r} are the same file")
         if self.size:
             self.truncate(0)
+        offset = 0
         with writer.lock:
             if not writer.pointer:
                 raise os_error(errno.EBADF, self.path)
             while count := reader.call(lib.claudefs_copy_range, offset, writer.pointer, offset, _COPY_BYTES_MAX):
                 offset += count
 
+    def flush(self) -> None:
+        """Make the written data durable, since no kernel would keep it if the process died."""
+        self._check()
+        if self._buffer and not self._raw.closed:
+            self._drained().sync()
+
     def fsync(self) -> None:
         """Make the data durable in the cluster. os.fsync() and os.sync() cannot."""
-        handle = self._current()
-        detachable(lambda: handle.call(lib.claudefs_fsync))
+        self._drained().handle().call(lib.claudefs_fsync)
 
     def close(self) -> None:
         """Make the data durable, and close the file. Raises OSError if data was not stored."""
-        self._close(None)
-
-    def _close(self, timeout_s: float | None) -> None:
-        handle, self._handle = self._handle, None
-        super().close()
-        if handle and self.writable():
-            detachable(handle.close, timeout_s)
-        elif handle:
-            handle.close()
+        try:
+            if self._opened:
+                (self._buffer or self._raw).close()
+        finally:
+            if not self._opened or self._raw.closed:  # not if a signal handler has raised an exception before
+                super().close()
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
         if isinstance(error, KeyboardInterrupt):
-            with contextlib.suppress(TimeoutError):
-                self._close(_INTERRUPTED_CLOSE_S)
+            with contextlib.suppress(TimeoutError), limited(_INTERRUPTED_CLOSE_S):
+                self.close()
         self.close()
+
+    def __del__(self) -> None:
+        """See _raw.py. What a wrapper writes from now on must not stay in the buffer."""
+        if self._buffer and not self.closed:
+            vars(self).pop("write", None)
+            self._buffer_bytes = 0
+            self._buffer.flush()
 
 
 def _blank_file(cls: type[File]) -> File:
@@ -227,11 +229,12 @@ def _blank_file(cls: type[File]) -> File:
 class PendingFile(File):
     """A new file that has a hidden name until commit(), as fsspec's transactions require."""
 
-    def __init__(self, settings: Settings, path: str, mode: str) -> None:
+    def __init__(self, settings: Settings, path: str, mode: str, **options: int) -> None:
         if not open_flags(mode) & (os.O_TRUNC | os.O_EXCL):
             raise ValueError(f"a transaction can only write whole files, not with mode {mode!r}")
-        super().__init__(settings, posixpath.join(posixpath.dirname(path), f".{uuid.uuid4().hex}.tmp"), mode)
-        self._target = path
+        hidden = posixpath.join(posixpath.dirname(path), f".{uuid.uuid4().hex}.tmp")
+        super().__init__(settings, hidden, mode, **options)
+        self._settings, self._target = settings, path
 
     def commit(self) -> None:
         """Make the file durable, then give it its name atomically."""

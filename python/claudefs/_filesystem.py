@@ -7,7 +7,7 @@ import os
 import posixpath
 import shutil
 import stat
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from ctypes import sizeof
 from datetime import UTC, datetime
 from glob import has_magic
@@ -15,13 +15,17 @@ from pathlib import Path
 from typing import IO, Any, BinaryIO, Literal, TypedDict, cast
 
 from fsspec import AbstractFileSystem
+from fsspec.compression import compr
+from fsspec.core import get_compression
 
 from . import _abi, _batch, _namespace, _url
 from ._abi import Attr, in_range, lib, os_error
-from ._connection import Connection, Settings, connect
+from ._connection import Connection, Settings, add_writer, connect, disconnect
 from ._file import BUFFER_BYTES, BufferedFile, File, PendingFile, open_flags
+from ._router import Router
 from ._url import StrPath, path_of
 from ._volumes import VolumeMethods
+from ._wrappers import CacheableFile, CompressedWriter
 
 Paths = StrPath | list[StrPath]
 Offsets = int | None | Sequence[int | None]
@@ -29,6 +33,20 @@ OnError = Literal["raise", "return", "omit"]
 _TYPES = {stat.S_IFREG: "file", stat.S_IFDIR: "directory", stat.S_IFLNK: "link"}
 _FSSPEC_OPTIONS = {"use_listings_cache", "listings_expiry_time", "max_paths", "asynchronous", "loop"}
 _OPEN_OPTIONS = {"encoding", "errors", "newline", "block_size"}  # Hugging Face datasets passes them along
+# Of other file systems. fsspec expects all other unknown arguments to be ignored.
+_ACCESS_OPTIONS = {
+    "acl",
+    "gid",
+    "group",
+    "mode",
+    "opener",
+    "owner",
+    "permission",
+    "permissions",
+    "uid",
+    "umask",
+    "user",
+}
 
 
 class Info(TypedDict):
@@ -68,6 +86,22 @@ def _omit_inaccessible(error: OSError) -> None:
         raise error
 
 
+def _refuse_access_options(options: Mapping[str, object]) -> None:
+    if names := sorted(
+        name for name, value in options.items() if name.lower() in _ACCESS_OPTIONS and value is not None
+    ):
+        raise TypeError(f"this call does not support {', '.join(names)}: see chmod()")
+
+
+def _permissions(mode: int) -> int:
+    return stat.S_IMODE(in_range("mode", mode, 0, 0o177777))
+
+
+def _check_write_mode(mode: object) -> None:
+    if mode not in ("overwrite", "create"):
+        raise ValueError(f"mode must be 'overwrite' or 'create', not {mode!r}")
+
+
 def _check_results(results: list[_batch.Result], on_error: OnError) -> None:
     if on_error not in ("raise", "return", "omit"):
         raise ValueError(f"on_error must be 'raise', 'return' or 'omit', not {on_error!r}")
@@ -80,7 +114,7 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
     """ClaudeFS through libclaudefs. Thread-safe; connects on first use in each process.
 
     Args:
-        servers: ``HOST[:PORT][,HOST[:PORT]...]``. Default: $CLAUDEFS_SERVERS.
+        servers: ``HOST[:PORT][,HOST[:PORT]...]``. Default: $CLAUDEFS_SERVERS, or those of each URL.
         root: The directory that paths start at.
         read_only: Refuse changes with EROFS.
         tls_dir: The client's credentials. Default: $CLAUDEFS_TLS, or no TLS.
@@ -93,6 +127,12 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
 
     protocol = "claudefs"
     root_marker = "/"
+
+    def __new__(cls, servers: str | None = None, *_args: object, **options: object) -> "ClaudeFileSystem":  # noqa: PYI034
+        """Return a Router if no servers are known, as in fsspec.generic."""
+        if cls is ClaudeFileSystem and servers is None and not os.environ.get("CLAUDEFS_SERVERS"):
+            return cast(ClaudeFileSystem, Router(None, **options))
+        return cast(ClaudeFileSystem, super().__new__(cls))
 
     def __init__(
         self,
@@ -156,7 +196,7 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
         return _describe(path, target or attr, islink)
 
     def ls(self, path: StrPath, detail: bool = True, **kwargs: object) -> list[Info] | list[str]:
-        """List a directory, sorted. A link to a directory has the type "link", so walks do not follow it."""
+        """List a directory, sorted. A link has the attributes of its target, or else the type "link"."""
         path = self._path(path)
         if (own := self.info(path))["type"] != "directory":
             return [own] if detail else [path]
@@ -171,8 +211,7 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
             return None
         islink = stat.S_ISLNK(attr.mode)
         with contextlib.suppress(PermissionError):
-            if islink and self.isfile(path):
-                return self.info(path)
+            attr = (islink and _namespace.find(self._connection, path)) or attr
         return _describe(path, attr, islink)
 
     def walk(
@@ -181,19 +220,62 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
         maxdepth: int | None = None,
         topdown: bool = True,
         on_error: str | Callable[[OSError], None] = _omit_inaccessible,
+        *,
+        followlinks: bool = True,
         **kwargs: object,
     ) -> Iterator[tuple[str, list[str] | dict[str, Info], list[str] | dict[str, Info]]]:
-        """As os.walk(). An outage raises an error instead of shortening the result."""
-        yield from super().walk(path, maxdepth, topdown=topdown, on_error=on_error, **kwargs)
+        """As os.walk(), but links are followed by default, unless they form a cycle.
+
+        An outage raises an error instead of shortening the result.
+        """
+        if maxdepth is not None and maxdepth < 1:
+            raise ValueError("maxdepth must be at least 1")
+
+        def visit(
+            top: str, ancestors: frozenset[int]
+        ) -> Iterator[tuple[str, list[str] | dict[str, Info], list[str] | dict[str, Info]]]:
+            try:
+                if (ino := self.info(top)["ino"]) in ancestors:
+                    return
+                directories, files = self._classify(top, followlinks)
+            except OSError as error:
+                if on_error == "raise":
+                    raise
+                if callable(on_error):
+                    on_error(error)
+                return
+            names = directories if kwargs.get("detail") else list(directories)
+            result = top, names, files if kwargs.get("detail") else list(files)
+            if topdown:
+                yield result
+            for name in names if len(ancestors) + 1 != maxdepth else ():
+                yield from visit(posixpath.join(top, name), ancestors | {ino})
+            if not topdown:
+                yield result
+
+        return visit(self._path(path), frozenset())
+
+    def _classify(self, path: str, followlinks: bool) -> tuple[dict[str, Info], dict[str, Info]]:
+        """Return the subdirectories and the other entries. A file is its own entry, named ""."""
+        directories: dict[str, Info] = {}
+        files: dict[str, Info] = {}
+        for info in cast(list[Info], self.ls(path)):
+            if info["type"] == "link" and followlinks:
+                _namespace.warn_dangling(info["name"])
+            descends = info["type"] == "directory" and (followlinks or not info["islink"])
+            (directories if descends else files)["" if info["name"] == path else posixpath.basename(info["name"])] = (
+                info
+            )
+        return directories, files
 
     def glob(self, path: StrPath, *args: object, **kwargs: object) -> list[str] | dict[str, Info]:
         """Return the matching paths, or with ``detail`` their attributes.
 
-        With ``glob_urls`` the keys of those are URLs. Hugging Face datasets would otherwise put the
-        scheme before each path, and lose the servers.
+        With ``glob_urls`` the keys of those are URLs, if the pattern is one or was cut from one by
+        fsspec. Hugging Face datasets would otherwise put the scheme before each path, and lose the servers.
         """
         found: list[str] | dict[str, Info] = super().glob(os.fspath(path), *args, **kwargs)
-        if self.glob_urls and isinstance(found, dict):
+        if self.glob_urls and isinstance(found, dict) and _url.split(path)[0]:
             return {self.unstrip_protocol(name): info for name, info in found.items()}
         return found
 
@@ -228,19 +310,40 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
 
     # Changes
 
-    def mkdir(self, path: StrPath, create_parents: bool = True, **kwargs: object) -> None:
-        """Create a directory, which must not exist."""
-        path = self._path(path)
+    def mkdir(self, path: StrPath, create_parents: bool = True, *, mode: int = 0o777, **kwargs: object) -> None:
+        """Create a directory, which must not exist. ``mode``, less the umask, does not apply to parents."""
+        _refuse_access_options(kwargs)
+        path, mode = self._path(path), _permissions(mode)
         if create_parents and not self.exists(parent := posixpath.dirname(path)):
             _namespace.ensure_directory(self._connection, parent)
-        _namespace.make_directory(self._connection, path)
+        _namespace.make_directory(self._connection, path, mode)
 
-    def makedirs(self, path: StrPath, exist_ok: bool = False) -> None:
+    def makedirs(self, path: StrPath, exist_ok: bool = False, *, mode: int = 0o777) -> None:
         """As os.makedirs()."""
-        if exist_ok:
-            _namespace.ensure_directory(self._connection, self._path(path))
-        else:
-            self.mkdir(path)
+        if not (exist_ok and self.isdir(path)):
+            try:
+                self.mkdir(path, mode=mode)
+            except FileExistsError:
+                if not (exist_ok and self.isdir(path)):
+                    raise
+
+    def chmod(self, path: StrPath, mode: int) -> None:
+        """As os.chmod()."""
+        changes = _abi.Changes(struct_size=sizeof(_abi.Changes), mask=_abi.SET_MODE, mode=_permissions(mode))
+        self._call_on(path, lib.claudefs_setattr, changes, None)
+
+    def symlink(self, target: StrPath, path: StrPath) -> None:
+        """As os.symlink(). A relative target starts at the link's directory, and works on mounts too."""
+        text = self._path(target) if _url.split(target)[0] else os.fsdecode(target)
+        _namespace.make_link(self._connection, text, self._path(path))
+
+    def disconnect(self) -> None:
+        """Flush the open files, and end this process's session. The next use connects again.
+
+        File systems with the same options share a session. Raises OSError if data was not stored, or
+        with EBUSY if another thread is in a call.
+        """
+        disconnect(self.settings)
 
     def _make_parent(self, path: str) -> None:
         if self.auto_mkdir and not self.exists(parent := posixpath.dirname(path)):
@@ -257,12 +360,12 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
     def _is_pattern(self, path: StrPath) -> bool:
         return has_magic(self._path(path)) and not self.lexists(path)
 
-    def _expand(self, paths: Paths) -> list[str]:
+    def _expand(self, paths: Paths, *, followlinks: bool = False) -> list[str]:
         """As expand_path(), but an existing name such as "a[1]" stands for itself."""
         found: set[str] = set()
         given = [paths] if isinstance(paths, str | os.PathLike) else paths
         for path in map(self._path, given):
-            found.update(self.glob(path) if self._is_pattern(path) else [path])
+            found.update(self.glob(path, followlinks=followlinks) if self._is_pattern(path) else [path])
         if given and not found:
             raise os_error(errno.ENOENT, str(paths))
         return sorted(found)
@@ -290,6 +393,7 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
         self, path1: Paths, path2: Paths, recursive: bool = False, maxdepth: int | None = None, **kwargs: object
     ) -> None:
         """Move files or trees as mv(1) does. Each rename is atomic, and fails with EXDEV between volumes."""
+        _refuse_access_options(kwargs)
         if maxdepth is not None:
             raise ValueError("mv moves whole trees: maxdepth is not supported")
         sources = [self._path(each) for each in path1] if isinstance(path1, list) else self._expand(path1)
@@ -313,6 +417,7 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
 
     def cp_file(self, path1: StrPath, path2: StrPath, **kwargs: object) -> None:
         """Copy a file durably. The servers share its data."""
+        _refuse_access_options(kwargs)
         if self.isdir(path1):
             self.makedirs(path2, exist_ok=True)
             return
@@ -321,21 +426,40 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
             with File(self.settings, self._path(path2), "r+b" if self.exists(path2) else "wb") as target:
                 target.copy_from(source)
 
-    def touch(self, path: StrPath, truncate: bool = True, **kwargs: object) -> None:
-        """Create an empty file. Without ``truncate``, an existing one only gets new times."""
+    def touch(self, path: StrPath, truncate: bool = True, *, mode: int = 0o666, **kwargs: object) -> None:
+        """Create an empty file with ``mode``. Without ``truncate``, an existing one only gets new times."""
+        _refuse_access_options(kwargs)
         if truncate or not self.exists(path):
-            self.open(path, "wb" if truncate else "ab").close()
+            self.open(path, "wb" if truncate else "ab", permissions=mode).close()
         else:
             changes = _abi.Changes(struct_size=sizeof(_abi.Changes), mask=_abi.SET_ATIME_NOW | _abi.SET_MTIME_NOW)
             self._call_on(path, lib.claudefs_setattr, changes, None)
 
     # Content
 
-    def open(self, path: StrPath, mode: str = "rb", *args: object, **kwargs: object) -> IO[Any]:
-        """Open a file. The mode "rb" gives a BufferedFile unless ``block_size`` is 0, other binary modes a File."""
-        stream = super().open(path, mode, *args, **kwargs)
+    def open(
+        self,
+        path: StrPath,
+        mode: str = "rb",
+        block_size: int | Literal["default"] | None = None,
+        cache_options: object = None,
+        compression: str | None = None,
+        *args: object,
+        **kwargs: object,
+    ) -> IO[Any]:
+        """Open a file. The mode "rb" gives a BufferedFile, other binary modes a File.
+
+        With a ``block_size`` of 0 both are an unbuffered File. ``permissions`` is the mode of a new file.
+        """
+        kwargs.pop("cache_type", None)
+        compression = get_compression(self._path(path), compression)
+        if compression and "b" in mode and "r" not in mode:
+            file = super().open(path, mode, block_size, cache_options, None, *args, **kwargs)
+            stream = CompressedWriter(compr[compression](file, mode=mode[0]), file)
+        else:
+            stream = super().open(path, mode, block_size, cache_options, compression, *args, **kwargs)
         if isinstance(stream, io.IOBase) and not isinstance(stream, File) and stream.writable():
-            self._connection.streams.add(stream)
+            add_writer(self.settings, stream)
         return cast(IO[Any], stream)
 
     def _open(
@@ -344,25 +468,36 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
         mode: str = "rb",
         block_size: int | Literal["default"] | None = None,
         autocommit: bool = True,
+        *,
+        permissions: int = 0o666,
         **kwargs: object,
-    ) -> File | BufferedFile:
-        path = self._path(path)
+    ) -> File | BufferedFile | CacheableFile:
+        _refuse_access_options(kwargs)
+        path, permissions = self._path(path), _permissions(permissions)
         size = BUFFER_BYTES if block_size is None or block_size == "default" else in_range("block_size", block_size)
         if mode == "rb":
             file = File(self.settings, path, mode)
+            if "cache_type" in kwargs:  # from a caching file system, which does not call open()
+                return CacheableFile(self, file, block_size)
             return BufferedFile(file, size) if size else file
         if open_flags(mode) & os.O_CREAT:
             self._make_parent(path)
-        return (File if autocommit else PendingFile)(self.settings, path, mode)
+        return (File if autocommit else PendingFile)(
+            self.settings, path, mode, buffer_bytes=size, permissions=permissions
+        )
+
+    def put_file(self, lpath: StrPath, rpath: StrPath, *args: object, **kwargs: object) -> None:
+        """Copy one local file durably."""
+        _check_write_mode(kwargs.get("mode", "overwrite"))
+        super().put_file(lpath, rpath, *args, **kwargs)
 
     def pipe_file(
         self, path: StrPath, value: bytes, mode: Literal["overwrite", "create"] = "overwrite", **kwargs: object
     ) -> None:
         """Write a file durably. With the mode "create" it must not exist."""
-        if mode not in ("overwrite", "create"):
-            raise ValueError(f"mode must be 'overwrite' or 'create', not {mode!r}")
+        _check_write_mode(mode)
         view = memoryview(value)  # a wrong type must fail before the file is truncated
-        with self.open(path, "xb" if mode == "create" else "wb", **kwargs) as file:
+        with self.open(path, "xb" if mode == "create" else "wb", **cast(dict[str, Any], kwargs)) as file:
             file.write(view if view.c_contiguous else view.tobytes())
 
     def cat_file(self, path: StrPath, start: int | None = None, end: int | None = None, **kwargs: object) -> bytes:
@@ -379,7 +514,7 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
         **kwargs: object,
     ) -> bytes | dict[str, _batch.Result]:
         """Return the content of a file, or a dictionary for a list, pattern or tree. Reads in batches."""
-        paths = self._expand(path)
+        paths = self._expand(path, followlinks=True)
         if recursive:
             paths = [file for top in paths for file in (self.find(top, **kwargs) if self.isdir(top) else [top])]
         if isinstance(path, str | os.PathLike) and paths == [self._path(path)]:
@@ -426,6 +561,7 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
         **kwargs: object,
     ) -> None:
         """Copy one file to the local file system."""
+        _refuse_access_options(kwargs)
         if not isinstance(lpath, str | os.PathLike):
             with self.open(rpath) as source:
                 shutil.copyfileobj(source, lpath, self.blocksize)

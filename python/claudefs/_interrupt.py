@@ -1,105 +1,150 @@
-"""Ctrl-C during a library call.
+"""Signals during a library call. Every call runs in its caller's thread.
 
 Python runs signal handlers in the main thread, and only between calls. While that thread is in the
-library, the interpreter's wakeup descriptor therefore leads to a thread that cancels the call.
-A program with its own SIGINT handler may want to finish its work, so its calls are not cancelled.
+library, the interpreter's wakeup descriptor therefore leads to a thread that cancels the call. The
+main thread never waits for that one. Ctrl-C cancels any call. Another signal cancels only a call
+that stalls and can be repeated, and it is repeated unless the handler raises an exception.
 """
 
 import _thread
 import contextlib
+import errno
 import os
 import select
 import signal
 import sys
 import threading
-from collections.abc import Callable
-from concurrent.futures import Future
+import time
+from collections.abc import Callable, Iterator
 from ctypes import c_void_p
+from dataclasses import dataclass
 from typing import TypeVar
 
-from ._abi import check, lib
+from ._abi import check, lib, os_error
 
 T = TypeVar("T")
 NO_TOKEN = 0
 _PIPE_BYTES = 65536
+_FIRST_GRACE_S = 1.0  # it doubles, so that a long call ends although signals keep coming
+_START_CLOCK = b"\0"  # in the pipe, as if it were a signal
 
 
 def _new_token() -> int:
-    """Tokens are not freed, because idle queues refer to them. Each Ctrl-C uses one up."""
+    """Tokens are not freed, because idle queues refer to them. Each cancellation uses one up."""
     token = c_void_p()
     check(lib.claudefs_cancel_create(token), None)
     return token.value or NO_TOKEN
 
 
-def _is_main_thread() -> bool:
+def is_main_thread() -> bool:
+    """Return whether signal handlers run in this thread."""
     return not sys.is_finalizing() and threading.get_ident() == threading.main_thread().ident
+
+
+@dataclass(eq=False, slots=True)
+class _Call:
+    grace_s: float  # from a signal to the cancellation
 
 
 class _Watcher:
     def __init__(self) -> None:
+        self.limit_s: float | None = None
         self._read_fd, self._write_fd = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
         self._program_fd = -1
-        self._lock = threading.RLock()
         self._token = _new_token()
+        self._call: _Call | None = None
         with contextlib.suppress(RuntimeError):  # no thread starts in an exit handler
             _thread.start_new_thread(self._watch, ())
 
     def _watch(self) -> None:
         poll = select.poll()
         poll.register(self._read_fd, select.POLLIN)
-        while poll.poll() == [(self._read_fd, select.POLLIN)]:
-            self._handle_signals()
-
-    def _handle_signals(self) -> None:
-        with self._lock, contextlib.suppress(OSError):
-            signals = os.read(self._read_fd, _PIPE_BYTES)
+        signalled: _Call | None = None
+        due = 0.0
+        usable = ([], [(self._read_fd, select.POLLIN)])
+        while poll.poll(max(due - time.monotonic(), 0) * 1000 if signalled else None) in usable:
+            token = self._token  # before the read, or it might be that of the call after a Ctrl-C
+            signals = self._take_signals()
             if signal.SIGINT in signals and signal.getsignal(signal.SIGINT) is signal.default_int_handler:
-                token, self._token = self._token, _new_token()
+                self._token = _new_token()
                 lib.claudefs_cancel_request(token)
-            if self._program_fd >= 0:  # asyncio gets its signals this way
-                os.write(self._program_fd, signals)
+            elif signals and (call := self._call) and call is not signalled:
+                signalled, due = call, time.monotonic() + call.grace_s
+            if signalled and time.monotonic() >= due:
+                self._cancel_if_running(signalled)
+                signalled = None
 
-    def run(self, work: Callable[[int], T]) -> T:
-        previous = signal.set_wakeup_fd(self._write_fd)
+    def _cancel_if_running(self, call: _Call) -> None:
+        if self._call is call:
+            token, self._token = self._token, _new_token()
+            if self._call is call:  # else the next call may have the token
+                lib.claudefs_cancel_request(token)
+
+    def _take_signals(self) -> bytes:
+        signals = b""
+        with contextlib.suppress(OSError):
+            signals = os.read(self._read_fd, _PIPE_BYTES)
+            if self._program_fd >= 0:  # asyncio gets its signals this way
+                os.write(self._program_fd, signals.replace(_START_CLOCK, b""))
+        return signals
+
+    def _attempt(self, work: Callable[[int], T], call: _Call | None) -> T:
+        outer, previous = self._call, signal.set_wakeup_fd(self._write_fd)
         try:
             if previous != self._write_fd:
                 self._program_fd = previous
+            self._call = call
+            if self.limit_s is not None:
+                os.write(self._write_fd, _START_CLOCK)
             return work(self._token)
         except KeyboardInterrupt:
-            self._handle_signals()  # or the thread might cancel the next call instead
+            self._take_signals()
+            self._token = _new_token()
             raise
         finally:
+            self._call = outer
             signal.set_wakeup_fd(previous)
+
+    def run(self, work: Callable[[int], T], repeatable: bool) -> T:
+        grace_s = self.limit_s or _FIRST_GRACE_S
+        while True:
+            try:
+                return self._attempt(work, _Call(grace_s) if repeatable or self.limit_s else None)
+            except InterruptedError as error:
+                if self.limit_s:
+                    raise os_error(errno.ETIMEDOUT, error.filename) from None
+                if not repeatable:
+                    raise
+            grace_s *= 2
 
 
 _watchers: list[_Watcher] = []  # at most one
 os.register_at_fork(after_in_child=_watchers.clear)
 
 
-def cancellable(work: Callable[[int], T]) -> T:
-    """Call ``work`` with a token that Ctrl-C cancels, or with NO_TOKEN outside the main thread."""
-    if not _is_main_thread():
-        return work(NO_TOKEN)
+def _watcher() -> _Watcher:
     if not _watchers:
         _watchers.append(_Watcher())
-    return _watchers[0].run(work)
+    return _watchers[0]
 
 
-def detachable(work: Callable[[], T], timeout_s: float | None = None) -> T:
-    """Run a call that no token can cancel. After Ctrl-C or the timeout it continues in the background."""
-    if not _is_main_thread():
-        return work()
-    future: Future[T] = Future()
-    pending = [work]  # the thread must have dropped the caller's buffers when the caller resumes
+def cancellable(work: Callable[[int], T], *, repeatable: bool) -> T:
+    """Call ``work`` with a token that signals cancel, or with NO_TOKEN outside the main thread.
 
-    def run() -> None:
-        try:
-            future.set_result(pending.pop()())
-        except Exception as error:  # noqa: BLE001 (the caller raises it)
-            future.set_exception(error)
+    It reports a cancellation by InterruptedError.
+    """
+    return _watcher().run(work, repeatable) if is_main_thread() else work(NO_TOKEN)
 
+
+@contextlib.contextmanager
+def limited(seconds: float) -> Iterator[None]:
+    """Make the main thread's calls raise TimeoutError if the servers are silent after so long."""
+    if not is_main_thread():
+        yield
+        return
+    watcher = _watcher()
+    outer, watcher.limit_s = watcher.limit_s, seconds
     try:
-        _thread.start_new_thread(run, ())
-    except RuntimeError:
-        return work()
-    return future.result(timeout_s)
+        yield
+    finally:
+        watcher.limit_s = outer

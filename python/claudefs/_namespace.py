@@ -4,6 +4,7 @@ import errno
 import os
 import posixpath
 import stat
+import warnings
 from collections.abc import Iterator
 from ctypes import c_void_p
 
@@ -57,7 +58,8 @@ def list_directory(connection: Connection, path: str, *, attrs: bool = False) ->
             lib.claudefs_closedir(directory)
         return entries
 
-    return [(prefix + os.fsdecode(e.name), e) for e in connection.run(read_all) if e.name not in (b".", b"..")]
+    listed = connection.run(read_all, repeatable=True)
+    return [(prefix + os.fsdecode(e.name), e) for e in listed if e.name not in (b".", b"..")]
 
 
 def descend(connection: Connection, path: str) -> Iterator[tuple[str, int]]:
@@ -70,9 +72,34 @@ def descend(connection: Connection, path: str) -> Iterator[tuple[str, int]]:
             yield child, entry.type
 
 
-def make_directory(connection: Connection, path: str) -> None:
+def warn_dangling(path: str) -> None:
+    """Report a link that a search leaves out. An absolute one may work on a mount."""
+    warnings.warn(f"the symbolic link {path!r} leads nowhere in this file system", RuntimeWarning, stacklevel=2)
+
+
+def regular_files(connection: Connection, top: str) -> Iterator[str]:
+    """Yield the paths that ``find -L TOP -type f`` prints: links are followed unless they form a cycle."""
+    directories = [(top, {resolve(connection, top).ino})]
+    while directories:
+        directory, ancestors = directories.pop()
+        for child, entry in list_directory(connection, directory):
+            attr = find(connection, child) if stat.S_ISLNK(entry.type) or stat.S_ISDIR(entry.type) else None
+            if stat.S_ISREG(attr.mode if attr else entry.type):
+                yield child
+            elif attr and stat.S_ISDIR(attr.mode) and attr.ino not in ancestors:
+                directories.append((child, ancestors | {attr.ino}))
+            elif not attr and stat.S_ISLNK(entry.type):
+                warn_dangling(child)
+
+
+def make_directory(connection: Connection, path: str, mode: int = 0o777) -> None:
     """As mkdir(2)."""
-    connection.call(path, lib.claudefs_mkdir, *entry_of(connection, path), 0o777, None)
+    connection.call(path, lib.claudefs_mkdir, *entry_of(connection, path), mode, None)
+
+
+def make_link(connection: Connection, target: str, path: str) -> None:
+    """As symlink(2)."""
+    connection.call(path, lib.claudefs_symlink, *entry_of(connection, path), encode(target), None)
 
 
 def ensure_directory(connection: Connection, path: str) -> None:

@@ -1,10 +1,11 @@
 """Reads of open files into memory, many at a time."""
 
+import errno
 from collections.abc import Iterator, Sequence
 from ctypes import addressof, c_void_p
 from typing import NamedTuple
 
-from ._abi import Io, check, lib
+from ._abi import Io, check, lib, os_error
 from ._connection import QUEUE_DEPTH, Connection
 from ._memory import address_of
 
@@ -32,12 +33,11 @@ def _pieces(reads: Sequence[Read]) -> Iterator[Io]:
 
 def read_all(connection: Connection, reads: Sequence[Read]) -> list[int]:
     """Return for each read the number of bytes or a negative errno. A count is short at the end of the file."""
-    results = [read.into.nbytes for read in reads]
-    waiting = _pieces(reads)
+    results: list[int] = []
     in_flight: dict[int, Io] = {}  # by address; must outlive the queue's use of them
     pointers = (c_void_p * QUEUE_DEPTH)()
 
-    def submit(queue: c_void_p) -> None:
+    def submit(queue: c_void_p, waiting: Iterator[Io]) -> None:
         count, size = 0, sum(io.size for io in in_flight.values())
         while len(in_flight) < QUEUE_DEPTH and size < _IN_FLIGHT_BYTES_MAX and (io := next(waiting, None)):
             if io.offset - reads[io.user].offset < results[io.user]:  # else the read has ended
@@ -56,12 +56,15 @@ def read_all(connection: Connection, reads: Sequence[Read]) -> list[int]:
         del in_flight[addressof(io)]
 
     def drive(queue: c_void_p) -> None:
-        submit(queue)
+        results[:] = [read.into.nbytes for read in reads]
+        submit(queue, waiting := _pieces(reads))
         while in_flight:
             count = check(lib.claudefs_queue_reap(queue, pointers, len(in_flight) // 16 + 1, QUEUE_DEPTH, -1), None)
             for address in filter(None, pointers[:count]):
                 complete(queue, in_flight[address])
-            submit(queue)
+            submit(queue, waiting)
+        if -errno.EINTR in results:
+            raise os_error(errno.EINTR, None)
 
     connection.run_queued(drive)
     return results

@@ -40,9 +40,14 @@ def _addresses(servers: str) -> set[str]:
     return {each.removesuffix(f":{_DEFAULT_PORT}") for each in servers.lower().split(",")}
 
 
+def share_a_server(first: str, second: str) -> bool:
+    """Return whether two lists of servers name one cluster. Aliases are not resolved."""
+    return first == second or not _addresses(first).isdisjoint(_addresses(second))
+
+
 def path_on(servers: str, url: StrPath) -> str:
     """As path_of(), but raise ValueError for a URL that names none of these servers."""
     named, path = split(url)
-    if named and named != servers and _addresses(named).isdisjoint(_addresses(servers)):
+    if named and not share_a_server(named, servers):
         raise ValueError(f"{path!r} is on {named!r}, but this file system is on {servers!r}")
     return path

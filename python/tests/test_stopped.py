@@ -23,7 +23,17 @@ def stopped(pid=None):
         os.kill(pid, signal.SIGCONT)
 
 
-@pytest.mark.parametrize("call", ["fs.exists('d/x')", "fs.cat(['f'])", "reader.read()", "with writer: writer.fsync()"])
+@pytest.mark.parametrize(
+    "call",
+    [
+        "fs.exists('d/x')",
+        "fs.cat(['f'])",
+        "reader.read()",
+        "with writer: writer.fsync()",
+        "fs.open('d/x', 'wb')",
+        "claudefs.ClaudeFileSystem(fs.settings.servers).ls('/')",
+    ],
+)
 def test_ctrl_c_cancels_a_call(fs, top, start, call):
     """The signal comes from a Python thread, which runs only if the call has released the GIL."""
     fs.pipe({f"{top}/f": content(8 * MIB), f"{top}/d/x": b""})
@@ -46,6 +56,38 @@ def test_ctrl_c_cancels_a_call(fs, top, start, call):
     assert finish(child) == str(8 * MIB)
 
 
+def test_other_signals_reach_their_handlers(fs, top, start):
+    """The first handler returns, so the call goes on. The second one raises an exception."""
+    child = start("""
+        file = fs.open("new", "wb", block_size=0)
+        file.write(b"dirty")
+        def first(*_):
+            signal.signal(signal.SIGALRM, lambda *_: 1 / 0)
+            signal.alarm(1)
+        ready()
+        signal.signal(signal.SIGALRM, first)
+        signal.alarm(1)
+        try:
+            file.flush()
+        except ZeroDivisionError:
+            ready()
+    """)
+    with stopped():
+        print(file=child.stdin, flush=True)
+        assert select.select([child.stdout], [], [], HANG_S)[0]
+        assert child.stdout.readline() == "ready\n"
+    finish(child)
+    assert fs.cat(f"{top}/new") == b"dirty"
+
+
+@pytest.mark.parametrize(("mode", "compression"), [("w", None), ("w", "gzip"), ("wb", "gzip"), ("wb", "zip")])
+def test_failed_close_raises_through_wrappers(top, mode, compression):
+    file = ClaudeFileSystem(SERVERS, root=top, timeout=1).open("f", mode, compression=compression)
+    file.write(b"x" if "b" in mode else "x")
+    with stopped(), pytest.raises(TimeoutError):
+        file.close()
+
+
 def test_timeout_is_not_a_missing_file(fs, top):
     fs.pipe(f"{top}/d/f", b"x")
     impatient = ClaudeFileSystem(SERVERS, root=top, timeout=2)
@@ -58,7 +100,7 @@ def test_timeout_is_not_a_missing_file(fs, top):
 
 def test_writer_gets_the_full_lease_and_reader_recovers(fs, top, start):
     fs.pipe(f"{top}/f", b"old")
-    writer = start("file = fs.open('new', 'wb'); file.write(b'dirty'); ready(); file.close()")
+    writer = start("file = fs.open('new', 'wb', 0); file.flush(); file.write(b'dirty'); ready(); file.close()")
     reader = start("file = fs.open('f', block_size=0); file.read(1); ready(); print(file.read().decode())")
     with stopped(writer.pid), stopped(reader.pid):
         wait_for(lambda: not has_session(reader.pid))

@@ -1,6 +1,6 @@
 #!/bin/bash
-# The Python package over TLS: with PyTorch, pyarrow, pandas and Hugging Face datasets, and with
-# stopped servers and clients.
+# The Python package over TLS: with PyTorch, pyarrow, pandas and Hugging Face datasets, with
+# fsspec's wrappers, and with stopped servers and clients.
 # lane: long
 # timeout: 900
 # shellcheck source=selftests/lib/tap.sh
@@ -16,6 +16,6 @@ try "mypy, with PyTorch's types" env -C "$T_TOP/python" "$python" -m mypy --cach
 python_install
 T_TLS=1
 cluster_start
-python_test stopped.py tables.py datasets.py checkpoint.py
+python_test stopped.py tables.py wrappers.py datasets.py checkpoint.py
 cluster_end
 done_testing

@@ -3,7 +3,7 @@
 # scripts in python.d.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-name=python all=(epoch checkpoint stream)
+name=python all=(epoch checkpoint stream small_writes)
 # shellcheck source=tools/bench/targets_lib.sh
 . tools/bench/targets_lib.sh
 
@@ -15,6 +15,7 @@ usage() {
 		  checkpoint  a durable save and a cold load of MIB (2048) MiB by RANKS (2) ranks; beside PyTorch's
 		              own writer and reader on the local file system
 		  stream      a cold read of MIB MiB through fsspec in blocks of 4 MiB; beside claudefs_read()
+		  small_writes  the CPU time of 50-byte writes; beside Python's buffered ones on a mount
 		Default: all. Needs root and micromamba, and drops the machine's page cache. MooseFS is left out
 		unless it is installed. Rates are medians of ROUNDS (3) rounds.
 		A missed target does not affect the exit status.

@@ -3,7 +3,6 @@
 import errno
 import posixpath
 import random
-import stat
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from fnmatch import fnmatchcase
 from typing import Generic, TypeVar, Unpack, cast
@@ -20,12 +19,8 @@ Sample = TypeVar("Sample")
 
 
 def _list_files(fs: ClaudeFileSystem, top: str, pattern: str) -> list[str]:
-    return sorted(
-        path
-        for path, kind in _namespace.descend(connect(fs.settings), top)
-        if fnmatchcase(path.rpartition("/")[2], pattern)
-        and (stat.S_ISREG(kind) or (stat.S_ISLNK(kind) and fs.isfile(path)))
-    )
+    files = _namespace.regular_files(connect(fs.settings), top)
+    return sorted(path for path in files if fnmatchcase(path.rpartition("/")[2], pattern))
 
 
 class FileDataset(Dataset[Sample], Generic[Sample]):

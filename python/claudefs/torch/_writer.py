@@ -24,7 +24,7 @@ from .._connection import Options, connect
 from .._file import File
 from .._memory import address_of
 from .._url import StrPath
-from ._checkpoint import METADATA, RAW_RANGE, Checkpoint, is_raw, view_of
+from ._checkpoint import METADATA, RAW_RANGE, Checkpoint, is_raw
 
 _OWN_FILE = re.compile(r"__(\d+|metadata)_([0-9a-f]{32}|\d+)\.distcp")  # or of PyTorch's writer
 
@@ -42,7 +42,6 @@ class _TensorSink:
         view = memoryview(data)
         if (address_of(view), view.nbytes) == self._memory:
             self.raw_range = self._file.tell(), view.nbytes, self._tensor.dtype
-            view = view_of(self._tensor)  # File would copy PyTorch's view, which has no owner
         try:
             if not self.error:
                 self._file.write(view)
@@ -51,7 +50,7 @@ class _TensorSink:
         return view.nbytes
 
     def flush(self) -> None:
-        """Do nothing, because the file is unbuffered."""
+        """Do nothing: the file is made durable once, when it is closed."""
 
 
 def _write_tensor(file: File, tensor: torch.Tensor) -> tuple[int, int, torch.dtype] | None:

@@ -1,0 +1,165 @@
+"""What a File has below its write buffer: an inode and a position.
+
+The garbage collector finalises a file and its wrappers in any order. So finalizers store data and
+release the handle, but close nothing, and the inode is opened again if a wrapper still writes.
+"""
+
+from __future__ import annotations
+
+import errno
+import io
+import mmap
+import os
+from ctypes import c_int64, c_size_t, sizeof
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, cast
+
+from ._abi import Attr, in_range, lib, os_error
+from ._connection import Settings, connect
+from ._handle import Handle
+from ._memory import address_of
+
+if TYPE_CHECKING:
+    from _typeshed import ReadableBuffer
+
+_WRITE_BYTES_MAX = 16 << 20  # between runs of signal handlers
+
+
+@dataclass(frozen=True)
+class Inode:
+    """All that is needed to open a file again, in any process."""
+
+    settings: Settings
+    path: str
+    flags: int
+    ino: int
+    generation: int
+
+
+class RawFile:
+    """The raw stream of a WriteBuffer. It is no io.RawIOBase, whose ``closed`` costs more than a write."""
+
+    __slots__ = ("_buffer_bytes", "_handle", "_unreported", "closed", "inode", "position")
+
+    def __init__(self, inode: Inode, handle: Handle | None, position: int, buffer_bytes: int) -> None:
+        self.inode, self._handle, self._buffer_bytes = inode, handle, buffer_bytes
+        self.closed = False
+        # Forked writers share their position, or they would overwrite each other.
+        self.position = c_int64.from_buffer(mmap.mmap(-1, sizeof(c_int64))) if self.writable() else c_int64()
+        self.position.value = position
+        self._unreported = c_size_t()
+
+    def readable(self) -> bool:
+        """Return whether the mode permits reading."""
+        return self.inode.flags & os.O_ACCMODE != os.O_WRONLY
+
+    def writable(self) -> bool:
+        """Return whether the mode permits writing."""
+        return self.inode.flags & os.O_ACCMODE != os.O_RDONLY
+
+    def seekable(self) -> bool:
+        """Return True."""
+        return True
+
+    def stat(self) -> Attr:
+        """Return the current attributes."""
+        attr, inode = Attr(), self.inode
+        connect(inode.settings).call(inode.path, lib.claudefs_getattr, inode.ino, attr)
+        if attr.generation != inode.generation:
+            raise os_error(errno.ESTALE, inode.path)
+        return attr
+
+    def _live_handle(self) -> Handle | None:
+        handle = self._handle
+        return handle if handle and handle.connection.usable and handle.pointer else None
+
+    def handle(self) -> Handle:
+        """Return the open file of this process."""
+        if not (handle := self._live_handle()):
+            handle = Handle(connect(self.inode.settings), self.inode.path, self.inode.flags)
+            handle.open_inode(self.stat().ino)
+            self._handle = handle
+        return handle
+
+    def tell(self) -> int:
+        """Return the position."""
+        return self.position.value - self._unreported.value
+
+    def seek(self, offset: int, whence: int = os.SEEK_SET) -> int:
+        """Set and return the position."""
+        if (offset, whence) == (0, os.SEEK_CUR):
+            return self.tell()
+        if in_range("whence", whence, os.SEEK_SET, os.SEEK_END) != os.SEEK_SET:
+            offset += self.tell() if whence == os.SEEK_CUR else self.stat().size
+        if offset < 0:
+            raise os_error(errno.EINVAL, self.inode.path)
+        self.position.value = offset = in_range("offset", offset)
+        return offset
+
+    def read(self, into: memoryview) -> int:
+        """Fill ``into``. After an exception, also that of a signal handler, the position is unchanged."""
+        handle, start = self.handle(), None
+        try:
+            with handle.lock:
+                start = self.position.value
+                count = handle.read(into, start)
+                self.position.value = start + count
+        except BaseException:
+            if start is not None:
+                self.position.value = start
+            raise
+        return count
+
+    def write(self, data: ReadableBuffer) -> int:
+        """Write a part of ``data`` to the library, and return its length.
+
+        If a signal handler raises an exception after the library has taken the bytes, the buffer offers
+        them again. They must then only be counted. No handler runs between the last three statements.
+        """
+        written, view = self._unreported, memoryview(data)
+        if not written.value:
+            try:
+                self._write(view)
+            except BaseException:
+                if view.nbytes > self._buffer_bytes:  # the caller's own memory, which is not offered again
+                    written.value = 0
+                raise
+        count = written.value
+        written.value = 0
+        return count
+
+    def _write(self, view: memoryview) -> None:
+        handle, append = self.handle(), self.inode.flags & os.O_APPEND
+        args = (address_of(view), min(view.nbytes, _WRITE_BYTES_MAX), self.position, self._unreported)
+        handle.call(lib.claudefs_write_next, *args, repeatable=not append)
+        if view.nbytes and not self._unreported.value:
+            raise os_error(errno.EIO, self.inode.path)
+        if append:
+            self.position.value = self.stat().size
+
+    def sync(self) -> None:
+        """Make durable what this process has written."""
+        if handle := self._live_handle():
+            handle.call(lib.claudefs_fsync)
+
+    def release(self) -> None:
+        """As sync(), and give the handle up."""
+        if handle := self._handle:
+            handle.close()
+
+    def close(self) -> None:
+        """As release(), for good."""
+        self.closed = True
+        self.release()
+
+
+class WriteBuffer(io.BufferedWriter):
+    """Collects small writes without running Python code. Its flush() only hands them to the library."""
+
+    def __init__(self, raw: RawFile, buffer_bytes: int) -> None:
+        super().__init__(cast(io.RawIOBase, raw), buffer_bytes)
+
+    def __del__(self) -> None:
+        if not self.closed:
+            self.flush()
+            cast(RawFile, self.raw).release()
