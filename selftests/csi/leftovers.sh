@@ -19,7 +19,7 @@ reboot_node() {
 	local clients
 	mapfile -t clients < <(pgrep -P "$(<mounter.pid)")
 	csi_kill mounter && csi_kill node && kill -KILL "${clients[@]}"
-	umount -cil stage/* && rm -r /run/claudefs-csi
+	umount -cil stage/source && rm -r /run/claudefs-csi
 	csi_start mounter && csi_start node "$@"
 }
 fill() { # ID
@@ -85,8 +85,9 @@ try "and what is not a volume's" has_cache foreign
 csi_stop mounter
 rmdir stage/kept
 try "it removes the key of a volume that the kubelet has forgotten" wait_for 30 is_absent "/run/claudefs-csi/$kept"
-csi_on DeleteVolume "$source" >/dev/null
-try "the log names a deletion with its claim" logged controller "deleted $source (claim team/db.main)"
+last=$(csi_create last 16 "$(claim team last)")
+csi_on DeleteVolume "$last" >/dev/null
+try "the log names a deletion with its claim" logged controller "deleted $last (claim team/last)"
 for name in node controller; do csi_stop $name; done
 cluster_end
 done_testing

@@ -29,7 +29,7 @@ static const char *cluster_cause(int rc)
 {
 	switch (-rc) {
 	case ETIMEDOUT:
-		return "the ClaudeFS servers do not answer: see claudefs health";
+		return "the ClaudeFS servers do not answer, or wait for a client: see claudefs health";
 	case EHOSTDOWN:
 		return "its metadata shard is down: see claudefs health";
 	case EOPNOTSUPP:
