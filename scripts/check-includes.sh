@@ -34,7 +34,7 @@ tools/claudefs: . mount cert cluster s3 nfs volume mirror'
 bans='
 server/offline/offline.h server/ +server/config/
 tools/claudefs/ server/ +server/config/ +server/offline/offline.h
-tools/mirror-agent/ server/
+tools/mirror-agent/ server/ +server/config/
 tools/mirror-agent/ tools/claudefs/'
 
 mapfile -t present < <(while IFS=: read -r area _; do [ ! -d "$area" ] || echo "$area"; done <<<"$areas")

@@ -13,7 +13,8 @@ claudefs-mirror - carry ClaudeFS volumes between sites
 # DESCRIPTION
 
 *claudefs-mirror* is the agent for all mirrors of one cluster, which are set up with *claudefs
-mirror*. _SERVERS_ is a comma-separated list of that cluster's servers, by default localhost. The
+mirror*. _SERVERS_ is a comma-separated list of that cluster's servers. Without it, the agent takes the
+servers and the credentials from _/etc/claudefs/claudefsd.conf_, or else uses localhost. The
 agent needs no mount and keeps no state. Run one at each site, or two on different machines, so that
 either continues when the other fails.
 
@@ -30,7 +31,7 @@ The agent logs to standard error. It runs at nice 10, unless started with a valu
 
 *--tls* _DIR_
 	Client credentials without restrictions, if the cluster uses TLS. The default is
-	$CLAUDEFS_TLS.
+	$CLAUDEFS_TLS, and then, without _SERVERS_, those of this machine's server.
 
 *--local* _ID_
 	Serve only the mirror with this hexadecimal id, whose ends are both in this cluster, and exit

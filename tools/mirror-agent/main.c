@@ -5,6 +5,7 @@
 #include "base/version.h"
 #include "tools/mirror-agent/answer.h"
 #include "tools/mirror-agent/discover.h"
+#include "tools/mirror-agent/own_server.h"
 #include "tools/mirror-agent/wait.h"
 
 #include <errno.h>
@@ -31,7 +32,9 @@ static const char usage[] =
 	"usage: " PROGRAM " [--listen ADDRESS[:PORT]] [--tls DIR] [SERVERS]\n"
 	"       " PROGRAM " --local ID [--tls DIR] [SERVERS]\n"
 	"\n"
-	"Carries the mirrors of the cluster at SERVERS (default: localhost) to and from other sites.\n"
+	"Carries the mirrors of the cluster at SERVERS to and from other sites.\n"
+	"Without SERVERS, it takes them and the credentials from " CFS_AGENT_SERVER_CONFIG ",\n"
+	"or else uses localhost.\n"
 	"\n"
 	"  --listen ADDRESS[:PORT]  where other sites connect (default: *:9530)\n"
 	"  --tls DIR                unrestricted client credentials (default: $CLAUDEFS_TLS)\n"
@@ -98,6 +101,8 @@ static const char *parse_options(int argc, char **argv)
 		usage_error("--local and --listen exclude each other");
 	if (optind < argc)
 		agent.servers = argv[optind];
+	else
+		cfs_agent_use_own_server(&agent, !agent.tls_dir);
 	if (agent.tls_dir && !*agent.tls_dir)
 		agent.tls_dir = NULL;
 	return address ? address : "*";
@@ -115,7 +120,7 @@ static bool prepare_process(void)
 	const struct sigaction action = { .sa_handler = request_exit, .sa_flags = SA_RESTART };
 	struct rlimit files;
 
-	cfs_log_init(PROGRAM, NULL, CFS_LOG_ERR);
+	cfs_log_set_level(CFS_LOG_ERR);
 	if (!getpriority(PRIO_PROCESS, 0))
 		setpriority(PRIO_PROCESS, 0, NICENESS);
 	if (!getrlimit(RLIMIT_NOFILE, &files)) {
@@ -203,9 +208,11 @@ static int shut_down(int status)
 
 int main(int argc, char **argv)
 {
-	const char *address = parse_options(argc, argv);
+	const char *address;
 	bool served;
 
+	cfs_log_init(PROGRAM, NULL, CFS_LOG_WARN);
+	address = parse_options(argc, argv);
 	if (!prepare_process() || cfs_agent_connect(&agent, &agent.fs))
 		return EXIT_FAILURE;
 	served = is_permitted() && (agent.local_id ? serve_local() : serve_sites(address));

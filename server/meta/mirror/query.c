@@ -5,6 +5,8 @@
 #include "server/meta/mirror/mirror_i.h"
 #include "server/meta/volume/kept.h"
 
+#include <claudefs/wire_mirror_age.h>
+
 static int config_get(struct cfs_tx *t, uint64_t root, MDB_val *ret)
 {
 	struct cfs_key k;
@@ -84,13 +86,18 @@ static int describe(struct cfs_tx *t, const struct cfs_meta_end *end, struct cfs
 	return 0;
 }
 
-static int status(struct cfs_tx *t, const struct cfs_meta_end *end, struct cfs_ms_out *o)
+static int status(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t flags,
+		  struct cfs_ms_out *o)
 {
+	const uint64_t now_ns = end->m.next.serial ? cfs_ms_elapsed_ns(t) : 0;
+	const cfs_le64 age_ns = cfs_cpu_to_le64(now_ns ? now_ns - end->extra.next_ns : 0);
 	struct cfs_mirror_status rep;
 	const int rc = status_of(t, end, &rep);
 
 	cfs_words_convert(&rep, &rep, sizeof(rep));
 	cfs_ms_out_add(o, &rep, sizeof(rep));
+	if (flags & CFS_MIRROR_STATUS_AGE)
+		cfs_ms_out_add(o, &age_ns, sizeof(age_ns));
 	return rc;
 }
 
@@ -135,7 +142,7 @@ int cfs_ms_query_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, st
 	case CFS_QUERY_MIRROR:
 		return describe(t, &end, o);
 	case CFS_QUERY_MIRROR_STATUS:
-		return status(t, &end, o);
+		return status(t, &end, call->count, o);
 	case CFS_QUERY_MIRROR_DIFF:
 		return diff(t, &end, call, o);
 	case CFS_QUERY_MIRROR_PATH:

@@ -8,6 +8,7 @@
 #include "mirror_config/summary.h"
 #include "tools/claudefs/volume/report.h"
 
+#include <claudefs/wire_mirror_age.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -61,12 +62,18 @@ int end_query(struct end *end)
 
 void end_query_status(struct end *end)
 {
-	const struct volume_request request = { .action = CFS_QUERY_MIRROR_STATUS };
+	const struct volume_request request = { .action = CFS_QUERY_MIRROR_STATUS,
+						.count = CFS_MIRROR_STATUS_AGE };
 	struct cfs_ioc_volume io;
 
 	end->status = (struct cfs_mirror_status){ .data_ns = end->state.base.serial };
-	if (!volume_call(end->dir, &request, &io) && io.len >= sizeof(end->status))
-		cfs_words_convert(&end->status, io.bytes, sizeof(end->status));
+	end->round_age_ns = 0;
+	if (volume_call(end->dir, &request, &io) || io.len < sizeof(end->status))
+		return;
+	cfs_words_convert(&end->status, io.bytes, sizeof(end->status));
+	if (io.len >= sizeof(end->status) + sizeof(end->round_age_ns))
+		cfs_words_convert(&end->round_age_ns, io.bytes + sizeof(end->status),
+				  sizeof(end->round_age_ns));
 }
 
 static int control(struct end *end, enum cfs_mirror_verb verb, struct volume_request request)

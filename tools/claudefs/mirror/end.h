@@ -18,6 +18,7 @@ struct end {
 	struct cfs_mirror state;
 	struct cfs_mirror_config config;
 	struct cfs_mirror_status status; /* from end_query_status() */
+	uint64_t round_age_ns; /* likewise; 0: unknown */
 	uint64_t now_ns;
 	char error[CFS_MIRROR_ERROR_MAX + 1];
 };

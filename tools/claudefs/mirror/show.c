@@ -25,10 +25,9 @@ static const char *state_name(const struct end *end)
 	return m->next.serial ? "sending" : "idle";
 }
 
-struct cell mirror_lag(const struct end *end)
+static struct cell time_span(uint64_t seconds)
 {
 	static const uint64_t units[] = { 86400, 3600, 60, 1 };
-	const uint64_t seconds = cfs_mirror_lag_seconds(&end->state, end->now_ns);
 	struct cell cell;
 
 	for (size_t i = 0; units[i] > 1; i++) {
@@ -40,6 +39,56 @@ struct cell mirror_lag(const struct end *end)
 	}
 	snprintf(cell.text, sizeof(cell.text), "%us", (unsigned)seconds);
 	return cell;
+}
+
+struct cell mirror_lag(const struct end *end)
+{
+	return time_span(cfs_mirror_lag_seconds(&end->state, end->now_ns));
+}
+
+/* Only then is the round as large as the volume. */
+static bool is_first_copy(const struct cfs_mirror *m)
+{
+	return m->next.serial && !m->base.serial;
+}
+
+/* Extrapolates the mean rate so far. 0: there is no estimate. */
+static uint64_t seconds_left(const struct end *end)
+{
+	const struct cfs_mirror *m = &end->state;
+	double seconds;
+
+	if (!is_first_copy(m) || !end->round_age_ns || !m->round_bytes ||
+	    m->round_bytes >= m->next.bytes || !m->agent || *end->error ||
+	    m->orders & (CFS_ORDER_PAUSE | CFS_ORDER_RESTORED))
+		return 0;
+	seconds = (double)end->round_age_ns / CFS_NSEC_PER_SEC *
+		  (double)(m->next.bytes - m->round_bytes) / (double)m->round_bytes;
+	return seconds < UINT32_MAX ? (uint64_t)seconds + 1 : 0;
+}
+
+static void add_progress(json_t *object, const struct end *end)
+{
+	const uint64_t seconds = seconds_left(end);
+
+	json_object_set_new(object, "round_total_bytes",
+			    is_first_copy(&end->state) ?
+				    json_integer((json_int_t)end->state.next.bytes) :
+				    json_null());
+	json_object_set_new(object, "eta_seconds",
+			    seconds ? json_integer((json_int_t)seconds) : json_null());
+}
+
+static void print_progress(const struct end *end)
+{
+	const uint64_t total = end->state.next.bytes, done = cfs_min(end->state.round_bytes, total);
+	const uint64_t seconds = seconds_left(end);
+
+	printf("first copy:   %s of %s (%u%%)", report_bytes(done).text, report_bytes(total).text,
+	       total ? (unsigned)(100.0 * (double)done / (double)total) : 100);
+	if (seconds)
+		printf(", about %s left", time_span(seconds).text);
+	putchar('\n');
 }
 
 static void add_numbers(json_t *object, const struct end *end)
@@ -92,6 +141,7 @@ json_t *mirror_describe(struct end *end)
 	report_set_name(object, "error", end->error);
 	end_query_status(end);
 	add_numbers(object, end);
+	add_progress(object, end);
 	add_settings(object, end);
 	return object;
 }
@@ -181,6 +231,8 @@ int mirror_status(const struct args *args)
 	printf("rounds:       %" PRIu64 "\n", m->rounds);
 	printf("%s round:   %s of file data\n", m->next.serial ? "this" : "last",
 	       report_bytes(m->round_bytes).text);
+	if (is_first_copy(m))
+		print_progress(&end);
 	printf("link traffic: %s\n", report_bytes(m->link_bytes).text);
 	printf("held space:   %s\n", report_bytes(end.status.held_bytes).text);
 	print_settings(&end);

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * wire_mirror_age.h - the age of a mirror's unfinished round.
+ *
+ * With this flag in `count`, the reply to CFS_QUERY_MIRROR_STATUS has a further le64: the elapsed
+ * nanoseconds from the round's start to the last log entry. It is 0 without a round, and below format
+ * level 3. Older leaders ignore the flag.
+ */
+#ifndef CLAUDEFS_WIRE_MIRROR_AGE_H
+#define CLAUDEFS_WIRE_MIRROR_AGE_H
+
+#define CFS_MIRROR_STATUS_AGE 1u
+
+#endif
