@@ -4,6 +4,7 @@
 #include "tools/claudefs/inode_number.h"
 #include "tools/claudefs/mirror/move.h"
 #include "tools/claudefs/progress.h"
+#include "tools/claudefs/volume/claim.h"
 #include "tools/claudefs/volume/create.h"
 #include "tools/claudefs/volume/place.h"
 #include "tools/claudefs/volume/report.h"
@@ -173,17 +174,20 @@ static int print_volume(void *arg, const struct volume_row *row)
 {
 	struct report *report = arg;
 	REPORT_TEXT *path = report_row_path(report->args->path, row, false);
+	const struct volume_claim claim = volume_claim_read(path);
+	REPORT_TEXT *label = volume_claim_label(path, &claim);
 
 	if (report->args->json) {
 		report_json(report,
-			    json_pack("{s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:I}", "id",
+			    json_pack("{s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:s*}", "id",
 				      (json_int_t)row->id, "shard",
 				      (json_int_t)cfs_shard_of(row->id), "bytes",
 				      (json_int_t)row->bytes, "inodes", (json_int_t)row->inodes,
 				      "limit_bytes", (json_int_t)row->limit_bytes, "limit_inodes",
 				      (json_int_t)row->limit_inodes, "snapshots",
 				      (json_int_t)row->count, "trash_seconds",
-				      (json_int_t)row->seconds),
+				      (json_int_t)row->seconds, "claim",
+				      claim.text[0] ? claim.text : NULL),
 			    path);
 		return 0;
 	}
@@ -191,7 +195,7 @@ static int print_volume(void *arg, const struct volume_row *row)
 	printf("%10s %10s %10" PRIu64 " %9" PRIu64 " %6s %5u  ", report_bytes(row->bytes).text,
 	       row->limit_bytes ? report_bytes(row->limit_bytes).text : "-", row->inodes,
 	       row->count, report_duration(row->seconds).text, cfs_shard_of(row->id));
-	report_path(path);
+	report_path(report_need(label));
 	return 0;
 }
 
