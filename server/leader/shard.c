@@ -62,6 +62,7 @@ struct shard_op *op_new(struct cfs_shard *s, struct shard_conn *c, const struct 
 	op->opcode = cfs_le16_to_cpu(hdr->opcode);
 	op->slot = CFS_SLOT_NONE;
 	op->order = ++s->next_order;
+	op->since_ns = s->now_ns;
 	op->len = len;
 	op->body = op->inl;
 	if (len > sizeof(op->inl)) {
@@ -112,6 +113,7 @@ void op_unpark(struct cfs_shard *s, struct shard_op *op)
 	case OP_LOCKWAIT:
 		inoq_leave(&s->lockqs, op);
 		s->st.lock_waiters--;
+		op->since_ns = s->now_ns; /* that wait does not make it a slow operation */
 		break;
 	case OP_RUN:
 		cfs_list_del(&op->wait_link);

@@ -11,7 +11,7 @@
  * COMMIT of a session that is asked to flush (docs/internals/leases.md, "Flushing") goes past requests that wait for
  * recalls: they wait for that flush, perhaps by way of others.
  */
-#include "server/leader/shard_i.h"
+#include "server/leader/slow_ops_i.h"
 
 static uint64_t key_hash(uint64_t ino, uint64_t name_hash)
 {
@@ -265,4 +265,14 @@ bool keys_foreign(struct cfs_shard *s, uint64_t ino, const struct shard_sess *se
 			return true;
 	}
 	return false;
+}
+
+const struct shard_op *keys_blocker(struct cfs_shard *s, const struct shard_op *op)
+{
+	struct shard_key *k = key_find(s, op->wait_ino, op->wait_hash);
+
+	for (struct cfs_list *pos = k ? k->holders.next : NULL; k && pos != &k->holders; pos = pos->next)
+		if (cfs_list_entry(pos, struct shard_opkey, link)->op != op)
+			return cfs_list_entry(pos, struct shard_opkey, link)->op;
+	return NULL;
 }

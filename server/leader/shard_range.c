@@ -5,6 +5,7 @@
 #include "base/stride.h"
 #include "server/leader/shard_access.h"
 #include "server/leader/shard_barrier.h"
+#include "server/leader/slow_ops_i.h"
 
 #include <sys/stat.h>
 
@@ -398,4 +399,32 @@ bool range_delay_read(struct cfs_shard *s, struct shard_conn *c, const struct cf
 	if (op)
 		range_recall(s, op, cfs_get_le64(msg->body));
 	return true;
+}
+
+static const struct shard_sess *recalled_holder(const struct range_file *f)
+{
+	struct cfs_list *pos;
+
+	cfs_list_for_each(pos, &f->holders)
+		if (cfs_list_entry(pos, struct range_holder, file_link)->recalled)
+			return cfs_list_entry(pos, struct range_holder, file_link)->sess;
+	return NULL;
+}
+
+const struct shard_sess *range_blocker(const struct cfs_shard *s, const struct shard_op *op,
+				       uint64_t *ret_ino)
+{
+	struct cfs_list *file, *waiter;
+
+	cfs_list_for_each(file, &s->range_list) {
+		const struct range_file *f = cfs_list_entry(file, struct range_file, link);
+
+		cfs_list_for_each(waiter, &f->waiters) {
+			if (waiter == &op->wait_link) {
+				*ret_ino = f->ino;
+				return recalled_holder(f);
+			}
+		}
+	}
+	return NULL;
 }

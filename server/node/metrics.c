@@ -47,6 +47,7 @@ static const struct cfs_prom_row rows[] = {
 	GAUGE("health.objects.*", "health_objects", "Objects in the last scan.", .labels = "state"),
 	GAUGE("health.replicas.*", "health_replicas", "Unusable replicas in the last scan.", .labels = "state"),
 	GAUGE("health.damaged_files", "health_damaged_files", "Files with a lost or unreachable object."),
+	GAUGE("health.slow_operations.count", "health_slow_operations", "Requests that the leaders of all shards have held for 5 s."),
 	GAUGE("health.recovery.done", "health_recovery_done_replicas", "Replicas that the current recovery has restored."),
 	GAUGE("health.recovery.remaining", "health_recovery_remaining_replicas", "Replicas that it has yet to restore."),
 	GAUGE("health.recovery.rebuild_remaining", "health_rebuild_remaining_replicas", "Those of them in groups with too few replicas."),

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* health_report.c - turns the nodes' reports and recovery's census into the health report. */
 #include "server/cluster/health/health_i.h"
+#include "server/cluster/health/health_slow.h"
 #include "server/cluster/nodes/members_i.h"
 #include "server/cluster/nodes/outsiders.h"
 #include "server/cluster/s3.h"
@@ -456,7 +457,9 @@ json_t *cfs_health_leader_report(struct cfs_health *h)
 	cfs_health_add_trash(&h->scans, report);
 	add_protection(h, &verdict, report);
 	cfs_health_add_mirrors(h->node->root, report);
+	cfs_health_add_slow(h->node->root, report);
 	cfs_health_add_shards(h, &verdict, report);
+	cfs_health_warn_slow(report);
 	cfs_health_assess_mirrors(&verdict, report);
 	if (census.partial)
 		add_problem(&verdict, UNKNOWN, "the replicas of some shard are not counted");

@@ -2,6 +2,7 @@
 /* health_shards.c - the health report's part on added shards: their members, and their own reports. */
 #include "server/cluster/shards/coordinator_i.h"
 #include "server/cluster/health/health_i.h"
+#include "server/cluster/health/health_slow.h"
 #include "server/cluster/health/shard_health.h"
 #include "s3/status.h"
 
@@ -181,6 +182,7 @@ static void merge(json_t *report, struct verdict *verdict, uint32_t shard, const
 	extend(json_object_get(report, "warnings"), json_object_get(part, "warnings"), LINES_MAX);
 	cfs_health_merge_mirrors(json_object_get(report, "mirrors"),
 				 json_object_get(part, "mirrors"));
+	cfs_health_merge_slow(report, part);
 	merge_volumes(json_object_get(report, "volumes"), json_object_get(part, "volumes"));
 }
 

@@ -3,6 +3,7 @@
 #include "server/cluster/health/shard_health.h"
 
 #include "server/cluster/health/health_i.h"
+#include "server/cluster/health/health_slow.h"
 #include "server/meta/shards.h"
 
 #include <inttypes.h>
@@ -140,6 +141,7 @@ json_t *cfs_shard_health_report(struct cfs_shard_health *h, const struct cfs_s3_
 	cfs_health_protection_tick(&h->scans, true);
 	cfs_health_add_protection(&h->scans, report, json_object_get(report, "problems"));
 	cfs_health_add_mirrors(h->scans.replica, report);
+	cfs_health_add_slow(h->scans.replica, report);
 	if (tier)
 		add_s3(h->scans.replica, tier, report);
 	return report;

@@ -12,6 +12,7 @@
 #include <cmocka.h>
 
 #include "selftests/lib/c/shard_world.h"
+#include "server/leader/slow_ops.h"
 #include "server/meta/level.h"
 
 #include <errno.h>
@@ -113,6 +114,24 @@ static void grants_are_disjoint(void **state)
 	for (unsigned i = 1; i < CFS_RANGES_MAX; i++)
 		assert_int_equal(ask(t->c, 2ull * RECORD, RECORD, SIZE, NULL), 0);
 	assert_int_equal(ask(t->c, 2ull * RECORD, RECORD, SIZE, NULL), EBUSY);
+}
+
+static void a_slow_write_names_the_holder(void **state)
+{
+	struct shard_test *t = *state;
+	struct cfs_slow_ops slow;
+	uint64_t tag;
+
+	share(t);
+	tag = send_record(t, t->c, RECORD, 0);
+	fake_clock_advance_ms(&t->w->clock, CFS_SLOW_OP_MS);
+	cfs_shard_slow_ops(t->w->shard, &slow);
+	assert_int_equal(slow.count, 1);
+	assert_int_equal(slow.listed[0].cause, CFS_SLOW_RANGE);
+	assert_int_equal(slow.listed[0].holder.session, t->b->id);
+	assert_int_equal(slow.listed[0].ino, ino);
+	flush_and_answer(t, t->b, RECORD);
+	assert_int_equal(client_reply(t->c, tag, NULL), 0);
 }
 
 static void a_write_recalls_the_holder_of_its_bytes(void **state)
@@ -255,13 +274,10 @@ int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, shard_test_setup, shard_test_teardown)
 	const struct CMUnitTest tests[] = {
-		T(grants_are_disjoint),
-		T(a_write_recalls_the_holder_of_its_bytes),
-		T(other_requests_recall_all),
-		T(nothing_else_is_leased),
-		T(a_new_leader_recalls_for_any_byte),
-		T(a_closed_file_needs_no_recall),
-		T(a_silent_holder_is_fenced),
+		T(grants_are_disjoint),		  T(a_write_recalls_the_holder_of_its_bytes),
+		T(a_slow_write_names_the_holder), T(other_requests_recall_all),
+		T(nothing_else_is_leased),	  T(a_new_leader_recalls_for_any_byte),
+		T(a_closed_file_needs_no_recall), T(a_silent_holder_is_fenced),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
