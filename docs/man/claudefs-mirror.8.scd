@@ -13,8 +13,8 @@ claudefs-mirror - carry ClaudeFS volumes between sites
 # DESCRIPTION
 
 *claudefs-mirror* is the agent for all mirrors of one cluster, which are set up with *claudefs
-mirror*. _SERVERS_ is a comma-separated list of that cluster's servers. Without it, the agent takes the
-servers and the credentials from _/etc/claudefs/claudefsd.conf_, or else uses localhost. The
+mirror*. _SERVERS_ is a comma-separated list of that cluster's servers. Without it, the agent takes
+the servers and the credentials from _/etc/claudefs/claudefsd.conf_, or else uses localhost. The
 agent needs no mount and keeps no state. Run one at each site, or two on different machines, so that
 either continues when the other fails.
 
