@@ -112,6 +112,7 @@ int64_t claudefs_write(struct claudefs_file *file, const struct claudefs_caller 
 	return rc;
 }
 
+/* NOLINTBEGIN(readability-non-const-parameter): the atomic builtins write *position */
 int claudefs_write_next(struct claudefs_file *file, const struct claudefs_caller *caller,
 			const void *buf, size_t size, int64_t *position, size_t *ret_written)
 {
@@ -132,6 +133,7 @@ int claudefs_write_next(struct claudefs_file *file, const struct claudefs_caller
 	*ret_written = (size_t)n;
 	return 0;
 }
+/* NOLINTEND(readability-non-const-parameter) */
 
 int claudefs_fsync(struct claudefs_file *file, const struct claudefs_caller *caller)
 {

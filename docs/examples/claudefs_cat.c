@@ -58,17 +58,20 @@ static int print_directory(struct claudefs *fs, const struct claudefs_caller *ca
 static int print_path(struct claudefs *fs, const char *path)
 {
 	static gid_t groups[CLAUDEFS_GROUPS_MAX];
-	const int n_groups = getgroups(CLAUDEFS_GROUPS_MAX, groups);
+	struct claudefs_identity who = { 0 };
+	int rc = claudefs_get_identity(&who);
+	const int n_groups = who.in_user_namespace ? 0 : getgroups(CLAUDEFS_GROUPS_MAX, groups);
 	const struct claudefs_caller caller = {
 		.struct_size = sizeof(caller),
-		.uid = geteuid(),
-		.gid = getegid(),
+		.uid = who.uid,
+		.gid = who.gid,
 		.n_groups = n_groups > 0 ? (uint32_t)n_groups : 0,
 		.groups = groups,
 	};
 	struct claudefs_attr attr;
-	int rc = claudefs_walk(fs, &caller, CLAUDEFS_ROOT_INO, path, 0, &attr);
 
+	if (!rc)
+		rc = claudefs_walk(fs, &caller, CLAUDEFS_ROOT_INO, path, 0, &attr);
 	if (rc)
 		return rc;
 	rc = S_ISDIR(attr.mode) ? print_directory(fs, &caller, attr.ino) :

@@ -11,6 +11,7 @@ import sys
 import threading
 from collections import deque
 from collections.abc import Callable
+from contextlib import AbstractContextManager
 from ctypes import c_uint32, c_void_p, create_string_buffer, sizeof
 from dataclasses import dataclass
 from pathlib import Path
@@ -25,6 +26,7 @@ T = TypeVar("T")
 QUEUE_DEPTH = 64
 _IDLE_QUEUES_MAX = 8
 _DESCRIPTORS_PER_QUEUE = 128  # of the limit; a queue and its threads take about eight
+_SLOT_WAIT_S = 10.0  # the holders may be running finalizers that wait for this thread
 _EXIT_WAIT_S = 30.0
 _MESSAGE_BYTES = 8192
 _TIMEOUT_MAX_S = 4_000_000
@@ -117,6 +119,11 @@ def _credentials() -> Caller:
     )
 
 
+def _unless_finalizing(lock: AbstractContextManager[object]) -> AbstractContextManager[object]:
+    """At the end of the process only one thread runs, and a daemon thread may have stopped with the lock."""
+    return contextlib.nullcontext() if sys.is_finalizing() else lock
+
+
 def is_repeatable(function: Callable[..., int]) -> bool:
     """Return whether a call of a library function may be repeated after it was cancelled."""
     return function.__name__ in _REPEATABLE
@@ -152,7 +159,7 @@ class Connection:
 
         try:
             if self.usable:  # after a fork, the lock may be held for ever
-                with self._closing:
+                with _unless_finalizing(self._closing):
                     self._calls.add(id(caller))
             if self.usable:
                 return cancellable(with_token, repeatable=repeatable)
@@ -185,8 +192,12 @@ class Connection:
                     lib.claudefs_queue_destroy(queue)
 
         # The main thread never waits for a slot: its signal handlers may need another.
-        with contextlib.nullcontext() if is_main_thread() or sys.is_finalizing() else self._queue_slots:
+        has_slot = not (is_main_thread() or sys.is_finalizing()) and self._queue_slots.acquire(timeout=_SLOT_WAIT_S)
+        try:
             return self.run(with_queue, repeatable=True)
+        finally:
+            if has_slot:
+                self._queue_slots.release()
 
     def _take_queue(self, caller: Caller) -> c_void_p:
         for _ in range(len(self._idle_queues)):
@@ -206,7 +217,7 @@ class Connection:
 
     def close(self) -> None:
         """Write dirty data back and disconnect. Raises OSError with EBUSY if a call is in progress."""
-        with self._closing:
+        with _unless_finalizing(self._closing):
             if self._calls:
                 raise OSError(errno.EBUSY, "cannot disconnect while a call is in progress")
             if not self.usable:
@@ -223,7 +234,6 @@ class _Registry:
     """The connections and the writable files of this process."""
 
     def __init__(self) -> None:
-        self.exiting = False
         self._connections: dict[Settings, Connection] = {}
         self._forget()
         os.register_at_fork(after_in_child=self._forget)
@@ -234,14 +244,14 @@ class _Registry:
         self._connections = {}
         self._locks: dict[Settings, threading.RLock] = {}  # a signal handler or finalizer may connect too
         self._writers: WeakKeyDictionary[io.IOBase, Settings] = WeakKeyDictionary()
-        self._hooked = False
+        self._hooked = self.exiting = False
 
     def _find(self, settings: Settings) -> Connection | None:
         connection = self._connections.get(settings)
         return connection if connection and connection.usable else None
 
     def _open(self, settings: Settings) -> Connection:
-        with self._locks.setdefault(settings, threading.RLock()):
+        with _unless_finalizing(self._locks.setdefault(settings, threading.RLock())):
             if connection := self._find(settings):
                 return connection
             if not self._hooked:

@@ -455,9 +455,11 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
         compression = get_compression(self._path(path), compression)
         if compression and "b" in mode and "r" not in mode:
             file = super().open(path, mode, block_size, cache_options, None, *args, **kwargs)
-            stream = CompressedWriter(compr[compression](file, mode=mode[0]), file)
+            stream: object = CompressedWriter(compr[compression](file, mode=mode[0]), file)
         else:
             stream = super().open(path, mode, block_size, cache_options, compression, *args, **kwargs)
+        if compression and isinstance(stream, io.TextIOWrapper):
+            stream.reconfigure(write_through=True)  # the garbage collector may close the compressor first
         if isinstance(stream, io.IOBase) and not isinstance(stream, File) and stream.writable():
             add_writer(self.settings, stream)
         return cast(IO[Any], stream)

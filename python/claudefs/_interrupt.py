@@ -61,7 +61,7 @@ class _Watcher:
         poll.register(self._read_fd, select.POLLIN)
         signalled: _Call | None = None
         due = 0.0
-        usable = ([], [(self._read_fd, select.POLLIN)])
+        usable: tuple[object, ...] = ([], [(self._read_fd, select.POLLIN)])
         while poll.poll(max(due - time.monotonic(), 0) * 1000 if signalled else None) in usable:
             token = self._token  # before the read, or it might be that of the call after a Ctrl-C
             signals = self._take_signals()

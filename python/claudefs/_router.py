@@ -3,6 +3,7 @@
 import os
 import posixpath
 import shutil
+import warnings
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -18,6 +19,10 @@ _FORWARDED = (
     "_open cat_file chmod created exists get_file isdir isfile lexists makedirs mkdir modified mv open pipe_file "
     "rm_file rmdir touch"
 )
+
+
+class _BeyondLink(str):
+    """A URL that find() has reached through a linked directory. rsync() must not delete it."""
 
 
 def _as_list(urls: Urls) -> list[StrPath]:
@@ -66,6 +71,10 @@ class Router(AbstractFileSystem):
         """List a tree."""
         found = self._of(path).find(path, maxdepth, withdirs, detail=True, **kwargs)
         infos = {info["name"]: info for info in (self._named(path, info) for info in found.values())}
+        links = tuple(
+            f"{url}/" for url, info in infos.items() if info.get("islink") and url != self._strip_protocol(path)
+        )
+        infos = {_BeyondLink(url) if url.startswith(links) else url: info for url, info in infos.items()}
         return infos if detail else list(infos)
 
     def walk(self, path: StrPath, *args: object, **kwargs: object) -> object:
@@ -76,7 +85,10 @@ class Router(AbstractFileSystem):
     def rm(self, path: Urls, *args: object, **kwargs: object) -> None:
         """Remove files, patterns or trees."""
         for url in _as_list(path):
-            self._of(url).rm(url, *args, **kwargs)
+            if isinstance(url, _BeyondLink):
+                warnings.warn(f"not removing {url!r}, which is in a linked directory", RuntimeWarning, stacklevel=2)
+            else:
+                self._of(url).rm(url, *args, **kwargs)
 
     def put_file(self, lpath: StrPath, rpath: StrPath, *args: object, **kwargs: object) -> None:
         """Copy one local file durably."""

@@ -43,9 +43,8 @@ PROGRAMS = {
     "exec": FLUSHED + "os.execvp('true', ['true'])",
     "closed_then_killed": UNFLUSHED + "f.close(); signal.raise_signal(signal.SIGKILL)",
     "atexit": UNFLUSHED + "atexit.register(lines, f, 'b')",
-    "last_atexit": "atexit.register(lambda: lines(f, 'b')); "
-    + UNFLUSHED
-    + "import multiprocessing.util as u; u.Finalize(None, lines, (f, 'c'), exitpriority=-9999)",
+    "after_the_disconnect": UNFLUSHED
+    + "import multiprocessing.util as u; u.Finalize(None, lines, (f, 'b'), exitpriority=-9999)",
     "dropped": "lines(open(path, MODE), 'a'); os._exit(0)",
     "dropped_before_the_call": "open(path, MODE).write(b'a' if 'b' in MODE else 'a'); os._exit(0)",
     "cycle": UNFLUSHED + "ring = [f]; ring.append(ring); f.flush(); del f, ring; gc.collect(); os._exit(0)",
@@ -65,6 +64,7 @@ def read():
             file.read()
 threading.Thread(target=read, daemon=True).start()
 lines(f, "b")
+f.flush()
 time.sleep(0.2)
 """,
     "handler_writes_another_file": """
@@ -151,10 +151,14 @@ def test_same_as_on_a_mount(top, name):
     assert (directory / "ours").read_bytes() == model
 
 
-@pytest.mark.parametrize("wrap", ["io.TextIOWrapper(f)", "gzip.open(f, 'wt')"])
-def test_collected_wrappers_lose_nothing(fs, top, wrap):
+@pytest.mark.parametrize("end", ["del ring; gc.collect(); os._exit(0)", "sys.exit()"])
+@pytest.mark.parametrize(
+    "stream",
+    ["io.TextIOWrapper(open(path, 'wb'))", "gzip.open(open(path, 'wb'), 'wb')", "open(path, 'w', compression='gzip')"],
+)
+def test_collected_wrappers_lose_nothing(fs, top, stream, end):
     """The built-in file can lose this data, if the collector closes it before its wrapper."""
-    code = f"f = open(path, 'wb'); ring = [{wrap}]; lines(ring[0], 'a'); ring.append(ring); del f, ring; gc.collect()"
+    code = f"ring = [{stream}]; lines(ring[0], 'a'); ring.append(ring); {end}"
     assert run(code, "", SERVERS, f"{top}/f") == (0, "", [])
-    with fs.open(f"{top}/f", compression="gzip" if "gzip" in wrap else None) as file:
+    with fs.open(f"{top}/f", compression="gzip" if "gzip" in stream else None) as file:
         assert len(file.readlines()) == 100

@@ -102,6 +102,14 @@ def test_rsync(fs, top, url, tmp_path):
     assert fs.cat(top, recursive=True) == {f"{top}/{name}/d/f": DATA for name in "abc"}
 
 
+def test_rsync_deletes_nothing_through_a_link(fs, top, url):
+    fs.pipe({f"{top}/a/f": b"new", f"{top}/b/old": b"", f"{top}/archive/kept": b"kept"})
+    fs.symlink("../archive", f"{top}/b/link")
+    with pytest.warns(RuntimeWarning, match="not removing"):
+        fsspec.generic.rsync(f"{url}/a", f"{url}/b", delete_missing=True)
+    assert fs.find(f"{top}/b") == [f"{top}/b/f", f"{top}/b/link/kept"]
+
+
 def test_upath(fs, top, url):
     path = UPath(url) / "d" / "f"
     path.parent.mkdir(mode=0o700)

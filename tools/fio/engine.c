@@ -76,11 +76,16 @@ static struct claudefs *connect_for(const struct thread_data *td)
 	return fs;
 }
 
+/* If the host's IDs are unknown, the caller is invalid and all its calls fail. */
 static struct claudefs_caller this_process(void)
 {
+	struct claudefs_identity who = { .uid = UINT32_MAX };
+
+	if (claudefs_get_identity(&who))
+		log_err("claudefs: cannot determine the host's user ID in this user namespace\n");
 	return (struct claudefs_caller){ .struct_size = sizeof(struct claudefs_caller),
-					 .uid = geteuid(),
-					 .gid = getegid() };
+					 .uid = who.uid,
+					 .gid = who.gid };
 }
 
 /* Runs before fio forks, so its connection cannot be kept. */
