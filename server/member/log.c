@@ -101,6 +101,14 @@ static void proposed(void *arg, uint16_t opcode, uint32_t status)
 	r->jobs->proposed(r, opcode, status);
 }
 
+static void evicted(void *arg, uint64_t session, const char *name, const char *why)
+{
+	struct cfs_replica *r = arg;
+
+	if (r->jobs->evicted)
+		r->jobs->evicted(r, session, name, why);
+}
+
 static bool making_room(void *arg)
 {
 	struct cfs_replica *r = arg;
@@ -151,6 +159,7 @@ int cfs_replica_make_shard(struct cfs_replica *r)
 		.state_limit = state_limit,
 		.delete_objects = delete_objects,
 		.proposed = proposed,
+		.evicted = evicted,
 		.making_room = making_room,
 		.tier_frees_flash = tier_frees_flash,
 		.tier_is_evicting = tier_is_evicting,

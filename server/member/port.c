@@ -19,8 +19,11 @@ struct waiting {
 
 static int shim_send(struct cfs_conn *shim, const struct cfs_send *send)
 {
+	struct cfs_port *port = cfs_container_of(shim, struct cfs_port, shim);
 	struct cfs_caller *caller = shim->user;
 
+	if (send->hdr.flags & CFS_MSG_REPLY && port->replied)
+		port->replied(port, &send->hdr);
 	if (send->hdr.flags & CFS_MSG_REPLY)
 		cfs_caller_answered(caller, &send->hdr);
 	return caller->conn && !caller->closing ? cfs_conn_send(caller->conn, send) : -EPIPE;

@@ -15,6 +15,8 @@ struct cfs_port {
 	struct cfs_net net;
 	struct cfs_conn shim; /* what the shard sends to */
 	struct cfs_list waiting;
+	/* Sees each reply of the shard. The owner may set it after cfs_port_init(). */
+	void (*replied)(struct cfs_port *port, const struct cfs_msg_hdr *reply);
 	uint64_t session;
 	bool in_shard;
 	bool follows_large_map;

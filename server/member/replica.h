@@ -61,6 +61,7 @@ struct cfs_replica_jobs {
 	/* as in struct cfs_shard_params */
 	void (*delete_objects)(struct cfs_replica *r, const struct cfs_dead *dead, unsigned count);
 	void (*proposed)(struct cfs_replica *r, uint16_t opcode, uint32_t status);
+	void (*evicted)(struct cfs_replica *r, uint64_t session, const char *name, const char *why);
 	bool (*making_room)(struct cfs_replica *r);
 	/* cfs_tier_is_stuck() */
 	bool (*tier_is_stuck)(struct cfs_replica *r);
