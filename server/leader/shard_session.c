@@ -310,6 +310,8 @@ static void fence(struct cfs_shard *s, struct shard_sess *sess, const char *why)
 		return; /* no memory: the next sweep tries again */
 	sess->fencing = true;
 	s->st.fenced++;
+	if (s->p.evicted)
+		s->p.evicted(s->p.arg, sess->id, sess->name, why);
 	cfs_warn("session %llu (%s): fenced: its lease ended %llu ms ago and it %s", (unsigned long long)sess->id,
 		 sess->name, (unsigned long long)((s->now_ns - sess->deadline_ns) / CFS_NSEC_PER_MSEC),
 		 why);
