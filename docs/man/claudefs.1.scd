@@ -57,6 +57,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* mirror pause|resync [--json] _VOLUME_++
 *claudefs* mirror promote|remove|resume [--force] [--json] _VOLUME_++
 *claudefs* status [--all | --json | --links] [--config _FILE_] [--tls _DIR_] [_HOST:PORT_ | _MOUNTPOINT_]++
+*claudefs* events [--since _TIME_] [--follow] [--json] [--config _FILE_] [--tls _DIR_] [_SERVER_]++
 *claudefs* health [--json] [--config _FILE_] [--tls _DIR_] [_HOST:PORT_]++
 *claudefs* member ls [--json] [--config _FILE_] [--tls _DIR_] [_HOST:PORT_]++
 *claudefs* member add [--tls _DIR_] _TARGET_@_HOST:PORT_ [_HOST:PORT_]++
@@ -334,6 +335,12 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	ones, or a mount's to its servers. *--links* lists up to 256 of them, each with the reason
 	why it does not use RDMA. A certificate that is confined to a directory cannot query a
 	server, only its own mount.
+
+*events*
+	Prints the cluster's elections, failures, evictions, health changes and commands, oldest
+	first. *--since* takes an age such as 30m or 7d, or a local time such as "2027-03-01 14:30".
+	*--follow* goes on printing new events, through another server if this one fails. *--json*
+	prints one object per line. See docs/reference/observability.md.
 
 *health*
 	Reports the health of the cluster that the server belongs to: down

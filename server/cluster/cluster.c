@@ -2,6 +2,7 @@
 /* cluster.c - creates and ends the parts of cluster.h. */
 #include "server/cluster/cluster.h"
 
+#include "server/cluster/events/events.h"
 #include "server/cluster/shards/coordinator.h"
 #include "server/cluster/nodes/fence.h"
 #include "server/cluster/nodes/rivals.h"
@@ -80,6 +81,7 @@ int cfs_cluster_open(struct cfs_cluster_node *n)
 void cfs_cluster_close(struct cfs_cluster_node *n)
 {
 	cfs_heartbeat_close(n->heartbeat);
+	cfs_events_close(n->events);
 	cfs_names_close(n->names);
 	cfs_rivals_close(n);
 	cfs_recovery_resign(n->recovery);
@@ -107,6 +109,7 @@ void cfs_cluster_free(struct cfs_cluster_node *n)
 	cfs_recovery_free(n->recovery);
 	cfs_peers_destroy(n->recovery_peers);
 	cfs_membership_free(n->membership);
+	cfs_events_free(n->events);
 	cfs_names_free(n->names);
 	cfs_heartbeat_free(n->heartbeat);
 }

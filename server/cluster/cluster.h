@@ -10,6 +10,7 @@
  *   members_i.h   the servers of the Raft group
  *   coordinator.h the added shards
  *   health.h      the health report
+ *   events.h      the event history
  *   names.h       the nodes' host names
  *   s3.h          connects the S3 tier
  */
@@ -17,6 +18,7 @@
 #define CFS_SERVER_CLUSTER_CLUSTER_H
 
 #include "rpc/codec.h"
+#include "server/cluster/event_log.h"
 #include "server/cluster/names.h"
 #include "server/cluster/nodes/contacts.h"
 #include "server/cluster/health/health.h"
@@ -50,6 +52,8 @@ struct cfs_cluster_node {
 	struct cfs_heartbeat *heartbeat;
 	const char *host_name; /* NULL: it announces none */
 	struct cfs_names *names;
+	struct cfs_events *events; /* these two are NULL unless it has a host name */
+	struct cfs_event_log *event_log;
 	struct cfs_contacts contacts;
 	struct cfs_lineage lineage;
 	struct cfs_recall *recall;

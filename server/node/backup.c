@@ -42,6 +42,7 @@ static void accept_recovery(const struct request *r, const struct cfs_msg *msg)
 	} else if (held) {
 		cfs_forward(&r->node->host, (uint32_t)held, r->caller, msg);
 	} else {
+		cfs_events_command(&r->node->cluster, r->caller, r->body, 0, "requested");
 		(void)cfs_shard_propose(root->shard, CFS_LOG_ACCEPT, "", 0);
 		reply(r, EAGAIN, "");
 	}
@@ -78,6 +79,7 @@ bool cfs_node_recover_request(struct cfs_node *n, struct cfs_caller *caller,
 	} else if (needs_leader && !cfs_raft_log_lease(n->root->raft)) {
 		reply(&r, EAGAIN, "");
 	} else if (action <= CFS_MEMBER_BACKUP_READ) {
+		cfs_events_command(&n->cluster, caller, req, 0, "requested");
 		cfs_backup_serve(&n->member.backup, n->root, caller, msg);
 	} else if (action == CFS_MEMBER_OUTSIDERS) {
 		list_outsiders(&r);

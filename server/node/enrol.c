@@ -59,6 +59,10 @@ static void redeemed(void *arg)
 		cfs_info("%s has redeemed a token for the %s certificate %s", e->peer,
 			 cfs_cert_role_name(e->who.role), e->who.name);
 	if (!e->err)
+		cfs_event(cfs_events_source(&e->node->cluster), CFS_EVENT_COMMAND,
+			  "%s has joined with the %s certificate %s", e->peer,
+			  cfs_cert_role_name(e->who.role), e->who.name);
+	if (!e->err)
 		answer(e->caller, &e->hdr, 0, e->reply);
 	else if (e->err == -EKEYREJECTED)
 		answer(e->caller, &e->hdr, EKEYREJECTED, e->why);

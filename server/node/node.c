@@ -151,6 +151,7 @@ void cfs_node_serve(struct cfs_node *n)
 	cfs_service_start(n->host.service);
 	cfs_heartbeat_start(n->cluster.heartbeat);
 	cfs_names_start(n->cluster.names);
+	cfs_events_start(n->cluster.events);
 	cfs_agent_start(n->agent);
 	n->host.p.started(n->host.p.arg, 0, NULL);
 }
@@ -180,6 +181,9 @@ static int open_service(struct cfs_node *n)
 	memcpy(n->host.cluster, cfs_service_cluster(n->host.service), sizeof(n->host.cluster));
 	cfs_contacts_load(&n->cluster.contacts, &n->host);
 	rc = cfs_host_make_peers(&n->host, false, &n->host.peers);
+	if (!rc && n->cluster.host_name)
+		rc = cfs_events_open(&n->cluster);
+	n->member.event_log = n->cluster.event_log;
 	if (!rc)
 		rc = cfs_cluster_s3_open(&n->cluster);
 	n->member.tier = n->cluster.tier;

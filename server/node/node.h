@@ -20,7 +20,7 @@ struct cfs_node;
  * cfs_node_create() - begin to start; started() follows, never inside. Return: 0 or -ENOMEM.
  */
 int cfs_node_create(const struct cfs_node_params *p, struct cfs_node **ret_node);
-/* Before its clock runs. Others then call it by this name, which is borrowed until destroy. */
+/* Before its clock runs. It then announces this name, which is borrowed until destroy, and takes part in the event history. */
 void cfs_node_set_host_name(struct cfs_node *n, const char *name);
 
 /* before a planned stop: a leader hands over, and the node says that it goes. True while that is under way; the caller bounds the wait */

@@ -13,7 +13,7 @@
 #define CFS_SERVER_NODE_NODE_I_H
 
 #include "base/list.h"
-#include "server/cluster/cluster.h"
+#include "server/cluster/events/events.h"
 #include "server/node/backup.h"
 #include "server/node/node.h"
 #include "server/node/overview.h"

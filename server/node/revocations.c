@@ -88,6 +88,7 @@ static void answer_admin(struct cfs_revocations *r, struct cfs_caller *caller,
 {
 	char why[CFS_CREDS_WHY_MAX + 64] = "";
 	int rc = adopt(r, msg, caller->conn->peer, why);
+	struct cfs_event event;
 
 	if (!rc && r->unsaved[0])
 		save(r);
@@ -95,6 +96,9 @@ static void answer_admin(struct cfs_revocations *r, struct cfs_caller *caller,
 		snprintf(why, sizeof(why), "in force until a restart only: %s", r->unsaved);
 		rc = -EIO;
 	}
+	event = cfs_event_of_command(CFS_EVENT_COMMAND, caller, (uint32_t)-rc, rc ? why : "");
+	snprintf(event.text, sizeof(event.text), "cert publish");
+	cfs_event_record((struct cfs_event_source){ r->node->event_log, r->host }, &event);
 	cfs_caller_reply(caller, &msg->hdr, (uint32_t)-rc, why, rc ? (uint32_t)strlen(why) : 0);
 }
 

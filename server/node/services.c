@@ -118,8 +118,18 @@ static void on_health(struct cfs_port *port, struct cfs_msg *msg)
 	cfs_health_on_report(node_of(port)->cluster.health, port->caller, msg);
 }
 
+static void on_events(struct cfs_port *port, struct cfs_msg *msg)
+{
+	if (is_admin(port))
+		cfs_events_serve(node_of(port)->cluster.events, port->caller, msg);
+	else
+		reply(port, msg, EPERM, "");
+}
+
 static void on_s3(struct cfs_port *port, struct cfs_msg *msg)
 {
+	if (is_admin(port))
+		cfs_events_s3_command(&node_of(port)->cluster, port->caller, msg);
 	cfs_cluster_s3_command(&node_of(port)->cluster, port->caller, msg, is_admin(port));
 }
 
@@ -143,10 +153,19 @@ static void serve_clients(struct cfs_port *port, const struct cfs_msg *msg,
 {
 	const uint32_t shard = cfs_shard_of(cfs_le64_to_cpu(req->member));
 
+	if (!req->value)
+		cfs_events_command(&node_of(port)->cluster, port->caller, req, 0, "requested");
 	if (shard)
 		cfs_forward(port->replica->host, shard, port->caller, msg);
 	else
 		cfs_replica_clients_request(port->replica, port->caller, &msg->hdr, req);
+}
+
+static void conclude(struct cfs_port *port, const struct cfs_msg *msg,
+		     const struct cfs_member_req *req, uint32_t status, const char *why)
+{
+	cfs_events_command(&node_of(port)->cluster, port->caller, req, status, why);
+	reply(port, msg, status, why);
 }
 
 static void on_admin(struct cfs_port *port, struct cfs_msg *msg)
@@ -173,13 +192,14 @@ static void on_admin(struct cfs_port *port, struct cfs_msg *msg)
 	else if (lists && leads)
 		cfs_host_reply_json(port->caller, &msg->hdr, list_json(&n->cluster, action));
 	else if (!lists && action != CFS_MEMBER_OK_TO_STOP && !is_admin(port))
-		reply(port, msg, EACCES, "that takes the certificate of an admin or a server");
+		conclude(port, msg, &req, EACCES,
+			 "that takes the certificate of an admin or a server");
 	else if (action == CFS_MEMBER_TARGET_RELOAD)
 		cfs_node_reload_request(n, port->caller, &msg->hdr);
 	else if ((action == CFS_MEMBER_CLIENT_LIST || action == CFS_MEMBER_CLIENT_EVICT) && leads)
 		serve_clients(port, msg, &req);
 	else if (!cfs_node_recover_request(n, port->caller, msg, &req))
-		reply(port, msg, cfs_members_change(&n->cluster, &req, why), why);
+		conclude(port, msg, &req, cfs_members_change(&n->cluster, &req, why), why);
 }
 
 #define PEER_TO_MEMBER (CFS_FROM_PEER | CFS_NEEDS_LOG)
@@ -188,6 +208,8 @@ const struct cfs_handler cfs_node_services[] = {
 	{ CFS_OP_OBJ_WRITE, CFS_OP_OBJ_LOCATE, CFS_FROM_WORKER | CFS_FROM_PEER, on_object },
 	CFS_HANDLER(CFS_OP_STATUS, CFS_FROM_WORKER | CFS_FROM_ADMIN | CFS_NOT_CONFINED, on_status),
 	CFS_HANDLER(CFS_OP_REVOCATIONS, CFS_FROM_ADMIN | CFS_FROM_PEER, on_revocations),
+	CFS_HANDLER(CFS_OP_EVENTS_LIST, CFS_FROM_ADMIN, on_events),
+	CFS_HANDLER(CFS_OP_EVENTS_ADD, PEER_TO_MEMBER, on_events),
 	CFS_HANDLER(CFS_OP_S3, CFS_FROM_ADMIN | CFS_NOT_CONFINED, on_s3),
 	CFS_HANDLER(CFS_OP_MEMBER, CFS_FROM_ADMIN | CFS_NOT_CONFINED, on_admin),
 	CFS_HANDLER(CFS_OP_MEMBER, PEER_TO_MEMBER | CFS_NOT_CONFINED, on_admin),

@@ -23,6 +23,7 @@ int cmd_sync(int argc, char **argv);
 int cmd_warmup(int argc, char **argv);
 int cmd_status(int argc, char **argv);
 int cmd_health(int argc, char **argv);
+int cmd_events(int argc, char **argv);
 int cmd_doctor(int argc, char **argv);
 int cmd_fsck(int argc, char **argv);
 int cmd_tier(int argc, char **argv);

@@ -51,6 +51,7 @@ static const struct verb {
 	{ .help = "Monitoring" },
 	{ "status", cmd_status, "show the state of a server or of a mount" },
 	{ "health", cmd_health, "check a cluster: servers, replicas, damaged files, recovery" },
+	{ "events", cmd_events, "show a cluster's elections, failures, evictions and commands" },
 	{ "top", cmd_top, "show the live activity of a mount or a server" },
 	{ "trace", cmd_trace, "print the requests of a mount, a file or a process as they happen" },
 	{ "bench", cmd_bench, "check a deployment: measure a directory for one minute" },

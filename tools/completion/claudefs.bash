@@ -46,7 +46,7 @@ _claudefs()
 
 	COMPREPLY=()
 	if [ "$COMP_CWORD" -eq 1 ]; then
-		_claudefs_words "$cur" 'cluster format device mount umount sync warmup layout volume du quota snapshot clone rm trash mirror status health member node target shard client cert s3 nfs fastpath upgrade top trace doctor bench meta fsck --help --version'
+		_claudefs_words "$cur" 'cluster format device mount umount sync warmup layout volume du quota snapshot clone rm trash mirror status health events member node target shard client cert s3 nfs fastpath upgrade top trace doctor bench meta fsck --help --version'
 		return
 	fi
 	if [ "$verb" = mount ] && _claudefs_after_o; then _claudefs_mount_options "$cur"; return; fi
@@ -105,6 +105,7 @@ _claudefs()
 	mount:-*) _claudefs_words "$cur" '-o -f -s --help' ;;
 	status:-*) _claudefs_words "$cur" '--all --json --links --tls --config --help' ;;
 	health:-*) _claudefs_words "$cur" '--json --tls --config --help' ;;
+	events:-*) _claudefs_words "$cur" '--since --follow --json --tls --config --help' ;;
 	shard:-*) _claudefs_words "$cur" '--json --members --nodes --cancel --force --tls --config --help' ;;
 	node:-*) _claudefs_words "$cur" '--json --force --for --tls --config --help' ;;
 	target:-*) _claudefs_words "$cur" '--json --force --size --abandon --tls --config --help' ;;

@@ -107,7 +107,7 @@ static void follow_entry(struct cfs_shard_agent *a, const struct disks *disks, u
 	    cfs_inventory_has_unknown(&a->inventory, index, shard))
 		return;
 	slot->member = *own;
-	slot->err = cfs_runner_start(host, own->id, index, &slot->runner);
+	slot->err = cfs_runner_start(host, a->node->event_log, own->id, index, &slot->runner);
 }
 
 /* Meanwhile a former member or the eraser would delete the seed's checkpoint. */

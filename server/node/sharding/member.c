@@ -55,6 +55,12 @@ static void proposed(struct cfs_replica *r, uint16_t opcode, uint32_t status)
 		cfs_compact_proposed(m->compact, opcode, status);
 }
 
+static void evicted(struct cfs_replica *r, uint64_t session, const char *name, const char *why)
+{
+	cfs_event(cfs_member_events(cfs_member_of(r)), CFS_EVENT_EVICTION,
+		  "client %" PRIu64 " (%.200s) %s", session, name, why);
+}
+
 static bool making_room(struct cfs_replica *r)
 {
 	const struct cfs_member *m = cfs_member_of(r);
@@ -74,6 +80,7 @@ static const struct cfs_replica_jobs jobs = {
 	.replacing = replacing,
 	.delete_objects = delete_objects,
 	.proposed = proposed,
+	.evicted = evicted,
 	.making_room = making_room,
 	.tier_is_stuck = tier_is_stuck,
 };
@@ -125,6 +132,8 @@ void cfs_member_lead(struct cfs_member *m)
 	const struct cfs_replica *r = &m->replica;
 
 	cfs_info("leading shard %" PRIu32 " in term %" PRIu64, r->id, r->raft_term);
+	cfs_event(cfs_member_events(m), CFS_EVENT_ELECTION,
+		  "leads shard %" PRIu32 " in term %" PRIu64, r->id, r->raft_term);
 	cfs_shard_become_leader(r->shard, r->raft_term);
 	cfs_member_start_jobs(m);
 }

@@ -13,6 +13,7 @@
 #ifndef CFS_SERVER_SHARDING_MEMBER_H
 #define CFS_SERVER_SHARDING_MEMBER_H
 
+#include "server/cluster/event_log.h"
 #include "server/member/backup.h"
 #include "server/member/notes.h"
 #include "server/recovery/compact.h"
@@ -47,6 +48,7 @@ struct cfs_member {
 	struct cfs_backup backup;
 	struct cfs_shard_health *health; /* NULL until it is first asked */
 	struct cfs_s3_tier *tier; /* or NULL; the owner creates it, and the member frees it */
+	struct cfs_event_log *event_log; /* the node's, or NULL; the owner sets it */
 	bool compacting, tiering;
 	struct cfs_list conns; /* of struct cfs_member_conn */
 	_Atomic unsigned n_conns; /* any thread may read it */
@@ -77,6 +79,11 @@ void cfs_member_free(struct cfs_member *m);
 static inline struct cfs_member *cfs_member_of(struct cfs_replica *replica)
 {
 	return cfs_container_of(replica, struct cfs_member, replica);
+}
+
+static inline struct cfs_event_source cfs_member_events(const struct cfs_member *m)
+{
+	return (struct cfs_event_source){ m->event_log, m->replica.host };
 }
 
 #endif

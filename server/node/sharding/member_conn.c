@@ -3,6 +3,7 @@
 #include "server/node/sharding/member_conn.h"
 
 #include "server/meta/ops.h"
+#include "server/node/sharding/volume_events.h"
 
 #include <errno.h>
 
@@ -22,6 +23,7 @@ void cfs_member_conn_open(struct cfs_member_conn *c, struct cfs_member *m, struc
 void cfs_member_conn_ended(struct cfs_member_conn *c, int err)
 {
 	cfs_port_ended(&c->port, err);
+	cfs_volume_events_end(c);
 	cfs_list_del(&c->link);
 	cfs_member_of(c->port.replica)->n_conns--;
 	cfs_caller_put(&c->caller);
@@ -74,6 +76,7 @@ static void to_shard(struct cfs_port *port, struct cfs_msg *msg)
 {
 	const enum cfs_pool_id pool = cfs_port_layout(port, msg);
 
+	cfs_volume_events_request(cfs_container_of(port, struct cfs_member_conn, port), msg);
 	if (pool != CFS_POOLS &&
 	    cfs_member_of(port->replica)->hooks->awaits_pool(port->replica->arg, pool))
 		cfs_caller_reply(port->caller, &msg->hdr, CFS_E_GRACE, NULL, 0);

@@ -21,6 +21,7 @@ struct cfs_member_conn {
 	struct cfs_list link;
 	struct cfs_caller caller;
 	struct cfs_port port;
+	struct cfs_volume_command *commands; /* volume_events.h */
 	bool greeted;
 	enum cfs_role role; /* once it is greeted */
 };

@@ -15,8 +15,8 @@ struct cfs_runner;
 char *cfs_member_dir(const char *state_dir, uint64_t member);
 
 /* Starts by the node's current view. @target_index: as for cfs_service_status(). 0 or -errno. */
-int cfs_runner_start(struct cfs_host *node, uint64_t member, unsigned target_index,
-		     struct cfs_runner **ret);
+int cfs_runner_start(struct cfs_host *node, struct cfs_event_log *event_log, uint64_t member,
+		     unsigned target_index, struct cfs_runner **ret);
 void cfs_runner_set_view(struct cfs_runner *r, struct cfs_shard_view *view);
 struct cfs_member_report cfs_runner_report(struct cfs_runner *r);
 void cfs_runner_notes(struct cfs_runner *r, struct cfs_notes *notes);

@@ -59,8 +59,8 @@ static bool init_host(struct cfs_host *host, const struct cfs_host *node, uint64
 	return host->state_dir && host->reactor && host->directory && host->scratch;
 }
 
-int cfs_runner_start(struct cfs_host *node, uint64_t member, unsigned target_index,
-		     struct cfs_runner **ret)
+int cfs_runner_start(struct cfs_host *node, struct cfs_event_log *event_log, uint64_t member,
+		     unsigned target_index, struct cfs_runner **ret)
 {
 	struct cfs_reactor_seams seams = { node->p.clock, node->p.net };
 	const int rc = node->p.shard_thread ?
@@ -89,6 +89,7 @@ int cfs_runner_start(struct cfs_host *node, uint64_t member, unsigned target_ind
 							  target.dev,
 							  r->lent.store,
 							  { seams.clock, r->lent.home } } };
+	r->member.event_log = event_log;
 	r->main_clock = node->p.clock;
 	r->report.member = member;
 	r->timer.fn = cfs_runner_tick;
