@@ -1,8 +1,10 @@
 """Drives the status page in headless Chromium for status_page.sh, and prints TAP."""
+import json
 import os
 import signal
 import sys
 from pathlib import Path
+from urllib.request import urlopen
 
 from selenium import webdriver
 from selenium.common.exceptions import TimeoutException
@@ -40,6 +42,27 @@ def writing_shows():
     return "MiB/s" in texts("#throughput .scale")[0]
 
 
+def large_cluster() -> dict[str, object]:
+    """The server's own document, with the tables and the health of 200 servers."""
+    with urlopen(f"{follower}/status.json") as reply:
+        status: dict[str, object] = json.load(reply)
+    space = {"placement": "in", "total_bytes": 61 << 40, "free_bytes": 12 << 40}
+    nodes = [{"id": 24 * i, "name": f"store{i + 1}", "address": f"10.0.0.{i + 1}:9510", "role": "storage",
+              "up": i != 149, **space} for i in reversed(range(200))]
+    targets = [{"id": i, "node": i - i % 24, "up": i // 24 != 149, "device": f"/dev/nvme{i % 24}n1", **space}
+               for i in range(4800)]
+    members = [{"name": name, "address": f"{name}:9510", "state": state}
+               for name, state in (("store1", "leader"), ("store2", "follower"), ("store150", "down"))]
+    status["cluster"] = {"nodes": nodes, "targets": targets, "shards": [
+        {"id": i, "up": True, "leader": "store1:9510", "members": members} for i in range(2)]}
+    status["health"] = {
+        "state": "degraded", "problems": ["server store150 is down"], "warnings": ["the cluster is nearly full"],
+        "mirrors": {"count": 1, "ends": [{"path": "/copy", "role": "replica", "rounds": 0}]},
+        "latency": {"drives": [{"node": 168, "target": 170, "latency_us": 31_000_000, "state": "hung"}],
+                    "links": [{"node": 0, "peer": 48, "small_us": 900, "large_us": 260_000, "state": "slow"}]}}
+    return status
+
+
 with webdriver.Chrome(service=Service("/usr/bin/chromedriver"), options=options) as browser:
     browser.get(f"{follower}/status")
     check("health", lambda: texts("#health") == ["healthy"])
@@ -69,6 +92,25 @@ with webdriver.Chrome(service=Service("/usr/bin/chromedriver"), options=options)
     shown = browser.execute_script(
         "showFiles({health: arguments[0]}); return document.getElementById('damage').innerText", damage)
     check("damaged files are named, as text", lambda: "/<img src=x>" in shown and "1 more" in shown)
+    browser.execute_script("const status = arguments[0]; "
+                           "window.fetch = async () => new Response(JSON.stringify(status))", large_cluster())
+    check("200 nodes are counted", lambda: texts("#node-tally") == ["199 up, 1 down"])
+    check("the one that is down comes first, and then natural order", lambda: texts("#nodes td:first-child") ==
+          ["store150", *(f"store{i}" for i in range(1, 12))])
+    check("4,800 targets fit a few screens", lambda: browser.execute_script("return document.body.scrollHeight") < 3000)
+    check("faults and warnings are apart", lambda: (texts("#problems li"), texts("#warnings li")) ==
+          (["server store150 is down"], ["the cluster is nearly full"]))
+    check("only the member that is down reads as down", lambda: texts("#shards td")[4:6] ==
+          ["store1, store2", "store150: down"])
+    check("a replica without a round is not ok", lambda: texts("#mirrors .warning td")[2:3] == ["no complete copy yet"])
+    check("a hung drive is named", lambda: texts("#drives .faulty td") == ["store8", "170", "31 s", "hung"])
+    check("so is a slow link", lambda: texts("#links .warning td")[:2] == ["store1", "store3"])
+    browser.set_window_size(1200, 2500)
+    browser.save_screenshot("large.png")
+    browser.find_element("css selector", "#nodes + button").click()
+    check("a table can be expanded", lambda: len(texts("#nodes td:first-child")) == 200)
+    browser.refresh()
+    check("the page loads again", lambda: len(texts("#nodes td:first-child")) == 3)
     browser.set_network_conditions(offline=True, latency=0, throughput=0)
     check("stale values are marked", lambda: texts("#health") == ["no answer"])
 print(f"1..{checks}")

@@ -6,6 +6,7 @@ const PERIOD_MS = 2000;
 const TIMEOUT_MS = 5000;
 const SAMPLES = 150; // the width of a plot's viewBox
 const NEARLY_FULL = 0.9;
+const ROWS = 12; // of a table, until it is expanded
 
 const byId = (id) => document.getElementById(id);
 const setText = (id, text) => { byId(id).textContent = text; };
@@ -22,59 +23,127 @@ function element(tag, text) {
   return Object.assign(document.createElement(tag), { textContent: text });
 }
 
-// A column is [title, key, optional function that formats the value].
-function showTable(id, columns, rows, isFaulty) {
-  const line = (tag, cells, faulty) => {
-    const tr = Object.assign(document.createElement("tr"), { className: faulty ? "faulty" : "" });
+const natural = new Intl.Collator("en", { numeric: true }).compare;
+const faultIf = (condition) => (condition ? "faulty" : "");
+const warnIf = (condition) => (condition ? "warning" : "");
+const rank = (severity) => ["faulty", "warning", ""].indexOf(severity);
+const tables = new Map(); // by id: the arguments of its last showTable()
+const expanded = new Set();
+
+function showMore(id, total) {
+  const table = byId(id);
+
+  if (table.nextElementSibling?.tagName !== "BUTTON") {
+    table.after(Object.assign(element("button", ""), {
+      onclick() {
+        if (!expanded.delete(id)) expanded.add(id);
+        showTable(id, ...tables.get(id));
+      },
+    }));
+  }
+  Object.assign(table.nextElementSibling, {
+    hidden: total <= ROWS, textContent: expanded.has(id) ? "Show fewer" : `Show all ${count(total)}`,
+  });
+}
+
+// A column is [title, key, optional function that formats the value]. severityOf() gives a row's class.
+// A long table starts with its faults and warnings, and shows the rest on request.
+function showTable(id, columns, rows, severityOf) {
+  const line = (tag, cells, className = "") => {
+    const tr = Object.assign(document.createElement("tr"), { className });
     tr.append(...cells.map((text) => element(tag, text)));
     return tr;
   };
   const cells = (row) => columns.map(([, key, format = String]) =>
     ((row[key] ?? "") === "" ? "-" : format(row[key])));
+  const shown = rows.length <= ROWS ? rows : [...rows]
+    .sort((a, b) => rank(severityOf(a)) - rank(severityOf(b))).slice(0, expanded.has(id) ? rows.length : ROWS);
+
+  tables.set(id, [columns, rows, severityOf]);
   byId(id).replaceChildren(line("th", columns.map(([title]) => title)),
-    ...rows.map((row) => line("td", cells(row), isFaulty(row))));
+    ...shown.map((row) => line("td", cells(row), severityOf(row))));
+  showMore(id, rows.length);
 }
 
-function showLists({ cluster, targets }) {
+function nodeNamer({ cluster }) {
+  const names = new Map((cluster?.nodes ?? []).map((node) => [node.id, node.name ?? node.address]));
+  return (id) => names.get(id) ?? `node ${id}`;
+}
+
+function showLists(status) {
+  const { cluster, node } = status;
+  const nameOf = nodeNamer(status);
   const state = ["State", "up", (up) => (up ? "up" : "down")];
   const usage = [["Placement", "placement"], ["Size", "total_bytes", bytes], ["Free", "free_bytes", bytes]];
   const leftOut = cluster?.clients?.sessions_left_out;
+  const byName = (a, b) => natural(a.name, b.name) || a.id - b.id;
+  const nodes = (cluster?.nodes ?? []).map((row) => ({ ...row, name: nameOf(row.id) })).sort(byName);
+  const targets = cluster?.targets?.map((row) => ({ ...row, name: nameOf(row.node) })).sort(byName) ??
+    status.targets.map((row) => ({ ...row, name: row.path && (node.name ?? node.address), device: row.path,
+      up: row.state === "up" }));
+  const severity = (row) => faultIf(!row.up) || warnIf(row.maintenance_until || (row.placement ?? "in") !== "in");
+  const tally = (rows) => {
+    const down = rows.filter((row) => !row.up).length;
+    return rows.length ? `${count(rows.length - down)} up, ${count(down)} down` : "";
+  };
 
-  const isDown = (row) => !row.up;
-
-  showTable("nodes", [["ID", "id"], ["Address", "address"], ["Role", "role"], ["Rack", "rack"], state, ...usage,
-    ["Version", "version"]], cluster?.nodes ?? [], isDown);
-  showTable("targets", [["ID", "id"], ["Node", "node"], state, ...usage, ["Device", "device"]],
-    cluster?.targets ?? targets.map((target) => ({ ...target, device: target.path, up: target.state === "up" })),
-    isDown);
+  setText("node-tally", tally(nodes));
+  showTable("nodes", [["Name", "name"], ["ID", "id"], ["Role", "role"], ["Rack", "rack"], state, ...usage,
+    ["Version", "version"], ["Address", "address"]], nodes, severity);
+  setText("target-tally", tally(targets));
+  showTable("targets", [["Node", "name"], ["ID", "id"], state, ...usage, ["Device", "device"]], targets, severity);
   showTable("clients", [["ID", "id"], ["Name", "name"], ["Address", "address"], ["State", "state"],
     ["Leases", "leases", count], ["Version", "version"]], cluster?.clients?.sessions ?? [],
-  (client) => client.state !== "live");
+  (client) => warnIf(client.state !== "live"));
   setText("more-clients", leftOut ? `${count(leftOut)} more: see claudefs client ls.` : "");
 }
 
+function showLatency(status) {
+  const { drives = [], links = [] } = status.health?.latency ?? {};
+  const nameOf = nodeNamer(status);
+  const micros = (us) => (us ? duration(us / 1000) : "-");
+  const state = ["State", "state", (text) => (text === "no_large" ? "drops large messages" : text)];
+  const severity = (row) => faultIf(!["ok", "slow"].includes(row.state)) || warnIf(row.state === "slow");
+
+  byId("slowest-drives").hidden = !drives.length;
+  showTable("drives", [["Node", "node", nameOf], ["Target", "target"], ["Latency", "latency_us", micros], state],
+    drives, severity);
+  byId("slowest-links").hidden = !links.length;
+  showTable("links", [["From", "node", nameOf], ["To", "peer", nameOf], ["Small", "small_us", micros],
+    ["Large", "large_us", micros], state], links, severity);
+}
+
 function showShards({ cluster }) {
-  const shards = cluster?.shards ?? [];
   const isCurrent = (member) => ["leader", "follower"].includes(member.state);
-  const label = (member) => `${member.node ?? "?"}${isCurrent(member) ? "" : ` (${member.state})`}`;
+  const nameOf = (member) => member.name || member.address || "a removed node";
+  const list = (labels) => labels.sort(natural).join(", ");
+  const shards = (cluster?.shards ?? []).map(({ members = [], ...shard }) => ({
+    ...shard,
+    leader: members.find((member) => member.address === shard.leader)?.name ?? shard.leader,
+    current: list(members.filter(isCurrent).map(nameOf)),
+    others: list(members.filter((member) => !isCurrent(member)).map((member) => `${nameOf(member)}: ${member.state}`)),
+    broken: members.some((member) => ["down", "failed"].includes(member.state)),
+  }));
 
   byId("sharded").hidden = shards.length < 2;
   showTable("shards", [["ID", "id"], ["State", "up", (up) => (up ? "up" : "down")], ["Placement", "placement"],
-    ["Leader", "leader"], ["Nodes", "members", (members) => members.map(label).join(", ")],
+    ["Leader", "leader"], ["Members in sync", "current"], ["Other members", "others"],
     ["Volumes", "volumes", count], ["Inodes", "inodes", count], ["Sessions", "sessions", count],
-    ["Metadata", "state_bytes", bytes]], shards, (shard) => !shard.up || !shard.members.every(isCurrent));
+    ["Metadata", "state_bytes", bytes]], shards, (shard) => faultIf(!shard.up || shard.broken) || warnIf(shard.others));
 }
 
 function showMirrors({ health }) {
   const ends = health?.mirrors?.ends ?? [];
   const leftOut = (health?.mirrors?.count ?? 0) - ends.length;
   const seconds = (s) => `${count(s)} s`;
-  const state = (end) => ["paused", "failing", "lagging"].filter((key) => end[key]).join(", ") || "ok";
+  const state = (end) => [...["paused", "failing", "lagging"].filter((key) => end[key]),
+    ...(end.rounds ? [] : ["no complete copy yet"])].join(", ") || "ok";
 
   byId("mirrored").hidden = !ends.length;
   showTable("mirrors", [["Volume", "path"], ["Role", "role"], ["State", "state"], ["Lag", "lag_seconds", seconds],
     ["Interval", "interval_seconds", seconds], ["Agent", "agent", (agent) => (agent ? "yes" : "none")],
-    ["Last error", "error"]], ends.map((end) => ({ ...end, state: state(end) })), (end) => end.failing || end.lagging);
+    ["Last error", "error"]], ends.map((end) => ({ ...end, state: state(end) })),
+  (end) => faultIf(end.failing) || warnIf(end.state !== "ok"));
   setText("more-mirrors", leftOut ? `${count(leftOut)} more: see claudefs mirror ls.` : "");
 }
 
@@ -83,7 +152,7 @@ function showFiles({ health }) {
   const leftOut = (health?.damaged_files ?? 0) - files.length;
 
   byId("damage").hidden = !files.length;
-  showTable("files", [["Inode", "inode"], ["State", "state"], ["Path", "path"]], files, () => true);
+  showTable("files", [["Inode", "inode"], ["State", "state"], ["Path", "path"]], files, () => "faulty");
   setText("more-files", leftOut > 0 ? `${count(leftOut)} more are not listed.` : "");
 }
 
@@ -101,7 +170,7 @@ function showVolumes({ health }) {
   byId("limits").hidden = !quotas.length;
   showTable("quotas", [["Kind", "kind"], ["ID", "owner"], ["Full", "full", (n) => `${count(100 * n)}%`],
     ["Data", "used_bytes", bytes], ["Limit", "limit_bytes", bytes], ["Inodes", "used_inodes", count],
-    ["Limit", "limit_inodes", count], ["Path", "path"]], quotas, (q) => q.full >= NEARLY_FULL);
+    ["Limit", "limit_inodes", count], ["Path", "path"]], quotas, (q) => warnIf(q.full >= NEARLY_FULL));
   setText("more-quotas", leftOut > 0 ? `${count(leftOut)} more: see claudefs quota ls.` : "");
 }
 
@@ -115,11 +184,16 @@ function showNotice(text) {
 
 function showHealth({ node, raft, health, cluster }) {
   const leader = raft?.leader_address || node.leader_address;
-  const lines = [...health?.problems ?? [], ...health?.warnings ?? []];
 
-  setText("server", `${node.address}, ${raft?.role ?? node.role}, cluster ${node.cluster}`);
+  setText("server", `${node.name ?? node.address}, ${raft?.role ?? node.role}, cluster ${node.cluster}`);
   showState(health?.state ?? node.state);
-  byId("problems").replaceChildren(...lines.map((text) => element("li", text)));
+  for (const id of ["problems", "warnings"]) {
+    const lines = health?.[id] ?? [];
+
+    byId(id).replaceChildren(...lines.map((text) => element("li", text)));
+    byId(id).parentElement.hidden = !lines.length;
+    setText(`${id}-tally`, count(lines.length));
+  }
   showNotice(cluster ? "" : `Waiting for the tables of ${leader ? `the leader, ${leader}` : "a leader"}.`);
 }
 
@@ -213,7 +287,7 @@ async function refresh() {
     if (!reply.ok) throw new Error(`HTTP ${reply.status}`);
     const status = await reply.json();
     for (const show of [showHealth, showSummary, showFiles, showVolumes, showMirrors, showShards,
-      showLists, showPlots]) {
+      showLatency, showLists, showPlots]) {
       show(status);
     }
   } catch (error) {
