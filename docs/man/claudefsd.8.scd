@@ -74,6 +74,10 @@ about twice the size of the metadata.
 	in a cluster, has waited 2 s for the other servers. If startup fails before that, it prints
 	a one-line error and exits 1. The systemd unit becomes ready at the same point.
 
+*--print*
+	The same as *--check-config*, and print the effective value of every key as a configuration
+	file. It contains no secret. A key that has no value, or an automatic one, is a comment.
+
 *--check-config*
 	Validate the configuration and exit. Targets that do not belong together are an error. A
 	target that cannot be opened, or a set of which none is formatted, gives a warning, so that
@@ -95,7 +99,8 @@ SIGTERM, SIGINT
 
 SIGHUP
 	Reopen the log file, reload *background_rate*, *drive_rate* and the TLS credentials, and
-	close connections that those no longer allow.
+	close connections that those no longer allow. Log a warning for each other key that has
+	changed since the start, and so is not applied.
 
 SIGKILL
 	No acknowledged operation is lost.

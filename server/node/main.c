@@ -20,7 +20,7 @@
 #include "s3/client.h"
 #include "server/node/config_probe.h"
 #include "sched/sched.h"
-#include "server/config/config.h"
+#include "server/config/config_list.h"
 #include "server/node/disks.h"
 #include "server/node/node.h"
 #include "server/meta/db/numa.h"
@@ -424,7 +424,7 @@ static void on_hangup(struct server *s)
 	want_reopen = 0;
 	reopen_log(s);
 	reload_creds(s);
-	cfs_reload_rates(&s->reload, s->node);
+	cfs_reload_config(&s->reload, s->node);
 }
 
 static int serve(struct server *s)
@@ -576,7 +576,6 @@ static int check(struct server *s)
 		if (s->why[0])
 			fprintf(stderr, "claudefsd: warning: %s\n", s->why);
 	}
-	puts("the configuration is right");
 	return 0;
 }
 
@@ -602,6 +601,10 @@ int main(int argc, char **argv)
 	s.config.link.creds = s.creds;
 	if (o.check) {
 		rc = check(&s);
+		if (!rc && o.print)
+			cfs_config_print(&s.config, stdout);
+		else if (!rc)
+			puts("the configuration is right");
 		goto out;
 	}
 	rc = cfs_reload_init(&s.reload, &s.config);

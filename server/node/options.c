@@ -29,12 +29,13 @@ static void usage(FILE *f)
 	      "      --foreground        stay in the foreground (default)\n"
 	      "      --daemon            go to the background; return when serving, or with the error\n"
 	      "      --check-config      say whether the configuration is right, and exit\n"
+	      "      --print             with that, print the effective value of every key\n"
 	      "  -h, --help              this text\n"
 	      "  -V, --version           the version\n\n"
 	      "Make a target with 'claudefs format'. Exits 0 after SIGTERM, 1 on an error, 2 on wrong use.\n", f);
 }
 
-enum { OPT_KEY = 256, OPT_CHECK = 512, OPT_DAEMON, OPT_FOREGROUND };
+enum { OPT_KEY = 256, OPT_CHECK = 512, OPT_PRINT, OPT_DAEMON, OPT_FOREGROUND };
 
 static const struct option long_options[] = {
 	{ "config", required_argument, NULL, 'c' },
@@ -49,6 +50,7 @@ static const struct option long_options[] = {
 	{ "sched", required_argument, NULL, OPT_KEY + 8 },
 	{ "tls", required_argument, NULL, OPT_KEY + 9 },
 	{ "check-config", no_argument, NULL, OPT_CHECK },
+	{ "print", no_argument, NULL, OPT_PRINT },
 	{ "daemon", no_argument, NULL, OPT_DAEMON },
 	{ "foreground", no_argument, NULL, OPT_FOREGROUND },
 	{ "help", no_argument, NULL, 'h' },
@@ -75,6 +77,7 @@ static int read_all(struct cfs_process *p, int argc, char **argv, struct cfs_con
 		switch (c) {
 		case 'c': file = optarg; break;
 		case OPT_CHECK: o->check = true; break;
+		case OPT_PRINT: o->check = o->print = true; break;
 		case OPT_DAEMON: o->daemon = true; break;
 		case OPT_FOREGROUND: o->daemon = false; break;
 		case 'h': usage(stdout); return 0;

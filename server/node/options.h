@@ -12,7 +12,7 @@
 #include "server/node/process.h"
 
 struct cfs_options {
-	bool check, daemon;
+	bool check, print, daemon;
 };
 
 /*

@@ -3,6 +3,7 @@
 #include "server/node/reload.h"
 
 #include "base/escape.h"
+#include "server/config/config_list.h"
 #include "server/node/node_i.h"
 #include "server/node/online_disks.h"
 
@@ -32,11 +33,28 @@ static int make_absolute(const struct cfs_reload *r, char **path)
 	return 0;
 }
 
+/* Without the options, which the next reading of the file will lack too. */
+static json_t *list_file(const char *path)
+{
+	char why[WHY_BYTES];
+	struct cfs_config file;
+	json_t *list = !cfs_config_init(&file) && !cfs_config_read(&file, path, why, sizeof(why)) ?
+			       cfs_config_list(&file) :
+			       NULL;
+
+	cfs_config_free(&file);
+	return list;
+}
+
 int cfs_reload_init(struct cfs_reload *r, struct cfs_config *config)
 {
+	struct stat st;
+
 	*r = (struct cfs_reload){ .config = config };
 	if (!config->file)
 		return 0;
+	if (!stat(config->file, &st) && S_ISREG(st.st_mode)) /* a pipe can be read only once */
+		r->started = list_file(config->file);
 	r->cwd = getcwd(NULL, 0);
 	r->file = strdup(config->file);
 	return r->file ? make_absolute(r, &r->file) : -ENOMEM;
@@ -47,6 +65,7 @@ void cfs_reload_free(struct cfs_reload *r)
 	while (r->n_old_paths)
 		free(r->old_paths[--r->n_old_paths]);
 	free((void *)r->old_paths);
+	json_decref(r->started);
 	free(r->file);
 	free(r->cwd);
 }
@@ -298,21 +317,97 @@ json_t *cfs_reload_targets(struct cfs_reload *r, char *why, size_t len)
 	return reply;
 }
 
-void cfs_reload_rates(struct cfs_reload *r, struct cfs_node *node)
+/* ---- the other keys ---- */
+
+static void report_unapplied(struct cfs_node *node, const char *section, const char *key,
+			     const char *remedy)
+{
+	cfs_warn("reload: [%s] %s has changed, and is not applied: %s", section, key, remedy);
+	if (node)
+		cfs_event(cfs_events_source(&node->cluster), CFS_EVENT_COMMAND,
+			  "reload: [%s] %s is not applied: %s", section, key, remedy);
+}
+
+/* With @only_lost, those that @other lacks altogether. */
+static void report_keys(struct cfs_node *node, json_t *list, const json_t *other, bool only_lost)
+{
+	const char *name, *key;
+	json_t *section, *value;
+
+	json_object_foreach(list, name, section)
+	{
+		json_object_foreach(section, key, value)
+		{
+			const json_t *was = json_object_get(json_object_get(other, name), key);
+			const bool founding = !strcmp(key, "members") || !strcmp(key, "copies");
+
+			if (!strncmp(name, "target.", strlen("target.")) ||
+			    !strcmp(key, "background_rate") || !strcmp(key, "drive_rate"))
+				continue;
+			if (was ? !only_lost && !json_equal(value, was) : !json_is_null(value))
+				report_unapplied(
+					node, name, key,
+					founding ? "use claudefs node, or claudefs member copies" :
+						   "restart the server");
+		}
+	}
+}
+
+/* `claudefs target` changes these while the server runs, so the comparison is with those in use. */
+static void report_targets(const struct cfs_reload *r, struct cfs_node *node,
+			   struct cfs_config *file)
+{
+	const struct cfs_config *c = r->config;
+
+	for (unsigned i = 0; i < CFS_NODE_TARGETS_MAX; i++) {
+		unsigned k = 0;
+		char name[24];
+
+		if (!file->targets[i] || make_absolute(r, &file->targets[i]))
+			continue;
+		while (k < CFS_NODE_TARGETS_MAX &&
+		       (!c->targets[k] || strcmp(c->targets[k], file->targets[i]) != 0))
+			k++;
+		snprintf(name, sizeof(name), "target.%u", i);
+		if (k == CFS_NODE_TARGETS_MAX)
+			report_unapplied(node, name, "path",
+					 "use claudefs target add, or restart the server");
+		else if (c->poll[k] != file->poll[i])
+			report_unapplied(node, name, "poll", "restart the server");
+	}
+	for (unsigned k = 0; k < CFS_NODE_TARGETS_MAX; k++)
+		if (c->targets[k] && !lists(file, c->targets[k]))
+			cfs_warn(
+				"reload: the path %s is no longer listed, and stays in use: see claudefs target remove",
+				c->targets[k]);
+}
+
+void cfs_reload_config(struct cfs_reload *r, struct cfs_node *node)
 {
 	char why[PATH_MAX + WHY_BYTES] = "out of memory";
 	struct cfs_config file, *c = r->config;
+	json_auto_t *list = NULL;
 
 	if (!r->file)
 		return;
 	if (cfs_config_init(&file) || cfs_config_read(&file, r->file, why, sizeof(why))) {
 		cfs_err("the rates are not reloaded: %s", why);
-	} else if (file.background_rate != c->background_rate || file.drive_rate != c->drive_rate) {
+		cfs_config_free(&file);
+		return;
+	}
+	if (file.background_rate != c->background_rate || file.drive_rate != c->drive_rate) {
 		c->background_rate = file.background_rate;
 		c->drive_rate = file.drive_rate;
 		if (node)
 			cfs_tasks_set_rates(&node->tasks, c->background_rate, c->drive_rate);
 		cfs_info("background_rate and drive_rate have been reloaded");
 	}
+	list = cfs_config_list(&file);
+	if (r->started) {
+		report_keys(node, list, r->started, false);
+		report_keys(node, r->started, list, true);
+	}
+	if (!c->targets_set)
+		report_targets(r, node, &file);
 	cfs_config_free(&file);
 }

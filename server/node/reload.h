@@ -15,6 +15,7 @@ struct cfs_reload {
 	/* cfs_reload_init() */
 	struct cfs_config *config; /* its targets stay those below, for the next start of the node */
 	char *file, *cwd; /* NULL: there is no file */
+	struct json_t *started; /* cfs_config_list() of the file at the start */
 	char **old_paths; /* that the node may still refer to */
 	size_t n_old_paths;
 	/* The caller sets these at each start of the node. */
@@ -36,7 +37,7 @@ void cfs_reload_free(struct cfs_reload *r);
  * Returns the reply to CFS_MEMBER_TARGET_RELOAD, or NULL with one line in @why.
  */
 struct json_t *cfs_reload_targets(struct cfs_reload *r, char *why, size_t len);
-/* Takes over the budgets of background work from the file. @node may be NULL. */
-void cfs_reload_rates(struct cfs_reload *r, struct cfs_node *node);
+/* Applies the file's budgets of background work, and logs each other change. @node may be NULL. */
+void cfs_reload_config(struct cfs_reload *r, struct cfs_node *node);
 
 #endif

@@ -167,7 +167,7 @@ _claudefsd()
 	--sched) _claudefs_words "$cur" 'auto ext off' ;;
 	--listen | --advertise | --metrics-port) ;;
 	*) _claudefs_words "$cur" '--config --listen --advertise --target --state-dir --log-file --log-level --metrics-port --sched
-		--tls --pid-file --foreground --daemon --check-config --help --version' ;;
+		--tls --pid-file --foreground --daemon --check-config --print --help --version' ;;
 	esac
 }
 complete -F _claudefs claudefs
