@@ -116,6 +116,10 @@ The credentials are those of *--tls*, else of the file that *--config* names, el
 given address, only if that server requires TLS. *status*, *health*, *top*, *member*, *node*,
 *target*, *client*, *s3* and *cluster* all take *--config* and *--tls*.
 
+On a client that *cluster join* has set up, commands ask the servers in /etc/claudefs/tls/servers,
+and use the credentials in that directory for them and for any server that requires TLS. Plaintext
+to another server gives a warning. A path in a mount, such as /mnt/data, stands for its servers.
+
 # VERBS
 
 *cluster init* _TARGET_...

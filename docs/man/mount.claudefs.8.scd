@@ -118,6 +118,10 @@ docs/guide/tuning.md says which options suit which workload.
 	docs/guide/security.md). They are reread for each new connection, so renewal needs no remount. A
 	server that refuses them is treated as down.
 
+	On a client that *claudefs cluster join* has set up, the default is /etc/claudefs/tls for
+	the servers in /etc/claudefs/tls/servers, and for any server that requires TLS. Other
+	servers are mounted without TLS, after a warning.
+
 *transport=*auto|tcp|rdma
 	With *auto* (default), connections use RDMA where it works, unless *tls* is set. With *rdma*
 	they use it even then, although RDMA payloads are not encrypted. Both fall back to TCP. See

@@ -3,10 +3,13 @@
 #include "access.h"
 
 #include "base/addr.h"
+#include "client/mount/kernel_mount.h"
 #include "cmd.h"
+#include "joined.h"
 #include "net/direct.h"
 #include "server/config/config.h"
 
+#include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -92,12 +95,14 @@ static bool default_is_another(const struct local *local)
 }
 
 static bool use_credentials(const char *verb, const struct cmd_access *access,
-			    const struct local *local, bool asks_local)
+			    const struct local *local, bool asks_local, const char *given)
 {
 	if (access->tls || (!access->config && getenv("CLAUDEFS_TLS")))
 		return !cmd_use_tls(verb, access->tls);
 	if (asks_local && !local->migrating)
 		return !cmd_use_tls(verb, local->tls);
+	if (given && !access->config && cmd_joined_applies(verb, given))
+		return !cmd_use_tls(verb, CMD_JOINED_TLS);
 	cmd_use_tls_on_demand(local->tls);
 	return true;
 }
@@ -118,15 +123,48 @@ static const char *find(const char *verb, const struct cmd_access *access, const
 	}
 	if (!found && !given && !eaccess(path, R_OK))
 		cmd_fail(CMD_OK, verb, "warning: %s; asking " CMD_DEFAULT_SERVER, why);
-	if (!use_credentials(verb, access, &local, asks_local))
+	if (!found && !given && !default_is_another(&local))
+		given = cmd_joined_servers();
+	if (!use_credentials(verb, access, &local, asks_local, given))
 		return NULL;
 	if (given || !asks_local)
 		return given ? given : CMD_DEFAULT_SERVER;
 	return any_server ? local.servers : local.self;
 }
 
+/* NULL after a message. */
+static const char *servers_of_mount(const char *verb, const char *path)
+{
+	static struct cfs_mount_entry entry;
+	char dir[PATH_MAX], *end;
+
+	if (!realpath(path, dir)) {
+		cmd_fail(CMD_FAIL, verb, "%s: %s", path, strerror(errno));
+		return NULL;
+	}
+	while (cfs_mount_find(dir, &entry)) {
+		end = strrchr(dir, '/');
+		if (!end) {
+			cmd_fail(CMD_FAIL, verb, "%s is not in a ClaudeFS mount", path);
+			return NULL;
+		}
+		*end = 0;
+	}
+	end = strstr(entry.source, ":/");
+	if (!end)
+		end = strrchr(entry.source, ':'); /* the table may omit the last slash */
+	if (end && (!end[1] || end[1] == '/'))
+		*end = 0;
+	return entry.source;
+}
+
 const char *cmd_find_cluster(const char *verb, const struct cmd_access *access, const char *given)
 {
+	if (given && (*given == '.' || (strchr(given, '/') && !strstr(given, ":/")))) {
+		given = servers_of_mount(verb, given);
+		if (!given)
+			return NULL;
+	}
 	return find(verb, access, given, true);
 }
 

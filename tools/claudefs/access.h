@@ -2,8 +2,10 @@
 /*
  * access.h - which servers an administrative command asks, and with which credentials.
  *
- * Address: the operand, else the server's configuration file, else CMD_DEFAULT_SERVER.
- * Credentials: --tls, else the file of --config, else $CLAUDEFS_TLS, else CMD_DEFAULT_CONFIG.
+ * Address: the operand, which may be a path in a mount; else the server's configuration file; else
+ * the servers that this client has joined; else CMD_DEFAULT_SERVER.
+ * Credentials: --tls, else the file of --config, else $CLAUDEFS_TLS, else CMD_DEFAULT_CONFIG,
+ * else those of joined.h.
  */
 #ifndef CFS_TOOLS_ACCESS_H
 #define CFS_TOOLS_ACCESS_H

@@ -12,8 +12,10 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <jansson.h>
+#include <libgen.h>
 #include <limits.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #define VERB "meta"
 
@@ -153,12 +155,22 @@ static int save_shard(const char *server, uint32_t shard, const char *path, stru
 	return rc;
 }
 
+/* Only its last component, so that a wrong path or a missing mount is still reported. */
+static void make_parent(const char *path)
+{
+	char parent[PATH_MAX];
+
+	snprintf(parent, sizeof(parent), "%s", path);
+	(void)mkdir(dirname(parent), 0755); /* creating the file reports a failure */
+}
+
 static int backup(const char *server, const char *path)
 {
 	struct shard_set set = { 0 };
 	char name[PATH_MAX + 16];
 	int rc = CMD_OK;
 
+	make_parent(path);
 	if (save_shard(server, 0, path, &set) || find_shards(VERB " backup", &set))
 		return CMD_FAIL;
 	for (uint32_t i = 1; i < CFS_SHARDS_MAX; i++) {

@@ -59,6 +59,20 @@ static int failed(const struct job *j)
 	return cmd_fail(CMD_FAIL, "cert", "%s", j->why);
 }
 
+static int check_has_ca(const char *dir)
+{
+	char key[PATH_MAX + sizeof("/ca.key")];
+
+	snprintf(key, sizeof(key), "%s/ca.key", dir);
+	if (!access(key, F_OK) || errno != ENOENT)
+		return CMD_OK;
+	return cmd_fail(
+		CMD_FAIL, "cert",
+		"%s has no certificate authority: run this on the server where 'claudefs cluster init' made it, "
+		"or copy that directory or its backup here (ca.key is missing)",
+		dir);
+}
+
 static const char *config_of(const struct job *j)
 {
 	return j->access.config ?: CMD_DEFAULT_CONFIG;
@@ -137,6 +151,8 @@ static int make_token(struct job *j)
 
 	if (describe(j, &invitation.who))
 		return CMD_USAGE;
+	if (check_has_ca(j->args[0]))
+		return CMD_FAIL;
 	if (cfs_token_create(j->args[0], &invitation, j->why, token))
 		return failed(j);
 	if (isatty(STDOUT_FILENO))

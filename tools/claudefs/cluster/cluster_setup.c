@@ -268,6 +268,8 @@ int cmd_cluster_init(struct cmd_cluster_args *args)
 		printf("Certificate authority (keep it secret): %s\nThis server's credentials: %s\n"
 		       "An admin's credentials, for --tls or $CLAUDEFS_TLS: %s\n",
 		       s->new_tls->dirs[CMD_TLS_CA], s->tls, s->new_tls->dirs[CMD_TLS_ADMIN]);
+	if (s->new_tls)
+		puts("Back up the certificate authority: no other server has it, and adding or revoking a machine needs it.");
 	rc = start_or_say_how(args);
 	if (s->n_members && !args->has_cluster && print_founders(args, position))
 		return CMD_FAIL;

@@ -8,6 +8,7 @@
 #include "tools/claudefs/admin_call.h"
 #include "tools/claudefs/cmd.h"
 #include "tools/claudefs/cert/join_token.h"
+#include "tools/claudefs/joined.h"
 #include "placement/map.h"
 #include "setup_start.h"
 
@@ -145,7 +146,7 @@ int cmd_cluster_init_with_token(struct cmd_cluster_args *args)
 
 static int find_source(const char *tls, const char *server, char *ret_source, size_t size)
 {
-	char why[CFS_CREDS_WHY_MAX], list[LIST_BYTES] = "";
+	char why[CFS_CREDS_WHY_MAX], list[LIST_BYTES] = "", known[2 * LIST_BYTES];
 	struct cfs_creds *creds = NULL;
 	struct cfs_map *map = NULL;
 	struct cfs_identity who;
@@ -159,12 +160,13 @@ static int find_source(const char *tls, const char *server, char *ret_source, si
 	for (uint32_t i = 0; i < map->n_nodes; i++)
 		if (map->nodes[i].metadata && !map->nodes[i].leaving)
 			append(list, map->nodes[i].addr);
+	snprintf(known, sizeof(known), "%s,%s", list, server);
 	snprintf(ret_source, size, "%s:%s", map->n_nodes > 1 ? list : server,
 		 who.rights.dir[0] ? who.rights.dir : "/");
 	cfs_map_put(map);
 	printf("Wrote the credentials of %s %s to %s.\n", cfs_cert_role_name(who.role), who.name,
 	       tls);
-	return CMD_OK;
+	return cmd_joined_store(VERB, tls, known);
 }
 
 static int set_up_client(struct cmd_cluster_args *args)

@@ -19,6 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define VERB "cluster"
@@ -195,6 +196,36 @@ static bool same_file(const char *a, const char *b)
 	return !stat(a, &sa) && !stat(b, &sb) && sa.st_dev == sb.st_dev && sa.st_ino == sb.st_ino;
 }
 
+/* The sparse stores on one file system share its free space. */
+static void warn_of_sparse_stores(const struct cmd_setup *s)
+{
+	for (unsigned i = 0; i < s->n_targets; i++) {
+		char need[32], have[32];
+		struct stat own, other;
+		uint64_t missing = 0;
+		struct statvfs fs;
+		bool first = true;
+
+		if (stat(s->targets[i], &own) || !S_ISREG(own.st_mode) ||
+		    statvfs(s->targets[i], &fs))
+			continue;
+		for (unsigned k = 0; k < s->n_targets; k++) {
+			if (stat(s->targets[k], &other) || !S_ISREG(other.st_mode) ||
+			    other.st_dev != own.st_dev)
+				continue;
+			first &= k >= i;
+			if (other.st_size > other.st_blocks * 512)
+				missing += (uint64_t)(other.st_size - other.st_blocks * 512);
+		}
+		if (first && missing > fs.f_bavail * fs.f_frsize)
+			cmd_fail(
+				CMD_OK, VERB,
+				"warning: the sparse stores on the file system of %s can grow by %s, but it has %s free: writes fail when it is full",
+				s->targets[i], cmd_human(missing, need, sizeof(need)),
+				cmd_human(fs.f_bavail * fs.f_frsize, have, sizeof(have)));
+	}
+}
+
 static int open_target(const struct cmd_setup *s, struct cfs_new_target *targets, unsigned i)
 {
 	const char *path = s->targets[i];
@@ -255,6 +286,8 @@ int cmd_setup_server(const struct cmd_setup *setup, char ret_address[CMD_ADDRESS
 					 cmd_setup_target_id(setup, i));
 		cfs_new_target_close(&targets[i], rc != CMD_OK);
 	}
+	if (!rc)
+		warn_of_sparse_stores(setup);
 	sigprocmask(SIG_SETMASK, &old, NULL);
 	return rc;
 }

@@ -4,6 +4,7 @@
  * calls with SOURCE DIR [-sfnv] [-N ns] [-t type] [-o options]. Exit codes are mount(8)'s.
  */
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/joined.h"
 #include "remount.h"
 
 #include "client/mount/fuseblk.h"
@@ -80,7 +81,7 @@ static int run(int argc, char **argv, bool helper)
 	struct cfs_mount_opts *o = calloc(1, sizeof(*o));
 	bool sloppy = false, fake = false;
 	char err[256] = "", dir[PATH_MAX];
-	const char *options[OPTIONS_MAX], **again = NULL;
+	const char *options[OPTIONS_MAX + 1], **again = NULL;
 	unsigned n_options = 0;
 	struct stat st;
 	int c, rc;
@@ -91,9 +92,8 @@ static int run(int argc, char **argv, bool helper)
 	while ((c = getopt_long(argc, argv, helper ? "o:sfnvrwN:t:h" : "o:sfh", long_options, NULL)) != -1) {
 		switch (c) {
 		case 'o':
-			if (n_options == CFS_ARRAY_SIZE(options)) {
-				rc = cmd_fail(MOUNT_USAGE, "mount", "more than %zu -o options",
-					      CFS_ARRAY_SIZE(options));
+			if (n_options == OPTIONS_MAX + (cfs_mount_goes_on() ? 1u : 0u)) {
+				rc = cmd_fail(MOUNT_USAGE, "mount", "more than %d -o options", OPTIONS_MAX);
 				goto out;
 			}
 			options[n_options++] = optarg;
@@ -143,6 +143,10 @@ static int run(int argc, char **argv, bool helper)
 	if (cfs_mount_parse_source(o, argv[optind], err, sizeof(err))) {
 		rc = cmd_fail(MOUNT_USAGE, "mount", "%s", err);
 		goto out;
+	}
+	if (!o->tls[0] && !cfs_mount_goes_on() && cmd_joined_applies("mount", argv[optind])) {
+		snprintf(o->tls, sizeof(o->tls), CMD_JOINED_TLS);
+		options[n_options++] = "tls=" CMD_JOINED_TLS;	/* for its successor */
 	}
 	if (cfs_mount_fit_rights(o, err, sizeof(err))) {
 		rc = cmd_fail(MOUNT_FAIL, "mount", "%s", err);

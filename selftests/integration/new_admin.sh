@@ -1,0 +1,73 @@
+#!/bin/bash
+# What a new administrator meets: the messages of cluster init and cert token, a joined client's
+# credentials, the effective configuration, and keys that a reload cannot apply.
+# lane: long
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/lib/servers.sh
+. "$T_TOP/selftests/lib/servers.sh"
+
+[ "$T_ISOLATED" = net ] || skip_all "no network namespace"
+T_TLS=''
+unset CLAUDEFS_TLS
+servers_begin
+mkdir upper small site m
+mount -t tmpfs upper upper && mkdir upper/{files,work} && mount -t tmpfs -o size=64M small small || exit
+mount -t overlay -o "lowerdir=/etc,upperdir=$T_DIR/upper/files,workdir=$T_DIR/upper/work" overlay /etc ||
+	skip_all "no overlay file system"
+cleanup umount -l /etc small upper
+rm -rf /etc/claudefs
+ip address add 10.79.0.1/32 dev lo
+cfs() { "$T_BIN/claudefs" "$@" 2>&1; }
+detach() { ! cluster_mounted "$T_DIR/m" || umount -l m; }
+cleanup detach
+
+like "$(cfs cluster init --config small.conf --listen 127.0.0.1:9519 --state-dir state9 --size 1G small/img)" \
+	'warning: .*small/img.* free' "init warns of a sparse store that exceeds the free space"
+text=$(cfs cluster init --config site/conf --listen 10.79.0.1:9511 --state-dir state1 --size 256M 1.img)
+like "$text" '[Bb]ack (it )?up' "init says to back up the CA"
+lacks "... and does not warn of a store that fits" 'warning' echo "$text"
+like "$(cfs cert token absent client c)" 'absent has no certificate authority: run this on' "cert token names the remedy"
+
+cp site/conf 1.conf
+claudefsd --config 1.conf --check-config --print >printed.conf
+like "$(cat printed.conf)" 'advertise = 10.79.0.1:9511.*lease_ms = 10000.*\[target.0\]' "--print has the defaults"
+is "$(claudefsd --config printed.conf --check-config --print)" "$(cat printed.conf)" "... and can be read back"
+for key in $(sed -n 's/^\*\([a-z0-9_]*\)\* = .*/\1/p' "$T_TOP/docs/man/claudefsd.conf.5.scd"); do
+	grep -q "\"$key\"" "$T_TOP/server/config/config_list.c" || echo "$key"
+done >unlisted
+is "$(xargs <unlisted)" "" "... and knows every key of the manual"
+SERVERS+=(1)
+server_start 1
+try "the server starts" wait_for 30 cfs health --config 1.conf
+sed -i 's/^\[server\]/&\nlease_ms = 5000\nscrub_hours = 1\ndrive_rate = 8M/' 1.conf
+kill -HUP "$(cluster_pid server1)"
+try "a reload names a key that needs a restart" wait_for 30 grep -q 'scrub_hours.* restart' claudefsd1.log
+is "$(grep -o '\[server\] [a-z_]*' claudefsd1.log | xargs)" "[server] lease_ms [server] scrub_hours" "... and only those"
+try "a backup creates its directory" cfs meta backup --config 1.conf new/backup
+
+try "a client joins" cfs cluster join --token "$(cfs cert token site/ca client c1)" 10.79.0.1:9511
+try "health ADDRESS uses its credentials" cfs health 10.79.0.1:9511
+try "so does health alone" cfs health
+try "and a plain mount" cfs mount -o "cachedir=$T_DIR/cache" 10.79.0.1:9511:/ m
+try "and health MOUNT" cfs health "$T_DIR/m"
+like "$(cfs health "$T_DIR/site")" 'site is not in a ClaudeFS mount' "another directory is refused"
+like "$(cfs events)" 'certificate of an admin' "a client may not read the history"
+try "unmount" cfs umount m
+mv /etc/claudefs/tls/servers servers
+try "a client that an earlier release has joined works too" cfs health 10.79.0.1:9511
+mv servers /etc/claudefs/tls/servers
+
+servers_stop 1
+sed -i '/^tls/d; s/^listen.*/listen = 0.0.0.0:9511\nadvertise = 10.79.0.1:9511/' 1.conf
+server_start 1
+try "the server returns without TLS" wait_for 30 cfs health --config 1.conf 127.0.0.1:9511
+fails "health does not fall back to plaintext" 'TLS' cfs health 10.79.0.1:9511
+fails "nor does mount" 'TLS' cfs mount -o "cachedir=$T_DIR/cache" 10.79.0.1:9511 m
+like "$(cfs health 127.0.0.1:9511)" 'warning: not using TLS.*healthy' "another address works, with a warning"
+servers_stop 1
+cluster_end
+done_testing

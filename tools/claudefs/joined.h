@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * joined.h - the credentials that `cluster join` has stored on a client, and the servers that they
+ * are for. A machine with a server's configuration is no such client.
+ */
+#ifndef CFS_TOOLS_JOINED_H
+#define CFS_TOOLS_JOINED_H
+
+#include <stdbool.h>
+
+#define CMD_JOINED_TLS "/etc/claudefs/tls"
+
+/* Stores HOST[:PORT][,...] beside the credentials in @dir. Return: an exit code, after a message. */
+int cmd_joined_store(const char *verb, const char *dir, const char *servers);
+/* That list, or NULL. */
+const char *cmd_joined_servers(void);
+/*
+ * Whether to use CMD_JOINED_TLS for @servers, which may be a mount's source: one of them is in that
+ * list, or they require TLS. A joined client that is about to use plaintext gets a warning.
+ */
+bool cmd_joined_applies(const char *verb, const char *servers);
+
+#endif
