@@ -4,6 +4,7 @@
  * a journal went away and came back. Without the one that has the journal it waits, without others it serves.
  */
 #include <errno.h>
+#include <jansson.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
@@ -607,7 +608,7 @@ int main(int argc, char **argv)
 			puts("the configuration is right");
 		goto out;
 	}
-	rc = cfs_reload_init(&s.reload, &s.config);
+	rc = cfs_reload_init(&s.reload, &s.config, o.file);
 	if (rc) {
 		rc = cfs_process_complain(p, "cannot make paths absolute: %s", strerror(-rc));
 		goto out;
@@ -637,6 +638,7 @@ out:
 	cfs_process_exit(p);
 	cfs_creds_close(s.creds);
 	cfs_reload_free(&s.reload);
+	json_decref(o.file);
 	cfs_config_free(&s.config);
 	return rc;
 }

@@ -11,6 +11,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "server/config/config_list.h"
+
 static void usage(FILE *f)
 {
 	fputs("Usage: claudefsd [OPTION]...\n"
@@ -91,6 +93,7 @@ static int read_all(struct cfs_process *p, int argc, char **argv, struct cfs_con
 	}
 	if (file && cfs_config_read(config, file, err, sizeof(err)))
 		return cfs_process_complain(p, "%s", err);
+	o->file = file ? cfs_config_list(config) : NULL;
 	optind = 1;
 	while ((c = getopt_long(argc, argv, "c:hV", long_options, NULL)) != -1) {
 		if (c < OPT_KEY || c >= OPT_CHECK)

@@ -13,6 +13,7 @@
 
 struct cfs_options {
 	bool check, print, daemon;
+	struct json_t *file;	/* cfs_config_list() before the options apply, or NULL; the caller frees it */
 };
 
 /*

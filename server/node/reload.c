@@ -33,28 +33,11 @@ static int make_absolute(const struct cfs_reload *r, char **path)
 	return 0;
 }
 
-/* Without the options, which the next reading of the file will lack too. */
-static json_t *list_file(const char *path)
+int cfs_reload_init(struct cfs_reload *r, struct cfs_config *config, json_t *started)
 {
-	char why[WHY_BYTES];
-	struct cfs_config file;
-	json_t *list = !cfs_config_init(&file) && !cfs_config_read(&file, path, why, sizeof(why)) ?
-			       cfs_config_list(&file) :
-			       NULL;
-
-	cfs_config_free(&file);
-	return list;
-}
-
-int cfs_reload_init(struct cfs_reload *r, struct cfs_config *config)
-{
-	struct stat st;
-
-	*r = (struct cfs_reload){ .config = config };
+	*r = (struct cfs_reload){ .config = config, .started = started };
 	if (!config->file)
 		return 0;
-	if (!stat(config->file, &st) && S_ISREG(st.st_mode)) /* a pipe can be read only once */
-		r->started = list_file(config->file);
 	r->cwd = getcwd(NULL, 0);
 	r->file = strdup(config->file);
 	return r->file ? make_absolute(r, &r->file) : -ENOMEM;
@@ -65,7 +48,6 @@ void cfs_reload_free(struct cfs_reload *r)
 	while (r->n_old_paths)
 		free(r->old_paths[--r->n_old_paths]);
 	free((void *)r->old_paths);
-	json_decref(r->started);
 	free(r->file);
 	free(r->cwd);
 }

@@ -15,7 +15,7 @@ struct cfs_reload {
 	/* cfs_reload_init() */
 	struct cfs_config *config; /* its targets stay those below, for the next start of the node */
 	char *file, *cwd; /* NULL: there is no file */
-	struct json_t *started; /* cfs_config_list() of the file at the start */
+	struct json_t *started; /* cfs_config_list() of the file at the start; borrowed */
 	char **old_paths; /* that the node may still refer to */
 	size_t n_old_paths;
 	/* The caller sets these at each start of the node. */
@@ -28,7 +28,7 @@ struct cfs_reload {
 };
 
 /* Before the working directory changes. Return: 0 or -errno. */
-int cfs_reload_init(struct cfs_reload *r, struct cfs_config *config);
+int cfs_reload_init(struct cfs_reload *r, struct cfs_config *config, struct json_t *started);
 /* After the node has been destroyed. */
 void cfs_reload_free(struct cfs_reload *r);
 

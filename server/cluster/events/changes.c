@@ -65,7 +65,7 @@ static void record_failures(struct cfs_cluster_node *n, const struct cfs_map *ol
 	}
 }
 
-void cfs_changes_of_map(struct cfs_changes *c, struct cfs_cluster_node *n)
+void cfs_changes_of_map(struct cfs_event_baseline *c, struct cfs_cluster_node *n)
 {
 	if (c->map == n->host->map)
 		return;
@@ -114,7 +114,8 @@ static void collect(json_t *found, const json_t *lines, const char *label)
 }
 
 /* A finding begins or ends when two successive reports agree on that. */
-static void follow_lines(struct cfs_changes *c, struct cfs_event_source source, json_t *found)
+static void follow_lines(struct cfs_event_baseline *c, struct cfs_event_source source,
+			 json_t *found)
 {
 	const char *key;
 	json_t *line;
@@ -138,7 +139,7 @@ static void follow_lines(struct cfs_changes *c, struct cfs_event_source source, 
 	c->seen = found;
 }
 
-void cfs_changes_of_health(struct cfs_changes *c, struct cfs_cluster_node *n)
+void cfs_changes_of_health(struct cfs_event_baseline *c, struct cfs_cluster_node *n)
 {
 	json_auto_t *report = cfs_health_json(n->health);
 	const char *state = json_string_value(json_object_get(report, "state"));
@@ -167,7 +168,7 @@ void cfs_changes_of_health(struct cfs_changes *c, struct cfs_cluster_node *n)
 	follow_lines(c, source, found);
 }
 
-void cfs_changes_clear(struct cfs_changes *c)
+void cfs_changes_clear(struct cfs_event_baseline *c)
 {
 	cfs_map_put(c->map);
 	json_decref(c->lines);

@@ -30,7 +30,7 @@ struct cfs_events {
 	struct cfs_cluster_node *node;
 	struct cfs_timer timer;
 	uint64_t life, looked_ns;
-	struct cfs_changes changes;
+	struct cfs_event_baseline changes;
 	struct receiver receivers[CFS_NODE_MEMBERS_MAX];
 	uint64_t stored_position, store_retry_ns;
 	unsigned stored_records; /* FILE_RECORDS_MAX: the file must be rewritten */

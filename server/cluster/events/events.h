@@ -26,17 +26,17 @@ void cfs_events_free(struct cfs_events *e);
 void cfs_events_serve(struct cfs_events *e, struct cfs_caller *caller, const struct cfs_msg *msg);
 
 /* changes.c. Every metadata server follows the changes, so that a new leader knows what is new. */
-struct cfs_changes {
+struct cfs_event_baseline {
 	struct cfs_map *map;
 	char state[16];
 	struct json_t *lines,
 		*seen; /* by key: the findings in the history, and in the last report */
 	unsigned leaderless; /* consecutive looks */
 };
-void cfs_changes_of_map(struct cfs_changes *c, struct cfs_cluster_node *n);
+void cfs_changes_of_map(struct cfs_event_baseline *c, struct cfs_cluster_node *n);
 /* Once a second. */
-void cfs_changes_of_health(struct cfs_changes *c, struct cfs_cluster_node *n);
-void cfs_changes_clear(struct cfs_changes *c);
+void cfs_changes_of_health(struct cfs_event_baseline *c, struct cfs_cluster_node *n);
+void cfs_changes_clear(struct cfs_event_baseline *c);
 
 /* commands.c: records the outcome of a request that changes something, unless it is to be repeated */
 void cfs_events_command(const struct cfs_cluster_node *n, const struct cfs_caller *caller,
