@@ -13,12 +13,16 @@ from ._file import File
 if TYPE_CHECKING:
     from _typeshed import ReadableBuffer
 
+# A GzipFile that is garbage itself loses its buffer, so these stay reachable until they are closed.
+_open_compressors: set[IO[bytes]] = set()
+
 
 class CompressedWriter(io.BufferedIOBase):
     """A compressor and its file. By itself, it would neither flush nor close the file, and so hide errors."""
 
     def __init__(self, stream: IO[bytes], file: File) -> None:
         self._stream, self._file = stream, file
+        _open_compressors.add(stream)
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._stream, name)
@@ -56,6 +60,7 @@ class CompressedWriter(io.BufferedIOBase):
             with self._file:
                 self._stream.close()
         finally:
+            _open_compressors.discard(self._stream)
             super().close()
 
     def __del__(self) -> None:

@@ -14,7 +14,7 @@ import pytest
 from support import HANG_S, SERVERS
 
 PRELUDE = """
-import atexit, gc, gzip, io, multiprocessing, os, signal, sys, threading, time
+import atexit, bz2, gc, io, multiprocessing, os, signal, sys, threading, time
 signal.signal(signal.SIGINT, signal.default_int_handler)
 where, path = sys.argv[1:]
 if where != "mount":
@@ -154,11 +154,11 @@ def test_same_as_on_a_mount(top, name):
 @pytest.mark.parametrize("end", ["del ring; gc.collect(); os._exit(0)", "sys.exit()"])
 @pytest.mark.parametrize(
     "stream",
-    ["io.TextIOWrapper(open(path, 'wb'))", "gzip.open(open(path, 'wb'), 'wb')", "open(path, 'w', compression='gzip')"],
+    ["io.TextIOWrapper(open(path, 'wb'))", "bz2.open(open(path, 'wb'), 'wb')", "open(path, 'w', compression='gzip')"],
 )
 def test_collected_wrappers_lose_nothing(fs, top, stream, end):
     """The built-in file can lose this data, if the collector closes it before its wrapper."""
     code = f"ring = [{stream}]; lines(ring[0], 'a'); ring.append(ring); {end}"
     assert run(code, "", SERVERS, f"{top}/f") == (0, "", [])
-    with fs.open(f"{top}/f", compression="gzip" if "gzip" in stream else None) as file:
+    with fs.open(f"{top}/f", compression=next((name for name in ("gzip", "bz2") if name in stream), None)) as file:
         assert len(file.readlines()) == 100
