@@ -36,7 +36,7 @@ cp site/conf 1.conf
 claudefsd --config 1.conf --check-config --print >printed.conf
 like "$(cat printed.conf)" 'advertise = 10.79.0.1:9511.*lease_ms = 10000.*\[target.0\]' "--print has the defaults"
 is "$(claudefsd --config printed.conf --check-config --print)" "$(cat printed.conf)" "... and can be read back"
-for key in $(sed -n 's/^\*\([a-z0-9_]*\)\* = .*/\1/p' "$T_TOP/docs/man/claudefsd.conf.5.scd"); do
+sed -n 's/^\*\([a-z0-9_]*\)\* = .*/\1/p' "$T_TOP/docs/man/claudefsd.conf.5.scd" | while read -r key; do
 	grep -q "\"$key\"" "$T_TOP/server/config/config_list.c" || echo "$key"
 done >unlisted
 is "$(xargs <unlisted)" "" "... and knows every key of the manual"

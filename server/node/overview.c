@@ -20,35 +20,58 @@ static uint64_t now(const struct cfs_node *n)
 	return cfs_clock_boot_ns(n->host.p.clock);
 }
 
+static void fetched(struct cfs_peer_call *call, int err, struct cfs_msg *reply);
+
+/* The targets of a large cluster do not fit one reply, so they are asked for in pages. */
+static void ask(struct cfs_node *n, struct cfs_overview_copy *copy, uint16_t opcode,
+		uint32_t action)
+{
+	char leader[CFS_ADDR_BYTES];
+
+	copy->req = (struct cfs_member_req){ .action = cfs_cpu_to_le32(action),
+					     .member = cfs_cpu_to_le64(json_array_size(copy->rows)),
+					     .value = cfs_cpu_to_le32(action ==
+								      CFS_MEMBER_TARGET_LIST) };
+	copy->call =
+		(struct cfs_peer_call){ .opcode = opcode,
+					.body = &copy->req,
+					.body_len = opcode == CFS_OP_MEMBER ? sizeof(copy->req) : 0,
+					.done = fetched,
+					.user = n };
+	copy->calling = cfs_cluster_leader_addr(&n->cluster, leader) &&
+			!cfs_peer_call(n->host.peers, leader, &copy->call);
+}
+
 static void fetched(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
 {
 	struct cfs_overview_copy *copy = cfs_container_of(call, struct cfs_overview_copy, call);
+	json_auto_t *value =
+		err || reply->hdr.status ?
+			NULL :
+			json_loadb(reply->body, cfs_le32_to_cpu(reply->hdr.body_len), 0, NULL);
+	json_t *page = copy->req.value ? json_object_get(value, "rows") : NULL;
 
 	copy->calling = false;
+	json_array_extend(copy->rows, page);
+	if (json_array_size(page) && json_is_true(json_object_get(value, "more")) &&
+	    json_array_size(copy->rows) < CFS_MAP_TARGETS_MAX) {
+		ask(call->user, copy, CFS_OP_MEMBER, CFS_MEMBER_TARGET_LIST);
+		return;
+	}
 	json_decref(copy->value);
-	copy->value = NULL;
+	copy->value = json_incref(page ? copy->rows : value);
 	copy->value_ns = copy->asked_ns;
-	if (!err && !reply->hdr.status)
-		copy->value =
-			json_loadb(reply->body, cfs_le32_to_cpu(reply->hdr.body_len), 0, NULL);
 }
 
 /* Return: a new reference to the last reply, or NULL. @action counts only for CFS_OP_MEMBER. */
 static json_t *from_leader(struct cfs_node *n, struct cfs_overview_copy *copy, uint16_t opcode,
 			   uint32_t action)
 {
-	char leader[CFS_ADDR_BYTES];
-
-	if (!copy->calling && cfs_cluster_leader_addr(&n->cluster, leader)) {
-		copy->req = (struct cfs_member_req){ .action = cfs_cpu_to_le32(action) };
-		copy->call = (struct cfs_peer_call){ .opcode = opcode,
-						     .body = &copy->req,
-						     .body_len = opcode == CFS_OP_MEMBER ?
-									 sizeof(copy->req) :
-									 0,
-						     .done = fetched };
+	if (!copy->calling) {
+		json_decref(copy->rows);
+		copy->rows = action == CFS_MEMBER_TARGET_LIST ? json_array() : NULL;
 		copy->asked_ns = now(n);
-		copy->calling = !cfs_peer_call(n->host.peers, leader, &copy->call);
+		ask(n, copy, opcode, action);
 	}
 	return now(n) < copy->value_ns + COPY_VALID_NS ? json_incref(copy->value) : NULL;
 }
@@ -96,6 +119,7 @@ void cfs_overview_free(struct cfs_overview *o)
 {
 	json_decref(o->nodes.value);
 	json_decref(o->targets.value);
+	json_decref(o->targets.rows);
 	json_decref(o->clients.value);
 	json_decref(o->shards.value);
 	json_decref(o->health.value);

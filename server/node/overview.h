@@ -15,6 +15,7 @@ struct cfs_overview_copy {
 	bool calling;
 	uint64_t asked_ns, value_ns;
 	struct json_t *value; /* NULL: none */
+	struct json_t *rows; /* of the pages so far */
 };
 
 struct cfs_overview {

@@ -171,12 +171,12 @@ static int print_news(struct reader *r)
 		r->current = (r->current + 1) % (r->n_others + 1);
 		rc = fetch(r, events);
 	}
-	sorted = (json_t **)calloc(json_array_size(events) + 1, sizeof(*sorted));
+	sorted = (json_t **)calloc(json_array_size(events) + 1, sizeof(json_t *));
 	if (!sorted)
 		return -ENOMEM;
 	for (size_t i = 0; i < json_array_size(events); i++)
 		sorted[i] = json_array_get(events, i);
-	qsort((void *)sorted, json_array_size(events), sizeof(*sorted), by_id);
+	qsort((void *)sorted, json_array_size(events), sizeof(json_t *), by_id);
 	for (size_t i = 0; sorted[i]; i++)
 		if (is_new(r, sorted[i]))
 			print_event(r, sorted[i]);
