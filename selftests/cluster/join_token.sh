@@ -52,7 +52,7 @@ like "$(join - red <<<"$red")" "client red .*$server:/red" "a token is read from
 like "$(openssl x509 -noout -subject -in red/tls.crt)" "CN ?= ?red, .*claudefs-client.*read-only.*dir:/red" \
 	"the certificate has the token's role and restrictions"
 try "OpenSSL accepts it" openssl verify -x509_strict -CAfile m1/ca/ca.crt red/tls.crt
-is "$(stat -c %a red/tls.key) $(cd red && echo *)" "600 ca.crl ca.crt tls.crt tls.key" "the key is private"
+is "$(stat -c %a red/tls.key) $(cd red && echo *)" "600 ca.crl ca.crt servers tls.crt tls.key" "the key is private"
 fails "and stays on its machine" "" grep -rqF "$(sed -n 2p red/tls.key)" m1/ca m1/state
 refused "a used token" "already been used" "$red"
 gone=$(token admin gone)
