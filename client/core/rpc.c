@@ -101,12 +101,14 @@ static int keeps_waiting(struct cfs_direct_watch *watch, uint64_t quiet_ns)
 {
 	struct attempt *a = cfs_container_of(watch, struct attempt, watch);
 
-	(void)quiet_ns;
 	a->interrupted |= cfs_interrupted(a->t);
 	if (gives_in(a))
 		return -EINTR;
 	/* the session thread found the server silent, or the session has gone */
 	if (a->mux->nc.gen != __atomic_load_n(&a->m->conn_gen, __ATOMIC_ACQUIRE) || stopping(a->c))
+		return -ECONNRESET;
+	/* a former leader's answer may never come, as when its port drops large packets */
+	if (quiet_ns >= ms_ns(CFS_QUIET_MS) && a->mux->nc.node != __atomic_load_n(&a->m->leader, __ATOMIC_ACQUIRE))
 		return -ECONNRESET;
 	return 0;
 }

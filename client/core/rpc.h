@@ -35,6 +35,7 @@ struct cfs_call {
 	bool mutating;			/* takes a slot; exactly once */
 	bool interruptible;		/* an interrupt ends the wait at once with EINTR (locks); others
 					 * end only when the server has not answered for 2 s */
+	bool gives_way;			/* to a target: ends with -ETIME if its node is slow and others can serve */
 	const struct iovec *body;	/* request body in parts */
 	unsigned n_body;
 	const void *payload;
@@ -122,6 +123,7 @@ struct cfs_flight {			/* private */
 	unsigned n;
 	uint64_t deadline;
 	uint32_t target[CFS_FLIGHT_MAX];
+	uint64_t waited_ns[CFS_FLIGHT_MAX];	/* for this request alone */
 	struct cfs_mux *mux[CFS_FLIGHT_MAX];	/* NULL: not on its way */
 	struct cfs_mux_request request[CFS_FLIGHT_MAX];
 };

@@ -25,7 +25,20 @@ struct flight_watch {
 	struct cfs_direct_watch watch;
 	const struct cfs_flight *f;
 	const struct cfs_mux *mux;
+	unsigned index; /* of the request that is waited for */
+	uint64_t since_ns;
 };
+
+static bool gives_way(const struct flight_watch *w)
+{
+	const struct cfs_flight *f = w->f;
+	const struct cfs_call *call = &f->calls[w->index];
+	const uint32_t node = w->mux->nc.node;
+
+	return call->gives_way &&
+	       cfs_node_is_slow(f->c, node, call->opcode, f->waited_ns[w->index] + cfs_boot_ns() - w->since_ns) &&
+	       cfs_can_fail_over(f->c, call, node);
+}
 
 /* the socket is polled once more between a probe and its consequence */
 static int flight_quiet(struct cfs_direct_watch *watch, uint64_t quiet_ns)
@@ -43,6 +56,8 @@ static int flight_quiet(struct cfs_direct_watch *watch, uint64_t quiet_ns)
 			return -EHOSTDOWN;
 		has_peers = route.has_peers;
 	}
+	if (has_peers && gives_way(w))
+		return -ETIME;
 	if (f->c->o.softerr && quiet_ns >= f->c->o.timeo_ms * CFS_NSEC_PER_MSEC)
 		return -ETIMEDOUT;
 	if (has_peers && quiet_ns >= CFS_QUIET_MS * CFS_NSEC_PER_MSEC)
@@ -90,7 +105,15 @@ static int connection(struct cfs_flight *f, const struct cfs_call *call, const s
 /* ---- flights ---- */
 static void land(struct cfs_flight *f, unsigned i)
 {
+	const uint16_t opcode = f->calls[i].opcode;
+
 	f->rc[i] = f->request[i].rc;
+	if (!f->rc[i] && (opcode == CFS_OP_OBJ_READ || opcode == CFS_OP_OBJ_WRITE))
+		cfs_node_served(f->c, f->mux[i]->nc.node, opcode, f->waited_ns[i]);
+	if (f->rc[i] == -ETIME) { /* at once, so that other threads do not wait as long */
+		cfs_client_avoid_target(f->c, f->target[i]);
+		cfs_node_complain(f->c, f->mux[i]->nc.node, f->target[i]);
+	}
 	if (f->rc[i] >= 0) {
 		cfs_node_answered(f->c, f->mux[i]->nc.node);
 		cfs_client_heard(f->t);
@@ -103,13 +126,14 @@ static void land(struct cfs_flight *f, unsigned i)
 static void attend(struct cfs_flight *f, unsigned i, bool to_the_end)
 {
 	struct cfs_mux *mux = f->mux[i];
-	struct flight_watch w = { { flight_quiet }, f, mux };
+	struct flight_watch w = { { flight_quiet }, f, mux, i, cfs_boot_ns() };
 	const struct cfs_mux_wait how = { &w.watch, CFS_DIRECT_WATCH_MS, f->deadline };
 	int rc;
 
 	if (!mux)
 		return;
 	rc = to_the_end ? cfs_mux_await(mux, &f->request[i], &how) : cfs_mux_launch(mux, &f->request[i], &how);
+	f->waited_ns[i] += cfs_boot_ns() - w.since_ns;
 	if (rc)
 		cfs_mux_abandon(mux);
 	for (unsigned k = 0; rc && k < f->n; k++)
@@ -141,10 +165,13 @@ static void enqueue(struct cfs_flight *f, uint32_t target)
 	CFS_ASSERT(i < CFS_FLIGHT_MAX);
 	f->deadline = cfs_boot_ns() + FLIGHT_MS * CFS_NSEC_PER_MSEC;
 	f->target[i] = target;
+	f->waited_ns[i] = 0;
 	f->mux[i] = NULL;
 	f->rc[i] = cfs_client_route(f->c, target, &route);
 	if (!f->rc[i])
 		f->rc[i] = connection(f, &f->calls[i], &route, session, &f->mux[i]);
+	if (f->rc[i] == -EHOSTDOWN && route.up)
+		cfs_node_complain(f->c, route.node, target);
 	if (f->rc[i])
 		return;
 	f->request[i] = (struct cfs_mux_request){ .transfer = { .call = &f->calls[i], .session = session, .map_epoch = route.epoch } };
@@ -172,9 +199,11 @@ int cfs_flight_wait(struct cfs_flight *f, unsigned i)
 }
 
 /* what may be better next time */
-static bool transient(struct cfs_client *c, int rc)
+static bool transient(struct cfs_client *c, const struct cfs_call *call, int rc)
 {
 	switch (rc) {
+	case -ETIME:
+		return !call->gives_way;
 	case CFS_E_BADSESSION:
 		return false;
 	case CFS_E_MAPEPOCH:
@@ -206,12 +235,12 @@ void cfs_flight_finish(struct cfs_flight *f)
 
 	land_all(f);
 	for (unsigned i = 0; i < f->n; i++) {
-		if (!f->rc[i] || settled[i] || !transient(f->c, f->rc[i]))
+		if (!f->rc[i] || settled[i] || !transient(f->c, &f->calls[i], f->rc[i]))
 			continue;
 		f->rc[i] = over ? over : cfs_call_target(f->c, f->target[i], &f->calls[i]);
 		if (cfs_given_up(f->rc[i]))
 			over = f->rc[i];
-		else if (f->rc[i] < 0 && f->rc[i] != -EHOSTDOWN && transient(f->c, f->rc[i]))
+		else if (f->rc[i] < 0 && f->rc[i] != -EHOSTDOWN && transient(f->c, &f->calls[i], f->rc[i]))
 			share_failure(f, i, settled);
 	}
 	f->n = 0;
@@ -277,7 +306,7 @@ static int insist(struct cfs_client *c, struct cfs_thread *t, uint32_t target, s
 		land_all(&f);
 		if (rc == CFS_E_BADSESSION)
 			cfs_session_report_lost(m, cfs_mds_session(m));
-		if (!rc || !transient(c, rc))
+		if (!rc || !transient(c, call, rc))
 			return rc;
 		if (rc == -ECONNABORTED && aborts++ < ABORTS_MAX)
 			continue;

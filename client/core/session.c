@@ -238,6 +238,7 @@ static void drop_conn(struct cfs_session *s)
 	cfs_rpc_close(s->conn);
 	s->conn = NULL;
 	s->ping_tag = 0;
+	s->vitals = (struct cfs_vitals_schedule){ 0 };
 }
 
 static void see_epoch(struct cfs_session *s, uint64_t epoch)
@@ -424,6 +425,8 @@ static void dispatch(struct cfs_session *s, const struct cfs_rpc_reply *r)
 	if (r->hdr.flags & CFS_MSG_REPLY) {
 		if (s->ping_tag && cfs_le64_to_cpu(r->hdr.tag) == s->ping_tag)
 			pong(s, r);
+		else if (cfs_le64_to_cpu(r->hdr.tag) == s->vitals.tag)
+			cfs_vitals_answered(&s->vitals, cfs_le32_to_cpu(r->hdr.status));
 		return;
 	}
 	if (opcode == CFS_OP_CB_BREAK || opcode == CFS_OP_CB_ASK)
@@ -495,6 +498,20 @@ static bool leaves_silent_leader(struct cfs_session *s)
 	return true;
 }
 
+static int report_vitals(struct cfs_session *s)
+{
+	struct cfs_client_vitals vitals;
+	const struct iovec body = { &vitals, sizeof(vitals) };
+	struct cfs_msg_hdr hdr;
+
+	if (s->m->shard || !cfs_vitals_due(s->c, &s->vitals, &vitals))
+		return 0;
+	cfs_hdr_init(&hdr, CFS_OP_CLIENT_VITALS);
+	hdr.tag = cfs_cpu_to_le64(s->vitals.tag = ++s->tag);
+	hdr.session = cfs_cpu_to_le64(cfs_mds_session(s->m));
+	return cfs_rpc_send(s->conn, &hdr, &body, 1, NULL, 0, cfs_boot_ns() + ms_ns(IO_MS));
+}
+
 static int ping(struct cfs_session *s)
 {
 	struct cfs_grant_req grant = cfs_grant_request(&s->grant);
@@ -512,7 +529,7 @@ static int ping(struct cfs_session *s)
 	s->ping_early = s->ping_sent_ns < s->next_ping_ns;
 	if (!s->ping_early)
 		s->next_ping_ns = s->ping_sent_ns + ms_ns(s->m->lease_ms / CFS_PING_DIV);
-	return rc;
+	return rc ? rc : report_vitals(s);
 }
 
 /* ---- answers -------------------------------------------------------------------------------------- */

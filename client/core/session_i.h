@@ -46,6 +46,7 @@ struct cfs_session {
 	bool nonce_set;
 	/* the session thread's own */
 	struct cfs_rpc_conn *conn;
+	struct cfs_vitals_schedule vitals;
 	struct cfs_link_entry *entry;
 	time_t cert_expires;		/* of the certificate that it was opened with */
 	uint32_t node;			/* whose it is */

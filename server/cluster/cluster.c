@@ -6,6 +6,8 @@
 #include "server/cluster/shards/coordinator.h"
 #include "server/cluster/nodes/fence.h"
 #include "server/cluster/nodes/rivals.h"
+#include "server/cluster/vitals/judge.h"
+#include "server/cluster/vitals/quarantine.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -78,8 +80,19 @@ int cfs_cluster_open(struct cfs_cluster_node *n)
 	return n->coordinator && n->recovery && n->membership && n->health ? 0 : -ENOMEM;
 }
 
+void cfs_cluster_withhold(struct cfs_cluster_node *n)
+{
+	cfs_quarantine_update(n->membership);
+}
+
+bool cfs_cluster_shuns(const struct cfs_cluster_node *n, const struct cfs_target *t)
+{
+	return cfs_judge_shuns(cfs_vitals_judge(n->vitals), n->host->map, t);
+}
+
 void cfs_cluster_close(struct cfs_cluster_node *n)
 {
+	cfs_vitals_close(n->vitals);
 	cfs_heartbeat_close(n->heartbeat);
 	cfs_events_close(n->events);
 	cfs_names_close(n->names);
@@ -95,7 +108,7 @@ void cfs_cluster_close(struct cfs_cluster_node *n)
 
 const char *cfs_cluster_busy(const struct cfs_cluster_node *n)
 {
-	if (n->recovery_peers && cfs_peers_busy(n->recovery_peers))
+	if ((n->recovery_peers && cfs_peers_busy(n->recovery_peers)) || cfs_vitals_busy(n->vitals))
 		return "connections to other nodes are closing";
 	return NULL;
 }
@@ -112,4 +125,5 @@ void cfs_cluster_free(struct cfs_cluster_node *n)
 	cfs_events_free(n->events);
 	cfs_names_free(n->names);
 	cfs_heartbeat_free(n->heartbeat);
+	cfs_vitals_free(n->vitals);
 }

@@ -9,6 +9,7 @@
  *   membership.h  all nodes, and the upkeep of the map; map_log.c stores the map
  *   members_i.h   the servers of the Raft group
  *   coordinator.h the added shards
+ *   vitals.h      drives, links and clocks that half work
  *   health.h      the health report
  *   events.h      the event history
  *   names.h       the nodes' host names
@@ -26,6 +27,7 @@
 #include "server/cluster/nodes/lineage.h"
 #include "server/cluster/map/map.h"
 #include "server/cluster/nodes/membership.h"
+#include "server/cluster/vitals/vitals.h"
 #include "server/recovery/recovery.h"
 #include "server/member/replica.h"
 #include "server/s3/tier.h"
@@ -54,6 +56,7 @@ struct cfs_cluster_node {
 	struct cfs_names *names;
 	struct cfs_events *events; /* these two are NULL unless it has a host name */
 	struct cfs_event_log *event_log;
+	struct cfs_vitals *vitals;
 	struct cfs_contacts contacts;
 	struct cfs_lineage lineage;
 	struct cfs_recall *recall;
@@ -75,6 +78,10 @@ int cfs_cluster_check_log(struct cfs_cluster_node *n);
 int cfs_cluster_open(struct cfs_cluster_node *n);
 /* Of another server that leads; false and "" if none is known. */
 bool cfs_cluster_leader_addr(const struct cfs_cluster_node *n, char addr[CFS_ADDR_BYTES]);
+/* On Raft's leader: decides which impaired targets count as down. */
+void cfs_cluster_withhold(struct cfs_cluster_node *n);
+/* Whether a journal on this target of the current map should not lead. */
+bool cfs_cluster_shuns(const struct cfs_cluster_node *n, const struct cfs_target *t);
 void cfs_cluster_close(struct cfs_cluster_node *n);
 /* What is still under way after that: static text, or NULL. */
 const char *cfs_cluster_busy(const struct cfs_cluster_node *n);

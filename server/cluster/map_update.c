@@ -224,6 +224,9 @@ static void follow_target(struct update *u, uint32_t index)
 	u->changed = true;
 	if (t->up)
 		cfs_info("target %" PRIu32 " of %s is back", t->id, addr);
+	else if (cfs_roster_withholds(u->survey.nodes[t->node], u->survey.targets[index]))
+		cfs_warn("target %" PRIu32 " of %s is taken out of service; see claudefs health",
+			 t->id, addr);
 	else if (u->map->n_nodes > 1)
 		cfs_warn("target %" PRIu32 " of %s is away: new data goes to others", t->id, addr);
 	else

@@ -240,19 +240,24 @@ int cfs_members_add(struct node_members *ms, uint64_t id, const char *addr, char
 	return status_of(cfs_raft_log_change(ms->n->root->raft, id, addr, CFS_RAFT_LEARNER), why);
 }
 
-bool cfs_members_quorum_without(const struct node_members *ms, uint64_t id, uint64_t applied)
+bool cfs_member_is_current(const struct node_members *ms, const struct member *m, uint64_t applied)
 {
 	const struct cfs_roster *roster = &ms->n->membership->roster;
+	const struct cfs_roster_entry *entry = cfs_roster_find(roster, m->said);
+
+	return cfs_roster_node_live(roster, entry) == CFS_LIVE_UP &&
+	       !cfs_report_has(&entry->report, CFS_REPORT_REJOINING) &&
+	       cfs_le64_to_cpu(entry->report.head.applied) >= applied;
+}
+
+bool cfs_members_quorum_without(const struct node_members *ms, uint64_t id, uint64_t applied)
+{
 	unsigned voters = 0, up = 0;
 
 	for (const struct member *m = ms->m; m < ms->m + ms->count; m++) {
-		const struct cfs_roster_entry *entry = cfs_roster_find(roster, m->said);
-
 		voters += m->role == CFS_RAFT_VOTER;
 		up += m->role == CFS_RAFT_VOTER && m->id != id &&
-		      cfs_roster_node_live(roster, entry) == CFS_LIVE_UP &&
-		      !cfs_report_has(&entry->report, CFS_REPORT_REJOINING) &&
-		      cfs_le64_to_cpu(entry->report.head.applied) >= applied;
+		      cfs_member_is_current(ms, m, applied);
 	}
 	return up > voters / 2;
 }

@@ -5,10 +5,12 @@
 #include "server/cluster/shards/coordinator.h"
 #include "server/cluster/nodes/members_i.h"
 #include "server/cluster/s3.h"
+#include "server/cluster/vitals/judge.h"
 
 #include <errno.h>
 
 #define CATCH_UP_NS (2 * CFS_NSEC_PER_SEC) /* for a voter to apply what was committed */
+#define PROOF_NS (7 * CFS_NSEC_PER_SEC) /* for a node to answer the challenge */
 #define ABANDONED_NS CFS_NSEC_PER_SEC /* a question that has not been repeated for this long */
 #define UNSOUND \
 	(CFS_TARGET_REPORT_FAILING | CFS_TARGET_REPORT_UNTRACKED | CFS_TARGET_REPORT_VERIFYING)
@@ -17,6 +19,8 @@ struct check {
 	struct cfs_cluster_node *n;
 	const struct cfs_map_node *node;
 	const struct cfs_survey *survey;
+	const struct cfs_judge *judge;
+	uint32_t challenge; /* 0: no proof is required yet */
 	const char *why;
 };
 
@@ -26,11 +30,43 @@ static int refuse(struct check *c, const char *why)
 	return EPERM;
 }
 
+/* An earlier release proves nothing, and is taken at its word. */
+static bool owes_proof(const struct check *c, uint32_t node)
+{
+	const struct cfs_roster_entry *entry = c->survey->nodes[node];
+
+	return c->challenge && entry && cfs_report_level(&entry->report) >= CFS_LEVEL_3;
+}
+
+/* NULL unless the node has answered the challenge. */
+static const struct cfs_judged_node *proof_of(const struct check *c, uint32_t node)
+{
+	const struct cfs_judged_node *judged =
+		cfs_judge_node(c->judge, c->n->host->map->nodes[node].id);
+
+	return judged && judged->challenge == c->challenge ? judged : NULL;
+}
+
+static bool is_working(const struct check *c, const struct cfs_target *t)
+{
+	const struct cfs_judged_drive *drive = cfs_judged_drive(proof_of(c, t->node), t->id);
+
+	return cfs_judge_target(c->judge, c->n->host->map, t) == CFS_SOUND &&
+	       (!owes_proof(c, t->node) || (drive && drive->proved));
+}
+
 static bool is_sound(const struct check *c, const struct cfs_holder *holder)
 {
 	const struct cfs_target_report *report = c->survey->targets[holder->index];
 
-	return report && !(cfs_le32_to_cpu(report->flags) & UNSOUND);
+	return report && !(cfs_le32_to_cpu(report->flags) & UNSOUND) &&
+	       is_working(c, &c->n->host->map->targets[holder->index]);
+}
+
+static bool is_withheld(const struct check *c, const struct cfs_holder *holder)
+{
+	return cfs_roster_withholds(c->survey->nodes[c->n->host->map->targets[holder->index].node],
+				    c->survey->targets[holder->index]);
 }
 
 static int check_groups(struct check *c, enum cfs_pool_id pool)
@@ -52,7 +88,7 @@ static int check_groups(struct check *c, enum cfs_pool_id pool)
 			const bool here = &map->nodes[map->targets[holder->index].node] == c->node;
 			const bool other = k < group.width && holder->up && !here;
 
-			holds |= here;
+			holds |= here && !is_withheld(c, holder);
 			others += other;
 			sound += other && is_sound(c, holder);
 		}
@@ -63,7 +99,7 @@ static int check_groups(struct check *c, enum cfs_pool_id pool)
 			return refuse(c, "it has the last available replica of some data");
 		if (sound < group.data)
 			return refuse(c, "the other replicas of some data are on a target that is "
-					 "failing or unverified; see claudefs health");
+					 "failing, slow or unverified; see claudefs health");
 		if (group.dirty && intact && group.n_holders == group.width &&
 		    others + 1 == group.width)
 			settling = true; /* nothing is missing, and the map is about to say so */
@@ -101,6 +137,22 @@ static int check_s3(struct check *c)
 			0;
 }
 
+static int check_data(struct check *c)
+{
+	int status = 0;
+
+	for (enum cfs_pool_id pool = 0; pool < CFS_POOLS && !status; pool++)
+		status = check_groups(c, pool);
+	return status;
+}
+
+static bool is_down(const struct check *c)
+{
+	return cfs_roster_node_live(&c->n->membership->roster,
+				    c->survey->nodes[c->node - c->n->host->map->nodes]) ==
+	       CFS_LIVE_DOWN;
+}
+
 static int check_facts(struct check *c)
 {
 	struct cfs_membership *ms = c->n->membership;
@@ -118,8 +170,7 @@ static int check_facts(struct check *c)
 	cfs_recovery_census(c->n->recovery, &census);
 	if (census.uncounted || cfs_membership_is_ahead(ms))
 		return EAGAIN;
-	if (cfs_roster_node_live(&ms->roster, c->survey->nodes[c->node - c->n->host->map->nodes]) ==
-	    CFS_LIVE_DOWN)
+	if (is_down(c))
 		return 0;
 	status = cfs_coordinator_depends_on(c->n->coordinator, c->node, 0);
 	if (status)
@@ -127,9 +178,93 @@ static int check_facts(struct check *c)
 			       EAGAIN :
 			       refuse(c, "a shard would have no quorum; see claudefs shard ls");
 	status = check_s3(c);
-	for (enum cfs_pool_id pool = 0; pool < CFS_POOLS && !status; pool++)
-		status = check_groups(c, pool);
-	return status;
+	return status ? status : check_data(c);
+}
+
+/* ---- evidence from after the question ---- */
+
+static bool reaches(const struct check *c, const struct cfs_target *from,
+		    const struct cfs_target *to)
+{
+	const struct cfs_map_node *nodes = c->n->host->map->nodes;
+	const struct cfs_judged_node *proof = proof_of(c, from->node);
+
+	for (unsigned i = 0; proof && i < proof->n_unreached; i++)
+		if (proof->unreached[i] == nodes[to->node].id ||
+		    proof->n_unreached == CFS_VITALS_UNREACHED_MAX)
+			return false;
+	return !cfs_judge_has_bad_link(c->judge, nodes[from->node].id, &nodes[to->node].id);
+}
+
+/* Whether one of the remaining voters reaches a majority that can store the log. */
+static bool can_elect(const struct check *c, const struct cfs_raft_group *group)
+{
+	const struct cfs_map *map = c->n->host->map;
+	const struct cfs_target *left[CFS_SHARD_MEMBERS_MAX];
+	unsigned count = 0;
+
+	for (unsigned i = 0; i < group->count; i++) {
+		const struct cfs_target *t = cfs_map_target(map, group->targets[i]);
+
+		if (t && &map->nodes[t->node] != c->node && is_working(c, t))
+			left[count++] = t;
+	}
+	for (unsigned i = 0; i < count; i++) {
+		unsigned votes = 0;
+
+		for (unsigned k = 0; k < count; k++)
+			votes += i == k ||
+				 (reaches(c, left[i], left[k]) && reaches(c, left[k], left[i]));
+		if (votes > group->voters / 2)
+			return true;
+	}
+	return false;
+}
+
+static struct cfs_raft_group root_group(const struct check *c)
+{
+	const struct node_members *ms = c->n->members;
+	struct cfs_raft_group group = { 0 };
+
+	for (const struct member *m = ms->m; m < ms->m + ms->count; m++) {
+		if (m->role != CFS_RAFT_VOTER || group.voters == CFS_SHARD_MEMBERS_MAX)
+			continue;
+		group.voters++;
+		if (cfs_member_is_current(ms, m, c->n->membership->stop_question.commit))
+			group.targets[group.count++] = (uint32_t)(m->id - 1);
+	}
+	return group;
+}
+
+static int check_proofs(struct check *c)
+{
+	const uint64_t shards =
+		cfs_coordinator_shards_on(c->n->coordinator, c->n->host->map, c->node, 0) |
+		c->node->metadata;
+
+	for (uint32_t shard = 0; shard < CFS_SHARDS_MAX; shard++) {
+		struct cfs_raft_group group;
+
+		if (!(shards >> shard & 1))
+			continue;
+		group = shard ? cfs_coordinator_group(c->n->coordinator, shard) : root_group(c);
+		if (!can_elect(c, &group))
+			return refuse(c, "a quorum would depend on a journal or a link that is slow "
+					 "or does not respond; see claudefs health");
+	}
+	return check_data(c);
+}
+
+static bool awaits_proof(const struct check *c)
+{
+	const struct cfs_map *map = c->n->host->map;
+
+	for (uint32_t i = 0; i < map->n_nodes; i++)
+		if (&map->nodes[i] != c->node && owes_proof(c, i) && !proof_of(c, i) &&
+		    cfs_roster_node_live(&c->n->membership->roster, c->survey->nodes[i]) ==
+			    CFS_LIVE_UP)
+			return true;
+	return false;
 }
 
 static int check_evidence(struct check *c, const struct cfs_stop_question *q, uint64_t now_ns)
@@ -140,18 +275,25 @@ static int check_evidence(struct check *c, const struct cfs_stop_question *q, ui
 		if (cfs_roster_node_live(roster, c->survey->nodes[i]) == CFS_LIVE_UP &&
 		    c->survey->nodes[i]->heard_ns <= q->asked_ns)
 			return EAGAIN;
-	if (!c->node->metadata ||
-	    cfs_members_quorum_without(c->n->members, (uint64_t)c->node->id + 1, q->commit))
+	if (c->node->metadata &&
+	    !cfs_members_quorum_without(c->n->members, (uint64_t)c->node->id + 1, q->commit))
+		return now_ns < q->asked_ns + CATCH_UP_NS ?
+			       EAGAIN :
+			       refuse(c, "the quorum would depend on a server that lags; "
+					 "see claudefs health");
+	if (is_down(c))
 		return 0;
-	if (now_ns < q->asked_ns + CATCH_UP_NS)
-		return EAGAIN;
-	return refuse(c, "the quorum would depend on a server that lags; see claudefs health");
+	c->challenge = q->challenge;
+	return now_ns < q->asked_ns + PROOF_NS && awaits_proof(c) ? EAGAIN : check_proofs(c);
 }
 
 int cfs_stop_check(struct cfs_cluster_node *n, const struct cfs_map_node *node,
 		   const char **ret_why)
 {
-	struct check c = { n, node, cfs_membership_survey(n->membership), NULL };
+	struct check c = { .n = n,
+			   .node = node,
+			   .survey = cfs_membership_survey(n->membership),
+			   .judge = cfs_vitals_judge(n->vitals) };
 	struct cfs_stop_question *q = &n->membership->stop_question;
 	const uint64_t now_ns = cfs_clock_boot_ns(n->host->p.clock);
 	int status = check_facts(&c);
@@ -160,7 +302,9 @@ int cfs_stop_check(struct cfs_cluster_node *n, const struct cfs_map_node *node,
 		struct cfs_raft_stat raft;
 
 		cfs_raft_log_stat(n->root->raft, &raft);
-		*q = (struct cfs_stop_question){ .asked_ns = now_ns, .commit = raft.commit };
+		*q = (struct cfs_stop_question){ .asked_ns = now_ns,
+						 .commit = raft.commit,
+						 .challenge = cfs_vitals_challenge(n->vitals) };
 	}
 	q->repeated_ns = now_ns;
 	if (status)

@@ -59,6 +59,14 @@ static bool has_space(void *arg)
 	return !r->state_full;
 }
 
+static struct cfs_raft_fitness fitness(void *arg)
+{
+	const struct cfs_drive_state *drive = ((struct cfs_replica *)arg)->journal_target.drive;
+
+	return (struct cfs_raft_fitness){ .stalled = atomic_load(&drive->stalled),
+					  .unfit = atomic_load(&drive->shunned) };
+}
+
 static void on_leader(void *arg, bool leading, uint64_t term)
 {
 	struct cfs_replica *r = arg;
@@ -200,6 +208,7 @@ const struct cfs_raft_user cfs_replica_raft_user = {
 	.installed = cfs_replica_on_installed,
 	.install_aborted = cfs_replica_on_install_aborted,
 	.has_space = has_space,
+	.fitness = fitness,
 	.send = on_send,
 	.failed = on_failed,
 };

@@ -45,6 +45,7 @@ struct cfs_node_params {
 	bool erasure; /* enable erasure coding */
 	uint64_t down_out_ms; /* a target that is down for so long is rebuilt elsewhere; 0: never */
 	uint64_t background_rate; /* bytes per second; 0: CFS_TASKS_RATE_DEFAULT */
+	uint32_t probe_bytes; /* for the simulator; 0: CFS_PROBE_BYTES */
 	uint32_t split_slots; /* for the simulator; see cfs_plan_with() */
 	uint64_t drive_rate; /* the same for each drive; see cfs_tasks_set_rates() */
 	struct cfs_bucket *bucket; /* or NULL. Borrowed until destroy; a stop shuts it down */

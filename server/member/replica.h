@@ -80,6 +80,7 @@ struct cfs_replica {
 		const struct cfs_dev *dev;
 		struct cfs_store *store;
 		struct cfs_remote remote;
+		const struct cfs_drive_state *drive;
 	} journal_target;
 	const struct cfs_replica_jobs *jobs; /* set by cfs_member_init() */
 	char *shard_dir;

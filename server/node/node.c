@@ -152,6 +152,7 @@ void cfs_node_serve(struct cfs_node *n)
 	cfs_heartbeat_start(n->cluster.heartbeat);
 	cfs_names_start(n->cluster.names);
 	cfs_events_start(n->cluster.events);
+	cfs_vitals_start(n->cluster.vitals);
 	cfs_agent_start(n->agent);
 	n->host.p.started(n->host.p.arg, 0, NULL);
 }
@@ -180,7 +181,8 @@ static int open_service(struct cfs_node *n)
 	n->host.reactor = cfs_service_main(n->host.service);
 	memcpy(n->host.cluster, cfs_service_cluster(n->host.service), sizeof(n->host.cluster));
 	cfs_contacts_load(&n->cluster.contacts, &n->host);
-	rc = cfs_host_make_peers(&n->host, false, &n->host.peers);
+	n->cluster.vitals = cfs_vitals_new(&n->cluster);
+	rc = n->cluster.vitals ? cfs_host_make_peers(&n->host, false, &n->host.peers) : -ENOMEM;
 	if (!rc && n->cluster.host_name)
 		rc = cfs_events_open(&n->cluster);
 	n->member.event_log = n->cluster.event_log;

@@ -166,9 +166,11 @@ int cfs_node_root_open(struct cfs_node *n)
 
 	CFS_ASSERT(store);
 	cfs_service_status(n->host.service, 0, &first);
-	n->root->journal_target = (struct cfs_journal_target){
-		.path = first.path, .id = first.id, .dev = first.dev, .store = store
-	};
+	n->root->journal_target = (struct cfs_journal_target){ .path = first.path,
+							       .id = first.id,
+							       .dev = first.dev,
+							       .store = store,
+							       .drive = first.drive };
 	rc = cfs_member_open(&n->member);
 	return rc ? rc : cfs_cluster_open(&n->cluster);
 }

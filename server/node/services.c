@@ -5,6 +5,7 @@
  */
 #include "server/cluster/s3.h"
 #include "server/cluster/shards/coordinator.h"
+#include "server/cluster/vitals/prober.h"
 #include "server/member/clients.h"
 #include "server/member/forward.h"
 #include "server/node/access_check.h"
@@ -106,6 +107,21 @@ static void on_node_name(struct cfs_port *port, struct cfs_msg *msg)
 	      cfs_names_receive(node_of(port)->cluster.names, msg->body,
 				cfs_le32_to_cpu(msg->hdr.body_len)),
 	      "");
+}
+
+static void on_link_probe(struct cfs_port *port, struct cfs_msg *msg)
+{
+	cfs_prober_serve(port->caller, msg);
+}
+
+static void on_vitals(struct cfs_port *port, struct cfs_msg *msg)
+{
+	cfs_vitals_serve(node_of(port)->cluster.vitals, port->caller, msg);
+}
+
+static void on_client_vitals(struct cfs_port *port, struct cfs_msg *msg)
+{
+	cfs_vitals_serve_client(node_of(port)->cluster.vitals, port->caller, msg);
 }
 
 static void on_shard_report(struct cfs_port *port, struct cfs_msg *msg)
@@ -217,6 +233,9 @@ const struct cfs_handler cfs_node_services[] = {
 	CFS_HANDLER(CFS_OP_TARGETS, PEER_TO_MEMBER | CFS_ONE_WAY, on_targets),
 	CFS_HANDLER(CFS_OP_NODE_REPORT, PEER_TO_MEMBER, on_node_report),
 	CFS_HANDLER(CFS_OP_NODE_NAME, PEER_TO_MEMBER, on_node_name),
+	CFS_HANDLER(CFS_OP_LINK_PROBE, CFS_FROM_PEER, on_link_probe),
+	CFS_HANDLER(CFS_OP_VITALS, PEER_TO_MEMBER, on_vitals),
+	CFS_HANDLER(CFS_OP_CLIENT_VITALS, CFS_FROM_CALLBACK | CFS_NEEDS_LOG, on_client_vitals),
 	CFS_HANDLER(CFS_OP_HEALTH_REPORT, PEER_TO_MEMBER, on_health),
 	CFS_HANDLER(CFS_OP_SHARD_LOCATE, PEER_TO_MEMBER | CFS_NEEDS_LEADER, on_locate),
 	CFS_HANDLER(CFS_OP_SHARD_REPORT, PEER_TO_MEMBER | CFS_NEEDS_LEADER, on_shard_report),

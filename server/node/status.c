@@ -333,6 +333,7 @@ char *cfs_node_status(struct cfs_node *n)
 	json_object_set_new(root, "scrub", scrub_json(n));
 	json_object_set_new(root, "s3_traffic", s3_traffic_json(n->host.p.bucket));
 	add_links(n, root);
+	cfs_vitals_describe(n->cluster.vitals, root);
 	if (n->root->raft)
 		add_metadata(n, root);
 	text = root ? dump_within_reply(root) : NULL;

@@ -91,6 +91,7 @@ static void not_leading(struct cfs_raft_log *l)
 	bool told = l->announced;
 
 	l->leader = l->announced = false;
+	l->led_ns = cfs_clock_boot_ns(l->clock);
 	l->barrier = 0;
 	end_reads(&l->reads, -ENOTCONN);
 	end_reads(&l->reads_next, -ENOTCONN);

@@ -27,6 +27,11 @@
 
 struct cfs_raft_log;
 
+struct cfs_raft_fitness {
+	bool stalled; /* the journal's device completes no write, so storing a vote would block */
+	bool unfit; /* another member should lead, if one can */
+};
+
 struct cfs_raft_user {
 	/* a committed command, in order, each once. Non-zero: the replica stops */
 	int (*apply)(void *arg, uint64_t index, const void *entry, size_t len);
@@ -54,6 +59,8 @@ struct cfs_raft_user {
 	void (*install_aborted)(void *arg);
 	/* can the state grow? Asked at every step. If not, a leader hands over to a member whose state can */
 	bool (*has_space)(void *arg);
+	/* Asked at every step. May be NULL. */
+	struct cfs_raft_fitness (*fitness)(void *arg);
 	/* send to out->addr, or drop it; takes out->payload */
 	void (*send)(void *arg, struct cfs_raft_out *out);
 	/* this replica cannot go on; called once, after which nothing is called any more */

@@ -8,7 +8,7 @@
  *   raft_snapshot.c  checkpoints taken and installed
  *   raft_fetch.c     a leader's checkpoint, until it is on local storage
  *   raft_msg.c       messages, leases
- *   raft_resign.c    handing over leadership when the state directory is full
+ *   raft_resign.c    handing over leadership, and not seeking it
  *   raft_space.c     how large the state may grow
  *   raft_rollback.c  guards against journals that have gone back in time
  *   raft_members.c   who belongs to it, and changes of that
@@ -83,6 +83,9 @@ struct cfs_raft_log {
 	uint64_t gave_term;			/* in which it has had somebody else stand for election */
 	bool retiring;				/* this server is about to stop */
 	uint64_t resign_until_ns;		/* end of the last attempt to resign in this term; 0: none */
+	uint64_t passed_over;			/* the last leader or successor: an unfit leader prefers another */
+	uint64_t unfit_pause_ns, unfit_retry_ns;	/* between its attempts to resign; the next */
+	uint64_t led_ns;			/* when it last ceased to lead */
 	struct raft_contact contacts[CFS_RAFT_SERVERS_MAX];
 	unsigned n_contacts;
 	bool refusing_term;			/* the message being answered is a former leader's */
@@ -172,6 +175,11 @@ bool cfs_raft_lease_valid(struct cfs_raft_log *l);
 
 /* raft_resign.c */
 bool cfs_raft_has_space(struct cfs_raft_log *l);
+struct cfs_raft_fitness cfs_raft_fitness(const struct cfs_raft_log *l);
+/* Whether an outgoing message asks for votes, and fitter members should have their turn first. */
+bool cfs_raft_holds_back(const struct cfs_raft_log *l, const struct raft_message *m);
+/* Whether an incoming message may change term or vote, which the journal cannot store now. */
+bool cfs_raft_would_block(const struct cfs_raft_log *l, const struct raft_message *m);
 /* true: a handover is under way, and nothing may be proposed */
 bool cfs_raft_resign_if_due(struct cfs_raft_log *l);
 
@@ -195,6 +203,7 @@ int cfs_raft_settle_change(struct cfs_raft_log *l, const struct raft_append_entr
 int cfs_raft_step_vote(struct cfs_raft_log *l, struct raft_event *ev);
 
 /* raft_rollback.c */
+uint64_t cfs_raft_message_term(const struct raft_message *m);
 uint64_t cfs_raft_last_term(const struct cfs_raft_log *l);
 /* Whether a message belongs to the other side of a forced recovery. */
 bool cfs_raft_other_generation(const struct cfs_raft_log *l, const struct raft_message *m);

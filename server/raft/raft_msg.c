@@ -118,7 +118,8 @@ void cfs_raft_send(struct cfs_raft_log *l, struct raft_message *messages, unsign
 	for (unsigned i = 0; i < n; i++) {
 		struct raft_message *m = &messages[i];
 
-		if ((l->rejoin_term && m->type == RAFT_REQUEST_VOTE) || cfs_raft_below_floor(l, m))
+		if ((l->rejoin_term && m->type == RAFT_REQUEST_VOTE) || cfs_raft_below_floor(l, m) ||
+		    cfs_raft_holds_back(l, m))
 			continue;
 		if (m->type == RAFT_APPEND_ENTRIES)
 			send_append(l, m);
@@ -178,11 +179,6 @@ bool cfs_raft_lease_valid(struct cfs_raft_log *l)
 	return heard > voters / 2;
 }
 
-static uint64_t message_term(const struct raft_message *m)
-{
-	return m->type == RAFT_APPEND_ENTRIES ? m->append_entries.term : m->install_snapshot.term;
-}
-
 int cfs_raft_log_receive(struct cfs_raft_log *l, const void *body, uint32_t body_len,
 			 const void *payload, uint32_t payload_len, const char **ret_why)
 {
@@ -203,7 +199,7 @@ int cfs_raft_log_receive(struct cfs_raft_log *l, const void *body, uint32_t body
 	} else if (in.m.type == RAFT_APPEND_ENTRIES || in.m.type == RAFT_INSTALL_SNAPSHOT) {
 		/* libraft asserts that a term has one leader */
 		if (l->started && raft_state(&l->raft) == RAFT_LEADER &&
-		    message_term(&in.m) == l->term) {
+		    cfs_raft_message_term(&in.m) == l->term) {
 			*ret_why = "a second leader in our term";
 			rc = -EPROTO;
 		}
@@ -211,7 +207,7 @@ int cfs_raft_log_receive(struct cfs_raft_log *l, const void *body, uint32_t body
 	if (rc || cfs_raft_dead(l) || !l->started ||
 	    (l->rejoin_term && (in.m.type == RAFT_REQUEST_VOTE || in.m.type == RAFT_TIMEOUT_NOW)))
 		goto drop;
-	if (cfs_raft_other_generation(l, &in.m))
+	if (cfs_raft_other_generation(l, &in.m) || cfs_raft_would_block(l, &in.m))
 		goto drop;
 	if (cfs_raft_below_floor(l, &in.m) || (l->is_impostor && l->is_impostor(l->arg, in.m.server_id, in.addr)))
 		goto drop;
@@ -248,11 +244,13 @@ int cfs_raft_log_receive(struct cfs_raft_log *l, const void *body, uint32_t body
 		if (rc)
 			goto drop;
 	}
-	if (in.m.type == RAFT_APPEND_ENTRIES || in.m.type == RAFT_INSTALL_SNAPSHOT)
+	if (in.m.type == RAFT_APPEND_ENTRIES || in.m.type == RAFT_INSTALL_SNAPSHOT) {
 		l->leader_ns = cfs_clock_boot_ns(l->clock);
+		l->passed_over = in.m.server_id;
+	}
 	ev.receive.message = &in.m;
 	l->refusing_term = (in.m.type == RAFT_APPEND_ENTRIES || in.m.type == RAFT_INSTALL_SNAPSHOT) &&
-			   message_term(&in.m) < l->term;
+			   cfs_raft_message_term(&in.m) < l->term;
 	rc = in.m.type == RAFT_REQUEST_VOTE ? cfs_raft_step_vote(l, &ev) : cfs_raft_step(l, &ev);
 	l->refusing_term = false;
 	raft_free(entries);	/* the array; their batch is libraft's or ours by now */

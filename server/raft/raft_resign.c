@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * raft_resign.c - a leader that is about to stop, or whose state cannot grow, hands over to a voter
- * whose state can.
+ * raft_resign.c - a leader that is about to stop, is unfit, or whose state cannot grow, hands over to
+ * a voter whose state can. An unfit member stands for election only if no other wins.
  *
  * Followers report free space in the capacity field of their replies. If none has any, the leader
  * stays, so that clients can still read and delete.
@@ -13,6 +13,33 @@
 #include "base/log.h"
 
 #define RESIGN_RETRY_NS (5 * CFS_NSEC_PER_SEC)
+#define UNFIT_PAUSE_MAX_NS (320 * CFS_NSEC_PER_SEC) /* so that unfit members do not take turns */
+#define UNFIT_ELECTIONS 3u /* timeouts: for a successor to catch up, or for others to be elected */
+
+struct cfs_raft_fitness cfs_raft_fitness(const struct cfs_raft_log *l)
+{
+	return l->user->fitness ? l->user->fitness(l->arg) : (struct cfs_raft_fitness){ 0 };
+}
+
+static uint64_t unfit_window_ns(const struct cfs_raft_log *l)
+{
+	return UNFIT_ELECTIONS * CFS_NSEC_PER_MSEC * l->election_ms;
+}
+
+bool cfs_raft_holds_back(const struct cfs_raft_log *l, const struct raft_message *m)
+{
+	return m->type == RAFT_REQUEST_VOTE && m->request_vote.pre_vote &&
+	       cfs_raft_fitness(l).unfit &&
+	       cfs_clock_boot_ns(l->clock) < cfs_max(l->leader_ns, l->led_ns) + unfit_window_ns(l);
+}
+
+bool cfs_raft_would_block(const struct cfs_raft_log *l, const struct raft_message *m)
+{
+	const bool elects = m->type == RAFT_REQUEST_VOTE || m->type == RAFT_REQUEST_VOTE_RESULT ||
+			    m->type == RAFT_TIMEOUT_NOW;
+
+	return (elects || cfs_raft_message_term(m) > l->term) && cfs_raft_fitness(l).stalled;
+}
 
 bool cfs_raft_has_space(struct cfs_raft_log *l)
 {
@@ -29,8 +56,9 @@ static bool reported_space(const struct cfs_raft_log *l, uint64_t id, uint64_t n
 	return false;
 }
 
-/* The voter with free space that has most of the log; id 0 if there is none. */
-static struct cfs_raft_peer find_successor(const struct cfs_raft_log *l, uint64_t now_ns)
+/* The voter with free space that has most of the log, other than @except; id 0 if there is none. */
+static struct cfs_raft_peer find_successor(const struct cfs_raft_log *l, uint64_t now_ns,
+					   uint64_t except)
 {
 	struct cfs_raft_peer peers[CFS_RAFT_SERVERS_MAX], best = { 0 };
 	uint64_t index;
@@ -38,45 +66,74 @@ static struct cfs_raft_peer find_successor(const struct cfs_raft_log *l, uint64_
 
 	for (unsigned i = 0; i < n; i++)
 		if (peers[i].role == CFS_RAFT_VOTER && peers[i].match > best.match &&
-		    (!l->yield_to || l->yield_to == peers[i].id) &&
+		    peers[i].id != except && (!l->yield_to || l->yield_to == peers[i].id) &&
 		    reported_space(l, peers[i].id, now_ns))
 			best = peers[i];
 	return best;
 }
 
+enum motive { STAYS, RETIRES, YIELDS, IS_FULL, IS_UNFIT };
+
+static enum motive motive_of(struct cfs_raft_log *l)
+{
+	if (l->retiring)
+		return RETIRES;
+	if (l->yield_to)
+		return YIELDS;
+	if (!cfs_raft_has_space(l))
+		return IS_FULL;
+	return cfs_raft_fitness(l).unfit ? IS_UNFIT : STAYS;
+}
+
+/* Proposals wait during an attempt, so attempts are short and rare. */
+static bool is_attempting(struct cfs_raft_log *l, enum motive motive, uint64_t now_ns)
+{
+	if (motive != IS_UNFIT) {
+		if (!l->resign_until_ns || now_ns > l->resign_until_ns + RESIGN_RETRY_NS)
+			l->resign_until_ns = now_ns + l->election_ms * CFS_NSEC_PER_MSEC;
+	} else if (now_ns >= l->unfit_retry_ns) {
+		l->unfit_pause_ns =
+			cfs_min(cfs_max(2 * l->unfit_pause_ns, RESIGN_RETRY_NS), UNFIT_PAUSE_MAX_NS);
+		l->resign_until_ns = now_ns + unfit_window_ns(l);
+		l->unfit_retry_ns = l->resign_until_ns + l->unfit_pause_ns;
+	}
+	return now_ns < l->resign_until_ns;
+}
+
 static bool resign(struct cfs_raft_log *l)
 {
+	static const char *const reasons[] = {
+		[RETIRES] = "stopping: ",
+		[YIELDS] = "",
+		[IS_FULL] = "the state directory is full: ",
+		[IS_UNFIT] = "this server's journal drive, network or clock is suspect: ",
+	};
 	struct raft_event ev = { .type = RAFT_TRANSFER };
 	struct cfs_raft_peer successor;
+	enum motive motive;
 	uint64_t now_ns;
 
-	if (!l->leader || cfs_raft_dead(l) ||
-	    (!l->retiring && !l->yield_to && cfs_raft_has_space(l)))
+	if (l->unfit_pause_ns && !cfs_raft_fitness(l).unfit)
+		l->unfit_pause_ns = l->unfit_retry_ns = 0;
+	motive = l->leader && !cfs_raft_dead(l) ? motive_of(l) : STAYS;
+	if (motive == STAYS)
 		return false;
 	if (raft_transferee(&l->raft))
 		return true;
 	now_ns = cfs_clock_boot_ns(l->clock);
-	successor = find_successor(l, now_ns);
+	successor = find_successor(l, now_ns, motive == IS_UNFIT ? l->passed_over : 0);
 	if (!successor.id)
-		return false;
-	if (!l->resign_until_ns || now_ns > l->resign_until_ns + RESIGN_RETRY_NS)
-		l->resign_until_ns = now_ns + l->election_ms * CFS_NSEC_PER_MSEC;
-	if (now_ns >= l->resign_until_ns)
+		successor = find_successor(l, now_ns, 0);
+	if (!successor.id || !is_attempting(l, motive, now_ns))
 		return false;
 	/* libraft sends TimeoutNow only once, and a follower that lacks entries ignores it. */
 	if (successor.match < cfs_raft_log_last(l))
 		return true;
-	if (l->retiring)
-		cfs_info("shard %" PRIu32 ": stopping: handing over leadership to %s", l->group,
-			 successor.address);
-	else if (l->yield_to)
-		cfs_info("shard %" PRIu32 ": handing over leadership to %s", l->group,
-			 successor.address);
-	else
-		cfs_warn("shard %" PRIu32
-			 ": the state directory is full: handing over leadership to %s",
-			 l->group, successor.address);
+	cfs_log(motive >= IS_FULL ? CFS_LOG_WARN : CFS_LOG_INFO,
+		"shard %" PRIu32 ": %shanding over leadership to %s", l->group, reasons[motive],
+		successor.address);
 	l->gave_term = l->term;
+	l->passed_over = successor.id;
 	ev.transfer.server_id = successor.id;
 	return !cfs_raft_step(l, &ev);
 }

@@ -45,7 +45,7 @@ uint64_t cfs_raft_last_term(const struct cfs_raft_log *l)
 	return l->installing ? l->install.term : l->snap_term;
 }
 
-static uint64_t term_of(const struct raft_message *m)
+uint64_t cfs_raft_message_term(const struct raft_message *m)
 {
 	switch (m->type) {
 	case RAFT_APPEND_ENTRIES:
@@ -66,7 +66,8 @@ static uint64_t term_of(const struct raft_message *m)
 /* Only an empty log moves on to a later generation. */
 bool cfs_raft_other_generation(const struct cfs_raft_log *l, const struct raft_message *m)
 {
-	const uint32_t theirs = cfs_generation_of(term_of(m)), ours = cfs_generation_of(l->term);
+	const uint32_t theirs = cfs_generation_of(cfs_raft_message_term(m));
+	const uint32_t ours = cfs_generation_of(l->term);
 
 	return theirs < ours || (theirs > ours && cfs_raft_log_last(l));
 }

@@ -86,7 +86,11 @@ static void on_timeout(struct cfs_timer *t)
 	struct cfs_raft_log *l = cfs_container_of(t, struct cfs_raft_log, timer);
 	struct raft_event ev = { .type = RAFT_TIMEOUT };
 
-	cfs_raft_step(l, &ev);
+	/* a candidate's timeout can begin a new term */
+	if (raft_state(&l->raft) == RAFT_CANDIDATE && cfs_raft_fitness(l).stalled)
+		cfs_timer_set(l->clock, t, cfs_clock_boot_ns(l->clock) + l->election_ms * CFS_NSEC_PER_MSEC);
+	else
+		cfs_raft_step(l, &ev);
 }
 
 int cfs_raft_log_create(const struct cfs_raft_params *p, struct cfs_raft_log **ret_log,

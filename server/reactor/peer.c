@@ -61,6 +61,8 @@ int cfs_peers_create(const struct cfs_peers_params *p, struct cfs_peers **ret_pe
 	if (!ps)
 		return -ENOMEM;
 	ps->p = *p;
+	if (!p->deadline_ms)
+		ps->p.deadline_ms = CFS_PEER_DEADLINE_MS;
 	snprintf(ps->local_addr, sizeof(ps->local_addr), "%s", p->local_addr);
 	snprintf(ps->local_listen, sizeof(ps->local_listen), "%s", p->local_listen);
 	ps->timer.fn = tick;
@@ -153,7 +155,7 @@ static void on_close(struct cfs_conn *conn, int err)
 	p->conn = NULL;
 	ps->conns--;
 	p->closing = false;
-	if (((!p->hello_done && p->pause_ns == 0 && err) || cfs_tls_is_error(err)) && !ps->closed)
+	if (((!p->hello_done && p->pause_ns == 0 && err) || cfs_tls_is_error(err)) && !ps->closed && !ps->p.quiet)
 		cfs_warn("node %s cannot be reached: %s", p->addr, cfs_tls_strerror(err));
 	if (p->hello_done || !p->pause_ns)
 		p->pause_ns = RETRY_MIN_NS;
@@ -186,7 +188,7 @@ static void on_hello(struct peer *p, const struct cfs_msg *msg)
 	uint32_t status = cfs_le32_to_cpu(msg->hdr.status);
 
 	if (status) {
-		if (status != CFS_E_NOTLEADER)	/* it has not started the shard yet */
+		if (status != CFS_E_NOTLEADER && !p->ps->p.quiet)	/* it has not started the shard yet */
 			cfs_warn("node %s does not take us as a peer: %s%s", p->addr,
 				 cfs_error_name(status), status == CFS_E_CLUSTER ? " (another cluster)" : "");
 		drop_conn(p);
@@ -354,7 +356,7 @@ static int send_call(struct cfs_peers *ps, struct peer *p, struct cfs_peer_call 
 	if (rc)
 		return rc;
 	call->tag = ps->next_tag++;
-	call->deadline_ns = p->used_ns + CFS_PEER_DEADLINE_MS * CFS_NSEC_PER_MSEC;
+	call->deadline_ns = p->used_ns + ps->p.deadline_ms * CFS_NSEC_PER_MSEC;
 	call->sent = false;
 	return (ps->p.data || ps->p.shard) && !p->hello_done ? 0 : transmit(p, call);
 }
@@ -373,6 +375,13 @@ int cfs_peer_call(struct cfs_peers *ps, const char *addr, struct cfs_peer_call *
 	if (!cfs_timer_armed(&ps->timer))
 		cfs_timer_set(ps->p.clock, &ps->timer, p->used_ns + TICK_NS);
 	return 0;
+}
+
+struct cfs_packet_counts cfs_peer_packets(struct cfs_peers *ps, const char *addr)
+{
+	const struct peer *p = find(ps, addr);
+
+	return cfs_conn_packets(p && !p->closing ? p->conn : NULL);
 }
 
 static void tick(struct cfs_timer *t)

@@ -32,6 +32,8 @@ struct cfs_peers_params {
 	const char *local_listen;	/* and on local_net */
 	uint8_t cluster[16];
 	bool data;			/* only OBJ_* calls: see CFS_HELLO_DATA */
+	bool quiet;			/* failures to connect are not logged */
+	uint32_t deadline_ms;		/* of calls; 0: CFS_PEER_DEADLINE_MS */
 	uint32_t shard;			/* whose replicas it talks to; other than 0, without local_net */
 };
 
@@ -68,5 +70,7 @@ struct cfs_peer_call {
 };
 /* 0; -EBUSY too many in flight; -ENOTCONN closed; other -errno: done() is not called */
 int cfs_peer_call(struct cfs_peers *ps, const char *addr, struct cfs_peer_call *call);
+/* of the present connection to @addr; zeros if there is none */
+struct cfs_packet_counts cfs_peer_packets(struct cfs_peers *ps, const char *addr);
 
 #endif

@@ -15,6 +15,7 @@ struct cfs_store *cfs_store_reader_open(struct cfs_store *store, const struct cf
 	reader->origin = store;
 	reader->dev = p->dev;
 	reader->clock = p->clock;
+	cfs_gauge_init(&reader->gauge, p->clock);
 	reader->cache_bytes = p->cache_bytes ? p->cache_bytes : CFS_STORE_CACHE_DEFAULT;
 	reader->seg_base = store->seg_base;
 	reader->seg_stride = store->seg_stride;

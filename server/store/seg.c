@@ -90,7 +90,7 @@ void cfs_store_dispatch(struct cfs_store *st, struct cfs_dev_req *req, int err)
 	if (!err && req->op == CFS_DEV_WRITE && cfs_saved_hold(st, req))
 		return;
 	if (!err)
-		err = cfs_dev_submit(st->dev, req);
+		err = cfs_gauge_submit(&st->gauge, st->dev, req);
 	if (err)
 		end_later(st, req, err);
 }

@@ -162,6 +162,7 @@ static int load(const struct cfs_store_params *p, struct cfs_store **ret_store, 
 	pthread_mutex_init(&st->index_lock, NULL);
 	st->dev = p->dev;
 	st->clock = p->clock;
+	cfs_gauge_init(&st->gauge, p->clock);
 	st->lost = p->lost;
 	st->damaged = p->damaged;
 	st->room_coming = p->room_coming;
@@ -339,6 +340,11 @@ static uint32_t usable_blocks(const struct cfs_store *st)
 	uint32_t object = cfs_new_blocks(st->obj_max), blocks = st->seg_blocks - CFS_DISK_SEG_HDR_BLOCKS;
 
 	return cfs_max(blocks - object / 2, (blocks - 2) / object * object);	/* 2: summary, footer */
+}
+
+const struct cfs_gauge *cfs_store_gauge(const struct cfs_store *st)
+{
+	return &st->gauge;
 }
 
 void cfs_store_stat(struct cfs_store *st, struct cfs_store_stat *ret)

@@ -14,6 +14,7 @@
 #include "base/object_sums.h"
 #include "base/clock.h"
 #include "dev/dev.h"
+#include "server/store/gauge.h"
 
 struct cfs_store;
 struct cfs_journal;
@@ -148,6 +149,7 @@ static inline double cfs_store_amplification(const struct cfs_store_stat *s)
 				       0;
 }
 void cfs_store_stat(struct cfs_store *store, struct cfs_store_stat *ret_stat);
+const struct cfs_gauge *cfs_store_gauge(const struct cfs_store *store);
 /**
  * cfs_store_keep_room() - so that a full target can always give back its journal: the checkpoints on it (objects of
  * CFS_OID_OWNER_META) are to have room for @bytes, the last and the next together. What of it they do not take yet is kept
@@ -203,6 +205,8 @@ struct cfs_store_write {
 void cfs_store_write(struct cfs_store *store, struct cfs_store_write *w);
 /* that check, on any thread; sets `verified` to its result */
 bool cfs_store_write_verify(struct cfs_store_write *w);
+/* Ends the writes of objects that have not reached the device yet, with -ETIME. */
+void cfs_store_cancel_writes(struct cfs_store *store);
 
 struct cfs_store_read {
 	struct cfs_oid oid;

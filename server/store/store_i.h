@@ -418,6 +418,7 @@ struct cfs_store {
 	struct cfs_list later;	/* of cfs_defer */
 	struct cfs_timer later_timer;
 	uint64_t inflight;	/* device requests */
+	struct cfs_gauge gauge;
 	bool stopping;
 	void (*stopped)(void *arg);
 	void *stopped_arg;

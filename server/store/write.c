@@ -403,3 +403,13 @@ void cfs_write_pump(struct cfs_store *st)
 	} while (st->pump_again);
 	st->pumping = false;
 }
+
+void cfs_store_cancel_writes(struct cfs_store *st)
+{
+	while (!cfs_list_empty(&st->wq)) {
+		struct wpriv *p = cfs_list_first(&st->wq, struct wpriv, q);
+
+		cfs_list_del(&p->q);
+		fail(st, w_of(p), -ETIME);
+	}
+}

@@ -552,7 +552,7 @@ static void send(struct cfs_zq *q, int rc)
 
 	q->busy = true;
 	if (!rc)
-		rc = cfs_dev_submit(st->dev, &q->req);
+		rc = cfs_gauge_submit(&st->gauge, st->dev, &q->req);
 	if (rc) {
 		q->req.result = rc;
 		q->defer.fn = refused;

@@ -68,6 +68,12 @@ static uint64_t file_inode(const struct cfs_local_target *t)
 	return !stat(t->path, &st) && S_ISREG(st.st_mode) ? st.st_ino : 0;
 }
 
+/* A suspect drive gets no data, so it needs these writes to show that it has recovered. */
+static bool is_on_probation(const struct cfs_local_target *t)
+{
+	return atomic_load(&t->drive.shunned) && !(t->dev->info.flags & CFS_DEV_F_ZONED);
+}
+
 void cfs_target_label_written(void *target, int err)
 {
 	struct cfs_local_target *t = target;
@@ -76,7 +82,9 @@ void cfs_target_label_written(void *target, int err)
 	if (t->label.inode && file_inode(t) != t->label.inode)
 		cfs_target_wrote(t, -ENOENT);
 	t->label.failed = is_device_error(err);
-	t->label.due_ns = now(t) + (err ? RETRY_NS : REWRITE_NS);
+	t->label.due_ns = now(t) + (err || is_on_probation(t) ? RETRY_NS : REWRITE_NS);
+	if (!err)
+		atomic_store(&t->drive.proved_ns, t->label.began_ns);
 	if (t->label.failed)
 		set_write_error(t, err);
 	else if (!err && now(t) >= t->label.failing_until_ns && !has_lost_segments(t))
@@ -130,13 +138,21 @@ static void tick(struct cfs_timer *timer)
 {
 	struct cfs_local_target *t = cfs_container_of(timer, struct cfs_local_target, label.timer);
 	struct cfs_relabel *r = &t->label;
+	const uint64_t began_ns = r->began_ns;
 
 	cfs_timer_set(t->home->clock, timer, now(t) + TICK_NS);
 	cfs_damage_review(t);
-	r->urgent |= update(t);
-	if ((r->urgent || now(t) >= r->due_ns) && !t->dev->stat.gone &&
-	    cfs_store_write_label(t->store))
+	cfs_progress_tick(t);
+	r->urgent |= update(t) || began_ns < atomic_load(&t->drive.wanted_ns);
+	/* On a zoned drive the write blocks. */
+	if ((!r->urgent && now(t) < r->due_ns) || t->dev->stat.gone ||
+	    atomic_load(&t->drive.stalled))
+		return;
+	r->began_ns = now(t);
+	if (cfs_store_write_label(t->store))
 		r->urgent = false;
+	else
+		r->began_ns = began_ns;
 }
 
 void cfs_relabel_start(struct cfs_local_target *t)

@@ -70,6 +70,10 @@ static void store_done(struct cfs_request *r, int err)
 static void change_done(struct cfs_request *r, int err)
 {
 	cfs_list_del(&r->change_link);
+	if (err == -ETIME) {
+		cfs_request_finish(r, CFS_E_GRACE);
+		return;
+	}
 	err = cfs_target_wrote(r->target, err);
 	if (!cfs_reactor_is_main(r->executor))
 		cfs_target_publish(r->target);
@@ -103,6 +107,10 @@ static bool admit_change(struct cfs_request *r)
 	if (r->type != CFS_REQUEST_DELETE && map && r->epoch <= epoch &&
 	    !has_slot(map, r->target->id, &r->write.oid)) {
 		cfs_request_finish(r, ENODEV); /* A client then takes another group. */
+		return false;
+	}
+	if (cfs_target_refuses(r->target)) {
+		cfs_request_finish(r, CFS_E_GRACE);
 		return false;
 	}
 	r->admitted_epoch = cfs_max(epoch, r->epoch);

@@ -32,10 +32,22 @@ static void release(struct cfs_job *job)
 	cfs_caller_put(op->caller);
 }
 
+struct object_op *cfs_object_op_of(struct cfs_job *job)
+{
+	return job->release == release ? cfs_container_of(job, struct object_op, job) : NULL;
+}
+
+void cfs_object_op_reply(struct object_op *op, uint32_t status, const void *body, uint32_t len)
+{
+	if (!op->answered)
+		cfs_caller_reply(op->caller, &op->hdr, status, body, len);
+	op->answered = true;
+}
+
 static void end_with(struct object_op *op, uint32_t status, const void *body, size_t len)
 {
 	if (status != CFS_REQUEST_UNANSWERED)
-		cfs_caller_reply(op->caller, &op->hdr, status, body, status ? 0 : (uint32_t)len);
+		cfs_object_op_reply(op, status, body, status ? 0 : (uint32_t)len);
 	cfs_job_free(&op->job);
 }
 

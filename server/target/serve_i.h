@@ -20,6 +20,8 @@ struct object_op {
 	struct cfs_msg_hdr hdr;
 	struct cfs_local_target *target; /* NULL for a read of a staged object or a blob */
 	struct cfs_request request;
+	bool answered; /* perhaps at its deadline, while the request goes on */
+	unsigned overdue_scans;
 	struct cfs_msg *msg; /* of a write, or while access is checked */
 	uint32_t crcs[CFS_OBJECT_CRCS];
 	uint8_t *buffer; /* a batch's arrays, or a staged object */
@@ -33,6 +35,10 @@ struct object_op {
 	struct cfs_task backfill;
 };
 
+/* NULL if the job is of another kind. */
+struct object_op *cfs_object_op_of(struct cfs_job *job);
+/* Unless it has been answered. */
+void cfs_object_op_reply(struct object_op *op, uint32_t status, const void *body, uint32_t len);
 /* Replies with a status and no body, and frees the operation. */
 void cfs_object_op_end(struct object_op *op, uint32_t status);
 /* serve.c: serves an authorised message, or ends the operation */

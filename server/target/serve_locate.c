@@ -36,7 +36,7 @@ static void located(struct cfs_request *r)
 	};
 	memcpy(body.path, path, len);
 	cfs_heat_note(reactor->service->heat, &r->locate.oid, cfs_clock_boot_ns(reactor->clock));
-	cfs_caller_reply(op->caller, &op->hdr, 0, &body, (uint32_t)(sizeof(body.rep) + len));
+	cfs_object_op_reply(op, 0, &body, (uint32_t)(sizeof(body.rep) + len));
 	cfs_job_free(&op->job);
 }
 

@@ -69,6 +69,11 @@ static void reply(struct object_op *op, const struct blocks *blocks, void (*sent
 				 .payload_arg = op };
 	struct cfs_builder b;
 
+	if (op->answered) {
+		sent(op);
+		return;
+	}
+	op->answered = true;
 	cfs_builder_init(&b, body, sizeof(body));
 	cfs_put_struct(&b, &rep);
 	put_crcs(&b, blocks, off, off + len);
@@ -190,7 +195,7 @@ static void reply_waiting(struct object_op *op)
 {
 	const struct cfs_obj_read_waiting waiting = { 0 };
 
-	cfs_caller_reply(op->caller, &op->hdr, CFS_E_GRACE, &waiting, sizeof(waiting));
+	cfs_object_op_reply(op, CFS_E_GRACE, &waiting, sizeof(waiting));
 	cfs_job_free(&op->job);
 }
 

@@ -370,6 +370,7 @@ static void start_targets(struct step *step)
 
 	if (!cfs_reactor_is_main(step->reactor))
 		open_reader(step->reactor);
+	cfs_progress_start(step->reactor);
 	for (unsigned i = 0; i < s->n_targets; i++) {
 		struct cfs_local_target *t = s->targets[i];
 
@@ -394,6 +395,7 @@ static void close_reactor(struct step *step)
 	struct cfs_reactor *r = step->reactor;
 
 	r->closed = true;
+	cfs_timer_cancel(r->clock, &r->deadline_timer);
 	cfs_data_conns_close(r);
 	for (unsigned i = 0; i < r->service->n_targets; i++)
 		if (cfs_target_worker(r->service->targets[i]) == r)

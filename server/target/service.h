@@ -26,6 +26,7 @@
 #include "server/reactor/peer.h"
 #include "server/reactor/task.h"
 #include "server/store/label.h"
+#include "server/target/progress.h"
 
 #define CFS_NODE_TARGETS_MAX 64u
 #define CFS_DATA_REACTORS_MAX 64u
@@ -198,6 +199,8 @@ struct cfs_target_status {
 	struct cfs_store_stat store;
 	uint64_t incarnation, damage, damaged_groups; /* as in cfs_target_report */
 	uint64_t inventory; /* that it was complete for when it was opened; 0: none */
+	struct cfs_io_totals io[CFS_IO_CLASSES];
+	struct cfs_drive_state *drive; /* live; valid as long as the service */
 	int write_error; /* 0: it can be written */
 	bool untracked, verifying;
 };

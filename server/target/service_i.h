@@ -7,6 +7,7 @@
  *   target.c     loading a store, and publishing its status
  *   attach.c     targets that come and go while the service runs
  *   relabel.c    keeping its label current, and noticing failed writes
+ *   progress.c   noticing requests that hang
  *   damage.c     a store's corrupt replicas
  *   request.c    operations on a store, from any reactor
  *   serve.c      OBJ_* messages; serve_read.c OBJ_READ
@@ -37,6 +38,7 @@ struct cfs_reactor {
 	struct cfs_local_target *targets[CFS_NODE_TARGETS_MAX];
 	struct cfs_store *journal_reader; /* of targets[0], or NULL */
 	struct cfs_list jobs, conns;
+	struct cfs_timer deadline_timer;
 	unsigned n_pulls;
 	bool closed;
 	struct cfs_server_opstat *opstat;
@@ -55,7 +57,7 @@ struct cfs_damage {
 
 struct cfs_relabel {
 	struct cfs_timer timer;
-	uint64_t due_ns, failing_until_ns;
+	uint64_t due_ns, began_ns, failing_until_ns;
 	uint64_t inode; /* that the path named at the start, if the target is a file */
 	uint32_t generation; /* changes by an earlier one are refused, even without a map */
 	bool marked, urgent;
@@ -80,12 +82,17 @@ struct cfs_local_target {
 	unsigned n_reads; /* in flight, or not yet released */
 	struct cfs_timer publish, closing;
 	struct cfs_relabel label;
+	struct {
+		unsigned late_ticks, stalled_ticks;
+		uint64_t cancelled_ns;
+	} progress;
 	uint64_t passes_seen, start_bits, inventory;
 	int write_error;
 	bool was_suspect, detached, stopping, stopped;
 	/* any thread's */
 	struct cfs_scrub *scrub;
 	struct cfs_drive_budget budget;
+	struct cfs_drive_state drive;
 	_Atomic uint64_t scrub_passes, scrub_lag_ns;
 	_Atomic unsigned lent; /* see guest.h */
 	_Atomic uint64_t damaged_chunks[CFS_SHARDS_MAX]; /* the same; `seq` of the object, or 0 */
@@ -166,6 +173,14 @@ void cfs_relabel_stop(struct cfs_local_target *t);
 void cfs_target_label_written(void *target, int err);
 /* Takes the result of writing or deleting objects, and returns the one to report. */
 int cfs_target_wrote(struct cfs_local_target *t, int err);
+
+/* progress.c */
+/* At home, four times a second. */
+void cfs_progress_tick(struct cfs_local_target *t);
+/* At home. Whether it hangs, and the map sends new data elsewhere. */
+bool cfs_target_refuses(struct cfs_local_target *t);
+/* Starts the reactor's `deadline_timer`. */
+void cfs_progress_start(struct cfs_reactor *r);
 
 /* damage.c: at home */
 /* Takes over what the label remembers. */

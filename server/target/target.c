@@ -3,6 +3,7 @@
 #include "server/target/service_i.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #define PUBLISH_NS (250 * CFS_NSEC_PER_MSEC)
 
@@ -10,11 +11,13 @@ void cfs_target_publish(struct cfs_local_target *t)
 {
 	struct cfs_target_status status = { .path = t->path,
 					    .dev = t->dev,
-					    .dev_stat = t->dev->stat };
+					    .dev_stat = t->dev->stat,
+					    .drive = &t->drive };
 	const uint64_t passes = atomic_load(&t->scrub_passes);
 
 	status.verifying = atomic_load(&t->verifying);
 	cfs_store_stat(t->store, &status.store);
+	memcpy(status.io, cfs_store_gauge(t->store)->totals, sizeof(status.io));
 	if (status.store.suspect && !t->was_suspect)
 		cfs_damage_touch(t);
 	t->was_suspect = status.store.suspect;

@@ -22,6 +22,8 @@
 #include <stddef.h>
 #include <sys/uio.h>
 
+#include "base/list.h"
+
 struct cfs_dev;
 struct cfs_dev_req;
 struct cfs_loop;
@@ -47,6 +49,13 @@ enum cfs_dev_op {
 	CFS_DEV_OPS,
 };
 
+struct cfs_dev_timing {
+	struct cfs_list link;
+	void *owner;
+	cfs_dev_done_fn done;
+	uint64_t start_ns, queued_bytes;
+};
+
 /*
  * One request; memory and buffers belong to the caller and live until done().
  * Errors of zones, in `result`: -EINVAL not at the write pointer, beyond the capacity, or not allowed in the
@@ -65,6 +74,7 @@ struct cfs_dev_req {
 	uint64_t ret_offset;	/* ZONE_APPEND */
 	cfs_dev_done_fn done;
 	uint64_t priv[6];	/* the device's */
+	struct cfs_dev_timing timing;	/* the submitter's, if it measures the device */
 };
 #define CFS_DEV_DURABLE	1u	/* by FUA where the drive has it, else by a flush behind the write */
 /* all or nothing at a power cut; only what cfs_dev_can_atomic() allows */

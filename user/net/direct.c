@@ -320,6 +320,17 @@ static bool is_inside(const struct cfs_direct *d)
 	return cfs_channel_partial(&d->channel) || !cfs_channel_ready(&d->channel);
 }
 
+/* A message that trickles in never leaves the connection quiet. */
+static int watch_trickle(struct cfs_direct *d)
+{
+	const uint64_t now_ns = cfs_boot_ns();
+
+	if (!d->watch || now_ns < d->watched_ns + CFS_DIRECT_WATCH_MS * CFS_NSEC_PER_MSEC)
+		return 0;
+	d->watched_ns = now_ns;
+	return d->watch->quiet(d->watch, 0);
+}
+
 static int await_input(struct cfs_direct *d, const struct cfs_direct_wait *wait)
 {
 	uint64_t stall_ns;
@@ -329,6 +340,9 @@ static int await_input(struct cfs_direct *d, const struct cfs_direct_wait *wait)
 		rc = wait_watched(d, POLLIN, wait->interrupt_fd, wait->deadline_ns);
 		return !rc || rc == -EINTR || rc == -ETIMEDOUT ? rc : cfs_direct_break(d, rc);
 	}
+	rc = watch_trickle(d);
+	if (rc)
+		return cfs_direct_break(d, rc);
 	stall_ns = cfs_boot_ns() + STALL_NS;
 	rc = wait_watched(d, POLLIN, -1, cfs_min(stall_ns, wait->deadline_ns));
 	if (rc == -ETIMEDOUT && stall_ns < wait->deadline_ns)

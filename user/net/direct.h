@@ -23,7 +23,8 @@
 struct cfs_direct_watch {
 	/*
 	 * Called every CFS_DIRECT_WATCH_MS of a wait in which the peer has neither sent nor accepted a
-	 * byte for @quiet_ns. Returns 0 to wait on, or a negative error that breaks the connection.
+	 * byte for @quiet_ns, and as often with 0 while a message trickles in. Returns 0 to wait on, or
+	 * a negative error that breaks the connection.
 	 */
 	int (*quiet)(struct cfs_direct_watch *watch, uint64_t quiet_ns);
 };
@@ -33,6 +34,7 @@ struct cfs_direct {
 	int err; /* 0, or the negative error that broke the connection */
 	int fd;
 	struct cfs_direct_watch *watch; /* or NULL */
+	uint64_t watched_ns;
 	bool sent; /* nothing was received since the last send, so wait before reading */
 	uint32_t rx_at, rx_len, rx_size; /* rx[rx_at, rx_len) is received and not yet fed */
 	uint8_t *rx;

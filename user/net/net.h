@@ -58,6 +58,11 @@ struct cfs_send {
 	void *payload_arg;
 };
 
+/* What a connection has sent since it was opened. Both counts wrap. */
+struct cfs_packet_counts {
+	uint32_t sent, lost;
+};
+
 struct cfs_net_ops {
 	const char *name;
 	uint32_t version;
@@ -96,6 +101,8 @@ struct cfs_net_ops {
 	 * count in budget.h.
 	 */
 	void (*set_idle)(struct cfs_conn *conn, bool idle);
+	/* NULL, or zeros, where the transport does not tell */
+	struct cfs_packet_counts (*packets)(const struct cfs_conn *conn);
 };
 #define CFS_NET_OPS_VERSION 1u
 
@@ -125,6 +132,11 @@ static inline void cfs_conn_set_idle(struct cfs_conn *conn, bool idle)
 {
 	if (conn->net->ops->set_idle)
 		conn->net->ops->set_idle(conn, idle);
+}
+
+static inline struct cfs_packet_counts cfs_conn_packets(const struct cfs_conn *conn)
+{
+	return conn && conn->net->ops->packets ? conn->net->ops->packets(conn) : (struct cfs_packet_counts){ 0 };
 }
 
 /** cfs_detached_free() - close a connection that no net adopts; from any thread. NULL is fine. */

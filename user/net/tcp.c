@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "net/socket.h"
+#include "net/tcp_packets.h"
 #include "net/tcp_i.h"
 
 static struct tcp_net *tcp_net_of(struct cfs_net *net)
@@ -611,6 +612,11 @@ static struct cfs_link_info tcp_describe(const struct cfs_conn *conn)
 	return info;
 }
 
+static struct cfs_packet_counts tcp_packets(const struct cfs_conn *conn)
+{
+	return cfs_tcp_packets(cfs_container_of(conn, const struct tcp_conn, conn)->fd);
+}
+
 static const struct cfs_net_ops tcp_ops = {
 	.name = "tcp",
 	.version = CFS_NET_OPS_VERSION,
@@ -622,6 +628,7 @@ static const struct cfs_net_ops tcp_ops = {
 	.detach = tcp_move_detach,
 	.adopt = tcp_move_adopt,
 	.describe = tcp_describe,
+	.packets = tcp_packets,
 	.set_idle = tcp_admit_set_idle,
 };
 

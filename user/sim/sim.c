@@ -275,6 +275,11 @@ struct cfs_net *cfs_sim_node_net(struct cfs_sim_node *node)
 	return &node->life->net;
 }
 
+void cfs_sim_node_step_clock(struct cfs_sim_node *node, int64_t by_ns)
+{
+	node->real_base += (uint64_t)by_ns;
+}
+
 const char *cfs_sim_node_name(const struct cfs_sim_node *node)
 {
 	return node->name;

@@ -77,6 +77,8 @@ struct cfs_clock *cfs_sim_node_clock(struct cfs_sim_node *node);
 struct cfs_net *cfs_sim_node_net(struct cfs_sim_node *node);
 const char *cfs_sim_node_name(const struct cfs_sim_node *node);
 bool cfs_sim_node_alive(const struct cfs_sim_node *node);
+/* of its wall clock */
+void cfs_sim_node_step_clock(struct cfs_sim_node *node, int64_t by_ns);
 
 enum cfs_sim_crash {
 	CFS_SIM_KILL,	/* the process dies: peers are told by its kernel, completed writes stay */
@@ -110,6 +112,13 @@ void cfs_sim_net_isolate(struct cfs_sim_node *node, bool on);
 void cfs_sim_net_refuse(struct cfs_sim_node *node, bool on);
 /* added to every message to and from the node */
 void cfs_sim_net_lag(struct cfs_sim_node *node, uint64_t extra_ns);
+/* A port that half works, in both directions. All 0: it works. */
+struct cfs_sim_port {
+	uint64_t bytes_per_s;
+	uint32_t max_bytes;	/* a longer message holds up its connection until this is lifted */
+	uint32_t loss_ppm;	/* of packets, which are sent again */
+};
+void cfs_sim_net_port(struct cfs_sim_node *node, const struct cfs_sim_port *port);
 /* Shows @tap every message that a living node sends. It must not send any itself. NULL: none. */
 typedef void cfs_sim_tap_fn(const struct cfs_sim_node *from, const struct cfs_send *send);
 void cfs_sim_net_tap(struct cfs_sim *sim, cfs_sim_tap_fn *tap);
@@ -141,8 +150,11 @@ struct cfs_sim_faults {
 	bool full;			/* every write is -ENOSPC: a file system that copies on write has no room */
 	bool below_full;		/* of a sparse disk: others have taken all the room that is left */
 	uint32_t slow;			/* delays are multiplied by this; 0: 1 */
+	bool writes_hang, reads_hang;	/* such requests complete only after this has ended */
 };
 void cfs_sim_disk_faults(struct cfs_sim_disk *disk, const struct cfs_sim_faults *faults);
+/* how many write_sync() calls were made while writes hung: each would have blocked its thread */
+uint64_t cfs_sim_disk_blocked(const struct cfs_sim_disk *disk);
 /* flip `bits` random bits within [offset, offset + len), in what has reached the medium */
 void cfs_sim_disk_rot(struct cfs_sim_disk *disk, uint64_t offset, uint64_t len, unsigned bits);
 /* the n-th write_sync() from now (1: the next) is torn by a power cut of the node; 0: forget it */

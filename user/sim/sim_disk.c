@@ -16,6 +16,7 @@
 #include "sim/sim_disk_i.h"
 #include "sim/sparse.h"
 
+#define HANG_POLL_NS	(200 * CFS_NSEC_PER_MSEC)
 #define SECTOR		SIM_SECTOR
 #define GARBAGE_BYTES	(64ull << 10)	/* of a discarded range, from its start */
 #define CACHED_MAX	65536u	/* writes a disk's cache remembers; beyond, the oldest reach the medium by themselves */
@@ -223,8 +224,14 @@ static void io_end(struct sim_io *io, int64_t result)
 static void io_fire(struct sim_event *e)
 {
 	struct sim_io *io = cfs_container_of(e, struct sim_io, event);
-	int64_t result = io_execute(io);
+	const struct cfs_sim_faults *faults = &io->d->disk->faults;
+	int64_t result;
 
+	if (io->req->op == CFS_DEV_READ ? faults->reads_hang : faults->writes_hang) {
+		sim_schedule(e->life->sim, e, e->life->sim->now + HANG_POLL_NS, SIM_DISK, e->life);
+		return;
+	}
+	result = io_execute(io);
 	cfs_sim_trace_add(e->life->sim, (uint64_t)result ^ io->req->offset << 8 ^ (uint64_t)io->req->op << 60);
 	io_end(io, result);
 }
@@ -291,6 +298,7 @@ static int sim_dev_write_sync(struct cfs_dev *dev, uint64_t offset, const void *
 	if (rc)
 		return rc;
 	cfs_sim_trace_add(disk->sim, SIM_DISK * 7u + offset);
+	disk->blocked += disk->faults.writes_hang;
 	if (disk->zoned)
 		return sim_zoned_write_sync(disk, offset, buf, len);
 	if (sim_disk_torn(disk)) {
@@ -549,6 +557,11 @@ void cfs_sim_disk_rot(struct cfs_sim_disk *disk, uint64_t offset, uint64_t len, 
 		if (disk->stable)
 			disk->stable[at] ^= bit;
 	}
+}
+
+uint64_t cfs_sim_disk_blocked(const struct cfs_sim_disk *disk)
+{
+	return disk->blocked;
 }
 
 void cfs_sim_disk_tear_sync(struct cfs_sim_disk *disk, unsigned n)

@@ -19,6 +19,7 @@ struct cfs_sim_disk {
 	struct cfs_sim_faults faults;
 	struct cfs_sparse *sparse;	/* NULL: all of it is there */
 	unsigned tear_sync;
+	uint64_t blocked;
 	struct cfs_list cache, flying;	/* cached; requests under way */
 	uint32_t n_cached;
 	uint64_t seq;

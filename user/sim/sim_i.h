@@ -49,6 +49,8 @@ struct cfs_sim_node {
 	enum cfs_sim_crash last_crash;
 	bool refuse;
 	uint64_t lag_ns, real_base;
+	struct cfs_sim_port port;
+	uint64_t sending_until, receiving_until;	/* at the port's rate */
 	uint32_t n_disks;
 	struct cfs_sim_disk *disks[CFS_SIM_DISKS_MAX];
 };

@@ -15,6 +15,8 @@
 #include "sim/sim_i.h"
 
 #define CONNECT_TIMEOUT_NS (10 * CFS_NSEC_PER_SEC)
+#define PACKET_BYTES 96u	/* simulated messages are about a sixteenth of real ones */
+#define RETRANSMIT_NS CFS_NSEC_PER_MSEC
 
 struct sim_listener {
 	struct cfs_list link;
@@ -44,6 +46,7 @@ struct sim_conn {
 	struct sim_event pump;		/* delivers head; scheduled when there is one and nothing stands in the way */
 	struct sim_event end;		/* on_close, once scheduled */
 	struct syn *syn;		/* under way, while connecting */
+	struct cfs_packet_counts received;	/* as the other end counts them */
 	bool established;
 	bool closing;			/* no more messages come or go */
 	int err;
@@ -90,6 +93,49 @@ static uint64_t delay(struct cfs_sim *sim, const struct cfs_sim_node *a, const s
 	if (cfs_sim_chance(sim, sim->p.net_tail_ppm))
 		ns *= 1 + cfs_sim_below(sim, 100);
 	return ns + a->lag_ns + b->lag_ns;
+}
+
+static uint64_t packet_bytes(const struct packet *p)
+{
+	return sizeof(p->msg.hdr) + cfs_le32_to_cpu(p->msg.hdr.body_len) + cfs_le32_to_cpu(p->msg.hdr.payload_len);
+}
+
+/* when a message that is ready at `at` has passed the port, behind all others in that direction */
+static uint64_t pass_port(const struct cfs_sim_port *port, uint64_t *busy_until, uint64_t at, uint64_t bytes)
+{
+	if (!port->bytes_per_s)
+		return at;
+	*busy_until = cfs_max(*busy_until, at) + bytes * CFS_NSEC_PER_SEC / port->bytes_per_s;
+	return *busy_until;
+}
+
+/* counts its packets, and returns when it has passed both ports */
+static uint64_t pass_ports(struct sim_conn *to, struct cfs_sim_node *from, const struct packet *p)
+{
+	struct cfs_sim_node *node = to->life->node;
+	const uint32_t packets = (uint32_t)(packet_bytes(p) / PACKET_BYTES) + 1;
+	const uint32_t loss_ppm = from->port.loss_ppm + node->port.loss_ppm;
+	uint64_t at = from->sim->now;
+
+	if (from == node)
+		return at;
+	to->received.sent += packets;
+	for (uint32_t i = 0; loss_ppm && i < packets; i++)
+		if (cfs_sim_chance(from->sim, loss_ppm)) {
+			to->received.lost++;
+			at += RETRANSMIT_NS;
+		}
+	at = pass_port(&from->port, &from->sending_until, at, packet_bytes(p));
+	return pass_port(&node->port, &node->receiving_until, at, packet_bytes(p));
+}
+
+static bool is_held_up(const struct sim_conn *c)
+{
+	const struct cfs_sim_node *a = c->life->node, *b = c->to;
+	const uint64_t bytes = packet_bytes(c->head);
+
+	return sim_net_parted(a->sim, a, b) || (a != b && ((a->port.max_bytes && bytes > a->port.max_bytes) ||
+							   (b->port.max_bytes && bytes > b->port.max_bytes)));
 }
 
 /* ---- ends of connections --------------------------------------------------------------------------- */
@@ -149,8 +195,7 @@ static void pump_start(struct sim_conn *c)
 {
 	struct cfs_sim *sim = c->life->sim;
 
-	if (!c->established || !c->head || c->pump.heap_pos || c->closing || !c->life->alive ||
-	    sim_net_parted(sim, c->life->node, c->to))
+	if (!c->established || !c->head || c->pump.heap_pos || c->closing || !c->life->alive || is_held_up(c))
 		return;
 	sim_schedule(sim, &c->pump, c->head->at, c->head->eof ? SIM_EOF : SIM_MSG, c->life);
 }
@@ -196,7 +241,7 @@ static void conn_pump(struct sim_event *e)
 	struct cfs_sim *sim = l->sim;
 	struct packet *p = c->head;
 
-	if (sim_net_parted(sim, l->node, c->to))
+	if (is_held_up(c))
 		return;
 	c->head = p->next;
 	if (!c->head)
@@ -214,11 +259,12 @@ static void conn_pump(struct sim_event *e)
 	free(p);
 }
 
-static void packet_put(struct sim_conn *to, struct packet *p, const struct cfs_sim_node *from)
+static void packet_put(struct sim_conn *to, struct packet *p, struct cfs_sim_node *from)
 {
 	struct cfs_sim *sim = to->life->sim;
 
-	p->at = cfs_max(sim->now + delay(sim, from, to->life->node), to->last_at);
+	p->at = pass_ports(to, from, p);
+	p->at = cfs_max(p->at + delay(sim, from, to->life->node), to->last_at);
 	to->last_at = p->at;
 	p->next = NULL;
 	*to->tail = p;
@@ -458,6 +504,13 @@ static void sim_net_close(struct cfs_net *net)
 	}
 }
 
+static struct cfs_packet_counts sim_packets(const struct cfs_conn *conn)
+{
+	const struct sim_conn *peer = cfs_container_of(conn, const struct sim_conn, conn)->peer;
+
+	return peer ? peer->received : (struct cfs_packet_counts){ 0 };
+}
+
 static const struct cfs_net_ops sim_net_ops = {
 	.name = "sim",
 	.version = CFS_NET_OPS_VERSION,
@@ -466,6 +519,7 @@ static const struct cfs_net_ops sim_net_ops = {
 	.send = sim_send,
 	.conn_close = sim_conn_close,
 	.close = sim_net_close,
+	.packets = sim_packets,
 };
 
 /* ---- lives ----------------------------------------------------------------------------------------------- */
@@ -624,6 +678,15 @@ void cfs_sim_net_refuse(struct cfs_sim_node *node, bool on)
 void cfs_sim_net_lag(struct cfs_sim_node *node, uint64_t extra_ns)
 {
 	node->lag_ns = extra_ns;
+}
+
+void cfs_sim_net_port(struct cfs_sim_node *node, const struct cfs_sim_port *port)
+{
+	node->port = *port;
+	for (uint32_t i = 0; i < node->sim->n_nodes; i++) {
+		for_each_conn(node, node->sim->nodes[i], pump_start);
+		for_each_conn(node->sim->nodes[i], node, pump_start);
+	}
 }
 
 void cfs_sim_net_tap(struct cfs_sim *sim, cfs_sim_tap_fn *tap)

@@ -74,6 +74,7 @@ static void send_queued(struct reader *r)
 							 &r->calls[i], rc[i]);
 
 		part->valid = !result;
+		part->n_asked -= result == -ETIME; /* it is avoided now, and a later pass may need it */
 		r->queued[i].obj->fetch->met_damage |= result == CFS_E_CORRUPT;
 		if (result == CFS_E_NOOBJECT)
 			r->queued[i].obj->missing |= 1u << part->slot;
@@ -133,6 +134,7 @@ static void queue(struct reader *r, struct object *obj, struct part *part, uint3
 	r->queued[i].part = part;
 	r->targets[i] = target;
 	r->calls[i] = cfs_range_read_call(r->g, &r->queued[i].read, range, target, part->bytes);
+	r->calls[i].gives_way = r->reach == REACH_GOOD;
 	if (r->n_queued == BATCH_MAX)
 		send_queued(r);
 }

@@ -21,8 +21,9 @@
 #include <string.h>
 
 struct try {
-	uint32_t targets[CFS_DATA_REPLICAS_MAX];
+	uint32_t targets[CFS_DATA_REPLICAS_MAX + 1];
 	unsigned n_targets, tried;
+	bool gave_way;			/* a slow target is asked again after the others */
 	bool missing;			/* some target says that there is no such object */
 	bool stranger;			/* the target is none of its own, and knows only of S3 */
 	struct cfs_range_read read;
@@ -90,7 +91,7 @@ static int prepare(struct cfs_data_ctx *g, struct cfs_data_fetch *f, struct try 
 	CFS_ASSERT(f->len && f->blk_off <= f->obj_off && (uint64_t)f->blk_off + f->blk_len <= f->ext.obj_len &&
 		   (uint64_t)f->obj_off + f->len <= (uint64_t)f->blk_off + f->blk_len);
 	t->n_targets = t->tried = 0;
-	t->missing = t->stranger = false;
+	t->missing = t->stranger = t->gave_way = false;
 	f->rc = -EIO;
 	f->bounce = NULL;
 	f->met_damage = false;
@@ -122,6 +123,10 @@ static void judge(struct cfs_data_ctx *g, uint64_t ino, struct cfs_data_fetch *f
 		t->tried--;
 		return;
 	}
+	if (rc == -ETIME && call->gives_way) {
+		t->targets[t->n_targets++] = t->read.target;
+		t->gave_way = true;
+	}
 	f->met_damage |= rc == CFS_E_CORRUPT;
 	if (!rc || cfs_given_up(rc))
 		f->rc = rc;
@@ -146,6 +151,7 @@ static bool round_trip(struct cfs_data_ctx *g, uint64_t ino, struct cfs_data_fet
 		range = range_of(&f[i]);
 		range.pos = cfs_range_file_pos(g, ino, &f[i]);
 		calls[m] = cfs_range_read_call(g, &t[i].read, range, targets[m], where(&f[i]));
+		calls[m].gives_way = !t[i].gave_way && t[i].tried < t[i].n_targets;
 		which[m++] = (int)i;
 	}
 	if (!m)

@@ -48,6 +48,7 @@ static void add_call(struct cfs_object_write *w, uint32_t slot, uint32_t target,
 	};
 	calls[w->n_calls++] = (struct cfs_call){
 		.opcode = CFS_OP_OBJ_WRITE,
+		.gives_way = true,
 		.body = s->body,
 		.n_body = 2,
 		.payload = p->data,

@@ -52,12 +52,20 @@ static void report_fetched(struct cfs_peer_call *call, int err, struct cfs_msg *
 	copy->fetched_ns = copy->asked_ns;
 }
 
+/* Raft cannot follow a new leader while the journal hangs, but the heartbeats name it. */
+static bool is_journal_stalled(const struct cfs_health *h)
+{
+	return atomic_load(&h->node->root->journal_target.drive->stalled);
+}
+
 static void fetch_report(struct cfs_health *h)
 {
 	struct health_copy *copy = &h->copy;
 	char leader[CFS_ADDR_BYTES];
 
-	if (copy->calling || !cfs_cluster_leader_addr(h->node, leader))
+	if (!cfs_cluster_leader_addr(h->node, leader) && is_journal_stalled(h))
+		snprintf(leader, sizeof(leader), "%s", cfs_heartbeat_leader(h->node->heartbeat));
+	if (copy->calling || !leader[0])
 		return;
 	copy->asked_ns = now(h);
 	copy->call =
@@ -126,7 +134,10 @@ static json_t *no_quorum_report(const struct cfs_health *h)
 	const struct node_members *ms = h->node->members;
 	char text[320] = "no quorum: this server has no contact with a leader";
 	const size_t len = strlen(text);
+	json_t *faults = json_array(), *report;
 
+	if (h->node->host->map)
+		json_decref(cfs_health_find_faults(h->node, faults, NULL));
 	for (const struct member *m = ms->m + 1; m < ms->m + ms->count; m++)
 		if (m->role == CFS_RAFT_VOTER && cfs_member_is_here(ms, m) && !m->list)
 			snprintf(
@@ -134,23 +145,27 @@ static json_t *no_quorum_report(const struct cfs_health *h)
 				", and %s has an empty journal, so it cannot vote; start the other "
 				"servers, or put the previous journal disks back",
 				cfs_node_name(h->node, m->addr));
-	if (cfs_lineage_is_behind(h->node))
+	if (cfs_lineage_is_behind(h->node) && !json_array_size(faults))
 		snprintf(text + len, sizeof(text) - len,
 			 ", and its journal lacks committed entries; start a server that has them "
 			 "or, after a restore, restore or format the nodes that were left out");
-	return cfs_health_bare_report("unavailable", text);
+	report = cfs_health_bare_report("unavailable", text);
+	json_array_extend(json_object_get(report, "problems"), faults);
+	json_decref(faults);
+	return report;
 }
 
 json_t *cfs_health_json(struct cfs_health *h)
 {
 	const struct health_copy *copy = &h->copy;
+	const bool has_copy = json_is_object(copy->report) && !is_rejoining(h) &&
+			      !copy_is_outdated(copy) && now(h) < copy->fetched_ns + COPY_VALID_NS;
 
-	if (!cfs_health_has_quorum(h))
+	if (!cfs_health_has_quorum(h) && !(has_copy && is_journal_stalled(h)))
 		return no_quorum_report(h);
 	if (leads(h))
 		return cfs_health_leader_report(h);
-	if (json_is_object(copy->report) && !is_rejoining(h) && !copy_is_outdated(copy) &&
-	    now(h) < copy->fetched_ns + COPY_VALID_NS)
+	if (has_copy)
 		return json_deep_copy(copy->report);
 	return cfs_health_bare_report("unknown", "waiting for the leader's report");
 }

@@ -7,6 +7,7 @@
  *   health_report.c  the report; health_warnings.c its warnings
  *   health_volumes.c its part on volumes, and the leader's scan for the fullest quotas
  *   health_snapshots.c the leader's scan for schedules and covers that are late or fail
+ *   health_vitals.c  its lines on parts that half work; health_latency.c the slowest parts
  *   health_mirrors.c its part on mirrors
  *   health_shards.c  its part on added shards, whose own parts shard_health.c makes
  */
@@ -143,8 +144,14 @@ void cfs_health_search_init(struct health_scans *h);
 /* Starts a search if the damage has changed since the last one. True while its result is outdated. */
 bool cfs_health_search_update(struct health_scans *h, const struct cfs_census *census);
 
-/* health_warnings.c: an array of lines, from the current survey */
-struct json_t *cfs_health_warnings(const struct cfs_health *h);
+/* health_warnings.c: from the current survey */
+void cfs_health_add_warnings(const struct cfs_health *h, struct json_t *lines);
+
+/* health_vitals.c: appends lines, and returns the counts by kind. The node has a map. */
+struct json_t *cfs_health_find_faults(const struct cfs_cluster_node *n, struct json_t *problems,
+				      struct json_t *warnings);
+/* health_latency.c */
+struct json_t *cfs_health_latency(const struct cfs_cluster_node *node);
 
 /* health_volumes.c */
 void cfs_health_survey_init(struct health_scans *h);

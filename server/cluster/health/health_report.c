@@ -216,7 +216,8 @@ static void add_targets(const struct cfs_health *h, struct verdict *verdict, jso
 			raise_to(verdict, UNKNOWN);
 		if ((is_down && (matters || wanted)) || untracked)
 			raise_to(verdict, DEGRADED);
-		if ((!is_down && !untracked) || lines++ >= LISTED_MAX)
+		if ((!is_down && !untracked) ||
+		    cfs_roster_withholds(ms->survey.nodes[t->node], said) || lines++ >= LISTED_MAX)
 			continue;
 		add_problem(verdict, HEALTHY, "target %" PRIu32 " of %s %s", t->id,
 			    node_name(h, t->node),
@@ -426,6 +427,18 @@ static void add_protection(const struct cfs_health *h, struct verdict *verdict, 
 	json_decref(problems);
 }
 
+/* These come first, because they explain the lines that follow. */
+static void add_faults(const struct cfs_health *h, struct verdict *verdict, json_t *report)
+{
+	json_t *warnings = json_array();
+
+	json_object_set_new(report, "impaired",
+			    cfs_health_find_faults(h->node, verdict->problems, warnings));
+	json_object_set_new(report, "latency", cfs_health_latency(h->node));
+	json_object_set_new(report, "warnings", warnings);
+	raise_to(verdict, json_array_size(verdict->problems) ? DEGRADED : HEALTHY);
+}
+
 json_t *cfs_health_leader_report(struct cfs_health *h)
 {
 	static const char *const states[] = { "healthy", "unknown", "degraded", "unavailable",
@@ -441,6 +454,7 @@ json_t *cfs_health_leader_report(struct cfs_health *h)
 		cfs_health_search_update(&h->scans, &census) || cfs_health_shards_count(h, &census);
 	counting |= cfs_membership_is_ahead(h->node->membership) || census.counting;
 	report = json_pack("{s:n, s:n, s:b}", "state", "problems", "counting", counting);
+	add_faults(h, &verdict, report);
 	add_hold(h->node, &verdict, report);
 	add_servers(h, &verdict, report);
 	add_targets(h, &verdict, report);
@@ -449,7 +463,7 @@ json_t *cfs_health_leader_report(struct cfs_health *h)
 	cfs_health_add_files(&h->scans, report);
 	if (counting)
 		add_problem(&verdict, UNKNOWN, "the leader has not finished counting replicas");
-	json_object_set_new(report, "warnings", cfs_health_warnings(h));
+	cfs_health_add_warnings(h, json_object_get(report, "warnings"));
 	add_notes(h, &verdict, json_object_get(report, "warnings"));
 	add_space(h->node, &verdict, report);
 	add_s3(h->node, &verdict, report);

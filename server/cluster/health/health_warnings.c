@@ -163,9 +163,9 @@ static void check_map_size(const struct cfs_cluster_node *n, json_t *lines)
 					     "session: see 'claudefs client ls'"));
 }
 
-json_t *cfs_health_warnings(const struct cfs_health *h)
+void cfs_health_add_warnings(const struct cfs_health *h, json_t *lines)
 {
-	struct expiring e = { .lines = json_array(), .now = time(NULL) };
+	struct expiring e = { .lines = lines, .now = time(NULL) };
 
 	check_nodes(h->node, &e);
 	check_revocations(h->node, e.lines);
@@ -174,5 +174,4 @@ json_t *cfs_health_warnings(const struct cfs_health *h)
 	check_map_size(h->node, e.lines);
 	check_reservations(h->node, e.lines);
 	cfs_maintenance_warn(h->node->host->map, h->node, e.lines);
-	return e.lines;
 }

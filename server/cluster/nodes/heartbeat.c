@@ -49,12 +49,14 @@ static uint64_t now(const struct cfs_heartbeat *h)
 
 static struct cfs_target_report target_report(const struct cfs_target_status *t)
 {
+	const bool fails = t->write_error || atomic_load(&t->drive->hung);
+
 	return (struct cfs_target_report){
 		.id = cfs_cpu_to_le32(t->id),
 		.flags = cfs_cpu_to_le32((t->dev_stat.gone ? 0 : CFS_TARGET_REPORT_UP) |
 					 (t->store.zone_bytes ? CFS_TARGET_REPORT_ZONED : 0) |
 					 (t->untracked ? CFS_TARGET_REPORT_UNTRACKED : 0) |
-					 (t->write_error ? CFS_TARGET_REPORT_FAILING : 0) |
+					 (fails ? CFS_TARGET_REPORT_FAILING : 0) |
 					 (t->verifying ? CFS_TARGET_REPORT_VERIFYING : 0)),
 		.total_bytes = cfs_cpu_to_le64(t->store.total_bytes),
 		.free_bytes = cfs_cpu_to_le64(t->store.free_bytes),

@@ -55,6 +55,8 @@ const struct member *cfs_member_find(const struct node_members *ms, uint64_t id)
 bool cfs_member_is_leaving(const struct node_members *ms, const struct member *m);
 /* if this node leads: one step towards votes and addresses as they should be */
 void cfs_members_tend(struct node_members *ms);
+/* Whether it is up, has a log of its own, and has applied so much. */
+bool cfs_member_is_current(const struct node_members *ms, const struct member *m, uint64_t applied);
 /* would the other voters that are up, and have applied so much, be a majority? */
 bool cfs_members_quorum_without(const struct node_members *ms, uint64_t id, uint64_t applied);
 /* These return the status of a MEMBER request, with a line in `why`. id 0: whichever server is at addr */

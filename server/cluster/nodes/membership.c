@@ -186,6 +186,7 @@ int cfs_membership_update(struct cfs_membership *ms)
 	if (!map)
 		return -ENOMEM;
 	refresh(ms);
+	cfs_cluster_withhold(ms->node);
 	rc = improve(ms, map);
 	if (rc == 1) {
 		rc = cfs_membership_propose(ms, map);
@@ -311,6 +312,7 @@ void cfs_membership_reset(struct cfs_membership *ms)
 
 		memset(entry->damage_seen, 0, sizeof(entry->damage_seen));
 		entry->verdict = CFS_VERDICT_NONE;
+		entry->withheld = 0;
 	}
 }
 

@@ -26,10 +26,12 @@ struct cfs_membership {
 	/* the leader's */
 	uint64_t proposed_index; /* of the map that is on its way through the log; 0: none */
 	uint64_t planned_epoch, next_plan_ns, warned_ns;
+	uint64_t quarantine_paused_ns; /* until then */
 	uint64_t inventory; /* that every target is proven to be complete for (admission.h), or 0 */
 	struct cfs_stop_question {
 		uint64_t asked_ns, repeated_ns; /* asked_ns 0: none is open */
 		uint64_t commit; /* when it was asked */
+		uint32_t challenge; /* see cfs_vitals_challenge() */
 	} stop_question;
 	struct cfs_removal { /* an empty target leaves the map before the request is repeated */
 		uint32_t target;

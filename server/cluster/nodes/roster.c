@@ -235,7 +235,8 @@ enum cfs_node_liveness cfs_roster_target_live(const struct cfs_roster *roster,
 	const enum cfs_node_liveness node = cfs_roster_node_live(roster, entry);
 
 	if (node == CFS_LIVE_UP &&
-	    !(target && cfs_le32_to_cpu(target->flags) & CFS_TARGET_REPORT_UP))
+	    (!(target && cfs_le32_to_cpu(target->flags) & CFS_TARGET_REPORT_UP) ||
+	     cfs_roster_withholds(entry, target)))
 		return CFS_LIVE_DOWN;
 	return node;
 }

@@ -31,6 +31,7 @@ struct cfs_roster_entry {
 	struct cfs_report report;
 	uint64_t heard_ns, since_ns; /* the last report; the first after a silence */
 	enum cfs_verdict verdict; /* of this server, if it leads. A refused node is down. */
+	uint64_t withheld; /* a bit for each target of the report: see vitals/quarantine.h */
 	bool disconnected; /* since its last report */
 	uint64_t damage_seen[CFS_REPORT_TARGETS_MAX]; /* what this leader has passed on to recovery */
 };
@@ -102,6 +103,12 @@ bool cfs_roster_note(struct cfs_roster *roster, const struct cfs_report *report)
 struct cfs_roster_entry *cfs_roster_find(const struct cfs_roster *roster, const char *addr);
 
 /* These accept NULL. */
+static inline bool cfs_roster_withholds(const struct cfs_roster_entry *entry,
+					const struct cfs_target_report *target)
+{
+	return entry && target && entry->withheld >> (target - entry->report.targets) & 1;
+}
+
 bool cfs_roster_is_fresh(const struct cfs_roster *roster, const struct cfs_roster_entry *entry);
 enum cfs_node_liveness cfs_roster_node_live(const struct cfs_roster *roster,
 					    const struct cfs_roster_entry *entry);

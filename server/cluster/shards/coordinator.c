@@ -187,6 +187,19 @@ int cfs_coordinator_depends_on(const struct cfs_coordinator *c, const struct cfs
 	return 0;
 }
 
+struct cfs_raft_group cfs_coordinator_group(const struct cfs_coordinator *c, uint32_t shard)
+{
+	const struct cfs_shard_entry *e = &c->table.shards[shard];
+	struct cfs_raft_group group = { 0 };
+
+	for (uint64_t i = 0; i < e->n_members; i++) {
+		group.voters += is_voter(&c->seen[shard], e->members[i].id);
+		if (cfs_coordinator_condition(c, shard, i) >= MEMBER_FOLLOWER)
+			group.targets[group.count++] = (uint32_t)e->members[i].target;
+	}
+	return group;
+}
+
 /* ---- the view ---- */
 
 static struct cfs_shard_status status_of(const struct cfs_coordinator *c, uint32_t shard)

@@ -36,6 +36,13 @@ uint64_t cfs_coordinator_shards_on(const struct cfs_coordinator *c, const struct
 int cfs_coordinator_depends_on(const struct cfs_coordinator *c, const struct cfs_map_node *node,
 			       uint32_t target);
 
+struct cfs_raft_group {
+	unsigned voters, count;
+	uint32_t targets[CFS_SHARD_MEMBERS_MAX]; /* with the journals of the voters that are current */
+};
+/* Of an added shard. */
+struct cfs_raft_group cfs_coordinator_group(const struct cfs_coordinator *c, uint32_t shard);
+
 /* The first running added shard that holds deletion; 0: none; -EAGAIN: not known yet. */
 int cfs_coordinator_held_shard(const struct cfs_coordinator *c);
 

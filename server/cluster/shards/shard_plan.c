@@ -177,6 +177,7 @@ static void review_member(struct cfs_coordinator *c, uint32_t shard, uint64_t in
 		s->replaced_ns = failed ? coordinator_now(c) : s->replaced_ns;
 	} else if (t->state == CFS_TARGET_REMOVED ||
 		   (t->state == CFS_TARGET_DRAINED && !m->dedicated) ||
+		   (t->state == CFS_TARGET_OUT && cfs_cluster_shuns(c->node, t)) ||
 		   (condition == MEMBER_DOWN && is_overdue(c, t, &s->members[index]))) {
 		m->state = CFS_MEMBER_LEAVES;
 		/* Only a removal goes ahead without a replacement. */
@@ -287,6 +288,7 @@ static void choose_successor(struct cfs_coordinator *c, uint32_t shard, uint8_t 
 		const struct cfs_target *t = target_of(c, &e->members[i]);
 
 		if (!t || e->members[i].state != CFS_MEMBER_STAYS ||
+		    cfs_cluster_shuns(c->node, t) ||
 		    cfs_coordinator_condition(c, shard, i) != MEMBER_FOLLOWER ||
 		    coordinator_now(c) < s->members[i].first_ns + STEADY_NS ||
 		    leaders[t->node] + 1 >= leaders[from] ||

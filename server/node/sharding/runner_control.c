@@ -88,7 +88,8 @@ int cfs_runner_start(struct cfs_host *node, struct cfs_event_log *event_log, uin
 							  target.id,
 							  target.dev,
 							  r->lent.store,
-							  { seams.clock, r->lent.home } } };
+							  { seams.clock, r->lent.home },
+							  target.drive } };
 	r->member.event_log = event_log;
 	r->main_clock = node->p.clock;
 	r->report.member = member;

@@ -351,6 +351,11 @@ static void conn_set_idle(struct cfs_conn *conn, bool idle)
 		cfs_conn_set_idle(conn_of(conn)->anchor, idle);
 }
 
+static struct cfs_packet_counts conn_packets(const struct cfs_conn *conn)
+{
+	return cfs_conn_packets(cfs_container_of(conn, const struct rdma_conn, conn)->anchor);
+}
+
 static struct cfs_link_info conn_describe(const struct cfs_conn *conn)
 {
 	const struct rdma_conn *c = cfs_container_of(conn, const struct rdma_conn, conn);
@@ -432,6 +437,7 @@ static const struct cfs_net_ops rdma_ops = {
 	.detach = conn_detach,
 	.adopt = net_adopt,
 	.describe = conn_describe,
+	.packets = conn_packets,
 	.set_idle = conn_set_idle,
 };
 

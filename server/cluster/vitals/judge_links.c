@@ -1,0 +1,233 @@
+// SPDX-License-Identifier: MIT
+/*
+ * judge_links.c - the verdicts on ports and links; see judge.h.
+ *
+ * A bad probe counts against both ends. A port is blamed if its probes of several peers, or theirs of
+ * it, are nearly all bad. What remains is the fault of a single link, in one direction.
+ */
+#include "server/cluster/vitals/judge.h"
+
+#define LINK_RAISE_NS (CFS_DAMPER_RAISE_NS + 4 * CFS_NSEC_PER_SEC) /* a port is blamed sooner */
+#define BAD_PER_GOOD 3u
+#define TURNS 8u /* of a busy thread, that a large probe may take */
+/* A node that moves this much has the bandwidth, and its probes only wait in a queue. */
+#define BUSY_BYTES_PER_S (2ull * CFS_PROBE_BYTES * 1000000 / CFS_SLOW_TRANSFER_US)
+
+static uint32_t peer_of(const struct cfs_link_sample *sample)
+{
+	return cfs_le32_to_cpu(sample->vitals.peer);
+}
+
+const struct cfs_judged_port *cfs_judged_port(const struct cfs_judged_node *n)
+{
+	for (enum cfs_direction d = 0; n && d < CFS_DIRECTIONS; d++)
+		if (n->ports[d].damper.raised)
+			return &n->ports[d];
+	return NULL;
+}
+
+bool cfs_judge_has_bad_link(const struct cfs_judge *j, uint32_t node, const uint32_t *peer)
+{
+	for (const struct cfs_judged_link *l = j->links; l < j->links + j->n_links; l++) {
+		const uint32_t from = l->evidence.from, to = peer_of(&l->evidence);
+
+		if (l->damper.raised && (from == node || to == node) &&
+		    (!peer || from == *peer || to == *peer))
+			return true;
+	}
+	return false;
+}
+
+/* ---- samples ---- */
+
+/* Whether the node's load explains that a probe took so long. */
+static bool is_busy(const struct cfs_judged_node *n, const struct cfs_link_vitals *vitals)
+{
+	return n->traffic > BUSY_BYTES_PER_S ||
+	       (vitals->large_us && cfs_le32_to_cpu(vitals->large_us) / TURNS < n->lag_us);
+}
+
+static enum cfs_link_fault classify(const struct cfs_judge *j, const struct cfs_link_vitals *vitals,
+				    bool busy)
+{
+	const uint32_t large_us = cfs_le32_to_cpu(vitals->large_us);
+
+	if (cfs_le32_to_cpu(vitals->outcome) >= CFS_PROBE_NO_ANSWER)
+		return CFS_LINK_CUT;
+	if (cfs_le32_to_cpu(vitals->outcome) == CFS_PROBE_NO_LARGE)
+		return CFS_LINK_NO_LARGE;
+	if (cfs_le32_to_cpu(vitals->loss_ppm) >= CFS_LOSSY_PPM)
+		return CFS_LINK_LOSSY;
+	return !busy && large_us > CFS_SLOW_TRANSFER_US && j->usual_transfer_us &&
+			       large_us / CFS_JUDGE_RATIO > j->usual_transfer_us ?
+		       CFS_LINK_SLOW :
+		       CFS_LINK_OK;
+}
+
+/* Connections to a node that has just started are still being made. */
+static bool is_steady(const struct cfs_judge *j, const struct cfs_judged_node *n)
+{
+	return cfs_judge_is_alive(j, n) && j->now_ns >= n->alive_since_ns + CFS_JUDGE_FRESH_NS;
+}
+
+/* A TLS handshake is itself large, so a link that drops large packets soon seems cut. */
+static void keep_evidence(struct cfs_link_sample *evidence, const struct cfs_damper *damper,
+			  struct cfs_link_sample sample)
+{
+	if (sample.fault == CFS_LINK_CUT && evidence->fault == CFS_LINK_NO_LARGE &&
+	    (damper->raised || damper->run))
+		sample.fault = CFS_LINK_NO_LARGE;
+	*evidence = sample;
+}
+
+static void count_for_port(struct cfs_judged_port *port, uint32_t peer,
+			   struct cfs_link_sample sample)
+{
+	struct cfs_port_tally *t = &port->tally;
+
+	if (!t->good && !t->bad)
+		t->peer = peer;
+	t->several |= t->peer != peer;
+	if (!sample.fault) {
+		t->good++;
+		return;
+	}
+	if (!t->bad++)
+		t->bad_peer = peer;
+	t->several_bad |= t->bad_peer != peer;
+	keep_evidence(&port->evidence, &port->damper, sample);
+}
+
+static void count_for_link(struct cfs_judge *j, struct cfs_link_sample sample)
+{
+	struct cfs_judged_link *l = j->links;
+
+	while (l < j->links + j->n_links &&
+	       (l->evidence.from != sample.from || l->evidence.vitals.peer != sample.vitals.peer))
+		l++;
+	if (l == j->links + j->n_links) {
+		if (!sample.fault || j->n_links == CFS_JUDGE_LINKS_MAX)
+			return;
+		j->links[j->n_links++] = (struct cfs_judged_link){ .evidence = sample };
+	}
+	if (sample.fault)
+		keep_evidence(&l->evidence, &l->damper, sample);
+	cfs_damper_note(&l->damper, sample.fault, j->now_ns, LINK_RAISE_NS);
+}
+
+static void note_transfer(struct cfs_judged_node *n, const struct cfs_link_vitals *vitals)
+{
+	const uint32_t transfer_us = cfs_le32_to_cpu(vitals->large_us);
+
+	if (transfer_us && (!n->next_best_us || transfer_us < n->next_best_us))
+		n->next_best_us = transfer_us;
+}
+
+void cfs_judge_take_link(struct cfs_judge *j, const struct cfs_map *map,
+			 struct cfs_judged_node *from, const struct cfs_link_vitals *vitals)
+{
+	struct cfs_judged_node *to = cfs_judge_meet(j, map, cfs_le32_to_cpu(vitals->peer));
+	struct cfs_link_sample sample = { .from = from->id, .vitals = *vitals };
+
+	if (!to || to == from)
+		return;
+	if (cfs_le32_to_cpu(vitals->outcome) < CFS_PROBE_NO_ANSWER)
+		cfs_judge_note_alive(j, to);
+	note_transfer(from, vitals);
+	note_transfer(to, vitals);
+	if (cfs_le32_to_cpu(vitals->large_us) > cfs_le32_to_cpu(from->next_worst.vitals.large_us))
+		from->next_worst = sample;
+	if (!is_steady(j, from) || !is_steady(j, to))
+		return;
+	sample.fault = classify(j, vitals, is_busy(from, vitals));
+	if (!sample.fault || !cfs_judged_port(to))
+		count_for_port(&from->ports[CFS_OUTBOUND], to->id, sample);
+	sample.fault = classify(j, vitals, is_busy(to, vitals));
+	if (!sample.fault || !cfs_judged_port(from))
+		count_for_port(&to->ports[CFS_INBOUND], from->id, sample);
+	sample.fault = classify(j, vitals, is_busy(from, vitals) || is_busy(to, vitals));
+	if (!cfs_judged_port(from) && !cfs_judged_port(to))
+		count_for_link(j, sample);
+}
+
+/* ---- once a second ---- */
+
+static bool looks_bad(const struct cfs_port_tally *t)
+{
+	return t->several_bad && t->bad >= BAD_PER_GOOD * t->good;
+}
+
+static bool is_suspect(const struct cfs_judged_node *n)
+{
+	for (const struct cfs_judged_port *p = n->ports; p < n->ports + CFS_DIRECTIONS; p++)
+		if (p->damper.raised || p->damper.run || looks_bad(&p->tally))
+			return true;
+	return false;
+}
+
+/* With half of the ports suspect, it is the network or the load. */
+static bool suspects_are_few(const struct cfs_judge *j)
+{
+	unsigned alive = 0, suspects = 0;
+
+	for (unsigned i = 0; i < j->n_nodes; i++) {
+		alive += cfs_judge_is_alive(j, j->nodes[i]);
+		suspects += cfs_judge_is_alive(j, j->nodes[i]) && is_suspect(j->nodes[i]);
+	}
+	return 2 * suspects < alive;
+}
+
+/* Bad probes take longer than good ones, so a tally waits for a second peer. */
+static void judge_port(const struct cfs_judge *j, struct cfs_judged_port *port, bool may_blame)
+{
+	const struct cfs_port_tally *t = &port->tally;
+
+	if (!t->several && (t->bad || !t->good)) {
+		if (t->good)
+			port->tally = (struct cfs_port_tally){ 0 };
+		return;
+	}
+	cfs_damper_note(&port->damper, looks_bad(t) && (may_blame || port->damper.raised),
+			j->now_ns, CFS_DAMPER_RAISE_NS);
+	port->tally = (struct cfs_port_tally){ 0 };
+}
+
+static bool concerns_links(const struct cfs_judge *j, uint32_t id)
+{
+	const struct cfs_judged_node *n = cfs_judge_node(j, id);
+
+	return cfs_judge_is_alive(j, n) && !cfs_judged_port(n);
+}
+
+void cfs_judge_links_tick(struct cfs_judge *j)
+{
+	const bool may_blame = suspects_are_few(j);
+	int64_t transfers[CFS_MAP_NODES_MAX];
+	size_t count = 0;
+
+	for (unsigned i = 0; i < j->n_nodes; i++) {
+		struct cfs_judged_node *n = j->nodes[i];
+
+		for (struct cfs_judged_port *p = n->ports; p < n->ports + CFS_DIRECTIONS; p++) {
+			if (cfs_judge_is_alive(j, n))
+				judge_port(j, p, may_blame);
+			else
+				*p = (struct cfs_judged_port){ 0 };
+		}
+		n->best_us = n->next_best_us ? n->next_best_us : n->best_us;
+		n->worst = n->next_worst.vitals.large_us ? n->next_worst : n->worst;
+		n->next_best_us = 0;
+		n->next_worst = (struct cfs_link_sample){ 0 };
+		if (n->best_us && cfs_judge_is_alive(j, n))
+			transfers[count++] = n->best_us;
+	}
+	j->usual_transfer_us = (uint32_t)cfs_judge_median(transfers, count);
+	for (unsigned i = j->n_links; i-- > 0;) {
+		struct cfs_judged_link *l = &j->links[i];
+
+		if (cfs_damper_is_idle(&l->damper, j->now_ns) ||
+		    !concerns_links(j, l->evidence.from) ||
+		    !concerns_links(j, peer_of(&l->evidence)))
+			*l = j->links[--j->n_links];
+	}
+}
