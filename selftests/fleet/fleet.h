@@ -11,6 +11,7 @@
  *   scenarios.c  the course of a seed, and directed tests; measure.c costs by cluster size
  *   script.h     single requests, for the directed tests of moves.c, and for fill.c
  *   operator.h   mistakes with disks and state directories
+ *   gray.h       disks, links and clocks that half work
  *   bucket.h     the S3 tier
  */
 #ifndef CFS_SELFTESTS_FLEET_FLEET_H
@@ -139,6 +140,7 @@ enum workload {
 struct shape {
 	unsigned nodes, metadata, copies, racks;
 	bool uniform; /* one disk each, all of one size */
+	bool gentle; /* the clients pause longer, and background work has its full rate */
 	bool two_disks; /* on most nodes */
 	uint32_t disk_bytes; /* of the smallest disk; 0: 64 MiB */
 	const struct cfs_s3_policy *s3; /* NULL: no S3 tier */

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* main.c - the fleet simulator's options, and its results as TAP; see fleet.h. */
 #include "bucket.h"
+#include "gray.h"
 #include "script.h"
 #include "operator.h"
 
@@ -15,6 +16,7 @@ static const char usage[] =
 	"  --operator   make mistakes with disks and state directories; fill disks every fourth seed\n"
 	"               with --s3: clone the cluster, and damage, roll back and fill its bucket\n"
 	"  --fill       only fill them, in every seed\n"
+	"  --gray       hang and slow down disks and links, and step clocks\n"
 	"  --split      split the placement groups meanwhile\n"
 	"  --replay     run each seed twice, and compare the events\n"
 	"  --trace      print every event, and the servers' logs\n"
@@ -24,7 +26,7 @@ static const char usage[] =
 
 struct options {
 	uint64_t start, seeds, nodes;
-	bool s3, mistakes, fill, split, replay, directed, costs, report;
+	bool s3, mistakes, fill, split, gray, replay, directed, costs, report;
 };
 
 static unsigned tests, failures;
@@ -43,7 +45,7 @@ static void run_seed(uint64_t seed, const struct options *o)
 		{ scenario_bucket_storm, scenario_bucket_operator },
 	};
 	void (*const storm)(uint64_t, unsigned) =
-		o->split ? scenario_split : storms[o->s3][o->mistakes];
+		o->gray ? scenario_gray : o->split ? scenario_split : storms[o->s3][o->mistakes];
 	char text[384];
 	uint64_t hash;
 
@@ -59,11 +61,12 @@ static void run_seed(uint64_t seed, const struct options *o)
 		 world->counts.requests[CFS_OP_OBJ_PULL],
 		 o->s3	     ? bucket_storm_summary() :
 		 o->mistakes ? operator_summary() :
+		 o->gray ? gray_summary() :
 			       "");
 	if (world->failed)
 		printf("# to replay: fleet --trace --start %" PRIu64 " --nodes %u%s%s%s\n", seed,
 		       world->shape.nodes, o->s3 ? " --s3" : "", o->mistakes ? " --operator" : "",
-		       o->split ? " --split" : "");
+		       o->gray ? " --gray" : o->split ? " --split" : "");
 	result(world_end(), text);
 	if (!o->replay)
 		return;
@@ -123,6 +126,7 @@ static bool parse_options(int argc, char **argv, struct options *o)
 						 { "operator", no_argument, NULL, 'o' },
 						 { "fill", no_argument, NULL, 'f' },
 						 { "split", no_argument, NULL, 'S' },
+						 { "gray", no_argument, NULL, 'g' },
 						 { "replay", no_argument, NULL, 'p' },
 						 { "trace", no_argument, NULL, 't' },
 						 { "directed", no_argument, NULL, 'd' },
@@ -145,6 +149,7 @@ static bool parse_options(int argc, char **argv, struct options *o)
 		o->mistakes |= c == 'o';
 		o->fill |= c == 'f';
 		o->split |= c == 'S';
+		o->gray |= c == 'g';
 		o->replay |= c == 'p';
 		o->directed |= c == 'd';
 		o->costs |= c == 'c' || c == 'r';
@@ -153,8 +158,8 @@ static bool parse_options(int argc, char **argv, struct options *o)
 	}
 	if (optind < argc)
 		fprintf(stderr, "fleet: unexpected argument '%s'; see --help\n", argv[optind]);
-	else if (o->split && (o->s3 || o->mistakes || o->fill))
-		fputs("fleet: --split does not go with --s3, --operator or --fill\n", stderr);
+	else if (o->split + o->gray + (o->s3 || o->mistakes || o->fill) > 1)
+		fputs("fleet: --split and --gray go with no other kind of seed\n", stderr);
 	else if (o->nodes && o->nodes < 3 && (o->nodes > 1 || !o->mistakes || o->s3))
 		fputs("fleet: --nodes takes 3 to 50, or 1 with --operator\n", stderr);
 	else

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #define DISK_BYTES (64u << 20)
+#define PROBE_BYTES 8192u
 #define SCRUB_MS 10000u
 
 void server_format_as(struct server *s, struct cfs_sim_disk *disk,
@@ -122,6 +123,7 @@ void server_start(struct server *s)
 				     .down_out_ms = world->down_out_ms,
 				     .background_rate = world->background_rate,
 				     .split_slots = world->split_slots,
+				     .probe_bytes = PROBE_BYTES,
 				     .lease_ms = LEASE_MS,
 				     .scrub_ms = world->shape.uniform ? 0 : SCRUB_MS,
 				     .no_compact = true,

@@ -14,10 +14,12 @@
 
 static void rest(struct client *c)
 {
+	const uint32_t pause_ms = world->shape.gentle ? 400 : 100;
+
 	c->object = NULL;
 	c->file = NULL;
 	c->mutating = false;
-	client_pause(c, world->workload == WORK_FILL ? 0 : pick(100) * MS, work_next);
+	client_pause(c, world->workload == WORK_FILL ? 0 : pick(pause_ms) * MS, work_next);
 }
 
 /* A file whose last request has no answer is left alone from now on. */
@@ -218,7 +220,7 @@ static void write_done(struct client *c, uint32_t status, const struct cfs_msg *
 		return;
 	}
 	if (status != CFS_E_MAPEPOCH && status != ENODEV && status != ENOTCONN &&
-	    !(status == EIO && world->failing))
+	    status != CFS_E_GRACE && !(status == EIO && world->failing))
 		fail("client %u cannot write: status %u", c->index, status);
 	c->object->state = OBJECT_DEAD;
 	if (status == EIO) /* or the abandoned replicas would fill the other disks */

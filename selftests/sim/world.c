@@ -147,6 +147,7 @@ static void on_stopped(void *arg)
 void server_start(struct server *s)
 {
 	struct cfs_node_params p = { .listen = s->addr, .state_dir = s->dir, .targets = &s->target, .n_targets = 1,
+		.probe_bytes = 8192,
 		.lease_ms = LEASE_MS, .checkpoint_bytes = 60000, .compact_ms = 100, .scrub_ms = 2000, .started = on_started, .failed = on_failed, .arg = s,
 		.members = s->members, .n_members = W->n_founders, .copies = 1 + W->n_founders / 2,
 		.save_index = W->seed % 5 == 3,
