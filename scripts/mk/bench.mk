@@ -8,5 +8,5 @@ bench-passthrough: all				## cache=cto beside the cache's file system: ARGS="MIB
 	@T_BIN=$(abspath $(O)/bin) tools/bench/named.sh $(ARGS)
 
 .PHONY: bench-cluster
-bench-cluster: all $(O)/selftests/fleet/fleet	## a cluster against its targets: ARGS=--help
+bench-cluster: all $(O)/selftests/fleet/fleet $(O)/selftests/progs/slow_disk	## a cluster against its targets: ARGS=--help
 	@T_BIN=$(abspath $(O)/bin) tools/bench/cluster_targets.sh $(ARGS)

@@ -42,6 +42,8 @@ like "$(ok_to_stop 9)" "not a member.*exit 1" "but not one that does not exist"
 survivor=$(servers_leader)
 like "$(health_metrics "$survivor")" 'claudefs_server_serving 1.*claudefs_health_ok 1' \
 	"the metrics report a healthy cluster"
+like "$(health_metrics "$survivor")" 'claudefs_link_large_round_trip_seconds\{peer="[^"]+"\} [0-9]' \
+	"and the latency of its links"
 for i in 1 2 3; do [ "$i" = "$survivor" ] || servers_stop "$i"; done
 no_quorum() { [ "$(server_status "$survivor" 's["node"]["state"]')" = no_quorum ]; }
 try "the last server does not claim to be serving" wait_for 30 no_quorum

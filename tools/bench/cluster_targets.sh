@@ -5,12 +5,13 @@ set -euo pipefail
 export LC_ALL=C PATH=$PATH:/usr/sbin:/sbin
 cd "$(dirname "$0")/../.."
 export T_TOP=$PWD T_BIN=${T_BIN:-$PWD/build/release/bin}
-all=(stalls latency write space moved messages scale sched)
+all=(stalls gray latency write space moved messages scale sched)
 
 usage() {
 	cat <<-END
 		usage: make bench-cluster [ARGS="PART..."]
 		  stalls    writer stalls when a server fails
+		  gray      throughput with a slow or hung drive or link
 		  latency   metadata p99 under bulk writes
 		  write     sequential writes: beside CephFS if it is installed, and erasure-coded
 		  space     space under random overwrites
