@@ -47,6 +47,24 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The device of target {{ $labels.target }} fails requests."
+      - alert: ClaudeFSDriveImpaired
+        expr: claudefs_health_impaired{kind=~"hung_drives|slow_drives"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A drive hangs or is slow. claudefs health names it."
+      - alert: ClaudeFSNetworkImpaired
+        expr: claudefs_health_impaired{kind=~"ports|links|client_paths"} > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "A network link is slow, lossy or cut. claudefs health names it."
+      - alert: ClaudeFSClockSkew
+        expr: claudefs_health_impaired{kind=~"server_clocks|client_clocks"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A clock disagrees with most servers. claudefs health names the machine."
       - alert: ClaudeFSLowSpace
         expr: claudefs_space_free_bytes / claudefs_space_total_bytes < 0.1
         for: 5m

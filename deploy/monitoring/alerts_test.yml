@@ -16,6 +16,42 @@ tests:
               summary: "a does not answer scrapes."
   - interval: 1m
     input_series:
+      - series: 'claudefs_health_impaired{kind="hung_drives",instance="a"}'
+        values: 0x9 1x30
+    alert_rule_test:
+      - {eval_time: 9m, alertname: ClaudeFSDriveImpaired}
+      - eval_time: 20m
+        alertname: ClaudeFSDriveImpaired
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a", kind: "hung_drives"}
+            exp_annotations:
+              summary: "A drive hangs or is slow. claudefs health names it."
+  - interval: 1m
+    input_series:
+      - series: 'claudefs_health_impaired{kind="ports",instance="a"}'
+        values: 0x9 1x30
+    alert_rule_test:
+      - {eval_time: 9m, alertname: ClaudeFSNetworkImpaired}
+      - eval_time: 20m
+        alertname: ClaudeFSNetworkImpaired
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a", kind: "ports"}
+            exp_annotations:
+              summary: "A network link is slow, lossy or cut. claudefs health names it."
+  - interval: 1m
+    input_series:
+      - series: 'claudefs_health_impaired{kind="server_clocks",instance="a"}'
+        values: 0x9 1x30
+    alert_rule_test:
+      - {eval_time: 9m, alertname: ClaudeFSClockSkew}
+      - eval_time: 20m
+        alertname: ClaudeFSClockSkew
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a", kind: "server_clocks"}
+            exp_annotations:
+              summary: "A clock disagrees with most servers. claudefs health names the machine."
+  - interval: 1m
+    input_series:
       - series: 'claudefs_server_serving{instance="a"}'
         values: 1x9 0x30
     alert_rule_test:

@@ -38,7 +38,8 @@ try "and exported" wait_for 30 has_quota
 try "a recovery point is written" tier flush a
 try "the cluster is healthy" wait_for 30 "$T_BIN/claudefs" health "$CLUSTER_ADDR"
 curl -sf http://127.0.0.1:9520/metrics http://127.0.0.1:9521/metrics | grep -o '^claudefs_[a-z0-9_]*' | sort -u >exported
-grep -oh 'claudefs_[a-z0-9_]\+' "$dir/alerts.yml" "$dir/dashboard.json" | sort -u >used
+grep -oh 'claudefs_[a-z0-9_]\+' "$dir/alerts.yml" "$dir/dashboard.json" | sort -u |
+	grep -v ^claudefs_link_ >used # a single server has no links: cluster/health checks those
 is "$(comm -12 used exported)" "$(cat used)" "all $(wc -l <used) metrics exist"
 cluster_end
 done_testing
