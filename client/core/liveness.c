@@ -105,6 +105,9 @@ bool cfs_node_is_slow(struct cfs_client *c, uint32_t node, uint16_t opcode, uint
 	const uint32_t n_nodes = __atomic_load_n(&c->nodes.n, __ATOMIC_ACQUIRE);
 	uint64_t sum_ns = 0, count = 0;
 
+	/* Giving way closes the connection. One that MPTCP is moving off a dead link must survive. */
+	if (c->o.link.mptcp)
+		return false;
 	if (waited_ns < (opcode == CFS_OP_OBJ_WRITE	      ? SLOW_WRITE_NS :
 			 cfs_client_features(c) & CFS_FEAT_S3 ? SLOW_S3_READ_NS :
 								SLOW_READ_NS))
