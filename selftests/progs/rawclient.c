@@ -120,6 +120,17 @@ static int dial(uint32_t role, uint64_t sess)
 	return cfs_rpc_hello(conn, role, sess, NULL, &hello, -1, cfs_boot_ns() + WAIT_NS);
 }
 
+static void fetch_map(void)
+{
+	struct cfs_map_rep map;
+	const int rc = call(CFS_OP_MAP, NULL, 0, NULL, 0);
+
+	if (rc || body_len < sizeof(map))
+		die("MAP: %d", rc);
+	memcpy(&map, body, sizeof(map));
+	map_epoch = cfs_le64_to_cpu(map.epoch);
+}
+
 static void open_session(void)
 {
 	struct {
@@ -128,7 +139,6 @@ static void open_session(void)
 	} open = { .req = { .slots = cfs_cpu_to_le32(4), .name_len = cfs_cpu_to_le32(9) },
 		   .name = { 'r', 'a', 'w', 'c', 'l', 'i', 'e', 'n', 't' } };
 	struct cfs_session_open_rep rep;
-	struct cfs_map_rep map;
 	int rc = dial(CFS_ROLE_WORKER, 0);
 
 	if (rc)
@@ -143,11 +153,7 @@ static void open_session(void)
 	rc = dial(CFS_ROLE_WORKER, session);
 	if (rc)
 		die("HELLO with session: %d", rc);
-	rc = call(CFS_OP_MAP, NULL, 0, NULL, 0);
-	if (rc || body_len < sizeof(map))
-		die("MAP: %d", rc);
-	memcpy(&map, body, sizeof(map));
-	map_epoch = cfs_le64_to_cpu(map.epoch);
+	fetch_map();
 }
 
 static void close_session(void)
@@ -284,6 +290,10 @@ static void check_extent(const struct cfs_extent *e, uint64_t seed)
 	struct cfs_obj_read_rep rep;
 	int rc = call(CFS_OP_OBJ_READ, &req, sizeof(req), NULL, 0);
 
+	if (rc == CFS_E_MAPEPOCH) { /* a server that has just started changes the map */
+		fetch_map();
+		rc = call(CFS_OP_OBJ_READ, &req, sizeof(req), NULL, 0);
+	}
 	if (rc || body_len < sizeof(rep))
 		die("OBJ_READ: %d", rc);
 	memcpy(&rep, body, sizeof(rep));
