@@ -44,8 +44,9 @@ static void run_seed(uint64_t seed, const struct options *o)
 		{ scenario_storm, scenario_operator },
 		{ scenario_bucket_storm, scenario_bucket_operator },
 	};
-	void (*const storm)(uint64_t, unsigned) =
-		o->gray ? scenario_gray : o->split ? scenario_split : storms[o->s3][o->mistakes];
+	void (*const storm)(uint64_t, unsigned) = o->gray  ? scenario_gray :
+						  o->split ? scenario_split :
+							     storms[o->s3][o->mistakes];
 	char text[384];
 	uint64_t hash;
 
@@ -61,12 +62,14 @@ static void run_seed(uint64_t seed, const struct options *o)
 		 world->counts.requests[CFS_OP_OBJ_PULL],
 		 o->s3	     ? bucket_storm_summary() :
 		 o->mistakes ? operator_summary() :
-		 o->gray ? gray_summary() :
+		 o->gray     ? gray_summary() :
 			       "");
 	if (world->failed)
 		printf("# to replay: fleet --trace --start %" PRIu64 " --nodes %u%s%s%s\n", seed,
 		       world->shape.nodes, o->s3 ? " --s3" : "", o->mistakes ? " --operator" : "",
-		       o->gray ? " --gray" : o->split ? " --split" : "");
+		       o->gray	? " --gray" :
+		       o->split ? " --split" :
+				  "");
 	result(world_end(), text);
 	if (!o->replay)
 		return;

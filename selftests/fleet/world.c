@@ -108,7 +108,8 @@ void world_begin(uint64_t seed, const struct shape *shape)
 	world->bucket = shape->s3 ? bucket_new(shape->s3) : NULL;
 	world->down_out_ms = 2000 + pick(4000);
 	/* A low rate keeps recoveries going until the next event. */
-	world->background_rate = shape->uniform || shape->gentle || pick(2) ? 0 : 256u << (10 + pick(4));
+	world->background_rate =
+		shape->uniform || shape->gentle || pick(2) ? 0 : 256u << (10 + pick(4));
 	trace("%u nodes, %u with metadata, %u copies, %u racks", shape->nodes, shape->metadata,
 	      shape->copies, shape->racks);
 	cfs_sim_net_tap(world->sim, count_message);

@@ -92,8 +92,8 @@ static bool is_attempting(struct cfs_raft_log *l, enum motive motive, uint64_t n
 		if (!l->resign_until_ns || now_ns > l->resign_until_ns + RESIGN_RETRY_NS)
 			l->resign_until_ns = now_ns + l->election_ms * CFS_NSEC_PER_MSEC;
 	} else if (now_ns >= l->unfit_retry_ns) {
-		l->unfit_pause_ns =
-			cfs_min(cfs_max(2 * l->unfit_pause_ns, RESIGN_RETRY_NS), UNFIT_PAUSE_MAX_NS);
+		l->unfit_pause_ns = cfs_min(cfs_max(2 * l->unfit_pause_ns, RESIGN_RETRY_NS),
+					    UNFIT_PAUSE_MAX_NS);
 		l->resign_until_ns = now_ns + unfit_window_ns(l);
 		l->unfit_retry_ns = l->resign_until_ns + l->unfit_pause_ns;
 	}

@@ -9,10 +9,9 @@
 
 void cfs_target_publish(struct cfs_local_target *t)
 {
-	struct cfs_target_status status = { .path = t->path,
-					    .dev = t->dev,
-					    .dev_stat = t->dev->stat,
-					    .drive = &t->drive };
+	struct cfs_target_status status = {
+		.path = t->path, .dev = t->dev, .dev_stat = t->dev->stat, .drive = &t->drive
+	};
 	const uint64_t passes = atomic_load(&t->scrub_passes);
 
 	status.verifying = atomic_load(&t->verifying);

@@ -74,7 +74,8 @@ static void send_queued(struct reader *r)
 							 &r->calls[i], rc[i]);
 
 		part->valid = !result;
-		part->n_asked -= result == -ETIME; /* it is avoided now, and a later pass may need it */
+		part->n_asked -=
+			result == -ETIME; /* it is avoided now, and a later pass may need it */
 		r->queued[i].obj->fetch->met_damage |= result == CFS_E_CORRUPT;
 		if (result == CFS_E_NOOBJECT)
 			r->queued[i].obj->missing |= 1u << part->slot;

@@ -78,18 +78,17 @@ int cfs_runner_start(struct cfs_host *node, struct cfs_event_log *event_log, uin
 	}
 	cfs_service_status(node->service, target_index, &target);
 	r->lent = cfs_service_lend(node->service, target_index);
-	r->member.replica =
-		(struct cfs_replica){ .host = &r->host,
-				      .id = cfs_member_shard(member),
-				      .hooks = &cfs_runner_replica_hooks,
-				      .arg = r,
-				      .member = (uint32_t)member,
-				      .journal_target = { target.path,
-							  target.id,
-							  target.dev,
-							  r->lent.store,
-							  { seams.clock, r->lent.home },
-							  target.drive } };
+	r->member.replica = (struct cfs_replica){ .host = &r->host,
+						  .id = cfs_member_shard(member),
+						  .hooks = &cfs_runner_replica_hooks,
+						  .arg = r,
+						  .member = (uint32_t)member,
+						  .journal_target = { target.path,
+								      target.id,
+								      target.dev,
+								      r->lent.store,
+								      { seams.clock, r->lent.home },
+								      target.drive } };
 	r->member.event_log = event_log;
 	r->main_clock = node->p.clock;
 	r->report.member = member;
