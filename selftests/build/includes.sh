@@ -58,7 +58,7 @@ put tools/claudefs/cmd.h '#include "server/offline/offline.h"' '#include "server
 try "the command may include the configuration and offline.h" check tree
 refuses tools/claudefs/bad.c '#include "server/store/store.h"' "but no other header of the server"
 refuses tools/claudefs/s3/bad.c '#include "server/offline/fsck_i.h"' "not even of offline/, or from a folder"
-refuses tools/mirror-agent/bad.c '#include "server/config/config.h"' "an exception holds only for its own ban"
+refuses tools/mirror-agent/bad.c '#include "server/offline/offline.h"' "an exception holds only for its own ban"
 refuses tools/mirror-agent/bad.c '#include "tools/claudefs/cmd.h"' "one prefix can have several bans"
 refuses server/offline/offline.h '#include "server/store/store.h"' "a ban can name a single file"
 put server/offline/offline.h '#pragma once'

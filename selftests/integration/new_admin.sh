@@ -54,7 +54,7 @@ try "health ADDRESS uses its credentials" cfs health 10.79.0.1:9511
 try "so does health alone" cfs health
 try "and a plain mount" cfs mount -o "cachedir=$T_DIR/cache" 10.79.0.1:9511:/ m
 try "and health MOUNT" cfs health "$T_DIR/m"
-like "$(cfs health "$T_DIR/site")" 'site is not in a ClaudeFS mount' "another directory is refused"
+like "$(cfs health "$T_DIR/site")" 'site: not on a ClaudeFS mount' "another directory is refused"
 like "$(cfs events)" 'certificate of an admin' "a client may not read the history"
 try "unmount" cfs umount m
 mv /etc/claudefs/tls/servers servers

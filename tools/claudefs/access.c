@@ -145,7 +145,7 @@ static const char *servers_of_mount(const char *verb, const char *path)
 	while (cfs_mount_find(dir, &entry)) {
 		end = strrchr(dir, '/');
 		if (!end) {
-			cmd_fail(CMD_FAIL, verb, "%s is not in a ClaudeFS mount", path);
+			cmd_fail(CMD_FAIL, verb, "%s: not on a ClaudeFS mount", path);
 			return NULL;
 		}
 		*end = 0;
