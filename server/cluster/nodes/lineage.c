@@ -245,6 +245,10 @@ static enum cfs_verdict judge(const struct cfs_cluster_node *n, const struct cfs
 	/* A forced recovery adopts the disks of every history before it. */
 	if (mark->index < cfs_generation_first_number(cfs_generation_of(n->root->raft_term)))
 		return CFS_VERDICT_ACCEPTED;
+	/* The others commit, and elect, without a server whose journal drive is behind. */
+	if (mark->index > current.index && (mark->index <= cfs_raft_log_last(n->root->raft) ||
+					    atomic_load(&n->root->journal_target.drive->stalled)))
+		return CFS_VERDICT_NONE;
 	if (mark->index > current.index || mark->time_ns > current.time_ns ||
 	    (mark->index >= anchor->index && mark->time_ns < anchor->time_ns) ||
 	    mark->time_ns < time_up_to_ns(n, mark->index))
