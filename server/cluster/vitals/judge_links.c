@@ -123,6 +123,8 @@ static void note_transfer(struct cfs_judged_node *n, const struct cfs_link_vital
 		n->next_best_us = transfer_us;
 }
 
+static bool suspects_are_few(const struct cfs_judge *j);
+
 void cfs_judge_take_link(struct cfs_judge *j, const struct cfs_map *map,
 			 struct cfs_judged_node *from, const struct cfs_link_vitals *vitals)
 {
@@ -146,6 +148,9 @@ void cfs_judge_take_link(struct cfs_judge *j, const struct cfs_map *map,
 	if (!sample.fault || !cfs_judged_port(from))
 		count_for_port(&to->ports[CFS_INBOUND], from->id, sample);
 	sample.fault = classify(j, vitals, is_busy(from, vitals) || is_busy(to, vitals));
+	if ((sample.fault == CFS_LINK_SLOW || sample.fault == CFS_LINK_LOSSY) &&
+	    !suspects_are_few(j))
+		sample.fault = CFS_LINK_OK;
 	if (!cfs_judged_port(from) && !cfs_judged_port(to))
 		count_for_link(j, sample);
 }

@@ -69,6 +69,9 @@ static void count_packets(struct link *l, const struct cfs_msg *reply)
 	add_packets(l, &l->theirs,
 		    (struct cfs_packet_counts){ cfs_le32_to_cpu(rep.sent_packets),
 						cfs_le32_to_cpu(rep.lost_packets) });
+	/* What was sent again during an outage says nothing about the link now. */
+	if (cfs_le32_to_cpu(l->last.outcome) != CFS_PROBE_ANSWERED)
+		l->packets = l->losses = 0;
 }
 
 static void finish(struct link *l, enum cfs_probe_outcome outcome)
