@@ -76,6 +76,7 @@ is "$(count 'Probe:') $(count 'Probe:' --set probes=false) $(count podAntiAffini
 is "$(count 'kind: Service$') $(count 'kind: Service$' --set metrics.enabled=true)" "0 2" "metrics have Services"
 is "$(count http-endpoint) $(count http-endpoint --set controller.hostNetwork=true)" "2 0" "probes take no port of the host"
 is "$(count '"--workers=3"' --set 'sidecarArgs.resizer={--workers=3}')" 1 "a sidecar gets further arguments"
+fails "nodes cannot be given the CA's secret" "must differ" render --set tls.nodeSecret=claudefs-ca
 try "the values of the released chart suffice, as after --reuse-values" \
 	render --set snapshots=null,sidecarArgs=null,probes=null,metrics=null,controller.affinity=null
 csi_stop controller

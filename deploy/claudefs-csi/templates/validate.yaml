@@ -35,6 +35,9 @@ csi/chart compares these rules with the driver's.
 {{- if and .Values.tls.enabled (not (and .Values.tls.caSecret .Values.tls.nodeSecret)) }}
   {{- fail "TLS needs tls.caSecret and tls.nodeSecret" }}
 {{- end }}
+{{- if and .Values.tls.enabled (eq .Values.tls.caSecret .Values.tls.nodeSecret) }}
+  {{- fail "tls.nodeSecret must differ from tls.caSecret: every node would get the CA's key" }}
+{{- end }}
 {{- if gt (print (clean .Values.node.kubeletDir) "/plugins_registry/" .Values.driverName ".sock" | len) 107 }}
   {{- fail "node.kubeletDir and driverName are too long for the path of a socket" }}
 {{- end }}
