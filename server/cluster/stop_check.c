@@ -196,7 +196,19 @@ static bool reaches(const struct check *c, const struct cfs_target *from,
 	return !cfs_judge_has_bad_link(c->judge, nodes[from->node].id, &nodes[to->node].id);
 }
 
-/* Whether one of the remaining voters reaches a majority that can store the log. */
+/* A leader counts a node that it cannot reach as down. */
+static bool reaches_all(const struct check *c, const struct cfs_target *leader)
+{
+	const struct cfs_map *map = c->n->host->map;
+
+	for (const struct cfs_map_node *node = map->nodes; node < map->nodes + map->n_nodes; node++)
+		if (node != c->node && node != &map->nodes[leader->node] && !node->metadata &&
+		    cfs_judge_has_bad_link(c->judge, map->nodes[leader->node].id, &node->id))
+			return false;
+	return true;
+}
+
+/* Whether one of the remaining voters reaches the storage nodes, and a majority that can store the log. */
 static bool can_elect(const struct check *c, const struct cfs_raft_group *group)
 {
 	const struct cfs_map *map = c->n->host->map;
@@ -215,7 +227,7 @@ static bool can_elect(const struct check *c, const struct cfs_raft_group *group)
 		for (unsigned k = 0; k < count; k++)
 			votes += i == k ||
 				 (reaches(c, left[i], left[k]) && reaches(c, left[k], left[i]));
-		if (votes > group->voters / 2)
+		if (votes > group->voters / 2 && reaches_all(c, left[i]))
 			return true;
 	}
 	return false;
@@ -249,8 +261,9 @@ static int check_proofs(struct check *c)
 			continue;
 		group = shard ? cfs_coordinator_group(c->n->coordinator, shard) : root_group(c);
 		if (!can_elect(c, &group))
-			return refuse(c, "a quorum would depend on a journal or a link that is slow "
-					 "or does not respond; see claudefs health");
+			return refuse(c,
+				      "a quorum would depend on a journal or a link that is slow "
+				      "or does not respond; see claudefs health");
 	}
 	return check_data(c);
 }

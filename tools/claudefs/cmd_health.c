@@ -74,6 +74,33 @@ static json_t *fetch_report(const char *addr)
 	return report;
 }
 
+static bool lacks_quorum(const json_t *report)
+{
+	const char *state = json_string_value(json_object_get(report, "state"));
+
+	return state && !strcmp(state, "unavailable") && !json_object_get(report, "servers");
+}
+
+/* The first server that answers may be the one that is cut off from the others. */
+static json_t *fetch_best_report(const char *addrs)
+{
+	json_t *report = fetch_report(addrs);
+	char *list = lacks_quorum(report) && strchr(addrs, ',') ? strdup(addrs) : NULL;
+
+	for (char *rest = list; rest && lacks_quorum(report);) {
+		json_t *other = fetch_report(strsep(&rest, ","));
+
+		if (lacks_quorum(other)) {
+			json_decref(other);
+		} else {
+			json_decref(report);
+			report = other;
+		}
+	}
+	free(list);
+	return report;
+}
+
 static enum health_exit exit_status(const json_t *report)
 {
 	const char *state = json_string_value(json_object_get(report, "state"));
@@ -125,7 +152,7 @@ int cmd_health(int argc, char **argv)
 	server = cmd_find_cluster("health", &access, optind < argc ? argv[optind] : NULL);
 	if (!server)
 		return EXIT_UNAVAILABLE;
-	report = fetch_report(server);
+	report = fetch_best_report(server);
 	if (json) {
 		json_dumpf(report, stdout, JSON_INDENT(1));
 		putchar('\n');
