@@ -115,6 +115,24 @@ static bool clients_have_worked(void)
 	return world->counts.commits >= gray.commits + COMMITS_MIN;
 }
 
+/* With two copies, every group may have the node that is alone in its rack. */
+static bool can_write_without(const struct gray_fault *f)
+{
+	const struct cfs_map *map = world->map;
+	const struct cfs_map_pool *pool = &map->pools[CFS_POOL_REPLICATED];
+
+	for (uint32_t row = 0; row < pool->n_pgs; row++) {
+		uint32_t sound = 0;
+
+		for (uint32_t slot = 0; slot < pool->width; slot++)
+			sound += !gray_impairs(
+				f, map->targets[pool->rows[row * pool->width + slot]].id);
+		if (sound >= cfs_map_write_quorum(map, CFS_POOL_REPLICATED))
+			return true;
+	}
+	return false;
+}
+
 static bool is_avoided(void)
 {
 	const struct gray_fault *f = &gray.fault;
@@ -123,7 +141,7 @@ static bool is_avoided(void)
 	follow_map();
 	for (const struct cfs_target *t = world->map->targets;
 	     t < world->map->targets + world->map->n_targets; t++)
-		if (t->up && gray_impairs(f, t->id))
+		if (gray_impairs(f, t->id) && t->up == can_write_without(f))
 			return false;
 	if (f->kind <= GRAY_SLOW_DISK)
 		return s && !gray_impairs(f, s->index);
