@@ -23,6 +23,7 @@ from ._abi import Caller, check, encode, in_range, lib, os_error
 from ._interrupt import cancellable, is_main_thread, limited
 
 T = TypeVar("T")
+_Queue = tuple[int | None, c_void_p]  # with its token
 QUEUE_DEPTH = 64
 _IDLE_QUEUES_MAX = 8
 _DESCRIPTORS_PER_QUEUE = 128  # of the limit; a queue and its threads take about eight
@@ -134,7 +135,7 @@ class Connection:
 
     def __init__(self, settings: Settings) -> None:
         self._credentials = _credentials()
-        self._idle_queues: deque[tuple[int | None, c_void_p]] = deque()  # with their tokens
+        self._idle_queues: deque[_Queue] = deque()
         descriptors, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
         self._queue_slots = threading.Semaphore(max(descriptors // _DESCRIPTORS_PER_QUEUE, 2))
         self._calls: set[int] = set()
@@ -152,6 +153,7 @@ class Connection:
     def run(self, work: Callable[[Caller], T], *, repeatable: bool = False) -> T:
         """Call ``work``, during which the connection stays open and signals cancel the caller."""
         caller = Caller.from_buffer_copy(self._credentials)
+        key = id(caller)  # a signal handler may raise after any call, so none may precede the discard
 
         def with_token(token: int) -> T:
             caller.cancel = token
@@ -160,14 +162,14 @@ class Connection:
         try:
             if self.usable:  # after a fork, the lock may be held for ever
                 with _unless_finalizing(self._closing):
-                    self._calls.add(id(caller))
+                    self._calls.add(key)
             if self.usable:
                 return cancellable(with_token, repeatable=repeatable)
             if _registry.exiting and threading.current_thread().daemon:
                 raise SystemExit
             raise os_error(errno.ENOTCONN, None)
         finally:
-            self._calls.discard(id(caller))
+            self._calls.discard(key)
 
     def call(self, path: str, function: Callable[..., int], *args: object, repeatable: bool = False) -> int:
         """Call a function whose first parameters are a connection and a caller. Errors name ``path``."""
@@ -180,16 +182,17 @@ class Connection:
         """Call ``work``, which must be repeatable, with an idle queue. Nothing is in flight afterwards."""
 
         def with_queue(caller: Caller) -> T:
-            queue, reusable = self._take_queue(caller), False
+            held: list[_Queue] = []
+            reusable = False
             try:
-                result = work(queue)
+                result = work(self._take_queue(caller, held))
                 reusable = len(self._idle_queues) < _IDLE_QUEUES_MAX
                 return result
             finally:
                 if reusable:
-                    self._idle_queues.append((caller.cancel, queue))
-                else:
-                    lib.claudefs_queue_destroy(queue)
+                    self._idle_queues.append(held[0])
+                elif held and held[0][1]:
+                    lib.claudefs_queue_destroy(held[0][1])
 
         # The main thread never waits for a slot: its signal handlers may need another.
         has_slot = not (is_main_thread() or sys.is_finalizing()) and self._queue_slots.acquire(timeout=_SLOT_WAIT_S)
@@ -199,19 +202,23 @@ class Connection:
             if has_slot:
                 self._queue_slots.release()
 
-    def _take_queue(self, caller: Caller) -> c_void_p:
+    def _take_queue(self, caller: Caller, held: list[_Queue]) -> c_void_p:
+        """Return a queue. Wherever a signal handler raises an exception, a queue is either idle or in ``held``."""
         for _ in range(len(self._idle_queues)):
             try:
-                token, queue = self._idle_queues.popleft()
+                held.extend(map(deque.popleft, [self._idle_queues]))  # no handler runs between the two
             except IndexError:  # another thread took it
                 break
+            token, queue = held[0]
             if token == caller.cancel:
                 return queue
+            del held[0]
             if token and caller.cancel:  # the main thread's previous token, which was cancelled
                 lib.claudefs_queue_destroy(queue)
             else:
                 self._idle_queues.append((token, queue))
         queue = c_void_p()
+        held.append((caller.cancel, queue))
         check(lib.claudefs_queue_create(self.pointer, caller, QUEUE_DEPTH, queue), None)
         return queue
 

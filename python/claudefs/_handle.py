@@ -17,6 +17,8 @@ _OPEN_TRIES = 8  # while other clients keep replacing the file
 class Handle:
     """A struct claudefs_file. Its calls are serialised, so that none overlaps the close."""
 
+    pointer = c_void_p()  # for __del__, if a signal handler has ended __init__
+
     def __init__(self, connection: Connection, path: str, flags: int, permissions: int = 0o666) -> None:
         self.connection, self.path, self.flags = connection, path, flags
         self._permissions = permissions
@@ -86,7 +88,7 @@ class Handle:
 
     def close(self) -> None:
         """Make written data durable, and close. Does nothing after a fork or a disconnect."""
-        if not self.connection.usable or not self.pointer:
+        if not self.pointer or not self.connection.usable:
             return
         with self.lock:
             if self._queued:

@@ -8,7 +8,8 @@ import random
 
 import pytest
 
-from support import MIB, content
+from claudefs._handle import Handle
+from support import MIB, content, finish
 
 
 @pytest.mark.parametrize("mode", ["rb", "r+b", "w+b", "a+b"])
@@ -52,3 +53,41 @@ def test_unpickled_writer_does_not_truncate(fs, top):
         with pickle.loads(pickle.dumps(file)) as copy:
             copy.write(b"two")
     assert fs.cat(f"{top}/f") == b"onetwo"
+
+
+def test_exception_anywhere_in_a_batch_leaks_nothing(fs, top, start):
+    fs.pipe(f"{top}/f", b"abc")
+    child = start("""
+        import itertools
+        def cat_fails_at(point):
+            points = itertools.count()
+            def profile(frame, event, arg):  # these events are where signal handlers run
+                if event in ("call", "c_return") and frame.f_code.co_filename.endswith("_connection.py"):
+                    if next(points) == point:
+                        raise ZeroDivisionError
+            try:
+                sys.setprofile(profile)
+                fs.cat_ranges(["/f"], None, None)
+            except ZeroDivisionError:
+                return True
+            finally:
+                sys.setprofile(None)
+            return False
+        def descriptors():
+            fs.cat("/f")
+            fs.disconnect()
+            return len(os.listdir("/proc/self/fd"))
+        before = descriptors()
+        ready()
+        for point in itertools.count():
+            fs.cat("/f")
+            if not cat_fails_at(point):
+                break
+            assert not fs._connection._calls
+        print(point > 10, descriptors() - before)
+    """)
+    assert finish(child) == "True 0"
+
+
+def test_half_built_handle_is_finalized():
+    Handle.__new__(Handle).__del__()
