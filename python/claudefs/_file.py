@@ -237,9 +237,14 @@ class PendingFile(File):
         self._settings, self._target = settings, path
 
     def commit(self) -> None:
-        """Make the file durable, then give it its name atomically."""
-        self.close()
-        _namespace.rename(connect(self._settings), self.path, self._target, replace="x" not in self.mode)
+        """Make the file durable, then give it its name atomically. A failure removes it."""
+        try:
+            self.close()
+            _namespace.rename(connect(self._settings), self.path, self._target, replace="x" not in self.mode)
+        except BaseException:
+            with contextlib.suppress(OSError), limited(_INTERRUPTED_CLOSE_S):
+                self.discard()
+            raise
 
     def discard(self) -> None:
         """Remove the file."""

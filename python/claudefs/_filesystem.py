@@ -17,6 +17,7 @@ from typing import IO, Any, BinaryIO, Literal, TypedDict, cast
 from fsspec import AbstractFileSystem
 from fsspec.compression import compr
 from fsspec.core import get_compression
+from fsspec.transaction import Transaction
 
 from . import _abi, _batch, _namespace, _url
 from ._abi import Attr, in_range, lib, os_error
@@ -110,6 +111,19 @@ def _check_results(results: list[_batch.Result], on_error: OnError) -> None:
             _batch.unwrap(result)
 
 
+class _Transaction(Transaction):
+    def complete(self, commit: bool = True) -> None:
+        """End the transaction even if a file fails, and discard the files after that one."""
+        try:
+            super().complete(commit)
+        finally:
+            if self.fs:
+                self.fs._intrans = False
+            while self.files:
+                with contextlib.suppress(OSError):
+                    self.files.popleft().discard()
+
+
 class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
     """ClaudeFS through libclaudefs. Thread-safe; connects on first use in each process.
 
@@ -127,6 +141,7 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
 
     protocol = "claudefs"
     root_marker = "/"
+    transaction_type = _Transaction
 
     def __new__(cls, servers: str | None = None, *_args: object, **options: object) -> "ClaudeFileSystem":  # noqa: PYI034
         """Return a Router if no servers are known, as in fsspec.generic."""

@@ -91,3 +91,12 @@ def test_exception_anywhere_in_a_batch_leaks_nothing(fs, top, start):
 
 def test_half_built_handle_is_finalized():
     Handle.__new__(Handle).__del__()
+
+
+def test_failed_commit_leaves_no_hidden_files(fs, top):
+    fs.pipe(f"{top}/a", b"old")
+    with pytest.raises(FileExistsError), fs.transaction:
+        fs.pipe_file(f"{top}/a", b"new", mode="create")
+        fs.pipe_file(f"{top}/b", b"new")
+    fs.pipe(f"{top}/c", b"after")
+    assert fs.cat(fs.ls(top, detail=False)) == {f"{top}/a": b"old", f"{top}/c": b"after"}
