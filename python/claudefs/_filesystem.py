@@ -460,12 +460,18 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
         cache_options: object = None,
         compression: str | None = None,
         *args: object,
+        buffering: int = -1,
         **kwargs: object,
     ) -> IO[Any]:
         """Open a file. The mode "rb" gives a BufferedFile, other binary modes a File.
 
         With a ``block_size`` of 0 both are an unbuffered File. ``permissions`` is the mode of a new file.
+        ``buffering`` is as for the built-in open(), but ``block_size`` takes precedence as the size.
         """
+        if buffering == 0 and "b" not in mode:
+            raise ValueError("can't have unbuffered text I/O")
+        if block_size is None and (buffering == 0 or buffering > 1):
+            block_size = buffering
         kwargs.pop("cache_type", None)
         compression = get_compression(self._path(path), compression)
         if compression and "b" in mode and "r" not in mode:
@@ -475,6 +481,8 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
             stream = super().open(path, mode, block_size, cache_options, compression, *args, **kwargs)
         if compression and isinstance(stream, io.TextIOWrapper):
             stream.reconfigure(write_through=True)  # the garbage collector may close the compressor first
+        if buffering == 1 and isinstance(stream, io.TextIOWrapper):
+            stream.reconfigure(line_buffering=True)
         if isinstance(stream, io.IOBase) and not isinstance(stream, File) and stream.writable():
             add_writer(self.settings, stream)
         return cast(IO[Any], stream)

@@ -100,3 +100,15 @@ def test_failed_commit_leaves_no_hidden_files(fs, top):
         fs.pipe_file(f"{top}/b", b"new")
     fs.pipe(f"{top}/c", b"after")
     assert fs.cat(fs.ls(top, detail=False)) == {f"{top}/a": b"old", f"{top}/c": b"after"}
+
+
+def test_buffering(fs, top):
+    with fs.open(f"{top}/f", "w", buffering=1) as text:
+        text.write("line\n")
+        assert fs.cat(f"{top}/f") == b"line\n"
+    with fs.open(f"{top}/f", "wb", buffering=0) as file:
+        file.write(b"x")
+        assert fs.cat(f"{top}/f") == b"x"
+    with pytest.raises(ValueError):
+        fs.open(f"{top}/f", "w", buffering=0)
+    assert fs.cat(f"{top}/f") == b"x"
