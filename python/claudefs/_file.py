@@ -9,6 +9,7 @@ import io
 import os
 import posixpath
 import shutil
+import stat
 import uuid
 from collections.abc import Callable, Sequence
 from ctypes import sizeof
@@ -16,7 +17,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any
 
 from . import _namespace
-from ._abi import SET_SIZE, Changes, in_range, lib, os_error
+from ._abi import SET_MODE, SET_SIZE, Changes, in_range, lib, os_error
 from ._connection import Settings, add_writer, connect
 from ._handle import Handle
 from ._interrupt import limited
@@ -226,6 +227,12 @@ def _blank_file(cls: type[File]) -> File:
     return cls.__new__(cls)
 
 
+def _permissions_of(settings: Settings, path: str) -> int | None:
+    """Return those of a regular file. The set-ID bits are left out, as its replacement may have another owner."""
+    attr = _namespace.find(connect(settings), path)
+    return attr.mode & 0o777 if attr and stat.S_ISREG(attr.mode) else None
+
+
 class PendingFile(File):
     """A new file that has a hidden name until commit(), as fsspec's transactions require."""
 
@@ -233,6 +240,8 @@ class PendingFile(File):
         if not open_flags(mode) & (os.O_TRUNC | os.O_EXCL):
             raise ValueError(f"a transaction can only write whole files, not with mode {mode!r}")
         hidden = posixpath.join(posixpath.dirname(path), f".{uuid.uuid4().hex}.tmp")
+        if (permissions := _permissions_of(settings, path)) is not None:
+            options["permissions"] = permissions | stat.S_IRUSR | stat.S_IWUSR  # it may have to be opened again
         super().__init__(settings, hidden, mode, **options)
         self._settings, self._target = settings, path
 
@@ -240,7 +249,11 @@ class PendingFile(File):
         """Make the file durable, then give it its name atomically. A failure removes it."""
         try:
             self.close()
-            _namespace.rename(connect(self._settings), self.path, self._target, replace="x" not in self.mode)
+            connection = connect(self._settings)
+            if (permissions := _permissions_of(self._settings, self._target)) is not None:
+                changes = Changes(struct_size=sizeof(Changes), mask=SET_MODE, mode=permissions)
+                connection.call(self.path, lib.claudefs_setattr, self._raw.inode.ino, changes, None)
+            _namespace.rename(connection, self.path, self._target, replace="x" not in self.mode)
         except BaseException:
             with contextlib.suppress(OSError), limited(_INTERRUPTED_CLOSE_S):
                 self.discard()

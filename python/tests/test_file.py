@@ -112,3 +112,13 @@ def test_buffering(fs, top):
     with pytest.raises(ValueError):
         fs.open(f"{top}/f", "w", buffering=0)
     assert fs.cat(f"{top}/f") == b"x"
+
+
+@pytest.mark.parametrize("mode", [0o600, 0o666, 0o555])
+def test_transaction_keeps_the_mode(fs, top, mode):
+    fs.pipe(f"{top}/f", b"old")
+    fs.chmod(f"{top}/f", mode)
+    with fs.transaction, fs.open(f"{top}/f", "wb") as file:
+        file.write(b"new")
+        assert not fs.info(file.path)["mode"] & 0o077 & ~mode
+    assert (fs.cat(f"{top}/f"), fs.info(f"{top}/f")["mode"] & 0o7777) == (b"new", mode)
