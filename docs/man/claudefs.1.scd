@@ -255,7 +255,7 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 
 *quota* *set*|*get*|*ls*
 	*set* limits what is below _DIR_, or with *--user* or *--group* what that owner has in the
-	volume _DIR_. *0* or *none* removes a limit. Limits are exact: a write or create that does
+	volume _DIR_. *0* or *none* removes a limit. A write or create that does
 	not fit fails with EDQUOT. *get* shows the usage and limits of one owner, or of _DIR_ and
 	the limited directories above it. *ls* lists the limited directories at and below _DIR_,
 	and the users and groups of its volume. Users see only their own usage. *--default* is

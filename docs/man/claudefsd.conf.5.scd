@@ -128,8 +128,8 @@ Quote the whole name, or rename the file.
 	without hearing from the server. A client that is silent for longer is evicted if it blocks
 	another client. Default: 10000.
 
-	Give all servers the same value. Clients adopt a new one when they reconnect; those of the
-	first release must be remounted. When you lower it, a client that is stopped or cut off at
+	Give all servers the same value. Clients adopt a new one when they reconnect; those of
+	0.1 (ccd0fd7) must be remounted. When you lower it, a client that is stopped or cut off at
 	that moment can use its cache until its previous lease ends.
 
 *checkpoint_bytes* = _SIZE_

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Relative links and anchors in the documentation resolve, and its lines fit 100 columns.
-# The README lists every page, and the guide stays short.
+# The index lists every page, and the manual stays short.
 # lane: gate
 # needs: nothing
 # parallel: yes
@@ -30,9 +30,9 @@ page.md:13: 101 columns
 failed" "the checker finds each kind of fault, and nothing else"
 
 cd "$T_TOP" || exit 1
-try "the documentation has none" "$check" ./*.md docs/*/*.md docs/man/*.scd
-is "$(printf '%s\n' docs/*/*.md | grep -vxFf <(grep -oE 'docs/[a-z0-9/-]+\.md' README.md))" "" \
-	"the README links to every page"
+try "the documentation has none" "$check" ./*.md docs/*.md docs/*/*.md docs/man/*.scd
+is "$(printf '%s\n' docs/*/*.md | grep -vxFf <(grep -oP '\(\K[a-z0-9/-]+\.md' docs/README.md |
+	sed 's|^|docs/|'))" "" "the index links to every page"
 words=$(cat docs/guide/*.md | wc -w)
 try "the guide has fewer than 20,000 words: $words" test "$words" -lt 20000
 done_testing

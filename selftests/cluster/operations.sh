@@ -1,8 +1,6 @@
 #!/bin/bash
 # The command blocks of docs/guide/{install,operations,upgrade}.md work as printed, have the effect
 # that the guide states, and lose no data.
-# Each machine is a network and mount namespace with its own /etc and /var.
-# Disks are sparse files, mount points lie in $T_DIR, and lib/guide_shell.sh has systemctl and scp.
 # lane: long
 # timeout: 600
 # parallel: yes
@@ -14,45 +12,10 @@
 . "$T_TOP/selftests/lib/servers.sh"
 # shellcheck source=selftests/lib/netns.sh
 . "$T_TOP/selftests/lib/netns.sh"
+# shellcheck source=selftests/lib/guide/machines.sh
+. "$T_TOP/selftests/lib/guide/machines.sh"
 
-T_TLS='' NETNS_NET=10.0.0
-unset CLAUDEFS_TLS
-declare -A covered=()
-
-on() { # MACHINE COMMAND
-	local command=${2//\/dev\/disk\/by-id/$T_DIR/$1/disks}
-	MACHINE=$1 timeout -k 5 "$(slow 120)" nsenter -n -m -t "$(<"$T_DIR/$1/holder")" \
-		bash -e "$T_TOP/selftests/lib/guide_shell.sh" "${command//\/mnt\//$T_DIR/$1/mnt/}" </dev/null
-}
-machine_stop() { [ ! -e "$T_DIR/$1/pid" ] || stop_pid "$(<"$T_DIR/$1/pid")"; }
-machine_add() { # MACHINE HOST
-	local dir=$T_DIR/$1
-	mkdir -p "$dir"/{disks,layers,state,cache,mnt}
-	truncate -s 1G "$dir"/disks/DISK{1,2,3,4}
-	nsenter -n -t "${netns_holders[$2]}" unshare -m sleep infinity &
-	echo $! >"$dir/holder"
-	cleanup stop_pid $!
-	cleanup machine_stop "$1"
-	wait_for 10 grep -qx sleep "/proc/$!/comm" && on "$1" machine_install
-}
-
-# Prints "HEADING<tab>LINE" for each line of a code block, with continuation lines joined.
-commands() {
-	awk '/^#+ / { sub(/^#+ /, ""); heading = $0 }
-	     /^```/ { print heading "\tfenced blocks are not supported" }
-	     /^    / { sub(/^ +/, ""); line = line $0
-		       if (!sub(/\\$/, "", line)) { print heading "\t" line; line = "" } }' \
-		"$T_TOP"/docs/guide/{install,operations,upgrade}.md
-}
-follow() { # HEADING: runs the commands of that section, and ends the case if one fails
-	local heading line
-	while IFS=$'\t' read -r heading line; do
-		[ "$heading" = "$1" ] || continue
-		covered[$1]=1
-		try "$1: ${line/\#/:}" on "${line%%# *}" "${line#*# }" || exit 1
-	done < <(commands)
-	[ "${covered[$1]-}" ] || { not_ok "the guide has commands under '$1'"; exit 1; }
-}
+GUIDE_PAGES=(install operations upgrade)
 data_intact() { # read through a new mount, which has nothing cached
 	try "... and all files are intact" on client1 \
 		"claudefs umount /mnt/data; mount /mnt/data; diff -r $T_DIR/files /mnt/data/files"
@@ -67,22 +30,11 @@ served_certificate() { on server1 "claudefs status 10.0.0.2" | grep '^tls'; }
 renewed() { local now; now=$(served_certificate) && [ "$now" != "$short_lived" ]; }
 red_refused() { [[ $(on client2 "claudefs health --tls /etc/claudefs/tls $1" 2>&1) = *revoked* ]]; }
 
-netns_begin
-for host in 4 5 6; do netns_add $host || { not_ok "host $host has a network"; exit 1; }; done
-grep -qw overlay /proc/filesystems || skip_all "the kernel has no overlay file system"
-host=0
-for machine in server{1,2,3,4} client{1,2}; do
-	machine_add "$machine" $((++host)) || { not_ok "$machine is installed"; exit 1; }
-done
+machines_begin server{1,2,3,4} client{1,2}
 mkdir "$T_DIR/files"
 for i in {1..100}; do head -c 200K /dev/urandom >"$T_DIR/files/$i"; done
 
-follow "Set up the servers"
-read -r TOKEN2 TOKEN3 TOKEN4 < <(grep -oP -e '--token \K\S+' "$T_DIR/server1/printed" | xargs)
-export TOKEN2 TOKEN3 TOKEN4
-follow "Start the cluster"
-follow "Mount"
-cleanup on client1 "! mountpoint -q /mnt/data || claudefs umount -f /mnt/data"
+follow_installation
 try "the mount stores files" on client1 "cp -r $T_DIR/files /mnt/data; claudefs sync /mnt/data"
 
 follow "Restrict a client"
@@ -142,6 +94,5 @@ follow "Troubleshoot"
 on server3 "systemctl stop claudefsd" # reads now need the replaced disks
 data_intact
 
-is "$(printf '%s\n' "${!covered[@]}" | sort)" "$(commands | cut -f 1 | sort -u)" \
-	"every section with commands was followed"
+all_followed
 done_testing

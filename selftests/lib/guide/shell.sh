@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# guide_shell.sh COMMAND: the root shell of the machine $MACHINE in cluster/operations.sh. It runs
+# shell.sh COMMAND: the root shell of the machine $MACHINE in machines.sh. It runs
 # in that machine's namespaces, and remembers CLAUDEFS_TLS and join tokens for later commands.
 home=$T_DIR/$MACHINE
 
@@ -21,7 +21,7 @@ machine_install() {
 	mkdir -p /var/{lib,cache}/claudefs
 	mount --bind "$home/state" /var/lib/claudefs
 	mount --bind "$home/cache" /var/cache/claudefs
-	ln -sf "$T_BIN/mount.claudefs" /sbin/mount.claudefs
+	[ "${GUIDE_INSTALLED-}" ] || ln -sf "$T_BIN/mount.claudefs" /sbin/mount.claudefs
 }
 
 server=(claudefsd --config /etc/claudefs/claudefsd.conf --log-file "$home/log")

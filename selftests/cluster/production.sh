@@ -1,0 +1,61 @@
+#!/bin/bash
+# The command blocks of docs/guide/{install,production}.md work as printed, with the programs that
+# `make install` has put in place, and have the effect that the page states.
+# lane: long
+# timeout: 600
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/lib/servers.sh
+. "$T_TOP/selftests/lib/servers.sh"
+# shellcheck source=selftests/lib/netns.sh
+. "$T_TOP/selftests/lib/netns.sh"
+# shellcheck source=selftests/lib/guide/machines.sh
+. "$T_TOP/selftests/lib/guide/machines.sh"
+
+GUIDE_PAGES=(install production)
+backup=/var/lib/claudefs-backup
+drained() { [ "$(on server1 "claudefs target ls" | awk '/drained/ { print $1 }' | xargs)" = "0 16 32" ]; }
+serves_metrics() { on "$1" "curl -fsS http://127.0.0.1:9511/metrics" | grep -x 'claudefs_health_ok 1'; }
+
+[ "$T_ISOLATED" ] || skip_all "no mount namespace to install into"
+command -v curl >/dev/null || skip_all "no curl"
+unset MAKEFLAGS MFLAGS MAKELEVEL
+try "make install" make -C "$T_TOP" B="${T_BIN%/release/bin}" DESTDIR="$T_DIR/root" install || exit
+mount -t overlay -o "lowerdir=$T_DIR/root/usr:/usr" none /usr || skip_all "no overlay over /usr"
+export GUIDE_INSTALLED=1 PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin
+machines_begin server{1,2,3} client1 backup1
+is "$(on server1 "type -P claudefs claudefsd" | xargs)" \
+	"/usr/local/bin/claudefs /usr/local/sbin/claudefsd" "the machines run the installed programs"
+follow_installation
+
+follow "Separate the journal"
+try "the journal targets take no data" wait_for 120 drained
+follow "Check the fast paths"
+
+on server1 "mkdir -p /etc/cron.d"
+follow "Back up the CA and the metadata"
+like "$(on backup1 "tar -tf $backup/etc.tar.gz")" claudefs/ca/ca.key "the other machine has the CA"
+try "and the metadata" on backup1 "test -s $backup/meta"
+try "the cron job writes a backup, with cron's environment" on server1 "rm $backup/meta
+	env -i PATH=/usr/bin sh -c \"\$(cut -d ' ' -f 7- /etc/cron.d/claudefs)\"; test -s $backup/meta"
+
+follow "Monitor"
+for i in 1 2 3; do try "server$i reports a healthy cluster" wait_for 30 serves_metrics "server$i"; done
+
+follow "Create the homes"
+like "$(on client1 "claudefs quota get /mnt/data/home/ann")" " 100.* GiB " "a new home has the quota"
+on client1 "echo text >/mnt/data/home/ann/note; claudefs snapshot create /mnt/data/home now
+	rm /mnt/data/home/ann/note" >&2
+is "$(on client1 "cat /mnt/data/home/ann/.snap/now/note")" text "its own snapshots"
+like "$(on client1 "claudefs trash ls /mnt/data/home/ann")" note "and a trash"
+
+follow "Run an acceptance test"
+is "$(on client1 "stat -c %s /mnt/data/test/file")" $((100 << 20)) "the deleted file is back"
+follow "Remove the test's files"
+is "$(on client1 "ls /mnt/data")" home "only the homes remain"
+
+all_followed
+done_testing
