@@ -77,6 +77,16 @@ is "$(count 'kind: Service$') $(count 'kind: Service$' --set metrics.enabled=tru
 is "$(count http-endpoint) $(count http-endpoint --set controller.hostNetwork=true)" "2 0" "probes take no port of the host"
 is "$(count '"--workers=3"' --set 'sidecarArgs.resizer={--workers=3}')" 1 "a sidecar gets further arguments"
 fails "nodes cannot be given the CA's secret" "must differ" render --set tls.nodeSecret=claudefs-ca
+for value in period=1 tls.enable=false storageclass.name=x storageClass.policy=Retain snapshotClass.policy=Retain \
+	'sidecarArgs.provisoner={--x}' metrics.enable=true metrics.ports.resiser=9000 controller.replica=2 node.cachedir=/x \
+	mounter.resource.x=1 {controller,node,mounter}.resources.limit.memory=1Gi; do
+	fails "the misspelt $value is refused" "not allowed|not a sidecar" render --set "$value"
+done
+for path in / // /var/lib/kubelet/; do fails "and the cache directory $path" node.cacheDir render --set node.cacheDir=$path; done
+fails "and a port that two sidecars use" "share the port 9810" render --set metrics.ports.resizer=9810
+try "but not if one of them is off" render --set metrics.ports.resizer=9810,sidecars.provisioner=null
+try "a parent chart's keys, limits and further sidecars are accepted" render \
+	--set 'global.x=1,enabled=true,node.resources.limits.memory=1Gi,sidecars.monitor=image,sidecarArgs.monitor={--x}'
 try "the values of the released chart suffice, as after --reuse-values" \
 	render --set snapshots=null,sidecarArgs=null,probes=null,metrics=null,controller.affinity=null
 csi_stop controller

@@ -42,6 +42,26 @@ csi/chart compares these rules with the driver's.
   {{- fail "node.kubeletDir and driverName are too long for the path of a socket" }}
 {{- end }}
 
+{{- if has (clean .Values.node.cacheDir) (list "/" (clean .Values.node.kubeletDir)) }}
+  {{- fail "node.cacheDir must be a directory of its own, not / or node.kubeletDir" }}
+{{- end }}
+
+{{- $known := concat (list "provisioner" "resizer" "snapshotter") (keys (.Values.sidecars | default dict)) }}
+{{- range $key, $map := dict "sidecarArgs" .Values.sidecarArgs "metrics.ports" (.Values.metrics).ports }}
+  {{- range $name, $_ := $map }}
+    {{- if not (has $name $known) }}{{ fail (printf "%s: %s is not a sidecar" $key $name) }}{{ end }}
+  {{- end }}
+{{- end }}
+{{- $users := dict }}
+{{- range $name := include "claudefs.sidecars" . | fromJsonArray }}
+  {{- with include "claudefs.port" (list $ $name) }}
+    {{- if hasKey $users . }}
+      {{- fail (printf "metrics.ports: %s and %s share the port %s" (get $users .) $name .) }}
+    {{- end }}
+    {{- $_ := set $users . $name }}
+  {{- end }}
+{{- end }}
+
 {{- $patterns := dict "inodes" "^[0-9]{1,18}$" "mode" "^0{0,15}[0-7]{1,4}$" "shard" "^0{0,17}([0-5]?[0-9]|6[0-3])$" }}
 {{- range $key, $value := .Values.storageClass.parameters }}
   {{- $text := include "claudefs.parameter" $value }}
