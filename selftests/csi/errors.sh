@@ -19,7 +19,7 @@ cluster_mount a
 fails "the probe finds no mounter" "No such file" probe
 for name in node mounter; do csi_start $name; done
 fails "a node without a controller" "no controller has run" csi_stage static-early
-csi_start controller
+csi_start controller --static gone=/gone
 try "the mounter passes its probe" probe
 for name in controller node; do try "and the $name" probe --endpoint /run/$name.sock; done
 suspend_pid "$(<node.pid)"
@@ -30,6 +30,13 @@ one=$(csi_create one)
 fails "a bad parameter" "mode=rwx: it must be octal" csi_create bad 1 '"parameters": {"mode": "rwx"}'
 fails "an unknown one" "only inodes, mode, layout and shard" csi_create bad 1 '"parameters": {"size": "1"}'
 fails "an unlisted static volume" "add it to staticVolumes" csi_stage static-unlisted
+try "the controller warns of a missing directory" wait_for 30 grep -q 'warning: /gone does not exist' controller.log
+fails "which cannot be staged" "No such file|not exist" csi_stage static-gone
+is "$(find cache /run/claudefs-csi -name static-gone)" "" "and leaves nothing on the node"
+try "the node's warning names the volume" grep -q 'NodeStageVolume static-gone: ' node.log
+fails "a missing shard" "shard 9 does not exist" csi_create far 1 '"parameters": {"shard": "9"}'
+try "the controller's warning names the volume" grep -q 'CreateVolume far: shard 9' controller.log
+is "$(grep -o 'notice: .*-far' controller.log | cut -d ' ' -f 2-4)" "discarded the unfinished" "which is not logged as deleted"
 touch $volumes/one/data/file && chattr +i $volumes/one/data/file
 fails "an immutable file" "contains an immutable file: " csi_on DeleteVolume "$one"
 chattr -i $volumes/one/data/file

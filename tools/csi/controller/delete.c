@@ -30,7 +30,8 @@ enum grpc_code csi_reap(struct grpc_call *call, struct csi_record *record)
 		return GRPC_OK;
 	if (rc && rc != -ENOENT)
 		return csi_status(call, rc, record->id);
-	csi_audit("removed the empty directory of %s", record->id);
+	if (!rc)
+		csi_audit("removed the empty directory of %s", record->id);
 	return csi_commit(call, record, CSI_ABSENT);
 }
 
@@ -56,7 +57,7 @@ enum grpc_code csi_discard(struct grpc_call *call, struct csi_record *record)
 				 "%s contains another volume, or is being cloned", record->path);
 	if (rc && rc != -ENOENT)
 		return csi_status(call, rc, record->path);
-	csi_audit("deleted %s", description.text);
+	csi_audit("%s %s", csi_removal_verb(record), description.text);
 	record->pem[0] = 0;
 	return csi_commit(call, record, CSI_DELETED) ?: csi_reap(call, record);
 }

@@ -6,6 +6,7 @@
 #include "tools/csi/controller/controller.h"
 #include "tools/csi/controller/issuer.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -24,10 +25,13 @@ static enum grpc_code offer_static(struct grpc_call *call, const struct csi_stat
 	snprintf(record->path, sizeof(record->path), "%s", volume->path);
 	record->read_only = volume->read_only;
 	code = csi_issue(call, record) ?: csi_commit(call, record, CSI_READY);
-	if (!code)
-		csi_audit("offered %s%s as %s", record->path, record->read_only ? ":ro" : "",
-			  record->id);
-	return code;
+	if (code)
+		return code;
+	csi_audit("offered %s%s as %s", record->path, record->read_only ? ":ro" : "", record->id);
+	if (csi_fs_find(csi_fs, record->path, &(uint64_t){ 0 }) == -ENOENT)
+		cfs_warn("%s does not exist, so %s cannot be mounted yet", record->path,
+			 record->id);
+	return GRPC_OK;
 }
 
 static bool is_withdrawn(const char *id)

@@ -15,7 +15,7 @@ enum grpc_code csi_drop_snapshot(struct grpc_call *call, struct csi_record *reco
 	rc = rc ?: claudefs_rmdir(csi_fs, &csi_caller, dir, csi_id_name(CSI_SNAPSHOT, record->id));
 	if (rc && rc != -ENOENT)
 		return csi_status(call, rc, record->id);
-	csi_audit("deleted %s of %s", record->id, record->source);
+	csi_audit("%s %s of %s", csi_removal_verb(record), record->id, record->source);
 	return csi_commit(call, record, CSI_ABSENT);
 }
 

@@ -215,6 +215,11 @@ struct csi_path csi_describe(const char *id)
 	return claim.text[0] ? csi_path("%s (claim %s)", id, claim.text) : csi_path("%s", id);
 }
 
+const char *csi_removal_verb(const struct csi_record *record)
+{
+	return record->state == CSI_CREATING ? "discarded the unfinished" : "deleted";
+}
+
 int csi_find_volumes(uint64_t *ret_ino)
 {
 	return csi_fs_find(csi_fs, csi_path("%s/volumes", csi_config.root).text, ret_ino);

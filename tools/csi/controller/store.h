@@ -46,6 +46,8 @@ enum grpc_code csi_commit(struct grpc_call *call, struct csi_record *record, enu
 enum grpc_code csi_finish(struct grpc_call *call, struct csi_record *record);
 /* For the log: the ID, with the claim if it is of a volume that has one. */
 struct csi_path csi_describe(const char *id);
+/* For the log, which calls "deleted" only what it has called "created". */
+const char *csi_removal_verb(const struct csi_record *record);
 
 /* Resolve ROOT/volumes, and a path in one of them. Both return 0 or -errno. */
 int csi_find_volumes(uint64_t *ret_ino);

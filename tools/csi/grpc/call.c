@@ -50,6 +50,24 @@ enum grpc_code grpc_reply(struct grpc_call *call, const ProtobufCMessage *messag
 	return GRPC_OK;
 }
 
+static void note_subject(struct grpc_call *call, const ProtobufCMessage *request)
+{
+	static const char *const names[] = { "volume_id", "snapshot_id", "name" };
+
+	for (size_t i = 0; i < CFS_ARRAY_SIZE(names); i++) {
+		const ProtobufCFieldDescriptor *field =
+			protobuf_c_message_descriptor_get_field_by_name(request->descriptor,
+									names[i]);
+		const char *text;
+
+		if (!field || field->type != PROTOBUF_C_TYPE_STRING)
+			continue;
+		memcpy((void *)&text, (const char *)request + field->offset, sizeof(text));
+		cfs_escape(text, call->subject, sizeof(call->subject));
+		return;
+	}
+}
+
 enum grpc_code grpc_call_run(struct grpc_call *call)
 {
 	const ProtobufCMethodDescriptor *types = protobuf_c_service_descriptor_get_method_by_name(
@@ -68,6 +86,8 @@ enum grpc_code grpc_call_run(struct grpc_call *call)
 	if (length != call->request_bytes - GRPC_PREFIX_BYTES)
 		return grpc_fail(call, GRPC_INVALID_ARGUMENT, "the request is not one message");
 	request = grpc_decode(&arena, types->input, call->request + GRPC_PREFIX_BYTES, length);
+	if (request)
+		note_subject(call, request);
 	code = request ? call->method->handler(call, request) :
 			 grpc_fail(call, GRPC_INVALID_ARGUMENT, "the message is malformed");
 	grpc_arena_free(&arena);
@@ -80,7 +100,8 @@ static void *work(void *arg)
 
 	call->code = grpc_call_run(call);
 	if (call->code)
-		cfs_warn("%s: %s", call->method->name, call->error);
+		cfs_warn("%s%s%s: %s", call->method->name, *call->subject ? " " : "", call->subject,
+			 call->error);
 	call->done = true;
 	eventfd_write(call->wake_fd, 1);
 	grpc_call_put(call);

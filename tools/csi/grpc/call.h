@@ -11,6 +11,7 @@
 #define GRPC_PREFIX_BYTES 5u /* a compression flag and a big-endian length */
 #define GRPC_MESSAGE_MAX 65536u
 #define GRPC_ERROR_BYTES 512u
+#define GRPC_SUBJECT_BYTES 160u
 
 enum grpc_code {
 	GRPC_OK = 0,
@@ -45,6 +46,7 @@ struct grpc_call {
 	size_t request_bytes, reply_bytes;
 	enum grpc_code code;
 	char error[GRPC_ERROR_BYTES];
+	char subject[GRPC_SUBJECT_BYTES]; /* for the log: the request's volume or snapshot, escaped */
 	int wake_fd; /* an eventfd, signalled after `done` */
 	atomic_bool done;
 	atomic_bool abandoned; /* set by the connection: the caller will not get the reply */

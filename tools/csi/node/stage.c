@@ -120,13 +120,25 @@ static enum grpc_code note_options(struct grpc_call *call, const char *id, const
 				csi_config.run_dir);
 }
 
+/* The kubelet does not unstage after a failure. An earlier staging keeps its state, for its pods. */
+static enum grpc_code stage(struct grpc_call *call, const char *id, const char *path,
+			    const char *options)
+{
+	const bool was_staged = !access(csi_state_path(id, "staged").text, F_OK);
+	struct csi_mount mount;
+	const enum grpc_code code = ensure_mounted(call, id, path, options, &mount);
+
+	if (code && !was_staged && csi_is_volume_id(id) && !csi_client_runs(id))
+		csi_remove_local(id);
+	return code;
+}
+
 enum grpc_code csi_stage(struct grpc_call *call, const void *message)
 {
 	const Csi__StageRequest *request = message;
 	const char *id = request->volume_id, *path = request->staging_target_path;
 	enum grpc_code code = csi_check_place(call, id, "staging_target_path", path);
 	struct csi_access access;
-	struct csi_mount mount;
 	CSI_CLAIM(claim);
 
 	code = code ?: csi_check_capability(call, request->volume_capability, &access);
@@ -136,8 +148,7 @@ enum grpc_code csi_stage(struct grpc_call *call, const void *message)
 		return grpc_fail(
 			call, GRPC_NOT_FOUND,
 			"the volume ID is malformed: that of a static volume is static-NAME");
-	code = csi_claim(call, id, &claim) ?:
-					     ensure_mounted(call, id, path, access.options, &mount);
+	code = csi_claim(call, id, &claim) ?: stage(call, id, path, access.options);
 	if (!code && !state_is(id, "staged", path))
 		return grpc_fail(call, GRPC_ALREADY_EXISTS, "%s has another volume", path);
 	return code ?: note_options(call, id, access.options);
