@@ -15,7 +15,7 @@ flags() { echo "\"mount_flags\": $(jq -cn '$ARGS.positional' --args "$@")"; }
 grouped() { with "$1" "\"volume_mount_group\": \"$2\"" csi_publish "$one" "$3"; } # MODE GROUP TARGET
 modes() { stat -c %g:%a "$@" | xargs; }
 client_has() { pgrep -P "$(<mounter.pid)" -f "$1"; } # PATTERN
-single_writer=1 readers=3 writers=5
+one_node=7 one_pod=6 readers=3 writers=5
 
 csi_need
 cluster_start
@@ -70,13 +70,24 @@ try "another user of the group writes" setpriv --reuid 1000 --regid 1000 --group
 chmod 600 pod1/table
 grouped $writers 2000 pod2 >/dev/null
 is "$(modes pod2/table)" 2000:600 "a shared volume that has the group is not searched again"
-grouped $single_writer 2000 pod1 >/dev/null
-is "$(modes pod1/table)" 2000:600 "nor is any volume for a running pod"
-grouped $single_writer 2000 pod3 >/dev/null
-is "$(modes pod3/table)" 2000:660 "a volume for one node is, for each new pod"
+grouped 1 2000 pod3 >/dev/null
+is "$(modes pod3/table)" 2000:600 "nor is a volume for one node"
+chmod g-s pod1
+grouped $writers 2000 pod1 >/dev/null
+is "$(modes pod1/table)" 2000:600 "nor any volume for a running pod"
 grouped $readers 3000 pod4 >/dev/null
-is "$(modes pod4/table)" 2000:660 "a reader changes nothing"
-for target in pod{1..4}; do csi_unpublish "$one" "$target" >/dev/null; done
+is "$(modes pod4/table)" 2000:600 "a reader changes nothing"
+try "ReadWriteOnce admits a further pod" grouped $one_node 2000 pod5
+is "$(modes pod5{,/table})" "2000:2775 2000:660" "which finds that the top directory differs"
+fails "ReadWriteOncePod does not" "another pod" with $one_pod "" csi_publish "$one" pod6
+for target in pod{1..5}; do csi_unpublish "$one" "$target" >/dev/null; done
+for time in first second; do try "but it admits the only pod, a $time time" with $one_pod "" csi_publish "$one" pod6; done
+try "which writes" touch pod6/new
+csi_unpublish "$one" pod6 >/dev/null
+try "the controller accepts the mode too" with $one_pod "" csi_create single
+for service in Controller Node; do like "$(csi ${service}GetCapabilities)" SINGLE_NODE_MULTI_WRITER "the $service service announces it"; done
+fails "a missing mode is refused in words" "access mode is missing" with 0 "" csi_create bad
+fails "and so is an unknown one" "unknown.*ReadWriteOncePod" with 8 "" csi_create bad
 csi_unstage "$one" >/dev/null
 for name in node mounter controller; do csi_stop $name; done
 cluster_end

@@ -24,7 +24,7 @@ try "a shard is added" claudefs shard add "$CLUSTER_ADDR"
 mkdir a/shared && echo precious >a/shared/file
 csi_start controller --static shared=/shared
 is "$(csi GetPluginInfo | jq -r .name)" claudefs "the driver names itself"
-is "$(csi ControllerGetCapabilities | jq '.capabilities | length')" 5 "and its capabilities"
+is "$(csi ControllerGetCapabilities | jq '.capabilities | length')" 6 "and its capabilities"
 like "$(csi GetCapacity | jq -r .availableCapacity)" '^[1-4][0-9]{9}$' "capacity is the free space"
 csi_start controller2 --static shared=/shared
 csi_start controller3 --root /other/cluster

@@ -53,7 +53,7 @@ def key(item: Any, name: str = "") -> str:
 def provision(claim: Any, storage_class: Any, source: Any) -> None:
     meta, spec = claim["metadata"], claim["spec"]
     name, options = f"pvc-{meta['uid']}", storage_class.get("mountOptions", [])
-    modes = [{"mode": MODES.get(mode, "SINGLE_NODE_WRITER")} for mode in spec["accessModes"]]
+    modes = [{"mode": MODES.get(mode, "SINGLE_NODE_MULTI_WRITER")} for mode in spec["accessModes"]]
     names = {f"csi.storage.k8s.io/pvc/{field}": meta[field] for field in ("name", "namespace")}
     volume = call(
         "CreateVolume",

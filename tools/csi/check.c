@@ -128,8 +128,12 @@ enum grpc_code csi_check_capability(struct grpc_call *call, const Csi__Capabilit
 		return grpc_fail(call, GRPC_INVALID_ARGUMENT,
 				 "a mount capability is required: block volumes are not supported");
 	mode = capability->access_mode ? capability->access_mode->mode : 0;
-	if (!mode || mode > CSI__ACCESS__MODE__MULTI_NODE_MULTI_WRITER)
-		return grpc_fail(call, GRPC_INVALID_ARGUMENT, "access mode %u is not supported",
+	if (!mode)
+		return csi_require(call, "the access mode", "");
+	if (mode > CSI__ACCESS__MODE__SINGLE_NODE_MULTI_WRITER)
+		return grpc_fail(call, GRPC_INVALID_ARGUMENT,
+				 "access mode %u is unknown: use ReadWriteMany, ReadOnlyMany, "
+				 "ReadWriteOnce or ReadWriteOncePod",
 				 mode);
 	if (*mount->fs_type && strcmp(mount->fs_type, "claudefs"))
 		return grpc_fail(call, GRPC_INVALID_ARGUMENT, "fsType must be empty or claudefs");
@@ -139,7 +143,7 @@ enum grpc_code csi_check_capability(struct grpc_call *call, const Csi__Capabilit
 	*ret_access = (struct csi_access){
 		.read_only = mode == CSI__ACCESS__MODE__SINGLE_NODE_READER_ONLY ||
 			     mode == CSI__ACCESS__MODE__MULTI_NODE_READER_ONLY,
-		.many_nodes = mode >= CSI__ACCESS__MODE__MULTI_NODE_READER_ONLY,
+		.one_pod = mode == CSI__ACCESS__MODE__SINGLE_NODE_SINGLE_WRITER,
 		.has_group = *mount->volume_mount_group,
 		.group = (uint32_t)group,
 	};

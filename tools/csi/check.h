@@ -22,7 +22,7 @@ enum grpc_code csi_require(struct grpc_call *call, const char *field, const char
 
 struct csi_access {
 	char options[CSI_OPTIONS_BYTES]; /* each after a comma */
-	bool read_only, no_exec, no_symlinks, many_nodes, has_group;
+	bool read_only, no_exec, no_symlinks, one_pod, has_group;
 	uint32_t group;
 };
 

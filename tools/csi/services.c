@@ -53,6 +53,7 @@ static enum grpc_code controller_features(struct grpc_call *call, const void *re
 		CSI__CONTROLLER_RPC__TYPE__CREATE_DELETE_SNAPSHOT,
 		CSI__CONTROLLER_RPC__TYPE__CLONE_VOLUME,
 		CSI__CONTROLLER_RPC__TYPE__EXPAND_VOLUME,
+		CSI__CONTROLLER_RPC__TYPE__SINGLE_NODE_MULTI_WRITER,
 	};
 	Csi__ControllerFeature features[CFS_ARRAY_SIZE(types)], *list[CFS_ARRAY_SIZE(types)];
 	Csi__ControllerFeatures reply = CSI__CONTROLLER_FEATURES__INIT;
@@ -76,6 +77,7 @@ static enum grpc_code node_features(struct grpc_call *call, const void *request)
 		CSI__NODE_RPC__TYPE__STAGE_UNSTAGE_VOLUME,
 		CSI__NODE_RPC__TYPE__GET_VOLUME_STATS,
 		CSI__NODE_RPC__TYPE__VOLUME_CONDITION,
+		CSI__NODE_RPC__TYPE__SINGLE_NODE_MULTI_WRITER,
 		CSI__NODE_RPC__TYPE__VOLUME_MOUNT_GROUP,
 	};
 	Csi__NodeFeature features[CFS_ARRAY_SIZE(types)], *list[CFS_ARRAY_SIZE(types)];

@@ -141,16 +141,13 @@ static enum grpc_code run(struct grpc_call *call, const struct csi_record *recor
 enum grpc_code csi_apply_group(struct grpc_call *call, const char *id, const char *staged,
 			       const struct csi_access *access)
 {
+	const int rc = csi_mount_has_group(staged, access->group);
 	struct csi_record record;
 	enum grpc_code code;
 	struct walk *walk;
 
-	if (access->many_nodes) {
-		const int rc = csi_mount_has_group(staged, access->group);
-
-		if (rc)
-			return csi_local_status(call, rc, "reading the volume's group");
-	}
+	if (rc)
+		return csi_local_status(call, rc, "reading the volume's group");
 	call->activity = "fsGroup is being applied to the volume's files";
 	code = csi_read_record(call, id, &record);
 	if (code)

@@ -51,7 +51,7 @@ enum grpc_code csi_sweep(struct grpc_call *call);
 
 /* ---- group.c ---- */
 
-/* Of a volume for many nodes, only if the top directory at @staged lacks the group. */
+/* Does nothing if the top directory at @staged has the group. */
 enum grpc_code csi_apply_group(struct grpc_call *call, const char *id, const char *staged,
 			       const struct csi_access *access);
 

@@ -61,6 +61,9 @@ static enum grpc_code publish(struct grpc_call *call, const Csi__PublishRequest 
 	access->read_only = !writes || staged->read_only;
 	if (code || (found.device == staged->device && found.read_only == access->read_only))
 		return code;
+	if (access->one_pod && found.kind == CSI_UNMOUNTED && staged->is_bound)
+		return grpc_fail(call, GRPC_FAILED_PRECONDITION,
+				 "another pod uses the volume, which is ReadWriteOncePod");
 	if (writes && found.kind == CSI_UNMOUNTED)
 		code = admit_writer(call, request, access, staged);
 	code = code ?: prepare_target(call, target, &found);
