@@ -95,6 +95,7 @@ struct cfs_pass_stats {
 struct cfs_nodes {
 	char addr[CFS_NODES_MAX][256];	/* only ever added to */
 	struct cfs_liveness liveness[CFS_NODES_MAX];
+	uint64_t doubted_ns;		/* atomic: the latest of them */
 	struct cfs_conn_pool pools[CFS_NODES_MAX];
 	struct cfs_conn_reaper reaper;
 	uint64_t refusal_log_ns;	/* atomic: no refused connection is logged before */
@@ -325,6 +326,12 @@ struct cfs_route {
 };
 /* 0, or -ENODEV with only `epoch` and `has_peers` set */
 int cfs_client_route(struct cfs_client *c, uint32_t target, struct cfs_route *ret_route);
+struct cfs_serving_node {
+	uint32_t node, target;	/* one of its targets that is up */
+	bool metadata;
+};
+/* the map's nodes that have a target up, @max at most */
+unsigned cfs_client_serving_nodes(struct cfs_client *c, struct cfs_serving_node *ret, unsigned max);
 void cfs_client_map_free(struct cfs_client *c);
 uint64_t cfs_client_map_epoch(struct cfs_client *c);	/* 0: none yet */
 

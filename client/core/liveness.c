@@ -4,8 +4,6 @@
 
 #include "client/core/client.h"
 
-#include <time.h>
-
 #define PROBE_MS 500u
 #define SILENT_NS (5 * CFS_NSEC_PER_SEC) /* outlasts an election and the map's verdict */
 #define SILENT_PATIENCE_MS 150u
@@ -17,9 +15,6 @@
 #define SLOW_WRITE_NS (2 * CFS_NSEC_PER_SEC)
 #define SLOW_S3_READ_NS (4 * CFS_NSEC_PER_SEC) /* the node may be waiting for the bucket */
 #define MEAN_WEIGHT 8u
-#define REPORT_SOON_NS (5 * CFS_NSEC_PER_SEC)
-#define REPORT_EVERY_NS (600 * CFS_NSEC_PER_SEC) /* 17 a second from 10,000 clients */
-#define CLOCK_STEP_NS (500 * CFS_NSEC_PER_MSEC)
 
 bool cfs_node_silent(const struct cfs_client *c, uint32_t node)
 {
@@ -33,6 +28,15 @@ void cfs_node_mark_silent(struct cfs_client *c, uint32_t node)
 {
 	__atomic_store_n(&c->nodes.liveness[node].silent_until_ns, cfs_boot_ns() + SILENT_NS,
 			 __ATOMIC_RELAXED);
+	cfs_node_doubt(c, node);
+}
+
+void cfs_node_doubt(struct cfs_client *c, uint32_t node)
+{
+	const uint64_t now_ns = cfs_boot_ns();
+
+	__atomic_store_n(&c->nodes.liveness[node].doubted_ns, now_ns, __ATOMIC_RELAXED);
+	__atomic_store_n(&c->nodes.doubted_ns, now_ns, __ATOMIC_RELAXED);
 }
 
 void cfs_node_answered(struct cfs_client *c, uint32_t node)
@@ -123,54 +127,8 @@ bool cfs_node_is_slow(struct cfs_client *c, uint32_t node, uint16_t opcode, uint
 	return count ? waited_ns > SLOW_RATIO * (sum_ns / count) : opcode == CFS_OP_OBJ_READ;
 }
 
-/* ---- reports to the leader ---- */
-
-void cfs_node_complain(struct cfs_client *c, uint32_t node, uint32_t target)
+void cfs_node_mark_slow(struct cfs_client *c, uint32_t node)
 {
-	__atomic_store_n(&c->nodes.liveness[node].complaint, target + 1, __ATOMIC_RELAXED);
-}
-
-static uint32_t take_complaints(struct cfs_client *c, cfs_le32 targets[CFS_COMPLAINTS_MAX])
-{
-	const uint32_t n_nodes = __atomic_load_n(&c->nodes.n, __ATOMIC_ACQUIRE);
-	uint32_t count = 0;
-
-	for (uint32_t i = 0; i < n_nodes && count < CFS_COMPLAINTS_MAX; i++) {
-		const uint32_t complaint =
-			__atomic_exchange_n(&c->nodes.liveness[i].complaint, 0, __ATOMIC_RELAXED);
-
-		if (complaint)
-			targets[count++] = cfs_cpu_to_le32(complaint - 1);
-	}
-	return count;
-}
-
-bool cfs_vitals_due(struct cfs_client *c, struct cfs_vitals_schedule *s,
-		    struct cfs_client_vitals *ret)
-{
-	const uint64_t now_ns = cfs_boot_ns();
-	struct timespec wall;
-	uint64_t real_ns;
-
-	if (!s->sent_ns) /* a brief session, or a crowd that reconnects, sends nothing yet */
-		s->sent_ns = now_ns;
-	if (now_ns < s->sent_ns + REPORT_SOON_NS)
-		return false;
-	clock_gettime(CLOCK_REALTIME, &wall);
-	real_ns = (uint64_t)wall.tv_sec * CFS_NSEC_PER_SEC + (uint64_t)wall.tv_nsec;
-	*ret = (struct cfs_client_vitals){ .real_ns = cfs_cpu_to_le64(real_ns) };
-	ret->n_targets = cfs_cpu_to_le32(take_complaints(c, ret->targets));
-	if (!ret->n_targets && now_ns < s->due_ns &&
-	    real_ns - now_ns - s->epoch_ns + CLOCK_STEP_NS < 2 * CLOCK_STEP_NS)
-		return false;
-	s->sent_ns = now_ns;
-	s->due_ns = now_ns + REPORT_EVERY_NS;
-	s->epoch_ns = real_ns - now_ns;
-	return true;
-}
-
-void cfs_vitals_answered(struct cfs_vitals_schedule *s, uint32_t status)
-{
-	if (status == ERANGE)
-		s->due_ns = 0;
+	__atomic_store_n(&c->nodes.liveness[node].slow_ns, cfs_boot_ns(), __ATOMIC_RELAXED);
+	cfs_node_doubt(c, node);
 }

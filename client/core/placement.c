@@ -233,6 +233,28 @@ int cfs_client_route(struct cfs_client *c, uint32_t target, struct cfs_route *re
 	return route ? 0 : -ENODEV;
 }
 
+unsigned cfs_client_serving_nodes(struct cfs_client *c, struct cfs_serving_node *ret, unsigned max)
+{
+	bool listed[CFS_MAP_NODES_MAX] = { false };
+	unsigned count = 0;
+
+	pthread_rwlock_rdlock(&c->map_lock);
+	for (uint32_t i = 0; c->map && i < c->map->placement->n_targets && count < max; i++) {
+		const struct cfs_target *t = &c->map->placement->targets[i];
+
+		if (!t->up || listed[t->node])
+			continue;
+		listed[t->node] = true;
+		ret[count++] = (struct cfs_serving_node){
+			.node = c->map->routes[i].node,
+			.target = t->id,
+			.metadata = c->map->placement->nodes[t->node].metadata
+		};
+	}
+	pthread_rwlock_unlock(&c->map_lock);
+	return count;
+}
+
 /* ---- object names ---------------------------------------------------------------------- */
 enum pg_state { PG_DOWN, PG_AVOIDED, PG_GOOD };
 

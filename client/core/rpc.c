@@ -110,6 +110,8 @@ static int keeps_waiting(struct cfs_direct_watch *watch, uint64_t quiet_ns)
 	/* a former leader's answer may never come, as when its port drops large packets */
 	if (quiet_ns >= ms_ns(CFS_QUIET_MS) && a->mux->nc.node != __atomic_load_n(&a->m->leader, __ATOMIC_ACQUIRE))
 		return -ECONNRESET;
+	if (quiet_ns >= ms_ns(CFS_DOUBT_MS))
+		cfs_node_doubt(a->c, a->mux->nc.node);
 	return 0;
 }
 

@@ -56,6 +56,8 @@ static int flight_quiet(struct cfs_direct_watch *watch, uint64_t quiet_ns)
 			return -EHOSTDOWN;
 		has_peers = route.has_peers;
 	}
+	if (quiet_ns >= CFS_DOUBT_MS * CFS_NSEC_PER_MSEC)
+		cfs_node_doubt(f->c, w->mux->nc.node);
 	if (has_peers && gives_way(w))
 		return -ETIME;
 	if (f->c->o.softerr && quiet_ns >= f->c->o.timeo_ms * CFS_NSEC_PER_MSEC)
@@ -112,7 +114,7 @@ static void land(struct cfs_flight *f, unsigned i)
 		cfs_node_served(f->c, f->mux[i]->nc.node, opcode, f->waited_ns[i]);
 	if (f->rc[i] == -ETIME) { /* at once, so that other threads do not wait as long */
 		cfs_client_avoid_target(f->c, f->target[i]);
-		cfs_node_complain(f->c, f->mux[i]->nc.node, f->target[i]);
+		cfs_node_mark_slow(f->c, f->mux[i]->nc.node);
 	}
 	if (f->rc[i] >= 0) {
 		cfs_node_answered(f->c, f->mux[i]->nc.node);
@@ -171,7 +173,7 @@ static void enqueue(struct cfs_flight *f, uint32_t target)
 	if (!f->rc[i])
 		f->rc[i] = connection(f, &f->calls[i], &route, session, &f->mux[i]);
 	if (f->rc[i] == -EHOSTDOWN && route.up)
-		cfs_node_complain(f->c, route.node, target);
+		cfs_node_doubt(f->c, route.node);
 	if (f->rc[i])
 		return;
 	f->request[i] = (struct cfs_mux_request){ .transfer = { .call = &f->calls[i], .session = session, .map_epoch = route.epoch } };

@@ -238,7 +238,7 @@ static void drop_conn(struct cfs_session *s)
 	cfs_rpc_close(s->conn);
 	s->conn = NULL;
 	s->ping_tag = 0;
-	s->vitals = (struct cfs_vitals_schedule){ 0 };
+	cfs_path_report_disconnected(&s->paths);
 }
 
 static void see_epoch(struct cfs_session *s, uint64_t epoch)
@@ -327,6 +327,8 @@ static int connect_callback(struct cfs_session *s)
 		return 0;
 	}
 	drop_conn(s);
+	if (rc < 0 && !cfs_tls_is_error(rc))
+		cfs_node_doubt(c, leader);
 	if (cfs_tls_is_error(rc))	/* waiting does not help, somebody has to */
 		cfs_warn("cannot reach %s: %s", c->nodes.addr[leader], cfs_session_why(rc));
 	if (rc == CFS_E_BADSESSION)
@@ -425,8 +427,8 @@ static void dispatch(struct cfs_session *s, const struct cfs_rpc_reply *r)
 	if (r->hdr.flags & CFS_MSG_REPLY) {
 		if (s->ping_tag && cfs_le64_to_cpu(r->hdr.tag) == s->ping_tag)
 			pong(s, r);
-		else if (cfs_le64_to_cpu(r->hdr.tag) == s->vitals.tag)
-			cfs_vitals_answered(&s->vitals, cfs_le32_to_cpu(r->hdr.status));
+		else if (cfs_le64_to_cpu(r->hdr.tag) == s->vitals_tag)
+			cfs_path_report_answered(&s->paths, cfs_le32_to_cpu(r->hdr.status));
 		return;
 	}
 	if (opcode == CFS_OP_CB_BREAK || opcode == CFS_OP_CB_ASK)
@@ -504,10 +506,10 @@ static int report_vitals(struct cfs_session *s)
 	const struct iovec body = { &vitals, sizeof(vitals) };
 	struct cfs_msg_hdr hdr;
 
-	if (s->m->shard || !cfs_vitals_due(s->c, &s->vitals, &vitals))
+	if (s->m->shard || !cfs_path_report_due(&s->paths, s->c, &vitals))
 		return 0;
 	cfs_hdr_init(&hdr, CFS_OP_CLIENT_VITALS);
-	hdr.tag = cfs_cpu_to_le64(s->vitals.tag = ++s->tag);
+	hdr.tag = cfs_cpu_to_le64(s->vitals_tag = ++s->tag);
 	hdr.session = cfs_cpu_to_le64(cfs_mds_session(s->m));
 	return cfs_rpc_send(s->conn, &hdr, &body, 1, NULL, 0, cfs_boot_ns() + ms_ns(IO_MS));
 }
@@ -764,9 +766,12 @@ void *cfs_session_main(void *arg)
 {
 	struct cfs_session *s = arg;
 
-	while (!__atomic_load_n(&s->stop, __ATOMIC_ACQUIRE))
+	while (!__atomic_load_n(&s->stop, __ATOMIC_ACQUIRE)) {
+		if (!s->m->shard)
+			cfs_path_report_advance(&s->paths, s->c, s->crowd);
 		if (ready(s) && s->conn)
 			turn(s);
+	}
 	say_goodbye(s);
 	drop_conn(s);
 	cfs_thread_drop(s->c);

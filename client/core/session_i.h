@@ -16,6 +16,7 @@
 #include <claudefs/wire_recover.h>
 
 #include "client/core/client.h"
+#include "client/core/paths/path_report.h"
 
 #define CONNECT_MS	2000u
 #define IO_MS		5000u
@@ -46,7 +47,8 @@ struct cfs_session {
 	bool nonce_set;
 	/* the session thread's own */
 	struct cfs_rpc_conn *conn;
-	struct cfs_vitals_schedule vitals;
+	struct cfs_path_report paths;	/* of shard 0 */
+	uint64_t vitals_tag;
 	struct cfs_link_entry *entry;
 	time_t cert_expires;		/* of the certificate that it was opened with */
 	uint32_t node;			/* whose it is */

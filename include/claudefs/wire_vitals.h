@@ -8,7 +8,7 @@
 
 #include <claudefs/wire.h>
 
-/* Between nodes. It has no body, and its reply has a payload as long as its own. */
+/* From a node or a client. It has no body, and its reply has a payload as long as its own. */
 #define CFS_OP_LINK_PROBE 141
 #define CFS_PROBE_BYTES (128u << 10)
 struct cfs_link_probe_rep {
@@ -50,9 +50,10 @@ struct cfs_link_vitals {
 	cfs_le32 peer; /* id */
 	cfs_le32 outcome; /* enum cfs_probe_outcome */
 	cfs_le32 small_us, large_us; /* round trips; large_us 0: not measured */
-	cfs_le32 loss_ppm; /* over the last probes, in both directions */
+	cfs_le32 loss_ppm; /* over the last seconds, in both directions */
+	cfs_le16 packets, lost; /* of this probe alone; signed, as a loss may be revoked */
 };
-_Static_assert(sizeof(struct cfs_link_vitals) == 20, "cfs_link_vitals");
+_Static_assert(sizeof(struct cfs_link_vitals) == 24, "cfs_link_vitals");
 
 /* Only the leader's reply has a body. */
 struct cfs_vitals_rep {
@@ -63,15 +64,29 @@ struct cfs_vitals_rep {
 
 /*
  * From a client to the leader of shard 0, on its callback connection. The status ERANGE says that
- * its clock seems wrong, and asks for another message soon.
+ * its clock seems wrong, and asks for another message soon. Without that connection it goes to any
+ * node, as a worker's request, and from there to the metadata servers as struct cfs_relayed_vitals.
  */
 #define CFS_OP_CLIENT_VITALS 143
 #define CFS_COMPLAINTS_MAX 5u
-struct cfs_client_vitals {
-	cfs_le64 real_ns;
-	cfs_le32 n_targets;
-	cfs_le32 targets[CFS_COMPLAINTS_MAX]; /* one of each node that has been slow or silent */
+enum cfs_path_fault { CFS_PATH_OK, CFS_PATH_SLOW, CFS_PATH_NO_LARGE, CFS_PATH_CUT };
+struct cfs_path_vitals {
+	cfs_le32 target; /* one of the node's */
+	cfs_le32 fault; /* enum cfs_path_fault */
 };
-_Static_assert(sizeof(struct cfs_client_vitals) == 32, "cfs_client_vitals");
+struct cfs_client_vitals {
+	cfs_le64 session, real_ns;
+	cfs_le32 own_link; /* enum cfs_path_fault: what all of its paths have in common */
+	cfs_le32 n_paths;
+	struct cfs_path_vitals paths[CFS_COMPLAINTS_MAX];
+};
+_Static_assert(sizeof(struct cfs_client_vitals) == 64, "cfs_client_vitals");
+
+struct cfs_relayed_vitals {
+	struct cfs_client_vitals vitals;
+	cfs_le32 confined; /* not 0: its certificate is limited to a directory */
+	char name[68]; /* terminated */
+};
+_Static_assert(sizeof(struct cfs_relayed_vitals) == 136, "cfs_relayed_vitals");
 
 #endif

@@ -27,6 +27,7 @@ struct gray_fault {
 	enum gray_kind kind;
 	struct server *server, *other;
 	unsigned disk;
+	uint32_t loss_ppm;
 	int64_t step_ns;
 };
 

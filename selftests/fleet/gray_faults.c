@@ -6,7 +6,8 @@
 
 #define SLOW_DISK_FACTOR 2000u /* a request then takes 20 to 400 ms */
 #define SLOW_PORT_BYTES_PER_S 250000u
-#define LOSS_PPM 50000u
+#define LOSS_MIN_PPM 15000u
+#define LOSS_MAX_PPM 50000u
 #define SMALL_MESSAGE_BYTES 1500u
 
 const char *const gray_names[GRAY_KINDS] = { "hung writes",  "hung disk",  "slow disk",
@@ -21,6 +22,7 @@ struct gray_fault gray_choose(void)
 	f.other = &world->servers[(f.server->index + 1 + pick(world->n_servers - 1)) %
 				  world->n_servers];
 	f.disk = pick(f.server->n_disks);
+	f.loss_ppm = LOSS_MIN_PPM + pick(LOSS_MAX_PPM - LOSS_MIN_PPM);
 	f.step_ns = (pick(2) ? 1 : -1) * (int64_t)((10 + pick(1 + pick(3000000))) * SECOND);
 	return f;
 }
@@ -44,7 +46,7 @@ void gray_set(const struct gray_fault *f, bool on)
 									      0 };
 	const struct cfs_sim_port port = {
 		.bytes_per_s = kind == GRAY_SLOW_PORT ? SLOW_PORT_BYTES_PER_S : 0,
-		.loss_ppm = kind == GRAY_LOSSY_PORT ? LOSS_PPM : 0,
+		.loss_ppm = kind == GRAY_LOSSY_PORT ? f->loss_ppm : 0,
 		.max_bytes = kind == GRAY_NO_LARGE ? SMALL_MESSAGE_BYTES : 0
 	};
 

@@ -21,6 +21,7 @@
 
 # shellcheck disable=SC2034 # for the cases
 GRAY_HANG=1G
+GRAY_ADMIN=$NETNS_CLIENT # the host that runs `health`
 gray_drives=()
 
 gray_format() { # SERVER
@@ -68,10 +69,11 @@ gray_mend() {
 		tc qdisc delete dev "veth$host" root
 		netns_in "$host" nft delete table inet gray
 	done 2>/dev/null
+	nft delete table inet gray 2>/dev/null
 	netns_heal
 }
 
-gray_health() { "$T_BIN/claudefs" health "$CLUSTER_ADDR" >"$T_DIR/health" 2>&1; }
+gray_health() { netns_in "$GRAY_ADMIN" "$T_BIN/claudefs" health "$CLUSTER_ADDR" >"$T_DIR/health" 2>&1; }
 gray_says() {
 	gray_health
 	grep -qE "$1" "$T_DIR/health"

@@ -1,6 +1,6 @@
 #!/bin/bash
-# The leader's clock and a client's are wrong, clients cannot reach one server, and the leader's
-# state directory hangs, while verifying writers work.
+# The leader's clock and a client's are wrong, and the leader's state directory hangs, while
+# verifying writers work.
 # lane: long
 # timeout: 900
 # parallel: yes
@@ -45,13 +45,6 @@ wall_step late -2
 wall_with late cluster_mount late
 gray_names "a client's clock is behind" "the clock of client .* is 2 days behind"
 cluster_umount late
-
-server=$(netns_pick follower)
-netns_drop $NETNS_CLIENT "$server"
-gray_names "clients cannot reach a follower" "server .*$NETNS_NET.$server:9510.* answers [12] client.s. slowly"
-load_advances 1 "... writers go on" 0 1
-gray_mend
-try "... the warning ends with the fault" wait_for 90 is_silent_on "answers"
 
 server=$(netns_pick leader)
 fsfreeze -f "state$server"

@@ -26,8 +26,8 @@ gray_drop "$server" "meta length > 1500"
 gray_survives "the leader's port drops jumbo frames" "$(link_of "$server" "passes .*MTU")"
 
 server=$(netns_pick follower)
-gray_drop "$server" "numgen random mod 100 < 15"
-gray_survives "a follower's port loses packets" "$(link_of "$server" "(is slow|loses|passes)")"
+gray_drop "$server" "numgen random mod 100 < 3"
+gray_survives "a follower's port loses 3% of its packets" "$(link_of "$server" "(is slow|loses)")"
 
 server=$(netns_pick leader)
 netns_drop "$server" $((server % 3 + 1))

@@ -531,7 +531,9 @@ uint32_t cfs_members_change(struct cfs_cluster_node *n, const struct cfs_member_
 	int status;
 
 	if (!cfs_replica_leads(n->root) || !n->host->map) {
-		cfs_cluster_leader_addr(n, why);
+		/* A member whose journal hangs cannot record a new term, so Raft knows no leader. */
+		if (!cfs_cluster_leader_addr(n, why))
+			snprintf(why, CFS_ADDR_BYTES, "%s", cfs_vitals_leader(n->vitals));
 		return CFS_E_NOTLEADER;
 	}
 	if (cfs_le32_to_cpu(req->action) >= CFS_MEMBER_SHARD_ADD &&

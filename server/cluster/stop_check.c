@@ -153,6 +153,21 @@ static bool is_down(const struct check *c)
 	       CFS_LIVE_DOWN;
 }
 
+static bool has_faulty_voter(const struct check *c)
+{
+	const struct node_members *ms = c->n->members;
+	const struct cfs_map *map = c->n->host->map;
+
+	for (const struct member *m = ms->m; m < ms->m + ms->count; m++) {
+		const struct cfs_target *t = cfs_map_target(map, (uint32_t)(m->id - 1));
+
+		if (m->role == CFS_RAFT_VOTER && t && &map->nodes[t->node] != c->node &&
+		    !is_working(c, t))
+			return true;
+	}
+	return false;
+}
+
 static int check_facts(struct check *c)
 {
 	struct cfs_membership *ms = c->n->membership;
@@ -168,8 +183,12 @@ static int check_facts(struct check *c)
 	    !cfs_members_quorum_without(c->n->members, (uint64_t)c->node->id + 1, 0))
 		return refuse(c, "the others would have no quorum");
 	cfs_recovery_census(c->n->recovery, &census);
+	/* Without working journals the wait would not end. */
 	if (census.uncounted || cfs_membership_is_ahead(ms))
-		return EAGAIN;
+		return has_faulty_voter(c) ?
+			       refuse(c, "the journal of another server is slow or hangs; "
+					 "see claudefs health") :
+			       EAGAIN;
 	if (is_down(c))
 		return 0;
 	status = cfs_coordinator_depends_on(c->n->coordinator, c->node, 0);

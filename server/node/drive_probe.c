@@ -4,12 +4,14 @@
 
 #include "server/node/watch.h"
 
+#include <fcntl.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 struct cfs_drive_probe {
 	_Atomic unsigned refs; /* the owner's, and the thread's until the results are complete */
@@ -31,12 +33,29 @@ void cfs_drive_probe_put(struct cfs_drive_probe *probe)
 		free_probe(probe);
 }
 
+/* Waits wherever a write would, but changes nothing. */
+static void await_writes(const char *path)
+{
+	struct stat st;
+	int fd;
+
+	if (stat(path, &st) || (!S_ISREG(st.st_mode) && !S_ISBLK(st.st_mode)))
+		return;
+	fd = open(path, (S_ISREG(st.st_mode) ? O_WRONLY : O_RDONLY) | O_CLOEXEC);
+	if (fd < 0)
+		return;
+	(void)!(S_ISREG(st.st_mode) ? write(fd, "", 0) : fdatasync(fd));
+	close(fd);
+}
+
 static void read_labels(struct cfs_drive_probe *probe)
 {
 	for (struct cfs_probed_drive *d = probe->drives; d < probe->drives + probe->count; d++) {
 		d->present = cfs_watch_present(d->path);
-		if (d->present)
-			d->peek_error = cfs_store_peek_at(d->path, &d->peek);
+		if (!d->present)
+			continue;
+		await_writes(d->path);
+		d->peek_error = cfs_store_peek_at(d->path, &d->peek);
 	}
 }
 

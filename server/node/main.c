@@ -32,6 +32,7 @@
 #include "server/node/options.h"
 #include "server/node/process.h"
 #include "server/node/reload.h"
+#include "server/node/roll_call.h"
 #include "server/node/trim.h"
 #include "server/node/watch.h"
 #include "tls/creds.h"
@@ -187,11 +188,15 @@ static void on_stopped(void *arg)
 	((struct server *)arg)->stopped = true;
 }
 
-/* a target whose device is not there is left out; the node finds out whether it can do without */
+/* a target whose device is not there or hangs is left out; the node finds out whether it can do without */
 static int open_targets(struct server *s)
 {
+	bool hung[CFS_NODE_TARGETS_MAX];
 	unsigned there = 0;
 
+	cfs_roll_call(&s->config, &want_stop, hung);
+	if (want_stop)
+		return cfs_process_complain(&s->process, "stopped while starting");
 	for (unsigned i = 0; i < CFS_NODE_TARGETS_MAX; i++) {
 		const char *path = s->config.targets[i];
 		struct cfs_dev *dev = NULL;
@@ -199,7 +204,7 @@ static int open_targets(struct server *s)
 
 		if (!path)
 			continue;
-		rc = cfs_dev_open(s->loop, path, s->config.poll[i], &dev);
+		rc = hung[i] ? -ENODEV : cfs_dev_open(s->loop, path, s->config.poll[i], &dev);
 		if (rc == -EBUSY)
 			return cfs_process_complain(&s->process, "target %s is in use by another process", path);
 		if (rc == -ENOLCK)
@@ -207,7 +212,7 @@ static int open_targets(struct server *s)
 					   "load it with nvme.poll_queues=N, or connect with nr_poll_queues=N", path);
 		if (rc && (s->config.n_targets == 1 || (rc != -ENOENT && rc != -ENXIO && rc != -ENODEV)))
 			return cfs_process_complain(&s->process, "cannot open target %s: %s", path, strerror(-rc));
-		if (rc)
+		if (rc && !hung[i])
 			cfs_warn("target %s: its device is not there: %s", path, strerror(-rc));
 		there += !rc;
 		s->dev_flags[s->n_targets] = s->config.poll[i];

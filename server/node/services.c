@@ -121,7 +121,20 @@ static void on_vitals(struct cfs_port *port, struct cfs_msg *msg)
 
 static void on_client_vitals(struct cfs_port *port, struct cfs_msg *msg)
 {
-	cfs_vitals_serve_client(node_of(port)->cluster.vitals, port->caller, msg);
+	cfs_vitals_serve_client(node_of(port)->cluster.vitals, port->caller, CFS_REPORT_DIRECT,
+				msg);
+}
+
+static void on_vitals_to_relay(struct cfs_port *port, struct cfs_msg *msg)
+{
+	cfs_vitals_serve_client(node_of(port)->cluster.vitals, port->caller, CFS_REPORT_TO_RELAY,
+				msg);
+}
+
+static void on_relayed_vitals(struct cfs_port *port, struct cfs_msg *msg)
+{
+	cfs_vitals_serve_client(node_of(port)->cluster.vitals, port->caller, CFS_REPORT_RELAYED,
+				msg);
 }
 
 static void on_shard_report(struct cfs_port *port, struct cfs_msg *msg)
@@ -233,9 +246,11 @@ const struct cfs_handler cfs_node_services[] = {
 	CFS_HANDLER(CFS_OP_TARGETS, PEER_TO_MEMBER | CFS_ONE_WAY, on_targets),
 	CFS_HANDLER(CFS_OP_NODE_REPORT, PEER_TO_MEMBER, on_node_report),
 	CFS_HANDLER(CFS_OP_NODE_NAME, PEER_TO_MEMBER, on_node_name),
-	CFS_HANDLER(CFS_OP_LINK_PROBE, CFS_FROM_PEER, on_link_probe),
+	CFS_HANDLER(CFS_OP_LINK_PROBE, CFS_FROM_WORKER | CFS_FROM_PEER, on_link_probe),
 	CFS_HANDLER(CFS_OP_VITALS, PEER_TO_MEMBER, on_vitals),
 	CFS_HANDLER(CFS_OP_CLIENT_VITALS, CFS_FROM_CALLBACK | CFS_NEEDS_LOG, on_client_vitals),
+	CFS_HANDLER(CFS_OP_CLIENT_VITALS, CFS_FROM_WORKER, on_vitals_to_relay),
+	CFS_HANDLER(CFS_OP_CLIENT_VITALS, PEER_TO_MEMBER, on_relayed_vitals),
 	CFS_HANDLER(CFS_OP_HEALTH_REPORT, PEER_TO_MEMBER, on_health),
 	CFS_HANDLER(CFS_OP_SHARD_LOCATE, PEER_TO_MEMBER | CFS_NEEDS_LEADER, on_locate),
 	CFS_HANDLER(CFS_OP_SHARD_REPORT, PEER_TO_MEMBER | CFS_NEEDS_LEADER, on_shard_report),

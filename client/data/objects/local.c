@@ -8,6 +8,7 @@
 
 #define IDLE_MS 3000u /* an open device keeps its file system busy */
 #define BOUNCE_KEPT_MIN (256u << 10)
+#define STALL_MS 1000u
 #define PLACE_MS 60000u /* asking again tells the S3 tier that the object is in use */
 
 struct cfs_local *cfs_local_new(bool may_read)
@@ -148,6 +149,22 @@ static void bounce_put(struct cfs_local *l, void *buf, size_t room)
 	free(buf);
 }
 
+/*
+ * A read that the kernel has cannot be taken back, because it fills the caller's buffer. Later ones
+ * go to the servers, which can fail over.
+ */
+static bool is_stalled(const struct cfs_local_device *device)
+{
+	return __atomic_load_n(&device->pending, __ATOMIC_ACQUIRE) &&
+	       cfs_data_now_ms() >
+		       __atomic_load_n(&device->progress_ms, __ATOMIC_RELAXED) + STALL_MS;
+}
+
+static void note_progress(struct cfs_local_device *device)
+{
+	__atomic_store_n(&device->progress_ms, cfs_data_now_ms(), __ATOMIC_RELAXED);
+}
+
 /* Takes the reference to @object. */
 static bool begin(struct cfs_local *l, struct cfs_local_object *object,
 		  const struct cfs_stored_range *range, void *dst, struct cfs_local_read *ret)
@@ -171,9 +188,14 @@ static bool begin(struct cfs_local *l, struct cfs_local_object *object,
 		.wanted = wanted,
 		.dst = dst,
 	};
-	if (!ret->into)
+	if (!ret->into) {
 		cfs_local_object_put(object);
-	return ret->into;
+		return false;
+	}
+	if (!__atomic_load_n(&object->device->pending, __ATOMIC_RELAXED))
+		note_progress(object->device);
+	__atomic_add_fetch(&object->device->pending, 1, __ATOMIC_RELEASE);
+	return true;
 }
 
 bool cfs_local_begin(struct cfs_data_ctx *g, const struct cfs_stored_range *range, void *dst,
@@ -181,11 +203,18 @@ bool cfs_local_begin(struct cfs_data_ctx *g, const struct cfs_stored_range *rang
 {
 	struct cfs_local_object *object = g->local->may_read ? lookup(g, range) : NULL;
 
+	if (object &&
+	    (is_stalled(object->device) || !cfs_client_target_good(g->c, object->device->target))) {
+		cfs_local_object_put(object);
+		return false;
+	}
 	return object && begin(g->local, object, range, dst, ret);
 }
 
 void cfs_local_abandon(struct cfs_data_ctx *g, struct cfs_local_read *rd)
 {
+	note_progress(rd->object->device);
+	__atomic_sub_fetch(&rd->object->device->pending, 1, __ATOMIC_RELAXED);
 	if (rd->into != rd->dst)
 		bounce_put(g->local, rd->into,
 			   cfs_align_up(rd->span.end - rd->span.off, CFS_DISK_BLOCK));
@@ -232,7 +261,8 @@ bool cfs_local_applies(struct cfs_data_ctx *g, uint32_t target,
 	    !cfs_local_is_near(g, target))
 		return false;
 	pthread_mutex_lock(&l->lock);
-	paused = disk->target == target && cfs_data_now_ms() < disk->retry_ms;
+	paused = disk->target == target &&
+		 (cfs_data_now_ms() < disk->retry_ms || (disk->device && is_stalled(disk->device)));
 	pthread_mutex_unlock(&l->lock);
 	return !paused;
 }

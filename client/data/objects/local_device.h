@@ -20,6 +20,9 @@ struct cfs_local_device {
 	uint64_t st_dev, st_ino;
 	uint32_t nsid; /* 0: not NVMe passthrough */
 	uint32_t block_bytes, command_bytes;
+	uint32_t target;
+	unsigned pending; /* atomic: reads of objects */
+	uint64_t progress_ms; /* atomic: when one last ended, or the first of them began */
 };
 
 /* Opens @path only if it is the device that @rep describes. 0 with one reference, or -errno. */

@@ -131,6 +131,8 @@ static struct cfs_local_device *device_of(struct cfs_local *l, uint32_t target,
 	if (rc)
 		cfs_info("no local reads of %s: %s", cfs_escape(place->path, shown, sizeof(shown)),
 			 strerror(-rc));
+	else
+		device->target = target;
 	set_disk(l, target, device, device ? 0 : RETRY_MS);
 	return device;
 }

@@ -11,6 +11,8 @@
 #include <string.h>
 
 #define LISTED_MAX 8u /* lines of each kind; all are counted */
+#define NO_LARGE_TEXT \
+	"passes small messages but no large ones: check its MTU, speed and error counters"
 
 struct findings {
 	const struct cfs_cluster_node *node;
@@ -109,6 +111,10 @@ static void add_drive(struct findings *f, const struct cfs_target *t)
 			 json_sprintf("%s hangs: a request has waited %s; %s", drive_name(f, t).s,
 				      duration(d->waiting_ms * CFS_NSEC_PER_MSEC).s,
 				      service_text(t->up)));
+	else if (impairment == CFS_SLOW && d->stalls.raised)
+		add_line(f->problems, &f->slow,
+			 json_sprintf("%s stalls repeatedly for over a second; %s",
+				      drive_name(f, t).s, service_text(t->up)));
 	else if (impairment == CFS_SLOW)
 		add_line(f->problems, &f->slow,
 			 json_sprintf("%s is slow: a request takes %s, over %u times as long as on "
@@ -133,11 +139,10 @@ static struct text symptom(const struct cfs_link_sample *sample)
 			 "loses %.1f%% of its packets, and a round trip of %u KiB takes %.20s",
 			 cfs_le32_to_cpu(sample->vitals.loss_ppm) / 1e4, kib, time.s);
 	else
-		snprintf(
-			text.s, sizeof(text.s), "%s",
-			sample->fault == CFS_LINK_NO_LARGE ?
-				"passes small messages but no large ones: check its MTU, speed and error counters" :
-				"passes no probes: check cables, routes, firewalls and the MTU");
+		snprintf(text.s, sizeof(text.s), "%s",
+			 sample->fault == CFS_LINK_NO_LARGE ?
+				 NO_LARGE_TEXT :
+				 "passes no probes: check cables, routes, firewalls and the MTU");
 	return text;
 }
 
@@ -224,43 +229,66 @@ static void add_clocks(struct findings *f)
 	}
 }
 
-/* A failure that the servers have found, or a restart, explains what clients have seen. */
-static bool is_unexplained(const struct findings *f, const struct cfs_complainant *c,
-			   const struct cfs_target *t)
-{
-	const struct cfs_roster_entry *entry = f->node->membership->survey.nodes[t->node];
+/* The clients that have the same trouble. */
+struct group {
+	unsigned count;
+	const char *first;
+};
 
-	return t->up && cfs_roster_is_fresh(&f->node->membership->roster, entry) &&
-	       entry->since_ns + CFS_COMPLAINT_NS < c->complained_ns &&
-	       cfs_judge_target(f->judge, f->map, t) == CFS_SOUND;
+static void join(struct group *g, const struct cfs_complainant *c)
+{
+	if (!g->count++)
+		g->first = c->name;
+}
+
+static void add_paths(struct findings *f, const struct cfs_map_node *node,
+		      const struct group groups[CFS_PATH_CUT + 1])
+{
+	static const char *const verbs[] = {
+		[CFS_PATH_SLOW] = "get slow answers from",
+		[CFS_PATH_NO_LARGE] = "cannot exchange large messages with",
+		[CFS_PATH_CUT] = "cannot reach",
+	};
+
+	for (enum cfs_path_fault fault = CFS_PATH_SLOW; fault <= CFS_PATH_CUT; fault++)
+		if (groups[fault].count)
+			add_line(f->warnings, &f->complaints,
+				 json_sprintf("%u client(s), among them %s, %s server %s",
+					      groups[fault].count, groups[fault].first,
+					      verbs[fault], endpoint_of(f, node->id).s));
+}
+
+static void add_client(struct findings *f, const struct cfs_complainant *c)
+{
+	if (c->skewed > 1)
+		add_line(f->warnings, &f->client_clocks, skew_line("client", c->name, c->skew_ns));
+	if (c->own_link == CFS_PATH_SLOW || c->own_link == CFS_PATH_NO_LARGE)
+		add_line(f->warnings, &f->complaints,
+			 json_sprintf("the network link of client %s %s", c->name,
+				      c->own_link == CFS_PATH_SLOW ? "is slow or full" :
+								     NO_LARGE_TEXT));
 }
 
 static void add_clients(struct findings *f)
 {
 	const struct cfs_complaints *all = cfs_vitals_complaints(f->node->vitals);
-	const char *first[CFS_MAP_NODES_MAX] = { NULL };
-	unsigned counts[CFS_MAP_NODES_MAX] = { 0 };
+	struct group groups[CFS_MAP_NODES_MAX][CFS_PATH_CUT + 1] = { 0 };
 
 	for (const struct cfs_complainant *c = all->clients;
 	     c < all->clients + CFS_COMPLAINANTS_MAX; c++) {
-		if (cfs_complainant_is_skewed(c, f->now_ns))
-			add_line(f->warnings, &f->client_clocks,
-				 skew_line("client", c->name, c->skew_ns));
-		for (unsigned i = 0; i < cfs_complainant_targets(c, f->now_ns); i++) {
-			const struct cfs_target *t = cfs_map_target(f->map, c->targets[i]);
+		if (!cfs_complainant_is_current(c, f->now_ns))
+			continue;
+		add_client(f, c);
+		for (unsigned i = 0; i < c->n_paths; i++) {
+			const struct cfs_map_node *node =
+				cfs_complaint_node(c, i, f->judge, f->map);
 
-			if (t && is_unexplained(f, c, t) && !counts[t->node]++)
-				first[t->node] = c->name;
+			if (node)
+				join(&groups[node - f->map->nodes][c->paths[i].fault], c);
 		}
 	}
 	for (uint32_t i = 0; i < f->map->n_nodes; i++)
-		if (counts[i])
-			add_line(
-				f->warnings, &f->complaints,
-				json_sprintf("server %s answers %u client(s) slowly or not at all, "
-					     "among them %s",
-					     endpoint_of(f, f->map->nodes[i].id).s, counts[i],
-					     first[i]));
+		add_paths(f, &f->map->nodes[i], groups[i]);
 }
 
 /* ---- the report ---- */

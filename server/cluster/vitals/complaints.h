@@ -1,24 +1,30 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * complaints.h - what clients have lately said about their clocks and the servers. It is only shown:
- * a client must not be able to take a server out of service. Main reactor only.
+ * complaints.h - what clients have lately said about their clocks and their paths to the servers. It
+ * may move the leadership, but a client cannot take a server out of service. Main reactor only.
  */
 #ifndef CFS_SERVER_CLUSTER_VITALS_COMPLAINTS_H
 #define CFS_SERVER_CLUSTER_VITALS_COMPLAINTS_H
 
-#include "server/cluster/vitals/message.h"
+#include "server/cluster/vitals/judge.h"
 
 #define CFS_COMPLAINANTS_MAX 256u /* the one that has been silent longest makes room */
-#define CFS_COMPLAINT_NS (20 * CFS_NSEC_PER_SEC) /* clients repeat theirs while they hold */
+#define CFS_COMPLAINT_NS (30 * CFS_NSEC_PER_SEC) /* clients repeat theirs while they hold */
+
+struct cfs_complaint {
+	uint32_t target;
+	enum cfs_path_fault fault;
+};
 
 struct cfs_complainant {
 	uint64_t session, heard_ns;
 	char name[64];
+	bool confined;
 	int64_t skew_ns;
 	unsigned skewed; /* consecutive messages; a single one may have been delayed */
-	unsigned n_targets;
-	uint32_t targets[CFS_COMPLAINTS_MAX];
-	uint64_t complained_ns;
+	enum cfs_path_fault own_link;
+	unsigned n_paths;
+	struct cfs_complaint paths[CFS_COMPLAINTS_MAX];
 };
 
 /* It starts zeroed. */
@@ -27,17 +33,25 @@ struct cfs_complaints {
 };
 
 /* @real_ns: the time by the majority of the servers. True if the client's clock seems wrong. */
-bool cfs_complaints_take(struct cfs_complaints *all, uint64_t session, const char *name,
-			 const struct cfs_client_vitals *vitals, uint64_t now_ns, uint64_t real_ns);
+bool cfs_complaints_take(struct cfs_complaints *all, const struct cfs_relayed_vitals *report,
+			 uint64_t now_ns, uint64_t real_ns);
 
-static inline bool cfs_complainant_is_skewed(const struct cfs_complainant *c, uint64_t now_ns)
+static inline bool cfs_complainant_is_current(const struct cfs_complainant *c, uint64_t now_ns)
 {
-	return c->skewed > 1 && now_ns < c->heard_ns + CFS_COMPLAINT_NS;
+	return c->heard_ns && now_ns < c->heard_ns + CFS_COMPLAINT_NS;
 }
 
-static inline unsigned cfs_complainant_targets(const struct cfs_complainant *c, uint64_t now_ns)
-{
-	return now_ns < c->complained_ns + CFS_COMPLAINT_NS ? c->n_targets : 0;
-}
+/* The target's node, unless a failure that the servers have found, or a restart, explains it. */
+const struct cfs_map_node *cfs_complaint_node(const struct cfs_complainant *c, unsigned path,
+					      const struct cfs_judge *judge,
+					      const struct cfs_map *map);
+
+/*
+ * Marks the nodes, by index, that a tenth of the @sessions cannot reach and that therefore should not
+ * lead. It marks none if that holds for all metadata servers.
+ */
+void cfs_complaints_find_cut_off(const struct cfs_complaints *all, const struct cfs_judge *judge,
+				 const struct cfs_map *map, uint64_t sessions,
+				 bool ret[CFS_MAP_NODES_MAX]);
 
 #endif

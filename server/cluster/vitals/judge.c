@@ -6,10 +6,14 @@
 #include <string.h>
 
 #define SLOW_COST_US 20000u
+#define STALL_MS 1000u
+#define STALLS_MASK 0xffffffu /* 24 reports */
+#define STALLS_MIN 5 /* more than one stall below the deadline can cause */
+#define STALLS_RATIO 4u
 
 /* ---- nodes ---- */
 
-static unsigned position(const struct cfs_judge *j, uint32_t id)
+unsigned cfs_judge_position(const struct cfs_judge *j, uint32_t id)
 {
 	unsigned low = 0, high = j->n_nodes;
 
@@ -26,7 +30,7 @@ static unsigned position(const struct cfs_judge *j, uint32_t id)
 
 struct cfs_judged_node *cfs_judge_node(const struct cfs_judge *j, uint32_t id)
 {
-	const unsigned at = position(j, id);
+	const unsigned at = cfs_judge_position(j, id);
 
 	return at < j->n_nodes && j->nodes[at]->id == id ? j->nodes[at] : NULL;
 }
@@ -34,7 +38,7 @@ struct cfs_judged_node *cfs_judge_node(const struct cfs_judge *j, uint32_t id)
 struct cfs_judged_node *cfs_judge_meet(struct cfs_judge *j, const struct cfs_map *map, uint32_t id)
 {
 	struct cfs_judged_node *n = cfs_judge_node(j, id);
-	const unsigned at = position(j, id);
+	const unsigned at = cfs_judge_position(j, id);
 
 	if (n || j->n_nodes == CFS_MAP_NODES_MAX || !cfs_map_node(map, id))
 		return n;
@@ -111,8 +115,26 @@ enum cfs_impairment cfs_drive_impairment(const struct cfs_judged_drive *d)
 {
 	if (d && d->hung.raised)
 		return CFS_UNUSABLE;
-	return d && (d->slow[CFS_IO_READ].raised || d->slow[CFS_IO_WRITE].raised) ? CFS_SLOW :
-										    CFS_SOUND;
+	if (d && (d->slow[CFS_IO_READ].raised || d->slow[CFS_IO_WRITE].raised || d->stalls.raised))
+		return CFS_SLOW;
+	return CFS_SOUND;
+}
+
+static uint32_t count_stalls(const struct cfs_judged_drive *d)
+{
+	return (uint32_t)__builtin_popcount(d->stalled);
+}
+
+/* Between its stalls such a drive is fast, so its mean latency says little. */
+static void judge_stalls(const struct cfs_judge *j, struct cfs_judged_drive *d, bool stalled)
+{
+	d->stalled = d->hung.raised ? 0 : (d->stalled << 1 | stalled) & STALLS_MASK;
+	if (stalled && count_stalls(d) >= STALLS_MIN &&
+	    count_stalls(d) > STALLS_RATIO * j->usual_stalls)
+		cfs_damper_raise(&d->stalls, j->now_ns);
+	else
+		cfs_damper_note(&d->stalls, d->stalls.raised && count_stalls(d) >= STALLS_MIN / 2,
+				j->now_ns, 0);
 }
 
 static void take_drive(const struct cfs_judge *j, struct cfs_judged_drive *d,
@@ -125,6 +147,7 @@ static void take_drive(const struct cfs_judge *j, struct cfs_judged_drive *d,
 		cfs_damper_raise(&d->hung, j->now_ns);
 	else
 		cfs_damper_note(&d->hung, false, j->now_ns, 0);
+	judge_stalls(j, d, d->waiting_ms >= STALL_MS && !vitals->latency_us);
 	for (enum cfs_io_class io = 0; io < CFS_IO_CLASSES; io++) {
 		const uint32_t cost_us = cfs_le32_to_cpu(vitals->cost_us[io]);
 		const bool slow = cost_us > SLOW_COST_US && j->usual_cost_us[io] &&
@@ -170,6 +193,21 @@ static uint32_t usual_cost_us(const struct cfs_judge *j, enum cfs_io_class io)
 				costs[count++] = n->drives[k].cost_us[io];
 	}
 	return (uint32_t)cfs_judge_median(costs, count);
+}
+
+static uint32_t usual_stalls(const struct cfs_judge *j)
+{
+	int64_t stalls[CFS_MAP_TARGETS_MAX];
+	size_t count = 0;
+
+	for (unsigned i = 0; i < j->n_nodes; i++) {
+		const struct cfs_judged_node *n = j->nodes[i];
+
+		for (unsigned k = 0; is_heard(j, n) && k < n->n_drives; k++)
+			if (count < CFS_MAP_TARGETS_MAX)
+				stalls[count++] = count_stalls(&n->drives[k]);
+	}
+	return (uint32_t)cfs_judge_median(stalls, count);
 }
 
 /* ---- clocks ---- */
@@ -243,6 +281,7 @@ void cfs_judge_tick(struct cfs_judge *j, const struct cfs_map *map, uint64_t now
 	forget_departed(j, map);
 	for (enum cfs_io_class io = 0; io < CFS_IO_CLASSES; io++)
 		j->usual_cost_us[io] = usual_cost_us(j, io);
+	j->usual_stalls = usual_stalls(j);
 	cfs_judge_links_tick(j);
 	judge_clocks(j);
 }

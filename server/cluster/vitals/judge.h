@@ -32,7 +32,8 @@ struct cfs_judged_drive {
 	uint32_t waiting_ms, latency_us, cost_us[CFS_IO_CLASSES]; /* the last that were measured */
 	uint32_t slow_us; /* the latency when it was last found slow */
 	bool proved; /* for the node's `challenge` */
-	struct cfs_damper slow[CFS_IO_CLASSES], hung;
+	uint32_t stalled; /* a bit for each of the last reports in which no request had completed */
+	struct cfs_damper slow[CFS_IO_CLASSES], stalls, hung;
 };
 
 struct cfs_link_sample {
@@ -51,6 +52,10 @@ struct cfs_judged_port {
 	} tally;
 };
 
+struct cfs_loss_tally {
+	double packets, lost; /* decaying sums */
+};
+
 struct cfs_judged_node {
 	uint32_t id;
 	uint64_t heard_ns; /* its last vitals */
@@ -60,6 +65,8 @@ struct cfs_judged_node {
 	int64_t offset_ns; /* its clock, less this server's */
 	struct cfs_damper clock;
 	struct cfs_judged_port ports[CFS_DIRECTIONS];
+	struct cfs_loss_tally
+		losses[2]; /* with each half of its peers, so one link shows in one only */
 	uint32_t best_us, next_best_us; /* its fastest transfer in a second; 0: none */
 	struct cfs_link_sample worst, next_worst; /* likewise, of its own probes */
 	uint32_t challenge; /* the last that it has answered */
@@ -79,7 +86,7 @@ struct cfs_judge {
 	unsigned n_nodes, n_links;
 	struct cfs_judged_node *nodes[CFS_MAP_NODES_MAX]; /* ordered by id */
 	struct cfs_judged_link links[CFS_JUDGE_LINKS_MAX]; /* that have had a bad sample lately */
-	uint32_t usual_cost_us[CFS_IO_CLASSES], usual_transfer_us; /* medians */
+	uint32_t usual_cost_us[CFS_IO_CLASSES], usual_transfer_us, usual_stalls; /* medians */
 	int64_t usual_offset_ns;
 	uint64_t clock_spread_ns;
 	struct cfs_damper clock_split; /* no majority of the clocks agrees */
@@ -110,6 +117,8 @@ bool cfs_judge_shuns(const struct cfs_judge *j, const struct cfs_map *map,
 bool cfs_judge_has_bad_link(const struct cfs_judge *j, uint32_t node, const uint32_t *peer);
 
 /* Between the two files. */
+/* The index that the node has or would get. */
+unsigned cfs_judge_position(const struct cfs_judge *j, uint32_t id);
 /* Creates it if @map has it. */
 struct cfs_judged_node *cfs_judge_meet(struct cfs_judge *j, const struct cfs_map *map, uint32_t id);
 void cfs_judge_note_alive(const struct cfs_judge *j, struct cfs_judged_node *n);

@@ -9,6 +9,8 @@
 
 #define LINK_RAISE_NS (CFS_DAMPER_RAISE_NS + 4 * CFS_NSEC_PER_SEC) /* a port is blamed sooner */
 #define BAD_PER_GOOD 3u
+#define LOSS_DECAY 0.85 /* each second */
+#define LOSSES_MIN 2.5 /* fewer are chance */
 #define TURNS 8u /* of a busy thread, that a large probe may take */
 /* A node that moves this much has the bandwidth, and its probes only wait in a queue. */
 #define BUSY_BYTES_PER_S (2ull * CFS_PROBE_BYTES * 1000000 / CFS_SLOW_TRANSFER_US)
@@ -123,13 +125,53 @@ static void note_transfer(struct cfs_judged_node *n, const struct cfs_link_vital
 		n->next_best_us = transfer_us;
 }
 
+/* ---- packet loss ---- */
+
+/* A low rate shows only in the sum of a port's probes. */
+static void count_losses(const struct cfs_judge *j, struct cfs_judged_node *n, uint32_t peer,
+			 const struct cfs_link_vitals *vitals)
+{
+	struct cfs_loss_tally *t = &n->losses[(cfs_judge_position(j, peer) - (peer > n->id)) % 2];
+
+	t->packets += cfs_le16_to_cpu(vitals->packets);
+	t->lost = cfs_max(t->lost + (int16_t)cfs_le16_to_cpu(vitals->lost), 0.0);
+}
+
+/* The port's rate if it is too high with both halves of the peers; otherwise 0. */
+static uint32_t spread_loss_ppm(const struct cfs_judged_node *n)
+{
+	const struct cfs_loss_tally *a = &n->losses[0], *b = &n->losses[1];
+	const double ppm = 1e6 * (a->lost + b->lost) / cfs_max(a->packets + b->packets, 1.0);
+
+	for (const struct cfs_loss_tally *t = a; t <= b; t++)
+		if (t->lost < LOSSES_MIN || 1e6 * t->lost < t->packets * CFS_LOSSY_PPM / 2)
+			return 0;
+	return ppm >= (cfs_judged_port(n) ? CFS_LOSSY_PPM / 2 : CFS_LOSSY_PPM) ?
+		       (uint32_t)cfs_min(ppm, 1e6) :
+		       0;
+}
+
+static struct cfs_link_sample sample_for_port(const struct cfs_judge *j,
+					      const struct cfs_judged_node *n,
+					      struct cfs_link_sample sample)
+{
+	const uint32_t loss_ppm = spread_loss_ppm(n);
+
+	if (loss_ppm)
+		sample.vitals.loss_ppm = cfs_cpu_to_le32(loss_ppm);
+	sample.fault = classify(j, &sample.vitals, is_busy(n, &sample.vitals));
+	if (loss_ppm && sample.fault < CFS_LINK_LOSSY)
+		sample.fault = CFS_LINK_LOSSY;
+	return sample;
+}
+
 static bool suspects_are_few(const struct cfs_judge *j);
 
 void cfs_judge_take_link(struct cfs_judge *j, const struct cfs_map *map,
 			 struct cfs_judged_node *from, const struct cfs_link_vitals *vitals)
 {
 	struct cfs_judged_node *to = cfs_judge_meet(j, map, cfs_le32_to_cpu(vitals->peer));
-	struct cfs_link_sample sample = { .from = from->id, .vitals = *vitals };
+	struct cfs_link_sample sample = { .from = from->id, .vitals = *vitals }, at_port;
 
 	if (!to || to == from)
 		return;
@@ -141,15 +183,19 @@ void cfs_judge_take_link(struct cfs_judge *j, const struct cfs_map *map,
 		from->next_worst = sample;
 	if (!is_steady(j, from) || !is_steady(j, to))
 		return;
-	sample.fault = classify(j, vitals, is_busy(from, vitals));
-	if (!sample.fault || !cfs_judged_port(to))
-		count_for_port(&from->ports[CFS_OUTBOUND], to->id, sample);
-	sample.fault = classify(j, vitals, is_busy(to, vitals));
-	if (!sample.fault || !cfs_judged_port(from))
-		count_for_port(&to->ports[CFS_INBOUND], from->id, sample);
+	if (!cfs_judged_port(to))
+		count_losses(j, from, to->id, vitals);
+	if (!cfs_judged_port(from))
+		count_losses(j, to, from->id, vitals);
+	at_port = sample_for_port(j, from, sample);
+	if (!at_port.fault || !cfs_judged_port(to))
+		count_for_port(&from->ports[CFS_OUTBOUND], to->id, at_port);
+	at_port = sample_for_port(j, to, sample);
+	if (!at_port.fault || !cfs_judged_port(from))
+		count_for_port(&to->ports[CFS_INBOUND], from->id, at_port);
 	sample.fault = classify(j, vitals, is_busy(from, vitals) || is_busy(to, vitals));
 	if ((sample.fault == CFS_LINK_SLOW || sample.fault == CFS_LINK_LOSSY) &&
-	    !suspects_are_few(j))
+	    (spread_loss_ppm(from) || spread_loss_ppm(to) || !suspects_are_few(j)))
 		sample.fault = CFS_LINK_OK;
 	if (!cfs_judged_port(from) && !cfs_judged_port(to))
 		count_for_link(j, sample);
@@ -219,6 +265,9 @@ void cfs_judge_links_tick(struct cfs_judge *j)
 			else
 				*p = (struct cfs_judged_port){ 0 };
 		}
+		for (struct cfs_loss_tally *t = n->losses; t < n->losses + 2; t++)
+			*t = (struct cfs_loss_tally){ t->packets * LOSS_DECAY,
+						      t->lost * LOSS_DECAY };
 		n->best_us = n->next_best_us ? n->next_best_us : n->best_us;
 		n->worst = n->next_worst.vitals.large_us ? n->next_worst : n->worst;
 		n->next_best_us = 0;

@@ -16,7 +16,7 @@
 #define FOLLOW_UPS 12u /* enough for a verdict to change */
 #define FOLLOW_UPS_AT_ONCE 2u /* in one tick */
 #define LISTED_MAX 16u
-#define HISTORY 8 /* probes that the loss rate covers, roughly */
+#define HISTORY 8 /* seconds that the loss rate covers, roughly */
 #define LOSSES_MIN 4 /* fewer are chance */
 
 struct link {
@@ -26,7 +26,7 @@ struct link {
 	struct cfs_peer_call call;
 	bool calling, unreported, suspicious;
 	unsigned follow_ups;
-	uint64_t began_ns, sent_ns, reached_ns;
+	uint64_t began_ns, sent_ns, reached_ns, counted_ns;
 	struct cfs_link_vitals next, last;
 	struct cfs_packet_counts ours, theirs;
 	double packets, losses; /* decaying sums */
@@ -47,31 +47,45 @@ static uint64_t now(const struct cfs_prober *p)
 
 /* ---- one probe ---- */
 
-static void add_packets(struct link *l, struct cfs_packet_counts *known,
-			struct cfs_packet_counts current)
+/* The count of lost packets falls when a retransmission proves needless. */
+static void add_increase(struct cfs_packet_counts *known, struct cfs_packet_counts current,
+			 int64_t *packets, int64_t *lost)
 {
 	if (current.sent < known->sent) /* a new connection */
 		*known = (struct cfs_packet_counts){ 0 };
-	l->packets += current.sent - known->sent;
-	l->losses = cfs_max(l->losses + ((double)current.lost - known->lost), 0.0);
+	*packets += current.sent - known->sent;
+	*lost += (int64_t)current.lost - known->lost;
 	*known = current;
+}
+
+static cfs_le16 saturated(int64_t count)
+{
+	return cfs_cpu_to_le16((uint16_t)cfs_max(cfs_min(count, INT16_MAX), -INT16_MAX));
 }
 
 static void count_packets(struct link *l, const struct cfs_msg *reply)
 {
+	const double seconds = (double)(now(l->prober) - l->counted_ns) / CFS_NSEC_PER_SEC;
+	/* What was sent again during an outage says nothing about the link now. */
+	const bool counts = cfs_le32_to_cpu(l->last.outcome) == CFS_PROBE_ANSWERED;
+	const double kept = counts ? cfs_max(1 - seconds / HISTORY, 0.0) : 0;
 	struct cfs_link_probe_rep rep = { 0 };
+	int64_t packets = 0, lost = 0;
 
 	if (cfs_le32_to_cpu(reply->hdr.body_len) >= sizeof(rep))
 		memcpy(&rep, reply->body, sizeof(rep));
-	l->packets -= l->packets / HISTORY;
-	l->losses -= l->losses / HISTORY;
-	add_packets(l, &l->ours, cfs_peer_packets(l->prober->peers, l->addr));
-	add_packets(l, &l->theirs,
-		    (struct cfs_packet_counts){ cfs_le32_to_cpu(rep.sent_packets),
-						cfs_le32_to_cpu(rep.lost_packets) });
-	/* What was sent again during an outage says nothing about the link now. */
-	if (cfs_le32_to_cpu(l->last.outcome) != CFS_PROBE_ANSWERED)
-		l->packets = l->losses = 0;
+	add_increase(&l->ours, cfs_peer_packets(l->prober->peers, l->addr), &packets, &lost);
+	add_increase(&l->theirs,
+		     (struct cfs_packet_counts){ cfs_le32_to_cpu(rep.sent_packets),
+						 cfs_le32_to_cpu(rep.lost_packets) },
+		     &packets, &lost);
+	if (!counts)
+		packets = lost = 0;
+	l->next.packets = saturated(packets);
+	l->next.lost = saturated(lost);
+	l->packets = l->packets * kept + (double)packets;
+	l->losses = cfs_max(l->losses * kept + (double)lost, 0.0);
+	l->counted_ns = now(l->prober);
 }
 
 static void finish(struct link *l, enum cfs_probe_outcome outcome)
@@ -88,7 +102,8 @@ static void finish(struct link *l, enum cfs_probe_outcome outcome)
 	l->unreported = true;
 	if (outcome == CFS_PROBE_ANSWERED)
 		l->reached_ns = l->began_ns;
-	if (suspicious != l->suspicious)
+	if (suspicious != l->suspicious ||
+	    (outcome == CFS_PROBE_ANSWERED && loss_ppm >= CFS_LOSSY_PPM))
 		l->follow_ups = FOLLOW_UPS;
 	l->suspicious = suspicious;
 }

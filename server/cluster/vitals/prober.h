@@ -4,7 +4,7 @@
  *
  * A probe is a small round trip and then a large one, on a connection of its own. The peers take
  * turns, 4 to 16 a second, so that a round takes at most 20 s with up to 320 nodes. A link whose
- * result has changed is probed again each second for a while.
+ * result has changed, or that loses packets, is probed again each second for a while.
  */
 #ifndef CFS_SERVER_CLUSTER_VITALS_PROBER_H
 #define CFS_SERVER_CLUSTER_VITALS_PROBER_H

@@ -3,13 +3,10 @@
 #include "server/cluster/vitals/vitals.h"
 
 #include "server/cluster/cluster.h"
-#include "server/cluster/vitals/complaints.h"
 #include "server/cluster/vitals/judge.h"
 #include "server/cluster/vitals/prober.h"
 #include "server/member/directory.h"
-#include "tls/creds.h"
 
-#include <errno.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +15,8 @@
 #define VERDICT_NS (5 * CFS_NSEC_PER_SEC) /* how long the leader's is followed */
 #define PROOF_NS (3 * CFS_NSEC_PER_SEC) /* then a challenge is answered with what there is */
 #define CHALLENGE_NS (10 * CFS_NSEC_PER_SEC) /* how long the leader repeats it */
+/* After an election all sessions reconnect, and may find the new leader slow to accept them. */
+#define RECONNECT_NS (20 * CFS_NSEC_PER_MSEC) /* for each of them */
 
 _Static_assert(CFS_VITALS_DRIVES_MAX == CFS_NODE_TARGETS_MAX, "all of a node's targets fit");
 
@@ -46,6 +45,7 @@ struct cfs_vitals {
 	struct drive drives[CFS_NODE_TARGETS_MAX];
 	/* from the leader */
 	uint64_t shunned, shunned_ns;
+	char leader[CFS_ADDR_BYTES];
 	struct {
 		uint32_t id;
 		uint64_t since_ns;
@@ -53,7 +53,10 @@ struct cfs_vitals {
 	} proof;
 	/* on a metadata server */
 	struct cfs_judge judge;
-	struct cfs_complaints complaints;
+	struct cfs_client_reports clients;
+	uint64_t followed_ns; /* when it last did not lead */
+	uint64_t cut_off_epoch; /* of the map that the next is indexed by; 0: it is not valid */
+	bool cut_off[CFS_MAP_NODES_MAX];
 	uint32_t challenge;
 	uint64_t challenged_ns;
 };
@@ -234,6 +237,31 @@ static void measure(struct cfs_vitals *v, struct cfs_vitals_msg *msg)
 
 /* ---- telling the metadata servers ---- */
 
+static void find_cut_off(struct cfs_vitals *v)
+{
+	struct cfs_shard_stat shard;
+
+	v->cut_off_epoch = 0;
+	if (!cfs_replica_leads(v->node->root)) {
+		v->followed_ns = now(v);
+		return;
+	}
+	cfs_shard_stat(v->node->root->shard, &shard);
+	if (now(v) < v->followed_ns + shard.sessions * RECONNECT_NS)
+		return;
+	cfs_complaints_find_cut_off(&v->clients.complaints, &v->judge, v->node->host->map,
+				    shard.sessions, v->cut_off);
+	v->cut_off_epoch = v->node->host->map->epoch;
+}
+
+static bool shuns(const struct cfs_vitals *v, const struct cfs_target *t)
+{
+	const struct cfs_map *map = v->node->host->map;
+
+	return cfs_judge_shuns(&v->judge, map, t) ||
+	       (v->cut_off_epoch == map->epoch && v->cut_off[t->node]);
+}
+
 static uint64_t judge_message(struct cfs_vitals *v, const struct cfs_vitals_msg *msg)
 {
 	const struct cfs_host *host = v->node->host;
@@ -244,7 +272,7 @@ static uint64_t judge_message(struct cfs_vitals *v, const struct cfs_vitals_msg 
 		const struct cfs_target *t =
 			cfs_map_target(host->map, cfs_le32_to_cpu(msg->drives[i].target));
 
-		shunned |= (uint64_t)(t && cfs_judge_shuns(&v->judge, host->map, t)) << i;
+		shunned |= (uint64_t)(t && shuns(v, t)) << i;
 	}
 	return shunned;
 }
@@ -262,6 +290,7 @@ static void delivered(struct cfs_peer_call *call, int err, struct cfs_msg *reply
 	memcpy(&rep, reply->body, sizeof(rep));
 	v->shunned = cfs_le64_to_cpu(rep.shunned);
 	v->shunned_ns = now(v);
+	memcpy(v->leader, to->addr, sizeof(v->leader));
 	take_challenge(v, cfs_le32_to_cpu(rep.challenge));
 }
 
@@ -320,8 +349,10 @@ static void tick(struct cfs_timer *timer)
 	msg.head = (struct cfs_vitals_head){ .node = cfs_cpu_to_le32(self->id) };
 	cfs_prober_tick(v->prober, self);
 	answer_challenge(v, self, &msg);
-	if (due)
+	if (due) {
 		cfs_judge_tick(&v->judge, v->node->host->map, now(v));
+		find_cut_off(v);
+	}
 	if (due || (msg.head.challenge && !v->proof.answered))
 		report(v, self, &msg);
 	v->proof.answered |= msg.head.challenge != 0;
@@ -346,23 +377,18 @@ void cfs_vitals_serve(struct cfs_vitals *v, struct cfs_caller *caller, const str
 }
 
 void cfs_vitals_serve_client(struct cfs_vitals *v, struct cfs_caller *caller,
-			     const struct cfs_msg *msg)
+			     enum cfs_report_route route, const struct cfs_msg *msg)
 {
-	const uint64_t real_ns =
-		cfs_clock_real_ns(v->node->host->p.clock) + (uint64_t)v->judge.usual_offset_ns;
-	const struct cfs_identity *who = caller->conn->who;
-	struct cfs_client_vitals vitals;
-	uint32_t status = CFS_E_PROTO;
+	cfs_caller_reply(caller, &msg->hdr,
+			 cfs_client_reports_take(&v->clients, v->node->host,
+						 v->judge.usual_offset_ns, route, caller->conn,
+						 msg),
+			 NULL, 0);
+}
 
-	if (cfs_le32_to_cpu(msg->hdr.body_len) == sizeof(vitals) && msg->hdr.session) {
-		memcpy(&vitals, msg->body, sizeof(vitals));
-		status = cfs_complaints_take(&v->complaints, cfs_le64_to_cpu(msg->hdr.session),
-					     who && who->name[0] ? who->name : caller->conn->peer,
-					     &vitals, now(v), real_ns) ?
-				 ERANGE :
-				 0;
-	}
-	cfs_caller_reply(caller, &msg->hdr, status, NULL, 0);
+const char *cfs_vitals_leader(const struct cfs_vitals *v)
+{
+	return now(v) < v->shunned_ns + CFS_JUDGE_FRESH_NS ? v->leader : "";
 }
 
 const struct cfs_judge *cfs_vitals_judge(const struct cfs_vitals *v)
@@ -372,7 +398,7 @@ const struct cfs_judge *cfs_vitals_judge(const struct cfs_vitals *v)
 
 const struct cfs_complaints *cfs_vitals_complaints(const struct cfs_vitals *v)
 {
-	return &v->complaints;
+	return &v->clients.complaints;
 }
 
 /* ---- status and life ---- */

@@ -6,13 +6,12 @@
  *   prober.h      the links; server/store/gauge.h and server/target/progress.h the drives
  *   judge.h       a metadata server's verdicts
  *   quarantine.h  the leader takes impaired targets out of service
- *   complaints.h  what clients see
+ *   complaints.h  what clients see; client_reports.h receives it
  */
 #ifndef CFS_SERVER_CLUSTER_VITALS_VITALS_H
 #define CFS_SERVER_CLUSTER_VITALS_VITALS_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "server/cluster/vitals/client_reports.h"
 
 struct cfs_caller;
 struct cfs_cluster_node;
@@ -32,13 +31,16 @@ void cfs_vitals_free(struct cfs_vitals *v);
 const struct cfs_judge *cfs_vitals_judge(const struct cfs_vitals *v);
 const struct cfs_complaints *cfs_vitals_complaints(const struct cfs_vitals *v);
 
+/* The leader that last answered this node's vitals, within seconds; or "". */
+const char *cfs_vitals_leader(const struct cfs_vitals *v);
+
 /* On the leader: has every node prove its drives and links. Returns the challenge that they answer. */
 uint32_t cfs_vitals_challenge(struct cfs_vitals *v);
 
 /* These answer CFS_OP_VITALS and CFS_OP_CLIENT_VITALS. */
 void cfs_vitals_serve(struct cfs_vitals *v, struct cfs_caller *caller, const struct cfs_msg *msg);
 void cfs_vitals_serve_client(struct cfs_vitals *v, struct cfs_caller *caller,
-			     const struct cfs_msg *msg);
+			     enum cfs_report_route route, const struct cfs_msg *msg);
 
 /* Adds this node's own measurements to its status: `peers`, and to each of its `targets`. */
 void cfs_vitals_describe(const struct cfs_vitals *v, struct json_t *status);

@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: MIT
+/* path_check.c - see path_check.h. */
+#include "client/core/paths/path_check.h"
+
+#include "client/core/client.h"
+#include "placement/map.h"
+#include "rpc/codec.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#define STEP_MS 1000u /* to connect, and for a small round trip */
+#define TRANSFER_MS 1500u
+#define PROBE_BYTES (32u << 10) /* several jumbo frames */
+#define SLOW_NS (15 * CFS_NSEC_PER_SEC) /* how long an abandoned request is held against a node */
+#define SLOW_TRANSFER_NS (100 * CFS_NSEC_PER_MSEC)
+#define ALIKE_RATIO 4u
+
+struct check {
+	struct cfs_client *c;
+	uint64_t began_ns;
+	unsigned n_nodes, n_paths;
+	struct cfs_serving_node nodes[CFS_MAP_NODES_MAX];
+	struct cfs_path paths[CFS_COMPLAINTS_MAX + 1];
+	uint8_t payload[PROBE_BYTES];
+};
+
+static uint64_t after(uint32_t ms)
+{
+	return cfs_boot_ns() + ms * CFS_NSEC_PER_MSEC;
+}
+
+/* ---- one path ---- */
+
+/* The caller closes the connection in any case. A refusal by the server is no fault of the path. */
+static enum cfs_path_fault greet(struct cfs_client *c, uint32_t node, struct cfs_rpc_conn **conn)
+{
+	struct cfs_hello_rep rep;
+
+	if (cfs_rpc_connect(c->nodes.addr[node], &c->o.link, STEP_MS, conn))
+		return CFS_PATH_CUT;
+	if (cfs_rpc_hello(*conn, CFS_ROLE_WORKER, 0, c->cluster, &rep, -1, after(STEP_MS)) !=
+	    -ETIMEDOUT)
+		return CFS_PATH_OK;
+	return c->o.link.creds ? CFS_PATH_NO_LARGE : CFS_PATH_CUT; /* a TLS handshake is large */
+}
+
+static void probe(struct check *check, struct cfs_path *path)
+{
+	struct cfs_rpc_conn *conn = NULL;
+	struct cfs_link_probe_rep rep;
+	struct cfs_rpc_reply reply = { .body = &rep,
+				       .body_max = sizeof(rep),
+				       .payload = check->payload,
+				       .payload_max = PROBE_BYTES };
+	struct cfs_msg_hdr hdr;
+	uint64_t sent_ns;
+
+	path->fault = greet(check->c, path->node, &conn);
+	sent_ns = cfs_boot_ns();
+	cfs_hdr_init(&hdr, CFS_OP_LINK_PROBE);
+	if (!path->fault && cfs_rpc_call(conn, &hdr, NULL, 0, check->payload, PROBE_BYTES, &reply,
+					 -1, after(TRANSFER_MS)) == -ETIMEDOUT)
+		path->fault = CFS_PATH_NO_LARGE;
+	path->transfer_ns = cfs_boot_ns() - sent_ns;
+	cfs_rpc_close(conn);
+}
+
+void cfs_paths_relay(struct cfs_client *c, uint32_t node, const struct cfs_client_vitals *vitals)
+{
+	struct cfs_client_vitals copy = *vitals;
+	const struct iovec body = { &copy, sizeof(copy) };
+	struct cfs_rpc_reply reply = { 0 };
+	struct cfs_rpc_conn *conn = NULL;
+	struct cfs_msg_hdr hdr;
+
+	cfs_hdr_init(&hdr, CFS_OP_CLIENT_VITALS);
+	if (!greet(c, node, &conn))
+		(void)cfs_rpc_call(conn, &hdr, &body, 1, NULL, 0, &reply, -1, after(STEP_MS));
+	cfs_rpc_close(conn);
+}
+
+/* ---- which paths ---- */
+
+static bool is_recent(const struct check *check, const uint64_t *when_ns, uint64_t span_ns)
+{
+	const uint64_t ns = __atomic_load_n(when_ns, __ATOMIC_RELAXED);
+
+	return ns && ns + span_ns > check->began_ns;
+}
+
+static bool is_doubted(const struct check *check, uint32_t node)
+{
+	return is_recent(check, &check->c->nodes.liveness[node].doubted_ns, CFS_DOUBT_NS);
+}
+
+static bool is_slow(const struct check *check, uint32_t node)
+{
+	return is_recent(check, &check->c->nodes.liveness[node].slow_ns, SLOW_NS);
+}
+
+static bool was_faulty(const struct cfs_path_findings *findings, uint32_t node)
+{
+	for (unsigned i = 0; i < findings->n_faulty; i++)
+		if (findings->faulty[i].node == node)
+			return true;
+	return false;
+}
+
+/* The options may name a server otherwise than the map does. */
+static bool doubts_alias(const struct check *check)
+{
+	for (uint32_t node = 0; node < check->c->nodes.n_servers; node++) {
+		bool mapped = false;
+
+		for (unsigned i = 0; i < check->n_nodes; i++)
+			mapped |= check->nodes[i].node == node;
+		if (!mapped && is_doubted(check, node))
+			return true;
+	}
+	return false;
+}
+
+static void choose(struct check *check, const struct cfs_path_findings *last)
+{
+	const bool all_servers = last->own_link || doubts_alias(check);
+	const struct cfs_serving_node *other = NULL;
+
+	for (unsigned i = 0; i < check->n_nodes; i++) {
+		const struct cfs_serving_node *n =
+			&check->nodes[(check->began_ns / 1000 + i) % check->n_nodes];
+
+		if (!was_faulty(last, n->node) && !is_doubted(check, n->node) &&
+		    !is_slow(check, n->node) && !(all_servers && n->metadata))
+			other = n;
+		else if (check->n_paths < CFS_COMPLAINTS_MAX)
+			check->paths[check->n_paths++] =
+				(struct cfs_path){ .node = n->node, .target = n->target };
+	}
+	if (other && check->n_paths)
+		check->paths[check->n_paths++] =
+			(struct cfs_path){ .node = other->node, .target = other->target };
+}
+
+/* ---- the result ---- */
+
+static const struct cfs_path *best_path(const struct check *check)
+{
+	const struct cfs_path *best = check->paths;
+
+	for (const struct cfs_path *p = check->paths; p < check->paths + check->n_paths; p++)
+		if (p->fault < best->fault ||
+		    (p->fault == best->fault && p->transfer_ns < best->transfer_ns))
+			best = p;
+	return best;
+}
+
+static struct cfs_path_findings conclude(const struct check *check)
+{
+	const struct cfs_path *best = best_path(check);
+	struct cfs_path_findings f = { .own_link = check->n_paths > 1 ? best->fault : CFS_PATH_OK,
+				       .has_relay = check->n_paths && best->fault != CFS_PATH_CUT,
+				       .relay = best->node };
+
+	for (unsigned i = 0; i < check->n_paths && f.own_link <= CFS_PATH_SLOW; i++) {
+		struct cfs_path path = check->paths[i];
+
+		if (!path.fault && is_slow(check, path.node))
+			path.fault = CFS_PATH_SLOW;
+		if (path.fault == CFS_PATH_SLOW && check->n_paths > 1 &&
+		    best->transfer_ns > cfs_max(SLOW_TRANSFER_NS, path.transfer_ns / ALIKE_RATIO))
+			f.own_link = CFS_PATH_SLOW;
+		else if (path.fault && f.n_faulty < CFS_COMPLAINTS_MAX)
+			f.faulty[f.n_faulty++] = path;
+	}
+	return f;
+}
+
+void cfs_paths_check(struct cfs_client *c, struct cfs_path_findings *findings)
+{
+	struct check *check = calloc(1, sizeof(*check));
+
+	if (!check)
+		return;
+	check->c = c;
+	check->began_ns = cfs_boot_ns();
+	check->n_nodes = cfs_client_serving_nodes(c, check->nodes, CFS_MAP_NODES_MAX);
+	choose(check, findings);
+	for (struct cfs_path *p = check->paths; p < check->paths + check->n_paths; p++) {
+		if (!cfs_client_stopping(c))
+			probe(check, p);
+		/* A new fault has to show twice. */
+		if (p->fault && !findings->own_link && !was_faulty(findings, p->node) &&
+		    !cfs_client_stopping(c))
+			probe(check, p);
+	}
+	*findings = conclude(check);
+	free(check);
+}

@@ -1,0 +1,39 @@
+#!/bin/bash
+# Clients cannot reach a follower or the leader, or their own port drops jumbo frames, while verifying
+# writers work.
+# lane: long
+# timeout: 900
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/gray/faults.sh
+. "$T_TOP/selftests/gray/faults.sh"
+
+command -v nft >/dev/null || skip_all "this needs nftables"
+unreachable() { echo "[12] client.s., among them .* cannot reach server .*$NETNS_NET.$1:9510"; } # SERVER
+
+NETNS_SERVERS+=(4)
+GRAY_ADMIN=4
+gray_begin jumbo
+gray_load
+sleep 20 # a server that has just started is excused
+
+server=$(netns_pick follower)
+netns_drop $NETNS_CLIENT "$server"
+gray_names "clients cannot reach a follower" "$(unreachable "$server")"
+load_advances 1 "... writers go on" 0 1
+sleep 40
+try "... the warning lasts as long as the fault" gray_says "$(unreachable "$server")"
+gray_recovers "... the link is mended"
+
+server=$(netns_pick leader)
+netns_drop $NETNS_CLIENT "$server"
+gray_survives "clients cannot reach the leader" "$(unreachable "$server")"
+
+gray_drop $NETNS_CLIENT "meta length > 1500"
+gray_names "the clients' port drops jumbo frames" "the network link of client .* no large ones"
+lacks "... no server is blamed" "server " cat health
+like "$(cat client-a.log client-b.log)" "check this machine's MTU" "... the client's log says so too"
+gray_recovers "... the port is mended"
+load_advances 1 "... writers go on" 0 1
+gray_end
