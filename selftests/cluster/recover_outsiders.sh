@@ -63,7 +63,7 @@ wait_for 60 servers_led
 sleep 2 # marks advance twice a second
 servers_stop 1 2 3
 start 1 2 3
-try "health warns of the clock jump" wait_for 60 says 1 "clock has shown"
+try "the servers run with the right time again" wait_for 60 servers_led
 servers_stop 1 2 3
 
 disk_format 1.img 1

@@ -11,7 +11,6 @@
 
 #define LISTED_MAX 16u /* nodes, and clients, that get a line each */
 #define CLOCK_AHEAD_NS (CFS_CLOCK_STEP_S * CFS_NSEC_PER_SEC)
-#define SET_BACK_NOTICE_NS (86400 * CFS_NSEC_PER_SEC)
 
 struct expiring {
 	json_t *lines;
@@ -126,27 +125,22 @@ static void check_reservations(const struct cfs_cluster_node *n, json_t *lines)
 					     t->id, cfs_node_name(n, map->nodes[t->node].addr)));
 }
 
-static void check_clock(const struct cfs_cluster_node *n, json_t *lines)
+/* Below format level 3, timestamps never go back. health_vitals.c reports clocks that are wrong. */
+static void check_timestamps(const struct cfs_cluster_node *n, json_t *lines)
 {
 	const uint64_t seen_ns = cfs_meta_time_ns(n->root->meta);
 	const time_t seen = (time_t)(seen_ns / CFS_NSEC_PER_SEC);
-	const uint64_t elapsed_ns = cfs_meta_elapsed_ns(n->root->meta);
-	const uint64_t set_back_ns = cfs_meta_clocks(n->root->meta)->set_back_ns;
 	char date[32];
 	struct tm tm;
 
-	if (elapsed_ns && (!set_back_ns || elapsed_ns > set_back_ns + SET_BACK_NOTICE_NS))
-		return;
-	if (seen_ns > cfs_clock_real_ns(n->host->p.clock) + CLOCK_AHEAD_NS &&
+	if (!cfs_meta_elapsed_ns(n->root->meta) &&
+	    seen_ns > cfs_clock_real_ns(n->host->p.clock) + CLOCK_AHEAD_NS &&
 	    gmtime_r(&seen, &tm) && strftime(date, sizeof(date), "%F %R UTC", &tm))
 		json_array_append_new(
 			lines,
-			json_sprintf("a leader's clock has shown %s, which is ahead of that "
-				     "of %s: %s",
-				     date, cfs_node_name(n, n->host->advertise),
-				     elapsed_ns ? "one of them has given files wrong timestamps" :
-						  "changes get this timestamp until then, or until "
-						  "claudefs cluster finalize"));
+			json_sprintf("a leader's clock has shown %s: changes get this "
+				     "timestamp until then, or until claudefs cluster finalize",
+				     date));
 }
 
 static void check_map_size(const struct cfs_cluster_node *n, json_t *lines)
@@ -169,7 +163,7 @@ void cfs_health_add_warnings(const struct cfs_health *h, json_t *lines)
 
 	check_nodes(h->node, &e);
 	check_revocations(h->node, e.lines);
-	check_clock(h->node, e.lines);
+	check_timestamps(h->node, e.lines);
 	check_clients(h->node, &e);
 	check_map_size(h->node, e.lines);
 	check_reservations(h->node, e.lines);
