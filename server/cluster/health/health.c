@@ -108,6 +108,7 @@ static void tick(struct cfs_timer *timer)
 	struct cfs_census census;
 
 	cfs_timer_set(h->node->host->p.clock, timer, now(h) + TICK_NS);
+	h->had_quorum |= cfs_health_has_quorum(h);
 	cfs_health_survey_tick(&h->scans, leads(h));
 	cfs_health_protection_tick(&h->scans, leads(h));
 	if (!leads(h)) {
@@ -129,12 +130,32 @@ static bool is_rejoining(const struct cfs_health *h)
 	return raft.rejoining;
 }
 
+/* A restore or a rollback needs a restart, and then no metadata server has what is missing. */
+static bool merely_lags(const struct cfs_health *h)
+{
+	const struct cfs_cluster_node *n = h->node;
+	const struct cfs_map *map = n->host->map;
+
+	for (uint32_t i = 0; map && i < map->n_nodes; i++) {
+		const struct cfs_roster_entry *entry =
+			cfs_membership_survey(n->membership)->nodes[i];
+
+		if (map->nodes[i].metadata &&
+		    cfs_roster_node_live(&n->membership->roster, entry) == CFS_LIVE_UP &&
+		    cfs_le64_to_cpu(entry->report.head.applied) >= n->lineage.floor)
+			return true;
+	}
+	return h->had_quorum;
+}
+
 static json_t *no_quorum_report(const struct cfs_health *h)
 {
 	const struct node_members *ms = h->node->members;
-	char text[320] = "no quorum: this server has no contact with a leader";
-	const size_t len = strlen(text);
 	json_t *faults = json_array(), *report;
+	char text[400];
+	const size_t len = (size_t)snprintf(text, sizeof(text),
+					    "no quorum: server %.100s has no contact with a leader",
+					    cfs_node_name(h->node, h->node->host->advertise));
 
 	if (h->node->host->map)
 		json_decref(cfs_health_find_faults(h->node, faults, NULL));
@@ -147,8 +168,11 @@ static json_t *no_quorum_report(const struct cfs_health *h)
 				cfs_node_name(h->node, m->addr));
 	if (cfs_lineage_is_behind(h->node) && !json_array_size(faults))
 		snprintf(text + len, sizeof(text) - len,
-			 ", and its journal lacks committed entries; start a server that has them "
-			 "or, after a restore, restore or format the nodes that were left out");
+			 ", and its journal lacks committed entries; %s",
+			 merely_lags(h) ?
+				 "check the other metadata servers, and its links to them" :
+				 "start a server that has them or, after a restore, restore or "
+				 "format the nodes that were left out");
 	report = cfs_health_bare_report("unavailable", text);
 	json_array_extend(json_object_get(report, "problems"), faults);
 	json_decref(faults);

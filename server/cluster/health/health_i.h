@@ -127,6 +127,7 @@ struct cfs_health {
 	struct cfs_timer timer;
 	uint64_t commit_due, commit_next, commit_marked_ns; /* a member below commit_due lags */
 	uint64_t term, term_ns; /* of this leadership, and when that was first seen */
+	bool had_quorum; /* at some time since the start */
 	struct health_scans scans;
 	struct health_part parts[CFS_SHARDS_MAX];
 	struct health_copy copy;
