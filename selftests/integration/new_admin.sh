@@ -49,6 +49,23 @@ try "a reload names a key that needs a restart" wait_for 30 grep -q 'scrub_hours
 is "$(grep -o '\[server\] [a-z_]*' claudefsd1.log | xargs)" "[server] lease_ms [server] scrub_hours" "... and only those"
 try "a backup creates its directory" cfs meta backup --config 1.conf new/backup
 
+mkdir /etc/claudefs && cp 1.conf /etc/claudefs/claudefsd.conf
+try "a mount on a server uses the server's credentials" cfs mount -o "cachedir=$T_DIR/cache" 10.79.0.1:9511 m
+cfs umount m
+rm -r /etc/claudefs
+
+python3 -c 'import socket
+listener = socket.create_server(("127.0.0.1", 9518))
+while True:
+    with listener.accept()[0] as peer:
+        peer.recv(4096)' &
+cleanup stop_pid $!
+closes() { [[ $(cfs health --config 1.conf 127.0.0.1:9518) = *handshake* ]]; }
+try "a server that is going down fails the handshake" wait_for 30 closes
+try "health goes on to the next one" cfs health --config 1.conf 127.0.0.1:9518,10.79.0.1:9511
+try "and so do other commands" cfs node ls --config 1.conf 127.0.0.1:9518,10.79.0.1:9511
+fails "if all fail, the error is that of the handshake" handshake cfs node ls --config 1.conf 127.0.0.1:9518,127.0.0.1:9517
+
 try "a client joins" cfs cluster join --token "$(cfs cert token site/ca client c1)" 10.79.0.1:9511
 try "health ADDRESS uses its credentials" cfs health 10.79.0.1:9511
 try "so does health alone" cfs health

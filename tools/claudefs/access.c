@@ -132,6 +132,18 @@ static const char *find(const char *verb, const struct cmd_access *access, const
 	return any_server ? local.servers : local.self;
 }
 
+const char *cmd_mount_credentials(const char *source)
+{
+	static struct local local;
+	char why[PATH_MAX + 256];
+
+	if (!read_local(CMD_DEFAULT_CONFIG, &local, why, sizeof(why)))
+		return cmd_joined_applies("mount", source) ? CMD_JOINED_TLS : NULL;
+	return local.tls[0] && cmd_needs_tls(source, local.migrating ? NULL : local.servers) ?
+		       local.tls :
+		       NULL;
+}
+
 /* NULL after a message. */
 static const char *servers_of_mount(const char *verb, const char *path)
 {

@@ -38,6 +38,9 @@ const char *cmd_find_cluster(const char *verb, const struct cmd_access *access, 
 /* The same for a question about one server, which no other may answer. */
 const char *cmd_find_server(const char *verb, const struct cmd_access *access, const char *given);
 
+/* For a mount without the option tls: this server's or joined client's directory, or NULL. */
+const char *cmd_mount_credentials(const char *source);
+
 /* cmd_server.c: @dir is loaded only if a server turns out to require TLS. It is borrowed. */
 void cmd_use_tls_on_demand(const char *dir);
 

@@ -95,16 +95,24 @@ static int greet(struct cmd_link *link, uint32_t role)
 	return rc == EUSERS ? -EUSERS : rc > 0 ? -EPROTO : rc;
 }
 
-/* The kernel still accepts connections for a server that hangs. The error is the last server's. */
+/*
+ * A server that hangs or is going down still accepts connections. The error is the last server's,
+ * unless an earlier one has a TLS error, which says more.
+ */
 int cmd_link_open(struct cmd_link *link, const char *addr, uint32_t role)
 {
+	int error = 0;
+
 	for (;;) {
 		const size_t len = strcspn(addr, ",");
-		const int refused = connect_one(addr, len, &link->conn);
-		const int rc = refused ? refused : greet(link, role);
+		const int rc = connect_one(addr, len, &link->conn) ?: greet(link, role);
 
-		if (!addr[len] || (!refused && rc != -ETIMEDOUT && rc != -EUSERS))
+		if (!rc || rc == -CFS_TLS_E_REQUIRED)
 			return rc;
+		if (cfs_tls_is_error(rc) || !cfs_tls_is_error(error))
+			error = rc;
+		if (!addr[len])
+			return error;
 		addr += len + 1;
 	}
 }

@@ -91,24 +91,39 @@ static bool overlaps(const char *servers, const char *joined)
 	return false;
 }
 
-bool cmd_joined_applies(const char *verb, const char *servers)
+/* Without the directory that a mount's source has. */
+static void copy_servers(const char *source, char ret_list[LIST_BYTES])
 {
-	const char *subdir = strstr(servers, ":/");
+	const char *subdir = strstr(source, ":/");
+
+	snprintf(ret_list, LIST_BYTES, "%.*s",
+		 (int)(subdir ? (size_t)(subdir - source) : strlen(source)), source);
+}
+
+bool cmd_needs_tls(const char *servers, const char *known)
+{
 	char list[LIST_BYTES];
 	struct cmd_link link;
 	int rc;
 
-	if (!has_joined())
-		return false;
-	snprintf(list, sizeof(list), "%.*s",
-		 (int)(subdir ? (size_t)(subdir - servers) : strlen(servers)), servers);
-	if (overlaps(list, cmd_joined_servers()))
+	copy_servers(servers, list);
+	if (overlaps(list, known))
 		return true;
 	rc = cmd_link_open(&link, list, CFS_ROLE_ADMIN);
 	if (!rc)
 		cfs_rpc_close(link.conn);
-	if (rc == -CFS_TLS_E_REQUIRED)
+	return rc == -CFS_TLS_E_REQUIRED;
+}
+
+bool cmd_joined_applies(const char *verb, const char *servers)
+{
+	char list[LIST_BYTES];
+
+	if (!has_joined())
+		return false;
+	if (cmd_needs_tls(servers, cmd_joined_servers()))
 		return true;
+	copy_servers(servers, list);
 	cmd_fail(CMD_OK, verb,
 		 "warning: not using TLS: %s is not listed in " CMD_JOINED_TLS FILE_NAME, list);
 	return false;

@@ -14,9 +14,11 @@
 int cmd_joined_store(const char *verb, const char *dir, const char *servers);
 /* That list, or NULL. */
 const char *cmd_joined_servers(void);
+/* Whether @servers, which may be a mount's source, require TLS or are among @known (or NULL). */
+bool cmd_needs_tls(const char *servers, const char *known);
 /*
- * Whether to use CMD_JOINED_TLS for @servers, which may be a mount's source: one of them is in that
- * list, or they require TLS. A joined client that is about to use plaintext gets a warning.
+ * Whether to use CMD_JOINED_TLS for @servers: the same with the stored list. A joined client that is
+ * about to use plaintext gets a warning.
  */
 bool cmd_joined_applies(const char *verb, const char *servers);
 

@@ -3,8 +3,8 @@
  * cmd_mount.c - `claudefs mount SERVER DIR`, and the same program as mount.claudefs, which mount(8)
  * calls with SOURCE DIR [-sfnv] [-N ns] [-t type] [-o options]. Exit codes are mount(8)'s.
  */
+#include "tools/claudefs/access.h"
 #include "tools/claudefs/cmd.h"
-#include "tools/claudefs/joined.h"
 #include "remount.h"
 
 #include "client/mount/fuseblk.h"
@@ -80,8 +80,8 @@ static int run(int argc, char **argv, bool helper)
 	static const struct option long_options[] = { { "help", no_argument, NULL, 'h' }, { 0 } };
 	struct cfs_mount_opts *o = calloc(1, sizeof(*o));
 	bool sloppy = false, fake = false;
-	char err[256] = "", dir[PATH_MAX];
-	const char *options[OPTIONS_MAX + 1], **again = NULL;
+	char err[256] = "", dir[PATH_MAX], tls_option[PATH_MAX + sizeof("tls=")];
+	const char *options[OPTIONS_MAX + 1], *tls, **again = NULL;
 	unsigned n_options = 0;
 	struct stat st;
 	int c, rc;
@@ -144,9 +144,11 @@ static int run(int argc, char **argv, bool helper)
 		rc = cmd_fail(MOUNT_USAGE, "mount", "%s", err);
 		goto out;
 	}
-	if (!o->tls[0] && !cfs_mount_goes_on() && cmd_joined_applies("mount", argv[optind])) {
-		snprintf(o->tls, sizeof(o->tls), CMD_JOINED_TLS);
-		options[n_options++] = "tls=" CMD_JOINED_TLS;	/* for its successor */
+	tls = o->tls[0] || cfs_mount_goes_on() ? NULL : cmd_mount_credentials(argv[optind]);
+	if (tls) {
+		snprintf(o->tls, sizeof(o->tls), "%s", tls);
+		snprintf(tls_option, sizeof(tls_option), "tls=%s", tls);
+		options[n_options++] = tls_option;	/* for its successor */
 	}
 	if (cfs_mount_fit_rights(o, err, sizeof(err))) {
 		rc = cmd_fail(MOUNT_FAIL, "mount", "%s", err);
