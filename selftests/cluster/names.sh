@@ -53,8 +53,17 @@ for operand in store2 STORE2.example.org 10.79.0.2 10.79.0.2:9512 2; do
 	like "$(column node 14)" '^2[-0-9]+T[:0-9]+Z - - - -$' "$operand is node 2"
 	cfs node maintenance 2 off
 done
+printf '10.79.0.3 alias.example.net\n10.79.0.77 stranger.example.net\n' >hosts
+echo 'hosts: files' >nsswitch.conf
+mount --bind hosts /etc/hosts && mount --bind nsswitch.conf /etc/nsswitch.conf || exit
+cleanup umount /etc/hosts /etc/nsswitch.conf
+for operand in store9.example.org alias.example.net alias.example.net:9513; do
+	cfs node maintenance "$operand" on
+	like "$(column node 14)" '^- 2[-0-9]+T[:0-9]+Z - - -$' "$operand is node 3"
+	cfs node maintenance 3 off
+done
 like "$(cfs node drain twin)" "'twin' matches 2 nodes" "an ambiguous name is refused"
-for operand in store store1 10.79.0 ''; do
+for operand in store store1 10.79.0 10.79.2 '' store2.example.net stranger.example.net alias.example.net:9512; do
 	like "$(cfs node drain "$operand")" "there is no node '$operand'" "'$operand' is no node"
 done
 is "$(cfs target weight "store9:$T_DIR/3.img" 100M)" "" "a target is named by node and device"

@@ -3,9 +3,11 @@
 #include "node_operand.h"
 
 #include "admin_call.h"
+#include "base/addr.h"
 #include "base/escape.h"
 #include "cmd.h"
 
+#include <ctype.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
@@ -47,7 +49,7 @@ static enum closeness compare(const char *known, const char *text, bool has_doma
 	return has_domain && *rest == '.' ? SAME_LABEL : UNRELATED;
 }
 
-unsigned cmd_match_node(const json_t *rows, const char *text, const json_t **ret_row)
+static unsigned match_text(const json_t *rows, const char *text, const json_t **ret_row)
 {
 	enum closeness best = SAME_LABEL;
 	unsigned count = 0;
@@ -67,6 +69,63 @@ unsigned cmd_match_node(const json_t *rows, const char *text, const json_t **ret
 	return count;
 }
 
+/* The resolver would also complete an abbreviated address, such as 10.1. */
+static bool is_host_name(const char *text)
+{
+	while (*text && !isalpha((unsigned char)*text))
+		text++;
+	return *text;
+}
+
+static unsigned match_resolved(const json_t *rows, const char *text, const json_t **ret_row)
+{
+	struct cfs_addr addrs[CFS_ADDRS_MAX];
+	char name[SHOWN_BYTES];
+	unsigned count = 0;
+	const int n_addrs = is_host_name(text) && !cfs_addr_full(text, name, sizeof(name)) ?
+				    cfs_addr_parse(name, false, addrs, CFS_ADDRS_MAX) :
+				    0;
+
+	for (int i = 0; i < n_addrs; i++) {
+		const json_t *row = NULL;
+		unsigned found;
+
+		cfs_addr_format((const struct sockaddr *)&addrs[i].ss, name, sizeof(name));
+		if (!strchr(text, ':') && strchr(name, ':'))
+			*strrchr(name, ':') = 0;
+		found = match_text(rows, name, &row);
+		if (found && (!count || row != *ret_row)) {
+			count += found;
+			*ret_row = row;
+		}
+	}
+	return count;
+}
+
+unsigned cmd_match_node(const json_t *rows, const char *text, const json_t **ret_row)
+{
+	return match_text(rows, text, ret_row) ?: match_resolved(rows, text, ret_row);
+}
+
+/* Only nodes whose own name has no domain: another domain means another host. */
+static unsigned match_first_label(const json_t *rows, const char *text, const json_t **ret_row)
+{
+	const size_t len = strcspn(text, ".");
+	char name[SHOWN_BYTES];
+	unsigned count = 0;
+
+	if (!text[len])
+		return 0;
+	snprintf(name, sizeof(name), "%.*s%s", (int)len, text, strchr(text + len, ':') ?: "");
+	for (size_t i = 0; i < json_array_size(rows); i++) {
+		if (compare(text_of(json_array_get(rows, i), "name"), name, false) == UNRELATED)
+			continue;
+		*ret_row = json_array_get(rows, i);
+		count++;
+	}
+	return count;
+}
+
 int cmd_resolve_node(const char *verb, const char *server, const char *text,
 		     struct cfs_member_req *req)
 {
@@ -80,7 +139,7 @@ int cmd_resolve_node(const char *verb, const char *server, const char *text,
 		return CMD_OK;
 	if (cmd_admin_call(verb, server, &list, "", &rows))
 		return CMD_FAIL;
-	count = cmd_match_node(rows, text, &row);
+	count = cmd_match_node(rows, text, &row) ?: match_first_label(rows, text, &row);
 	cfs_escape(text, shown, sizeof(shown));
 	if (!count)
 		return cmd_fail(CMD_FAIL, verb, "there is no node '%s'; see claudefs node ls",

@@ -2,8 +2,9 @@
 /*
  * node_operand.h - nodes and targets as an administrator names them.
  *
- * NODE is an ID, a name from `claudefs node ls`, that name without its domain, or an address with
- * or without its port. TARGET is an ID, NODE:DEVICE, or a NODE that has only one target.
+ * NODE is an ID, a name from `claudefs node ls` with or without a domain, or an address or a name
+ * that resolves to it, with or without its port. TARGET is an ID, NODE:DEVICE, or a NODE that has
+ * only one target.
  */
 #ifndef CFS_TOOLS_NODE_OPERAND_H
 #define CFS_TOOLS_NODE_OPERAND_H
@@ -12,7 +13,10 @@
 
 struct json_t;
 
-/* Return: how many of the rows of `node ls` @text names; @ret_row is one of them. */
+/*
+ * Return: how many of the rows of `node ls` @text names; @ret_row is one of them. A domain that the
+ * node's name lacks must resolve, because @text may be a new node.
+ */
 unsigned cmd_match_node(const struct json_t *rows, const char *text, const struct json_t **ret_row);
 /* These set req->member, and ask the leader unless @text is an ID. Return: an exit code. */
 int cmd_resolve_node(const char *verb, const char *server, const char *text,
