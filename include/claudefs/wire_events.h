@@ -44,7 +44,7 @@ _Static_assert(sizeof(struct cfs_event) == 768, "cfs_event");
 /*
  * `life` identifies one run of a server. In the reply to EVENTS_ADD, `position` is its logical
  * clock. EVENTS_LIST returns the events that it received after `position`, or all of them if `life`
- * is not its own, as {"life": N, "position": N, "more": bool, "events": []}.
+ * is not its own, as {"now_ns": N, "life": N, "position": N, "more": bool, "events": []}.
  */
 struct cfs_events_cursor {
 	cfs_le64 life, position;

@@ -65,6 +65,11 @@ struct cfs_s3_req { /* followed by le64 inode numbers */
 	cfs_le64 ticket, index; /* FLUSH, TAKE_OVER, EVICT: 0, and then those of a reply */
 };
 _Static_assert(sizeof(struct cfs_s3_req) == 32, "cfs_s3_req");
+/*
+ * In a command's first request, `index` is for the event history: a random number, by which repeats
+ * are known, with the number of paths in these bits. The first inode is that of a path.
+ */
+#define CFS_S3_PATHS_MASK 0xffffffull
 
 /* Follows the number `archived_blobs` in messages. */
 #define CFS_S3_TEXT_ARCHIVED                                                                  \

@@ -42,6 +42,7 @@ try "a maintenance begins" cfs node maintenance 1 on "$CLUSTER_ADDR"
 
 step 30
 is "$(dated)" 30 "timestamps follow the clock ahead"
+cfs volume create a/ahead
 survives "30 days ahead"
 step -30
 is "$(dated)" -30 "and back"
@@ -54,7 +55,11 @@ start "$leader"
 try "all servers are back" wait_for 60 servers_up
 is "$(dated)" 0 "timestamps are right again"
 survives "after a failover"
-like "$(cfs health "$CLUSTER_ADDR")" "clock has shown" "health says what has happened"
+no_clock_warning() { [[ $(cfs health "$CLUSTER_ADDR") != *clock* ]]; }
+try "no warning about a clock remains" wait_for 30 no_clock_warning
+newest() { cfs events --since "$1" "$CLUSTER_ADDR" | grep -oP 'volume create / \K[a-z]+' | xargs; }
+is "$(newest "$(date -d tomorrow +%F)")" "" "an event with a future date does not match a later --since"
+is "$(newest 1h)" "long short ahead" "but it matches with the event before it"
 
 cluster_umount a
 servers_stop

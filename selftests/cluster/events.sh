@@ -37,6 +37,14 @@ cfs quota set --bytes 1M a/dir
 mkdir a/dir/.snap/$'one\e[2J' && rmdir a/dir/.snap/$'one\e[2J'
 expect $other 'volume .*quota set /dir bytes=1048576 \(by uid 0, 127.0.0.1\): ok' "a quota"
 expect $other 'snapshot rm /dir one\?\[2J ' "a snapshot, without its control character"
+cfs volume create a/dir/v && cfs volume create a/dir/w && touch a/dir/w/file && mkdir a/dir/plain
+cfs trash on a/dir/v && touch a/dir/v/file && rm a/dir/v/file && cfs trash empty a/dir/v >/dev/null
+rmdir a/dir/w a/dir/plain 2>/dev/null
+wait_for 30 cfs volume rm a/dir/v
+cfs rm -r a/dir/w >/dev/null
+expect $other 'volume rm /dir w ' "the removal of a volume with its files"
+is "$(events $other | grep -oE '(volume rm|trash empty) [^(]*' | xargs)" "trash empty /dir/v volume rm /dir v volume rm /dir w" \
+	"... of an empty one, and of a trash, but of no other directory"
 python3 -c 'import os
 for i in range(550):
     os.mkdir(f"a/many/.snap/s{i}")

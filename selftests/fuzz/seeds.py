@@ -174,6 +174,12 @@ def fuzz_csi():
                + http(0, 1, 1, struct.pack(">BI", 0, len(stage)) + stage))
     yield b"\1" + field(1, b"name") + field(4, field(1, b"layout") + field(2, b"4+2"))
 
+def fuzz_events():
+    """one event; then the same again, and one that comes before it"""
+    event = bytes.fromhex((GOLDEN / "event-v1.hex").read_text())
+    yield event
+    yield event + event + event[:8] + bytes(8) + event[16:]
+
 def raft_wire():
     """the golden vector of a vote stands in its unit test, as C: numbers and characters"""
     test = (GOLDEN.parent / "unit/server/raft/test_raft_wire.c").read_text()

@@ -22,4 +22,7 @@ refused "Read-only" "the former primary is read-only" touch a/v/new
 try "the new one is writable" rm b/v/empty/moved/big
 try "a round runs in the other direction" claudefs mirror sync b/v
 mirror_same b/v a/v "both are equal again"
+{ claudefs mirror pause a/v && claudefs mirror resume a/v && claudefs mirror remove --force a/v; } >/dev/null
+commands() { site_in "$1" claudefs events "$CLUSTER_ADDR" | grep -oP 'mirror \K[a-z]+(?= /v .*\(by)' | xargs; }
+is "$(commands a), $(commands b)" "add pause resume remove, add promote" "each site's history has its commands"
 mirror_end

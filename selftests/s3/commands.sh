@@ -49,6 +49,8 @@ try "unpin and evict" sh -c "claudefs s3 unpin a/keep && claudefs s3 evict a"
 is "$(where a/keep)" "0 0 12 0" "unpinned files leave"
 try "pin of an evicted file" tier pin a/keep/three
 is "$(where a/keep/three)" "0 4 0 4" "brings it back"
+is "$(claudefs events "$CLUSTER_ADDR" | grep -oP ' command .*: s3 \K[^(]*' | xargs)" \
+	"flush pin /keep evict / unpin /keep evict / pin /keep/three" "each command has left one event"
 rm a/keep/three
 tier_expect "a deleted file takes its pin along" 's["pinned_bytes"] == 0'
 like "$(tier status a)" "^mode +cache.state +active.*only in S3.*the recovery point is" "status"

@@ -5,8 +5,11 @@
 #include "base/crc32c.h"
 #include "base/errname.h"
 #include "base/escape.h"
+#include "server/meta/path_walk.h"
 #include "tls/creds.h"
 
+#include <errno.h>
+#include <inttypes.h>
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -14,6 +17,7 @@
 #include <string.h>
 
 #define ORDER_MAX (1ull << 62)
+#define PATH_STEPS_MAX 16u
 
 struct entry {
 	struct cfs_list link;
@@ -178,6 +182,22 @@ struct cfs_event cfs_event_of_command(enum cfs_event_kind kind, const struct cfs
 	else
 		snprintf(draft.outcome, sizeof(draft.outcome), "%.150s", *why ? why : "ok");
 	return draft;
+}
+
+void cfs_event_add_path(struct cfs_event *draft, struct cfs_meta *meta, uint64_t ino)
+{
+	const size_t len = strlen(draft->text);
+	int rc = ino == CFS_INO_ROOT ? 0 : -EAGAIN;
+	struct cfs_path_walk walk;
+	const char *path = "/";
+
+	cfs_path_walk_init(&walk, ino);
+	for (unsigned i = 0; meta && rc == -EAGAIN && i < PATH_STEPS_MAX; i++)
+		rc = cfs_path_walk_step(meta, &walk, &path);
+	if (rc)
+		snprintf(draft->text + len, sizeof(draft->text) - len, " inode %" PRIu64, ino);
+	else
+		snprintf(draft->text + len, sizeof(draft->text) - len, " %.200s", path);
 }
 
 bool cfs_event_log_merge(struct cfs_event_log *log, const uint8_t cluster[16], const void *bytes)

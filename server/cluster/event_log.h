@@ -11,6 +11,7 @@
 #include <claudefs/wire_events.h>
 
 struct cfs_event_log;
+struct cfs_meta;
 
 /* Where an event happens. Nothing is recorded if `log` is NULL. */
 struct cfs_event_source {
@@ -31,6 +32,8 @@ void cfs_event_record(struct cfs_event_source source, const struct cfs_event *dr
 /* A draft that names @caller, which may be NULL. @why, if it is empty, follows from @status. */
 struct cfs_event cfs_event_of_command(enum cfs_event_kind kind, const struct cfs_caller *caller,
 				      uint32_t status, const char *why);
+/* Appends the path of @ino to the text, or its number if @meta is NULL or the search is long. */
+void cfs_event_add_path(struct cfs_event *draft, struct cfs_meta *meta, uint64_t ino);
 
 /* Takes untrusted bytes of another node or of the file. False if they are no event. */
 bool cfs_event_log_merge(struct cfs_event_log *log, const uint8_t cluster[16], const void *bytes);

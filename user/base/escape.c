@@ -9,18 +9,27 @@
 
 enum { DELETE = 0x7f, SEQUENCE_MAX = 4 /* bytes of an escape or a character */ };
 
+/* Whether @p is in one of U+0080 to U+009F, which terminals also take as controls. @text is UTF-8. */
+static bool is_c1(const char *text, const unsigned char *p)
+{
+	if (p > (const unsigned char *)text && p[-1] == 0xc2)
+		p--;
+	return *p == 0xc2 && p[1] < 0xa0;
+}
+
 static const char *escape(const char *text, bool backslashes, char *buf, size_t size)
 {
 	json_t *utf8 = json_string(text);
 	size_t n = 0;
 
 	for (const unsigned char *p = (const unsigned char *)text; *p; p++) {
-		const bool continuation = utf8 && (*p & 0xc0) == 0x80;
+		const bool raw = utf8 && !is_c1(text, p);
+		const bool continuation = raw && (*p & 0xc0) == 0x80;
 
 		if (!continuation && n + SEQUENCE_MAX >= size)
 			break;
 		if (*p < ' ' || (*p == '\\' && backslashes) || *p == DELETE ||
-		    (*p > DELETE && !utf8))
+		    (*p > DELETE && !raw))
 			n += (size_t)snprintf(buf + n, size - n, "\\x%02x", *p);
 		else
 			buf[n++] = (char)*p;
@@ -47,6 +56,8 @@ void cfs_make_printable(char *text)
 	for (char *p = text; *p; p++)
 		if (iscntrl((unsigned char)*p))
 			*p = '?';
+		else if ((unsigned char)*p == 0xc2 && ((unsigned char)p[1] & 0xe0) == 0x80)
+			p[0] = p[1] = '?';
 	utf8 = json_string(text);
 	for (char *p = text; *p && !utf8; p++)
 		if (!isascii((unsigned char)*p))

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* changes.c - events for what changes in the map and in the health report; see events.h. */
 #include "server/cluster/events/events.h"
+#include "server/cluster/events/finding.h"
 
 #include <inttypes.h>
 #include <jansson.h>
@@ -8,7 +9,6 @@
 #include <string.h>
 
 #define LEADERLESS_LOOKS 5u /* longer than an election */
-#define KEY_BYTES 256u
 
 struct tally {
 	uint16_t targets, failed, returned, up;
@@ -75,28 +75,6 @@ void cfs_changes_of_map(struct cfs_event_baseline *c, struct cfs_cluster_node *n
 	c->map = cfs_map_get(n->host->map);
 }
 
-/* A finding stays the same while its measurements change, so its key omits them. */
-static void make_key(const char *line, char key[KEY_BYTES])
-{
-	static const char *const subjects[] = { "target ", "shard ", "node ", "inode ", "server " };
-	bool is_id = false;
-	size_t used = 0;
-
-	while (*line && used < KEY_BYTES - 1) {
-		const size_t len = strcspn(line, " ");
-		const bool is_address = memchr(line, ':', len ? len - 1 : 0);
-
-		if (is_id || is_address || strspn(line, "0123456789.,:;%()") < len)
-			used += (size_t)snprintf(key + used, KEY_BYTES - used, "%.*s ", (int)len,
-						 line);
-		is_id = false;
-		for (size_t i = 0; i < CFS_ARRAY_SIZE(subjects); i++)
-			is_id |= !strncmp(line, subjects[i], strlen(subjects[i]));
-		line += len + (line[len] != 0);
-	}
-	key[cfs_min(used, (size_t)KEY_BYTES - 1)] = 0;
-}
-
 static void collect(json_t *found, const json_t *lines, const char *label)
 {
 	static const char down[] = " is down"; /* those are failures */
@@ -104,11 +82,11 @@ static void collect(json_t *found, const json_t *lines, const char *label)
 	for (size_t i = 0; i < json_array_size(lines); i++) {
 		const char *line = json_string_value(json_array_get(lines, i));
 		const char *end = line ? strstr(line, down) : NULL;
-		char key[KEY_BYTES];
+		char key[CFS_FINDING_KEY_BYTES];
 
 		if (!line || (end && !end[strlen(down)] && strncmp(line, "shard", 5) != 0))
 			continue;
-		make_key(line, key);
+		cfs_finding_key(line, key);
 		json_object_set_new_nocheck(found, key, json_sprintf("%s: %s", label, line));
 	}
 }

@@ -87,21 +87,46 @@ void cfs_events_command(const struct cfs_cluster_node *n, const struct cfs_calle
 	cfs_event_record(cfs_events_source(n), &draft);
 }
 
-/* The actions on files come in many requests that are each repeated, so they are left out. */
+static void describe_paths(const struct cfs_cluster_node *n, uint64_t ino, uint64_t count,
+			   struct cfs_event *draft)
+{
+	size_t len;
+
+	cfs_event_add_path(draft, cfs_shard_of(ino) ? NULL : n->root->meta, ino);
+	len = strlen(draft->text);
+	if (count > 1)
+		snprintf(draft->text + len, sizeof(draft->text) - len, " and %" PRIu64 " more",
+			 count - 1);
+}
+
+/* A command has many requests. An earlier release does not mark the first one of an action on files. */
 void cfs_events_s3_command(const struct cfs_cluster_node *n, const struct cfs_caller *caller,
 			   const struct cfs_msg *msg)
 {
-	struct cfs_event draft = cfs_event_of_command(CFS_EVENT_COMMAND, caller, 0, "requested");
+	static const char *const names[] = { [CFS_S3_FLUSH] = "flush",
+					     [CFS_S3_EVICT] = "evict",
+					     [CFS_S3_PIN] = "pin",
+					     [CFS_S3_UNPIN] = "unpin",
+					     [CFS_S3_TAKE_OVER] = "take-over" };
+	const uint32_t len = cfs_le32_to_cpu(msg->hdr.body_len);
+	struct cfs_event draft;
 	struct cfs_s3_req req;
 	uint32_t action;
+	bool on_files;
 
-	if (cfs_le32_to_cpu(msg->hdr.body_len) < sizeof(req) || !cfs_replica_leads(n->root))
+	if (len < sizeof(req) || !n->events || !cfs_replica_leads(n->root))
 		return;
 	memcpy(&req, msg->body, sizeof(req));
 	action = cfs_le32_to_cpu(req.action);
-	if (req.ticket || req.shard || (action != CFS_S3_FLUSH && action != CFS_S3_TAKE_OVER))
+	on_files = action != CFS_S3_FLUSH && action != CFS_S3_TAKE_OVER;
+	if (req.ticket || action >= CFS_ARRAY_SIZE(names) || !names[action] ||
+	    (on_files ? !req.index || len < sizeof(req) + sizeof(cfs_le64) : req.shard != 0) ||
+	    (req.index && cfs_events_is_repeat(n->events, cfs_le64_to_cpu(req.index))))
 		return;
-	snprintf(draft.text, sizeof(draft.text), "s3 %s",
-		 action == CFS_S3_FLUSH ? "flush" : "take-over");
+	draft = cfs_event_of_command(CFS_EVENT_COMMAND, caller, 0, "requested");
+	snprintf(draft.text, sizeof(draft.text), "s3 %s", names[action]);
+	if (on_files)
+		describe_paths(n, cfs_get_le64((const uint8_t *)msg->body + sizeof(req)),
+			       cfs_le64_to_cpu(req.index) & CFS_S3_PATHS_MASK, &draft);
 	cfs_event_record(cfs_events_source(n), &draft);
 }

@@ -13,6 +13,7 @@
 
 #define FILE_NAME "events"
 #define FILE_RECORDS_MAX (2 * CFS_EVENT_KINDS * CFS_EVENTS_OF_KIND_MAX)
+#define COMMANDS_MAX 16u
 #define TICK_NS CFS_NSEC_PER_SEC
 #define PROBE_NS (5 * CFS_NSEC_PER_SEC) /* finds a receiver that has restarted */
 #define REFUSED_NS (10 * CFS_NSEC_PER_SEC) /* for an earlier release, or a full disk */
@@ -30,6 +31,8 @@ struct cfs_events {
 	struct cfs_cluster_node *node;
 	struct cfs_timer timer;
 	uint64_t life, looked_ns;
+	uint64_t commands[COMMANDS_MAX]; /* a ring of the latest IDs */
+	unsigned n_commands;
 	struct cfs_event_baseline changes;
 	struct receiver receivers[CFS_NODE_MEMBERS_MAX];
 	uint64_t stored_position, store_retry_ns;
@@ -214,9 +217,10 @@ static json_t *page_json(struct cfs_events *e, const void *body)
 	count = cfs_event_log_read(e->node->event_log, &position, e->page);
 	for (unsigned i = 0; i < count; i++)
 		json_array_append_new(rows, event_json(e, &e->page[i]));
-	return json_pack("{s:I, s:I, s:b, s:o}", "life", (json_int_t)e->life, "position",
-			 (json_int_t)position, "more", count == CFS_EVENTS_PAGE_MAX, "events",
-			 rows);
+	return json_pack("{s:I, s:I, s:I, s:b, s:o}", "now_ns",
+			 (json_int_t)cfs_clock_real_ns(e->node->host->p.clock), "life",
+			 (json_int_t)e->life, "position", (json_int_t)position, "more",
+			 count == CFS_EVENTS_PAGE_MAX, "events", rows);
 }
 
 void cfs_events_serve(struct cfs_events *e, struct cfs_caller *caller, const struct cfs_msg *msg)
@@ -234,6 +238,15 @@ void cfs_events_serve(struct cfs_events *e, struct cfs_caller *caller, const str
 	} else {
 		cfs_host_reply_json(caller, &msg->hdr, page_json(e, msg->body));
 	}
+}
+
+bool cfs_events_is_repeat(struct cfs_events *e, uint64_t id)
+{
+	for (unsigned i = 0; i < COMMANDS_MAX; i++)
+		if (e->commands[i] == id)
+			return true;
+	e->commands[e->n_commands++ % COMMANDS_MAX] = id;
+	return false;
 }
 
 int cfs_events_open(struct cfs_cluster_node *n)

@@ -4,6 +4,7 @@
  *
  *   events.c    exchanges the events, stores them, and answers requests
  *   changes.c   derives events from the map and the health report
+ *   finding.c   tells whether two lines of health reports are about the same thing
  *   commands.c  describes administrative requests
  */
 #ifndef CFS_SERVER_CLUSTER_EVENTS_EVENTS_H
@@ -24,6 +25,8 @@ void cfs_events_close(struct cfs_events *e);
 void cfs_events_free(struct cfs_events *e);
 /* Answers CFS_OP_EVENTS_ADD or CFS_OP_EVENTS_LIST. @e may be NULL. */
 void cfs_events_serve(struct cfs_events *e, struct cfs_caller *caller, const struct cfs_msg *msg);
+/* Whether the command @id, which is not 0, is among the latest that were passed here. */
+bool cfs_events_is_repeat(struct cfs_events *e, uint64_t id);
 
 /* changes.c. Every metadata server follows the changes, so that a new leader knows what is new. */
 struct cfs_event_baseline {

@@ -3,9 +3,10 @@
 #include "server/node/sharding/volume_events.h"
 
 #include "rpc/codec.h"
-#include "server/meta/path_walk.h"
+#include "server/meta/meta.h"
 
 #include <claudefs/wire_mirror.h>
+#include <claudefs/wire_shard.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,7 +14,6 @@
 #include <string.h>
 
 #define PENDING_MAX CFS_CREDITS_DEFAULT /* of one connection */
-#define PATH_STEPS_MAX 16u /* beyond that, the directory is given as a number */
 #define DETAIL_BYTES 120u
 
 struct cfs_volume_command {
@@ -21,11 +21,35 @@ struct cfs_volume_command {
 	cfs_le64 tag;
 	const char *name;
 	uint64_t dir;
+	bool continues; /* after its reply */
+	bool if_successful; /* its failures are routine */
 	char user[24]; /* empty: the request does not say */
 	char detail[DETAIL_BYTES];
 };
 
-static const char *control_name(const struct cfs_volume_req *req)
+/* An undo has several steps, of which the first counts. Agents only clear CFS_ORDER_RESTART. */
+static const char *mirror_name(const struct cfs_volume_req *req, bool *ret_continues)
+{
+	const uint64_t verb = cfs_le64_to_cpu(req->id), set = cfs_le64_to_cpu(req->bytes);
+
+	if (verb == CFS_MIRROR_ADD || verb == CFS_MIRROR_CONFIGURE)
+		return verb == CFS_MIRROR_ADD ? "mirror add" : "mirror set";
+	if (verb == CFS_MIRROR_ORDER && set & CFS_ORDER_PAUSE)
+		return "mirror pause";
+	if (verb == CFS_MIRROR_ORDER && cfs_le64_to_cpu(req->inodes) & CFS_ORDER_PAUSE)
+		return "mirror resume";
+	*ret_continues = true;
+	if ((verb == CFS_MIRROR_FORCE || verb == CFS_MIRROR_REMOVE) && !req->count)
+		return verb == CFS_MIRROR_FORCE ? "mirror promote --force" : "mirror remove";
+	if (verb != CFS_MIRROR_ORDER)
+		return NULL;
+	return set & CFS_ORDER_PROMOTE ? "mirror promote" :
+	       set & CFS_ORDER_RESYNC  ? "mirror resync" :
+	       set & CFS_ORDER_RESTART ? "mirror sync --restart" :
+					 NULL;
+}
+
+static const char *control_name(const struct cfs_volume_req *req, bool *ret_continues)
 {
 	static const char *const names[] = {
 		[CFS_CONTROL_VOLUME] = "volume create",
@@ -40,14 +64,12 @@ static const char *control_name(const struct cfs_volume_req *req)
 		[CFS_CONTROL_SCHEDULE] = "snapshot schedule",
 		[CFS_CONTROL_ROLLBACK] = "snapshot restore",
 	};
-	static const char *const mirror_names[] = {
-		[CFS_MIRROR_ADD] = "mirror add", [CFS_MIRROR_CONFIGURE] = "mirror set"
-	};
 	const uint32_t action = cfs_le32_to_cpu(req->action);
-	const uint64_t verb = cfs_le64_to_cpu(req->id);
 
 	if (action == CFS_CONTROL_MIRROR)
-		return verb < CFS_ARRAY_SIZE(mirror_names) ? mirror_names[verb] : NULL;
+		return mirror_name(req, ret_continues);
+	if (action == CFS_CONTROL_TRASH_DROP)
+		return req->id || req->cursor ? NULL : "trash empty";
 	if (action == CFS_CONTROL_TRASH)
 		return req->seconds ? "trash on" : "trash off";
 	return action < CFS_ARRAY_SIZE(names) ? names[action] : NULL;
@@ -73,19 +95,49 @@ static void add_name(struct cfs_volume_command *command, const struct cfs_msg *m
 		 (const char *)msg->body + len - count);
 }
 
-static void describe_control(struct cfs_volume_command *command, const struct cfs_msg *msg)
+/* Names the command if the entry that ends the body is a volume. */
+static void describe_removal(const struct cfs_port *port, struct cfs_volume_command *command,
+			     const struct cfs_msg *msg, cfs_le32 name_len)
+{
+	const uint32_t len = cfs_le32_to_cpu(msg->hdr.body_len), count = cfs_le32_to_cpu(name_len);
+	uint8_t *reply = port->replica->host->scratch;
+	struct {
+		struct cfs_lookup_req head;
+		char name[CFS_NAME_MAX];
+	} lookup = { .head = { .dir = cfs_cpu_to_le64(command->dir), .name_len = name_len } };
+	struct cfs_attr attr;
+	uint32_t reply_len;
+
+	if (count > cfs_min(len, (uint32_t)CFS_NAME_MAX))
+		return;
+	memcpy(lookup.name, (const char *)msg->body + len - count, count);
+	if (cfs_meta_read(port->replica->meta, CFS_OP_LOOKUP, port->session, &lookup,
+			  sizeof(lookup.head) + count, reply, &reply_len) ||
+	    reply_len < sizeof(attr))
+		return;
+	memcpy(&attr, reply, sizeof(attr));
+	if (cfs_le32_to_cpu(attr.flags) & (CFS_IF_VOLUME | CFS_IF_JUNCTION))
+		command->name = "volume rm";
+	command->if_successful = true;
+	add_name(command, msg, name_len);
+}
+
+static void describe_control(const struct cfs_port *port, struct cfs_volume_command *command,
+			     const struct cfs_msg *msg)
 {
 	struct cfs_volume_req req;
 	uint32_t action;
 
 	memcpy(&req, msg->body, sizeof(req));
 	action = cfs_le32_to_cpu(req.action);
-	command->name = control_name(&req);
+	command->name = control_name(&req, &command->continues);
 	command->dir = cfs_le64_to_cpu(req.ino);
 	snprintf(command->user, sizeof(command->user), "uid %" PRIu32 ", ",
 		 cfs_le32_to_cpu(req.uid));
 	if (req.name_len && action != CFS_CONTROL_MIRROR) /* a mirror's has its secret */
 		add_name(command, msg, req.name_len);
+	if (action == CFS_CONTROL_REMOVE)
+		describe_removal(port, command, msg, req.name_len);
 	if (action == CFS_CONTROL_LIMIT_USER || action == CFS_CONTROL_LIMIT_GROUP)
 		add_number(command, "id", req.id);
 	if ((action >= CFS_CONTROL_LIMIT_DIR && action <= CFS_CONTROL_LIMIT_GROUP) ||
@@ -122,26 +174,42 @@ static void describe_snapshot(struct cfs_volume_command *command, const struct c
 	}
 }
 
+static void describe(const struct cfs_port *port, struct cfs_volume_command *command,
+		     const struct cfs_msg *msg)
+{
+	const uint32_t len = cfs_le32_to_cpu(msg->hdr.body_len);
+	const uint16_t opcode = cfs_le16_to_cpu(msg->hdr.opcode);
+	struct cfs_unlink_req remove;
+
+	if (opcode == CFS_OP_CONTROL) {
+		if (len >= sizeof(struct cfs_volume_req))
+			describe_control(port, command, msg);
+		return;
+	}
+	if (len < sizeof(remove))
+		return;
+	memcpy(&remove, msg->body, sizeof(remove));
+	command->dir = cfs_le64_to_cpu(remove.dir);
+	if (cfs_ino_slot(command->dir) == CFS_SLOT_SNAPDIR)
+		describe_snapshot(command, msg);
+	else if (opcode == CFS_OP_UNLINK && remove.rmdir)
+		describe_removal(port, command, msg, remove.name_len);
+}
+
 static void record(const struct cfs_member_conn *c, const struct cfs_volume_command *command,
 		   uint32_t status)
 {
 	struct cfs_replica *r = c->port.replica;
 	const struct cfs_event base =
-		cfs_event_of_command(CFS_EVENT_VOLUME, &c->caller, status, "");
-	int rc = command->dir == CFS_INO_ROOT ? 0 : -EAGAIN;
+		cfs_event_of_command(CFS_EVENT_VOLUME, &c->caller, status,
+				     !status && command->continues ? "requested" : "");
 	struct cfs_event draft = base;
-	struct cfs_path_walk walk;
-	const char *path = "/";
+	size_t len;
 
-	cfs_path_walk_init(&walk, command->dir);
-	for (unsigned i = 0; rc == -EAGAIN && i < PATH_STEPS_MAX; i++)
-		rc = cfs_path_walk_step(r->meta, &walk, &path);
-	if (rc)
-		snprintf(draft.text, sizeof(draft.text), "%s inode %" PRIu64 "%s", command->name,
-			 command->dir, command->detail);
-	else
-		snprintf(draft.text, sizeof(draft.text), "%s %.200s%s", command->name, path,
-			 command->detail);
+	snprintf(draft.text, sizeof(draft.text), "%s", command->name);
+	cfs_event_add_path(&draft, r->meta, command->dir);
+	len = strlen(draft.text);
+	snprintf(draft.text + len, sizeof(draft.text) - len, "%s", command->detail);
 	snprintf(draft.by, sizeof(draft.by), "%s%.135s", command->user, base.by);
 	cfs_event_record(cfs_member_events(cfs_member_of(r)), &draft);
 }
@@ -158,35 +226,31 @@ static void replied(struct cfs_port *port, const struct cfs_msg_hdr *reply)
 	if (!command)
 		return;
 	*link = command->next;
-	if (status != EAGAIN && status != CFS_E_GRACE && status != CFS_E_NOTLEADER)
+	if (!status || (!command->if_successful && status != EAGAIN && status != CFS_E_GRACE &&
+			status != CFS_E_NOTLEADER))
 		record(c, command, status);
 	free(command);
 }
 
 void cfs_volume_events_request(struct cfs_member_conn *c, const struct cfs_msg *msg)
 {
-	const uint32_t len = cfs_le32_to_cpu(msg->hdr.body_len);
 	const uint16_t opcode = cfs_le16_to_cpu(msg->hdr.opcode);
-	const bool controls = opcode == CFS_OP_CONTROL && len >= sizeof(struct cfs_volume_req);
-	const bool in_snapdir = (opcode == CFS_OP_MKNODE || opcode == CFS_OP_UNLINK) &&
-				len >= sizeof(struct cfs_unlink_req) &&
-				cfs_ino_slot(cfs_get_le64(msg->body)) == CFS_SLOT_SNAPDIR;
-	struct cfs_volume_command *command;
+	struct cfs_volume_command described, *command;
 	unsigned pending = 0;
 
-	if ((!controls && !in_snapdir) || !cfs_member_of(c->port.replica)->event_log ||
-	    !cfs_replica_leads(c->port.replica))
+	if ((opcode != CFS_OP_CONTROL && opcode != CFS_OP_MKNODE && opcode != CFS_OP_UNLINK) ||
+	    !cfs_member_of(c->port.replica)->event_log || !cfs_replica_leads(c->port.replica))
+		return;
+	described = (struct cfs_volume_command){ 0 };
+	describe(&c->port, &described, msg);
+	if (!described.name)
 		return;
 	for (command = c->commands; command; command = command->next)
 		pending++;
-	command = pending < PENDING_MAX ? calloc(1, sizeof(*command)) : NULL;
+	command = pending < PENDING_MAX ? malloc(sizeof(*command)) : NULL;
 	if (!command)
 		return;
-	(controls ? describe_control : describe_snapshot)(command, msg);
-	if (!command->name) {
-		free(command);
-		return;
-	}
+	*command = described;
 	command->tag = msg->hdr.tag;
 	command->next = c->commands;
 	c->commands = command;

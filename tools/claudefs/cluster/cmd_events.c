@@ -16,6 +16,7 @@
 #define POLL_US 500000u
 #define HISTORY_MAX ((size_t)CFS_EVENT_KINDS * CFS_EVENTS_OF_KIND_MAX)
 #define SERVERS_MAX 8u
+#define SKEW_NS (5 * (json_int_t)CFS_NSEC_PER_SEC)
 
 struct reader {
 	const char *first; /* the operand, or the default */
@@ -24,6 +25,8 @@ struct reader {
 	struct cfs_events_cursor cursor;
 	json_t *printed; /* by kind, the ids of its latest events: another server repeats them */
 	json_int_t since_ns;
+	json_int_t now_ns; /* the server's clock at its last reply */
+	json_int_t reached_ns; /* what comes next in the history is at least this recent */
 	bool json;
 	char reply[CFS_BODY_MAX];
 };
@@ -76,8 +79,6 @@ static void print_event(const struct reader *r, const json_t *event)
 	char date[32] = "?", line[1024];
 	struct tm tm;
 
-	if (time_ns < r->since_ns)
-		return;
 	if (r->json) {
 		json_dumpf(event, stdout, JSON_COMPACT);
 		putchar('\n');
@@ -92,6 +93,17 @@ static void print_event(const struct reader *r, const json_t *event)
 		 text_of(event, "outcome"));
 	cfs_make_printable(line);
 	puts(line);
+}
+
+/* A date in the future is from a wrong clock, so the event counts as old as its predecessor. */
+static bool is_recent(struct reader *r, const json_t *event)
+{
+	const json_int_t time_ns = json_integer_value(json_object_get(event, "time_ns"));
+
+	if (time_ns > r->now_ns && time_ns - SKEW_NS > r->now_ns)
+		return r->reached_ns >= r->since_ns;
+	r->reached_ns = cfs_max(r->reached_ns, time_ns);
+	return time_ns >= r->since_ns;
 }
 
 static bool is_new(struct reader *r, const json_t *event)
@@ -143,7 +155,7 @@ static int fetch(struct reader *r, json_t *events)
 		if (rc)
 			return rc;
 		page = json_loadb(r->reply, len, 0, NULL);
-		if (json_unpack(page, "{s:I, s:I, s:b, s:o}", "life", &life, "position", &position,
+		if (json_unpack(page, "{s:I, s:I, s:I, s:b, s:o}", "now_ns", &r->now_ns, "life", &life, "position", &position,
 				"more", &more, "events", &rows))
 			return -EPROTO;
 		more = more && json_array_size(rows);
@@ -178,8 +190,9 @@ static int print_news(struct reader *r)
 		sorted[i] = json_array_get(events, i);
 	qsort((void *)sorted, json_array_size(events), sizeof(json_t *), by_id);
 	for (size_t i = 0; sorted[i]; i++)
-		if (is_new(r, sorted[i]))
+		if (is_new(r, sorted[i]) && is_recent(r, sorted[i]))
 			print_event(r, sorted[i]);
+	r->reached_ns = cfs_max(r->reached_ns, r->now_ns);
 	free((void *)sorted);
 	if (!rc && json_array_size(events))
 		learn_servers(r);

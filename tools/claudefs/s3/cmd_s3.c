@@ -134,7 +134,7 @@ struct unreadable_blobs {
 static int await(const struct s3_cluster *cluster, enum cfs_s3_action action,
 		 struct unreadable_blobs *ret_blobs)
 {
-	struct cfs_s3_req req = { .action = cfs_cpu_to_le32(action) };
+	struct cfs_s3_req req = { .action = cfs_cpu_to_le32(action), .index = s3_command_id(0) };
 	struct s3_progress progress = { 0 };
 	bool done = false, moving = true;
 	int rc = CMD_OK;

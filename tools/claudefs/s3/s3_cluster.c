@@ -91,6 +91,15 @@ int s3_call(const struct s3_cluster *cluster, const struct cfs_s3_req *req, size
 	return cmd_leader_call_any("s3", servers, &request, "", ret_reply);
 }
 
+cfs_le64 s3_command_id(size_t paths)
+{
+	uint64_t id;
+
+	if (getentropy(&id, sizeof(id)))
+		id = cfs_boot_ns() << 24;
+	return cfs_cpu_to_le64((id & ~CFS_S3_PATHS_MASK) | (paths & CFS_S3_PATHS_MASK));
+}
+
 bool s3_progress(struct s3_progress *p, uint64_t pending_bytes, bool uploading)
 {
 	const uint64_t now_ns = cfs_boot_ns();

@@ -63,6 +63,7 @@ static int send_inodes(struct pass *p)
 		if (s3_call(p->cluster, &p->req.head,
 			    sizeof(p->req.head) + p->count * sizeof(p->req.inodes[0]), &reply))
 			return CMD_FAIL;
+		p->req.head.index = 0;
 		for (enum figure f = 0; f < FIGURES; f++)
 			p->figures[f] += s3_number(reply, keys[f]);
 		p->ret_tickets[shard] = s3_number(reply, "ticket");
@@ -237,20 +238,24 @@ int s3_files(enum cfs_s3_action action, char *const *paths, bool json)
 	uint64_t tickets[CFS_SHARDS_MAX] = { 0 };
 	struct s3_cluster cluster;
 	struct pass pass;
+	size_t n_paths = 0;
 	int rc = s3_find_mount(paths[0], &cluster);
 
+	while (paths[n_paths])
+		n_paths++;
 	if (!rc && !cluster.mount[0])
 		rc = cmd_fail(CMD_FAIL, "s3", "%s: %s", paths[0], strerror(ENOENT));
 	if (!rc)
 		rc = s3_sync(&cluster);
 	if (!rc && action == CFS_S3_PIN)
 		rc = refuse_impossible_pin(&cluster, paths);
-	while (!rc) {
+	for (cfs_le64 id = s3_command_id(n_paths); !rc; id = 0) {
 		const uint64_t start_ns = cfs_boot_ns();
 
 		pass = (struct pass){ .cluster = &cluster,
 				      .tickets = tickets,
-				      .req.head.action = cfs_cpu_to_le32(action) };
+				      .req.head.action = cfs_cpu_to_le32(action),
+				      .req.head.index = id };
 		rc = run_pass(&pass, paths);
 		if (rc || !pass.figures[PENDING])
 			break;

@@ -31,6 +31,8 @@ int s3_find_cluster(const char *name, struct s3_cluster *ret);
 int s3_sync(const struct s3_cluster *cluster);
 int s3_call(const struct s3_cluster *cluster, const struct cfs_s3_req *req, size_t len,
 	    json_t **ret_reply);
+/* For `index` of a command's first request. */
+cfs_le64 s3_command_id(size_t paths);
 
 /* Draws a bar on a terminal while `pending` falls. */
 struct s3_progress {
