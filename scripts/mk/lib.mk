@@ -9,8 +9,12 @@ EXAMPLES := $(patsubst docs/%.c,$(O)/%,$(SRC_examples))
 # leaves the sanitizer runtime to the program, so its symbols must stay undefined. A RUNPATH makes the
 # loader ignore the program's RPATH, which in a conda environment leads to other builds of these.
 SHARED_LDLIBS := $(DEPS_URING) -lisal -ljansson -lgnutls
+# For client/lib/descriptors.c.
+DESCRIPTOR_CALLS := __open64_2 __openat64_2 epoll_create1 eventfd fopen64 memfd_create mkostemp64 \
+	open64 openat64 socket timerfd_create
 SHARED_LDFLAGS := -shared -Wl,-soname,$(SONAME),--version-script=$(LIB_MAP),--gc-sections \
 	$(if $(and $(findstring clang,$(CC)),$(filter-out release,$(VARIANT))),,-z defs) \
+	$(DESCRIPTOR_CALLS:%=-Xlinker --wrap=%) \
 	-Wl,--wrap=pthread_create,--wrap=cfs_assert_fail -Wl,--enable-new-dtags,-rpath,'$$ORIGIN'
 
 # $(call pkg_config,PREFIX,LIBDIR,INCLUDEDIR) prints claudefs.pc.

@@ -11,7 +11,8 @@ $(MIRROR_TESTS): $(call obj,$(patsubst %,tools/mirror-agent/%.c,roles page trans
 $(FAULTY_AGENT): $(call obj,selftests/mirror/faulty_agent.c)
 $(FAULTY_AGENT): private LDFLAGS_ALL += -Wl,--wrap=cfs_site_control,--wrap=cfs_objects_write
 $(MIRROR_AGENT) $(FAULTY_AGENT): private LDFLAGS_ALL += -Wl,--wrap=pthread_create,--wrap=cfs_assert_fail
-$(MIRROR_AGENT) $(FAULTY_AGENT): $(call obj,$(SRC_mirror) $(SRC_lib)) $(LIB_client) $(LIB_server) $(LIB_user)
+$(MIRROR_AGENT) $(FAULTY_AGENT): $(call obj,$(SRC_mirror) $(filter-out %/descriptors.c,$(SRC_lib))) \
+		$(LIB_client) $(LIB_server) $(LIB_user)
 	$(call say,LD,$@)
 	$(call link)
 
