@@ -2,11 +2,13 @@
 
 import errno
 import os
+from typing import Self
 
 from upath import UPath
 
-from . import _url
+from . import _namespace, _url
 from ._abi import os_error
+from ._connection import connect
 
 
 class ClaudePath(UPath):
@@ -37,6 +39,26 @@ class ClaudePath(UPath):
         if not follow_symlinks and self.is_symlink():
             raise os_error(errno.EOPNOTSUPP, self.path)
         self.fs.chmod(self.path, mode)
+
+    def unlink(self, missing_ok: bool = False) -> None:
+        """Remove a file or a symbolic link."""
+        try:
+            self.fs.rm_file(self.path)
+        except FileNotFoundError:
+            if not missing_ok:
+                raise
+
+    def replace(self, target: object) -> Self:
+        """Rename atomically to a URL or an absolute path on the same servers, and return the new path."""
+        if not (text := str(target)).startswith(("/", _url.SCHEME)):
+            raise ValueError(f"the target must be a claudefs URL or an absolute path, not {text!r}")
+        settings = self.fs.settings
+        if isinstance(target, ClaudePath) and target.fs.settings.root != settings.root:
+            raise os_error(errno.EXDEV, text)
+        path = _url.path_on(settings.servers, text)
+        _namespace.rename(connect(settings), self.path, path)
+        replaced: Self = self.with_segments(path)
+        return replaced
 
     def symlink_to(self, target: object, target_is_directory: bool = False) -> None:
         """Make this path a symbolic link."""

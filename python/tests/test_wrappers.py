@@ -128,6 +128,27 @@ def test_upath(fs, top, url):
     assert str(path.relative_to(UPath(url))) == "d/f"
 
 
+def test_upath_unlinks_a_dangling_link(fs, top, url):
+    (link := UPath(url) / "link").symlink_to("nowhere")
+    link.unlink()
+    link.unlink(missing_ok=True)
+    with pytest.raises(FileNotFoundError):
+        link.unlink()
+    assert fs.ls(top) == []
+
+
+def test_upath_replaces(fs, top, url):
+    fs.pipe({f"{top}/a": b"a", f"{top}/b": b"b", f"{top}/d/f": b"f"})
+    path = (UPath(url) / "a").replace(UPath(url) / "b").replace(f"{top}/c")
+    assert str(path) == f"{url}/c"
+    with pytest.raises(IsADirectoryError):
+        path.replace(f"{url}/d")
+    for elsewhere in "relative", "memory://c", "claudefs://other.invalid/c":
+        with pytest.raises(ValueError):
+            path.replace(elsewhere)
+    assert fs.cat(top, recursive=True) == {f"{top}/c": b"a", f"{top}/d/f": b"f"}
+
+
 def test_linked_data_set(fs, top, url):
     for directory in "archive", "set/year=2":
         pandas.DataFrame({"n": range(100)}).to_parquet(f"{url}/{directory}/part.parquet")
