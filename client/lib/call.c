@@ -11,7 +11,7 @@
 
 enum { CANCEL_POLL_MS = 100 };
 
-static int import_caller(struct claudefs_caller *dst, const struct claudefs_caller *src)
+int cfs_lib_import_caller(struct claudefs_caller *dst, const struct claudefs_caller *src)
 {
 	const int rc = cfs_abi_import(dst, sizeof(*dst), src,
 				      CFS_ABI_SIZE_THROUGH(struct claudefs_caller, cancel));
@@ -97,7 +97,7 @@ int cfs_lib_begin(struct cfs_lib_call *call, struct claudefs *fs,
 	if (rc)
 		return rc;
 	*call = (struct cfs_lib_call){ .fs = fs };
-	rc = import_caller(&call->caller, caller);
+	rc = cfs_lib_import_caller(&call->caller, caller);
 	if (!rc)
 		rc = borrow_thread(call);
 	if (rc)

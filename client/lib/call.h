@@ -83,4 +83,7 @@ static inline bool cfs_lib_is_root(const struct cfs_lib_call *call)
 	return call->caller.uid == 0;
 }
 
+/* Copies and checks a caller that the application has passed. */
+int cfs_lib_import_caller(struct claudefs_caller *dst, const struct claudefs_caller *src);
+
 #endif

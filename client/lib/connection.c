@@ -302,21 +302,24 @@ static void destroy(struct claudefs *fs)
 	cfs_process_remove_connection();
 }
 
-static int enter_root(struct claudefs *fs, const char *path, struct claudefs_cancel *cancel,
+static int enter_root(struct claudefs *fs, const struct claudefs_config *config,
 		      struct message *why)
 {
-	const struct claudefs_caller superuser = { .struct_size = sizeof(superuser),
-						   .cancel = cancel };
+	struct claudefs_caller caller = { .uid = 0 };
 	struct claudefs_attr attr;
 	char shown[PATH_MAX];
-	int rc = claudefs_walk(fs, &superuser, CLAUDEFS_ROOT_INO, path, 0, &attr);
+	int rc = config->root_caller ? cfs_lib_import_caller(&caller, config->root_caller) : 0;
 
+	caller.struct_size = sizeof(caller);
+	caller.cancel = config->cancel;
+	if (!rc)
+		rc = claudefs_walk(fs, &caller, CLAUDEFS_ROOT_INO, config->root, 0, &attr);
 	if (!rc && S_ISDIR(attr.mode)) {
 		fs->root = attr.ino;
 		return 0;
 	}
 	rc = rc ? rc : -ENOTDIR;
-	cfs_escape(path, shown, sizeof(shown));
+	cfs_escape(config->root, shown, sizeof(shown));
 	return fail(why, rc, "cannot use %s as the root: %s", shown, strerror(-rc));
 }
 
@@ -352,7 +355,7 @@ int claudefs_connect(const struct claudefs_config *given, char *error, size_t er
 		return report(cfs_tls_is_refusal(rc) ? -EKEYREJECTED : rc, &why, error, error_size);
 	}
 	cfs_thread_drop(fs->c); /* this thread may end, or outlive the connection */
-	rc = config.root ? enter_root(fs, config.root, config.cancel, &why) : 0;
+	rc = config.root ? enter_root(fs, &config, &why) : 0;
 	if (rc)
 		claudefs_disconnect(fs, NULL, 0);
 	else

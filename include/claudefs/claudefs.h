@@ -50,6 +50,7 @@ struct claudefs; /* a connection: one client session with its caches */
 struct claudefs_file; /* an open regular file */
 struct claudefs_dir; /* an open directory */
 struct claudefs_cancel; /* a cancellation token */
+struct claudefs_caller;
 
 /* ---- attributes ---- */
 
@@ -159,8 +160,10 @@ struct claudefs_config {
 	uint32_t transport; /* enum claudefs_transport */
 	uint32_t net_flags; /* CLAUDEFS_NET_* */
 	uint64_t flags; /* CLAUDEFS_CONNECT_* */
-	const char *root; /* the directory that paths start at; resolved as user 0. NULL: "/" */
+	const char *root; /* the directory that paths start at. NULL: "/" */
 	struct claudefs_cancel *cancel; /* for claudefs_connect() itself. May be NULL */
+	/* Who needs search permission on the path of root. Its token is not used. NULL: user 0 */
+	const struct claudefs_caller *root_caller;
 };
 
 /*

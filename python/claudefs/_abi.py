@@ -7,12 +7,13 @@ from pathlib import Path
 
 SONAME = "libclaudefs.so.1"
 ROOT_INO = 1
+PATH_MAX = 4096
 CONNECT_READ_ONLY, CONNECT_SHORT_LEASE, CONNECT_DIRECT_READS = 1, 2, 4
 NET_NO_LOCAL_READS = 8
 WALK_NOFOLLOW = 1
 READDIR_ATTRS = 1
 RENAME_NOREPLACE = 1
-SET_MODE, SET_SIZE, SET_ATIME_NOW, SET_MTIME_NOW = 1, 1 << 3, 1 << 6, 1 << 7
+SET_MODE, SET_UID, SET_GID, SET_SIZE, SET_ATIME_NOW, SET_MTIME_NOW = 1, 1 << 1, 1 << 2, 1 << 3, 1 << 6, 1 << 7
 QUOTA_DIRECTORY, QUOTA_USER, QUOTA_GROUP = 0, 1, 2
 QUOTA_KEEP = 2**64 - 1
 
@@ -44,6 +45,23 @@ class Attr(Structure):
     )
 
 
+class Identity(Structure):
+    _fields_ = (("uid", c_uint32), ("gid", c_uint32), ("in_user_namespace", c_uint32), ("reserved", c_uint32 * 5))
+
+
+class Caller(Structure):
+    _fields_ = (
+        ("struct_size", c_uint32),
+        ("uid", c_uint32),
+        ("gid", c_uint32),
+        ("umask", c_uint32),
+        ("pid", c_uint32),
+        ("n_groups", c_uint32),
+        ("groups", POINTER(c_uint32)),
+        ("cancel", c_void_p),
+    )
+
+
 class Config(Structure):
     _fields_ = (
         ("struct_size", c_uint32),
@@ -63,23 +81,7 @@ class Config(Structure):
         ("flags", c_uint64),
         ("root", c_char_p),
         ("cancel", c_void_p),
-    )
-
-
-class Identity(Structure):
-    _fields_ = (("uid", c_uint32), ("gid", c_uint32), ("in_user_namespace", c_uint32), ("reserved", c_uint32 * 5))
-
-
-class Caller(Structure):
-    _fields_ = (
-        ("struct_size", c_uint32),
-        ("uid", c_uint32),
-        ("gid", c_uint32),
-        ("umask", c_uint32),
-        ("pid", c_uint32),
-        ("n_groups", c_uint32),
-        ("groups", POINTER(c_uint32)),
-        ("cancel", c_void_p),
+        ("root_caller", POINTER(Caller)),
     )
 
 
@@ -175,9 +177,15 @@ _PROTOTYPES: dict[str, tuple[type | None, ...]] = {  # the result, then the para
     "get_identity": (c_int, POINTER(Identity)),
     "cancel_create": (c_int, _RET_OBJECT),
     "cancel_request": (None, c_void_p),
+    "cancel_destroy": (None, c_void_p),
     "walk": (c_int, *_CALL, *_ENTRY, c_uint, _RET_ATTR),
     "getattr": (c_int, *_CALL, c_uint64, _RET_ATTR),
     "setattr": (c_int, *_CALL, c_uint64, POINTER(Changes), _RET_ATTR),
+    "access": (c_int, *_CALL, c_uint64, c_int),
+    "readlink": (c_int, *_CALL, c_uint64, c_char_p, c_size_t),
+    "getxattr": (c_int, *_CALL, c_uint64, c_char_p, c_char_p, c_size_t),
+    "setxattr": (c_int, *_CALL, c_uint64, c_char_p, c_char_p, c_size_t, c_uint),
+    "removexattr": (c_int, *_CALL, c_uint64, c_char_p),
     "mkdir": (c_int, *_CALL, *_ENTRY, c_uint32, _RET_ATTR),
     "symlink": (c_int, *_CALL, *_ENTRY, c_char_p, _RET_ATTR),
     "unlink": (c_int, *_CALL, *_ENTRY),

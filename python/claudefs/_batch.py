@@ -75,8 +75,10 @@ def read_small(connection: Connection, paths: Sequence[str], limit: int = _queue
 
 
 def _read_large(connection: Connection, ranges: Sequence[Range]) -> list[Result]:
-    if not ranges:
-        return []
+    return connection.hold(lambda: _open_and_read(connection, ranges)) if ranges else []
+
+
+def _open_and_read(connection: Connection, ranges: Sequence[Range]) -> list[Result]:
     results: list[Result] = []
     reads: dict[int, _queue.Read] = {}
     opened: dict[str, tuple[Handle, int]] = {}

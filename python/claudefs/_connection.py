@@ -1,4 +1,4 @@
-"""Connections: one for each process and Settings, opened on first use and closed at exit."""
+"""Connections: one for each process and Settings, whose session begins on use and ends at exit."""
 
 import contextlib
 import errno
@@ -12,15 +12,15 @@ import threading
 from collections import deque
 from collections.abc import Callable
 from contextlib import AbstractContextManager
-from ctypes import c_uint32, c_void_p, create_string_buffer, sizeof
-from dataclasses import dataclass
+from ctypes import c_uint32, c_void_p, create_string_buffer, pointer, sizeof
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TypedDict, TypeVar
 from weakref import WeakKeyDictionary
 
 from . import _abi
-from ._abi import Caller, check, encode, in_range, lib, os_error
-from ._interrupt import cancellable, is_main_thread, limited
+from ._abi import Caller, check, encode, in_range, lib
+from ._interrupt import cancellable, is_main_thread, limited, stop_watching
 
 T = TypeVar("T")
 _Queue = tuple[int | None, c_void_p]  # with its token
@@ -37,6 +37,10 @@ _REPEATABLE = {
     for name in (
         "walk",
         "getattr",
+        "access",
+        "readlink",
+        "getxattr",
+        "setxattr",
         "setattr",
         "fsetattr",
         "open",
@@ -82,13 +86,14 @@ class Settings:
         if self.cache_bytes is not None:
             in_range("cache_bytes", self.cache_bytes, 16 << 20)
 
-    def to_config(self, token: int) -> _abi.Config:
+    def to_config(self, caller: Caller, token: int) -> _abi.Config:
         """Return the argument of claudefs_connect()."""
         access = _abi.CONNECT_READ_ONLY if self.read_only else _abi.CONNECT_SHORT_LEASE
         return _abi.Config(
             struct_size=sizeof(_abi.Config),
             servers=encode(self.servers),
             root=encode(self.root),
+            root_caller=pointer(caller),
             cancel=token,
             tls_dir=encode(self.tls_dir) if self.tls_dir else None,
             timeout_ms=round((self.timeout or 0) * 1000),
@@ -130,46 +135,90 @@ def is_repeatable(function: Callable[..., int]) -> bool:
     return function.__name__ in _REPEATABLE
 
 
+@dataclass(eq=False)
+class Session:
+    """A struct claudefs, and the credentials that the process had when it connected."""
+
+    credentials: Caller
+    pointer: c_void_p = field(default_factory=c_void_p)
+    failure: OSError | None = None  # of its disconnect
+
+    def end(self) -> None:
+        """Write dirty data back and disconnect."""
+        message = create_string_buffer(_MESSAGE_BYTES)
+        if result := lib.claudefs_disconnect(self.pointer, message, len(message)):
+            self.failure = OSError(-result, os.fsdecode(message.value))
+
+
 class Connection:
-    """A session with the credentials that the process had when it connected. Thread-safe."""
+    """Runs calls in a session, and begins a new one after a disconnect or a fork. Thread-safe."""
 
     def __init__(self, settings: Settings) -> None:
-        self._credentials = _credentials()
+        self._settings = settings
+        self.reset()
+
+    def reset(self) -> None:
+        """Forget the session and the threads, as the child of a fork must."""
+        self.session: Session | None = None
         self._idle_queues: deque[_Queue] = deque()
         descriptors, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
         self._queue_slots = threading.Semaphore(max(descriptors // _DESCRIPTORS_PER_QUEUE, 2))
-        self._calls: set[int] = set()
-        self._closing = threading.RLock()
-        self.pointer = c_void_p()
-        message = create_string_buffer(_MESSAGE_BYTES)
+        self._calls: set[object] = set()
+        self._changing = threading.RLock()  # while a session begins or ends
+
+    @property
+    def pointer(self) -> c_void_p:
+        """The struct claudefs. Only for the work of run()."""
+        assert self.session
+        return self.session.pointer
+
+    def is_idle(self) -> bool:
+        """Return whether there is neither a session nor a call that will begin one."""
+        return not (self._calls or self.session)
+
+    def _begin_session(self) -> Session:
+        session, message = Session(_credentials()), create_string_buffer(_MESSAGE_BYTES)
 
         def open_session(token: int) -> None:
-            if result := lib.claudefs_connect(settings.to_config(token), message, len(message), self.pointer):
+            config = self._settings.to_config(session.credentials, token)
+            if result := lib.claudefs_connect(config, message, len(message), session.pointer):
                 raise OSError(-result, os.fsdecode(message.value))
 
-        cancellable(open_session, repeatable=True)
-        self.usable = True
+        _registry.hook_exit()
+        try:
+            cancellable(open_session, repeatable=True)
+            self.session = self.session or session  # a signal handler or finalizer may have connected too
+        finally:
+            if self.session is not session:
+                session.end()
+        return self.session
+
+    def hold(self, work: Callable[[], T]) -> T:
+        """Call ``work``, during which no session ends. It begins none."""
+        key = object()
+        try:
+            with _unless_finalizing(self._changing):
+                self._calls.add(key)
+            return work()
+        finally:
+            self._calls.discard(key)  # a signal handler may raise after any call, so none may precede this
 
     def run(self, work: Callable[[Caller], T], *, repeatable: bool = False) -> T:
-        """Call ``work``, during which the connection stays open and signals cancel the caller."""
-        caller = Caller.from_buffer_copy(self._credentials)
-        key = id(caller)  # a signal handler may raise after any call, so none may precede the discard
+        """Call ``work`` in a session, with a caller that signals cancel."""
 
-        def with_token(token: int) -> T:
-            caller.cancel = token
-            return work(caller)
+        def in_session() -> T:
+            if not (session := self.session):
+                with _unless_finalizing(self._changing):
+                    session = self.session or self._begin_session()
+            caller = Caller.from_buffer_copy(session.credentials)
 
-        try:
-            if self.usable:  # after a fork, the lock may be held for ever
-                with _unless_finalizing(self._closing):
-                    self._calls.add(key)
-            if self.usable:
-                return cancellable(with_token, repeatable=repeatable)
-            if _registry.exiting and threading.current_thread().daemon:
-                raise SystemExit
-            raise os_error(errno.ENOTCONN, None)
-        finally:
-            self._calls.discard(key)
+            def with_token(token: int) -> T:
+                caller.cancel = token
+                return work(caller)
+
+            return cancellable(with_token, repeatable=repeatable)
+
+        return self.hold(in_session)
 
     def call(self, path: str, function: Callable[..., int], *args: object, repeatable: bool = False) -> int:
         """Call a function whose first parameters are a connection and a caller. Errors name ``path``."""
@@ -223,18 +272,19 @@ class Connection:
         return queue
 
     def close(self) -> None:
-        """Write dirty data back and disconnect. Raises OSError with EBUSY if a call is in progress."""
-        with _unless_finalizing(self._closing):
+        """Write dirty data back and end the session. Raises OSError with EBUSY if a call is in progress."""
+        if not self.session:  # do not wait for a thread that is connecting
+            return
+        with _unless_finalizing(self._changing):
             if self._calls:
                 raise OSError(errno.EBUSY, "cannot disconnect while a call is in progress")
-            if not self.usable:
-                return
-            self.usable = False
-        while self._idle_queues:
-            lib.claudefs_queue_destroy(self._idle_queues.pop()[1])
-        message = create_string_buffer(_MESSAGE_BYTES)
-        if result := lib.claudefs_disconnect(self.pointer, message, len(message)):
-            raise OSError(-result, os.fsdecode(message.value))
+            while self._idle_queues:
+                lib.claudefs_queue_destroy(self._idle_queues.pop()[1])
+            session, self.session = self.session, None
+            if session:
+                session.end()
+        if session and session.failure:
+            raise session.failure
 
 
 class _Registry:
@@ -247,69 +297,67 @@ class _Registry:
 
     def _forget(self) -> None:
         for connection in self._connections.values():
-            connection.usable = False
-        self._connections = {}
-        self._locks: dict[Settings, threading.RLock] = {}  # a signal handler or finalizer may connect too
+            connection.reset()
         self._writers: WeakKeyDictionary[io.IOBase, Settings] = WeakKeyDictionary()
-        self._hooked = self.exiting = False
+        self._wrappers: WeakKeyDictionary[io.IOBase, Settings] = WeakKeyDictionary()
+        self._hooked = False
 
-    def _find(self, settings: Settings) -> Connection | None:
-        connection = self._connections.get(settings)
-        return connection if connection and connection.usable else None
-
-    def _open(self, settings: Settings) -> Connection:
-        with _unless_finalizing(self._locks.setdefault(settings, threading.RLock())):
-            if connection := self._find(settings):
-                return connection
-            if not self._hooked:
-                # Unlike atexit, this also runs in the workers of multiprocessing and DataLoader.
-                multiprocessing.util.Finalize(None, self._exit, exitpriority=_EXIT_PRIORITY)
-                self._hooked = True
-            connection = Connection(settings)
-            if nested := self._find(settings):
-                connection.close()
-                return nested
-            self._connections[settings] = connection
-            return connection
+    def hook_exit(self) -> None:
+        """Have this process disconnect when it exits."""
+        if not self._hooked:
+            # Unlike atexit, this also runs in the workers of multiprocessing and DataLoader.
+            multiprocessing.util.Finalize(None, self._exit, exitpriority=_EXIT_PRIORITY)
+            self._hooked = True
 
     def connect(self, settings: Settings) -> Connection:
-        """Return this process's connection."""
-        return self._find(settings) or self._open(settings)
+        """Return the connection, which need not have a session yet."""
+        return self._connections.get(settings) or self._connections.setdefault(settings, Connection(settings))
 
     def add_writer(self, settings: Settings, file: io.IOBase) -> None:
-        """Have a file flushed before a disconnect."""
+        """Have a thread-safe file flushed before a disconnect."""
         self._writers[file] = settings
 
-    def disconnect(self, settings: Settings) -> None:
-        """Flush the files and disconnect. Raises the first error, after it has tried all."""
+    def add_wrapper(self, settings: Settings, stream: io.IOBase) -> None:
+        """Have a text or compression wrapper flushed before a disconnect, unless another thread may be using it."""
+        self._wrappers[stream] = settings
+
+    def _flush_and_close(self, settings: Settings, *, wrappers: bool) -> None:
+        """Raises the first error, after it has tried all."""
         errors = []
-        for reference in reversed(self._writers.keyrefs()):  # wrappers first
-            if (file := reference()) is not None and self._writers.get(file) == settings:
-                try:
-                    file.flush()
-                except ValueError:  # closed or detached
-                    continue
-                except OSError as error:
-                    errors.append(error)
+        for files in [self._wrappers, self._writers] if wrappers else [self._writers]:
+            for reference in reversed(files.keyrefs()):  # outer wrappers first
+                if (file := reference()) is not None and files.get(file) == settings:
+                    try:
+                        file.flush()
+                    except ValueError:  # closed or detached
+                        continue
+                    except OSError as error:
+                        errors.append(error)
         try:
-            if connection := self._find(settings):
-                connection.close()
+            self.connect(settings).close()
         except OSError as error:
             errors.append(error)
         if errors:
             raise errors[0]
 
+    def disconnect(self, settings: Settings) -> None:
+        """Flush the files and end the session."""
+        try:
+            self._flush_and_close(settings, wrappers=threading.active_count() == 1)
+        finally:
+            stop_watching(lambda: all(map(Connection.is_idle, list(self._connections.values()))))
+
     def _exit(self) -> None:
         """A daemon thread may keep a session open. Nothing is dirty then, so its lease is short."""
-        self.exiting = True
         for settings in list(self._connections):
             try:
                 with limited(_EXIT_WAIT_S):
-                    self.disconnect(settings)
+                    self._flush_and_close(settings, wrappers=True)
             except OSError as error:
                 if error.errno != errno.EBUSY:
                     print(f"claudefs: {error}", file=sys.stderr)
 
 
 _registry = _Registry()
-connect, disconnect, add_writer = _registry.connect, _registry.disconnect, _registry.add_writer
+connect, disconnect = _registry.connect, _registry.disconnect
+add_writer, add_wrapper = _registry.add_writer, _registry.add_wrapper

@@ -7,17 +7,13 @@ import copy
 import errno
 import io
 import os
-import posixpath
 import shutil
-import stat
-import uuid
 from collections.abc import Callable, Sequence
 from ctypes import sizeof
 from types import TracebackType
 from typing import TYPE_CHECKING, Any
 
-from . import _namespace
-from ._abi import SET_MODE, SET_SIZE, Changes, in_range, lib, os_error
+from ._abi import SET_SIZE, Changes, in_range, lib, os_error
 from ._connection import Settings, add_writer, connect
 from ._handle import Handle
 from ._interrupt import limited
@@ -28,8 +24,7 @@ if TYPE_CHECKING:
     from _typeshed import ReadableBuffer, WriteableBuffer
 
 BUFFER_BYTES = 256 << 10
-_COPY_BYTES_MAX = 1 << 30
-_INTERRUPTED_CLOSE_S = 2.0
+INTERRUPTED_CLOSE_S = 2.0
 _CREATION_FLAGS = {"r": 0, "w": os.O_CREAT | os.O_TRUNC, "x": os.O_CREAT | os.O_EXCL, "a": os.O_CREAT | os.O_APPEND}
 
 
@@ -143,7 +138,7 @@ class File(io.RawIOBase):
     def readinto_ranges(self, ranges: Sequence[tuple[int, WriteableBuffer]]) -> list[int]:
         """Fill each ``(offset, buffer)`` concurrently, and return the counts. The position is unchanged."""
         views = [(in_range("offset", offset), _writable_view(buffer)) for offset, buffer in ranges]
-        return self._drained(self.readable()).handle().read_many(views)
+        return self._drained(self.readable()).use(lambda handle: handle.read_many(views))
 
     def read(self, size: int | None = -1) -> bytes:
         """Read ``size`` bytes, or to the end of the file."""
@@ -169,24 +164,19 @@ class File(io.RawIOBase):
         """Set the length, by default to the position."""
         raw = self._drained(self.writable())
         size = in_range("size", raw.tell() if size is None else size)
-        raw.handle().call(lib.claudefs_fsetattr, Changes(struct_size=sizeof(Changes), mask=SET_SIZE, size=size), None)
+        raw.call(lib.claudefs_fsetattr, Changes(struct_size=sizeof(Changes), mask=SET_SIZE, size=size), None)
         return size
 
     def copy_from(self, source: File) -> None:
         """Replace the content by that of a file of the same file system. The servers share the data."""
-        reader, writer = source._drained(source.readable()).handle(), self._drained(self.writable()).handle()
-        if reader.connection is not writer.connection:
+        reader, writer = source._drained(source.readable()), self._drained(self.writable())
+        if reader.inode.settings != writer.inode.settings:
             raise os_error(errno.EXDEV, self.path)
-        if source._raw.inode.ino == self._raw.inode.ino:
+        if reader.inode.ino == writer.inode.ino:
             raise shutil.SameFileError(f"{source.path!r} and {self.path!r} are the same file")
         if self.size:
             self.truncate(0)
-        offset = 0
-        with writer.lock:
-            if not writer.pointer:
-                raise os_error(errno.EBADF, self.path)
-            while count := reader.call(lib.claudefs_copy_range, offset, writer.pointer, offset, _COPY_BYTES_MAX):
-                offset += count
+        writer.use(lambda target: reader.use(target.copy_from))
 
     def flush(self) -> None:
         """Make the written data durable, since no kernel would keep it if the process died."""
@@ -196,7 +186,7 @@ class File(io.RawIOBase):
 
     def fsync(self) -> None:
         """Make the data durable in the cluster. os.fsync() and os.sync() cannot."""
-        self._drained().handle().call(lib.claudefs_fsync)
+        self._drained().call(lib.claudefs_fsync)
 
     def close(self) -> None:
         """Make the data durable, and close the file. Raises OSError if data was not stored."""
@@ -211,7 +201,7 @@ class File(io.RawIOBase):
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
         if isinstance(error, KeyboardInterrupt):
-            with contextlib.suppress(TimeoutError), limited(_INTERRUPTED_CLOSE_S):
+            with contextlib.suppress(TimeoutError), limited(INTERRUPTED_CLOSE_S):
                 self.close()
         self.close()
 
@@ -225,45 +215,6 @@ class File(io.RawIOBase):
 
 def _blank_file(cls: type[File]) -> File:
     return cls.__new__(cls)
-
-
-def _permissions_of(settings: Settings, path: str) -> int | None:
-    """Return those of a regular file. The set-ID bits are left out, as its replacement may have another owner."""
-    attr = _namespace.find(connect(settings), path)
-    return attr.mode & 0o777 if attr and stat.S_ISREG(attr.mode) else None
-
-
-class PendingFile(File):
-    """A new file that has a hidden name until commit(), as fsspec's transactions require."""
-
-    def __init__(self, settings: Settings, path: str, mode: str, **options: int) -> None:
-        if not open_flags(mode) & (os.O_TRUNC | os.O_EXCL):
-            raise ValueError(f"a transaction can only write whole files, not with mode {mode!r}")
-        hidden = posixpath.join(posixpath.dirname(path), f".{uuid.uuid4().hex}.tmp")
-        if (permissions := _permissions_of(settings, path)) is not None:
-            options["permissions"] = permissions | stat.S_IRUSR | stat.S_IWUSR  # it may have to be opened again
-        super().__init__(settings, hidden, mode, **options)
-        self._settings, self._target = settings, path
-
-    def commit(self) -> None:
-        """Make the file durable, then give it its name atomically. A failure removes it."""
-        try:
-            self.close()
-            connection = connect(self._settings)
-            if (permissions := _permissions_of(self._settings, self._target)) is not None:
-                changes = Changes(struct_size=sizeof(Changes), mask=SET_MODE, mode=permissions)
-                connection.call(self.path, lib.claudefs_setattr, self._raw.inode.ino, changes, None)
-            _namespace.rename(connection, self.path, self._target, replace="x" not in self.mode)
-        except BaseException:
-            with contextlib.suppress(OSError), limited(_INTERRUPTED_CLOSE_S):
-                self.discard()
-            raise
-
-    def discard(self) -> None:
-        """Remove the file."""
-        with contextlib.suppress(OSError):
-            self.close()
-        _namespace.remove(connect(self._settings), self.path)
 
 
 class BufferedFile(io.BufferedReader):

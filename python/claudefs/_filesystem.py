@@ -17,13 +17,13 @@ from typing import IO, Any, BinaryIO, Literal, TypedDict, cast
 from fsspec import AbstractFileSystem
 from fsspec.compression import compr
 from fsspec.core import get_compression
-from fsspec.transaction import Transaction
 
 from . import _abi, _batch, _namespace, _url
 from ._abi import Attr, in_range, lib, os_error
-from ._connection import Connection, Settings, add_writer, connect, disconnect
-from ._file import BUFFER_BYTES, BufferedFile, File, PendingFile, open_flags
+from ._connection import Connection, Settings, add_wrapper, connect, disconnect
+from ._file import BUFFER_BYTES, BufferedFile, File, open_flags
 from ._router import Router
+from ._transaction import PendingFile, Transaction
 from ._url import StrPath, path_of
 from ._volumes import VolumeMethods
 from ._wrappers import CacheableFile, CompressedWriter
@@ -111,19 +111,6 @@ def _check_results(results: list[_batch.Result], on_error: OnError) -> None:
             _batch.unwrap(result)
 
 
-class _Transaction(Transaction):
-    def complete(self, commit: bool = True) -> None:
-        """End the transaction even if a file fails, and discard the files after that one."""
-        try:
-            super().complete(commit)
-        finally:
-            if self.fs:
-                self.fs._intrans = False
-            while self.files:
-                with contextlib.suppress(OSError):
-                    self.files.popleft().discard()
-
-
 class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
     """ClaudeFS through libclaudefs. Thread-safe; connects on first use in each process.
 
@@ -141,7 +128,7 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
 
     protocol = "claudefs"
     root_marker = "/"
-    transaction_type = _Transaction
+    transaction_type = Transaction
 
     def __new__(cls, servers: str | None = None, *_args: object, **options: object) -> "ClaudeFileSystem":  # noqa: PYI034
         """Return a Router if no servers are known, as in fsspec.generic."""
@@ -356,7 +343,8 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
         """Flush the open files, and end this process's session. The next use connects again.
 
         File systems with the same options share a session. Raises OSError if data was not stored, or
-        with EBUSY if another thread is in a call.
+        with EBUSY if another thread is in a call. Text and compression wrappers are not thread-safe, so
+        they keep their buffers if there are other threads.
         """
         disconnect(self.settings)
 
@@ -484,7 +472,7 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
         if buffering == 1 and isinstance(stream, io.TextIOWrapper):
             stream.reconfigure(line_buffering=True)
         if isinstance(stream, io.IOBase) and not isinstance(stream, File) and stream.writable():
-            add_writer(self.settings, stream)
+            add_wrapper(self.settings, stream)
         return cast(IO[Any], stream)
 
     def _open(

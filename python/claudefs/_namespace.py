@@ -6,13 +6,14 @@ import posixpath
 import stat
 import warnings
 from collections.abc import Iterator
-from ctypes import c_void_p
+from ctypes import c_void_p, create_string_buffer
 
 from . import _abi
 from ._abi import Attr, Caller, Dirent, check, encode, lib, os_error
 from ._connection import Connection
 
 _ENTRIES_PER_CALL = 256
+_LINKS_MAX = 40
 _NEEDS_WALK = (errno.EACCES, errno.EOPNOTSUPP, errno.EINPROGRESS, errno.E2BIG)
 
 
@@ -31,6 +32,18 @@ def find(connection: Connection, path: str, *, follow: bool = True) -> Attr | No
         if error.errno not in (errno.ENOENT, errno.ENOTDIR, errno.ELOOP):
             raise
         return None
+
+
+def follow_links(connection: Connection, path: str) -> str:
+    """Return the path of the entry that open(2) would write to or create."""
+    target, followed = create_string_buffer(_abi.PATH_MAX), path
+    for _ in range(_LINKS_MAX + 1):
+        attr = find(connection, followed, follow=False)
+        if not (attr and stat.S_ISLNK(attr.mode)):
+            return followed
+        connection.call(path, lib.claudefs_readlink, attr.ino, target, len(target))
+        followed = posixpath.join(posixpath.dirname(followed), os.fsdecode(target.value))
+    raise os_error(errno.ELOOP, path)
 
 
 def entry_of(connection: Connection, path: str) -> tuple[int, bytes]:

@@ -6,13 +6,15 @@ release the handle, but close nothing, and the inode is opened again if a wrappe
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import io
 import mmap
 import os
+from collections.abc import Callable, Iterator
 from ctypes import c_int64, c_size_t, sizeof
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, TypeVar, cast
 
 from ._abi import Attr, in_range, lib, os_error
 from ._connection import Settings, connect
@@ -22,6 +24,7 @@ from ._memory import address_of
 if TYPE_CHECKING:
     from _typeshed import ReadableBuffer
 
+T = TypeVar("T")
 _WRITE_BYTES_MAX = 16 << 20  # between runs of signal handlers
 
 
@@ -34,6 +37,17 @@ class Inode:
     flags: int
     ino: int
     generation: int
+
+
+@contextlib.contextmanager
+def _explaining_stale() -> Iterator[None]:
+    """The servers keep a removed file only for the sessions that had it open."""
+    try:
+        yield
+    except OSError as error:
+        if error.errno == errno.ESTALE:
+            error.strerror = "the file was removed or replaced, so it cannot be opened again"
+        raise
 
 
 class RawFile:
@@ -64,22 +78,34 @@ class RawFile:
     def stat(self) -> Attr:
         """Return the current attributes."""
         attr, inode = Attr(), self.inode
-        connect(inode.settings).call(inode.path, lib.claudefs_getattr, inode.ino, attr)
-        if attr.generation != inode.generation:
-            raise os_error(errno.ESTALE, inode.path)
+        with _explaining_stale():
+            connect(inode.settings).call(inode.path, lib.claudefs_getattr, inode.ino, attr)
+            if attr.generation != inode.generation:
+                raise os_error(errno.ESTALE, inode.path)
         return attr
 
-    def _live_handle(self) -> Handle | None:
-        handle = self._handle
-        return handle if handle and handle.connection.usable and handle.pointer else None
-
-    def handle(self) -> Handle:
-        """Return the open file of this process."""
-        if not (handle := self._live_handle()):
-            handle = Handle(connect(self.inode.settings), self.inode.path, self.inode.flags)
-            handle.open_inode(self.stat().ino)
-            self._handle = handle
+    def _live_handle(self) -> Handle:
+        """An open file keeps its access, as a descriptor does. An unpickled one must have it now."""
+        if (previous := self._handle) and previous.is_live():
+            return previous
+        if previous:
+            previous.report_loss()
+        handle = Handle(connect(self.inode.settings), self.inode.path, self.inode.flags)
+        with _explaining_stale():
+            handle.open_inode(self.stat().ino, trusted=previous is not None)
+        if self._handle is not previous:  # another thread was faster
+            handle.close()
+            return self._live_handle()
+        self._handle = handle
         return handle
+
+    def use(self, work: Callable[[Handle], T]) -> T:
+        """Call ``work`` with the open file of this process. No disconnect can end it meanwhile."""
+        return connect(self.inode.settings).hold(lambda: work(self._live_handle()))
+
+    def call(self, function: Callable[..., int], *args: object) -> int:
+        """As Handle.call()."""
+        return self.use(lambda handle: handle.call(function, *args))
 
     def tell(self) -> int:
         """Return the position."""
@@ -98,12 +124,18 @@ class RawFile:
 
     def read(self, into: memoryview) -> int:
         """Fill ``into``. After an exception, also that of a signal handler, the position is unchanged."""
-        handle, start = self.handle(), None
-        try:
+        start = None
+
+        def advance(handle: Handle) -> int:
+            nonlocal start
             with handle.lock:
                 start = self.position.value
                 count = handle.read(into, start)
                 self.position.value = start + count
+            return count
+
+        try:
+            count = self.use(advance)
         except BaseException:
             if start is not None:
                 self.position.value = start
@@ -119,7 +151,7 @@ class RawFile:
         written, view = self._unreported, memoryview(data)
         if not written.value:
             try:
-                self._write(view)
+                self.use(lambda handle: self._write(handle, view))
             except BaseException:
                 if view.nbytes > self._buffer_bytes:  # the caller's own memory, which is not offered again
                     written.value = 0
@@ -128,10 +160,12 @@ class RawFile:
         written.value = 0
         return count
 
-    def _write(self, view: memoryview) -> None:
-        handle, append = self.handle(), self.inode.flags & os.O_APPEND
+    def _write(self, handle: Handle, view: memoryview) -> None:
+        append = self.inode.flags & os.O_APPEND
         args = (address_of(view), min(view.nbytes, _WRITE_BYTES_MAX), self.position, self._unreported)
-        handle.call(lib.claudefs_write_next, *args, repeatable=not append)
+        with handle.lock:
+            handle.dirty = True
+            handle.call(lib.claudefs_write_next, *args, repeatable=not append)
         if view.nbytes and not self._unreported.value:
             raise os_error(errno.EIO, self.inode.path)
         if append:
@@ -139,8 +173,8 @@ class RawFile:
 
     def sync(self) -> None:
         """Make durable what this process has written."""
-        if handle := self._live_handle():
-            handle.call(lib.claudefs_fsync)
+        if handle := self._handle:
+            handle.sync()
 
     def release(self) -> None:
         """As sync(), and give the handle up."""

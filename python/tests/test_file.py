@@ -122,3 +122,26 @@ def test_transaction_keeps_the_mode(fs, top, mode):
         file.write(b"new")
         assert not fs.info(file.path)["mode"] & 0o077 & ~mode
     assert (fs.cat(f"{top}/f"), fs.info(f"{top}/f")["mode"] & 0o7777) == (b"new", mode)
+
+
+def test_wakeup_descriptor_is_restored_wherever_a_handler_raises(start):
+    child = start("""
+        import itertools
+        def profile(frame, event, arg):
+            if event in ("call", "c_return") and frame.f_code.co_filename.endswith("_interrupt.py"):
+                if next(points) == point:
+                    raise ZeroDivisionError
+        fs.info("/")
+        ready()
+        for point in itertools.count():
+            points = itertools.count()
+            try:
+                sys.setprofile(profile)
+                fs.info("/")
+                break
+            except ZeroDivisionError:
+                assert signal.set_wakeup_fd(-1) == -1
+        sys.setprofile(None)
+        print(point > 5)
+    """)
+    assert finish(child) == "True"

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from claudefs import ClaudeFileSystem, File
-from support import MIB, SERVERS, content, finish, has_session
+from support import MIB, SERVERS, content, finish, has_session, wait_for
 
 
 def test_64_processes_with_1024_descriptors(fs, top, start):
@@ -108,3 +108,87 @@ def test_small_writes_are_buffered(top):
         assert isinstance(file, File)
         file.write(b"x"), unbuffered.write(b"x")
         assert (fs.size("f"), fs.size("unbuffered"), file.tell(), file.size) == (0, 1, 1, 1)
+
+
+@pytest.mark.parametrize(("mode", "compression"), [("wb", None), ("w", None), ("wb", "gzip")])
+def test_disconnect_does_not_harm_other_threads(fs, top, start, mode, compression):
+    line = b"%d\n" if "b" in mode else "%d\n"
+    child = start(f"""
+        import errno, time
+        from concurrent.futures import ThreadPoolExecutor
+        ready()
+        sys.setswitchinterval(1e-5)
+        disconnects = 0
+        def write():
+            count = 0
+            with fs.open("f", {mode!r}, 64, compression={compression!r}) as file:
+                while disconnects < 20:
+                    file.write({line!r} % count)
+                    count += 1
+                    if count % 50 == 0:
+                        file.flush(), fs.ls("/"), fs.cp("f", "copy"), fs.cat("copy"), time.sleep(0.001)
+            return count
+        with ThreadPoolExecutor() as pool:
+            writer = pool.submit(write)
+            while not writer.done():
+                try:
+                    fs.info("/"), fs.disconnect()
+                    disconnects += 1
+                except OSError as error:
+                    assert error.errno == errno.EBUSY, error
+        print(writer.result())
+    """)
+    count = int(finish(child))
+    with fs.open(f"{top}/f", compression=compression) as file:
+        assert list(map(int, file)) == list(range(count))
+
+
+def test_disconnect_between_any_two_steps_is_refused_or_harmless(fs, top, start):
+    child = start("""
+        import errno, threading
+        def disconnect():
+            try:
+                claudefs._connection.connect(fs.settings).close()
+            except OSError as error:
+                assert error.errno == errno.EBUSY
+        def profile(frame, event, arg):
+            if event == "call" and frame.f_code.co_name in ("run", "hold"):
+                (thread := threading.Thread(target=disconnect)).start(), thread.join()
+        ready()
+        sys.setprofile(profile)
+        with fs.open("f", "w+b", 0) as file:
+            file.write(bytes(2 << 20)), file.truncate(), file.flush(), file.seek(0)
+            assert len(file.read()) == 2 << 20
+        fs.cp_file("f", "g")
+        print(len(fs.cat_file("g")), len(fs.ls("/")))
+        sys.setprofile(None)
+    """)
+    assert finish(child) == f"{2 * MIB} 2"
+
+
+@pytest.mark.parametrize("call", ["fs.disconnect()", "threading.Thread(target=fs.disconnect).start()"])
+def test_disconnect_leaves_no_descriptor_and_no_thread(start, call):
+    child = start(f"import threading; ready(); fs.pipe('f', b'x'); fs.cat('f'); {call}; ready(); print(fs.cat('f'))")
+
+    def resources():
+        return [len(os.listdir(f"/proc/{child.pid}/{kind}")) for kind in ("fd", "task")]
+
+    before = resources()
+    print(file=child.stdin, flush=True)
+    assert child.stdout.readline() == "ready\n"
+    wait_for(lambda: resources() == before)
+    assert finish(child) == "b'x'"
+
+
+def test_standard_descriptors_stay_free(start):
+    child = start("""
+        ready()
+        report = os.dup(1)
+        os.closerange(0, 3)
+        with fs.open("f", "wb", 0) as file:
+            file.seek(1 << 20), file.write(bytes(1 << 20)), file.seek(0), file.write(b"x")
+            size = len(fs.cat("f"))
+            taken = [fd for fd in range(3) if os.path.lexists(f"/proc/self/fd/{fd}")]
+        os.write(report, f"{size} {taken}".encode())
+    """)
+    assert finish(child) == f"{2 * MIB} []"

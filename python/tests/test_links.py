@@ -1,8 +1,12 @@
 """Symbolic links and modes."""
 
+import contextlib
+import errno
 import os
 
 import pytest
+
+from support import raises_errno
 
 
 def test_searches_follow_links_but_not_cycles(fs, top):
@@ -51,3 +55,22 @@ def test_no_argument_for_access_is_ignored(fs, top, tmp_path):
         with pytest.raises((TypeError, ValueError)):
             call()
     assert (fs.find(top, withdirs=True), list(tmp_path.iterdir())) == ([top, old], [])
+
+
+@pytest.mark.parametrize("exists", [False, True])
+@pytest.mark.parametrize("transaction", [False, True])
+def test_writes_go_through_links(fs, top, transaction, exists):
+    fs.mkdir(f"{top}/a/b")
+    if exists:
+        fs.pipe(f"{top}/a/f", b"old")
+    fs.symlink("../f", f"{top}/a/b/second")
+    fs.symlink("a/b", f"{top}/directory")
+    fs.symlink(f"{top}/directory/second", f"{top}/first")
+    fs.symlink("cycle", f"{top}/cycle")
+    with fs.transaction if transaction else contextlib.nullcontext():
+        fs.pipe(f"{top}/first", b"new")
+        for name, code in ("cycle", errno.ELOOP), ("directory", errno.EISDIR):
+            with raises_errno(code):
+                fs.open(f"{top}/{name}", "wb")
+    assert fs.cat(f"{top}/a/f") == b"new"
+    assert fs.info(f"{top}/first")["islink"]

@@ -48,3 +48,36 @@ def test_exit_stores_an_unclosed_file(fs, top, start, mode, value):
     finish(child := start(f"file = fs.open('f', {mode!r}); file.write({value!r}); ready()"))
     assert not has_session(child.pid)
     assert fs.cat(f"{top}/f") == b"data"
+
+
+def test_replaced_file_is_a_clear_error_after_fork(fs, top, start):
+    fs.pipe({f"{top}/f": b"old", f"{top}/new": b"new"})
+    child = start("""
+        file = fs.open("f")
+        fs.mv("new", "f")
+        ready()
+        if os.fork():
+            os.wait()
+        try:
+            print(file.read().decode())
+        except OSError as error:
+            print(error.strerror)
+    """)
+    assert finish(child).splitlines() == ["the file was removed or replaced, so it cannot be opened again", "old"]
+
+
+def test_fork_beside_a_call_inherits_no_wakeup_descriptor(start):
+    child = start("""
+        import threading
+        def fork():
+            if not os.fork():
+                links = [os.path.realpath(f"/proc/self/fd/{fd}") for fd in os.listdir("/proc/self/fd") if int(fd) > 2]
+                print(signal.set_wakeup_fd(-1), sum("pipe:" in link for link in links), flush=True)
+                os._exit(0)
+            os.wait()
+        def during_a_call(caller):
+            (thread := threading.Thread(target=fork)).start(), thread.join()
+        ready()
+        fs._connection.run(during_a_call)
+    """)
+    assert finish(child) == "-1 0"

@@ -119,3 +119,56 @@ def test_a_shared_unconfined_key_gives_one_warning(issue, key_mode, count):
         f"[claudefs.ClaudeFileSystem({SERVERS!r}, tls_dir={keys!r}, timeout=t).ls('/') for t in (60, 61)]"
     )
     assert warnings.count("other users can read") == count
+
+
+def test_root_needs_search_permission_on_its_ancestors(top, homes, issue):
+    for name in "own", "other":
+        (homes / name / "public").mkdir()
+    output, _ = as_user(f"""
+for name in "own", "other":
+    attempt(claudefs.ClaudeFileSystem({SERVERS!r}, root=f"{top}/{{name}}/public", tls_dir={issue()!r}).ls, "/")
+""")
+    assert output == ["allowed", "PermissionError"]
+
+
+@pytest.mark.parametrize("options", [[], ["--root-squash"]], ids=str)
+def test_an_open_file_keeps_its_access_but_a_pickle_does_not(top, homes, issue, options):
+    (homes / "own").chmod(0o777)
+    output, _ = as_user(f"""
+import pickle
+fs = claudefs.ClaudeFileSystem({SERVERS!r}, root={top!r}, tls_dir={issue(*options)!r})
+file = fs.open("own/new", "wb", 0)
+fs.chmod("own/new", 0o444)
+if not os.fork():
+    file.write(b"child "), file.close(), os._exit(0)
+os.wait(), fs.disconnect(), file.write(b"parent")
+attempt(pickle.loads(pickle.dumps(file)).write, b"copy")
+""")
+    assert ((homes / "own/new").read_text(), output) == ("child parent", ["PermissionError"])
+
+
+def access_of(path):
+    return subprocess.check_output(["getfacl", "-np", path], text=True)
+
+
+@pytest.mark.parametrize("acl", [["-m", "u:7:r,g::-"], ["-b"]], ids=str)
+def test_transaction_keeps_owner_group_and_acl(fs, top, homes, acl):
+    os.chown(path := homes / "own/f", USER, OTHER)
+    subprocess.run(["setfacl", *acl, path], check=True)
+    subprocess.run(["setfacl", "-dm", "u:8:rw", path.parent], check=True)
+    before = access_of(path)
+    with fs.transaction:
+        fs.pipe(f"{top}/own/f", b"new")
+    assert (path.read_text(), access_of(path)) == ("new", before)
+
+
+@pytest.mark.parametrize(("uid", "gid", "mode"), [(OTHER, USER, 0o666), (USER, OTHER, 0o666), (USER, USER, 0o444)])
+def test_transaction_refuses_beforehand(top, homes, issue, uid, gid, mode):
+    os.chown(path := homes / "own/f", uid, gid)
+    path.chmod(mode)
+    output, _ = as_user(f"""
+fs = claudefs.ClaudeFileSystem({SERVERS!r}, root={top!r}, tls_dir={issue()!r})
+with fs.transaction:
+    attempt(fs.open, "own/f", "wb")
+""")
+    assert (output, path.read_text(), os.listdir(path.parent)) == (["PermissionError"], "own", ["f"])

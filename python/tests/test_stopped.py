@@ -1,6 +1,7 @@
 """Ctrl-C and timeouts while the server is stopped, and clients that are stopped or killed."""
 
 import contextlib
+import errno
 import os
 import select
 import signal
@@ -9,7 +10,8 @@ from pathlib import Path
 import pytest
 
 from claudefs import ClaudeFileSystem
-from support import HANG_S, MIB, SERVERS, content, finish, has_session, wait_for
+from claudefs._connection import Settings
+from support import HANG_S, MIB, SERVERS, content, finish, has_session, raises_errno, wait_for
 
 
 @contextlib.contextmanager
@@ -86,6 +88,24 @@ def test_failed_close_raises_through_wrappers(top, mode, compression):
     file.write(b"x" if "b" in mode else "x")
     with stopped(), pytest.raises(TimeoutError):
         file.close()
+
+
+def test_failed_disconnect_reaches_the_writer(top, monkeypatch):
+    def impatient_config(*args, original=Settings.to_config):
+        config = original(*args)
+        config.disconnect_ms = 1000
+        return config
+
+    monkeypatch.setattr(Settings, "to_config", impatient_config)
+    fs = ClaudeFileSystem(SERVERS, root=top, timeout=1)
+    clean, dirty = fs.open("clean", "wb"), fs.open("dirty", "wb")
+    dirty.write(b"x")
+    clean.flush()
+    with stopped(), pytest.raises(TimeoutError):
+        fs.disconnect()
+    clean.close()
+    with raises_errno(errno.EIO):
+        dirty.close()
 
 
 def test_timeout_is_not_a_missing_file(fs, top):

@@ -34,6 +34,26 @@ static void test_subdirectory(struct claudefs *whole)
 	end_test("paths of a subdirectory connection start and end at its root");
 }
 
+static void test_root_caller(struct claudefs *whole)
+{
+	struct claudefs_caller user = { .struct_size = sizeof(user), .uid = 7, .gid = 7 };
+	struct claudefs_config config = base_config;
+	struct claudefs_attr closed;
+	struct claudefs *fs;
+
+	REQUIRE(claudefs_mkdir(whole, &root, ROOT, "closed", 0750, &closed), 0);
+	REQUIRE(claudefs_mkdir(whole, &root, closed.ino, "open", 0755, NULL), 0);
+	config.root = "/closed/open";
+	EXPECT(claudefs_disconnect(connect_with(&config), NULL, 0), 0);
+	config.root_caller = &user;
+	EXPECT(claudefs_connect(&config, NULL, 0, &fs), -EACCES);
+	user.gid = closed.gid;
+	EXPECT(claudefs_disconnect(connect_with(&config), NULL, 0), 0);
+	user.struct_size = 0;
+	EXPECT(claudefs_connect(&config, NULL, 0, &fs), -EINVAL);
+	end_test("root_caller needs search permission on the ancestors of the root");
+}
+
 static void test_read_only(void)
 {
 	const struct claudefs_changes changes = { .struct_size = sizeof(changes),
@@ -107,6 +127,7 @@ static void test_fork(struct claudefs *fs)
 void test_connect_options(struct claudefs *fs)
 {
 	test_subdirectory(fs);
+	test_root_caller(fs);
 	test_read_only();
 	test_fork(fs);
 }
