@@ -3,12 +3,14 @@
 import contextlib
 import errno
 import io
+import math
 import multiprocessing.util
 import os
 import re
 import resource
 import sys
 import threading
+import time
 from collections import deque
 from collections.abc import Callable
 from contextlib import AbstractContextManager
@@ -29,6 +31,9 @@ _IDLE_QUEUES_MAX = 8
 _DESCRIPTORS_PER_QUEUE = 128  # of the limit; a queue and its threads take about eight
 _SLOT_WAIT_S = 10.0  # the holders may be running finalizers that wait for this thread
 _EXIT_WAIT_S = 30.0
+_CONNECT_TRIES = 3
+# Either side gives up on a slow handshake. ENOPKG: the server hung up during that of TLS.
+_STALL_ERRORS = (errno.ETIMEDOUT, errno.EPIPE, errno.ECONNRESET, errno.ENOPKG)
 _MESSAGE_BYTES = 8192
 _TIMEOUT_MAX_S = 4_000_000
 _EXIT_PRIORITY = -1000  # multiprocessing runs negative ones after it has joined the children
@@ -181,8 +186,13 @@ class Connection:
 
         def open_session(token: int) -> None:
             config = self._settings.to_config(session.credentials, token)
-            if result := lib.claudefs_connect(config, message, len(message), session.pointer):
-                raise OSError(-result, os.fsdecode(message.value))
+            deadline = time.monotonic() + (self._settings.timeout or math.inf)
+            for _ in range(_CONNECT_TRIES):
+                code = -lib.claudefs_connect(config, message, len(message), session.pointer)
+                if code not in _STALL_ERRORS or time.monotonic() >= deadline:
+                    break
+            if code:
+                raise OSError(code, os.fsdecode(message.value))
 
         _registry.hook_exit()
         try:

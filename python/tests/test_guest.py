@@ -1,5 +1,6 @@
 """The library's share of descriptors and of TMPDIR, leases of dead workers, and explicit disconnects."""
 
+import errno
 import multiprocessing
 import os
 import subprocess
@@ -7,7 +8,8 @@ import subprocess
 import pytest
 
 from claudefs import ClaudeFileSystem, File
-from support import MIB, SERVERS, content, finish, has_session, wait_for
+from claudefs._abi import lib
+from support import MIB, SERVERS, content, finish, has_session, raises_errno, wait_for
 
 
 def test_64_processes_with_1024_descriptors(fs, top, start):
@@ -18,8 +20,10 @@ def test_64_processes_with_1024_descriptors(fs, top, start):
         connected = context.Barrier(64)
         def work(rank):
             before = len(os.listdir("/proc/self/fd"))
-            fs.pipe(files := {f"{rank}/{n}": bytes([rank]) * 100_000 for n in range(5)})
-            connected.wait()
+            try:
+                fs.pipe(files := {f"{rank}/{n}": bytes([rank]) * 100_000 for n in range(5)})
+            finally:
+                connected.wait()
             assert list(fs.cat(list(files)).values()) == list(files.values())
             return len(os.listdir("/proc/self/fd")) - before
         ready()
@@ -28,6 +32,17 @@ def test_64_processes_with_1024_descriptors(fs, top, start):
     """)
     assert int(finish(child)) < 64
     assert fs.du(top) == 64 * 500_000
+
+
+@pytest.mark.parametrize(("code", "tries"), [(errno.ETIMEDOUT, 3), (errno.EPIPE, 3), (errno.ECONNREFUSED, 1)])
+def test_a_stalled_connect_is_repeated(top, monkeypatch, code, tries):
+    results, connect = [-code] * (2 * tries - 1), lib.claudefs_connect
+    monkeypatch.setattr(lib, "claudefs_connect", lambda *args: results.pop() if results else connect(*args))
+    fs = ClaudeFileSystem(SERVERS, root=top)
+    with raises_errno(code):
+        fs.ls("/")
+    assert len(results) == tries - 1
+    assert fs.ls("/") == []
 
 
 def test_many_threads_and_open_files_take_a_small_share(start):
