@@ -32,7 +32,7 @@ static bool is_measurement(const char *word, size_t len)
 
 void cfs_finding_key(const char *line, char ret_key[CFS_FINDING_KEY_BYTES])
 {
-	bool is_id = false, measured = false;
+	bool is_id = false, after_among = false, is_example = false, measured = false;
 	size_t used = 0;
 
 	ret_key[0] = 0;
@@ -41,10 +41,12 @@ void cfs_finding_key(const char *line, char ret_key[CFS_FINDING_KEY_BYTES])
 		const bool is_unit = measured && is_listed(UNITS, line);
 
 		measured = !is_id && is_measurement(line, len);
-		if (!measured && !is_unit)
+		if (!measured && !is_unit && !is_example)
 			used += (size_t)snprintf(ret_key + used, CFS_FINDING_KEY_BYTES - used,
 						 "%.*s ", (int)len, line);
 		is_id = len && isalpha((unsigned char)line[len - 1]) && is_listed(SUBJECTS, line);
+		is_example = !strncmp(line, "them ", strlen("them ")) && after_among;
+		after_among = !strncmp(line, "among ", strlen("among "));
 		line += len + (line[len] != 0);
 	}
 }

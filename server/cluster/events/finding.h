@@ -5,7 +5,7 @@
 
 #define CFS_FINDING_KEY_BYTES 256u
 
-/* @line without its numbers, units and dates. IDs and addresses stay. */
+/* @line without its numbers, units, dates and examples. IDs and addresses stay. */
 void cfs_finding_key(const char *line, char ret_key[CFS_FINDING_KEY_BYTES]);
 
 #endif

@@ -155,8 +155,8 @@ static int fetch(struct reader *r, json_t *events)
 		if (rc)
 			return rc;
 		page = json_loadb(r->reply, len, 0, NULL);
-		if (json_unpack(page, "{s:I, s:I, s:I, s:b, s:o}", "now_ns", &r->now_ns, "life", &life, "position", &position,
-				"more", &more, "events", &rows))
+		if (json_unpack(page, "{s:I, s:I, s:I, s:b, s:o}", "now_ns", &r->now_ns, "life",
+				&life, "position", &position, "more", &more, "events", &rows))
 			return -EPROTO;
 		more = more && json_array_size(rows);
 		r->cursor = (struct cfs_events_cursor){ cfs_cpu_to_le64((uint64_t)life),

@@ -98,6 +98,7 @@ static void test_findings(void **state)
 	assert_true(is_same("until 2026-12-30T23:59:00Z", "until 2026-12-31T00:00:00Z"));
 	assert_true(is_same("a is 80 s ahead", "a is 2 minutes ahead"));
 	assert_true(is_same("900 KiB, (1.5%) for 90s", "1.2 MiB, (12%) for 2m"));
+	assert_true(is_same("1 client(s), among them a, wait", "2 client(s), among them b, wait"));
 	assert_false(is_same("target 1 is slow", "target 2 is slow"));
 	assert_false(is_same("shard 1: 5 s", "shard 2: 5 s"));
 	assert_false(is_same("a link of 10.0.0.1:9510", "a link of 10.0.0.2:9510"));
