@@ -82,9 +82,17 @@ static int do_fallocate(const char *path MAYBE_UNUSED, int mode, off_t offset, o
 	return result(fallocate(image, mode, offset, size));
 }
 
+/* A real drive's full queue does not block io_uring's submitter, but that of FUSE does. */
+static void *do_init(struct fuse_conn_info *conn, struct fuse_config *config MAYBE_UNUSED)
+{
+	conn->max_background = conn->congestion_threshold = 4096;
+	return NULL;
+}
+
 int main(int argc, char **argv)
 {
-	static const struct fuse_operations ops = { .getattr = do_getattr,
+	static const struct fuse_operations ops = { .init = do_init,
+						    .getattr = do_getattr,
 						    .statfs = do_statfs,
 						    .open = do_open,
 						    .read = do_read,

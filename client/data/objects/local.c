@@ -8,7 +8,6 @@
 
 #define IDLE_MS 3000u /* an open device keeps its file system busy */
 #define BOUNCE_KEPT_MIN (256u << 10)
-#define STALL_MS 1000u
 #define PLACE_MS 60000u /* asking again tells the S3 tier that the object is in use */
 
 struct cfs_local *cfs_local_new(bool may_read)
@@ -37,10 +36,18 @@ static void close_all(struct cfs_local *l)
 	l->used_ms = 0;
 }
 
+static bool has_stalled_disk(const struct cfs_local *l)
+{
+	for (unsigned i = 0; i < CFS_LOCAL_DISKS; i++)
+		if (l->disks[i].device && cfs_local_device_is_stalled(l->disks[i].device))
+			return true;
+	return false;
+}
+
 void cfs_local_idle(struct cfs_local *l)
 {
 	pthread_mutex_lock(&l->lock);
-	if (l->used_ms && cfs_data_now_ms() > l->used_ms + IDLE_MS)
+	if (l->used_ms && cfs_data_now_ms() > l->used_ms + IDLE_MS && !has_stalled_disk(l))
 		close_all(l);
 	pthread_mutex_unlock(&l->lock);
 }
@@ -89,7 +96,11 @@ static struct cfs_local_object *lookup(struct cfs_data_ctx *g, const struct cfs_
 		object = NULL;
 	}
 	pthread_mutex_unlock(&l->lock);
-	return object;
+	if (!object || (!cfs_local_device_is_stalled(object->device) &&
+			cfs_client_target_good(g->c, object->device->target)))
+		return object;
+	cfs_local_object_put(object);
+	return NULL;
 }
 
 static void remember(struct cfs_local *l, struct cfs_local_object *object)
@@ -149,22 +160,6 @@ static void bounce_put(struct cfs_local *l, void *buf, size_t room)
 	free(buf);
 }
 
-/*
- * A read that the kernel has cannot be taken back, because it fills the caller's buffer. Later ones
- * go to the servers, which can fail over.
- */
-static bool is_stalled(const struct cfs_local_device *device)
-{
-	return __atomic_load_n(&device->pending, __ATOMIC_ACQUIRE) &&
-	       cfs_data_now_ms() >
-		       __atomic_load_n(&device->progress_ms, __ATOMIC_RELAXED) + STALL_MS;
-}
-
-static void note_progress(struct cfs_local_device *device)
-{
-	__atomic_store_n(&device->progress_ms, cfs_data_now_ms(), __ATOMIC_RELAXED);
-}
-
 /* Takes the reference to @object. */
 static bool begin(struct cfs_local *l, struct cfs_local_object *object,
 		  const struct cfs_stored_range *range, void *dst, struct cfs_local_read *ret)
@@ -192,9 +187,7 @@ static bool begin(struct cfs_local *l, struct cfs_local_object *object,
 		cfs_local_object_put(object);
 		return false;
 	}
-	if (!__atomic_load_n(&object->device->pending, __ATOMIC_RELAXED))
-		note_progress(object->device);
-	__atomic_add_fetch(&object->device->pending, 1, __ATOMIC_RELEASE);
+	cfs_local_device_begin(object->device);
 	return true;
 }
 
@@ -203,18 +196,12 @@ bool cfs_local_begin(struct cfs_data_ctx *g, const struct cfs_stored_range *rang
 {
 	struct cfs_local_object *object = g->local->may_read ? lookup(g, range) : NULL;
 
-	if (object &&
-	    (is_stalled(object->device) || !cfs_client_target_good(g->c, object->device->target))) {
-		cfs_local_object_put(object);
-		return false;
-	}
 	return object && begin(g->local, object, range, dst, ret);
 }
 
 void cfs_local_abandon(struct cfs_data_ctx *g, struct cfs_local_read *rd)
 {
-	note_progress(rd->object->device);
-	__atomic_sub_fetch(&rd->object->device->pending, 1, __ATOMIC_RELAXED);
+	cfs_local_device_end(rd->object->device);
 	if (rd->into != rd->dst)
 		bounce_put(g->local, rd->into,
 			   cfs_align_up(rd->span.end - rd->span.off, CFS_DISK_BLOCK));
@@ -262,7 +249,8 @@ bool cfs_local_applies(struct cfs_data_ctx *g, uint32_t target,
 		return false;
 	pthread_mutex_lock(&l->lock);
 	paused = disk->target == target &&
-		 (cfs_data_now_ms() < disk->retry_ms || (disk->device && is_stalled(disk->device)));
+		 (cfs_data_now_ms() < disk->retry_ms ||
+		  (disk->device && cfs_local_device_is_stalled(disk->device)));
 	pthread_mutex_unlock(&l->lock);
 	return !paused;
 }

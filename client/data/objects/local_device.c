@@ -3,6 +3,7 @@
 #include "client/data/objects/local_device.h"
 
 #include "base/base.h"
+#include "base/boottime.h"
 #include "dev/nvme_sqe.h"
 
 #include <claudefs/disk.h>
@@ -100,6 +101,26 @@ void cfs_local_device_put(struct cfs_local_device *device)
 }
 
 /* ---- reading ---- */
+
+void cfs_local_device_begin(struct cfs_local_device *device)
+{
+	if (!__atomic_load_n(&device->pending, __ATOMIC_RELAXED))
+		__atomic_store_n(&device->progress_ns, cfs_boot_ns(), __ATOMIC_RELAXED);
+	__atomic_add_fetch(&device->pending, 1, __ATOMIC_RELEASE);
+}
+
+void cfs_local_device_end(struct cfs_local_device *device)
+{
+	__atomic_store_n(&device->progress_ns, cfs_boot_ns(), __ATOMIC_RELAXED);
+	__atomic_sub_fetch(&device->pending, 1, __ATOMIC_RELAXED);
+}
+
+bool cfs_local_device_is_stalled(const struct cfs_local_device *device)
+{
+	return __atomic_load_n(&device->pending, __ATOMIC_ACQUIRE) &&
+	       cfs_boot_ns() >
+		       __atomic_load_n(&device->progress_ns, __ATOMIC_RELAXED) + CFS_NSEC_PER_SEC;
+}
 
 unsigned cfs_local_device_parts(const struct cfs_local_device *device, uint32_t len)
 {

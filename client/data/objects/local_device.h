@@ -21,8 +21,8 @@ struct cfs_local_device {
 	uint32_t nsid; /* 0: not NVMe passthrough */
 	uint32_t block_bytes, command_bytes;
 	uint32_t target;
-	unsigned pending; /* atomic: reads of objects */
-	uint64_t progress_ms; /* atomic: when one last ended, or the first of them began */
+	unsigned pending; /* atomic: reads */
+	uint64_t progress_ns; /* atomic: when one last ended, or the first of them began */
 };
 
 /* Opens @path only if it is the device that @rep describes. 0 with one reference, or -errno. */
@@ -32,6 +32,14 @@ bool cfs_local_device_is(const struct cfs_local_device *device,
 			 const struct cfs_obj_locate_rep *rep);
 /* Accepts NULL. */
 void cfs_local_device_put(struct cfs_local_device *device);
+
+/*
+ * These enclose each read. One that the kernel has cannot be taken back, because it fills the caller's
+ * buffer. While none has ended for a second, later ones go to the servers, which can fail over.
+ */
+void cfs_local_device_begin(struct cfs_local_device *device);
+void cfs_local_device_end(struct cfs_local_device *device);
+bool cfs_local_device_is_stalled(const struct cfs_local_device *device);
 
 bool cfs_local_device_read(const struct cfs_local_device *device, void *buf, uint32_t len,
 			   uint64_t offset);

@@ -158,6 +158,17 @@ static bool take_header(struct cfs_local_object *object, const struct place *pla
 				  hdr_len - sizeof(*rec));
 }
 
+static bool read_header(struct cfs_local_object *object)
+{
+	bool done;
+
+	cfs_local_device_begin(object->device);
+	done = cfs_local_device_read(object->device, object->header, CFS_DISK_BLOCK,
+				     object->offset);
+	cfs_local_device_end(object->device);
+	return done;
+}
+
 struct cfs_local_object *cfs_local_find(struct cfs_data_ctx *g, uint32_t target,
 					const struct cfs_stored_range *range)
 {
@@ -181,8 +192,7 @@ struct cfs_local_object *cfs_local_find(struct cfs_data_ctx *g, uint32_t target,
 					     .found_ms = cfs_data_now_ms(),
 					     .header = aligned_alloc(CFS_DISK_BLOCK,
 								     CFS_DISK_BLOCK) };
-	if (object->device && object->header &&
-	    cfs_local_device_read(object->device, object->header, CFS_DISK_BLOCK, object->offset) &&
+	if (object->device && object->header && read_header(object) &&
 	    take_header(object, &place, range->stored_len))
 		return object;
 	cfs_local_object_put(object);
