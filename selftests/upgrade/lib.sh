@@ -32,7 +32,7 @@ release_build() ( # against this build's libraries, so that nothing is downloade
 	[ -z "$release_prebuilt" ] || exit 0
 	ln -sfn "$T_TOP/build/deps" build/deps
 	env -u MAKEFLAGS -u MAKELEVEL make -s -o build/deps/deps.mk B=build VARIANT=release \
-		"${release_targets[@]/#/build/release/}"
+		LDFLAGS=-Lbuild/deps/lib "${release_targets[@]/#/build/release/}"
 )
 
 upgrade_begin() {
