@@ -13,14 +13,21 @@ wall_begin() {
 #include <time.h>
 #include <unistd.h>
 /* The size of the file $DAYS is the error in days, plus 30. */
-int clock_gettime(clockid_t clock, struct timespec *time)
+int clock_gettime(clockid_t clock, struct timespec *now)
 {
-	const int rc = (int)syscall(SYS_clock_gettime, clock, time);
+	const int rc = (int)syscall(SYS_clock_gettime, clock, now);
 	struct stat st;
 
 	if (!rc && clock == CLOCK_REALTIME && !stat(getenv("DAYS"), &st))
-		time->tv_sec += (st.st_size - 30) * 86400;
+		now->tv_sec += (st.st_size - 30) * 86400;
 	return rc;
+}
+time_t time(time_t *result)
+{
+	struct timespec now;
+
+	clock_gettime(CLOCK_REALTIME, &now);
+	return result ? *result = now.tv_sec : now.tv_sec;
 }
 EOF
 }

@@ -229,6 +229,20 @@ static void add_clocks(struct findings *f)
 	}
 }
 
+/* A clock that is years off stops all messages, so its offset cannot be measured. */
+static void add_handshakes(const struct findings *f)
+{
+	unsigned count = 0;
+
+	for (const struct cfs_map_node *n = f->map->nodes; n < f->map->nodes + f->map->n_nodes; n++)
+		if (cfs_vitals_has_bad_dates(f->node->vitals, n->id))
+			add_line(f->problems, &count,
+				 json_sprintf("the TLS handshake with server %s fails for a "
+					      "certificate's dates: check that server's clock, and "
+					      "whether a certificate has expired",
+					      name_of(f, n->id)));
+}
+
 /* The clients that have the same trouble. */
 struct group {
 	unsigned count;
@@ -310,6 +324,7 @@ json_t *cfs_health_find_faults(const struct cfs_cluster_node *n, json_t *problem
 	for (unsigned i = 0; i < f.judge->n_links; i++)
 		add_link(&f, &f.judge->links[i]);
 	add_clocks(&f);
+	add_handshakes(&f);
 	add_clients(&f);
 	return json_pack("{s:i, s:i, s:i, s:i, s:i, s:i, s:i}", "hung_drives", f.hung,
 			 "slow_drives", f.slow, "ports", f.ports, "links", f.links, "server_clocks",

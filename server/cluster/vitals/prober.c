@@ -3,6 +3,7 @@
 #include "server/cluster/vitals/prober.h"
 
 #include "rpc/codec.h"
+#include "tls/creds.h"
 
 #include <errno.h>
 #include <jansson.h>
@@ -25,6 +26,7 @@ struct link {
 	char addr[CFS_ADDR_BYTES];
 	struct cfs_peer_call call;
 	bool calling, unreported, suspicious;
+	bool bad_dates; /* the last handshake failed for a certificate's dates */
 	unsigned follow_ups;
 	uint64_t began_ns, sent_ns, reached_ns, counted_ns;
 	struct cfs_link_vitals next, last;
@@ -144,6 +146,7 @@ static void small_done(struct cfs_peer_call *call, int err, struct cfs_msg *repl
 	struct link *l = cfs_container_of(call, struct link, call);
 	const uint32_t bytes = l->prober->host->p.probe_bytes;
 
+	l->bad_dates = err == -CFS_TLS_E_EXPIRED || err == -CFS_TLS_E_OWN_EXPIRED;
 	if (err) {
 		finish(l, CFS_PROBE_NO_ANSWER);
 		return;
@@ -260,6 +263,14 @@ void cfs_prober_collect(struct cfs_prober *p, struct cfs_vitals_msg *msg)
 		p->links[i]->unreported = false;
 	}
 	msg->head.n_links = cfs_cpu_to_le16(count);
+}
+
+bool cfs_prober_has_bad_dates(const struct cfs_prober *p, uint32_t peer)
+{
+	for (unsigned i = 0; i < p->n_links; i++)
+		if (p->links[i]->peer == peer)
+			return p->links[i]->bad_dates;
+	return false;
 }
 
 static uint64_t badness(const struct link *l)

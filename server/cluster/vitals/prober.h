@@ -28,6 +28,8 @@ void cfs_prober_tick(struct cfs_prober *p, const struct cfs_map_node *self);
 bool cfs_prober_reach(struct cfs_prober *p, const struct cfs_map_node *peer, uint64_t since_ns);
 /* Moves the results since the last call into @msg, as far as they fit. */
 void cfs_prober_collect(struct cfs_prober *p, struct cfs_vitals_msg *msg);
+/* Whether the last probe of @peer failed for the dates of either side's certificate. */
+bool cfs_prober_has_bad_dates(const struct cfs_prober *p, uint32_t peer);
 /* The last results of the 16 worst links, as an object by address. */
 struct json_t *cfs_prober_json(const struct cfs_prober *p);
 

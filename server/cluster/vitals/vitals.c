@@ -171,6 +171,11 @@ static void answer_challenge(struct cfs_vitals *v, const struct cfs_map_node *se
 	msg->head.n_unreached = cfs_cpu_to_le16(unreached);
 }
 
+bool cfs_vitals_has_bad_dates(const struct cfs_vitals *v, uint32_t node)
+{
+	return cfs_prober_has_bad_dates(v->prober, node);
+}
+
 uint32_t cfs_vitals_challenge(struct cfs_vitals *v)
 {
 	struct cfs_clock *clock = v->node->host->p.clock;

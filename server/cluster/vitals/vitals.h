@@ -30,6 +30,8 @@ void cfs_vitals_free(struct cfs_vitals *v);
 /* Both are empty on a storage node. */
 const struct cfs_judge *cfs_vitals_judge(const struct cfs_vitals *v);
 const struct cfs_complaints *cfs_vitals_complaints(const struct cfs_vitals *v);
+/* Whether this node's TLS handshakes with @node fail for a certificate's dates. */
+bool cfs_vitals_has_bad_dates(const struct cfs_vitals *v, uint32_t node);
 
 /* The leader that last answered this node's vitals, within seconds; or "". */
 const char *cfs_vitals_leader(const struct cfs_vitals *v);
