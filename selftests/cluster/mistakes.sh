@@ -65,6 +65,10 @@ disk_released 4.img
 start 4
 settled "the killed node is back"
 
+# Otherwise an object could have both replicas on the two disks that are rolled back.
+is_drained() { "$T_BIN/claudefs" target ls "$CLUSTER_ADDR" | grep -qw drained; }
+try "a journal's disk is drained" "$T_BIN/claudefs" target drain 1 "$CLUSTER_ADDR"
+try "... until it has no data" wait_for 120 is_drained
 servers_stop
 save current ./?.img ./?.data state?
 put_back old 1.img 2.img state1 state2
@@ -152,7 +156,7 @@ if loop=$(losetup -f --show 4.data) && cleanup losetup -d "$loop" && chattr +i 4
 	settled "a disk is a loop device"
 	chattr +i 4.data
 	try "an idle disk that fails its writes is reported" wait_for 60 says 1 'target 104 cannot be written'
-	like "$(node ok-to-stop 1)" 'failing or unverified' "nodes that share data with it cannot be stopped"
+	like "$(node ok-to-stop 1)" 'failing, slow or unverified' "nodes that share data with it cannot be stopped"
 	write_files failing
 	chattr -i 4.data
 else
