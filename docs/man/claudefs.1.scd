@@ -359,8 +359,8 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 
 *node* *ls* | *add* _HOST:PORT_ | *drain* _NODE_ | *remove* _NODE_ | *ok-to-stop* _NODE_
 	Lists or changes the nodes of a cluster. _SERVER_ is the address of any of them.
-	_NODE_ is a name from *ls*, with or without its domain; an address, with or without its
-	port; or an ID, which is that of the node's first target when it joined.
+	_NODE_ is a name from *ls*, with or without its domain; an address, or a name that resolves to
+	it, with or without its port; or an ID, which is that of the node's first target when it joined.
 
 	*add* admits a node that was started with *join* in its configuration. *drain* moves a
 	node's data to the others, and *add* _NODE_ undoes that. *remove* drains it and then forgets

@@ -120,7 +120,8 @@ docs/guide/tuning.md says which options suit which workload.
 
 	On a client that *claudefs cluster join* has set up, the default is /etc/claudefs/tls for
 	the servers in /etc/claudefs/tls/servers, and for any server that requires TLS. Other
-	servers are mounted without TLS, after a warning.
+	servers are mounted without TLS, after a warning. On a server, the default is likewise the
+	credentials in /etc/claudefs/claudefsd.conf, but there is no warning.
 
 *transport=*auto|tcp|rdma
 	With *auto* (default), connections use RDMA where it works, unless *tls* is set. With *rdma*
