@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * fuse_answer.bpf.c - the program that answers LOOKUP, GETATTR, STATX and GETXATTR for a mount, in the kernel and in the
+ * fuse_answer.bpf.c - the program that answers lookups, attributes and read-only opens for a mount, in the kernel and in the
  * context of who asks: the struct_ops of bpf/kmod. The logic is fuse_answer.h; here are its maps and its surroundings.
  */
 #include <linux/bpf.h>
@@ -51,6 +51,16 @@ static __always_inline struct cfs_bpf_dir *cfs_find_dir(__u64 ino)
 	return bpf_map_lookup_elem(&claudefs_dirs, &ino);
 }
 
+const volatile __u32 cfs_open_sets = 1;
+const volatile __u32 cfs_client_open_flags = ~0u;
+
+static __always_inline struct cfs_bpf_open_set *cfs_find_open_set(__u64 ino)
+{
+	__u32 index = cfs_bpf_open_set_of(ino, cfs_open_sets);
+
+	return bpf_map_lookup_elem(&claudefs_opens, &index);
+}
+
 #include "bpf/fuse_answer.h"
 
 SEC("struct_ops/handle")
@@ -62,7 +72,7 @@ int BPF_PROG(claudefs_handle, struct cfs_fuse_req *req)
 	struct cfs_bpf_stats *s = bpf_map_lookup_elem(&claudefs_stats, &zero);
 	int r;
 
-	if (!c || !g || !s || op >= CFS_BPF_OPS)
+	if (!c || !g || !s || op >= CFS_BPF_OPS || !cfs_may_answer(req))
 		return CFS_FUSE_PASS;
 	r = cfs_answer(req, c, g, &stale);
 	/* not atomic: a count may be lost when we are preempted here, nothing else */

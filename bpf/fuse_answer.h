@@ -370,8 +370,10 @@ CFS_ANSWER_FN int cfs_answer_getxattr(struct cfs_fuse_req *req, struct cfs_answe
 	return attr.flags & flag ? CFS_FUSE_PASS : -CFS_ENODATA;
 }
 
+#include "bpf/fuse_opens.h"
+
 /* ---- all ------------------------------------------------------------------------------------------------------- */
-/* CFS_FUSE_PASS, 0 or -errno */
+/* after cfs_may_answer(). CFS_FUSE_PASS, 0 or -errno */
 CFS_ANSWER_INLINE int cfs_answer(struct cfs_fuse_req *req, struct cfs_bpf_ctl *c, struct cfs_bpf_gate *g, uint32_t *ret_stale)
 {
 	struct cfs_answer a = { .c = c, .g = g, .now = cfs_now(), .until = ~0ull };
@@ -384,6 +386,16 @@ CFS_ANSWER_INLINE int cfs_answer(struct cfs_fuse_req *req, struct cfs_bpf_ctl *c
 	case FUSE_LOOKUP:
 		if (!*(volatile uint32_t *)&c->hold)
 			r = cfs_answer_lookup(req, &a);
+		break;
+	case FUSE_OPEN:
+		if (!*(volatile uint32_t *)&c->hold)
+			r = cfs_answer_open(req);
+		break;
+	case FUSE_FLUSH:
+		r = cfs_answer_flush(req);
+		break;
+	case FUSE_RELEASE:
+		r = cfs_answer_release(req);
 		break;
 	case FUSE_GETATTR:
 		r = cfs_answer_getattr(req, &a);

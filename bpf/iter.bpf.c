@@ -168,6 +168,25 @@ int claudefs_table_attrs(struct bpf_iter__bpf_map_elem *ctx)
 	return 0;
 }
 
+SEC("iter/bpf_map_elem")
+int claudefs_table_opens(struct bpf_iter__bpf_map_elem *ctx)
+{
+	const struct cfs_bpf_open_set *set = ctx->value;
+
+	header(ctx, "inode descriptors offered adopted locked\n");
+	if (!set)
+		return 0;
+	for (__u32 i = 0; i < CFS_BPF_OPEN_WAYS; i++) {
+		const __u64 state = set->ways[i].state;
+
+		if (cfs_open_is_live(state))
+			BPF_SEQ_PRINTF(ctx->meta->seq, "%llu %llu %s %s %s\n", set->ways[i].ino, state & CFS_OPEN_COUNT,
+				       state & CFS_OPEN_OFFERED ? "yes" : "no", state & CFS_OPEN_ADOPTED ? "yes" : "no",
+				       state & CFS_OPEN_LOCKED ? "yes" : "no");
+	}
+	return 0;
+}
+
 static __always_inline void print_request(struct seq_file *seq, __u64 unique, const struct cfs_bpf_req *r)
 {
 	__u64 now = bpf_ktime_get_boot_ns();

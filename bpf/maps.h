@@ -7,6 +7,7 @@
 #ifndef CFS_BPF_MAPS_H
 #define CFS_BPF_MAPS_H
 
+#include "claudefs/bpf_opens.h"
 #include "claudefs/bpf_shared.h"
 
 struct {
@@ -44,6 +45,14 @@ struct {
 	__type(key, __u64);
 	__type(value, struct cfs_bpf_attr);
 } claudefs_attrs SEC(".maps");
+
+struct {
+	__uint(type, BPF_MAP_TYPE_ARRAY);
+	__uint(max_entries, 1);
+	__uint(map_flags, BPF_F_MMAPABLE);
+	__type(key, __u32);
+	__type(value, struct cfs_bpf_open_set);
+} claudefs_opens SEC(".maps");
 
 struct {
 	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);

@@ -23,6 +23,7 @@
 #include <linux/fs.h>
 #include <linux/fuse.h>
 #include <linux/module.h>
+#include <linux/workqueue.h>
 
 #include "check_kernel.h"
 #include "claudefs_fuse.h"
@@ -35,6 +36,7 @@
 
 #define FIELD(p, s, m, t)	(*(t *)((char *)(p) + OFF_##s##__##m))
 #define HOOKS_MAX		256
+#define RELEASE_BATCH		32	/* half of the least max_background of a mount */
 
 struct fuse_conn;
 struct fuse_forget_link;
@@ -79,7 +81,7 @@ struct kern_req {
 	struct cfs_fuse_req r;		/* first: what the program sees */
 	void *args;			/* struct fuse_args */
 	const void *name;
-	bool filled;
+	bool filled;			/* or there is nothing to fill in */
 	struct {
 		u64 nodeid;
 		char name[CFS_FUSE_KEY_MAX - sizeof(u64)];
@@ -144,7 +146,7 @@ static int kfunc_filter(const struct bpf_prog *prog, u32 kfunc_id)
 static const struct btf_kfunc_id_set cfs_kfunc_set = { .owner = THIS_MODULE, .set = &cfs_kfunc_ids, .filter = kfunc_filter };
 
 /* what a program may see of this request, taken out of its arguments; false: it is not for programs */
-static bool describe(struct kern_req *k, void *args)
+static bool describe(struct kern_req *k, void *args, bool opens)
 {
 	unsigned int name_arg = 0, in_numargs = FIELD(args, fuse_args, in_numargs, u8);
 
@@ -179,6 +181,20 @@ static bool describe(struct kern_req *k, void *args)
 		k->r.name_len = in_size(args, 1) - 1;
 		k->name = in_value(args, 1);
 		break;
+	case FUSE_OPEN:
+		if (!opens)
+			return false;
+		k->r.arg = ((const struct fuse_open_in *)in_value(args, 0))->flags;
+		k->r.out_size = sizeof(struct fuse_open_out);
+		break;
+	case FUSE_FLUSH:
+		k->r.arg = lower_32_bits(((const struct fuse_flush_in *)in_value(args, 0))->fh);
+		k->filled = true;
+		return opens;
+	case FUSE_RELEASE:
+		k->r.arg = lower_32_bits(((const struct fuse_release_in *)in_value(args, 0))->fh);
+		k->filled = true;
+		return opens;
 	default:
 		return false;
 	}
@@ -192,7 +208,7 @@ static noinline bool answer(struct hook *h, struct fuse_req *req, int *ret_error
 	struct kern_req k __uninitialized;	/* describe() and cfs_fuse_key() write what is read */
 	int r;
 
-	if (!describe(&k, FIELD(req, fuse_req, args, void *)))
+	if (!describe(&k, FIELD(req, fuse_req, args, void *), h->st->abi > CFS_FUSE_ABI_NO_OPENS))
 		return false;
 	r = h->st->handle(&k.r);
 	if (r > 0 || r < -511 || (!r && !k.filled))
@@ -201,6 +217,44 @@ static noinline bool answer(struct hook *h, struct fuse_req *req, int *ret_error
 	return true;
 }
 
+/* ---- answered RELEASEs ---------------------------------------------------------------------------------------- */
+/*
+ * A background request arrives under bg_lock, which fuse_request_end() takes again, and ending a RELEASE may sleep in iput(). So a
+ * worker ends them, in batches and at most a tick later. Each keeps its connection alive until then.
+ */
+static struct workqueue_struct *release_queue;
+static LIST_HEAD(releases);
+static unsigned int nr_releases;
+static DEFINE_SPINLOCK(releases_lock);
+
+static void end_releases(struct work_struct *work)
+{
+	struct list_head *link, *next;
+	LIST_HEAD(batch);
+
+	scoped_guard(spinlock, &releases_lock) {
+		list_splice_init(&releases, &batch);
+		nr_releases = 0;
+	}
+	list_for_each_safe(link, next, &batch) {
+		list_del_init(link);
+		fuse_request_end((void *)link - OFF_fuse_req__list);
+	}
+}
+
+static DECLARE_DELAYED_WORK(release_work, end_releases);
+
+static void end_later(struct fuse_req *req)
+{
+	guard(spinlock)(&releases_lock);
+	list_add_tail(&FIELD(req, fuse_req, list, struct list_head), &releases);
+	if (++nr_releases == 1)
+		queue_delayed_work(release_queue, &release_work, 1);
+	else if (nr_releases == RELEASE_BATCH)
+		mod_delayed_work(release_queue, &release_work, 0);
+}
+
+/* ---- the hook ------------------------------------------------------------------------------------------------- */
 /* nothing here sleeps before the hook was used for the last time: that is what synchronize_rcu_tasks() waits for */
 static void send_req(struct fuse_iqueue *fiq, struct fuse_req *req)
 {
@@ -214,8 +268,8 @@ static void send_req(struct fuse_iqueue *fiq, struct fuse_req *req)
 		struct hook *h = container_of(ops, struct hook, ops);
 
 		ops = h->orig;
-		/* nobody waits for background requests in place: they are the daemon's */
-		if (!test_bit(VAL_FR_BACKGROUND, flags))
+		if (!test_bit(VAL_FR_BACKGROUND, flags) ||
+		    FIELD(FIELD(req, fuse_req, args, void *), fuse_args, opcode, u32) == FUSE_RELEASE)
 			answered = answer(h, req, &error);
 	}
 	if (!answered) {
@@ -224,7 +278,10 @@ static void send_req(struct fuse_iqueue *fiq, struct fuse_req *req)
 	}
 	FIELD(req, fuse_req, out, struct fuse_out_header).error = error;
 	clear_bit(VAL_FR_PENDING, flags);
-	fuse_request_end(req);
+	if (test_bit(VAL_FR_BACKGROUND, flags))
+		end_later(req);
+	else
+		fuse_request_end(req);
 }
 
 /* ---- registering -------------------------------------------------------------------------------------------- */
@@ -259,7 +316,7 @@ static int validate(void *kdata)
 {
 	struct claudefs_fuse_ops *st = kdata;
 
-	return !st->handle ? -EINVAL : st->abi != CFS_FUSE_ABI ? -EPROTONOSUPPORT : 0;
+	return !st->handle ? -EINVAL : st->abi < CFS_FUSE_ABI_NO_OPENS || st->abi > CFS_FUSE_ABI ? -EPROTONOSUPPORT : 0;
 }
 
 static int reg(void *kdata, struct bpf_link *link)
@@ -351,18 +408,27 @@ static int __init claudefs_fuse_init(void)
 {
 	int err = cfs_check_kernel() ?: cfs_check_fuse();
 
-	err = err ?: register_btf_kfunc_id_set(BPF_PROG_TYPE_STRUCT_OPS, &cfs_kfunc_set);
+	if (err)
+		return err;
+	release_queue = alloc_workqueue(KBUILD_MODNAME, WQ_UNBOUND, 0);
+	if (!release_queue)
+		return -ENOMEM;
+	err = register_btf_kfunc_id_set(BPF_PROG_TYPE_STRUCT_OPS, &cfs_kfunc_set);
 	err = err ?: register_bpf_struct_ops(&bpf_claudefs_fuse_ops, claudefs_fuse_ops);
 	if (!err && !own_btf) {	/* the kernel then registers nothing, and reports success */
 		pr_err(KBUILD_MODNAME ": built without BTF: rebuild it\n");
-		return -ENODATA;
+		err = -ENODATA;
 	}
+	if (err)
+		destroy_workqueue(release_queue);
 	return err;
 }
 
-/* a registered struct_ops holds the module: there is nothing left to take down */
+/* a registered struct_ops holds the module, so no more requests come */
 static void __exit claudefs_fuse_exit(void)
 {
+	flush_delayed_work(&release_work);
+	destroy_workqueue(release_queue);
 }
 
 module_init(claudefs_fuse_init);

@@ -37,6 +37,7 @@ void layout(void)
 	OFFSET(fuse_arg, size);
 	OFFSET(fuse_arg, value);
 	SIZE(fuse_req);
+	OFFSET(fuse_req, list);
 	OFFSET(fuse_req, args);
 	OFFSET(fuse_req, flags);
 	OFFSET_AS(fuse_req, out.h, "fuse_req__out");

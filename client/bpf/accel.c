@@ -12,17 +12,20 @@
 
 #include "base/load_error.h"
 #include "base/log.h"
+#include "bpf/kmod/claudefs_fuse.h"
 #include "claudefs/bpf_shared.h"
 #include "client/bpf/bpf_maps.h"
 #include "client/bpf/kmod.h"
 #include "client/bpf/state.h"
 #include "client/cache/accel_maps.h"
+#include "client/cache/open_table.h"
 #include "client/core/baseline.h"
 #include "client/core/client.h"
 #include "client/data/data.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/fuse.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -36,6 +39,9 @@ struct cfs_accel {
 	pthread_mutex_t lock;
 	struct cfs_bpf_ctl *ctl;	/* mapped here: lives as long as this */
 	int stats_fd;
+	struct cfs_bpf_open_set *open_sets;	/* likewise; NULL: no file is offered */
+	size_t open_bytes;
+	struct cfs_open_table *opens;
 	struct fuse_answer_bpf *skel;	/* NULL: nobody answers */
 	struct bpf_link *link;
 };
@@ -181,6 +187,9 @@ void cfs_accel_destroy(struct cfs_accel *a)
 	bpf_link__destroy(a->link);
 	fuse_answer_bpf__destroy(a->skel);
 	cfs_accel_maps_destroy(a->maps);
+	cfs_open_table_free(a->opens);
+	if (a->open_sets)
+		munmap(a->open_sets, a->open_bytes);
 	close(a->stats_fd);
 	munmap(a->ctl, map_len(sizeof(*a->ctl)));
 	pthread_mutex_destroy(&a->lock);
@@ -232,7 +241,7 @@ static int remember(enum libbpf_print_level level, const char *fmt, va_list ap)
 }
 
 /* Without a client, the program gets maps of its own and no connection: the module then says -EBADF. */
-static int load(struct cfs_client *c, struct cfs_accel *a)
+static int load(struct cfs_client *c, struct cfs_accel *a, uint32_t abi)
 {
 	struct bpf_map *ops, *gate;
 	struct {
@@ -246,8 +255,11 @@ static int load(struct cfs_client *c, struct cfs_accel *a)
 	a->skel = fuse_answer_bpf__open();
 	if (!a->skel)
 		return -errno;
-	if (c)
+	if (c) {
 		a->skel->rodata->bpf_metadata_claudefs = *cfs_bpf_maps_mount(c->bpf->maps);
+		a->skel->rodata->cfs_open_sets = cfs_bpf_maps_max_entries(c->bpf->maps, CFS_BPF_OPENS);
+	}
+	a->skel->rodata->cfs_client_open_flags = O_ACCMODE | O_TRUNC | O_APPEND | O_DIRECT;
 	rc = c ? cfs_bpf_maps_reuse(c->bpf->maps, a->skel->obj) : 0;
 	gate = bpf_object__find_map_by_name(a->skel->obj, "claudefs_gate");
 	if (!rc && c)
@@ -258,6 +270,7 @@ static int load(struct cfs_client *c, struct cfs_accel *a)
 	if (!init || size < sizeof(*init))
 		return rc ? rc : -EINVAL;
 	init->fuse_fd = c ? c->fuse_fd : -1;
+	init->abi = abi;
 	if (!rc)
 		rc = fuse_answer_bpf__load(a->skel);
 	if (rc)
@@ -275,13 +288,41 @@ static void unload(struct cfs_accel *a)
 	a->skel = NULL;
 }
 
+/* Without the table, the client merely serves every open. */
+static void offer_opens(struct cfs_client *c, struct cfs_accel *a)
+{
+	const uint32_t n_sets = cfs_bpf_maps_max_entries(c->bpf->maps, CFS_BPF_OPENS);
+
+	if (!a->open_sets) {
+		a->open_bytes = map_len(n_sets * sizeof(*a->open_sets));
+		a->open_sets = map_shared(cfs_bpf_maps_fd(c->bpf->maps, CFS_BPF_OPENS), a->open_bytes);
+	}
+	if (a->open_sets && !a->opens)
+		a->opens = cfs_open_table_new(a->open_sets, n_sets);
+	__atomic_store_n(&c->opens, a->opens, __ATOMIC_RELEASE);
+}
+
+/* The successor of a persistent mount's daemon would not know the program's descriptors. */
+static int load_newest(struct cfs_client *c, struct cfs_accel *a)
+{
+	int rc = c && c->persist ? -EPROTONOSUPPORT : load(c, a, CFS_FUSE_ABI);
+
+	if (!rc && c)
+		offer_opens(c, a);
+	if (rc != -EPROTONOSUPPORT)
+		return rc;
+	fuse_answer_bpf__destroy(a->skel);
+	bpf_said[0] = 0;
+	return load(c, a, CFS_FUSE_ABI_NO_OPENS);
+}
+
 static int load_or_explain(struct cfs_client *c, struct cfs_accel *a, char *why, size_t len)
 {
 	const libbpf_print_fn_t old = libbpf_set_print(remember);
 	int rc;
 
 	bpf_said[0] = 0;
-	rc = load(c, a);
+	rc = load_newest(c, a);
 	libbpf_set_print(old);
 	if (!rc || (!c && rc == -EBADF))
 		return 0;
@@ -358,12 +399,22 @@ static void sum_stats(int fd, struct cfs_bpf_stats *ret)
 	free(v);
 }
 
+uint64_t cfs_accel_opens(struct cfs_client *c)
+{
+	const struct cfs_accel *a = accel_of(c);
+	struct cfs_bpf_stats s;
+
+	sum_stats(a ? a->stats_fd : -1, &s);
+	return s.hit[FUSE_OPEN];
+}
+
 static void tier_stat(struct cfs_client *c, cfs_tier_put_fn put, void *arg)
 {
 	static const struct {
 		const char *name;
 		unsigned op;
-	} ops[] = { { "lookup", 1 }, { "getattr", 3 }, { "getxattr", 22 }, { "statx", 52 } };
+	} ops[] = { { "lookup", 1 }, { "getattr", 3 }, { "getxattr", 22 }, { "statx", 52 },
+		    { "open", FUSE_OPEN }, { "release", FUSE_RELEASE }, { "flush", FUSE_FLUSH } };
 	struct cfs_accel *a = accel_of(c);
 	struct cfs_accel_maps_stat ms;
 	struct cfs_bpf_stats s;
@@ -413,6 +464,12 @@ int cfs_accel_fill(struct cfs_client *c)
 	return -EOPNOTSUPP;
 }
 
+uint64_t cfs_accel_opens(struct cfs_client *c)
+{
+	(void)c;
+	return 0;
+}
+
 void cfs_accel_destroy(struct cfs_accel *a)
 {
 	(void)a;
@@ -431,6 +488,6 @@ static int tier_probe(const struct cfs_tier_env *env, char *why, size_t len)
 #endif
 
 const struct cfs_tier_ops cfs_tier_bpf = {
-	.gives = "names and attributes answered in the kernel", .probe = tier_probe, .start = tier_start, .stop = tier_stop,
+	.gives = "names, attributes and opens answered in the kernel", .probe = tier_probe, .start = tier_start, .stop = tier_stop,
 	.set = tier_set, .stat = tier_stat,
 };

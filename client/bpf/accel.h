@@ -39,6 +39,8 @@ void cfs_accel_deadline(struct cfs_client *c);
 void cfs_accel_ahead(struct cfs_client *c, uint64_t ino);
 /* somebody's next look-up must reach the daemon (fuse_pin.c); an answer for everybody */
 void cfs_accel_hold(struct cfs_client *c, bool hold);
+/* how many opens the program has answered */
+uint64_t cfs_accel_opens(struct cfs_client *c);
 void cfs_accel_destroy(struct cfs_accel *a);
 
 extern const struct cfs_tier_ops cfs_tier_bpf;

@@ -15,6 +15,7 @@
 #include "client/bpf/bpf_pins.h"
 #include "iter.skel.h"
 
+#include <claudefs/bpf_opens.h>
 #include <bpf/bpf.h>
 #include <pthread.h>
 #include <stdlib.h>
@@ -30,6 +31,7 @@
 #define ELEM(key, value)	(sizeof(key) + sizeof(value) + 48 + 16)
 #define DIR_PER_NAME		8u
 #define LONG_PER_NAME		64u
+#define OPENS_PER_NAME		2u	/* so that few sets fill up */
 #define ENTRIES_MIN		64u
 #define SERVING_BYTES		(CFS_BPF_SERVING_MAX * sizeof(struct cfs_bpf_req))
 
@@ -50,7 +52,7 @@ static const char *const map_names[CFS_BPF_MAPS] = {
 	[CFS_BPF_CTL] = "ctl", [CFS_BPF_DIRS] = "dirs", [CFS_BPF_NAMES] = "names", [CFS_BPF_LONG_NAMES] = "long_names",
 	[CFS_BPF_ATTRS] = "attrs", [CFS_BPF_STATS] = "stats", [CFS_BPF_INFLIGHT] = "inflight",
 	[CFS_BPF_SERVING] = "serving", [CFS_BPF_SESSIONS] = "sessions", [CFS_BPF_MOUNT] = "mount", [CFS_BPF_HITS] = "hits",
-	[CFS_BPF_LATENCY] = "latency",
+	[CFS_BPF_LATENCY] = "latency", [CFS_BPF_OPENS] = "opens",
 };
 
 static int print_libbpf(enum libbpf_print_level level, const char *fmt, va_list ap)
@@ -86,19 +88,20 @@ static int set_sizes(struct cfs_bpf_maps *m, uint64_t mem)
 {
 	const size_t per_name = ELEM(struct cfs_bpf_name_key, struct cfs_bpf_name) + ELEM(uint64_t, struct cfs_bpf_attr) +
 				ELEM(uint64_t, struct cfs_bpf_dir) / DIR_PER_NAME +
-				ELEM(struct cfs_bpf_long_key, struct cfs_bpf_name) / LONG_PER_NAME;
+				ELEM(struct cfs_bpf_long_key, struct cfs_bpf_name) / LONG_PER_NAME + OPENS_PER_NAME * sizeof(struct cfs_bpf_open);
 	uint64_t n = cfs_min(mem / per_name, (uint64_t)UINT32_MAX / 2);
 
 	m->max[CFS_BPF_NAMES] = m->max[CFS_BPF_ATTRS] = (uint32_t)n;
 	m->max[CFS_BPF_DIRS] = (uint32_t)(n / DIR_PER_NAME);
 	m->max[CFS_BPF_LONG_NAMES] = (uint32_t)(n / LONG_PER_NAME);
+	m->max[CFS_BPF_OPENS] = (uint32_t)(n * OPENS_PER_NAME / CFS_BPF_OPEN_WAYS);
 	for (int i = 0; i < CFS_BPF_MAPS; i++) {
 		struct bpf_map *map = map_of(m, i);
 		int rc = 0;
 
 		CFS_ASSERT(map != NULL);
-		if (bpf_map__type(map) == BPF_MAP_TYPE_LRU_HASH) {
-			m->max[i] = cfs_max(m->max[i], ENTRIES_MIN);
+		if (bpf_map__type(map) == BPF_MAP_TYPE_LRU_HASH || i == CFS_BPF_OPENS) {
+			m->max[i] = cfs_max(m->max[i], ENTRIES_MIN / (i == CFS_BPF_OPENS ? CFS_BPF_OPEN_WAYS : 1));
 			rc = bpf_map__set_max_entries(map, m->max[i]);
 		}
 		if (rc)
@@ -176,6 +179,7 @@ static int show(struct cfs_bpf_maps *m, int gate_fd, char *why, size_t len)
 		{ m->skel->progs.claudefs_table_names, CFS_BPF_NAMES },
 		{ m->skel->progs.claudefs_table_long_names, CFS_BPF_LONG_NAMES },
 		{ m->skel->progs.claudefs_table_attrs, CFS_BPF_ATTRS },
+		{ m->skel->progs.claudefs_table_opens, CFS_BPF_OPENS },
 		{ m->skel->progs.claudefs_table_inflight, CFS_BPF_INFLIGHT },
 		{ m->skel->progs.claudefs_table_sessions, CFS_BPF_SESSIONS },
 	};

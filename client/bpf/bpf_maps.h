@@ -24,7 +24,7 @@ struct cfs_bpf_maps;
 
 enum cfs_bpf_map {
 	CFS_BPF_CTL, CFS_BPF_DIRS, CFS_BPF_NAMES, CFS_BPF_LONG_NAMES, CFS_BPF_ATTRS, CFS_BPF_STATS,
-	CFS_BPF_INFLIGHT, CFS_BPF_SERVING, CFS_BPF_SESSIONS, CFS_BPF_MOUNT, CFS_BPF_HITS, CFS_BPF_LATENCY,
+	CFS_BPF_INFLIGHT, CFS_BPF_SERVING, CFS_BPF_SESSIONS, CFS_BPF_MOUNT, CFS_BPF_HITS, CFS_BPF_LATENCY, CFS_BPF_OPENS,
 	CFS_BPF_MAPS
 };
 
@@ -38,7 +38,7 @@ struct cfs_bpf_owner {
 /**
  * cfs_bpf_maps_create() - make the maps and show them.
  * @owner: NULL: show nothing
- * @mem_bytes: ceiling for dirs, names, long_names and attrs together, which the kernel allocates at once; 0: nothing is going
+ * @mem_bytes: ceiling for dirs, names, long_names, attrs and opens together, which the kernel allocates at once; 0: nothing is going
  *	to be put there, they are made as small as may be
  * @why: one line: what is missing, on failure; on success what could not be shown, or nothing
  * Return: 0, -EPERM, -EOPNOTSUPP (built without, or the kernel cannot), or -errno.

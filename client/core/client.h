@@ -157,6 +157,7 @@ struct cfs_client {
 	struct cfs_fs *fs;		/* fs/parts.h */
 	/* the layers of a mount; NULL in the library */
 	struct cfs_bpf *bpf;		/* bpf/state.h */
+	struct cfs_open_table *opens;	/* atomic; NULL: the kernel asks for every open */
 	struct cfs_kernel *kernel;	/* fuse/kernel.h */
 	struct cfs_requests *requests;	/* transport/state.h */
 	struct cfs_mount *mount;	/* mount/state.h */
@@ -317,6 +318,11 @@ int cfs_mds_map_refresh(const struct cfs_mds *m);
  */
 int cfs_client_map_ask(struct cfs_client *c, struct cfs_rpc_conn *conn);
 /* what the cluster map says about a target */
+static inline struct cfs_open_table *cfs_client_opens(const struct cfs_client *c)
+{
+	return __atomic_load_n(&c->opens, __ATOMIC_ACQUIRE);
+}
+
 struct cfs_route {
 	uint64_t epoch;		/* of the map; 0: none yet */
 	uint64_t rack;		/* a hash of its name; 0: none */

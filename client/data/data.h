@@ -77,6 +77,9 @@ struct cfs_data_params {
 	void (*ahead)(void *arg, uint64_t ino);
 	/* a change of a file that is not held exclusively goes to the server; was answered (and its result was kept) */
 	void (*changing)(void *arg, uint64_t ino, bool begin);
+	struct cfs_open_table *const *opens;	/* where the table for data_offer.h appears; or NULL */
+	/* with that: counts the BPF program's descriptors of the file as open; called without locks */
+	void (*adopt_opens)(void *arg, uint64_t ino);
 	const struct cfs_data_takeover_ops *takeover;	/* data_takeover.h; NULL unless the mount persists */
 	/* the path of a file, for messages and the recovery directory; takes leaf locks only. Or NULL */
 	void (*path)(struct cfs_client *c, uint64_t ino, char *buf, size_t size);

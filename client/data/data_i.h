@@ -237,6 +237,11 @@ int cfs_data_complete(struct cfs_data *d);
 /* the same for [off, limit); adds the bytes that it stores to *fetched */
 int cfs_data_complete_range(struct cfs_data *d, uint64_t off, uint64_t limit, uint64_t *fetched);
 
+static inline struct cfs_open_table *cfs_data_opens(const struct cfs_data_ctx *g)
+{
+	return g->p.opens ? __atomic_load_n(g->p.opens, __ATOMIC_ACQUIRE) : NULL;
+}
+
 static inline uint64_t cfs_data_page_end(const struct cfs_data *d, uint64_t end)
 {
 	return end > INT64_MAX ? UINT64_MAX : cfs_align_up(end, d->g->page_bytes);

@@ -166,6 +166,7 @@ static int set_size(struct cfs_op *op, uint64_t ino, uint64_t size, struct cfs_f
 			return S_ISDIR(cfs_le32_to_cpu(attr.mode)) ? EISDIR : EINVAL;
 		if (cfs_le32_to_cpu(attr.flags) & CFS_IF_IMMUTABLE)
 			return EPERM;
+		(void)cfs_inode_is_open(c, ino); /* the BPF program's descriptors are adopted */
 		d = cfs_data_get(c, &attr);
 		if (!d)
 			return ENOMEM;

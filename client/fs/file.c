@@ -5,6 +5,7 @@
 #include "client/core/persist.h"
 #include "client/data/data_ahead.h"
 #include "client/data/data_coherence.h"
+#include "client/data/data_offer.h"
 #include "client/data/writeback/data_sync.h"
 #include "client/data/passthrough/pass.h"
 #include "client/fs/ahead/ahead.h"
@@ -66,6 +67,7 @@ static int fh_new(struct cfs_op *op, const struct cfs_attr *attr, int flags, str
 		return ENOMEM;
 	}
 	pthread_mutex_lock(&fh->i->lock);
+	cfs_front(op->c)->refs.adopt(op->c, fh->i);
 	if (!fh->i->data)
 		fh->i->data = cfs_data_get(op->c, attr);
 	if (fh->i->data && !fh->i->n_open)
@@ -81,6 +83,26 @@ static int fh_new(struct cfs_op *op, const struct cfs_attr *attr, int flags, str
 	cfs_fh_list(op->c, fh);
 	*ret_fh = fh;
 	return 0;
+}
+
+struct cfs_fh *cfs_fh_adopt(struct cfs_client *c, struct cfs_inode *i, const struct cfs_attr *attr)
+{
+	struct cfs_fh *fh = cfs_fh_alloc(c);
+	struct cfs_attr known = *attr;
+
+	if (fh && !i->data)
+		i->data = cfs_data_get(c, attr);
+	CFS_ASSERT(fh && i->data);
+	fh->i = cfs_inode_get(c, i->ino);
+	fh->flags = O_RDONLY;
+	fh->opened = true;
+	known.size = cfs_cpu_to_le64(cfs_data_adopt(i->data));
+	if (!i->n_open++)
+		cfs_front(c)->first_open(c, i, &known);
+	fh->err_seen = cfs_data_error_seen(i->data);
+	fh->id = cfs_fhtab_add(c->fs->fhtab, fh);
+	cfs_fh_list(c, fh);
+	return fh;
 }
 
 /* the last close of an orphan tells the server */

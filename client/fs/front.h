@@ -62,6 +62,11 @@ struct cfs_front_ref_ops {
 	bool (*in_use)(struct cfs_client *c, uint64_t ino);
 	/* A lookup with cfs_op.retry found a file: keep it for the caller's open. 0 or an errno. */
 	int (*pin)(struct cfs_op *op, const struct cfs_attr *attr);
+	/*
+	 * With the inode's lock held: the kernel opens the file no more without asking, and what it
+	 * has opened by itself counts in @n_open from now on.
+	 */
+	void (*adopt)(struct cfs_client *c, struct cfs_inode *inode);
 	/* After each heartbeat: drops expired references. */
 	void (*expire)(struct cfs_client *c);
 };

@@ -3,8 +3,10 @@
 #include "client/fs/inode.h"
 
 #include "base/hash.h"
+#include "client/cache/open_table.h"
 #include "client/core/persist.h"
 #include "client/data/data.h"
+#include "client/fs/front.h"
 #include "client/fs/lockstate.h"
 #include "client/fs/parts.h"
 
@@ -142,33 +144,34 @@ void cfs_inode_put(struct cfs_client *c, struct cfs_inode *i)
 		inode_free(i);
 }
 
-bool cfs_inode_is_open(struct cfs_client *c, uint64_t ino)
+static bool is_open(struct cfs_client *c, uint64_t ino, bool orphan)
 {
 	struct cfs_inode *i = cfs_inode_find(c, ino);
 	bool open = false;
 
+	if (!i && cfs_open_table_withdraw(cfs_client_opens(c), ino)) {
+		i = cfs_inode_get(c, ino);
+		CFS_ASSERT(i != NULL);
+	}
 	if (i) {
 		pthread_mutex_lock(&i->lock);
+		cfs_front(c)->refs.adopt(c, i);
 		open = i->n_open > 0;
+		i->orphan |= orphan && open;
 		pthread_mutex_unlock(&i->lock);
 	}
 	cfs_inode_put(c, i);
 	return open;
 }
 
+bool cfs_inode_is_open(struct cfs_client *c, uint64_t ino)
+{
+	return is_open(c, ino, false);
+}
+
 bool cfs_inode_set_orphan(struct cfs_client *c, uint64_t ino)
 {
-	struct cfs_inode *i = cfs_inode_find(c, ino);
-	bool open = false;
-
-	if (i) {
-		pthread_mutex_lock(&i->lock);
-		open = i->n_open > 0;
-		i->orphan |= open;
-		pthread_mutex_unlock(&i->lock);
-	}
-	cfs_inode_put(c, i);
-	return open;
+	return is_open(c, ino, true);
 }
 
 void cfs_inode_remember(struct cfs_client *c, const struct cfs_attr *attr)

@@ -49,7 +49,7 @@ struct cfs_lockstate *cfs_inodes_lockstate(struct cfs_client *c);
 struct cfs_inode *cfs_inode_get(struct cfs_client *c, uint64_t ino);
 struct cfs_inode *cfs_inode_find(struct cfs_client *c, uint64_t ino);
 void cfs_inode_put(struct cfs_client *c, struct cfs_inode *i);
-/* is it open? */
+/* is it open? This, and the next, end the BPF program's opens of it (front.h: adopt) */
 bool cfs_inode_is_open(struct cfs_client *c, uint64_t ino);
 /* an unlinked inode stays while it is open: remember to RELEASE it. false: it is not open */
 bool cfs_inode_set_orphan(struct cfs_client *c, uint64_t ino);

@@ -37,6 +37,11 @@ struct cfs_fh {
 
 /* zeros with one user, or NULL */
 struct cfs_fh *cfs_fh_alloc(const struct cfs_client *c);
+/*
+ * With the inode's lock held: a read-only file that the kernel has opened by itself. It asks for no lease, and cannot fail.
+ * Its id is 0 if the table is full.
+ */
+struct cfs_fh *cfs_fh_adopt(struct cfs_client *c, struct cfs_inode *i, const struct cfs_attr *attr);
 /* drops a reference; the last one closes the file or directory */
 void cfs_fh_put(struct cfs_client *c, struct cfs_fh *fh);
 /* the thread has done with what cfs_op_use() gave it: what the front end has closed since is closed */

@@ -9,6 +9,7 @@
 #include "client/fuse/snapshot_nodes.h"
 
 #include <claudefs/blksize.h>
+#include <linux/fuse.h>
 
 struct cfs_op cfs_fuse_begin(fuse_req_t req)
 {
@@ -45,9 +46,17 @@ void cfs_fuse_entry(struct cfs_op *op, int err, const struct cfs_entry *entry)
 	cfs_op_end(op);
 }
 
+struct cfs_fh *cfs_fuse_find_file(const struct cfs_op *op, const struct fuse_file_info *fi)
+{
+	const struct fuse_in_header *request = op->t->in;
+
+	return cfs_is_kernel_open(fi->fh) ? cfs_kernel_open_handle(op->c, request->nodeid, fi->fh) :
+					    cfs_fhtab_get(op->c->fs->fhtab, fi->fh);
+}
+
 struct cfs_fh *cfs_fuse_file(struct cfs_op *op, const struct fuse_file_info *fi)
 {
-	struct cfs_fh *fh = cfs_fhtab_get(op->c->fs->fhtab, fi->fh);
+	struct cfs_fh *fh = cfs_fuse_find_file(op, fi);
 
 	if (cfs_unlikely(!fh)) {
 		cfs_err("the kernel names an unknown open file %llx", (unsigned long long)fi->fh);

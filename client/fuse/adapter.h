@@ -12,6 +12,7 @@
 #include "client/fuse/pages/append.h"
 #include "client/fuse/pages/iomode.h"
 #include "client/fuse/kernel.h"
+#include "client/fuse/ops/kernel_opens.h"
 #include "client/fuse/pages/page_writers.h"
 #include "client/fuse/pages/size_replies.h"
 #include "client/fuse/pages/sizes.h"
@@ -25,6 +26,7 @@ struct cfs_fuse_inode {
 	struct cfs_inode base;
 	struct cfs_iostate io;
 	struct cfs_fuse_fh *parked; /* released by the kernel, but the file is still mapped */
+	struct cfs_kernel_opens opens;
 	struct cfs_append_state append;
 	struct cfs_size_check size_check;
 	struct cfs_size_replies size_replies;
@@ -42,6 +44,9 @@ struct cfs_fuse_fh {
 	struct cfs_fh base;
 	enum cfs_iomode io; /* CFS_IO_CLOSED: the kernel does not have it */
 	bool direct; /* FOPEN_DIRECT_IO, which a passed-through file can have too */
+	/* of a descriptor that the BPF program has opened, and that takes locks */
+	uint64_t number;
+	struct cfs_fuse_fh *next;
 };
 
 static inline struct cfs_fuse_inode *cfs_fuse_inode(struct cfs_inode *inode)
@@ -64,7 +69,9 @@ struct cfs_op cfs_fuse_begin(fuse_req_t req);
 void cfs_fuse_status(struct cfs_op *op, int err);
 /* The same with an entry unless @err is set. */
 void cfs_fuse_entry(struct cfs_op *op, int err, const struct cfs_entry *entry);
-/* The open file of a request. NULL: there is none, and the request was answered with EBADF. */
+/* The open file of a request, or NULL. */
+struct cfs_fh *cfs_fuse_find_file(const struct cfs_op *op, const struct fuse_file_info *fi);
+/* The same. NULL: there is none, and the request was answered with EBADF. */
 struct cfs_fh *cfs_fuse_file(struct cfs_op *op, const struct fuse_file_info *fi);
 /* The same for RELEASE, which a takeover can repeat: then it is answered with 0. */
 struct cfs_fh *cfs_fuse_released(struct cfs_op *op, const struct fuse_file_info *fi);

@@ -110,6 +110,7 @@ const struct cfs_front_ops cfs_kernel_front = {
 		.renaming = cfs_hold_renamed,
 		.in_use = in_use,
 		.pin = cfs_pin,
+		.adopt = cfs_kernel_opens_adopt,
 		.expire = cfs_pins_expire,
 	},
 	.inode_size = sizeof(struct cfs_fuse_inode),

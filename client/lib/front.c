@@ -139,6 +139,11 @@ static void size_known(struct cfs_client *c, struct cfs_fh *fh, uint64_t size)
 
 _Static_assert(sizeof(struct claudefs_dir) <= sizeof(struct claudefs_file), "fh_size");
 
+static void adopt_nothing(struct cfs_client *c, struct cfs_inode *inode)
+{
+	(void)c, (void)inode;
+}
+
 const struct cfs_front_ops cfs_lib_front = {
 	.cache = {
 		.given_attr = given_attr,
@@ -159,6 +164,7 @@ const struct cfs_front_ops cfs_lib_front = {
 		.renaming = renaming,
 		.in_use = never,
 		.pin = pin,
+		.adopt = adopt_nothing,
 		.expire = ignore_client,
 	},
 	.inode_size = sizeof(struct cfs_lib_inode),

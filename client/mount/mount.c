@@ -207,6 +207,11 @@ static void changing(void *arg, uint64_t ino, bool begin)
 		cfs_busy_end(arg, ino);
 }
 
+static void adopt_opens(void *arg, uint64_t ino)
+{
+	(void)cfs_inode_is_open(arg, ino);
+}
+
 static void fill_maps(struct cfs_client *c)
 {
 	struct cfs_prefetch *p = NULL;
@@ -268,6 +273,7 @@ static int start_data(struct mounted *m)
 				     .flush_ms = m->o->writeback_delay_s ? m->o->writeback_delay_s * 1000 : FLUSH_MS,
 				     .inodes = m->o->cache_entries / DATA_ENTRIES,
 				     .inval_pages = inval_pages, .is_blocked = cfs_task_is_blocked, .ahead = ahead, .changing = changing, .arg = m->c,
+				     .opens = &m->c->opens, .adopt_opens = adopt_opens,
 				     .path = cfs_client_path, .dirtied = cfs_client_path_written,
 				     .gates = m->persist ? NULL : &cfs_gates_ops,
 				     .backing = m->persist || m->o->passthrough == CFS_TIER_WANT_OFF ? NULL : &cfs_backing_ops,

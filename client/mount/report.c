@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* report.c - see report.h. */
+#include "client/bpf/accel.h"
 #include "client/mount/report.h"
 
 #include "base/obstacle.h"
@@ -115,6 +116,8 @@ static json_t *opens_state(struct cfs_client *c)
 	put(o, "passthrough", load(&c->n.opens_passthrough));
 	put(o, "cached", load(&c->n.opens_cached));
 	put(o, "direct", load(&c->n.opens_direct));
+	if (cfs_client_opens(c))
+		put(o, "bpf", cfs_accel_opens(c));
 	return o;
 }
 

@@ -189,7 +189,7 @@ docs/guide/tuning.md says which options suit which workload.
 	Serves Prometheus metrics at /metrics on 127.0.0.1 at this port (docs/reference/observability.md).
 
 *bpf_mem=*_SIZE_
-	The limit on kernel memory for the BPF maps of directory entries and attributes. If the
+	The limit on kernel memory for the BPF maps of entries, attributes and opens. If the
 	option is given, the maps are maintained for inspection even where no BPF program can answer
 	from them (docs/reference/observability.md). Default: 64M.
 

@@ -25,9 +25,9 @@ mounted a
 why=$(status a "['bpf'].get('why', '')")
 dir=$(status a "['bpf'].get('tables', '')")
 is "$why" "" "the mount creates its tables" || exit
-is "$(find "$dir" -maxdepth 1 -type f -printf '%f\n' | sort | paste -sd ' ')" "attrs dirs inflight long_names names sessions" \
+is "$(find "$dir" -maxdepth 1 -type f -printf '%f\n' | sort | paste -sd ' ')" "attrs dirs inflight long_names names opens sessions" \
 	"the tables of a mount"
-for table in attrs dirs inflight long_names names sessions; do
+for table in attrs dirs inflight long_names names opens sessions; do
 	like "$(sed -n 1p "$dir/$table")" '^[a-z_ ]+$' "$table begins with a header"
 done
 session=$(status a "['session']") pid=$(cluster_pid a)

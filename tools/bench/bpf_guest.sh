@@ -49,6 +49,19 @@ listed=$(ls -lR a/t | grep -c '^p')
 row "bpf: ls -lR of $listed files never looked up: requests / files" "$(($(requests "$each") - before))" "$listed" "= 0"
 row "bpf: ... and READDIRs / files" "$(($(requests readdir) - dirs))" "$listed" -
 
+# ---- a warm epoch, of files of 4 KiB. The shuffled order is the same on both
+epoch() { "$T_BIN/epochbench" -t 1 -m 8 "$1" epoch.list | awk '{printf "%.0f", $3 * 1e9 / $1}'; }
+best_epoch() { for _ in 1 2 3; do epoch "$1" && echo; done | sort -n | head -n 1; }
+epoch epoch >/dev/null
+epoch a/epoch >/dev/null
+sleep 1
+before=$(requests .)
+ours=$(best_epoch a/epoch)
+row "bpf: 3 warm epochs: requests / 100 files" "$(($(requests .) - before))" "$((3 * $(wc -l <epoch.list) / 100))" "< 1"
+row "bpf: instructions for a file of a warm epoch / ext4" "$ours" "$(best_epoch epoch)" "<= 1.5"
+epoch b/epoch >/dev/null
+row "bpf: ... without the program / ext4" "$(epoch b/epoch)" "$(best_epoch epoch)" -
+
 # ---- recalls
 "$T_BIN/recallbench" 20 a/t/ten b/t/ten >/dev/null
 few=$("$T_BIN/recallbench" 60 a/t/ten b/t/ten)

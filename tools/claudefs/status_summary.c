@@ -164,7 +164,8 @@ static long long tier_counter(const json_t *tiers, const char *tier, const char 
 static void print_fast_path_use(const json_t *tiers)
 {
 	long long hits = tier_counter(tiers, "bpf", "lookup_hit") + tier_counter(tiers, "bpf", "getattr_hit") +
-			 tier_counter(tiers, "bpf", "getxattr_hit") + tier_counter(tiers, "bpf", "statx_hit");
+			 tier_counter(tiers, "bpf", "getxattr_hit") + tier_counter(tiers, "bpf", "statx_hit") +
+			 tier_counter(tiers, "bpf", "open_hit");
 	long long opens = tier_counter(tiers, "passthrough", "all_opens");
 	long long requests = tier_counter(tiers, "uring", "requests");
 
@@ -207,8 +208,11 @@ static void print_opens(const json_t *root)
 		printf("%s%lld %s", separator, (long long)json_integer_value(count), kind);
 		separator = ", ";
 	}
-	printf("%s, %lld page cache, %lld direct\n", *separator == ',' ? ")" : "", tier_counter(root, "opens", "cached"),
+	printf("%s, %lld page cache, %lld direct", *separator == ',' ? ")" : "", tier_counter(root, "opens", "cached"),
 	       tier_counter(root, "opens", "direct"));
+	if (json_object_get(opens, "bpf"))
+		printf(", %lld by BPF", tier_counter(root, "opens", "bpf"));
+	putchar('\n');
 }
 
 static void print_mount_shards(json_t *shards)

@@ -197,7 +197,7 @@ static void print_opens(json_t *opens)
 	json_t *v;
 
 	json_object_foreach(opens, path, v) {
-		printf("%s%s %llu (%.1f/s)", sep, strcmp(path, "cached") ? path : "page cache", (unsigned long long)top_num(v, "total"),
+		printf("%s%s %llu (%.1f/s)", sep, !strcmp(path, "cached") ? "page cache" : !strcmp(path, "bpf") ? "BPF" : path, (unsigned long long)top_num(v, "total"),
 		       top_real(v, "per_s"));
 		sep = ", ";
 	}

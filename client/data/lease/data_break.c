@@ -10,6 +10,7 @@
 
 #include "base/boottime.h"
 #include "base/log.h"
+#include "client/cache/open_table.h"
 #include "client/data/data_coherence.h"
 #include "client/data/objects/local.h"
 #include "client/data/writeback/detach.h"
@@ -309,6 +310,7 @@ static void recall_begin(struct cfs_data *d)
 	while (d->lease.recalling)
 		pthread_cond_wait(&d->cond, &d->lock);
 	d->lease.recalling = true;
+	cfs_data_withdraw(d);
 }
 
 static void recall_end(struct cfs_data *d)
@@ -436,7 +438,8 @@ enum cfs_shed cfs_data_shed(struct cfs_client *c, uint64_t ino)
 	if (!d)
 		return CFS_SHED_DONE;
 	pthread_mutex_lock(&d->lock);
-	if (!d->n_open && !d->lease.recalling && !d->lease.opening && !d->meta.truncating && !d->wb.stranded) {
+	if (!d->n_open && !d->lease.recalling && !d->lease.opening && !d->meta.truncating && !d->wb.stranded &&
+	    cfs_open_table_withdraw_closed(cfs_data_opens(d->g), d->ino)) {
 		result = d->was_closed ? CFS_SHED_CLOSED : CFS_SHED_DONE;
 		recall_begin(d);
 		d->lease.break_seq++;
@@ -573,6 +576,8 @@ static unsigned keep_idle(struct cfs_data **v, unsigned n, uint32_t idle_ms)
 		bool idle;
 
 		pthread_mutex_lock(&v[i]->lock);
+		if (cfs_open_table_was_used(cfs_data_opens(v[i]->g), v[i]->ino))
+			v[i]->used_ms = cfs_data_now_ms();
 		if (cfs_data_is_crowded(v[i]->g) && !v[i]->n_open && cfs_data_now_ms() - v[i]->used_ms >= idle_ms)
 			cfs_data_drop_kept_pages(v[i]);
 		idle = is_idle(v[i], idle_ms, &to);
@@ -603,7 +608,8 @@ static void give_back(struct cfs_data_ctx *g, struct cfs_data **v, unsigned n, u
 		bool take;
 
 		pthread_mutex_lock(&d->lock);
-		take = is_idle(d, idle_ms, &to) && !cfs_data_is_dirty(d);
+		take = is_idle(d, idle_ms, &to) && !cfs_data_is_dirty(d) &&
+		       cfs_open_table_withdraw_closed(cfs_data_opens(g), d->ino);
 		if (take) {
 			d->lease.recalling = true;
 			d->lease.break_seq++;
@@ -764,6 +770,7 @@ static struct cfs_data_inval *lose_one(struct cfs_data *d, bool evicted)
 	struct cfs_data_inval *iv;
 
 	pthread_mutex_lock(&d->lock);
+	cfs_data_withdraw(d);
 	cfs_data_unrecord_split(d);
 	cfs_ranges_abandon(d, "this client was evicted while others wrote the file");
 	if (d->lease.mode != CFS_LEASE_NONE && d->pages.state == CFS_PAGES_CURRENT)
@@ -870,7 +877,8 @@ void cfs_data_leases(struct cfs_client *c, uint32_t mds, void (*cb)(void *arg, c
 				pthread_mutex_lock(&v[i]->lock);
 				/* the record of a split append proves that the previous daemon held it */
 				item.mode = v[i]->lease.resumable && v[i]->lease.split_recorded ? CFS_LEASE_EXCL : v[i]->lease.mode;
-				item.open = cfs_ranges_end(v[i]) ? 1 | CFS_RECLAIM_RANGES : v[i]->n_open > 0;
+				item.open = cfs_ranges_end(v[i]) ? 1 | CFS_RECLAIM_RANGES : v[i]->n_open > 0 ||
+					    cfs_open_table_state(cfs_data_opens(g), v[i]->ino) & CFS_OPEN_COUNT;
 				blocks = cfs_cpu_to_le64(cfs_align_up(cfs_data_quota_trim(v[i]), CFS_ALLOC_BLOCK) / CFS_ALLOC_BLOCK);
 				pthread_mutex_unlock(&v[i]->lock);
 				memcpy(item.pad, &blocks, sizeof(item.pad));

@@ -148,6 +148,10 @@ void cfs_data_resume(struct cfs_data *d);
 /* Reinstates or abandons stranded data. Drops the lock. 0 or -errno. */
 int cfs_data_resolve(struct cfs_data *d);
 
+/* ---- data_offer.c ---- */
+/* Ends the offer, and has the program's descriptors counted in @n_open. May drop the lock. */
+void cfs_data_withdraw(struct cfs_data *d);
+
 /* ---- data_break.c ---- */
 /* SHARED -> NONE as if recalled. No recall may be under way. Drops the lock. */
 void cfs_data_give_up_shared(struct cfs_data *d);

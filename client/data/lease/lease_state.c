@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* lease_state.c - changes of the lease that need no request; see lease_i.h. */
+#include "client/cache/open_table.h"
 #include "client/data/data_i.h"
 
 #include <claudefs/wire_intent.h>
@@ -18,6 +19,7 @@ void cfs_data_set_lease(struct cfs_data *d, unsigned mode)
 	CFS_ASSERT(mode <= CFS_LEASE_EXCL);
 	CFS_ASSERT(!d->lease.n_through || mode == CFS_LEASE_NONE);
 	if (mode < d->lease.mode) {
+		cfs_open_table_withdraw(cfs_data_opens(d->g), d->ino);
 		d->lease.asked = false;
 		cfs_data_unrecord_split(d);
 		CFS_ASSERT(!cfs_data_is_dirty(d));

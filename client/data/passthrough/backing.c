@@ -299,6 +299,11 @@ static bool worth_completing(const struct cfs_data *d)
 	return cto_gains(d) && (missing <= held / 8 || !p->pass_min);
 }
 
+bool cfs_backing_may_attach(const struct cfs_data *d, const struct cfs_attr *attr)
+{
+	return available(d) && (cto_gains(d) || is_immutable(d, attr));
+}
+
 int cfs_backing_prepare_open(struct cfs_data *d, int flags)
 {
 	const struct cfs_data_params *p = &d->g->p;

@@ -99,6 +99,8 @@ static inline bool cfs_data_scheduled(const struct cfs_data *d, uint64_t off, ui
 /* Part of cfs_data_open(), under a lease: fetches or refreshes the content. Drops the lock. */
 int cfs_backing_prepare_open(struct cfs_data *d, int flags);
 /* Attaches one if the file is eligible and has none. */
+/* Whether a read-only open could get a backing file, once all of the file is cached. */
+bool cfs_backing_may_attach(const struct cfs_data *d, const struct cfs_attr *attr);
 void cfs_backing_begin(struct cfs_data *d, int flags, const struct cfs_attr *attr);
 /* Detaches it unless the kernel uses it or it has uncollected changes. Never blocks. */
 bool cfs_backing_try_detach(struct cfs_data *d);

@@ -222,6 +222,17 @@ int32_t cfs_data_gate_begin(struct cfs_data *d, int flags, const struct cfs_attr
 	return id;
 }
 
+bool cfs_data_may_pass_through(const struct cfs_data *d, const struct cfs_attr *attr)
+{
+	const struct cfs_data_params *p = &d->g->p;
+
+	if (d->pt.gate || d->pt.backing || d->pt.pass)
+		return true;
+	if (d->meta.size < p->pass_min || d->meta.size > cfs_min(p->pass_max, CFS_CACHE_FAR))
+		return false;
+	return cfs_backing_may_attach(d, attr) || (p->gates && p->gates->fits(p->arg, O_RDONLY, attr));
+}
+
 int32_t cfs_data_gate_id(struct cfs_data *d)
 {
 	int32_t id;

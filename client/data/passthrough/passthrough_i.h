@@ -70,6 +70,8 @@ struct cfs_backings {
 bool cfs_gate_ask(struct cfs_data *d, unsigned long how);
 /* Nothing gets through any more. What was written is now dirty, and in the size and times. */
 void cfs_data_gate_shut(struct cfs_data *d);
+/* Whether a later read-only open may be passed through, by a gate or a backing file. */
+bool cfs_data_may_pass_through(const struct cfs_data *d, const struct cfs_attr *attr);
 /* The same for a writable gate, but it stays open unless the cache is full. */
 void cfs_data_gate_take(struct cfs_data *d);
 /* No open file is left. */

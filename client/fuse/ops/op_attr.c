@@ -38,7 +38,7 @@ static bool keep_known_mtime(struct cfs_client *c, struct cfs_fh *fh, struct cfs
 static bool get_attr(struct cfs_op *op, uint64_t ino, const struct fuse_file_info *fi,
 		     struct cfs_entry *ret_entry)
 {
-	struct cfs_fh *fh = fi && fi->fh ? cfs_fhtab_get(op->c->fs->fhtab, fi->fh) : NULL;
+	struct cfs_fh *fh = fi && fi->fh ? cfs_fuse_find_file(op, fi) : NULL;
 	int err = cfs_fs_getattr(op, ino, fh, ret_entry);
 
 	if (!err && !fh && cfs_told_access_refresh(op, &ret_entry->attr))

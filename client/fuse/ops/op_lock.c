@@ -10,11 +10,21 @@ static void reply_unless_pending(struct cfs_op *op, int err)
 		cfs_fuse_status(op, err);
 }
 
+/* NULL if the request was answered with an error. */
+static struct cfs_fh *file_to_lock(struct cfs_op *op, const struct fuse_file_info *fi)
+{
+	struct cfs_fh *fh = cfs_fuse_file(op, fi);
+
+	if (fh && !(fh = cfs_kernel_opens_lock(op->c, fh, fi->fh)))
+		cfs_fuse_status(op, ENOLCK);
+	return fh;
+}
+
 static void op_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock,
 		     int sleep)
 {
 	struct cfs_op op = cfs_fuse_begin(req);
-	struct cfs_fh *fh = cfs_fuse_file(&op, fi);
+	struct cfs_fh *fh = file_to_lock(&op, fi);
 
 	(void)ino;
 	if (fh)
@@ -24,7 +34,7 @@ static void op_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, 
 static void op_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, int how)
 {
 	struct cfs_op op = cfs_fuse_begin(req);
-	struct cfs_fh *fh = cfs_fuse_file(&op, fi);
+	struct cfs_fh *fh = file_to_lock(&op, fi);
 
 	(void)ino;
 	if (fh)

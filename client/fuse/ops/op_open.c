@@ -121,6 +121,7 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	/* A size that was sent while the file had no writer could zero this one's first write. */
 	if ((fi->flags & O_ACCMODE) != O_RDONLY && !op.guarded)
 		cfs_size_replies_wait(op.c, open.fh->i, UINT64_MAX);
+	cfs_kernel_opens_offer(op.c, &open);
 	cfs_pin_opened(op.c, op.tid); /* after the reply the process may need another pin */
 	cfs_op_finish(&op);
 	end_open(&op, fuse_reply_open(req, fi), open.fh, fi->fh);
@@ -207,12 +208,17 @@ void cfs_fh_unmapped(struct cfs_client *c, uint64_t ino)
 static void op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct cfs_op op = cfs_fuse_begin(req);
-	struct cfs_fh *fh = cfs_fuse_released(&op, fi);
+	const uint64_t *flock_owner = fi->flock_release ? &fi->lock_owner : NULL;
+	struct cfs_fh *fh;
 
-	(void)ino;
+	if (cfs_is_kernel_open(fi->fh)) {
+		cfs_kernel_open_release(&op, ino, fi->fh, flock_owner);
+		return;
+	}
+	fh = cfs_fuse_released(&op, fi);
 	if (!fh)
 		return;
-	cfs_fs_release(&op, fh, fi->flock_release ? &fi->lock_owner : NULL);
+	cfs_fs_release(&op, fh, flock_owner);
 	if (park(cfs_fuse_fh(fh)))
 		cfs_fuse_status(&op, 0);
 	else

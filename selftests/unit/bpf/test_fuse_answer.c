@@ -7,6 +7,7 @@
  * written before an answer that the kernel may keep, and what is recalled in that very moment is not answered.
  */
 #include "bpf/kmod/claudefs_fuse.h"
+#include "claudefs/bpf_opens.h"
 #include "claudefs/bpf_shared.h"
 #include "claudefs/types.h"
 #include "uapi/fuse_statx.h"
@@ -128,6 +129,8 @@ static const struct cfs_bpf_dir *twin_find_dir(uint64_t ino)
 #define cfs_find_long(key) twin_find_long(key)
 #define cfs_find_attr(ino) twin_find_attr(ino)
 #define cfs_find_dir(ino) twin_find_dir(ino)
+#define cfs_find_open_set(ino) ((struct cfs_bpf_open_set *)NULL)
+#define cfs_client_open_flags 0u
 #include "bpf/fuse_answer.h"
 
 /* ---- filling -------------------------------------------------------------------------------------------------- */

@@ -1,5 +1,6 @@
 # bpf.sh: the bpf tier, in the test machine: instructions, where one is one nanosecond (QEMU's -icount), and rates. BPF_FILES=n: names of
-# the large directory (100000). They are made here, where that takes a minute, in a store that the machine gets as a disk.
+# the large directory (100000); BPF_EPOCH=n: files of the epoch (10000). They are made here,
+# where that takes a minute, in a store that the machine gets as a disk.
 # shellcheck shell=bash
 bpf_kernel() { # what the machine boots, fetched before
 	local kernel
@@ -22,6 +23,10 @@ bpf_store() { # FILES: $kb_dir/files, an ext4 with a store and its state, and in
 		for part in 0 1 2 3 4 5 6 7; do # several at once share journal writes
 			(seq $((part + 2)) 8 "$1" | sed "s|^|$dir/w/t/many/a_file_|" | xargs -n 500 mkfifo) & pids+=($!)
 		done
+		mkdir "$dir"/{fs,w}/epoch
+		head -c $((${BPF_EPOCH:-10000} * 4096)) /dev/urandom | split -b 4096 -d -a 6 - "$dir/fs/epoch/"
+		ls "$dir/fs/epoch" >"$dir/fs/epoch.list"
+		(cd "$dir/fs/epoch" && xargs -P 8 -n 500 cp -t "$dir/w/epoch" <../epoch.list)
 		for part in "${pids[@]}"; do wait "$part"; done
 		umount "$dir/w"
 	fi

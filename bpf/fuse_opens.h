@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * fuse_opens.h - answers OPEN, FLUSH and RELEASE from the map of claudefs/bpf_opens.h. Like
+ * fuse_answer.h, which includes it, it is compiled for the kernel and for its unit test.
+ *
+ * From outside:
+ *	cfs_find_open_set(ino)		the inode's set, or NULL
+ *	cfs_client_open_flags		the flags of open(2) that only the client can serve
+ */
+#ifndef CFS_BPF_FUSE_OPENS_H
+#define CFS_BPF_FUSE_OPENS_H
+
+#include <claudefs/bpf_opens.h>
+
+#define CFS_SWAP_TRIES 8 /* then the client does it */
+
+/* The state is read before the inode number, so a swap fails if the element was reused in between. */
+CFS_ANSWER_INLINE struct cfs_bpf_open *cfs_find_open(uint64_t ino, uint64_t *ret_state)
+{
+	struct cfs_bpf_open_set *set = cfs_find_open_set(ino);
+
+	for (uint32_t i = 0; set && i < CFS_BPF_OPEN_WAYS; i++) {
+		struct cfs_bpf_open *e = &set->ways[i];
+
+		if (*(volatile uint64_t *)&e->ino != ino)
+			continue;
+		*ret_state = cfs_load(&e->state);
+		if (cfs_open_is_live(*ret_state) && cfs_load(&e->ino) == ino)
+			return e;
+	}
+	return NULL;
+}
+
+CFS_ANSWER_FN int cfs_answer_open(struct cfs_fuse_req *req)
+{
+	struct fuse_open_out *out = cfs_room(req, sizeof(*out));
+	uint64_t state = 0;
+
+	for (int i = 0; out && i < CFS_SWAP_TRIES; i++) {
+		struct cfs_bpf_open *e = cfs_find_open(req->nodeid, &state);
+		const uint64_t next = (state + CFS_OPEN_SERIAL + 1) | CFS_OPEN_USED;
+
+		if (!e || !(state & CFS_OPEN_OFFERED) || !(next & CFS_OPEN_COUNT))
+			break;
+		if (__sync_val_compare_and_swap(&e->state, state, next) != state)
+			continue;
+		__builtin_memset(out, 0, sizeof(*out));
+		out->fh = (next & ~(CFS_OPEN_SERIAL - 1)) | CFS_OPEN_HANDLE_TAG;
+		out->open_flags = FOPEN_KEEP_CACHE;
+		return 0;
+	}
+	return CFS_FUSE_PASS;
+}
+
+/* An offered file has no lock to release, and no write-back error to report. */
+CFS_ANSWER_FN int cfs_answer_flush(struct cfs_fuse_req *req)
+{
+	uint64_t state = 0;
+
+	return cfs_find_open(req->nodeid, &state) && state & CFS_OPEN_OFFERED ? 0 : CFS_FUSE_PASS;
+}
+
+CFS_ANSWER_FN int cfs_answer_release(struct cfs_fuse_req *req)
+{
+	uint64_t state = 0;
+
+	for (int i = 0; i < CFS_SWAP_TRIES; i++) {
+		struct cfs_bpf_open *e = cfs_find_open(req->nodeid, &state);
+
+		if (!e || !cfs_open_release_is_plain(state))
+			break;
+		if (__sync_val_compare_and_swap(&e->state, state, state - 1) == state)
+			return 0;
+	}
+	return CFS_FUSE_PASS;
+}
+
+/* False for the opens that the client must serve, and for its own handles. */
+CFS_ANSWER_INLINE int cfs_may_answer(const struct cfs_fuse_req *req)
+{
+	if (req->opcode == FUSE_OPEN)
+		return !(req->arg & cfs_client_open_flags);
+	return (req->opcode != FUSE_FLUSH && req->opcode != FUSE_RELEASE) ||
+	       req->arg & CFS_OPEN_HANDLE_TAG;
+}
+
+#endif

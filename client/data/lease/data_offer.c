@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: MIT
+/* data_offer.c - see data_offer.h and lease_i.h. */
+#include "client/data/data_offer.h"
+
+#include "client/cache/open_table.h"
+#include "client/data/passthrough/backing.h"
+
+#include <claudefs/wire_volume.h>
+
+static bool is_settled(const struct cfs_data *d)
+{
+	return d->lease.mode != CFS_LEASE_NONE && !d->lease.recalling && !d->n_writers &&
+	       !d->meta.truncating && !d->meta.n_resizing && !d->meta.gone &&
+	       !d->cache.drop_later && !d->pages.kept && !d->wb.stranded && !d->wb.err_now &&
+	       !cfs_data_loss_unreported(d) && !cfs_data_pending(d);
+}
+
+/* A later snapshot takes the inode numbers of a deleted one without a recall. */
+void cfs_data_offer(struct cfs_data *d, const struct cfs_attr *attr)
+{
+	pthread_mutex_lock(&d->lock);
+	if (is_settled(d) && !cfs_ino_is_view(d->ino) && !cfs_data_may_pass_through(d, attr))
+		cfs_open_table_offer(cfs_data_opens(d->g), attr);
+	pthread_mutex_unlock(&d->lock);
+}
+
+uint64_t cfs_data_adopt(struct cfs_data *d)
+{
+	uint64_t size;
+
+	cfs_data_open_inherited(d);
+	pthread_mutex_lock(&d->lock);
+	size = d->meta.size;
+	pthread_mutex_unlock(&d->lock);
+	return size;
+}
+
+void cfs_data_withdraw(struct cfs_data *d)
+{
+	if (!cfs_open_table_withdraw(cfs_data_opens(d->g), d->ino))
+		return;
+	pthread_mutex_unlock(&d->lock);
+	d->g->p.adopt_opens(d->g->p.arg, d->ino);
+	pthread_mutex_lock(&d->lock);
+}

@@ -1,0 +1,18 @@
+#!/bin/bash
+# The BPF program answers OPEN, FLUSH and RELEASE of cached files.
+# T_PARTS="epoch races" runs only those parts of guest/bpf_opens.sh.
+# lane: vm
+# timeout: 1800
+# net: host
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/lib/vm.sh
+. "$T_TOP/selftests/lib/vm.sh"
+vm_need 7
+vm_kmod 7
+read -ra parts <<<"${T_PARTS:-epoch races ends variants}"
+vm_tap --timeout 1600 --mem 3G --disk "$T_DIR/scratch,size=8G,cache=unsafe" --append fuse.enable_uring=1 \
+	-- "$T_TOP/selftests/vm/guest/bpf_opens.sh" "$vm_module" "${parts[@]}"
+done_testing
