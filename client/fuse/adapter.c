@@ -6,6 +6,8 @@
 #include "client/cache/numbering.h"
 #include "client/fuse/entries/entries.h"
 #include "client/fuse/entries/notify.h"
+#include "client/fuse/snapshot/frozen.h"
+#include "client/fuse/snapshot/node_handles.h"
 #include "client/fuse/snapshot_nodes.h"
 
 #include <claudefs/blksize.h>
@@ -54,10 +56,42 @@ struct cfs_fh *cfs_fuse_find_file(const struct cfs_op *op, const struct fuse_fil
 					    cfs_fhtab_get(op->c->fs->fhtab, fi->fh);
 }
 
+/* A mount that is remounted read-write passes writes on, since no OPEN has refused them. */
+static int open_node(struct cfs_op *op, const struct cfs_frozen *frozen, int flags,
+		     struct cfs_fh **ret_fh)
+{
+	const struct fuse_in_header *request = op->t->in;
+	const uint64_t ino = request->nodeid;
+	int err;
+
+	switch (request->opcode) {
+	case FUSE_READDIR:
+	case FUSE_READDIRPLUS:
+	case FUSE_FSYNCDIR:
+		return cfs_node_handles_use(frozen->handles, op, ino, O_DIRECTORY, ret_fh);
+	case FUSE_READ:
+	case FUSE_LSEEK:
+	case FUSE_FSYNC:
+		err = cfs_node_handles_use(frozen->handles, op, ino, flags & O_DIRECT, ret_fh);
+		return err ? cfs_frozen_check(op, ino, err) : 0;
+	default:
+		return EROFS;
+	}
+}
+
 struct cfs_fh *cfs_fuse_file(struct cfs_op *op, const struct fuse_file_info *fi)
 {
-	struct cfs_fh *fh = cfs_fuse_find_file(op, fi);
+	const struct cfs_frozen *frozen = cfs_frozen_of(op->c);
+	struct cfs_fh *fh = NULL;
 
+	if (frozen && !fi->fh) {
+		const int err = open_node(op, frozen, fi->flags, &fh);
+
+		if (err)
+			cfs_fuse_status(op, err);
+		return fh;
+	}
+	fh = cfs_fuse_find_file(op, fi);
 	if (cfs_unlikely(!fh)) {
 		cfs_err("the kernel names an unknown open file %llx", (unsigned long long)fi->fh);
 		cfs_fuse_status(op, EBADF);
@@ -124,7 +158,10 @@ struct fuse_entry_param cfs_fuse_entry_param(struct cfs_op *op, const struct cfs
 		cfs_snapshot_node_given(&entry->attr);
 		cfs_fuse_told(op, &entry->attr);
 	}
-	cfs_entry_limit(c, &e);
+	if (cfs_frozen_of(c))
+		e.entry_timeout = e.attr_timeout = CFS_FROZEN_TIMEOUT_S;
+	else
+		cfs_entry_limit(c, &e);
 	return e;
 }
 

@@ -71,7 +71,7 @@ void cfs_fuse_status(struct cfs_op *op, int err);
 void cfs_fuse_entry(struct cfs_op *op, int err, const struct cfs_entry *entry);
 /* The open file of a request, or NULL. */
 struct cfs_fh *cfs_fuse_find_file(const struct cfs_op *op, const struct fuse_file_info *fi);
-/* The same. NULL: there is none, and the request was answered with EBADF. */
+/* The same, also where opens are declined. NULL: the request was answered with an error. */
 struct cfs_fh *cfs_fuse_file(struct cfs_op *op, const struct fuse_file_info *fi);
 /* The same for RELEASE, which a takeover can repeat: then it is answered with 0. */
 struct cfs_fh *cfs_fuse_released(struct cfs_op *op, const struct fuse_file_info *fi);

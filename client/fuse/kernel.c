@@ -11,6 +11,8 @@
 #include "client/fuse/entries/holds.h"
 #include "client/fuse/entries/inherited.h"
 #include "client/fuse/entries/notify.h"
+#include "client/fuse/snapshot/frozen.h"
+#include "client/fuse/snapshot/node_handles.h"
 
 #include <linux/capability.h>
 #include <stdlib.h>
@@ -85,6 +87,15 @@ static bool acts_as_owner(const struct cfs_op *op, uint32_t uid)
 	       (op->uid == UINT32_MAX && cfs_caller_is_user(op->tid, uid));
 }
 
+static void expire(struct cfs_client *c)
+{
+	const struct cfs_frozen *frozen = cfs_frozen_of(c);
+
+	cfs_pins_expire(c);
+	if (frozen)
+		cfs_node_handles_close_idle(frozen->handles, c);
+}
+
 static void lock_done(struct cfs_request *req, int err)
 {
 	fuse_reply_err((fuse_req_t)req, err);
@@ -111,7 +122,7 @@ const struct cfs_front_ops cfs_kernel_front = {
 		.in_use = in_use,
 		.pin = cfs_pin,
 		.adopt = cfs_kernel_opens_adopt,
-		.expire = cfs_pins_expire,
+		.expire = expire,
 	},
 	.inode_size = sizeof(struct cfs_fuse_inode),
 	.fh_size = sizeof(struct cfs_fuse_fh),
@@ -151,6 +162,7 @@ void cfs_kernel_destroy(struct cfs_client *c)
 		return;
 	cfs_kernel_stop(c);
 	cfs_write_order_destroy(k->write_order);
+	cfs_frozen_destroy(k->frozen);
 	cfs_pins_destroy(k->pins);
 	cfs_holds_destroy(k->holds);
 	free(k);

@@ -14,6 +14,7 @@ struct cfs_kernel {
 	struct fuse_session *se; /* NULL until the mount exists */
 	uint32_t device; /* atomic: of the mount, as major << 20 | minor; 0: not known yet */
 	struct cfs_offered *offered; /* after a takeover, else NULL */
+	struct cfs_frozen *frozen; /* atomic; NULL unless the mount declines opens */
 	struct cfs_notify *notify;
 	struct cfs_suspend *suspend;
 	struct cfs_holds *holds;

@@ -33,6 +33,7 @@
 #include "client/fuse/kernel.h"
 #include "client/fuse/entries/notify.h"
 #include "client/fuse/caller/task.h"
+#include "client/fuse/snapshot/frozen.h"
 #include "client/fs/prefetch.h"
 #include "client/mount/assemble.h"
 #include "client/mount/backing_ops.h"
@@ -46,6 +47,8 @@
 #include "client/mount/metrics.h"
 #include "client/mount/observe.h"
 #include "client/mount/own_root.h"
+#include "client/mount/snapshot/reclaim_guard.h"
+#include "client/mount/snapshot/snapshot_root.h"
 #include "client/mount/state.h"
 #include "client/mount/subdir.h"
 #include "client/mount/takeover.h"
@@ -85,6 +88,8 @@
 
 struct mounted {
 	const struct cfs_mount_opts *o;
+	struct cfs_mount_opts frozen_opts;	/* what `o` points to if the mount is to be frozen */
+	struct cfs_attr frozen_root;	/* its root then; otherwise zeros */
 	struct cfs_client *c;
 	struct cfs_creds *creds;	/* NULL: in the clear */
 	struct cfs_persist *persist;	/* c's, or NULL */
@@ -510,6 +515,17 @@ static void raise_fd_limit(void)
 		cfs_warn("no more than %llu files can be open: %s", (unsigned long long)r.rlim_cur, strerror(errno));
 }
 
+/* On a read-only superblock the kernel refuses to open for writing, and does not invalidate atime. */
+static void prepare_frozen(struct mounted *m)
+{
+	m->c->mount->opens_why = cfs_snapshot_root_prepare(m->c, m->o, &m->frozen_root);
+	if (m->c->mount->opens_why)
+		return;
+	m->frozen_opts = *m->o;
+	m->frozen_opts.ro = true;
+	m->o = &m->frozen_opts;
+}
+
 /* a mount that was not there */
 static int begin(struct mounted *m)
 {
@@ -519,6 +535,8 @@ static int begin(struct mounted *m)
 		rc = start_data(m);
 	if (!rc && m->o->own_root)
 		rc = cfs_mount_own_root(m->c, m->err, sizeof(m->err));
+	if (!rc && m->o->subdir[0])
+		prepare_frozen(m);
 	if (!rc)
 		rc = mount_fuse(m);
 	if (!rc)
@@ -586,6 +604,7 @@ static int go_on(struct mounted *m)
 {
 	int rc = await_turn(m);
 
+	m->c->mount->opens_why = cfs_snapshot_root_conflict(m->o);
 	/* not by the mount point, which may lead to another mount after a lazy unmount */
 	if (!rc)
 		m->connection = *cfs_persist_connection(m->persist);
@@ -620,9 +639,10 @@ static void set_numbering(struct mounted *m, enum cfs_numbering numbering)
 	else if (saved)
 		*saved = (uint8_t)numbering;
 	cfs_numbering_set(numbering);
+	m->c->mount->shows_snapshot = numbering == CFS_NUMBERING_SNAPSHOT;
 }
 
-/* Only the kernel's walk tells whether a path leads into a snapshot. It has one such inode by now, whose number it fetches again. */
+/* The kernel's walk decides whether a path leads into a snapshot. It has one such inode by now, whose number it fetches again. */
 static int number_snapshot(struct mounted *m)
 {
 	struct statx root;
@@ -631,9 +651,13 @@ static int number_snapshot(struct mounted *m)
 	if (statx(AT_FDCWD, m->o->mountpoint, AT_STATX_DONT_SYNC, STATX_INO, &root))
 		return -errno;
 	ino = cfs_st_ino(CFS_NUMBERING_COMPACT, root.stx_ino);	/* it is its own inverse */
+	if (m->frozen_root.ino && ino != cfs_attr_ino(&m->frozen_root))
+		return -ESTALE;	/* the path has changed since the client's own walk */
 	if (cfs_ino_slot(ino) < CFS_SLOT_FIRST)
 		return 0;
 	set_numbering(m, CFS_NUMBERING_SNAPSHOT);
+	if (m->frozen_root.ino && cfs_frozen_start(m->c, &m->frozen_root))
+		return -ENOMEM;
 	cfs_accel_ahead(m->c, ino);
 	return statx(AT_FDCWD, m->o->mountpoint, AT_STATX_FORCE_SYNC, STATX_BASIC_STATS, &root) ? -errno : 0;
 }
@@ -660,6 +684,8 @@ static int set_up(struct mounted *m)
 	pthread_sigmask(SIG_BLOCK, &set, NULL); /* inherited by every thread: only the descriptor sees them */
 	signal(SIGPIPE, SIG_IGN);
 	raise_fd_limit();
+	if (!cfs_snapshot_root_conflict(m->o))
+		cfs_reclaim_guard_raise(m->o->subdir);
 	m->signal_fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 	if (m->signal_fd < 0)
 		return fail(m, -errno, "signalfd: %s", strerror(errno));

@@ -11,6 +11,8 @@
 #include "client/fs/intents.h"
 #include "client/fs/parts.h"
 #include "client/fuse/kernel.h"
+#include "client/fuse/snapshot/frozen.h"
+#include "client/fuse/snapshot/node_handles.h"
 #include "client/mount/mount.h"
 #include "client/mount/state.h"
 #include "client/mount/tiers.h"
@@ -206,6 +208,14 @@ static json_t *syncfs_state(const struct cfs_client *c, const struct cfs_mount_o
 	return json_pack("{s:b, s:s*}", "durable", c->fs->has_syncfs, "why", c->fs->has_syncfs ? NULL : why);
 }
 
+static json_t *snapshot_state(const struct cfs_client *c)
+{
+	const struct cfs_frozen *frozen = cfs_frozen_of(c);
+
+	return json_pack("{s:b, s:s*, s:i}", "opens_declined", frozen != NULL, "why", c->mount->opens_why, "handles",
+			 frozen ? (int)cfs_node_handles_count(frozen->handles) : 0);
+}
+
 static json_t *nowsync_state(const struct cfs_client *c)
 {
 	json_t *o = json_object();
@@ -312,6 +322,8 @@ json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 	json_object_set_new(o, "nowsync", nowsync_state(c));
 	json_object_set_new(o, "tiers", cfs_report_tiers(c));
 	json_object_set_new(o, "syncfs", syncfs_state(c, mo));
+	if (c->mount->shows_snapshot)
+		json_object_set_new(o, "snapshot", snapshot_state(c));
 	json_object_set_new(o, "callers", json_pack("{s:s*}", "why", cfs_callers_obstacle()));
 	json_object_set_new(o, "options", cfs_mount_client_options(mo, false));
 	json_object_set_new(o, "bpf", bpf_state(c));

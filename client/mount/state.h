@@ -22,6 +22,8 @@ struct cfs_mount {
 	pthread_mutex_t gates_lock; /* for adding to them */
 	struct cfs_gates_stats gate_stats;
 	char syncfs_why[96]; /* why the kernel does not send SYNCFS (fuseblk.h) */
+	bool shows_snapshot; /* its root is in one */
+	const char *opens_why; /* why it is not frozen then (snapshot/snapshot_root.h); else NULL */
 	bool end_done; /* atomic: the unmount has finished */
 };
 

@@ -9,6 +9,8 @@
 #include "client/fs/fs.h"
 #include "client/fs/lockstate.h"
 #include "client/fs/parts.h"
+#include "client/fuse/snapshot/frozen.h"
+#include "client/fuse/snapshot/node_handles.h"
 #include "client/transport/serving.h"
 #include "client/transport/transport_i.h"
 
@@ -34,6 +36,7 @@ struct request {
 	struct cfs_async_reads *owner;
 	struct cfs_chan *chan;
 	struct cfs_fh *fh; /* the kernel releases it only after the answer */
+	struct cfs_fh *held; /* the same as a reference, if the kernel has none; else NULL */
 	uint64_t took_ns;
 	struct message message;
 	struct cfs_engine_read read;
@@ -60,6 +63,9 @@ static void release(struct request *r)
 {
 	struct cfs_async_reads *a = r->owner;
 
+	if (r->held)
+		cfs_fh_put(a->c, r->held);
+	r->held = NULL;
 	cfs_chan_put(r->chan);
 	pthread_mutex_lock(&a->lock);
 	cfs_list_add_head(&a->free, &r->link);
@@ -104,7 +110,8 @@ static void read_done(struct cfs_engine_read *read, int64_t result)
 	struct request *r = cfs_container_of(read, struct request, read);
 	struct cfs_async_reads *a = r->owner;
 
-	if (result == (int64_t)read->size && !cfs_lockstate_revoked(a->c, r->fh))
+	if (result == (int64_t)read->size && !cfs_lockstate_revoked(a->c, r->fh) &&
+	    cfs_frozen_is_current(a->c))
 		answer(r, result);
 	else if (cfs_jobs_submit(a->fallback, serve_as_usual, r))
 		answer(r, -ENOMEM);
@@ -112,6 +119,7 @@ static void read_done(struct cfs_engine_read *read, int64_t result)
 
 static void start(struct cfs_async_reads *a, struct request *r)
 {
+	const struct cfs_frozen *frozen = cfs_frozen_of(a->c);
 	const struct fuse_read_in *in = &r->message.in;
 
 	if (r->room < in->size) {
@@ -123,7 +131,9 @@ static void start(struct cfs_async_reads *a, struct request *r)
 	r->read = (struct cfs_engine_read){
 		.buf = r->read.buf, .size = in->size, .off = in->offset, .done = read_done
 	};
-	r->fh = cfs_fhtab_get(a->c->fs->fhtab, in->fh);
+	if (frozen)
+		r->held = cfs_node_handles_get(frozen->handles, r->message.head.nodeid, false);
+	r->fh = r->held ? r->held : cfs_fhtab_get(a->c->fs->fhtab, in->fh);
 	if (r->fh && r->read.buf)
 		cfs_engine_read(a->engine, r->fh->i->data, &r->read);
 	else

@@ -237,7 +237,7 @@ static void print_mount_shards(json_t *shards)
 void status_print_mount(json_t *root)
 {
 	json_int_t left = 0, names = 0, attrs = 0, dirs = 0, cached = 0, dirty = 0, lost = 0, fetched, local;
-	const char *dir = "", *state = "?", *leader = "?", *no_syncfs = NULL, *unseen, *key;
+	const char *dir = "", *state = "?", *leader = "?", *no_syncfs = NULL, *opens_why = NULL, *unseen, *key;
 	json_t *tiers = NULL, *t;
 	char a[32], b[32];
 
@@ -256,6 +256,10 @@ void status_print_mount(json_t *root)
 		puts("syncfs    durable");
 	else if (no_syncfs)
 		printf("syncfs    flushes nothing (%s): use fsync, claudefs sync or -o flush_on_close\n", no_syncfs);
+	if (!json_unpack(root, "{s:{s?s}}", "snapshot", "why", &opens_why) && !opens_why)
+		puts("snapshot  the kernel opens files by itself, and caches without timeouts");
+	else if (opens_why)
+		printf("snapshot  opens go to the client: %s\n", opens_why);
 	if (!json_unpack(root, "{s:{s:s}}", "callers", "why", &unseen))
 		printf("callers   the client %s: " CFS_UNSEEN_CALLERS_COST "\n", unseen);
 	if (json_is_true(json_object_get(json_object_get(root, "nowsync"), "enabled")))

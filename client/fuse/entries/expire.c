@@ -11,6 +11,7 @@
 #include "client/core/client.h"
 #include "client/core/persist.h"
 #include "client/fuse/kernel.h"
+#include "client/fuse/snapshot/frozen.h"
 #include "client/fuse/caller/task.h"
 #include "client/fuse/entries/notify.h"
 
@@ -209,7 +210,7 @@ void cfs_expire_add(struct cfs_client *c, uint64_t dir, const struct cfs_dcache_
 	struct cfs_stale_entry *e;
 	struct queue *q;
 
-	if (!c->kernel->se || !still_matters(c, item->kernel_until))
+	if (!c->kernel->se || cfs_frozen_of(c) || !still_matters(c, item->kernel_until))
 		return;
 	pthread_mutex_lock(&x->lock);
 	q = get_queue(x, dir);

@@ -15,6 +15,7 @@
 #include "client/fuse/entries/follow.h"
 #include "client/fuse/kernel.h"
 #include "client/fuse/entries/replies.h"
+#include "client/fuse/snapshot/frozen.h"
 
 #include <errno.h>
 #include <fuse3/fuse_lowlevel.h>
@@ -246,6 +247,8 @@ bool cfs_notify_prune(struct cfs_client *c, uint64_t ino)
 
 bool cfs_kernel_has_inode(struct cfs_client *c, uint64_t ino)
 {
+	if (cfs_frozen_of(c))	/* it uses no inode that can move or lose its name */
+		return false;
 	cfs_size_invalidating(c, ino);
 	return c->kernel->se && !fuse_lowlevel_notify_inval_inode(c->kernel->se, ino, -1, 0);
 }
@@ -267,6 +270,8 @@ void cfs_notify_attr(struct cfs_client *c, uint64_t ino)
 	uint32_t told;
 	int rc;
 
+	if (cfs_frozen_of(c))
+		return;
 	cfs_size_invalidating(c, ino);
 	if (!c->kernel->se || !cfs_lease_kernel_keeps(__atomic_load_n(attr_until(c, ino), __ATOMIC_SEQ_CST), cfs_boot_ns()))
 		return;
@@ -309,7 +314,7 @@ void cfs_notify_pages(struct cfs_client *c, uint64_t ino, int64_t off, int64_t l
 {
 	uint64_t bit, *word = word_of(c->kernel->pages, ino, &bit);
 
-	if (!c->kernel->se)
+	if (!c->kernel->se || cfs_frozen_of(c))
 		return;
 	if (off < 0 || !(__atomic_load_n(word, __ATOMIC_SEQ_CST) & bit)) {
 		cfs_notify_attr(c, ino);

@@ -7,6 +7,7 @@
 #include "client/fuse/entries/expire.h"
 #include "client/fuse/entries/follow.h"
 #include "client/fuse/entries/notify.h"
+#include "client/fuse/snapshot/frozen.h"
 #include "client/fuse/snapshot_nodes.h"
 
 #include <linux/capability.h>
@@ -55,6 +56,9 @@ static bool get_attr(struct cfs_op *op, uint64_t ino, const struct fuse_file_inf
 	}
 	if (!err)
 		cfs_sizes_before_attr(op, ret_entry, fh);
+	err = cfs_frozen_check(op, ino, err);
+	if (cfs_frozen_of(op->c))
+		ret_entry->attr_timeout = CFS_FROZEN_TIMEOUT_S;
 	if (err)
 		cfs_fuse_status(op, err);
 	else if (!fh || !keep_known_mtime(op->c, fh, ret_entry))
@@ -127,6 +131,8 @@ static void op_statx(fuse_req_t req, fuse_ino_t ino, int flags, int mask, struct
 	if (!get_attr(&op, ino, fi, &entry))
 		return;
 	sx = statx_of(&entry.attr);
+	if (!op.guarded)
+		cfs_op_finish(&op);
 	fuse_reply_statx(req, 0, &sx, entry.attr_timeout);
 	cfs_op_end(&op);
 }
@@ -291,7 +297,7 @@ static void op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
 	struct iovec value;
 	static const char acl[] = "system.posix_acl_";
 	const bool written = cfs_sizes_before_xattr(&op, ino, name);
-	const int err = cfs_fs_getxattr(&op, ino, name, &value);
+	const int err = cfs_frozen_check(&op, ino, cfs_fs_getxattr(&op, ino, name, &value));
 
 	if (written)
 		op.after.mirror_ino = 0; /* the kernel may not have that size yet */
@@ -304,8 +310,9 @@ static void op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 {
 	struct cfs_op op = cfs_fuse_begin(req);
 	struct iovec names;
+	const int err = cfs_frozen_check(&op, ino, cfs_fs_listxattr(&op, ino, &names));
 
-	reply_value(&op, cfs_fs_listxattr(&op, ino, &names), &names, size);
+	reply_value(&op, err, &names, size);
 }
 
 static void op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value,

@@ -3,6 +3,7 @@
 #include "client/cache/numbering.h"
 #include "client/core/persist.h"
 #include "client/fuse/adapter.h"
+#include "client/fuse/snapshot/frozen.h"
 
 struct dirents {
 	struct cfs_listing listing;
@@ -19,7 +20,7 @@ static void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 					   .kind = CFS_PST_DIR,
 					   .unique = cfs_thread_unique(op.t) };
 	struct cfs_fh *fh;
-	const int err = cfs_fs_opendir(&op, ino, fi->flags, &fh);
+	const int err = cfs_frozen_of(op.c) ? ENOSYS : cfs_fs_opendir(&op, ino, fi->flags, &fh);
 
 	if (err) {
 		cfs_fuse_status(&op, err);
@@ -100,7 +101,7 @@ static void list(fuse_req_t req, size_t size, off_t off, const struct fuse_file_
 	if (!fh)
 		return;
 	d.buf = cfs_thread_io_buf(op.t);
-	err = cfs_fs_readdir(&op, fh, (uint64_t)off, &d.listing);
+	err = cfs_frozen_check(&op, fh->i->ino, cfs_fs_readdir(&op, fh, (uint64_t)off, &d.listing));
 	if (err) {
 		cfs_fuse_status(&op, err);
 		return;

@@ -7,6 +7,7 @@
 #include "client/data/data_loan.h"
 #include "client/fuse/adapter.h"
 #include "client/fuse/entries/notify.h"
+#include "client/fuse/snapshot/frozen.h"
 
 /*
  * Read-ahead advice, and splice(2) from a descriptor with FOPEN_DIRECT_IO, fill the page cache even
@@ -17,6 +18,14 @@ static bool would_cache_stale_pages(struct cfs_fh *fh, const struct fuse_file_in
 {
 	return cfs_fuse_fh(fh)->io == CFS_IO_PASSTHROUGH && !fi->lock_owner &&
 	       (!cfs_fuse_fh(fh)->direct || cfs_data_bypasses_pages(fh->i->data));
+}
+
+/* @result: a count or -errno */
+static int64_t checked(struct cfs_op *op, uint64_t ino, int64_t result)
+{
+	const int err = cfs_frozen_check(op, ino, result < 0 ? (int)-result : 0);
+
+	return err ? -err : result;
 }
 
 static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
@@ -50,6 +59,7 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		n = cfs_read_pages(&op, fh, buf, size, (uint64_t)off);
 	if (!fi->lock_owner)
 		cfs_data_pages_locked(fh->i->data, (uint64_t)off, (uint64_t)off + size, false);
+	n = checked(&op, ino, n);
 	if (n > 0 && !fi->lock_owner)
 		cfs_tail_page_read(fh->i, (uint64_t)(off + n));
 	if (n >= 0 && (size_t)n < size && !fi->lock_owner)
@@ -228,10 +238,9 @@ static void op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence,
 	struct cfs_fh *fh = cfs_fuse_file(&op, fi);
 	int64_t pos;
 
-	(void)ino;
 	if (!fh)
 		return;
-	pos = cfs_fs_seek(&op, fh, off, whence);
+	pos = checked(&op, ino, cfs_fs_seek(&op, fh, off, whence));
 	cfs_op_finish(&op);
 	if (pos < 0)
 		fuse_reply_err(req, (int)-pos);

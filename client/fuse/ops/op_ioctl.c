@@ -7,6 +7,7 @@
 #include "client/fuse/ops/fuse_sync.h"
 #include "client/fuse/caller/mounts.h"
 #include "client/fuse/ops/op_volume.h"
+#include "client/fuse/snapshot/frozen.h"
 #include "placement/erasure.h"
 
 #include <linux/capability.h>
@@ -114,6 +115,8 @@ static void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned cmd, void *arg,
 		memcpy(&value, in, cfs_min(in_size, sizeof(value)));
 		err = set_flags(&op, ino, extended, &value);
 	}
+	if (!err)
+		err = cfs_frozen_check(&op, ino, 0);
 	if (err) {
 		cfs_fuse_status(&op, err);
 		return;

@@ -2,6 +2,7 @@
 /* op_name.c - FUSE handlers for names. */
 #include "client/fuse/adapter.h"
 #include "client/fuse/entries/entries.h"
+#include "client/fuse/snapshot/frozen.h"
 
 static void op_lookup(fuse_req_t req, fuse_ino_t dir, const char *name)
 {
@@ -11,9 +12,9 @@ static void op_lookup(fuse_req_t req, fuse_ino_t dir, const char *name)
 	int err;
 
 	op.retry = cfs_pin_wanted(op.c, op.tid);
-	err = cfs_fs_lookup(&op, dir, name, &entry);
+	err = cfs_frozen_check(&op, dir, cfs_fs_lookup(&op, dir, name, &entry));
 	/* The kernel caches a negative entry only if it comes as one. */
-	if (!err && !entry.attr.ino && !(entry.entry_timeout > 0))
+	if (!err && !entry.attr.ino && !(entry.entry_timeout > 0) && !cfs_frozen_of(op.c))
 		err = ENOENT;
 	if (err) {
 		cfs_fuse_status(&op, err);
@@ -21,6 +22,8 @@ static void op_lookup(fuse_req_t req, fuse_ino_t dir, const char *name)
 	}
 	e = cfs_fuse_entry_param(&op, &entry);
 	cfs_entry_looked_up(op.c, op.tid, &e);
+	if (!op.guarded)
+		cfs_op_finish(&op);
 	fuse_reply_entry(req, &e);
 	cfs_op_end(&op);
 }
@@ -42,7 +45,7 @@ static void op_readlink(fuse_req_t req, fuse_ino_t ino)
 {
 	struct cfs_op op = cfs_fuse_begin(req);
 	const char *target;
-	const int err = cfs_fs_readlink(&op, ino, &target);
+	const int err = cfs_frozen_check(&op, ino, cfs_fs_readlink(&op, ino, &target));
 
 	if (err) {
 		cfs_fuse_status(&op, err);

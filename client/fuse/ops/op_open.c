@@ -10,6 +10,8 @@
 #include "client/fs/privs.h"
 #include "client/fuse/adapter.h"
 #include "client/fuse/ops/fuse_fh.h"
+#include "client/fuse/snapshot/frozen.h"
+#include "client/fuse/snapshot/node_handles.h"
 
 /* With the inode's lock held: the backing file of a file that is being opened, or 0. */
 static int32_t backing_id(const struct cfs_open *open)
@@ -104,6 +106,10 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	struct cfs_op op = cfs_fuse_begin(req);
 	int err;
 
+	if (cfs_frozen_of(op.c)) { /* the kernel sends no further OPEN or RELEASE */
+		cfs_fuse_status(&op, ENOSYS);
+		return;
+	}
 	if (fi->flags & O_TRUNC)
 		cfs_size_truncate_begin(op.c, ino);
 	err = cfs_fs_open(&op, ino, &open);
@@ -158,9 +164,14 @@ static void op_tmpfile(fuse_req_t req, fuse_ino_t dir, mode_t mode, struct fuse_
 static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct cfs_op op = cfs_fuse_begin(req);
-	struct cfs_fh *fh = cfs_fuse_file(&op, fi);
+	struct cfs_fh *fh;
 
 	(void)ino;
+	if (cfs_frozen_of(op.c)) {
+		cfs_fuse_status(&op, ENOSYS);
+		return;
+	}
+	fh = cfs_fuse_file(&op, fi);
 	if (fh)
 		cfs_fuse_status(&op, cfs_fs_flush(&op, fh, fi->lock_owner));
 }
@@ -228,6 +239,10 @@ static void op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 /* RELEASE requests that were still queued at the unmount never come. */
 void cfs_fh_drop_all(struct cfs_client *c)
 {
+	const struct cfs_frozen *frozen = cfs_frozen_of(c);
+
+	if (frozen)
+		cfs_node_handles_close_all(frozen->handles, c);
 	cfs_pins_drop(c);
 	cfs_fh_close_all(c);
 }

@@ -13,6 +13,7 @@
 #include "client/fuse/adapter.h"
 #include "client/fuse/caller/caller.h"
 #include "client/fuse/caller/mounts.h"
+#include "client/fuse/snapshot/frozen.h"
 
 #include <gnutls/crypto.h>
 #include <linux/capability.h>
@@ -153,6 +154,6 @@ void cfs_fuse_volume(struct cfs_op *op, uint64_t dir, const void *in, size_t in_
 		return;
 	}
 	memcpy(&io, in, sizeof(io));
-	err = serve(op, dir, &io);
+	err = cfs_frozen_check(op, dir, serve(op, dir, &io));
 	reply(op, err, &io, offsetof(struct cfs_ioc_volume, bytes) + io.len);
 }

@@ -1,0 +1,29 @@
+#!/bin/bash
+# A mount that declines opens survives the reclaim of its inodes. vm/snapshot_reclaim does the same on
+# a kernel that needs the guard.
+# lane: long
+# parallel: yes
+# timeout: 400
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/lib/snapshot_mount.sh
+. "$T_TOP/selftests/lib/snapshot_mount.sh"
+
+cluster_real || skip_all "this needs a real server"
+# Version 2 lets no cgroup with processes have limited children.
+parent=$(sed -n 's/^[0-9]*:memory://p' /proc/self/cgroup)
+[ -n "$parent" ] || skip_all "this needs the memory controller of cgroup version 1"
+group=$(mktemp -d "/sys/fs/cgroup/memory$parent/claudefs-XXXXXX") || skip_all "cannot make a cgroup"
+cleanup wait_for 30 rmdir "$group"
+echo $((96 << 20)) >"$group/memory.limit_in_bytes"
+
+cluster_start 1G
+cluster_mount a nowsync
+try "a snapshot is taken" pressure_fill a 1000
+snapshot_mount s /d/.snap/s nolocal_reads
+need_declined_opens s
+pressure_read s 1000 "$group"
+cluster_end
+done_testing
