@@ -141,6 +141,8 @@ static bool remote_can_lock(void)
 	const bool can = !fcntl(fd, F_OFD_SETLK, &(struct flock){ .l_type = F_WRLCK }) &&
 			 !flock(fd, LOCK_EX | LOCK_NB);
 
+	OK(fcntl(fd, F_OFD_SETLK, &(struct flock){ .l_type = F_UNLCK }));
+	OK(flock(fd, LOCK_UN));
 	OK(close(fd));
 	return can;
 }
