@@ -88,8 +88,11 @@ static int locate(struct cfs_data_ctx *g, uint32_t target, const struct cfs_oid 
 				 .rep = ret,
 				 .rep_max = sizeof(ret->rep) + CFS_LOCATE_PATH_MAX,
 				 .timeout_ms = LOCATE_MS };
-	const int rc = cfs_call_target(g->c, target, &call);
+	const uint64_t epoch = cfs_client_map_epoch(g->c);
+	int rc = cfs_call_target(g->c, target, &call);
 
+	if (rc < 0 && cfs_client_map_epoch(g->c) != epoch) /* it was refused for its old map */
+		rc = cfs_call_target(g->c, target, &call);
 	if (rc || call.rep_len <= sizeof(ret->rep))
 		return rc ? rc : CFS_E_PROTO;
 	ret->path[call.rep_len - sizeof(ret->rep)] = '\0';
