@@ -86,7 +86,8 @@ struct cfs_judge {
 	unsigned n_nodes, n_links;
 	struct cfs_judged_node *nodes[CFS_MAP_NODES_MAX]; /* ordered by id */
 	struct cfs_judged_link links[CFS_JUDGE_LINKS_MAX]; /* that have had a bad sample lately */
-	uint32_t usual_cost_us[CFS_IO_CLASSES], usual_transfer_us, usual_stalls; /* medians */
+	uint32_t usual_cost_us[CFS_IO_CLASSES], usual_transfer_us, usual_stalls,
+		usual_loss_ppm; /* medians */
 	int64_t usual_offset_ns;
 	uint64_t clock_spread_ns;
 	struct cfs_damper clock_split; /* no majority of the clocks agrees */

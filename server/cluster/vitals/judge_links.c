@@ -9,6 +9,8 @@
 
 #define LINK_RAISE_NS (CFS_DAMPER_RAISE_NS + 4 * CFS_NSEC_PER_SEC) /* a port is blamed sooner */
 #define BAD_PER_GOOD 3u
+#define BUSY_LOSSY_PPM (5 * CFS_LOSSY_PPM) /* a full queue drops packets, too */
+#define LOSS_RATIO 4u /* between a lossy port and the better half of the others' links */
 #define LOSS_DECAY 0.85 /* each second */
 #define LOSSES_MIN 2.5 /* fewer are chance */
 #define TURNS 8u /* of a busy thread, that a large probe may take */
@@ -58,7 +60,7 @@ static enum cfs_link_fault classify(const struct cfs_judge *j, const struct cfs_
 		return CFS_LINK_CUT;
 	if (cfs_le32_to_cpu(vitals->outcome) == CFS_PROBE_NO_LARGE)
 		return CFS_LINK_NO_LARGE;
-	if (cfs_le32_to_cpu(vitals->loss_ppm) >= CFS_LOSSY_PPM)
+	if (cfs_le32_to_cpu(vitals->loss_ppm) >= (busy ? BUSY_LOSSY_PPM : CFS_LOSSY_PPM))
 		return CFS_LINK_LOSSY;
 	return !busy && large_us > CFS_SLOW_TRANSFER_US && j->usual_transfer_us &&
 			       large_us / CFS_JUDGE_RATIO > j->usual_transfer_us ?
@@ -138,11 +140,13 @@ static void count_losses(const struct cfs_judge *j, struct cfs_judged_node *n, u
 }
 
 /* The port's rate if it is too high with both halves of the peers; otherwise 0. */
-static uint32_t spread_loss_ppm(const struct cfs_judged_node *n)
+static uint32_t spread_loss_ppm(const struct cfs_judge *j, const struct cfs_judged_node *n)
 {
 	const struct cfs_loss_tally *a = &n->losses[0], *b = &n->losses[1];
 	const double ppm = 1e6 * (a->lost + b->lost) / cfs_max(a->packets + b->packets, 1.0);
 
+	if (ppm / LOSS_RATIO < j->usual_loss_ppm)
+		return 0;
 	for (const struct cfs_loss_tally *t = a; t <= b; t++)
 		if (t->lost < LOSSES_MIN || 1e6 * t->lost < t->packets * CFS_LOSSY_PPM / 2)
 			return 0;
@@ -155,7 +159,7 @@ static struct cfs_link_sample sample_for_port(const struct cfs_judge *j,
 					      const struct cfs_judged_node *n,
 					      struct cfs_link_sample sample)
 {
-	const uint32_t loss_ppm = spread_loss_ppm(n);
+	const uint32_t loss_ppm = spread_loss_ppm(j, n);
 
 	if (loss_ppm)
 		sample.vitals.loss_ppm = cfs_cpu_to_le32(loss_ppm);
@@ -195,7 +199,7 @@ void cfs_judge_take_link(struct cfs_judge *j, const struct cfs_map *map,
 		count_for_port(&to->ports[CFS_INBOUND], from->id, at_port);
 	sample.fault = classify(j, vitals, is_busy(from, vitals) || is_busy(to, vitals));
 	if ((sample.fault == CFS_LINK_SLOW || sample.fault == CFS_LINK_LOSSY) &&
-	    (spread_loss_ppm(from) || spread_loss_ppm(to) || !suspects_are_few(j)))
+	    (spread_loss_ppm(j, from) || spread_loss_ppm(j, to) || !suspects_are_few(j)))
 		sample.fault = CFS_LINK_OK;
 	if (!cfs_judged_port(from) && !cfs_judged_port(to))
 		count_for_link(j, sample);
@@ -250,6 +254,27 @@ static bool concerns_links(const struct cfs_judge *j, uint32_t id)
 	return cfs_judge_is_alive(j, n) && !cfs_judged_port(n);
 }
 
+static double loss_ppm_of(const struct cfs_loss_tally *t)
+{
+	return cfs_min(1e6 * t->lost / cfs_max(t->packets, 1.0), 1e6);
+}
+
+/* One lossy port raises only one half of each other node's tally. Congestion raises both. */
+static uint32_t usual_loss_ppm(const struct cfs_judge *j)
+{
+	int64_t rates[CFS_MAP_NODES_MAX];
+	size_t count = 0;
+
+	for (unsigned i = 0; i < j->n_nodes; i++) {
+		const struct cfs_judged_node *n = j->nodes[i];
+
+		if (cfs_judge_is_alive(j, n))
+			rates[count++] = (int64_t)cfs_min(loss_ppm_of(&n->losses[0]),
+							  loss_ppm_of(&n->losses[1]));
+	}
+	return (uint32_t)cfs_judge_median(rates, count);
+}
+
 void cfs_judge_links_tick(struct cfs_judge *j)
 {
 	const bool may_blame = suspects_are_few(j);
@@ -275,6 +300,7 @@ void cfs_judge_links_tick(struct cfs_judge *j)
 		if (n->best_us && cfs_judge_is_alive(j, n))
 			transfers[count++] = n->best_us;
 	}
+	j->usual_loss_ppm = usual_loss_ppm(j);
 	j->usual_transfer_us = (uint32_t)cfs_judge_median(transfers, count);
 	for (unsigned i = j->n_links; i-- > 0;) {
 		struct cfs_judged_link *l = &j->links[i];
