@@ -3,7 +3,7 @@
 # targets, with the scripts in volumes.d.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-name=volumes all=(tree quota snapshots view clone pause homes)
+name=volumes all=(tree quota snapshots view frozen clone pause homes)
 # shellcheck source=tools/bench/targets_lib.sh
 . tools/bench/targets_lib.sh
 
@@ -14,10 +14,11 @@ usage() {
 		  quota      creates at depth 10 under a quota, beside the latest release's programs in BASE_BIN
 		  snapshots  create, overwrite and read with SNAPSHOTS (100) snapshots, beside none
 		  view       reading a snapshot, beside the live tree
+		  frozen     epochs and import torch (of TORCH_ENV) on a mount of a snapshot, beside local files
 		  clone      a clone of CLONE_FILES (100000) files, beside cp -a with nowsync
 		  pause      the longest call of programs during a snapshot of DIRTY_MIB (1024) MiB of dirty data
 		  homes      a schedule on HOMES (5000) homes with HOME_SNAPSHOTS (30) each, beside a tenth of them
-		Default: all. Each part also gives the longest request of another client. Needs root.
+		Default: all. Most parts also give the longest request of another client. Needs root.
 		Rates are medians of ROUNDS (3) rounds with FILES (5000) files and one of MIB (256) MiB.
 		A missed target does not affect the exit status.
 	END
