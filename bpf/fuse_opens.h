@@ -12,35 +12,40 @@
 
 #include <claudefs/bpf_opens.h>
 
-#define CFS_SWAP_TRIES 8 /* then the client does it */
+#define CFS_SWAP_TRIES 4 /* then the client does it */
 
-/* The state is read before the inode number, so a swap fails if the element was reused in between. */
-CFS_ANSWER_INLINE struct cfs_bpf_open *cfs_find_open(uint64_t ino, uint64_t *ret_state)
+/*
+ * 0 if the element is not the inode's. The state is read first, so a swap fails if the element was
+ * reused in between.
+ */
+CFS_ANSWER_INLINE uint64_t cfs_open_state(struct cfs_bpf_open *e, uint64_t ino)
+{
+	const uint64_t state = cfs_load(&e->state);
+
+	return cfs_load(&e->ino) == ino ? state : 0;
+}
+
+CFS_ANSWER_INLINE struct cfs_bpf_open *cfs_find_open(uint64_t ino)
 {
 	struct cfs_bpf_open_set *set = cfs_find_open_set(ino);
 
-	for (uint32_t i = 0; set && i < CFS_BPF_OPEN_WAYS; i++) {
-		struct cfs_bpf_open *e = &set->ways[i];
-
-		if (*(volatile uint64_t *)&e->ino != ino)
-			continue;
-		*ret_state = cfs_load(&e->state);
-		if (cfs_open_is_live(*ret_state) && cfs_load(&e->ino) == ino)
-			return e;
-	}
+	for (uint32_t i = 0; set && i < CFS_BPF_OPEN_WAYS; i++)
+		if (*(volatile uint64_t *)&set->ways[i].ino == ino &&
+		    cfs_open_is_live(cfs_open_state(&set->ways[i], ino)))
+			return &set->ways[i];
 	return NULL;
 }
 
 CFS_ANSWER_FN int cfs_answer_open(struct cfs_fuse_req *req)
 {
-	struct fuse_open_out *out = cfs_room(req, sizeof(*out));
-	uint64_t state = 0;
+	struct cfs_bpf_open *e = cfs_find_open(req->nodeid);
+	struct fuse_open_out *out = e ? cfs_room(req, sizeof(*out)) : NULL;
 
 	for (int i = 0; out && i < CFS_SWAP_TRIES; i++) {
-		struct cfs_bpf_open *e = cfs_find_open(req->nodeid, &state);
+		const uint64_t state = cfs_open_state(e, req->nodeid);
 		const uint64_t next = (state + CFS_OPEN_SERIAL + 1) | CFS_OPEN_USED;
 
-		if (!e || !(state & CFS_OPEN_OFFERED) || !(next & CFS_OPEN_COUNT))
+		if (!(state & CFS_OPEN_OFFERED) || !(next & CFS_OPEN_COUNT))
 			break;
 		if (__sync_val_compare_and_swap(&e->state, state, next) != state)
 			continue;
@@ -55,19 +60,19 @@ CFS_ANSWER_FN int cfs_answer_open(struct cfs_fuse_req *req)
 /* An offered file has no lock to release, and no write-back error to report. */
 CFS_ANSWER_FN int cfs_answer_flush(struct cfs_fuse_req *req)
 {
-	uint64_t state = 0;
+	struct cfs_bpf_open *e = cfs_find_open(req->nodeid);
 
-	return cfs_find_open(req->nodeid, &state) && state & CFS_OPEN_OFFERED ? 0 : CFS_FUSE_PASS;
+	return e && cfs_open_state(e, req->nodeid) & CFS_OPEN_OFFERED ? 0 : CFS_FUSE_PASS;
 }
 
 CFS_ANSWER_FN int cfs_answer_release(struct cfs_fuse_req *req)
 {
-	uint64_t state = 0;
+	struct cfs_bpf_open *e = cfs_find_open(req->nodeid);
 
-	for (int i = 0; i < CFS_SWAP_TRIES; i++) {
-		struct cfs_bpf_open *e = cfs_find_open(req->nodeid, &state);
+	for (int i = 0; e && i < CFS_SWAP_TRIES; i++) {
+		const uint64_t state = cfs_open_state(e, req->nodeid);
 
-		if (!e || !cfs_open_release_is_plain(state))
+		if (!cfs_open_release_is_plain(state))
 			break;
 		if (__sync_val_compare_and_swap(&e->state, state, state - 1) == state)
 			return 0;

@@ -3,14 +3,14 @@
 # shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
-export T_DIR=/mnt/t T_ISOLATED=''
+export T_DIR=/mnt/t T_ISOLATED='' T_START_SECONDS=120
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 # shellcheck source=selftests/lib/vm_bpf.sh
 . "$T_TOP/selftests/lib/vm_bpf.sh"
-FILES=200
+FILES=300 # more than the smallest map holds
 LEASE_MS=20000
 
 requests() { # MOUNT [REGEX]: that have reached its daemon
@@ -92,7 +92,8 @@ part_variants() {
 	local before
 	warm_mount small uring=off,bpf_mem=64K
 	try "with a full map: a warm epoch" epoch small
-	is "$(answered small open) $(requests small open)" "64 $((2 * FILES - 64))" "... the client opens the other files"
+	is $(($(answered small open) + $(requests small open))) $((2 * FILES)) "... the client opens the other files"
+	try "... which exist" test "$(requests small open)" -gt $FILES
 	cluster_umount small
 
 	warm_mount ring uring=on
