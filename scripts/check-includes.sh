@@ -27,7 +27,7 @@ server/meta: . db volume tier junction mirror cover rollback ops check
 server/cluster: . map nodes shards vitals health events
 server/node: sharding
 client: cache core data fs lib nfs bpf fuse transport mount
-client/fuse: . caller entries pages ops
+client/fuse: . snapshot caller entries pages ops
 tools/claudefs: . mount cert cluster s3 nfs volume mirror'
 
 # Files with this prefix, the prefix of what they must not include, and exceptions after a "+".
