@@ -47,10 +47,11 @@ static void report(const struct roll *r, const char *consequence)
 void cfs_roll_call(const struct cfs_config *config, const volatile sig_atomic_t *stop,
 		   bool ret_hung[CFS_NODE_TARGETS_MAX])
 {
-	struct roll r = { .config = config, .silent = ret_hung };
+	struct roll r = { .config = config };
 	const uint64_t end_ns = cfs_boot_ns() + PATIENCE_NS;
 	uint64_t remind_ns = end_ns;
 
+	r.silent = ret_hung;
 	for (unsigned i = 0; i < CFS_NODE_TARGETS_MAX; i++)
 		if (config->targets[i])
 			r.probes[i] = cfs_drive_probe_start(
