@@ -47,11 +47,20 @@ static unsigned long merged_flags(const struct cfs_mount_opts *o,
 	return cfs_mount_flags(&merged);
 }
 
+/* Only a read-only superblock keeps writable mappings from a mount that declines opens. */
+static unsigned long forced_flags(const json_t *status)
+{
+	const json_t *snapshot = json_object_get(status, "snapshot");
+
+	return json_is_true(json_object_get(snapshot, "opens_declined")) ? MS_RDONLY : 0;
+}
+
 bool cmd_remount(const char *verb, const struct cfs_mount_opts *o, bool merge)
 {
 	const char *dir = o->mountpoint;
 	struct cfs_mount_entry entry;
 	json_t *status = NULL;
+	unsigned long flags;
 	bool drain, allowed;
 	int rc;
 
@@ -63,13 +72,13 @@ bool cmd_remount(const char *verb, const struct cfs_mount_opts *o, bool merge)
 				 strerror(-rc));
 	drain = o->ro && cmd_reports_dirty_data(status);
 	allowed = keeps_client_options(verb, o, status);
+	flags = forced_flags(status) | (merge ? merged_flags(o, &entry) : cfs_mount_flags(o));
 	json_decref(status);
 	if (!allowed)
 		return false;
 	if (drain && !cmd_drain(verb, dir))
 		return !cmd_fail(CMD_FAIL, verb, "%s is unchanged, because it has dirty data", dir);
-	if (mount(NULL, dir, NULL,
-		  MS_REMOUNT | (merge ? merged_flags(o, &entry) : cfs_mount_flags(o)), NULL))
+	if (mount(NULL, dir, NULL, MS_REMOUNT | flags, NULL))
 		return !cmd_fail(CMD_FAIL, verb, "cannot remount %s: %s", dir,
 				 errno == EBUSY ? "files are open for writing" : strerror(errno));
 	return !drain || cmd_drain(verb, dir); /* what was written in between */
