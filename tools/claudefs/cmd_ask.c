@@ -19,29 +19,6 @@
 
 static const struct timeval timeout = { .tv_sec = 5 };
 
-/* Finds a mount whose path differs from the one it was mounted at, or that belongs to another user */
-static bool connect_by_device(int fd, const char *dir)
-{
-	struct sockaddr_un sa = { .sun_family = AF_UNIX };
-	struct cfs_mount_entry entry = { .owner = geteuid() };
-	char places[3][40] = { "/run/claudefs" };
-	uint32_t connection;
-	struct stat st;
-
-	if (cfs_mount_connection(dir, &connection))
-		return false;
-	cfs_mount_find(dir, &entry);
-	snprintf(places[1], sizeof(places[1]), "/run/user/%u/claudefs", entry.owner);
-	snprintf(places[2], sizeof(places[2]), "/tmp/claudefs-%u", entry.owner);
-	for (size_t i = 0; i < (entry.owner ? CFS_ARRAY_SIZE(places) : 1); i++) {
-		snprintf(sa.sun_path, sizeof(sa.sun_path), "%.39s/" CFS_CONTROL_ALIAS, places[i], connection);
-		if (!lstat(sa.sun_path, &st) && S_ISSOCK(st.st_mode) && st.st_uid == entry.owner &&
-		    !connect(fd, (struct sockaddr *)&sa, sizeof(sa)))
-			return true;
-	}
-	return false;
-}
-
 static bool is_mounted(uint32_t connection)
 {
 	const dev_t device = makedev(connection >> CFS_MINOR_BITS, connection % (1u << CFS_MINOR_BITS));
@@ -54,6 +31,33 @@ static bool is_mounted(uint32_t connection)
 		found = table->mounts[i].device == device && cfs_mount_is_claudefs(&table->mounts[i]);
 	cfs_mount_table_free(table);
 	return found;
+}
+
+/* Finds a mount whose path differs from the one it was mounted at, or that belongs to another user. 0, -EACCES or -ENOTCONN */
+static int connect_by_device(int fd, const char *dir)
+{
+	struct sockaddr_un sa = { .sun_family = AF_UNIX };
+	struct cfs_mount_entry entry = { .owner = geteuid() };
+	char places[3][40] = { "/run/claudefs" };
+	uint32_t connection;
+	struct stat st;
+	int rc = -ENOTCONN;
+
+	if (cfs_mount_connection(dir, &connection))
+		return rc;
+	cfs_mount_find(dir, &entry);
+	snprintf(places[1], sizeof(places[1]), "/run/user/%u/claudefs", entry.owner);
+	snprintf(places[2], sizeof(places[2]), "/tmp/claudefs-%u", entry.owner);
+	for (size_t i = 0; i < (entry.owner ? CFS_ARRAY_SIZE(places) : 1); i++) {
+		snprintf(sa.sun_path, sizeof(sa.sun_path), "%.39s/" CFS_CONTROL_ALIAS, places[i], connection);
+		if (lstat(sa.sun_path, &st) || !S_ISSOCK(st.st_mode) || (st.st_uid && st.st_uid != entry.owner))
+			continue;
+		if (!connect(fd, (struct sockaddr *)&sa, sizeof(sa)))
+			return 0;
+		if (errno == EACCES && is_mounted(connection))
+			rc = -EACCES;
+	}
+	return rc;
 }
 
 /*
@@ -90,8 +94,8 @@ int cmd_call_mount(const char *dir, const char *line, int *ret_fd)
 		rc = -ENOTCONN;
 	else if (connect(fd, (struct sockaddr *)&sa, sizeof(sa)))
 		rc = errno == ENOENT || errno == ECONNREFUSED ? -ENOTCONN : -errno;
-	if (rc == -ENOTCONN && connect_by_device(fd, dir))
-		rc = 0;
+	if (rc == -ENOTCONN)
+		rc = connect_by_device(fd, dir);
 	if (!rc && sendmsg(fd, &msg, MSG_NOSIGNAL) < 0)
 		rc = -errno;
 	if (rc)
