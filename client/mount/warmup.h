@@ -3,7 +3,7 @@
  * warmup.h - the mount's side of `claudefs warmup`: a thread for each control connection.
  *
  * The mount first sends {"limit_bytes", "limit_files", "persistent"}. It then answers each line
- * "INODE OFFSET END" with {"errno", "fetched_bytes"}. The peer keeps the file open meanwhile.
+ * "INODE OFFSET END" with {"errno", "fetched_bytes"}.
  * Only the control thread adds connections.
  */
 #ifndef CFS_CLIENT_WARMUP_H

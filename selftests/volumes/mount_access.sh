@@ -56,8 +56,14 @@ like "$(mount_status s "0 < s['snapshot']['handles'] <= 1024")" True "the handle
 has_no_handles() { [ "$(mount_status s "s['snapshot']['handles']")" = 0 ]; }
 try "and closed when idle" wait_for 30 has_no_handles
 
+like "$(claudefs warmup --json s/many s/large)" '"files":1501,.*"failed":0' "warmup opens the files itself"
+like "$(cd s && setpriv --reuid 1001 "$T_BIN/claudefs" warmup many 2>&1)" "only root and the mount's owner" \
+	"and tells others why not, also below the root"
+
+try "a remount asks for rw" claudefs mount -o remount,rw,noexec "$CLUSTER_ADDR" s
+like "$(findmnt -no OPTIONS "$T_DIR/s")" "^ro,.*noexec" "the mount stays read-only"
 mount -i -o remount,rw s
-fails "a write is refused after a remount too" "Read-only file system" dd if=large of=s/public conv=notrunc
+fails "a write is refused after a remount without the helper too" "Read-only file system" dd if=large of=s/public conv=notrunc
 cluster_umount s
 
 snapshot_mount s /d/.snap/s cache_entries=1024
