@@ -740,6 +740,13 @@ bool cfs_client_target_good(struct cfs_client *c, uint32_t target)
 	return !fake.map_down[target];
 }
 
+uint64_t cfs_client_map_epoch(struct cfs_client *c);	/* client.h is not included: this file replaces the client */
+uint64_t cfs_client_map_epoch(struct cfs_client *c)
+{
+	(void)c;
+	return 1;
+}
+
 bool cfs_client_any_target(struct cfs_client *c, uint64_t hash, uint32_t *ret_target)
 {
 	(void)c;
