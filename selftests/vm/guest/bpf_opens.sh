@@ -54,12 +54,12 @@ part_epoch() {
 	try "the map is pinned" test -e /sys/fs/bpf/claudefs/*-a/maps/opens
 	exec 3<&- 4<&-
 	like "$("$T_BIN/claudefs" top --once a)" "opens: .*BPF $((FILES + 102)) " "top shows the opens"
-	try "warmup needs no open of the client's" "$T_BIN/claudefs" warmup a/d/{1..10}
 	echo 1 >/proc/sys/vm/drop_caches
 	before=$(requests a open)
 	try "an epoch without the kernel's pages" epoch a
 	is $(($(requests a open) - before)) 0 "... still needs no OPEN"
 	try "... and leaves no descriptor" wait_for 20 has_no_descriptor a
+	try "warmup works on files that the program opens" "$T_BIN/claudefs" warmup a/d/{101..110}
 }
 
 part_races() { races a; }

@@ -55,7 +55,7 @@ check(dumped, shown, "the maps `mount` say the same")
 programs = json.loads((directory / "programs.json").read_text())
 programs = [each for each in programs if "claudefs" in each.get("metadata", {})]
 program_owner = {each["id"]: each["metadata"]["claudefs"]["pid"] for each in programs}
-check(Counter(program_owner.values()), {home: 7, old: 7, new: 9}, "every program has its mount")
+check(Counter(program_owner.values()), {home: 8, old: 8, new: 10}, "every program has its mount")
 check({each["name"][:9] for each in programs}, {"claudefs_"}, "and the product's name")
 
 btf_owner = {each["btf_id"]: program_owner[each["id"]] for each in programs}
@@ -70,14 +70,14 @@ pinned: Counter[tuple[str, int]] = Counter()
 for number, text in entries("--bpffs map show").items():
     if name := field(r"pinned /sys/fs/bpf/claudefs/([a-z-]+@?)\d*/maps/", text):
         pinned[name, map_owner[number]] += 1
-wanted_pins = {("mnt-home", home): 13, ("mnt-data@", old): 13, ("mnt-data", new): 13}
+wanted_pins = {("mnt-home", home): 14, ("mnt-data@", old): 14, ("mnt-data", new): 14}
 check(pinned, wanted_pins, "map show gives each pinned map's directory")
 
 answers = entries("claudefs_answer")
 check(sorted(map_owner[n] for n in answers), sorted(mounts), "each mount has a struct_ops")
 links = entries("link show").values()
 linked = Counter(program_owner.get(int(field(r"prog (\d+)", text) or 0)) for text in links)
-check([linked[pid] for pid in mounts], [6, 6, 8], "link show names the programs")
+check([linked[pid] for pid in mounts], [7, 7, 9], "link show names the programs")
 struct_ops = [field(r"map (\d+)", text) for text in links if text.startswith("struct_ops")]
 check(len(struct_ops), 3, "and has the fast paths' links")
 if any(struct_ops):  # bpftool 7.1 does not print it
