@@ -207,7 +207,7 @@ struct cfs_hello_rep {
 	cfs_le64 leader_epoch;	/* changes when leases were lost with a leader: RECLAIM then. 0: it does not lead */
 	cfs_le32 body_max, payload_max;
 	cfs_le32 credits;
-	cfs_le32 pad;
+	cfs_le32 boot;		/* CRC32C of its kernel's boot ID; 0: unknown */
 };
 _Static_assert(sizeof(struct cfs_hello_rep) == 56, "cfs_hello_rep");
 

@@ -53,6 +53,7 @@ struct cfs_node_params {
 	bool offline; /* it serves nobody, so it needs no bucket even if it has data in S3 */
 	bool accept_rollback; /* offline: the journal counts, even if other disks or the state are ahead of it */
 	uint32_t lease_ms; /* 0: CFS_NODE_LEASE_MS */
+	uint32_t boot; /* cfs_machine_boot(), for HELLO replies */
 	uint64_t leases_max; /* of each shard; 0: CFS_LEASES_MAX */
 	/* for STATUS only; NULL: none */
 	struct cfs_sched *sched;

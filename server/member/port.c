@@ -70,6 +70,7 @@ struct cfs_hello_rep cfs_port_hello_reply(const struct cfs_port *port)
 		.body_max = cfs_cpu_to_le32(CFS_BODY_MAX),
 		.payload_max = cfs_cpu_to_le32(CFS_PAYLOAD_MAX),
 		.credits = cfs_cpu_to_le32(CFS_CREDITS_DEFAULT),
+		.boot = cfs_cpu_to_le32(r->host->p.boot),
 	};
 
 	memcpy(rep.cluster, r->host->cluster, sizeof(rep.cluster));

@@ -301,6 +301,7 @@ static int start(struct server *s)
 		.state_dir = s->config.state_dir,
 		.targets = s->targets,
 		.lease_ms = s->config.lease_ms,
+		.boot = cfs_machine_boot(),
 		.leases_max = cfs_process_leases_max(),
 		.checkpoint_bytes = s->config.checkpoint_bytes,
 		.no_compact = s->config.no_compact, .no_balance = s->config.no_balance, .scrub_ms = s->config.scrub_hours * 3600000ull,

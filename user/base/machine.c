@@ -3,6 +3,7 @@
 #include "base/machine.h"
 
 #include "base/base.h"
+#include "base/crc32c.h"
 
 #include <ctype.h>
 #include <limits.h>
@@ -118,4 +119,17 @@ uint64_t cfs_machine_memory(void)
 	const uint64_t limit = own_limits().memory_bytes;
 
 	return cfs_min(physical, limit);
+}
+
+uint32_t cfs_machine_boot(void)
+{
+	FILE *file = fopen("/proc/sys/kernel/random/boot_id", "re");
+	char id[36];
+	bool known;
+
+	if (!file)
+		return 0;
+	known = fread(id, sizeof(id), 1, file) == 1;
+	fclose(file);
+	return known ? cfs_crc32c(0, id, sizeof(id)) : 0;
 }

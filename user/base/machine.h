@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * machine.h - the cores and memory that this process may use.
+ * machine.h - the cores and memory that this process may use, and the kernel that it runs on.
  *
  * Each call reads a few files, so call these when sizing something, not for each request.
  */
@@ -13,6 +13,8 @@
 unsigned cfs_machine_cores(void);
 /* In bytes: the smallest of physical memory and the cgroup's limits. */
 uint64_t cfs_machine_memory(void);
+/* A hash of the boot ID, which is the same in every namespace of a kernel. 0 if it is unknown. */
+uint32_t cfs_machine_boot(void);
 
 struct cfs_cgroup_limits {
 	uint64_t cores, memory_bytes; /* UINT64_MAX: none */

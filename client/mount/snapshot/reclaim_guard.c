@@ -3,7 +3,9 @@
 #include "client/mount/snapshot/reclaim_guard.h"
 
 #include "base/addr.h"
+#include "base/boottime.h"
 #include "base/log.h"
+#include "base/machine.h"
 #include "client/core/client.h"
 #include "net/socket.h"
 
@@ -17,6 +19,8 @@
 #include <unistd.h>
 
 #define AFFECTED "this kernel may deadlock in reclaim, and "
+#define ASKED_NODES_MAX 16u
+#define ASK_MS 1000u /* for each */
 
 bool cfs_reclaim_deadlock_is_fixed(const char *release)
 {
@@ -57,7 +61,7 @@ void cfs_reclaim_guard_raise(const char *subdir)
 }
 
 /* Connecting a datagram socket sends nothing. */
-static bool is_on_this_machine(const char *address)
+static bool is_own_address(const char *address)
 {
 	struct cfs_addr addr;
 	bool local;
@@ -74,7 +78,34 @@ static bool is_on_this_machine(const char *address)
 	return local;
 }
 
-const char *cfs_reclaim_guard_obstacle(const struct cfs_client *c, const char *subdir)
+static bool has_boot(struct cfs_client *c, uint32_t node, uint32_t boot)
+{
+	const uint64_t by_ns = cfs_boot_ns() + ASK_MS * CFS_NSEC_PER_MSEC;
+	struct cfs_hello_rep rep = { 0 };
+	struct cfs_rpc_conn *conn = NULL;
+
+	if (!cfs_rpc_connect(c->nodes.addr[node], cfs_client_link(c), ASK_MS, &conn))
+		cfs_rpc_hello(conn, CFS_ROLE_WORKER, 0, c->cluster, &rep, -1, by_ns);
+	cfs_rpc_close(conn);
+	return cfs_le32_to_cpu(rep.boot) == boot;
+}
+
+/*
+ * Only the server can say that it runs in another network namespace. A large cluster is not asked:
+ * there another server answers the READ, which releases the one that waits for it.
+ */
+static bool has_server_on_this_machine(struct cfs_client *c)
+{
+	const uint32_t n_nodes = __atomic_load_n(&c->nodes.n, __ATOMIC_ACQUIRE);
+	const uint32_t boot = n_nodes <= ASKED_NODES_MAX ? cfs_machine_boot() : 0;
+
+	for (uint32_t i = 0; i < n_nodes; i++)
+		if (is_own_address(c->nodes.addr[i]) || (boot && has_boot(c, i, boot)))
+			return true;
+	return false;
+}
+
+const char *cfs_reclaim_guard_obstacle(struct cfs_client *c, const char *subdir)
 {
 	if (is_kernel_fixed())
 		return NULL;
@@ -82,8 +113,5 @@ const char *cfs_reclaim_guard_obstacle(const struct cfs_client *c, const char *s
 		return AFFECTED "the path reaches " CFS_SNAPDIR_NAME " through a symbolic link";
 	if (prctl(PR_GET_IO_FLUSHER, 0, 0, 0, 0) != 1)
 		return AFFECTED "PR_SET_IO_FLUSHER was refused: it needs CAP_SYS_RESOURCE";
-	for (uint32_t i = 0; i < __atomic_load_n(&c->nodes.n, __ATOMIC_ACQUIRE); i++)
-		if (is_on_this_machine(c->nodes.addr[i]))
-			return AFFECTED "a server runs on this machine";
-	return NULL;
+	return has_server_on_this_machine(c) ? AFFECTED "a server runs on this machine" : NULL;
 }

@@ -18,6 +18,6 @@ bool cfs_reclaim_deadlock_is_fixed(const char *release);
 /* Before the first thread starts: raises the guard, if @subdir and the kernel may need it. */
 void cfs_reclaim_guard_raise(const char *subdir);
 /* Why the client must not decline OPEN, or NULL. */
-const char *cfs_reclaim_guard_obstacle(const struct cfs_client *c, const char *subdir);
+const char *cfs_reclaim_guard_obstacle(struct cfs_client *c, const char *subdir);
 
 #endif

@@ -1,6 +1,6 @@
 #!/bin/bash
-# snapshot_reclaim.sh: runs in a guest whose kernel lacks the fix of the reclaim deadlock. A client in a
-# network namespace of its own stands for one on another machine. Speaks TAP.
+# snapshot_reclaim.sh: runs in a guest whose kernel lacks the fix of the reclaim deadlock. A client with
+# another network namespace and boot ID stands for one on another machine. Speaks TAP.
 # shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse veth && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
@@ -36,6 +36,8 @@ keeps_opens() { # WHY PATH [WRAPPER...]
 	cluster_umount s
 }
 keeps_opens "a server runs on this machine" /d/.snap/s
+keeps_opens "a server runs on this machine" /d/.snap/s nsenter --net=net
+cat /proc/sys/kernel/random/uuid >boot_id && mount --bind boot_id /proc/sys/kernel/random/boot_id || exit 1
 keeps_opens "CAP_SYS_RESOURCE" /d/.snap/s nsenter --net=net setpriv --bounding-set -sys_resource
 keeps_opens "symbolic link" /link nsenter --net=net
 
