@@ -51,7 +51,6 @@ void cfs_ms_clocks_advance(struct cfs_tx *t, const struct cfs_log_hdr *hdr)
 	const bool has_clocks = cfs_le16_to_cpu(hdr->version) >= CFS_LOG_VERSION_LEVEL_3;
 	const struct cfs_ts stamp = cfs_ts_get(&hdr->time);
 	struct cfs_state *s = &t->m->st;
-	const uint64_t was_ahead_s = s->clocks.ahead_s;
 
 	t->previous = s->time;
 	if (cfs_ts_cmp(stamp, s->time) > 0) {
@@ -62,8 +61,6 @@ void cfs_ms_clocks_advance(struct cfs_tx *t, const struct cfs_log_hdr *hdr)
 	if (has_clocks)
 		s->clocks.elapsed_ns =
 			cfs_max(s->clocks.elapsed_ns, cfs_le64_to_cpu(hdr->elapsed_ns));
-	if (s->clocks.ahead_s >= was_ahead_s + CFS_CLOCK_STEP_S)
-		s->clocks.set_back_ns = cfs_ms_elapsed_ns(t);
 	t->now = cfs_meta_wall(t->m);
 }
 

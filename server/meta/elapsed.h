@@ -25,10 +25,8 @@ struct cfs_tx;
 struct cfs_clocks_state {
 	uint64_t elapsed_ns;
 	uint64_t ahead_s; /* of the stamp over the wall time */
-	uint64_t set_back_ns; /* the elapsed time when that last grew by CFS_CLOCK_STEP_S, or 0 */
 	uint64_t point_ns; /* the elapsed time of the newest S3 recovery point's image */
 };
-#define CFS_CLOCK_STEP_S 300u
 
 const struct cfs_clocks_state *cfs_meta_clocks(const struct cfs_meta *m);
 

@@ -10,7 +10,7 @@
 #include <jansson.h>
 
 #define LISTED_MAX 16u /* nodes, and clients, that get a line each */
-#define CLOCK_AHEAD_NS (CFS_CLOCK_STEP_S * CFS_NSEC_PER_SEC)
+#define CLOCK_AHEAD_NS (300 * CFS_NSEC_PER_SEC)
 
 struct expiring {
 	json_t *lines;
