@@ -212,8 +212,9 @@ static json_t *snapshot_state(const struct cfs_client *c)
 {
 	const struct cfs_frozen *frozen = cfs_frozen_of(c);
 
-	return json_pack("{s:b, s:s*, s:i}", "opens_declined", frozen != NULL, "why", c->mount->opens_why, "handles",
-			 frozen ? (int)cfs_node_handles_count(frozen->handles) : 0);
+	return json_pack("{s:b, s:s*, s:i, s:b}", "opens_declined", frozen != NULL, "why", c->mount->opens_why, "handles",
+			 frozen ? (int)cfs_node_handles_count(frozen->handles) : 0,
+			 "deleted", frozen && __atomic_load_n(&frozen->deleted, __ATOMIC_RELAXED));
 }
 
 static json_t *nowsync_state(const struct cfs_client *c)

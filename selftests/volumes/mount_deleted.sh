@@ -45,6 +45,7 @@ rmdir a/d/.snap/s
 fill new
 try "the client learns of the deletion" wait_for 30 is_stale
 all_stale deleted
+like "$(claudefs status s)" "snapshot  deleted" "status says so"
 try "the numbers come round again" python3 - "$number" <<-'END'
 	import os, sys
 	for _ in range(20000):

@@ -256,7 +256,9 @@ void status_print_mount(json_t *root)
 		puts("syncfs    durable");
 	else if (no_syncfs)
 		printf("syncfs    flushes nothing (%s): use fsync, claudefs sync or -o flush_on_close\n", no_syncfs);
-	if (!json_unpack(root, "{s:{s?s}}", "snapshot", "why", &opens_why) && !opens_why)
+	if (json_is_true(json_object_get(json_object_get(root, "snapshot"), "deleted")))
+		puts("snapshot  deleted: unmount it");
+	else if (!json_unpack(root, "{s:{s?s}}", "snapshot", "why", &opens_why) && !opens_why)
 		puts("snapshot  the kernel opens files by itself, and caches without timeouts");
 	else if (opens_why)
 		printf("snapshot  opens go to the client: %s\n", opens_why);

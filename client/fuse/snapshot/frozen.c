@@ -36,20 +36,22 @@ void cfs_frozen_destroy(struct cfs_frozen *frozen)
 
 int cfs_frozen_check(struct cfs_op *op, uint64_t ino, int err)
 {
-	const struct cfs_frozen *frozen = cfs_frozen_of(op->c);
+	struct cfs_frozen *frozen = cfs_frozen_of(op->c);
 	struct cfs_attr root;
 	int root_err;
 
-	if (!frozen || err == ESTALE || err == EINTR || err == ETIMEDOUT)
+	if (!frozen || err == EINTR || err == ETIMEDOUT)
 		return err;
 	if (op->guarded)
 		cfs_op_unguard(op);
 	if (cfs_ino_slot(ino) != cfs_ino_slot(frozen->root))
 		return ESTALE;
 	root_err = cfs_op_getattr(op, frozen->root, &root);
-	if (root_err)
-		return root_err;
-	return cfs_le64_to_cpu(root.gen) == frozen->generation ? err : ESTALE;
+	if (!root_err && cfs_le64_to_cpu(root.gen) != frozen->generation)
+		root_err = ESTALE;
+	if (root_err == ESTALE)
+		__atomic_store_n(&frozen->deleted, true, __ATOMIC_RELAXED);
+	return root_err ? root_err : err;
 }
 
 bool cfs_frozen_is_current(struct cfs_client *c)

@@ -16,6 +16,7 @@
 struct cfs_frozen {
 	uint64_t root, generation;
 	struct cfs_node_handles *handles;
+	bool deleted; /* atomic: a request has found the root gone */
 };
 
 /* NULL on any other mount. */
