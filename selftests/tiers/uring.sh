@@ -37,6 +37,7 @@ is "$(tier a state) $(tier b state)" "on on" "both mounts have their rings"
 before=$(tier a requests)
 try "work on it" sh -c "cd '$T_DIR/a' && mkdir w && cp -r '$T_TOP/selftests/lib' w/ && diff -r '$T_TOP/selftests/lib' w/lib && rm -r w"
 [ $(($(tier a requests) - before)) -ge 50 ] && ok "its requests came by rings" || not_ok "its requests came by rings" "$(tier a requests)"
+is "$(tier a waits)" 0 "each was answered by the thread that received it"
 fails "the kernel has no way back" "until it is unmounted" claudefs tier "$T_DIR/a" uring off
 is "$(tier a state)" on "so it stays on"
 for prog in posix_names posix_locks; do tap_from "$T_PROGS/$prog" "$T_DIR/a"; done
