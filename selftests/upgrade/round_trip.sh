@@ -1,0 +1,126 @@
+#!/bin/bash
+# Three servers of 0.2 with shards, snapshots, quotas, trash and a mirror go to this build, back,
+# forward again and to level 3, under verifying writers. One mount and the mirror's site stay at 0.2.
+# lane: long
+# timeout: 1800
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/mirror.sh
+. "$T_TOP/selftests/lib/mirror.sh"
+# shellcheck source=selftests/lib/servers.sh
+. "$T_TOP/selftests/lib/servers.sh"
+# shellcheck source=selftests/lib/health.sh
+. "$T_TOP/selftests/lib/health.sh"
+# shellcheck source=selftests/lib/nodes.sh
+. "$T_TOP/selftests/lib/nodes.sh"
+# shellcheck source=selftests/lib/shards.sh
+. "$T_TOP/selftests/lib/shards.sh"
+# shellcheck source=selftests/upgrade/volumes.sh
+. "$T_TOP/selftests/upgrade/volumes.sh"
+UPGRADE_FROM=third
+# shellcheck source=selftests/upgrade/lib.sh
+. "$T_TOP/selftests/upgrade/lib.sh"
+upgrade_begin
+SERVER_LINES='checkpoint_bytes = 1M' LOAD_OPS=40 SITE_HOST[b]=127.0.0.1:9531
+
+using() { if [ "$1" = old ]; then PATH=$release_bin:$PATH released "${@:2}"; else "${@:2}"; fi; } # old|new COMMAND...
+start_agent() { # NAME PORT SERVERS
+	site_spawn "$1" "$T_BIN/claudefs-mirror" --listen "127.0.0.1:$2" "$3"
+	site_await "$1" grep -q ":$(printf %X "$2") 00000000:0000 0A" /proc/net/tcp
+}
+level_is() { [ "$(server_status "$1" 's["node"]["format_level"]')" = "$2" ]; } # SERVER LEVEL
+has_passed() { [ "$(grep -c ^round writer.log)" -gt "$1" ] || tap_gone "$writer"; } # ROUND
+
+# The load stands still, so that the two sites can be compared.
+compare_sites() { # WHEN
+	local pids
+	read -ra pids <<<"${load_pids[mirrored]}"
+	suspend_pid "${pids[@]}"
+	try "$1: a mirror round completes" wait_for 120 claudefs mirror sync new/mirrored
+	mirror_same new/mirrored b/mirrored "$1: the replica is equal"
+	kill -CONT "${pids[@]}"
+}
+verify() { # WHEN
+	local shard
+	try "$1: the cluster is healthy" wait_for 120 nodes_settled
+	try "$1: snapshots are still taken" wait_for 120 has_passed "$(grep -c ^round writer.log)"
+	compare_sites "$1"
+	cluster_mount fresh
+	using old cluster_mount fresh-old
+	for shard in 0 1; do
+		verify_volume fresh $shard
+		using old verify_volume fresh-old $shard
+	done
+	cluster_umount fresh
+	cluster_umount fresh-old
+}
+roll() { # old|new WHEN
+	local i
+	for i in 1 2 3; do
+		try "$2: node $i may stop" wait_for 120 node ok-to-stop $i
+		servers_stop $i
+		load_advances busy "$2: the writers go on without node $i" 0 1
+		using "$1" server_start $i
+		try "$2: node $i is a member again" wait_for 120 shard_is_on 1 "1 2 3"
+	done
+	site_stop agent-a
+	using "$1" start_agent agent-a 9530 "$CLUSTER_ADDR"
+	verify "$2"
+}
+
+cleanup mirror_cleanup
+using old cluster_start 2G
+using old cluster_mount b
+using old start_agent agent-b 9531 "$CLUSTER_ADDR"
+using old nodes_three 'copies = 2'
+is "$(using old shard add)" "shard 1 runs on nodes 1 2 3" "the release adds a shard"
+using old cluster_mount a
+using old start_agent agent-a 9530 "$CLUSTER_ADDR"
+for shard in 0 1; do
+	try "the release fills a volume on shard $shard" using old fill_volume $shard || exit
+	cluster_sync a
+	using old accounts a/v$shard >accounts$shard.wanted || not_ok "the release reports on it"
+done
+for name in busy model mirrored; do
+	try "the release creates the volume $name" using old claudefs volume create --shard 1 a/$name
+done
+try "... and a mirror" using old mirror_pair mirrored --interval 10s || exit
+mkdir a/model/{files,limited}
+try "... and a quota for the writer" using old claudefs quota set a/model/limited --bytes 1M
+
+cluster_mount new
+load_start busy a new/busy
+load_start mirrored a/mirrored
+python3 "$T_TOP/selftests/soak/writer.py" {a,new}/model "$T_SEED" >writer.log 2>&1 &
+writer=$!
+cleanup stop_pid $writer
+
+roll new forward
+roll old back
+roll new again
+try "the level has not risen by itself" level_is 1 2
+try "the cluster is finalized" wait_for 120 claudefs cluster finalize "$NODES_ADDR"
+for i in 1 2 3; do try "server $i has level 3" wait_for 30 level_is $i 3; done
+load_advances busy "the writers go on at level 3" 0 1
+verify "level 3"
+use_volume new 0 a
+using old use_volume a 1 new
+
+kill -TERM $writer
+wait $writer
+is $? 0 "the writer of snapshots saw no error and no wrong byte" || diag "$(tail writer.log)"
+load_stop busy 0 0
+load_stop mirrored 0
+try "a last mirror round completes" claudefs mirror sync new/mirrored
+cluster_mount fresh
+try "its files and snapshots are intact" env -C fresh/model sha256sum --quiet -c "$T_DIR/$T_SEED.sums"
+tap_from "$T_PROGS/ackload" check --journal journal.busy.0 --dir fresh/busy.0
+tap_from "$T_PROGS/ackload" check --journal journal.busy.1 --dir fresh/busy/busy.1
+load_check mirrored fresh/mirrored
+load_check mirrored b/mirrored
+mirror_stop
+servers_stop
+for i in 1 2 3; do try "fsck passes on server $i" server_fsck $i; done
+cluster_end
+done_testing
