@@ -16,39 +16,26 @@
 . "$T_TOP/selftests/lib/servers.sh"
 # shellcheck source=selftests/lib/netns.sh
 . "$T_TOP/selftests/lib/netns.sh"
+# shellcheck source=selftests/gray/slow_disk.sh
+. "$T_TOP/selftests/gray/slow_disk.sh"
 # shellcheck source=selftests/kill/load.sh
 . "$T_TOP/selftests/kill/load.sh"
 
 # shellcheck disable=SC2034 # for the cases
 GRAY_HANG=1G
 GRAY_ADMIN=$NETNS_CLIENT # the host that runs `health`
-gray_drives=()
-
-gray_format() { # SERVER
-	local image=$T_DIR/$1.img
-	"$T_BIN/claudefs" format --size "${SERVER_SIZE:-2G}" --cluster "$SERVERS_UUID" --target-id "$1" \
-		"$image.real" >"$T_DIR/format.log" 2>&1 || { not_ok "format" "$(cat "$T_DIR/format.log")"; exit 1; }
-	touch "$image" "$T_DIR/$1.delay"
-	"$T_PROGS/slow_disk" "$image.real" "$T_DIR/$1.delay" "$image" >"$T_DIR/disk$1.log" 2>&1 &
-	gray_drives+=($!)
-	wait_for 10 test -s "$image" || { not_ok "the drive mounts" "$(cat "$T_DIR/disk$1.log")"; exit 1; }
-}
-gray_unplug() {
-	local pid
-	for pid in "${gray_drives[@]}"; do stop_pid "$pid"; done
-}
 
 gray_begin() {
-	cleanup gray_unplug
+	cleanup slow_disk_unplug
 	netns_begin
 	cleanup gray_mend
 	[ "${1-}" != jumbo ] || gray_wire 9000
 	# shellcheck disable=SC2317 # netns_three calls it
-	[ "${1-}" != disks ] || server_format() { gray_format "$1"; }
+	[ "${1-}" != disks ] || server_format() { slow_disk_format "$1"; }
 	netns_three
 }
 
-gray_disk() { truncate -s "$2" "$T_DIR/$1.delay"; }
+gray_disk() { slow_disk_delay "$@"; }
 gray_rate() { tc qdisc replace dev "veth$1" root tbf rate "$2" burst 20k latency 100ms; }
 gray_drop() {
 	netns_in "$1" nft "table inet gray { chain in { type filter hook input priority 0; iifname eth0 $2 drop; }; }"

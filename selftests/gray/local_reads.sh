@@ -14,9 +14,9 @@
 
 read_all() { direct_verify a/f --readonly --io_size=8M --randrepeat=0; }
 
-cleanup gray_unplug
+cleanup slow_disk_unplug
 servers_begin
-server_format() { gray_format "$1"; }
+server_format() { slow_disk_format "$1"; }
 servers_three
 cleanup gray_disk 1 0
 cluster_read_opts() { :; }

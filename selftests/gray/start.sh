@@ -24,7 +24,7 @@ cleanup umount "$T_DIR/shelf"
 gray_begin disks
 cleanup thaw
 servers_stop 3
-gray_format 13
+slow_disk_format 13
 try "a third disk is formatted" "$T_BIN/claudefs" format --size 2G --cluster "$SERVERS_UUID" --target-id 23 shelf/23.img
 printf '[target.1]\npath = %s\n[target.2]\npath = %s\n' "$T_DIR/13.img" "$T_DIR/shelf/23.img" >>3.conf
 server_start 3

@@ -1,8 +1,9 @@
 #!/bin/bash
-# Shards, snapshots, quotas, erasure coding, S3 and TLS together, with a rolling restart under
-# verifying writers. With T_LONG=1 it lasts an hour, and the memory of each process must level off.
+# Shards, snapshots, quotas, erasure coding, S3 and TLS together, under verifying writers and a user
+# on each of many mounts: a rolling restart, a slow disk, a slow link and a clock step. With T_LONG=1
+# the faults repeat for an hour under 100 mounts, and memory and connections must level off.
 # lane: long
-# timeout: 1200
+# timeout: 1500
 # parallel: yes
 . "$T_TOP/selftests/lib/tap.sh"
 . "$T_TOP/selftests/lib/cluster.sh"
@@ -12,18 +13,22 @@
 . "$T_TOP/selftests/lib/shards.sh"
 . "$T_TOP/selftests/lib/s3.sh"
 . "$T_TOP/selftests/lib/tier.sh"
+. "$T_TOP/selftests/lib/wall_clock.sh"
+. "$T_TOP/selftests/gray/slow_disk.sh"
+wall_begin
 export T_TLS=1
 SERVER_SIZE=1G SERVER_LINES="checkpoint_bytes = 1M" # the log since a checkpoint is in memory
 duration=$((${T_LONG:-0} ? 3600 : 0))
-processes=(server{1,2,3,4} a b) writers=()
+mapfile -t homes < <(seq -f home%g "$(long 6 98)")
+processes=(server{1,2,3,4} a b homes) writers=()
 
-rounds() { grep -c ^round "writer$1.log"; } # SHARD
-passed_round() { [ "$(rounds "$1")" -gt "$2" ] || ! kill -0 "${writers[$1]}"; } # SHARD ROUND
+rounds() { grep -c ^round "writer$1.log"; } # WRITER
+passed_round() { [ "$(rounds "$1")" -gt "$2" ] || ! kill -0 "${writers[$1]}"; } # WRITER ROUND
 
 # Each writer ends a round; then one volume leaves flash.
 advance() {
-	local id before=("$(rounds 0)" "$(rounds 1)" "$(rounds 2)")
-	for id in 0 1 2; do
+	local id before=("$(rounds 0)" "$(rounds 1)" "$(rounds 2)" "$(rounds 3)")
+	for id in 0 1 2 3; do
 		wait_for 180 passed_round "$id" "${before[id]}" && kill -0 "${writers[id]}" && continue
 		not_ok "writer $id goes on" "$(tail "writer$id.log")"
 		exit 1
@@ -31,23 +36,53 @@ advance() {
 	tier evict "a/v$((RANDOM % 3))" >/dev/null 2>>evict-errors || echo "status $?" >>evict-errors
 }
 
-sample_memory() {
-	local name
+pids_of() { # NAME
+	if [ "$1" = homes ]; then cat "${homes[@]/%/.pid}"; else cluster_pid "$1"; fi
+}
+sample() {
+	local name pids
 	for name in "${processes[@]}"; do
-		awk '/^RssAnon/ { print $2 }' "/proc/$(cluster_pid "$name")/status" >>"$name.memory"
+		mapfile -t pids < <(pids_of "$name" | sed 's|^|/proc/|')
+		awk '/^RssAnon/ { kib += $2 } END { print kib }' "${pids[@]/%//status}" >>"$name.memory"
+		find "${pids[@]/%//fd}" -lname 'socket:*' 2>/dev/null | wc -l >>"$name.sockets"
 	done
 }
 
-# The first half fills the caches. The medians of the other quarters may differ by 5 % and 2 MiB.
-memory_is_flat() { # NAME
+# The first half fills the caches. The medians of the other quarters may differ by 5 % and SLACK.
+is_flat() { # FILE SLACK
 	python3 -c 'import statistics, sys
-kib = [int(line) for line in sys.stdin]
-medians = [statistics.median(kib[len(kib) * i // 4:len(kib) * (i + 1) // 4]) for i in range(4)]
-print("# KiB by quarter:", *medians)
-sys.exit(medians[3] > 1.05 * medians[2] + 2048)' <"$1.memory"
+values = [int(line) for line in sys.stdin]
+medians = [statistics.median(values[len(values) * i // 4:len(values) * (i + 1) // 4]) for i in range(4)]
+print("# by quarter:", *medians)
+sys.exit(medians[3] > 1.05 * medians[2] + int(sys.argv[1]))' "$2" <"$1"
+}
+
+suffer() { # WHAT REGEX MEND...: the fault has begun
+	shards_expect_health "health names $1" "$2"
+	advance
+	"${@:3}"
+	advance
+	try "the cluster recovers from $1" wait_for 180 nodes_settled
+	for _ in $(seq "$(long 1 6)"); do
+		advance
+		sample
+	done
+}
+faults() {
+	local leader
+	slow_disk_delay 2 200
+	suffer "a slow disk" "target 2 of .* (is slow|stalls)" slow_disk_delay 2 0
+	nft 'table inet slow { chain in { type filter hook input priority 0
+		tcp dport 9513 limit rate over 250 kbytes/second burst 128 kbytes drop; }; }'
+	suffer "a slow link" "the network link [^;]*:9513" nft delete table inet slow
+	leader=$(shard_leader 0)
+	wall_step "$leader" 3
+	suffer "a clock step" "the clock of server .* is 3 days ahead" wall_step "$leader" 0
 }
 
 s3_start fake
+cleanup slow_disk_unplug
+server_format() { slow_disk_format "$1"; }
 section=$(tier_section "buffer_size = 176M" "checkpoint_seconds = 20" "upload_seconds = 3")
 nodes_three "$section"
 server_make 4 "join = $NODES_ADDR$section" "role = storage"$'\n'"$SERVER_LINES"
@@ -70,22 +105,28 @@ for id in 0 1 2; do
 	cleanup stop_pid $!
 done
 
+try "a volume for homes is created" claudefs volume create a/homes --shard 1
+for name in "${homes[@]}"; do cluster_mount "$name" cachesize=64M,cache_entries=4096; done
+: >writer3.log
+python3 "$T_TOP/selftests/soak/users.py" {a,b}/homes "${homes[@]/%//homes}" >>writer3.log 2>&1 &
+writers+=($!)
+cleanup stop_pid $!
+
 end=$((SECONDS + duration))
 advance
 for i in 1 2 3 4; do
 	try "node $i may stop" wait_for 180 node ok-to-stop $i
 	servers_stop $i
 	advance
-	server_start $i
+	wall_step $i 0
+	wall_with $i server_start $i
 	advance
 done
-while ((SECONDS < end)); do
-	advance
-	sample_memory
-done
+faults
+while ((SECONDS < end)); do faults; done
 
 kill -TERM "${writers[@]}"
-for id in 0 1 2; do
+for id in 0 1 2 3; do
 	wait "${writers[id]}"
 	is $? 0 "writer $id saw no error and no wrong byte" || diag "$(tail writer$id.log)"
 	diag "$(rounds $id) rounds"
@@ -94,18 +135,20 @@ is "$(<evict-errors)" "" "every eviction succeeded"
 try "evicted data was read back" test "$(s3_count GET blobs/)" -gt 0
 for name in "${processes[@]}"; do
 	((duration)) || break
-	memory_is_flat "$name"
+	is_flat "$name.memory" 2048
 	is $? 0 "the memory of $name is flat"
+	is_flat "$name.sockets" 8
+	is $? 0 "and so are its connections"
 done
 
-for name in a b; do cluster_umount $name; done
+for name in a b "${homes[@]}"; do cluster_umount "$name"; done
 cluster_mount fresh
 for id in 0 1 2; do
 	try "a new mount finds the files and snapshots of volume $id" \
 		env -C fresh/v$id sha256sum --quiet -c "$T_DIR/$T_SEED-$id.sums"
 done
 try "the cluster is healthy" wait_for 180 nodes_settled
-try "all files and snapshots are removed" sh -c 'rmdir fresh/v*/.snap/* && rm fresh/v*/files/*'
+try "all files and snapshots are removed" sh -c 'rmdir fresh/*/.snap/* && rm -r fresh/v*/files/* fresh/homes/*'
 tier_expect "their space returns" 's["blobs"]["count"] == s["flash_only_bytes"] == 0'
 cluster_umount fresh
 servers_stop
