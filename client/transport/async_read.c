@@ -23,6 +23,8 @@
 #include <unistd.h>
 
 #define DEPTH 128u
+/* Sent as one batch, a caller's whole queue would keep only one stage of its path busy at a time. */
+#define BATCH_READS 8u
 #define SIZE_MAX_BYTES (128u << 10) /* larger reads gain more from several threads */
 #define BUFFER_ALIGN 4096u
 
@@ -143,6 +145,7 @@ static void start(struct cfs_async_reads *a, struct request *r)
 static void *run(void *arg)
 {
 	struct cfs_async_reads *a = arg;
+	unsigned batched = 0;
 	eventfd_t count;
 
 	pthread_mutex_lock(&a->lock);
@@ -157,7 +160,8 @@ static void *run(void *arg)
 		pthread_mutex_unlock(&a->lock);
 		if (r)
 			start(a, r);
-		else if (cfs_engine_poll(a->engine, -1))
+		batched = r ? (batched + 1) % BATCH_READS : 0;
+		if (!batched && cfs_engine_poll(a->engine, r ? 0 : -1))
 			eventfd_read(a->wake_fd, &count);
 		pthread_mutex_lock(&a->lock);
 	}
