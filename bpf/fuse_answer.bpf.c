@@ -53,6 +53,7 @@ static __always_inline struct cfs_bpf_dir *cfs_find_dir(__u64 ino)
 
 const volatile __u32 cfs_open_sets = 1;
 const volatile __u32 cfs_client_open_flags = ~0u;
+const volatile __u32 cfs_open_reply_flags = 0;
 
 static __always_inline struct cfs_bpf_open_set *cfs_find_open_set(__u64 ino)
 {

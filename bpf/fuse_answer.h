@@ -376,12 +376,17 @@ CFS_ANSWER_FN int cfs_answer_getxattr(struct cfs_fuse_req *req, struct cfs_answe
 /* after cfs_may_answer(). CFS_FUSE_PASS, 0 or -errno */
 CFS_ANSWER_INLINE int cfs_answer(struct cfs_fuse_req *req, struct cfs_bpf_ctl *c, struct cfs_bpf_gate *g, uint32_t *ret_stale)
 {
-	struct cfs_answer a = { .c = c, .g = g, .now = cfs_now(), .until = ~0ull };
+	struct cfs_answer a = { .c = c, .g = g, .until = ~0ull };
 	int r = CFS_FUSE_PASS;
 
 	*ret_stale = 1;
-	if (!*(volatile uint32_t *)&c->answering || *(volatile uint32_t *)&c->broken || !cfs_enter_shard(&a, req->nodeid))
+	if (!*(volatile uint32_t *)&c->answering || *(volatile uint32_t *)&c->broken)
 		return CFS_FUSE_PASS;
+	if (req->opcode != FUSE_FLUSH && req->opcode != FUSE_RELEASE) {	/* a close needs no lease */
+		a.now = cfs_now();
+		if (!cfs_enter_shard(&a, req->nodeid))
+			return CFS_FUSE_PASS;
+	}
 	switch (req->opcode) {
 	case FUSE_LOOKUP:
 		if (!*(volatile uint32_t *)&c->hold)

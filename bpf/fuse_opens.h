@@ -6,6 +6,7 @@
  * From outside:
  *	cfs_find_open_set(ino)		the inode's set, or NULL
  *	cfs_client_open_flags		the flags of open(2) that only the client can serve
+ *	cfs_open_reply_flags		the FOPEN_* of an answer
  */
 #ifndef CFS_BPF_FUSE_OPENS_H
 #define CFS_BPF_FUSE_OPENS_H
@@ -51,7 +52,7 @@ CFS_ANSWER_FN int cfs_answer_open(struct cfs_fuse_req *req)
 			continue;
 		__builtin_memset(out, 0, sizeof(*out));
 		out->fh = (next & ~(CFS_OPEN_SERIAL - 1)) | CFS_OPEN_HANDLE_TAG;
-		out->open_flags = FOPEN_KEEP_CACHE;
+		out->open_flags = cfs_open_reply_flags;
 		return 0;
 	}
 	return CFS_FUSE_PASS;

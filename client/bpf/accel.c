@@ -22,6 +22,7 @@
 #include "client/core/baseline.h"
 #include "client/core/client.h"
 #include "client/data/data.h"
+#include "uapi/fuse_new.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -258,6 +259,7 @@ static int load(struct cfs_client *c, struct cfs_accel *a, uint32_t abi)
 	if (c) {
 		a->skel->rodata->bpf_metadata_claudefs = *cfs_bpf_maps_mount(c->bpf->maps);
 		a->skel->rodata->cfs_open_sets = cfs_bpf_maps_max_entries(c->bpf->maps, CFS_BPF_OPENS);
+		a->skel->rodata->cfs_open_reply_flags = FOPEN_KEEP_CACHE | (c->o.local_posix && c->o.local_flock ? FOPEN_NOFLUSH : 0);
 	}
 	a->skel->rodata->cfs_client_open_flags = O_ACCMODE | O_TRUNC | O_APPEND | O_DIRECT;
 	rc = c ? cfs_bpf_maps_reuse(c->bpf->maps, a->skel->obj) : 0;

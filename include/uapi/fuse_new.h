@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * fuse_new.h - what the kernel's FUSE interface has gained since Debian 12's linux/fuse.h (7.38): flags of INIT, backing
+ * fuse_new.h - what the kernel's FUSE interface has gained since Linux 5.14: flags of OPEN and INIT, backing
  * files, requests that are sent again, and FUSE over io_uring. Values and layouts from include/uapi/linux/fuse.h of Linux 6.18; a newer header's own win.
  */
 #ifndef UAPI_FUSE_NEW_H
@@ -10,6 +10,9 @@
 #include <stdint.h>
 #include <sys/ioctl.h>
 
+#ifndef FOPEN_NOFLUSH
+#define FOPEN_NOFLUSH		(1 << 5)	/* 5.16 */
+#endif
 #ifndef FUSE_PASSTHROUGH
 #define FUSE_PASSTHROUGH	(1ULL << 37)	/* 6.9 */
 #endif

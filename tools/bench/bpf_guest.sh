@@ -59,6 +59,11 @@ before=$(requests .)
 ours=$(best_epoch a/epoch)
 row "bpf: 3 warm epochs: requests / 100 files" "$(($(requests .) - before))" "$((3 * $(wc -l <epoch.list) / 100))" "< 1"
 row "bpf: instructions for a file of a warm epoch / ext4" "$ours" "$(best_epoch epoch)" "<= 1.5"
+mkdir c && mounted c bpf=on,bpf_mem=128M,local_lock=all
+epoch c/epoch >/dev/null
+sleep 1
+row "bpf: ... with local_lock=all / ext4" "$(best_epoch c/epoch)" "$(best_epoch epoch)" -
+umount c
 epoch b/epoch >/dev/null
 row "bpf: ... without the program / ext4" "$(epoch b/epoch)" "$(best_epoch epoch)" -
 

@@ -28,6 +28,7 @@ static _Thread_local struct fuse_open_out reply;
 #define cfs_room(req, size) (&reply)
 #define cfs_find_open_set(ino) (&only_set)
 #define cfs_client_open_flags ((uint32_t)(O_ACCMODE | O_TRUNC))
+#define cfs_open_reply_flags FOPEN_KEEP_CACHE
 #include "bpf/fuse_opens.h"
 
 static bool opens(uint64_t ino)

@@ -97,6 +97,11 @@ part_variants() {
 	try "... which exist" test "$(requests small open)" -gt $FILES
 	cluster_umount small
 
+	warm_mount local uring=off,local_lock=all
+	try "with local locks: a warm epoch" epoch local
+	is "$(answered local open) $(($(answered local flush) + $(requests local flush)))" "$FILES 0" "... needs no FLUSH"
+	cluster_umount local
+
 	warm_mount ring uring=on
 	before=$(requests ring)
 	try "with io_uring: a warm epoch" epoch ring
