@@ -64,7 +64,7 @@ const struct cfs_map_node *cfs_complaint_node(const struct cfs_complainant *c, u
 	const struct cfs_judged_node *n = t ? cfs_judge_node(judge, map->nodes[t->node].id) : NULL;
 
 	if (!t || !t->up || !c->paths[path].fault || !cfs_judge_is_alive(judge, n) ||
-	    n->alive_since_ns + SETTLING_NS > c->heard_ns || cfs_judged_port(n))
+	    cfs_judged_steady_ns(n) + SETTLING_NS > c->heard_ns || cfs_judged_port(n))
 		return NULL;
 	for (unsigned i = 0; c->paths[path].fault == CFS_PATH_SLOW && i < n->n_drives; i++)
 		if (cfs_drive_impairment(&n->drives[i]))

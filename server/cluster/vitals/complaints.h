@@ -41,7 +41,7 @@ static inline bool cfs_complainant_is_current(const struct cfs_complainant *c, u
 	return c->heard_ns && now_ns < c->heard_ns + CFS_COMPLAINT_NS;
 }
 
-/* The target's node, unless a failure that the servers have found, or a restart, explains it. */
+/* The target's node, unless a restart, overload or a failure that the servers know explains it. */
 const struct cfs_map_node *cfs_complaint_node(const struct cfs_complainant *c, unsigned path,
 					      const struct cfs_judge *judge,
 					      const struct cfs_map *map);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #define SLOW_COST_US 20000u
+#define OVERLOAD_LAG_US 200000u /* a client allows a second for the turns of a TLS handshake */
 #define STALL_MS 1000u
 #define STALLS_MASK 0xffffffu /* 24 reports */
 #define STALLS_MIN 5 /* more than one stall below the deadline can cause */
@@ -81,6 +82,11 @@ void cfs_judge_note_alive(const struct cfs_judge *j, struct cfs_judged_node *n)
 	if (!cfs_judge_is_alive(j, n))
 		n->alive_since_ns = j->now_ns;
 	n->alive_ns = j->now_ns;
+}
+
+uint64_t cfs_judged_steady_ns(const struct cfs_judged_node *n)
+{
+	return cfs_max(n->alive_since_ns, n->overloaded_ns);
 }
 
 static bool is_heard(const struct cfs_judge *j, const struct cfs_judged_node *n)
@@ -262,6 +268,8 @@ void cfs_judge_take(struct cfs_judge *j, const struct cfs_map *map,
 	n->heard_ns = now_ns;
 	n->traffic = cfs_le64_to_cpu(msg->head.traffic);
 	n->lag_us = cfs_le16_to_cpu(msg->head.lag_ms) * 1000u;
+	if (n->lag_us >= OVERLOAD_LAG_US)
+		n->overloaded_ns = now_ns;
 	n->offset_ns = (int64_t)(cfs_le64_to_cpu(msg->head.real_ns) - real_ns);
 	cfs_judge_note_alive(j, n);
 	take_drives(j, n, msg);

@@ -62,6 +62,7 @@ struct cfs_judged_node {
 	uint64_t alive_ns, alive_since_ns; /* these, or an answer to somebody's probe */
 	uint64_t traffic;
 	uint32_t lag_us;
+	uint64_t overloaded_ns; /* when that lag last sufficed to make probes time out */
 	int64_t offset_ns; /* its clock, less this server's */
 	struct cfs_damper clock;
 	struct cfs_judged_port ports[CFS_DIRECTIONS];
@@ -94,6 +95,11 @@ struct cfs_judge {
 };
 
 void cfs_judge_clear(struct cfs_judge *j);
+/*
+ * Since when a failed probe says something about the node's link. Before, it was starting or
+ * overloaded, and a handover would only move the overload to the next leader.
+ */
+uint64_t cfs_judged_steady_ns(const struct cfs_judged_node *n);
 /* @msg has been decoded. What it says of nodes that @map lacks is ignored. */
 void cfs_judge_take(struct cfs_judge *j, const struct cfs_map *map,
 		    const struct cfs_vitals_msg *msg, uint64_t now_ns, uint64_t real_ns);

@@ -68,10 +68,10 @@ static enum cfs_link_fault classify(const struct cfs_judge *j, const struct cfs_
 		       CFS_LINK_OK;
 }
 
-/* Connections to a node that has just started are still being made. */
 static bool is_steady(const struct cfs_judge *j, const struct cfs_judged_node *n)
 {
-	return cfs_judge_is_alive(j, n) && j->now_ns >= n->alive_since_ns + CFS_JUDGE_FRESH_NS;
+	return cfs_judge_is_alive(j, n) &&
+	       j->now_ns >= cfs_judged_steady_ns(n) + CFS_JUDGE_FRESH_NS;
 }
 
 /* A TLS handshake is itself large, so a link that drops large packets soon seems cut. */
