@@ -24,7 +24,7 @@ def walk(path, value):
     print(path)
     if isinstance(value, dict):
         for key, item in value.items():
-            walk(path + "." + ("*" if path.endswith("ops") else key), item)
+            walk(path + "." + ("*" if path.endswith(("ops", "mount.fuse", "mount.requests")) else key), item)
     elif isinstance(value, list):
         for item in value:
             walk(path + "[]", item)
