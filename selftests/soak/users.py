@@ -16,7 +16,7 @@ import time
 FIRST_UID = 2000
 SLOTS = 4
 SIZES = [100, 5000, 70_000]
-STEPS_PER_S = 20  # of all users together
+STEPS_PER_S = 10  # of all users together
 SNAPSHOT_PAUSE_S = 10
 SNAPSHOTS = 3
 
