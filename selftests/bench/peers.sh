@@ -30,6 +30,7 @@ for system in ext4 bindfs moosefs cephfs glusterfs seaweedfs claudefs; do
 		is "$(results $system '^[0-9]')" "$([ $system = seaweedfs ] && echo 27 || echo 29)" "$system has all rows"
 	fi
 done
+is "$(results snapshot '^[0-9]')" 2 "a mount of a snapshot has both epochs"
 is "$(leftovers)" "" "it leaves nothing behind"
 
 try "a run over a link succeeds" "${peers[@]}" --rtt 50 --rows seek --systems claudefs:nolocal_reads

@@ -13,12 +13,12 @@ here=$(dirname "$(realpath "$0")")
 
 peer_systems=ext4,bindfs,moosefs,cephfs,glusterfs,seaweedfs
 all_systems=$peer_systems,claudefs,claudefs:nowsync,claudefs:cache=cto
-all_systems+=,claudefs:nolocal_reads,library,library:nolocal_reads,drive
+all_systems+=,claudefs:nolocal_reads,snapshot,library,library:nolocal_reads,drive
 all_rows=create,unlink,untar,rmtree,fsync,read,write,epoch-cold,epoch-warm,save,load
 all_rows+=,read-cpu,write-cpu,randread,randread-bytes,seqread,seqread-cpu,fsync8
 pattern_rows=mmap,seek,du,images,git,shared-file,shared-dir,shared-blocks,own-blocks,followed-log,log
 all_rows+=,$pattern_rows
-program_rows=dataloader,memmap,safetensors,parquet
+program_rows=dataloader,memmap,safetensors,parquet,import
 
 usage() {
 	cat <<-EOF
@@ -27,7 +27,7 @@ usage() {
 
 		  --rounds N      number of rounds (3)
 		  --systems LIST  default: $all_systems
-		                  claudefs:A+B is ClaudeFS mounted with -o A,B
+		                  claudefs:A+B is ClaudeFS mounted with -o A,B; snapshot is a mount of one
 		  --rows LIST     default: $all_rows
 		  --patterns      only the rows from mmap on, and by default only the peers and a mount over TCP
 		  --programs      the same for the rows $program_rows, which need micromamba
@@ -63,7 +63,7 @@ parse_options() {
 			shift
 			;;
 		--patterns) rows=$pattern_rows all_systems=$peer_systems,claudefs:nolocal_reads ;;
-		--programs) rows=$program_rows all_systems=$peer_systems,claudefs:nolocal_reads ;;
+		--programs) rows=$program_rows all_systems=$peer_systems,claudefs:nolocal_reads,snapshot ;;
 		--quick) scale=quick ;;
 		--install) install=yes ;;
 		-h | --help) usage && exit ;;
@@ -80,7 +80,7 @@ parse_options() {
 	fi
 	check_list row "$rows" "${all_rows//,/|}|${program_rows//,/|}"
 	check_list system "${systems:-$all_systems}" \
-		"${peer_systems//,/|}"'|drive|library(:nolocal_reads)?|claudefs(:[[:alnum:]_=+.]+)?'
+		"${peer_systems//,/|}"'|drive|snapshot|library(:nolocal_reads)?|claudefs(:[[:alnum:]_=+.]+)?'
 }
 
 check_list() { # KIND LIST REGEX

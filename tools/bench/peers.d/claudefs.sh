@@ -1,4 +1,5 @@
 # claudefs.sh: one ClaudeFS server with one target. The system claudefs:A+B mounts it with -o A,B.
+# The system `snapshot` mounts a snapshot of the prepared files.
 # shellcheck shell=bash disable=SC2154 # measure.sh sets the variables
 
 claudefs_server=$address:9510
@@ -28,6 +29,8 @@ claudefs_start() {
 }
 
 claudefs_mount() {
-	new_cache_dir && start_client "$bin/claudefs" mount -f "$claudefs_server" "$mnt" \
+	local source=$claudefs_server
+	[[ $1 != snapshot || -z ${round-} ]] || source+=:/.snap/prepared
+	new_cache_dir && start_client "$bin/claudefs" mount -f "$source" "$mnt" \
 		-o "cachedir=$cache_dir$(claudefs_options "$1")"
 }

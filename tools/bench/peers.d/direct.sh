@@ -7,6 +7,7 @@ system_has_row() { # ROW
 	case $system in
 	drive) in_list "$1" randread,randread-bytes,seqread,seqread-cpu,fsync8 ;;
 	library*) in_list "$1" randread,randread-bytes,seqread,seqread-cpu,epoch-cold ;;
+	snapshot) in_list "$1" epoch-cold,epoch-warm,import ;;
 	seaweedfs) ! in_list "$1" shared-file,shared-blocks ;; # its mount hangs in these
 	esac
 }

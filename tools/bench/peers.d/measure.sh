@@ -76,7 +76,9 @@ set_up_backend() {
 		job_timeout_s=1800 run "$bin/databench" -n "$samples" -t 8 \
 			populate "$mnt/dataset" || return
 	fi
-	prepare_patterns && unmount_client
+	prepare_patterns || return
+	[[ $backend != claudefs || " ${systems[*]} " != *" snapshot "* ]] || run mkdir "$mnt/.snap/prepared" || return
+	unmount_client
 }
 
 # The jobs of a back end that does not start are recorded as failed; the others still run.

@@ -1,7 +1,19 @@
 # patterns.sh: the jobs that run the access patterns of patterns.py and programs.py. See jobs.sh.
 # shellcheck shell=bash disable=SC2154 # measure.sh sets the variables
 
-program() { run "$here/../../../build/dl/python-test/bin/python" "$here/programs.py" "$scale" "$@"; }
+environment=$here/../../../build/dl/python-test
+
+program() { run "$environment/bin/python" "$here/programs.py" "$scale" "$@"; }
+
+import_torch=("$mnt/env/bin/python" -I -c 'import torch')
+
+# The first import writes the bytecode.
+prepare_import() {
+	PYTHONPYCACHEPREFIX=$environment/bytecode run "$environment/bin/python" "$here/../volumes.d/frozen.py" needed &&
+		mv "$work/output" "$work/list" && run mkdir "$mnt/env" &&
+		run env -C "$environment" xargs -a "$work/list" -d '\n' cp -a --parents -t "$mnt/env" &&
+		run "${import_torch[@]}"
+}
 
 pattern() { # NAME DIRECTORY...
 	if [[ " ${job_rows[programs]} " = *" $1 "* ]]; then
@@ -17,6 +29,7 @@ prepare_patterns() {
 		system='' job_is_selected $job || continue
 		job_timeout_s=1800 pattern "prepare-$job" "$mnt/$job" || return
 	done
+	! system='' job_is_selected import || job_timeout_s=1800 prepare_import || return
 	! system='' job_is_selected programs || job_timeout_s=1800 program prepare "$mnt/programs"
 }
 
@@ -38,6 +51,8 @@ job_programs() {
 	local row
 	for row in ${job_rows[programs]}; do measure_cold_pattern "$row" "$mnt/programs" || return; done
 }
+
+job_import() { run "${import_torch[@]}" && measure_seconds import "${import_torch[@]}"; }
 
 job_ranks() {
 	local row

@@ -44,8 +44,9 @@ ROWS = {
     "memmap": "numpy.memmap, samples/s",
     "safetensors": "safetensors, MiB/s",
     "parquet": "2 of 32 Parquet columns, rows/s",
+    "import": "warm import torch, s",
 }
-DURATIONS = ("untar", "rmtree", "seqread-cpu", "read-cpu", "write-cpu")
+DURATIONS = ("untar", "rmtree", "seqread-cpu", "read-cpu", "write-cpu", "import")
 COSTS = (*DURATIONS, "randread-bytes")  # lower is better
 SYSTEMS = {
     "ext4": "ext4",
@@ -97,8 +98,10 @@ TARGETS = (
     Target("epoch-cold", LIBRARY, 0.8, ("ext4",)),
     Target("epoch-cold", DEFAULT, 0.6, ("ext4",)),
     Target("epoch-warm", DEFAULT, 0.3, ("ext4",)),
+    Target("epoch-warm", "snapshot", 0.8, ("ext4",)),
     Target("randread", LIBRARY, 0.9, ("drive",)),
     Target("randread", LIBRARY_TCP, 0.7, ("drive",)),
+    Target("randread", DEFAULT, 0.7, ("drive",)),
     Target("randread", TCP, 0.5, ("drive",)),
     Target("randread", TCP, 3, ("moosefs",)),
     Target("randread-bytes", TCP, 8),
