@@ -5,7 +5,8 @@ page() { # PORT: the text of the page's elements, drawn by its script
 	curl -sf "http://127.0.0.1:$1/status.json" >status.json && node -e '
 		const fs = require("fs"), all = new Map(), text = (e) => [e.textContent, ...e.children.map(text)].join("|");
 		const make = () => ({ children: [], content: { cloneNode: make }, querySelector: make,
-			append(...c) { this.children.push(...c); }, replaceChildren(...c) { this.children = c; } });
+			after(e) { this.nextElementSibling = e; }, append(...c) { this.children.push(...c); },
+			replaceChildren(...c) { this.children = c; } });
 		require("vm").runInNewContext(fs.readFileSync(process.argv[1], "utf8"), {
 			AbortSignal, fetch: async () => ({ ok: true, json: async () => JSON.parse(fs.readFileSync("status.json")) }),
 			document: { createElement: make, getElementById: (id) => all.get(id) ?? all.set(id, make()).get(id) },
