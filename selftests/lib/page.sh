@@ -4,7 +4,7 @@
 page() { # PORT: the text of the page's elements, drawn by its script
 	curl -sf "http://127.0.0.1:$1/status.json" >status.json && node -e '
 		const fs = require("fs"), all = new Map(), text = (e) => [e.textContent, ...e.children.map(text)].join("|");
-		const make = () => ({ children: [], content: { cloneNode: make }, querySelector: make,
+		const make = () => ({ children: [], parentElement: {}, content: { cloneNode: make }, querySelector: make,
 			after(e) { this.nextElementSibling = e; }, append(...c) { this.children.push(...c); },
 			replaceChildren(...c) { this.children = c; } });
 		require("vm").runInNewContext(fs.readFileSync(process.argv[1], "utf8"), {
