@@ -1,6 +1,6 @@
 #!/bin/bash
-# The command blocks of docs/guide/{install,production}.md work as printed, with the programs that
-# `make install` has put in place, and have the effect that the page states.
+# The command blocks of docs/guide/{install,production}.md work as printed, and have the effect that
+# the page states. The programs are those of `make install`, or those that are in INSTALLED_PREFIX.
 # lane: long
 # timeout: 600
 # parallel: yes
@@ -23,12 +23,15 @@ serves_metrics() { on "$1" "curl -fsS http://127.0.0.1:9511/metrics" | grep -x '
 [ "$T_ISOLATED" ] || skip_all "no mount namespace to install into"
 command -v curl >/dev/null || skip_all "no curl"
 unset MAKEFLAGS MFLAGS MAKELEVEL
-try "make install" make -C "$T_TOP" B="${T_BIN%/release/bin}" DESTDIR="$T_DIR/root" install || exit
-mount -t overlay -o "lowerdir=$T_DIR/root/usr:/usr" none /usr || skip_all "no overlay over /usr"
+prefix=${INSTALLED_PREFIX-/usr/local}
+if [ ! -v INSTALLED_PREFIX ]; then
+	try "make install" make -C "$T_TOP" B="${T_BIN%/release/bin}" DESTDIR="$T_DIR/root" install || exit
+	mount -t overlay -o "lowerdir=$T_DIR/root/usr:/usr" none /usr || skip_all "no overlay over /usr"
+fi
 export GUIDE_INSTALLED=1 PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin
 machines_begin server{1,2,3} client1 backup1
 is "$(on server1 "type -P claudefs claudefsd" | xargs)" \
-	"/usr/local/bin/claudefs /usr/local/sbin/claudefsd" "the machines run the installed programs"
+	"$prefix/bin/claudefs $prefix/sbin/claudefsd" "the machines run the installed programs"
 follow_installation
 
 follow "Separate the journal"

@@ -53,4 +53,9 @@ is "$(./cat 127.0.0.1:9510 /file)" hello "$from: the library reads what the moun
 [ "$from" != packages ] ||
 	is "$(/usr/bin/python3 -c 'import fsspec
 with fsspec.open_files("claudefs://127.0.0.1/f*", "r")[0] as file: print(file.read())')" hello "and so does Python"
+if [ "$from" = packages ]; then
+	mkdir guide
+	tap_from env -C guide T_DIR="$work/guide" T_ISOLATED=net INSTALLED_PREFIX=$prefix \
+		unshare --mount --net --uts "$T_TOP/selftests/cluster/production.sh"
+fi
 done_testing
