@@ -16,10 +16,14 @@
 #define SLOW_S3_READ_NS (4 * CFS_NSEC_PER_SEC) /* the node may be waiting for the bucket */
 #define MEAN_WEIGHT 8u
 
+uint64_t cfs_node_silent_until_ns(const struct cfs_client *c, uint32_t node)
+{
+	return __atomic_load_n(&c->nodes.liveness[node].silent_until_ns, __ATOMIC_RELAXED);
+}
+
 bool cfs_node_silent(const struct cfs_client *c, uint32_t node)
 {
-	uint64_t until_ns =
-		__atomic_load_n(&c->nodes.liveness[node].silent_until_ns, __ATOMIC_RELAXED);
+	const uint64_t until_ns = cfs_node_silent_until_ns(c, node);
 
 	return until_ns && cfs_boot_ns() < until_ns;
 }

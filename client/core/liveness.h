@@ -32,6 +32,8 @@ struct cfs_liveness {
 void cfs_node_probe(struct cfs_client *c, uint32_t node);
 /* Has the node missed a probe in the last seconds, and not answered anything since? */
 bool cfs_node_silent(const struct cfs_client *c, uint32_t node);
+/* Boot time; 0 or past if the node is not silent. */
+uint64_t cfs_node_silent_until_ns(const struct cfs_client *c, uint32_t node);
 void cfs_node_mark_silent(struct cfs_client *c, uint32_t node);
 void cfs_node_answered(struct cfs_client *c, uint32_t node);
 /* A read or write of an object has succeeded, after the caller waited for so long. */

@@ -258,10 +258,18 @@ unsigned cfs_client_serving_nodes(struct cfs_client *c, struct cfs_serving_node 
 /* ---- object names ---------------------------------------------------------------------- */
 enum pg_state { PG_DOWN, PG_AVOIDED, PG_GOOD };
 
+/* A new map forgets which targets have failed, but a write to a silent node is still abandoned. */
+static uint64_t avoided_until_ns(const struct cfs_client *c, const struct route *route)
+{
+	return cfs_max(__atomic_load_n(&route->avoid_until_ns, __ATOMIC_RELAXED),
+		       cfs_node_silent_until_ns(c, route->node));
+}
+
 /* @ret_until_ns: when the last of its targets ceases to be avoided */
-static enum pg_state pg_state(const struct cfs_cmap *m, uint32_t pg, uint64_t now_ns,
+static enum pg_state pg_state(const struct cfs_client *c, uint32_t pg, uint64_t now_ns,
 			      uint64_t *ret_until_ns)
 {
+	const struct cfs_cmap *m = c->map;
 	struct cfs_placement group;
 
 	*ret_until_ns = 0;
@@ -270,9 +278,8 @@ static enum pg_state pg_state(const struct cfs_cmap *m, uint32_t pg, uint64_t no
 		return PG_DOWN;
 	for (const struct cfs_holder *h = group.holders; h < group.holders + group.width; h++)
 		if (h->up)
-			*ret_until_ns = cfs_max(*ret_until_ns,
-						__atomic_load_n(&m->routes[h->index].avoid_until_ns,
-								__ATOMIC_RELAXED));
+			*ret_until_ns =
+				cfs_max(*ret_until_ns, avoided_until_ns(c, &m->routes[h->index]));
 	return *ret_until_ns > now_ns ? PG_AVOIDED : PG_GOOD;
 }
 
@@ -287,9 +294,10 @@ static struct cfs_oid in_group(const struct cfs_oid *unnamed, uint32_t pg)
  * The first good group of a pool from a random one on. Otherwise the writable one that failed
  * longest ago, so that the retries of a write go to different targets, or any.
  */
-static enum pg_state choose_pg(const struct cfs_cmap *m, enum cfs_pool_id pool, uint64_t hash,
+static enum pg_state choose_pg(const struct cfs_client *c, enum cfs_pool_id pool, uint64_t hash,
 			       const struct cfs_oid *unnamed, uint32_t *ret_pg)
 {
+	const struct cfs_cmap *m = c->map;
 	const uint32_t n_pgs = cfs_pool_names(&m->placement->pools[pool]);
 	const uint64_t now_ns = cfs_boot_ns();
 	enum pg_state best = PG_DOWN;
@@ -299,7 +307,7 @@ static enum pg_state choose_pg(const struct cfs_cmap *m, enum cfs_pool_id pool, 
 		const uint32_t pg = cfs_pg_make(pool, (uint32_t)((hash % n_pgs + i) % n_pgs));
 		const struct cfs_oid oid = in_group(unnamed, pg);
 		const enum pg_state state =
-			pg_state(m, cfs_map_group(m->placement, &oid), now_ns, &until_ns);
+			pg_state(c, cfs_map_group(m->placement, &oid), now_ns, &until_ns);
 
 		if (state > best || (state == best && until_ns < best_until_ns) || !i) {
 			best_until_ns = until_ns;
@@ -366,7 +374,7 @@ bool cfs_client_new_oid_in(struct cfs_client *c, uint64_t ino, enum cfs_pool_id 
 	CFS_ASSERT(seq < 1ull << CFS_OID_FRAGMENT_SHIFT);
 	pthread_rwlock_rdlock(&c->map_lock);
 	if (c->map)
-		state = choose_pg(c->map, pool, cfs_hash_u64(seq ^ cfs_hash_u64(session)), &unnamed,
+		state = choose_pg(c, pool, cfs_hash_u64(seq ^ cfs_hash_u64(session)), &unnamed,
 				  &pg);
 	pthread_rwlock_unlock(&c->map_lock);
 	*ret_oid = in_group(&unnamed, pg);

@@ -34,6 +34,7 @@
 #define CALLS_MAX	CFS_FLIGHT_MAX
 #define PIECES_MAX	CFS_DATA_COMMIT_EXTENTS
 #define ATTEMPTS_MAX	8u		/* placement groups tried for an object */
+#define ABANDONS_MAX	32u		/* ... while this client itself gives up on their targets */
 #define CODED_ATTEMPTS	6u		/* of those; then it is replicated, which needs fewer targets */
 #define SMALL_PIECE	(1u << 20)	/* packed together */
 #define ALIGN		4096u
@@ -248,12 +249,12 @@ static void send_ready(struct cfs_data_objects *o, unsigned end)
 }
 
 /* ---- what became of it ----------------------------------------------------------------------- */
-/* what became of an object's copies. `last`: it will not be tried again */
-static void judge(struct cfs_data_ctx *g, struct object *obj, const int *rc, bool last)
+/* what became of an object's copies. */
+static void judge(struct cfs_data_ctx *g, struct object *obj, const int *rc, unsigned attempt)
 {
 	int bad = obj->write.n_calls ? 0 : EIO;
 	uint32_t target = 0;
-	bool changed = false;
+	bool changed = false, last;
 
 	for (unsigned i = 0; i < obj->write.n_calls && !cfs_given_up(bad); i++)
 		if (obj->file.len && (rc[i] == CFS_E_CORRUPT || rc[i] == -ENODATA)) {
@@ -264,7 +265,7 @@ static void judge(struct cfs_data_ctx *g, struct object *obj, const int *rc, boo
 			if (bad != CFS_E_BADSESSION && bad != -EINTR)
 				cfs_client_avoid_target(g->c, target);
 		}
-	last |= cfs_given_up(bad);
+	last = cfs_given_up(bad) || attempt + 1 >= (bad == -EHOSTDOWN || bad == -ETIME ? ABANDONS_MAX : ATTEMPTS_MAX);
 	if (!bad && (changed || (!last && !cfs_object_write_reached_all(g->c, &obj->write))))
 		return;
 	if (!bad) {
@@ -295,7 +296,7 @@ static bool recycle(struct cfs_data_objects *o)
 			bad |= cfs_flight_wait(&o->flight, (unsigned)obj->first_call + i);
 		if (bad)
 			return false;	/* the end of the round sees to it, and needs its bytes */
-		judge(o->g, obj, o->rc + obj->first_call, false);
+		judge(o->g, obj, o->rc + obj->first_call, 0);
 		if (obj->rc)
 			return false;
 		if (obj->len == CFS_OBJECT_MAX) {
@@ -471,7 +472,7 @@ bool cfs_data_objects_add(struct cfs_data_objects *o, struct cfs_data_job *j, bo
 /* ---- writing again ---------------------------------------------------------------------------- */
 static void pause_after(unsigned attempt)
 {
-	struct timespec pause = { 0, (long)cfs_min(1u << 2 * attempt, 500u) * 1000000 };
+	struct timespec pause = { 0, (long)(attempt < 5 ? 1u << 2 * attempt : 500u) * 1000000 };
 
 	nanosleep(&pause, NULL);
 }
@@ -513,7 +514,7 @@ static bool write_once(struct cfs_data_objects *o, unsigned attempt)
 
 			if (obj->rc != -EAGAIN)
 				continue;
-			judge(o->g, obj, rc + at, attempt + 1 == ATTEMPTS_MAX);
+			judge(o->g, obj, rc + at, attempt);
 			at += obj->write.n_calls;
 			left |= obj->rc == -EAGAIN;
 		}
@@ -592,7 +593,7 @@ int cfs_data_object_put(struct cfs_data_ctx *g, uint64_t ino, enum cfs_pool_id l
 			rc[0] = cfs_call_target(g->c, targets[0], &calls[0]);
 		else if (n)
 			cfs_call_targets(g->c, targets, calls, rc, n);
-		judge(g, obj, rc, attempt + 1 == ATTEMPTS_MAX);
+		judge(g, obj, rc, attempt);
 	}
 	*ret_ext = (struct cfs_extent){ .len = cfs_cpu_to_le32(len), .oid = obj->write.oid, .obj_len = cfs_cpu_to_le32(len) };
 	err = obj->rc;
@@ -608,7 +609,7 @@ void cfs_data_objects_write(struct cfs_data_objects *o)
 	cfs_flight_finish(&o->flight);
 	for (unsigned i = 0; i < o->n_objects; i++)
 		if (o->objects[i].first_call >= 0) {
-			judge(o->g, &o->objects[i], o->rc + o->objects[i].first_call, false);
+			judge(o->g, &o->objects[i], o->rc + o->objects[i].first_call, 0);
 			attempt = 1;
 		}
 	o->n_calls = 0;
