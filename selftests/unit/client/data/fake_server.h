@@ -96,6 +96,7 @@ static struct fake {
 	bool pools_unknown;		/* until the map is fetched */
 	bool pools_unwritable;
 	int target_status;		/* of every request to one; 0: what comes of it */
+	unsigned writes_abandoned;	/* so many more end as if their node were silent */
 	unsigned write_fails_pct, refuse_pct, delay_us;
 	unsigned read_ms;		/* that each read of an object takes */
 	bool whole_blocks_only;		/* the targets lack CFS_FEAT_EXACT_READ */
@@ -603,6 +604,10 @@ static inline int fake_obj_write(uint32_t target, const struct cfs_obj_write_req
 	}
 	if (fake.target_down[target])
 		return -EIO;
+	if (fake.writes_abandoned) {
+		fake.writes_abandoned--;
+		return -EHOSTDOWN;
+	}
 	if (fake_rand() % 100 < fake.write_fails_pct)
 		return fake_rand() % 2 ? EIO : ENOSPC;
 	o = fake_find(&r->oid);

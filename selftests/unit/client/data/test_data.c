@@ -565,6 +565,20 @@ static void test_target_down(void **state)
 	free(buf);
 }
 
+/* Attempts that the client abandons do not use up those of an object. */
+static void test_writes_abandoned(void **state)
+{
+	unsigned char *buf;
+
+	(void)state;
+	cfs_log_set_level(CFS_LOG_ERR);
+	fake.writes_abandoned = 8 * FAKE_REPLICAS;
+	cfs_data_put(big_file(1, &buf, 1 << 20));
+	assert_int_equal(fake.writes_abandoned, 0);
+	cfs_log_set_level(CFS_LOG_INFO);
+	free(buf);
+}
+
 /*
  * A store that is nearly full deletes at once what was written over. So does the file's owner here, just before an object is
  * read: the reader's extents are too old then, and the bytes are where newer ones say
@@ -1684,7 +1698,7 @@ int main(void)
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 	const struct CMUnitTest tests[] = {
 		T(test_one_request_fsync), T(test_many_small), T(test_outgrow_inline), T(test_objects), T(test_scattered), T(test_records),
-		T(test_exact_range),
+		T(test_exact_range), T(test_writes_abandoned),
 		T(test_rot), T(test_target_down), T(test_written_over_meanwhile), T(test_given_up), T(test_hole), T(test_handover), T(test_drop_under_way), T(test_through_meets_recall),
 		T(test_recalled_while_blocked), T(test_recalled_at_end),
 		T(test_grant_and_break),
