@@ -75,7 +75,7 @@ sed -i 's/^obj-m :=/compiles-NO_FUNCTION := linux\/fs.h; no_such_function();\
 compiles-NO_ARGUMENT := linux\/fs.h linux\/file.h; fput((struct file *)NULL, 0);\
 compiles-FPUT := linux\/fs.h linux\/file.h; fput((struct file *)NULL);\
 exported-NO_SYMBOL := fpu\nexported-FPUT_SYMBOL := fput\n&/' root/src/probes/Makefile
-sed -i -E 's/(define CFS_(GATE_ABI_NOW|FUSE_ABI)\s+)[0-9]+/\1999/' root/src/probes/claudefs_{gate,fuse}.h
+sed -i -E 's/(define CFS_(GATE_ABI_NOW|FUSE_ABI|FUSE_ABI_NO_OPENS)\s+)[0-9]+/\1999/' root/src/probes/claudefs_{gate,fuse}.h
 try "modules with further probes and other interface versions build" build probes
 is "$(grep -oE 'HAVE_(NO_|FPUT)\w*' root/src/probes/generated/have.h | xargs)" "HAVE_FPUT HAVE_FPUT_SYMBOL" \
 	"have.h defines the probes that hold, and no others"
