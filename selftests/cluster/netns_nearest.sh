@@ -11,7 +11,7 @@
 # shellcheck source=selftests/lib/netns.sh
 . "$T_TOP/selftests/lib/netns.sh"
 
-sent_mib() { netns_in "$1" cat /proc/net/dev | awk '$1 == "eth0:" { print int($10 / 2^20) }'; }
+sent_bytes() { server_status "$1" 's["objects"]["sent_bytes"]'; } # unlike eth0's, without link probes
 read_all() { for i in {1..64}; do cmp data "near/$i" || return; done; }
 
 NETNS_RACKS=('' left left right)
@@ -26,11 +26,12 @@ netns_in 1 claudefs mount -f -o "cache=none,cachedir=$T_DIR/near-cache" "$CLUSTE
 client=$!
 wait_for 30 cluster_mounted "$T_DIR/near"
 try "a client on server 1 reads" read_all
-before=$(sent_mib 3)
+before=$(sent_bytes 3)
 read_all
-try "and takes nothing from the other rack" test $(($(sent_mib 3) - before)) -le 1
+is "$(sent_bytes 3)" "$before" "and takes nothing from the other rack"
 servers_stop 2
 try "unless its neighbour is down" read_all
+try "... and only then" test "$(sent_bytes 3)" -gt "$before"
 umount near
 wait $client
 servers_stop 1 3

@@ -21,9 +21,9 @@ SERVER_SIZE=512M
 health_cluster
 try "a shard is added" claudefs shard add "$CLUSTER_ADDR"
 for i in 1 2 3; do
-	try "server $i shows it" wait_for 20 shows "$i" '\|1\|up\|active\|127.0.0.1:951.\|1, 2, 3\|0\|' || exit
+	try "server $i shows it" wait_for 20 shows "$i" '\|1\|up\|active\|127.0.0.1:951.\|[^|]*:9511, [^|]*:9512, [^|]*:9513\|-\|0\|' || exit
 done
 servers_stop 3
-try "a member that is down is named" wait_for 60 shows 1 '\|1\|up\|.*\|1, 2, 3 \(down\)\|'
+try "a member that is down is named" wait_for 60 shows 1 '\|1\|up\|.*:9511, [^|]*:9512\|[^|]*:9513: down\|'
 servers_stop 1 2
 done_testing
