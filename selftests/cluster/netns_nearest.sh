@@ -12,7 +12,7 @@
 . "$T_TOP/selftests/lib/netns.sh"
 
 sent_bytes() { server_status "$1" 's["objects"]["sent_bytes"]'; } # unlike eth0's, without link probes
-read_all() { for i in {1..64}; do cmp data "near/$i" || return; done; }
+read_all() { for i in {1..64}; do dd if="near/$i" iflag=direct bs=1M status=none | cmp data || return; done; }
 
 NETNS_RACKS=('' left left right)
 netns_begin
