@@ -29,8 +29,10 @@ claudefs_start() {
 }
 
 claudefs_mount() {
-	local source=$claudefs_server
-	[[ $1 != snapshot || -z ${round-} ]] || source+=:/.snap/prepared
-	new_cache_dir && start_client "$bin/claudefs" mount -f "$source" "$mnt" \
-		-o "cachedir=$cache_dir$(claudefs_options "$1")"
+	local subdir=''
+	[[ $1 != snapshot || -z ${round-} ]] || subdir=/.snap/prepared
+	new_cache_dir && start_client "$bin/claudefs" mount -f "$claudefs_server${subdir:+:$subdir}" "$mnt" \
+		-o "cachedir=$cache_dir$(claudefs_options "$1")" || return
+	# The root is mounted first, and is replaced before the client reports success.
+	[ -z "$subdir" ] || wait_until 60 grep -qF " $subdir $mnt " /proc/self/mountinfo
 }
