@@ -9,6 +9,7 @@
 #define AVOIDED_NS (30 * SECOND)
 #define RECOVERED_NS (150 * SECOND)
 #define HEALTHY_NS (30 * SECOND)
+#define OVERFLOW_PPM 100000u
 #define COMMITS_MIN 20u /* that show that the clients work */
 
 static struct {
@@ -213,6 +214,17 @@ static void run_episode(void)
 		     gray_report());
 }
 
+/* A queue that overflows now and then is no fault. */
+static void run_without_fault(uint64_t span_ns)
+{
+	struct cfs_sim_node *machine = world->servers[pick(world->n_servers)].machine;
+
+	cfs_sim_net_port(machine, &(struct cfs_sim_port){ .overflow_ppm = OVERFLOW_PPM });
+	if (run_until(raises_alarm, span_ns))
+		fail("an alarm without a fault: %s", gray_report());
+	cfs_sim_net_port(machine, &(struct cfs_sim_port){ 0 });
+}
+
 static bool is_clean(void)
 {
 	follow_map();
@@ -232,8 +244,7 @@ void scenario_gray(uint64_t seed, unsigned nodes)
 		return;
 	world->workload = WORK_MIXED;
 	watch(NULL);
-	if (run_until(raises_alarm, seed % 4 ? 5 * SECOND : HEALTHY_NS + 2 * SECOND))
-		fail("an alarm without a fault: %s", gray_report());
+	run_without_fault(seed % 4 ? 5 * SECOND : HEALTHY_NS + 2 * SECOND);
 	for (unsigned i = 0; i <= !(seed % 3) && !world->failed; i++) {
 		/* Otherwise a target may rightly stay in service for the sake of its data. */
 		if (!run_until(is_clean, RECOVERED_NS))

@@ -1,6 +1,6 @@
 #!/bin/bash
-# Clients cannot reach a follower or the leader, or their own port drops jumbo frames, while verifying
-# writers work.
+# Clients cannot reach a follower or the leader, their path to one is slow, or their own port drops
+# jumbo frames, while verifying writers work.
 # lane: long
 # timeout: 900
 # parallel: yes
@@ -29,6 +29,16 @@ gray_recovers "... the link is mended"
 server=$(netns_pick leader)
 netns_drop $NETNS_CLIENT "$server"
 gray_survives "clients cannot reach the leader" "$(unreachable "$server")"
+
+server=$(netns_pick follower)
+gray_path_rate "$server" 2mbit
+(until [ -e mended ]; do dd if=/dev/zero of=a/bulk bs=1M count=8 conv=fsync status=none || exit; done) &
+bulk=$!
+cleanup touch "$T_DIR/mended"
+gray_survives "the clients' path to a follower is slow" "get slow answers from server .*$NETNS_NET.$server:9510"
+touch mended
+wait "$bulk"
+is $? 0 "... a bulk writer gets no error"
 
 gray_drop $NETNS_CLIENT "meta length > 1500"
 gray_names "the clients' port drops jumbo frames" "the network link of client .* no large ones"

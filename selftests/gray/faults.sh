@@ -5,6 +5,7 @@
 #   gray_begin [disks|jumbo]    starts the cluster: on drives that gray_disk controls, or with MTU 9000
 #   gray_disk SERVER MS         each request to the server's drive takes that long; GRAY_HANG hangs
 #   gray_rate HOST RATE         limits what the host receives, as tc spells rates
+#   gray_path_rate HOST RATE    likewise, but only what comes from the clients
 #   gray_drop HOST NFT-MATCH    drops the matching packets that the host receives
 #   gray_mend                   ends all of these faults
 #   gray_load                   starts verifying writers on two mounts
@@ -37,6 +38,11 @@ gray_begin() {
 
 gray_disk() { slow_disk_delay "$@"; }
 gray_rate() { tc qdisc replace dev "veth$1" root tbf rate "$2" burst 20k latency 100ms; }
+gray_path_rate() {
+	tc qdisc replace dev "veth$1" root handle 1: htb
+	tc class add dev "veth$1" parent 1: classid 1:1 htb rate "$2"
+	tc filter add dev "veth$1" parent 1: protocol ip u32 match ip src "$NETNS_NET.$NETNS_CLIENT" flowid 1:1
+}
 gray_drop() {
 	netns_in "$1" nft "table inet gray { chain in { type filter hook input priority 0; iifname eth0 $2 drop; }; }"
 }

@@ -117,6 +117,7 @@ struct cfs_sim_port {
 	uint64_t bytes_per_s;
 	uint32_t max_bytes;	/* a longer message holds up its connection until this is lifted */
 	uint32_t loss_ppm;	/* of packets, which are sent again */
+	uint32_t overflow_ppm;	/* of messages: a full queue drops up to 64 KiB of its packets at once */
 };
 void cfs_sim_net_port(struct cfs_sim_node *node, const struct cfs_sim_port *port);
 /* Shows @tap every message that a living node sends. It must not send any itself. NULL: none. */

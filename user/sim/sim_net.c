@@ -125,6 +125,10 @@ static uint64_t pass_ports(struct sim_conn *to, struct cfs_sim_node *from, const
 			to->received.lost++;
 			at += RETRANSMIT_NS;
 		}
+	if (node->port.overflow_ppm && cfs_sim_chance(from->sim, node->port.overflow_ppm)) {
+		to->received.lost += cfs_min(packets, (64u << 10) / PACKET_BYTES);
+		at += RETRANSMIT_NS;
+	}
 	at = pass_port(&from->port, &from->sending_until, at, packet_bytes(p));
 	return pass_port(&node->port, &node->receiving_until, at, packet_bytes(p));
 }

@@ -12,8 +12,11 @@
 #define STEP_MS 1000u /* to connect, and for a small round trip */
 #define TRANSFER_MS 1500u
 #define PROBE_BYTES (32u << 10) /* several jumbo frames */
-#define SLOW_NS (15 * CFS_NSEC_PER_SEC) /* how long an abandoned request is held against a node */
-#define SLOW_TRANSFER_NS (100 * CFS_NSEC_PER_MSEC)
+/* How long an abandoned request is held against a node. Its targets are tried again after 30 s. */
+#define SLOW_NS (45 * CFS_NSEC_PER_SEC)
+#define SLOW_PATH_NS (20 * CFS_NSEC_PER_MSEC) /* of a probe */
+#define SLOW_LINK_NS (100 * CFS_NSEC_PER_MSEC)
+#define SLOW_PROBES 4u
 #define ALIKE_RATIO 4u
 
 struct check {
@@ -142,6 +145,19 @@ static void choose(struct check *check, const struct cfs_path_findings *last)
 			(struct cfs_path){ .node = other->node, .target = other->target };
 }
 
+/* A narrow path is slow every time, but a busy processor is not. So the best time counts. */
+static void confirm_slowness(struct check *check, struct cfs_path *path)
+{
+	for (unsigned i = 1; i < SLOW_PROBES && !path->fault && path->transfer_ns > SLOW_PATH_NS &&
+			     !cfs_client_stopping(check->c);
+	     i++) {
+		const uint64_t best_ns = path->transfer_ns;
+
+		probe(check, path);
+		path->transfer_ns = cfs_min(path->transfer_ns, best_ns);
+	}
+}
+
 /* ---- the result ---- */
 
 static const struct cfs_path *best_path(const struct check *check)
@@ -165,12 +181,13 @@ static struct cfs_path_findings conclude(const struct check *check)
 	for (unsigned i = 0; i < check->n_paths && f.own_link <= CFS_PATH_SLOW; i++) {
 		struct cfs_path path = check->paths[i];
 
-		if (!path.fault && is_slow(check, path.node))
-			path.fault = CFS_PATH_SLOW;
-		if (path.fault == CFS_PATH_SLOW && check->n_paths > 1 &&
-		    best->transfer_ns > cfs_max(SLOW_TRANSFER_NS, path.transfer_ns / ALIKE_RATIO))
-			f.own_link = CFS_PATH_SLOW;
-		else if (path.fault && f.n_faulty < CFS_COMPLAINTS_MAX)
+		if (!path.fault && is_slow(check, path.node) && path.transfer_ns > SLOW_PATH_NS) {
+			if (best->transfer_ns <= path.transfer_ns / ALIKE_RATIO)
+				path.fault = CFS_PATH_SLOW;
+			else if (check->n_paths > 1 && best->transfer_ns > SLOW_LINK_NS)
+				f.own_link = CFS_PATH_SLOW;
+		}
+		if (path.fault && f.n_faulty < CFS_COMPLAINTS_MAX)
 			f.faulty[f.n_faulty++] = path;
 	}
 	return f;
@@ -189,6 +206,8 @@ void cfs_paths_check(struct cfs_client *c, struct cfs_path_findings *findings)
 	for (struct cfs_path *p = check->paths; p < check->paths + check->n_paths; p++) {
 		if (!cfs_client_stopping(c))
 			probe(check, p);
+		if (is_slow(check, p->node))
+			confirm_slowness(check, p);
 		/* A new fault has to show twice. */
 		if (p->fault && !findings->own_link && !was_faulty(findings, p->node) &&
 		    !cfs_client_stopping(c))

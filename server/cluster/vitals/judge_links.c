@@ -44,11 +44,15 @@ bool cfs_judge_has_bad_link(const struct cfs_judge *j, uint32_t node, const uint
 
 /* ---- samples ---- */
 
+static bool lag_explains(const struct cfs_judged_node *n, const struct cfs_link_vitals *vitals)
+{
+	return vitals->large_us && cfs_le32_to_cpu(vitals->large_us) / TURNS < n->lag_us;
+}
+
 /* Whether the node's load explains that a probe took so long. */
 static bool is_busy(const struct cfs_judged_node *n, const struct cfs_link_vitals *vitals)
 {
-	return n->traffic > BUSY_BYTES_PER_S ||
-	       (vitals->large_us && cfs_le32_to_cpu(vitals->large_us) / TURNS < n->lag_us);
+	return n->traffic > BUSY_BYTES_PER_S || lag_explains(n, vitals);
 }
 
 static enum cfs_link_fault classify(const struct cfs_judge *j, const struct cfs_link_vitals *vitals,
@@ -155,8 +159,10 @@ static uint32_t spread_loss_ppm(const struct cfs_judge *j, const struct cfs_judg
 		       0;
 }
 
+/* The traffic of @peer is no excuse, or no port in a busy cluster would be slow. */
 static struct cfs_link_sample sample_for_port(const struct cfs_judge *j,
 					      const struct cfs_judged_node *n,
+					      const struct cfs_judged_node *peer,
 					      struct cfs_link_sample sample)
 {
 	const uint32_t loss_ppm = spread_loss_ppm(j, n);
@@ -164,6 +170,8 @@ static struct cfs_link_sample sample_for_port(const struct cfs_judge *j,
 	if (loss_ppm)
 		sample.vitals.loss_ppm = cfs_cpu_to_le32(loss_ppm);
 	sample.fault = classify(j, &sample.vitals, is_busy(n, &sample.vitals));
+	if (sample.fault == CFS_LINK_SLOW && lag_explains(peer, &sample.vitals))
+		sample.fault = CFS_LINK_OK;
 	if (loss_ppm && sample.fault < CFS_LINK_LOSSY)
 		sample.fault = CFS_LINK_LOSSY;
 	return sample;
@@ -191,10 +199,10 @@ void cfs_judge_take_link(struct cfs_judge *j, const struct cfs_map *map,
 		count_losses(j, from, to->id, vitals);
 	if (!cfs_judged_port(from))
 		count_losses(j, to, from->id, vitals);
-	at_port = sample_for_port(j, from, sample);
+	at_port = sample_for_port(j, from, to, sample);
 	if (!at_port.fault || !cfs_judged_port(to))
 		count_for_port(&from->ports[CFS_OUTBOUND], to->id, at_port);
-	at_port = sample_for_port(j, to, sample);
+	at_port = sample_for_port(j, to, from, sample);
 	if (!at_port.fault || !cfs_judged_port(from))
 		count_for_port(&to->ports[CFS_INBOUND], from->id, at_port);
 	sample.fault = classify(j, vitals, is_busy(from, vitals) || is_busy(to, vitals));

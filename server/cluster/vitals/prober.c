@@ -19,6 +19,8 @@
 #define LISTED_MAX 16u
 #define HISTORY 8 /* seconds that the loss rate covers, roughly */
 #define LOSSES_MIN 4 /* fewer are chance */
+#define BURST_MIN 2 /* packets */
+#define BURST_SHARE 32 /* of a probe's packets */
 
 struct link {
 	struct cfs_prober *prober;
@@ -65,6 +67,17 @@ static cfs_le16 saturated(int64_t count)
 	return cfs_cpu_to_le16((uint16_t)cfs_max(cfs_min(count, INT16_MAX), -INT16_MAX));
 }
 
+/*
+ * A full queue drops dozens of packets at once, now and then, but a faulty link drops some in probe
+ * after probe. So a large loss counts only as far as the probe before has confirmed it.
+ */
+static int64_t without_burst(const struct link *l, int64_t packets, int64_t lost)
+{
+	const int64_t previous = (int16_t)cfs_le16_to_cpu(l->last.lost);
+
+	return cfs_min(lost, cfs_max(cfs_max(packets / BURST_SHARE, 2 * previous), BURST_MIN));
+}
+
 static void count_packets(struct link *l, const struct cfs_msg *reply)
 {
 	const double seconds = (double)(now(l->prober) - l->counted_ns) / CFS_NSEC_PER_SEC;
@@ -83,6 +96,7 @@ static void count_packets(struct link *l, const struct cfs_msg *reply)
 		     &packets, &lost);
 	if (!counts)
 		packets = lost = 0;
+	lost = without_burst(l, packets, lost);
 	l->next.packets = saturated(packets);
 	l->next.lost = saturated(lost);
 	l->packets = l->packets * kept + (double)packets;

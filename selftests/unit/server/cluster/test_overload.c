@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* lane: gate */
-/* Proves that probes which time out because a server is overloaded do not move its leadership. */
+/* Proves that probes which are late because a server is overloaded do not count against a link. */
 #include "server/cluster/vitals/complaints.h"
 
 #include <setjmp.h>
@@ -97,11 +97,43 @@ static void probes_of_servers(void **state)
 	assert_true(cfs_judge_shuns(&judge, &map, &targets[LEADER]));
 }
 
+/* Node 0 is idle. All its probes, and those of it, take long. */
+static void pass_with_slow_probes(uint16_t peers_lag_ms)
+{
+	for (unsigned second = 0; second < 30; second++) {
+		now_ns += CFS_NSEC_PER_SEC;
+		for (uint32_t id = 0; id < NODES; id++) {
+			struct cfs_vitals_msg msg = { .head.node = cfs_cpu_to_le32(id) };
+
+			msg.head.n_links = cfs_cpu_to_le16(NODES - 1);
+			msg.head.lag_ms = cfs_cpu_to_le16(id ? peers_lag_ms : 0);
+			for (uint32_t i = 0; i < NODES - 1; i++) {
+				const uint32_t peer = (id + 1 + i) % NODES;
+
+				msg.links[i].peer = cfs_cpu_to_le32(peer);
+				msg.links[i].large_us = cfs_cpu_to_le32(id && peer ? 1000 : 50000);
+			}
+			cfs_judge_take(&judge, &map, &msg, now_ns, 0);
+		}
+		cfs_judge_tick(&judge, &map, now_ns);
+	}
+}
+
+static void idle_server_among_busy_ones(void **state)
+{
+	(void)state;
+	pass_with_slow_probes(20);
+	assert_int_equal(cfs_judge_target(&judge, &map, &targets[0]), CFS_SOUND);
+	pass_with_slow_probes(0);
+	assert_int_equal(cfs_judge_target(&judge, &map, &targets[0]), CFS_SLOW);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(probes_of_clients, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(probes_of_servers, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(idle_server_among_busy_ones, set_up, tear_down),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
