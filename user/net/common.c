@@ -134,6 +134,7 @@ void cfs_pool_give(struct cfs_pbuf *buf)
 
 	CFS_ASSERT(pool->out);
 	pool->out--;
+	buf->idle = false;
 	buf->next = pool->free[buf->size_class];
 	pool->free[buf->size_class] = buf;
 	if (pool->destroyed) {
@@ -142,6 +143,23 @@ void cfs_pool_give(struct cfs_pbuf *buf)
 	} else if (pool->refused && pool->waiter) {
 		pool->refused = false;
 		pool->waiter(pool->waiter_arg);
+	}
+}
+
+void cfs_pool_trim(struct cfs_pool *pool)
+{
+	for (uint32_t i = 0; i < N_CLASSES; i++) {
+		for (struct cfs_pbuf **link = &pool->free[i]; *link;) {
+			struct cfs_pbuf *buf = *link;
+
+			if (buf->idle) {
+				*link = buf->next;
+				pbuf_free(buf);
+			} else {
+				buf->idle = true;
+				link = &buf->next;
+			}
+		}
 	}
 }
 

@@ -21,7 +21,7 @@ struct cfs_pbuf {
 	struct cfs_pbuf *next;		/* in the free list */
 	void *data;			/* room for the payload, and up to the next multiple of 4096 */
 	uint32_t size_class;
-	uint32_t pad;
+	bool idle;			/* free since the last cfs_pool_trim() */
 	struct cfs_msg msg;		/* of cfs_msg_take(): taking allocates nothing */
 	_Alignas(8) uint8_t body[CFS_PBUF_BODY_MAX];
 };
@@ -41,6 +41,8 @@ void cfs_pool_set_registrar(struct cfs_pool *pool, struct cfs_pool_registrar reg
 /* a buffer for `len` <= CFS_PAYLOAD_MAX bytes; NULL when the bound is reached: wait for the waiter's call */
 struct cfs_pbuf *cfs_pool_take(struct cfs_pool *pool, uint32_t len);
 void cfs_pool_give(struct cfs_pbuf *buf);
+/* Frees the buffers that nobody has taken since the last call. */
+void cfs_pool_trim(struct cfs_pool *pool);
 /* zeros from len up to the next multiple of 4096: writers to disk read that far */
 void cfs_pbuf_zero_tail(struct cfs_pbuf *buf, uint32_t len);
 /* the owner's end; buffers still out keep the pool alive. NULL is fine */

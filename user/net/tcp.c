@@ -511,6 +511,8 @@ static void tcp_tick(struct cfs_timer *timer)
 
 	t->ticks++;
 	tcp_admit_tick(t);
+	if (t->ticks % TCP_TRIM_TICKS == 0)
+		cfs_pool_trim(t->pool);
 	recheck_some(t);
 	cfs_list_for_each_safe(pos, next, &t->watched)
 		conn_tick(cfs_list_entry(pos, struct tcp_conn, watch_link));

@@ -278,6 +278,43 @@ static void test_pool_sizes(void **state)
 	cfs_pool_destroy(pool);
 }
 
+static size_t pool_bytes;
+
+static void on_add(struct cfs_loop *loop, void *base, size_t len)
+{
+	(void)loop;
+	(void)base;
+	pool_bytes += len;
+}
+
+static void on_del(struct cfs_loop *loop, void *base)
+{
+	(void)loop;
+	(void)base;
+	pool_bytes -= 65536;
+}
+
+static void test_pool_shrinks_after_a_burst(void **state)
+{
+	struct cfs_pbuf *burst[8];
+	struct cfs_pool *pool;
+
+	(void)state;
+	assert_int_equal(cfs_pool_create(POOL_BYTES, &pool), 0);
+	cfs_pool_set_registrar(pool, (struct cfs_pool_registrar){ NULL, on_add, on_del });
+	for (unsigned i = 0; i < 8; i++)
+		burst[i] = cfs_pool_take(pool, 65536);
+	for (unsigned i = 1; i < 8; i++)
+		cfs_pool_give(burst[i]);
+	cfs_pool_trim(pool);
+	assert_int_equal(pool_bytes, 8 * 65536);
+	cfs_pool_give(cfs_pool_take(pool, 65536));
+	cfs_pool_trim(pool);
+	assert_int_equal(pool_bytes, 2 * 65536); /* one is out, and one was used */
+	cfs_pool_give(burst[0]);
+	cfs_pool_destroy(pool);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -286,6 +323,7 @@ int main(void)
 		cmocka_unit_test(test_limits),
 		cmocka_unit_test(test_pool_runs_out),
 		cmocka_unit_test(test_pool_sizes),
+		cmocka_unit_test(test_pool_shrinks_after_a_burst),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
