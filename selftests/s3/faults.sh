@@ -76,6 +76,8 @@ tier_expect "all blobs go" 's["blobs"]["count"] == 0'
 s3_rm fs/blobs/readme
 
 # ---- damage ----
+is_half_free() { [ "$(cluster_status 's["space"]["free_bytes"] * 2 > s["space"]["total_bytes"]')" = True ]; }
+try "flash has room, so nothing is evicted" wait_for 60 is_half_free
 tier_write b/cached 8
 tier flush b
 s3_rm "$(tier_blobs)"

@@ -30,8 +30,8 @@ nodes_three "copies = 2"
 is "$(shards_value '*s')" 0 "a cluster starts with shard 0"
 refused "3 or 5 members" add --members 4
 refused "too few nodes" add --members 5
-refused "different ids" add --nodes 1,2,2
-refused "different ids" add --nodes 1,2
+refused "different nodes" add --nodes 1,2,2
+refused "different nodes" add --nodes 1,2
 refused "no node 9" add --nodes 1,2,9
 refused "no shard 1" drain 1
 refused "no shard 99" remove 99
