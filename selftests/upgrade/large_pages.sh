@@ -12,6 +12,10 @@ UPGRADE_FROM=third
 . "$T_TOP/selftests/upgrade/lib.sh"
 printf '%s\n' "$(pkg-config --modversion lmdb)" 0.9.29 | sort -CV || skip_all "the system's LMDB does not have the fault"
 upgrade_begin
+# The release was linked with the system's LMDB; the other cases share a build with the pinned one.
+cp -a "$release_tree" release && rm release/build/release/bin/claudefsd || exit 1
+release_tree=$T_DIR/release release_bin=$T_DIR/release/build/release/bin release_ldflags=
+try "its server links with the system's LMDB" release_build || exit 1
 
 gcc -shared -fPIC -o pages.so -xc - <<'END' || exit
 #include <unistd.h>

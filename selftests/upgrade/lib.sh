@@ -14,7 +14,7 @@
 . "$T_TOP/scripts/release.sh"
 # shellcheck source=selftests/kill/load.sh
 . "$T_TOP/selftests/kill/load.sh"
-release_prebuilt='' release_targets=(bin/claudefs bin/claudefsd)
+release_prebuilt='' release_ldflags=-Lbuild/deps/lib release_targets=(bin/claudefs bin/claudefsd)
 case ${UPGRADE_FROM-} in
 latest) RELEASE=$RELEASE_LATEST release_prebuilt=${BASE_BIN-} ;;
 third)
@@ -32,7 +32,7 @@ release_build() ( # against this build's libraries, so that nothing is downloade
 	[ -z "$release_prebuilt" ] || exit 0
 	ln -sfn "$T_TOP/build/deps" build/deps
 	env -u MAKEFLAGS -u MAKELEVEL make -s -o build/deps/deps.mk B=build VARIANT=release \
-		LDFLAGS=-Lbuild/deps/lib "${release_targets[@]/#/build/release/}"
+		LDFLAGS="$release_ldflags" "${release_targets[@]/#/build/release/}"
 )
 
 upgrade_begin() {
