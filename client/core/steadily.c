@@ -92,7 +92,6 @@ bool cfs_call_steadily(struct cfs_client *c, void (*fn)(void *arg), void *arg)
 	t->in = &t->head;
 	t->in_len = sizeof(t->head);
 	t->ring_buf = NULL;
-	t->payload = NULL;
 	t->chan = NULL;
 	t->forsaken = true;
 	return true;

@@ -85,7 +85,6 @@ struct cfs_thread {
 	struct fuse_in_header head;	/* of the request, while its bytes may be gone */
 	unsigned n_fhs;			/* cfs_op_use() */
 	struct cfs_fh *fhs[2];
-	struct cfs_payload *payload;	/* of the WRITE that is being served, if its bytes do not follow `in`; or NULL */
 	void *ring_buf;			/* the same in the entry of a ring that is being served, or NULL */
 	struct cfs_node_conn own;	/* cfs_node_conn() */
 };

@@ -58,9 +58,7 @@ again:
 	cfs_data_use(d);
 	if (through && !d->pt.backing && cfs_data_contended(d)) {
 		size = cfs_min(size, CFS_OBJECT_MAX);
-		rc = cfs_payload_load(payload);
-		if (!rc)
-			rc = cfs_data_through(d, payload, size, kernel_off, how, &off);
+		rc = cfs_data_through(d, payload, size, kernel_off, how, &off);
 		if (!rc)
 			goto written;
 		if (rc < 0)

@@ -60,13 +60,11 @@ int cfs_fs_admit_write(struct cfs_op *op, struct cfs_fh *fh, struct cfs_io *io)
 int64_t cfs_fs_store(struct cfs_inode *inode, const struct cfs_io *io, unsigned how)
 {
 	struct cfs_pass *pass = cfs_data_pass(inode->data);
-	int rc;
 
 	if (!pass)
 		return cfs_data_write_payload(inode->data, io->payload, io->size, io->off,
 					      io->how | how);
-	rc = cfs_payload_load(io->payload);
-	return rc ? rc : cfs_pass_write(pass, io->payload->bytes, io->size, io->off);
+	return cfs_pass_write(pass, io->payload->bytes, io->size, io->off);
 }
 
 int64_t cfs_fs_write(struct cfs_op *op, struct cfs_fh *fh, const struct cfs_io *io)

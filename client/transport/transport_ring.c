@@ -86,26 +86,9 @@ static void leave_ent(struct ring_thread *t)
 {
 	struct ring_ent *e = abandon_ent(t);
 
-	cfs_zero_copy_thread_fini(t);
 	io_uring_queue_exit(&t->ring);
 	if (e)
 		cfs_chan_put(&e->chan);
-}
-
-static int make_ring(struct ring_thread *t)
-{
-	int rc = cfs_ring_make(&t->ring);
-
-	if (rc)
-		return rc;
-	if (!t->q->added) {
-		t->q->added = true;
-		cfs_zero_copy_add_queue(t);
-	}
-	rc = cfs_zero_copy_thread_init(t);
-	if (rc)
-		io_uring_queue_exit(&t->ring);
-	return rc;
 }
 
 /* an entry that another thread had: its answer goes first */
@@ -116,7 +99,7 @@ static void take_over(struct ring_thread *t)
 	bool stop;
 
 	/* nobody else can answer it any more: without memory, later */
-	while (!(stop = __atomic_load_n(&r->stop, __ATOMIC_ACQUIRE)) && make_ring(t))
+	while (!(stop = __atomic_load_n(&r->stop, __ATOMIC_ACQUIRE)) && cfs_ring_make(&t->ring))
 		nanosleep(&nap, NULL);
 	if (stop) {
 		cfs_chan_put(&abandon_ent(t)->chan);
@@ -141,7 +124,7 @@ static void *thread_main(void *arg)
 		take_over(t);
 		goto out;
 	}
-	rc = make_ring(t);
+	rc = cfs_ring_make(&t->ring);
 	if (!rc) {
 		rc = cfs_ring_ent_new(t, &e);
 		if (!rc) {
@@ -274,8 +257,6 @@ static void stop_threads(struct cfs_rings *r)
 		pthread_join(t->thread, NULL);
 		free(t);
 	}
-	for (unsigned i = 0; i < r->n_queues; i++)
-		cfs_zero_copy_free_queue(&r->queues[i]);
 }
 
 /* ---- the tier ----------------------------------------------------------------------------------- */
@@ -407,8 +388,8 @@ static void uring_stat(struct cfs_client *c, cfs_tier_put_fn put, void *arg)
 
 	put(arg, "requests", __atomic_load_n(&r->served, __ATOMIC_RELAXED));
 	put(arg, "waits", __atomic_load_n(&r->waits, __ATOMIC_RELAXED));
-	put(arg, "zero_copy", r->queues[0].pool != NULL);
-	put(arg, "zero_copy_bytes", __atomic_load_n(&r->zero_copy_bytes, __ATOMIC_RELAXED));
+	put(arg, "zero_copy", 0);	/* keys of 0.2 */
+	put(arg, "zero_copy_bytes", 0);
 	pthread_mutex_lock(&r->lock);
 	put(arg, "queues", r->n_queues);
 	put(arg, "threads", r->n_threads);

@@ -69,7 +69,7 @@ static void cfs_ring_ent_queue(struct ring_ent *e, uint32_t op, const struct iov
 int cfs_ring_ent_fill(struct ring_ent *e, const struct iovec *iov, int count)
 {
 	struct fuse_uring_ent_in_out *io = &e->head->ring_ent_in_out;
-	char *to = e->reply_buf;
+	char *to = cfs_ring_payload(e);
 	size_t used = 0;
 
 	for (int i = 1; i < count; i++) {
@@ -79,8 +79,6 @@ int cfs_ring_ent_fill(struct ring_ent *e, const struct iovec *iov, int count)
 			memmove(to + used, iov[i].iov_base, iov[i].iov_len);
 		used += iov[i].iov_len;
 	}
-	if (e->t->q->pool)
-		cfs_zero_copy_mark_open(e, (uint32_t)used);
 	memcpy(e->head->in_out, iov[0].iov_base, sizeof(struct fuse_out_header));
 	*io = (struct fuse_uring_ent_in_out){ .commit_id = e->commit_id, .payload_sz = (uint32_t)used };
 	return 0;
@@ -155,7 +153,6 @@ int cfs_ring_ent_new(struct ring_thread *t, struct ring_ent **ret_e)
 	e->chan = (struct cfs_chan){ .refs = 1, .reply = cfs_ring_ent_reply, .forsake = cfs_ring_forsake,
 				     .destroy = ent_destroy };
 	e->t = t;
-	e->reply_buf = cfs_ring_payload(e);
 	pthread_mutex_init(&e->lock, NULL);
 	pthread_cond_init(&e->cond, NULL);
 	*ret_e = e;
@@ -173,10 +170,6 @@ char *cfs_ring_ent_gather(struct ring_ent *e, size_t *ret_len)
 	if (in->len < sizeof(*in) || payload > PAYLOAD_BYTES || payload > in->len - sizeof(*in) ||
 	    in->len - sizeof(*in) - payload > sizeof(e->head->op_in)) {
 		cfs_err("a request from a ring has %u bytes, %u of them payload", in->len, payload);
-		return NULL;
-	}
-	if (e->t->q->pool && !cfs_zero_copy_take(e)) {
-		cfs_err("request %u from a ring has a buffer that makes no sense", in->opcode);
 		return NULL;
 	}
 	bytes = cfs_ring_payload(e) - (in->len - payload);
@@ -198,8 +191,7 @@ int cfs_ring_make(struct io_uring *ring)
 /* hand the entry to the kernel. A refusal comes at once, otherwise the command stays until there is a request */
 int cfs_ring_ent_register(struct ring_thread *t, struct ring_ent *e)
 {
-	const struct iovec own = { cfs_ring_payload(e), PAYLOAD_BYTES }, none = { NULL, 0 };
-	const struct iovec iov[2] = { { e->head, sizeof(*e->head) }, t->q->pool ? none : own };
+	const struct iovec iov[2] = { { e->head, sizeof(*e->head) }, { cfs_ring_payload(e), PAYLOAD_BYTES } };
 	uint64_t end = cfs_boot_ns() + START_MS * CFS_NSEC_PER_MSEC;
 	struct io_uring_cqe *cqe;
 	int rc;

@@ -5,7 +5,6 @@
  *	transport_ring.c	threads and queues: the tier; tells how all of it works
  *	transport_ring_serve.c	what a thread does with its entry: requests, answers, waits, kicks
  *	transport_ring_ent.c	one entry: its buffers, its commands, what the kernel put in and gets back
- *	ring_zero_copy.c	queues whose writes are not copied
  *
  * The list of threads, and what queues count but `idle`, are under cfs_rings.lock. An entry belongs to its thread; its answer is under
  * the entry's own lock, since it may come from elsewhere.
@@ -16,8 +15,6 @@
 #include "client/transport/transport_i.h"
 
 #include "base/list.h"
-#include "client/core/payload.h"
-#include "client/transport/ring_zero_copy.h"
 #include "uapi/fuse_new.h"
 
 #include <liburing.h>
@@ -37,7 +34,6 @@ struct ring_ent {
 	struct ring_thread *t;
 	struct fuse_uring_req_header *head;
 	char *mem;			/* ENT_BYTES: room for headers, then the payload */
-	char *reply_buf;		/* where the kernel takes the answer's payload from: in mem, or in the queue's pool */
 	uint64_t commit_id;
 	uint64_t unique, ino;		/* of the request that is being served */
 	bool committed;			/* its answer is with the kernel, or on its way in the ring */
@@ -49,8 +45,6 @@ struct ring_ent {
 
 struct ring_queue {
 	unsigned qid;
-	char *pool;			/* of a zero-copy queue, else NULL; set before any request */
-	bool added;			/* its first thread has tried that */
 	int idle;			/* atomic: threads that wait for requests */
 	bool starting;			/* a thread is on its way */
 	unsigned threads, parked;	/* parked: they wait for an answer from elsewhere */
@@ -65,10 +59,6 @@ struct ring_thread {
 	struct ring_ent *ent;
 	struct io_uring ring;
 	pthread_t thread;
-	struct cfs_payload payload;	/* of a WRITE in a zero-copy queue */
-	uint32_t payload_len;
-	int pipe[2];
-	bool has_pipe;
 	bool ended, away;		/* under the lock */
 	uint64_t waits_for;		/* inode of the file whose lock its caller waits for, or 0; under the lock */
 };
@@ -83,7 +73,6 @@ struct cfs_rings {
 	struct cfs_list threads;
 	unsigned n_queues, n_registered, n_threads;
 	int failed;			/* -errno of the first that could not register at the start */
-	uint64_t zero_copy_bytes;	/* atomic */
 	uint64_t served, waits;		/* atomic counters */
 	uint64_t full;			/* requests at the limit of threads */
 	uint64_t kicks;			/* atomic */

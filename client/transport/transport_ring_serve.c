@@ -159,12 +159,9 @@ static bool serve(struct ring_thread *t, struct ring_ent *e)
 	e->answered = e->committed = false;
 	bytes = cfs_ring_ent_gather(e, &len);
 	if (bytes) {
-		/* others use it as scratch, and may have no buffer of the pool */
-		self->ring_buf = in->opcode == FUSE_READ ? e->reply_buf : cfs_ring_payload(e);
-		self->payload = in->opcode == FUSE_WRITE && t->q->pool ? &t->payload : NULL;
+		self->ring_buf = cfs_ring_payload(e);
 		forsaken = cfs_transport_serve(t->r->c, &e->chan, bytes, len);
 		self->ring_buf = NULL;
-		self->payload = NULL;
 		if (forsaken)
 			return false;
 	} else {

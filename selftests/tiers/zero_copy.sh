@@ -1,6 +1,6 @@
 #!/bin/bash
-# Large writes leave the cache file without a copy, and from Linux 7.3 enter it with one. The
-# content is right at any size and offset, also when it is overwritten while it is being sent.
+# Large writes leave the cache file without a copy. The content is right at any size and offset, also
+# when it is overwritten while it is being sent.
 # lane: long
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
@@ -12,7 +12,6 @@ cluster_real || skip_all "this reads the counters of claudefs mount"
 
 pick() { python3 -c "import json, sys; print(json.load(sys.stdin)[sys.argv[1]][sys.argv[2]])" "$@"; }
 sent() { "$T_BIN/claudefs" status --json "$T_DIR/$1" | pick data written_zero_copy_bytes; }
-ring() { "$T_BIN/claudefs" tier --json "$T_DIR/$1" | pick uring "$2"; }
 
 # Random writes through one descriptor for each mount, while a thread syncs the first.
 scribble() { # NAME MOUNT...
@@ -58,13 +57,11 @@ cluster_mount reader uring=off,passthrough=off
 cluster_mount plain uring=off,passthrough=off
 check_writes plain
 
-if [ -w $URING_PARAM ] && printf '7.3\n%s\n' "$(uname -r)" | sort -CV; then
+if [ -w $URING_PARAM ]; then
 	uring_with Y cluster_mount rings uring=on,passthrough=off
 	check_writes rings
-	is "$(ring rings zero_copy)" 1 "the queues are zero-copy"
-	try "the kernel copied the large writes" test "$(ring rings zero_copy_bytes)" -ge $((64 << 20))
 else
-	skip "needs Linux 7.3" "zero copy over io_uring"
+	skip "needs FUSE over io_uring" "writes through the rings"
 fi
 cluster_end
 done_testing

@@ -8,7 +8,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#define IN_PLACE_MIN (128u << 10) /* bytes; the kernel hands such a copy to another thread */
 #define SLAB_WAIT_MS 20u
 #define RUN_IDLE_MS 1000u /* for each CFS_DATA_RUN_MIN; slower writers would hold slabs for long */
 #define DISK_FULL_MS 1000u /* between attempts to make space on a full disk by eviction */
@@ -42,26 +41,6 @@ static void evict_others(struct cfs_data *d, int err)
 	pthread_mutex_unlock(&d->lock);
 	cfs_data_evict(g, goal, UINT64_MAX);
 	pthread_mutex_lock(&d->lock);
-}
-
-/* Has the kernel copy the bytes into the cache file. False: they need an ordinary write. */
-static bool store_in_place(struct cfs_data *d, struct cfs_payload *payload, uint64_t size,
-			   uint64_t off)
-{
-	struct cfs_cachestore *s = &d->g->store;
-	uint64_t intact;
-	ssize_t n;
-
-	if (payload->bytes || size < IN_PLACE_MIN || off + size > CFS_CACHE_FAR ||
-	    cfs_cachefile_spill_slabs(s, &d->cache.file, off, off + size) ||
-	    cfs_cachefile_damaged(s, &d->cache.file, &intact) ||
-	    cfs_cachefile_pin(s, &d->cache.file))
-		return false;
-	n = payload->store(payload, (uint32_t)size, d->cache.file.fd, off);
-	if (n > 0)
-		cfs_cachefile_wrote(s, &d->cache.file, off, off + (uint64_t)n);
-	cfs_cachefile_unpin(s, &d->cache.file);
-	return n == (ssize_t)size;
 }
 
 /* The run of consecutive writes, including this one. */
@@ -102,21 +81,14 @@ static int claim_slabs(struct cfs_data *d, uint64_t size, uint64_t off)
 	return -EAGAIN;
 }
 
-static int store(struct cfs_data *d, struct cfs_payload *payload, uint64_t size, uint64_t off,
-		 bool stream)
+static int store(struct cfs_data *d, const char *bytes, uint64_t size, uint64_t off, bool stream)
 {
 	struct cfs_cachestore *s = &d->g->store;
-	uint64_t done;
-	int rc;
+	const uint64_t done =
+		stream ? cfs_cachefile_append(s, &d->cache.file, bytes, size, off) : 0;
+	const int rc =
+		cfs_cachefile_write(s, &d->cache.file, bytes + done, size - done, off + done);
 
-	if (!stream && !cfs_data_tracked(d) && store_in_place(d, payload, size, off))
-		return 0;
-	rc = cfs_payload_load(payload);
-	done = !rc && stream ? cfs_cachefile_append(s, &d->cache.file, payload->bytes, size, off) :
-			       0;
-	if (!rc)
-		rc = cfs_cachefile_write(s, &d->cache.file, payload->bytes + done, size - done,
-					 off + done);
 	if (cfs_data_tracked(d))
 		cfs_backing_modified(d);
 	return rc;
@@ -140,7 +112,7 @@ int cfs_data_cache_write(struct cfs_data *d, struct cfs_payload *payload, uint64
 	else if (!d->cache.file.kept && !cfs_data_cache_fits(g, size))
 		rc = -ENOBUFS;
 	if (!rc)
-		rc = store(d, payload, size, off, claimed >= 0);
+		rc = store(d, payload->bytes, size, off, claimed >= 0);
 	if (claimed > 0)
 		cfs_slabs_unclaim(g->store.slabs, (unsigned)claimed);
 	if (!rc) {

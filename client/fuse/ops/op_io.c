@@ -116,7 +116,7 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 	struct cfs_fh *fh = cfs_fuse_file(&op, fi);
 	struct cfs_payload in_request = { .bytes = buf };
 	struct cfs_write w = {
-		.io = { .payload = op.t->payload ? op.t->payload : &in_request,
+		.io = { .payload = &in_request,
 			.size = size,
 			.off = (uint64_t)off,
 			.unprivileged = fi->kill_suidgid },

@@ -78,8 +78,7 @@ static bool already_appended(const struct cfs_op *op, const struct cfs_write *w)
 	    !cfs_persist_append_find(op->c->persist, w->turn.unique, &off))
 		return false;
 	stored = malloc(w->io.size);
-	same = stored && !cfs_payload_load(w->io.payload) &&
-	       read_stored(w, stored, off) == (int64_t)w->io.size &&
+	same = stored && read_stored(w, stored, off) == (int64_t)w->io.size &&
 	       !memcmp(stored, w->io.payload->bytes, w->io.size);
 	free(stored);
 	return same;
@@ -229,8 +228,6 @@ static int64_t append_for_call(const struct cfs_op *op, struct cfs_write *w,
 			  (w->direct ? w->io.size != call->last_bytes :
 				       (w->io.off + w->io.size) % (uint64_t)getpagesize() == 0);
 
-	if (!n && w->direct)
-		n = cfs_payload_load(w->io.payload);
 	if (n)
 		return n;
 	/* The request may belong to asynchronous I/O that the thread submitted before this call. */

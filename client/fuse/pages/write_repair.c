@@ -205,13 +205,9 @@ int cfs_write_repair(struct cfs_op *op, struct cfs_inode *inode, const struct cf
 {
 	struct cfs_cuts cuts;
 	bool trusted = true;
-	int rc;
 
 	if (!is_endangered(op->c, inode))
 		return 0;
-	rc = cfs_payload_load(io->payload); /* until then, it may refer to the kernel's pages */
-	if (rc)
-		return rc;
 	cuts = copy_cuts(inode);
 	for (unsigned i = 0; i < CFS_CUTS_MAX && trusted; i++)
 		trusted = check_cut(op, inode->ino, io, &cuts.recent[i]);
