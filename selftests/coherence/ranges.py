@@ -7,12 +7,14 @@ import random
 import signal
 import sys
 import threading
+import time
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 
 import passthrough
 from passthrough import check, done, error_of, eventually, read, write
 
 MOUNTS = "abc"
+QUIET_S = 1.2  # without a write that the server sees, a file would cease to be contended
 rng = random.Random(0)
 # A child of this process would close its descriptors, and so commit the cached records.
 observer = ProcessPoolExecutor(1)
@@ -91,6 +93,7 @@ def counts():
         check(read(f"c/{file.name}") == file.model, True, "... and are stored")
     file = SharedFile("watched", 5000)
     file.write_until_cached()
+    time.sleep(QUIET_S)
     before, turns = unleased_writes("a"), 20
     for _ in range(turns):
         assert os.pread(file.fds[0], len(file.model), 0) == file.model
@@ -190,6 +193,7 @@ def eviction(pid):
     os.kill(int(pid), signal.SIGCONT)
     check(error_of(os.fsync, file.fds[0]), "EIO", "an evicted mount reports its cached records")
     check(os.pread(file.fds[1], 6, off), b"theirs", "... overwrites nothing with them")
+    assert eventually(lambda: glob.glob("cache-a/recovered/*/data"))
     (saved,) = glob.glob("cache-a/recovered/*/data")
     check(read(saved)[off:] == mine, True, "... and keeps them in the recovery directory")
 

@@ -321,6 +321,14 @@ void cfs_lease_note_writer(struct cfs_leases *t, struct cfs_lease_obj *obj, uint
 		cfs_list_add_tail(&t->storms, &obj->storm_link);
 }
 
+void cfs_lease_stay_contended(struct cfs_leases *t, struct cfs_lease_obj *obj, uint64_t now_ns)
+{
+	obj->through = cfs_lease_through(obj, now_ns);
+	set_contended(obj, now_ns);
+	if (cfs_list_empty(&obj->storm_link))
+		cfs_list_add_tail(&t->storms, &obj->storm_link);
+}
+
 void cfs_lease_through_begin(struct cfs_lease_obj *obj, uint64_t now_ns)
 {
 	CFS_ASSERT(!obj->dir && !obj->excl && cfs_lease_contended(obj, now_ns));

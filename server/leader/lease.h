@@ -205,6 +205,8 @@ static inline bool cfs_lease_through(const struct cfs_lease_obj *obj, uint64_t n
 {
 	return cfs_lease_contended(obj, now_ns) && obj->through;
 }
+/* For a file that has been written under range leases, which the leader has not seen. */
+void cfs_lease_stay_contended(struct cfs_leases *t, struct cfs_lease_obj *obj, uint64_t now_ns);
 /* forget counters of inodes that nobody holds any more; call about every second */
 void cfs_leases_sweep(struct cfs_leases *t, uint64_t now_ns);
 uint64_t cfs_leases_bytes(const struct cfs_leases *t);

@@ -130,8 +130,11 @@ static bool add_range(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino
 void range_answered(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino)
 {
 	struct range_holder *h = holder_find(sess, ino);
+	struct cfs_lease_obj *obj = cfs_lease_obj(&s->leases, ino);
 
 	CFS_ASSERT(h && h->recalled);
+	if (obj && !obj->excl)
+		cfs_lease_stay_contended(&s->leases, obj, s->now_ns);
 	holder_free(s, h);
 }
 
