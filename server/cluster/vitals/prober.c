@@ -20,7 +20,6 @@
 #define HISTORY 8 /* seconds that the loss rate covers, roughly */
 #define LOSSES_MIN 4 /* fewer are chance */
 #define BURST_MIN 2 /* packets */
-#define BURST_SHARE 32 /* of a probe's packets */
 
 struct link {
 	struct cfs_prober *prober;
@@ -74,8 +73,9 @@ static cfs_le16 saturated(int64_t count)
 static int64_t without_burst(const struct link *l, int64_t packets, int64_t lost)
 {
 	const int64_t previous = (int16_t)cfs_le16_to_cpu(l->last.lost);
+	const int64_t harmless = cfs_max(packets * CFS_LOSSY_PPM / 1000000, BURST_MIN);
 
-	return cfs_min(lost, cfs_max(cfs_max(packets / BURST_SHARE, 2 * previous), BURST_MIN));
+	return cfs_min(lost, cfs_max(harmless, 2 * previous));
 }
 
 static void count_packets(struct link *l, const struct cfs_msg *reply)
