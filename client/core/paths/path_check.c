@@ -14,7 +14,7 @@
 #define PROBE_BYTES (32u << 10) /* several jumbo frames */
 /* How long an abandoned request is held against a node. Its targets are tried again after 30 s. */
 #define SLOW_NS (45 * CFS_NSEC_PER_SEC)
-#define SLOW_PATH_NS (20 * CFS_NSEC_PER_MSEC) /* of a probe */
+#define SLOW_PATH_NS (20 * CFS_NSEC_PER_MSEC) /* of a probe's payload */
 #define SLOW_LINK_NS (100 * CFS_NSEC_PER_MSEC)
 #define SLOW_PROBES 4u
 #define ALIKE_RATIO 4u
@@ -48,24 +48,34 @@ static enum cfs_path_fault greet(struct cfs_client *c, uint32_t node, struct cfs
 	return c->o.link.creds ? CFS_PATH_NO_LARGE : CFS_PATH_CUT; /* a TLS handshake is large */
 }
 
-static void probe(struct check *check, struct cfs_path *path)
+/* Returns how long it took, and notes a timeout in @path. */
+static uint64_t round_trip(struct check *check, struct cfs_rpc_conn *conn, uint32_t bytes,
+			   struct cfs_path *path)
 {
-	struct cfs_rpc_conn *conn = NULL;
+	const uint64_t sent_ns = cfs_boot_ns();
 	struct cfs_link_probe_rep rep;
 	struct cfs_rpc_reply reply = { .body = &rep,
 				       .body_max = sizeof(rep),
 				       .payload = check->payload,
 				       .payload_max = PROBE_BYTES };
 	struct cfs_msg_hdr hdr;
-	uint64_t sent_ns;
+
+	cfs_hdr_init(&hdr, CFS_OP_LINK_PROBE);
+	if (!path->fault && cfs_rpc_call(conn, &hdr, NULL, 0, check->payload, bytes, &reply, -1,
+					 after(bytes ? TRANSFER_MS : STEP_MS)) == -ETIMEDOUT)
+		path->fault = bytes ? CFS_PATH_NO_LARGE : CFS_PATH_CUT;
+	return cfs_boot_ns() - sent_ns;
+}
+
+static void probe(struct check *check, struct cfs_path *path)
+{
+	struct cfs_rpc_conn *conn = NULL;
+	uint64_t empty_ns;
 
 	path->fault = greet(check->c, path->node, &conn);
-	sent_ns = cfs_boot_ns();
-	cfs_hdr_init(&hdr, CFS_OP_LINK_PROBE);
-	if (!path->fault && cfs_rpc_call(conn, &hdr, NULL, 0, check->payload, PROBE_BYTES, &reply,
-					 -1, after(TRANSFER_MS)) == -ETIMEDOUT)
-		path->fault = CFS_PATH_NO_LARGE;
-	path->transfer_ns = cfs_boot_ns() - sent_ns;
+	empty_ns = round_trip(check, conn, 0, path);
+	path->transfer_ns = round_trip(check, conn, PROBE_BYTES, path);
+	path->payload_ns = path->transfer_ns - cfs_min(path->transfer_ns, empty_ns);
 	cfs_rpc_close(conn);
 }
 
@@ -145,16 +155,16 @@ static void choose(struct check *check, const struct cfs_path_findings *last)
 			(struct cfs_path){ .node = other->node, .target = other->target };
 }
 
-/* A narrow path is slow every time, but a busy processor is not. So the best time counts. */
+/* A narrow path delays the payload every time. A queue or a busy processor delays any probe. */
 static void confirm_slowness(struct check *check, struct cfs_path *path)
 {
-	for (unsigned i = 1; i < SLOW_PROBES && !path->fault && path->transfer_ns > SLOW_PATH_NS &&
+	for (unsigned i = 1; i < SLOW_PROBES && !path->fault && path->payload_ns > SLOW_PATH_NS &&
 			     !cfs_client_stopping(check->c);
 	     i++) {
-		const uint64_t best_ns = path->transfer_ns;
+		const uint64_t best_ns = path->payload_ns;
 
 		probe(check, path);
-		path->transfer_ns = cfs_min(path->transfer_ns, best_ns);
+		path->payload_ns = cfs_min(path->payload_ns, best_ns);
 	}
 }
 
@@ -181,7 +191,7 @@ static struct cfs_path_findings conclude(const struct check *check)
 	for (unsigned i = 0; i < check->n_paths && f.own_link <= CFS_PATH_SLOW; i++) {
 		struct cfs_path path = check->paths[i];
 
-		if (!path.fault && is_slow(check, path.node) && path.transfer_ns > SLOW_PATH_NS) {
+		if (!path.fault && is_slow(check, path.node) && path.payload_ns > SLOW_PATH_NS) {
 			if (best->transfer_ns <= path.transfer_ns / ALIKE_RATIO)
 				path.fault = CFS_PATH_SLOW;
 			else if (check->n_paths > 1 && best->transfer_ns > SLOW_LINK_NS)

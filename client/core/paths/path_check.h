@@ -18,6 +18,7 @@ struct cfs_path {
 	uint32_t node, target;
 	enum cfs_path_fault fault;
 	uint64_t transfer_ns; /* of the large probe, if that succeeded */
+	uint64_t payload_ns; /* that, less an empty probe */
 };
 
 /* It starts zeroed. */
@@ -35,7 +36,7 @@ static inline bool cfs_paths_are_faulty(const struct cfs_path_findings *f)
 }
 
 /*
- * Replaces @findings; what was faulty is probed again. A probe takes at most 3.5 s, and there are at
+ * Replaces @findings; what was faulty is probed again. A probe takes at most 4.5 s, and there are at
  * most 30. Once the client is stopping, none begins.
  */
 void cfs_paths_check(struct cfs_client *c, struct cfs_path_findings *findings);
