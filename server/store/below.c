@@ -16,6 +16,7 @@
 #include "server/store/store_i.h"
 
 #define LOOK_NS		CFS_NSEC_PER_SEC
+#define PAUSE_NS	(100 * CFS_NSEC_PER_MSEC)
 #define WARN_NS		(60 * CFS_NSEC_PER_SEC)
 #define PROBES_MAX	4096u		/* free segments that a start asks about; the lowest are backed first */
 #define LEAVE_BYTES	(64 * CFS_MIB)	/* below, when room is taken for users */
@@ -31,6 +32,20 @@ static void on_timer(struct cfs_timer *timer)
 	look(st);
 }
 
+static void resume(struct cfs_timer *timer)
+{
+	struct cfs_store *st = cfs_container_of(timer, struct cfs_store, below.pause);
+
+	st->cleaner.stuck = false;
+	cfs_store_kick(st);
+}
+
+void cfs_below_pause(struct cfs_store *st)
+{
+	if (!st->stopping)
+		cfs_timer_set(st->clock, &st->below.pause, cfs_clock_boot_ns(st->clock) + PAUSE_NS);
+}
+
 void cfs_below_init(struct cfs_store *st)
 {
 	struct cfs_below *b = &st->below;
@@ -40,11 +55,13 @@ void cfs_below_init(struct cfs_store *st)
 	/* below that much the metadata service takes no more of users */
 	b->ahead = 1 + (uint32_t)(cfs_min(bytes / 64, 256 * CFS_MIB) / st->seg_bytes);
 	b->timer.fn = on_timer;
+	b->pause.fn = resume;
 }
 
 void cfs_below_exit(struct cfs_store *st)
 {
 	cfs_timer_cancel(st->clock, &st->below.timer);
+	cfs_timer_cancel(st->clock, &st->below.pause);
 }
 
 /* ---- figures ---------------------------------------------------------------------------- */
@@ -189,7 +206,7 @@ static void reserved(struct cfs_dev_req *req)
 
 	cfs_store_submitted(st);
 	if (err == -EOPNOTSUPP || err == -ENOSYS) {
-		cfs_warn("store: target %u: the file system below cannot reserve room: when it is full, requests wait",
+		cfs_warn("store: target %u: the file system below cannot reserve room: when it is full, deletions fail too",
 			 cfs_le32_to_cpu(st->sb.target_id));
 		b->on = false;
 		b->lacking = false;

@@ -142,7 +142,7 @@ static void seal_if_all_dead(struct cfs_store *st)
 
 bool cfs_clean_can_gain(const struct cfs_store *st)
 {
-	if (st->cleaner.stuck)
+	if (st->cleaner.stuck || cfs_below_paused(st))
 		return false;
 	return st->cleaner.state != CFS_CL_IDLE || sealing(st) || has_victim(st) || pick_open(st) != CFS_OS_CLASSES;
 }
@@ -150,8 +150,8 @@ bool cfs_clean_can_gain(const struct cfs_store *st)
 void cfs_clean_kick(struct cfs_store *st)
 {
 	struct cfs_cleaner *c = &st->cleaner;
-	bool waits =
-		c->retry || c->state == CFS_CL_READERS || (c->state == CFS_CL_IDLE && urgent(st));
+	bool waits = c->retry || c->state == CFS_CL_READERS ||
+		     (c->state == CFS_CL_IDLE && urgent(st) && !cfs_below_paused(st));
 
 	if (!st->settled)
 		return;
@@ -696,6 +696,8 @@ static void free_written(struct cfs_seg_io *io, int err)
 	if (err) {
 		if (err != -ENOSPC) /* its header is unknown now, until the next start */
 			cfs_seg_keep(st, c->victim, true);
+		else
+			cfs_below_pause(st);
 		give_up(st, ERROR_NS);
 	} else if (st->zoned || s->flags & CFS_SF_FILLED || cfs_below_wants(st, s)) {
 		freed(st);

@@ -223,6 +223,9 @@ static void opened(struct cfs_seg_io *io, int err)
 
 	if (err) {
 		cfs_seg_spoilt(st, os->seg, err);
+		/* With reservations, the attempts end when no reserved segment is left. */
+		if (err == -ENOSPC && !st->below.on)
+			cfs_below_pause(st);
 		if (st->open[os->cls] == os)
 			st->open[os->cls] = NULL;
 		cfs_oseg_drop(os);
@@ -260,6 +263,8 @@ int cfs_oseg_get(struct cfs_store *st, enum cfs_oseg_class cls, enum cfs_alloc w
 			*ret_os = os;
 		return rc;
 	}
+	if (cfs_below_paused(st))
+		return -ENOSPC;
 	if (!cfs_seg_available(st, who)) {
 		if (who <= CFS_ALLOC_USER && cfs_below_pending(st, who))
 			return -EAGAIN;

@@ -281,7 +281,7 @@ struct cfs_below {
 	uint64_t warned_ns;
 	struct cfs_defer defer;
 	struct cfs_dev_req req, room_req;
-	struct cfs_timer timer;
+	struct cfs_timer timer, pause;
 };
 
 struct cfs_tomber {
@@ -604,6 +604,15 @@ bool cfs_below_pending(const struct cfs_store *st, enum cfs_alloc who);
 bool cfs_below_wants(const struct cfs_store *st, const struct cfs_seg *s);
 /* a write found no room below, against what was expected */
 void cfs_below_refused(struct cfs_store *st);
+/*
+ * The device has no space even for a header, as on an exhausted thin volume. Until the next
+ * attempt, no data segment is opened and the cleaner rests.
+ */
+void cfs_below_pause(struct cfs_store *st);
+static inline bool cfs_below_paused(const struct cfs_store *st)
+{
+	return cfs_timer_armed(&st->below.pause);
+}
 
 /* seg.c */
 void cfs_store_later(struct cfs_store *st, struct cfs_defer *d);

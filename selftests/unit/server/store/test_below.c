@@ -214,6 +214,45 @@ static void test_header(void **state)
 	cfs_sparse_destroy(sp);
 }
 
+static void idle_seconds(struct world *w, uint64_t seconds)
+{
+	struct cfs_clock *clock = cfs_crashdev_clock(w->cd);
+	const uint64_t end = cfs_clock_boot_ns(clock) + seconds * CFS_NSEC_PER_SEC;
+
+	while (cfs_clock_boot_ns(clock) < end && cfs_crashdev_turn(w->cd))
+		;
+}
+
+/* An exhausted thin volume refuses every write. Requests fail, and succeed once it has grown. */
+static void test_thin_volume(void **state)
+{
+	const uint32_t refusals = 1000; /* a busy loop uses them up, and then a request succeeds */
+	uint64_t n = 0;
+	struct world w;
+
+	(void)state;
+	world_format(&w, 128 * MB, 8 * MB, 0);
+	world_open(&w);
+	while (put_obj(&w, n, LEN) == 0)
+		n++;
+	for (uint64_t i = 0; i < n / 2; i++)
+		assert_int_equal(del_obj(&w, i), 0);
+	cfs_crashdev_fail(w.cd, CFS_DEV_WRITE, refusals, -ENOSPC);
+	for (int round = 0; round < 20; round++) {
+		assert_int_equal(del_obj(&w, n - 1), -ENOSPC);
+		assert_int_equal(put_obj(&w, n, LEN), -ENOSPC);
+		idle_seconds(&w, 1);
+	}
+	assert_int_equal(get_obj(&w, n - 1, LEN), 0);
+
+	cfs_crashdev_fail(w.cd, CFS_DEV_WRITE, 0, -ENOSPC);
+	idle_seconds(&w, 2);
+	assert_int_equal(del_obj(&w, n - 1), 0);
+	for (uint64_t i = 0; i < n / 4; i++)
+		assert_int_equal(put_obj(&w, n + i, LEN), 0);
+	world_end(&w);
+}
+
 /* others take the room while it is being reserved */
 static void test_half_reserved(void **state)
 {
@@ -245,6 +284,7 @@ int main(void)
 		cmocka_unit_test(test_full_below),
 		cmocka_unit_test(test_journal_waits),
 		cmocka_unit_test(test_header),
+		cmocka_unit_test(test_thin_volume),
 		cmocka_unit_test(test_half_reserved),
 	};
 
