@@ -41,6 +41,10 @@ for version in first second third; do head -c 300000 /dev/urandom >$version; don
 cluster_mount kept
 cp first kept/changed
 cluster_sync kept
+# Discarding a journal of several segments frees them in the background. A use after free shall crash.
+mkdir kept/filler && head -c 12M /dev/urandom | split -b 4K -a 4 - kept/filler/ && cluster_sync kept
+rm -r kept/filler
+export MALLOC_PERTURB_=165
 write_files old
 declines "stop the server first" "a running server is refused" cluster recover --config 1.conf --yes
 servers_stop 1

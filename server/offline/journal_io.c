@@ -3,6 +3,7 @@
 #include "server/offline/journal_io.h"
 
 #include "server/member/shard_table.h"
+#include "server/store/journals.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -77,6 +78,8 @@ int cfs_journal_io_open(struct cfs_journal_io *io)
 
 void cfs_journal_io_close(struct cfs_journal_io *io)
 {
+	while (io->journal && !cfs_journal_quiesce(io->journal))
+		cfs_loop_turn(io->loop, CFS_NSEC_PER_MSEC);
 	cfs_raft_log_destroy(io->log);
 	cfs_journal_close(io->journal);
 	io->log = NULL;
