@@ -16,3 +16,4 @@ slow_disk_unplug() {
 	for pid in "${slow_disks[@]}"; do stop_pid "$pid"; done
 }
 slow_disk_delay() { truncate -s "$2" "$T_DIR/$1.delay"; } # SERVER MS
+slow_disk_break() { chmod 0 "$T_DIR/$1.delay"; } # SERVER

@@ -6,7 +6,8 @@
  *
  * Mounts over the regular file FILE, which then shows the contents of IMAGE. Each read, write and
  * flush waits until as many milliseconds have passed as the file DELAY has bytes, and takes effect
- * only then. Runs until it is unmounted.
+ * only then. Reads and writes fail with EIO while DELAY has no permissions. Runs until it is
+ * unmounted.
  */
 #define FUSE_USE_VERSION 317
 #include "prog.h"
@@ -30,6 +31,13 @@ static void linger(void)
 
 	while (!fstat(delay, &st) && clock_ms() - start < st.st_size)
 		usleep(10000);
+}
+
+static bool is_broken(void)
+{
+	struct stat st;
+
+	return !fstat(delay, &st) && !(st.st_mode & 0777);
 }
 
 static int result(ssize_t rc)
@@ -59,14 +67,14 @@ static int do_read(const char *path MAYBE_UNUSED, char *data, size_t size, off_t
 		   struct fuse_file_info *file MAYBE_UNUSED)
 {
 	linger();
-	return result(pread(image, data, size, offset));
+	return is_broken() ? -EIO : result(pread(image, data, size, offset));
 }
 
 static int do_write(const char *path MAYBE_UNUSED, const char *data, size_t size, off_t offset,
 		    struct fuse_file_info *file MAYBE_UNUSED)
 {
 	linger();
-	return result(pwrite(image, data, size, offset));
+	return is_broken() ? -EIO : result(pwrite(image, data, size, offset));
 }
 
 static int do_fsync(const char *path MAYBE_UNUSED, int datasync MAYBE_UNUSED,

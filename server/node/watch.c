@@ -5,6 +5,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/ioctl.h>
+#include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -20,15 +22,19 @@
 bool cfs_watch_present(const char *path)
 {
 	struct cfs_nvme_ns ns;
+	uint64_t bytes;
+	bool empty;
 	int fd;
 
 	if (cfs_dev_is_nvme(path))
 		return !cfs_nvme_identify(path, &ns);
 	/* the node of a drive that was pulled may still be there: its device says no */
 	fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
-	if (fd >= 0)
-		close(fd);
-	return fd >= 0;
+	if (fd < 0)
+		return false;
+	empty = !ioctl(fd, BLKGETSIZE64, &bytes) && !bytes;
+	close(fd);
+	return !empty;
 }
 
 static bool is_missing(const struct cfs_node_target *t)

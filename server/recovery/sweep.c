@@ -161,13 +161,19 @@ static void audited(struct audit *a, bool ok)
 static void deleted(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
 {
 	struct sweep *s = cfs_container_of(call, struct sweep, call);
+	const uint32_t status = err ? 0 : cfs_le32_to_cpu(reply->hdr.status);
 
-	if (err || reply->hdr.status) {
+	if (err || status == CFS_E_MAPEPOCH || status == CFS_E_GRACE) {
 		retry_page(s);
 		return;
 	}
-	s->garbage += s->n_garbage;
-	recovery_of(s)->garbage_deleted += s->n_garbage;
+	if (!status) {
+		s->garbage += s->n_garbage;
+		recovery_of(s)->garbage_deleted += s->n_garbage;
+	} else if (is_current(s)) {
+		/* A failing drive cannot delete, but its groups must move on. */
+		come_again(s);
+	}
 	next_pending(s);
 }
 

@@ -75,7 +75,9 @@ void cfs_damage_add(struct cfs_local_target *t, const struct cfs_oid *oid)
 
 	if (cfs_damage_has(damage, oid))
 		return;
-	cfs_damage_touch(t);
+	/* The leader restarts its repairs at each touch, and sees only what is in the list. */
+	if (damage->n_corrupt < CFS_CORRUPT_MAX)
+		cfs_damage_touch(t);
 	damage->surprises += !atomic_load(&t->verifying) && !damage->untracked_passes;
 	cfs_oid_filter_add(&damage->filter, oid);
 	if (damage->n_corrupt < CFS_CORRUPT_MAX)

@@ -154,6 +154,14 @@ static int block_advance(struct cfs_dev_req *req, uint64_t bytes)
 	return 0;
 }
 
+/* The kernel sets the capacity of a dead drive to 0. Reads then end early, and writes get ENOSPC. */
+static bool has_lost_capacity(const struct block_dev *b)
+{
+	uint64_t bytes;
+
+	return !b->is_file && !ioctl(b->fd, BLKGETSIZE64, &bytes) && !bytes;
+}
+
 static void block_complete(struct cfs_ring_op *op, int32_t res, uint32_t cqe_flags)
 {
 	struct block_priv *p = cfs_container_of(op, struct block_priv, op);
@@ -183,6 +191,8 @@ static void block_complete(struct cfs_ring_op *op, int32_t res, uint32_t cqe_fla
 	b->pending--;
 	if (result == -ENODATA || result == -EILSEQ)	/* so the block layer calls a bad sector and wrong protection information (blk_errors) */
 		result = -EIO;
+	if (result < 0 && has_lost_capacity(b))
+		result = -ENODEV;
 	if (result < 0) {
 		b->dev.stat.errors++;
 		b->dev.stat.gone |= !b->is_file && (result == -ENODEV || result == -ENXIO);
@@ -511,6 +521,8 @@ static int identify_block(struct block_dev *b, dev_t rdev)
 		return -EOPNOTSUPP;
 	if (ioctl(b->fd, BLKGETSIZE64, &info->size_bytes) || ioctl(b->fd, BLKSSZGET, &logical))
 		return -errno;
+	if (!info->size_bytes)
+		return -ENODEV;
 	if (ioctl(b->fd, BLKPBSZGET, &physical))
 		physical = 0;
 	/* a drive that emulates small sectors rewrites neighbours: write what it really writes as one */
