@@ -281,6 +281,10 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	naming what it could not restore with its owner. SIGINT and SIGTERM stop it. If the command
 	ends in another way, the server goes on, and the same command waits for the result.
 
+	The before-restore snapshot stays until you delete it. It is taken of the directory that has
+	_NAME_. If the caller may not do that, if that directory has automatic volumes, or if *--to*
+	leads out of it, it is taken of the restored directory, or of the restored file's directory.
+
 	*schedule* takes a snapshot every _TIME_, and keeps the last _N_. *--keep 0* ends the rule
 	with that interval. Without options, it lists the rules at and below _DIR_.
 

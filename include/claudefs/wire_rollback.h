@@ -4,8 +4,8 @@
  * They fail with EINVAL below format level 3, as on servers that do not know them.
  *
  * CFS_CONTROL_ROLLBACK makes the directory `ino`, or only its entry `name`, equal to that of `source`.
- * `cursor` is the root of a snapshot of `ino`, the backup, or 0. The job overwrites and removes only
- * what the backup has. The reply has the job.
+ * `cursor` is `ino` in the backup, a snapshot of it or of a directory above, or 0. The job overwrites
+ * and removes only what the backup has. The reply has the job.
  *   EXDEV   `source` is not the directory that a snapshot has at the path of `ino`
  *   EBUSY   another rollback is running in that tree
  *   EDQUOT  the snapshot's version exceeds a directory limit at or above `ino`

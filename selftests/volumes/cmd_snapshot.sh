@@ -71,6 +71,25 @@ is "$(describe b/d | grep -v nested)" "$before" "nothing was lost"
 try "--force on a file, by its owner" as 1001 claudefs snapshot restore a/d/small one --force
 is "$(cat b/d/small)" small "replaces it"
 
+# The backup goes beside the source snapshot, so that it does not pin the restored directory.
+install -d -o 1001 a/home{,/docs,/docs/sub}
+as 1001 sh -c 'echo old | tee a/home/docs/file >a/home/docs/sub/file'
+mkdir a/home/.snap/nightly
+for path in file sub; do
+	echo new | tee a/home/docs/file >a/home/docs/sub/file
+	backup=$(claudefs snapshot restore --json a/home/docs/$path nightly --force | json 'j["backup"]')
+	like "$backup $(grep -rh . "$backup") $(grep -rh . b/home/docs/$path)" \
+		"/a/home/.snap/before-restore-[^/]*/docs/$path new old$" "root restores a user's $path"
+done
+try "--to, without a job" claudefs snapshot restore a/home/docs/sub/file nightly --to a/home/docs/file --force
+try "the user can remove the directory" as 1001 rm -r a/home/docs
+install -d -o 1001 a/home/own
+as 1001 touch a/home/own/file
+mkdir a/home/.snap/later
+chown 0 a/home
+try "a user restores below another's snapshot" as 1001 claudefs snapshot restore a/home/own/file later --force
+try "and can delete that backup" as 1001 sh -c 'rmdir a/home/own/.snap/before-restore-*'
+
 refused "name the live path" "a path in a snapshot" claudefs snapshot diff a/d/.snap/one/sub one
 
 mkdir -p a/q/sub

@@ -81,12 +81,25 @@ static int check_same_path(struct cfs_rb *r)
 	return -EUCLEAN;
 }
 
-static int set_backup(struct cfs_rb *r, uint64_t root)
+/* EXDEV unless @dir is the job's directory, inside the tree of a snapshot. */
+static int set_backup(struct cfs_rb *r, uint64_t dir)
 {
-	const int rc = open_view(r->t, &root, &r->backup);
+	int rc = open_view(r->t, &dir, &r->backup);
 
 	r->job.backup = r->backup.epoch;
-	return !rc && (root != r->job.top || r->backup.snap.dir != root) ? EXDEV : rc;
+	if (rc || dir != r->job.top)
+		return rc ? rc : EXDEV;
+	for (uint32_t left = CFS_DEPTH_MAX; left; left--) {
+		struct cfs_inode in;
+
+		if (dir == r->backup.snap.dir)
+			return 0;
+		rc = dir == r->job.volume ? ENOENT : cfs_rb_inode(r, CFS_RB_BACKUP, dir, &in);
+		if (rc)
+			return rc > 0 ? EXDEV : rc;
+		dir = in.parent;
+	}
+	return -EUCLEAN;
 }
 
 /* 0 if the tree of @outer has the directory of @inner, else ENOENT. */

@@ -26,7 +26,7 @@ void rollback_job_close(const struct rollback_job *job);
  * the id if the caller's earlier command has left that job running. False if no job can do it.
  */
 bool rollback_job_open(struct rollback_job *job, const char *source, const char *path, bool named);
-/* @backup is a snapshot's path, or NULL. These return an exit code, after any messages. */
+/* @backup is the directory's path in a snapshot, or NULL. These return an exit code. */
 int rollback_job_start(struct rollback_job *job, const char *backup);
 /* SIGINT and SIGTERM cancel the job, and then end the program. */
 int rollback_job_follow(const struct rollback_job *job, struct volume_result *ret_size);

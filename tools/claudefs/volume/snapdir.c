@@ -5,7 +5,10 @@
 #include "tools/claudefs/volume/snapshot.h"
 
 #include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
+
+#include "base/compat.h"
 
 int snapdir_check_name(const char *name)
 {
@@ -25,6 +28,14 @@ struct cell snapdir_timestamp(void)
 
 	strftime(cell.text, sizeof(cell.text), "%Y%m%dT%H%M%SZ", gmtime_r(&now, &utc));
 	return cell;
+}
+
+int snapdir_totals(const char *path, struct volume_totals *ret_totals)
+{
+	VOLUME_FD dir = -1;
+	const int err = volume_open(path, &dir);
+
+	return err ? err : volume_totals(dir, false, ret_totals);
 }
 
 int snapdir_open(const char *dir, int *ret_snapdir)
@@ -63,8 +74,9 @@ static int match_name(void *arg, const struct volume_row *row)
 	return 0;
 }
 
-static int check_complete(const char *dir, const char *name, const char *path, bool *ret_incomplete)
+int snapdir_check_complete(const char *dir, const char *name, bool *ret_incomplete)
 {
+	REPORT_TEXT *path = report_join(dir, CFS_SNAPDIR_NAME, name);
 	const struct volume_request request = { .action = CFS_QUERY_SNAPSHOTS };
 	struct search search = { .name = name };
 	VOLUME_FD fd = -1;
@@ -93,7 +105,7 @@ int snapdir_create(const char *dir, const char *name, bool *ret_incomplete)
 	if (snapdir_check_name(name) || snapdir_open(dir, &snapdir))
 		return CMD_FAIL;
 	if (!mkdirat(snapdir, name, 0777))
-		return check_complete(dir, name, path, ret_incomplete);
+		return snapdir_check_complete(dir, name, ret_incomplete);
 	switch (errno) {
 	case EEXIST:
 		return args_fail(path, "this snapshot exists: give another name");
@@ -114,6 +126,14 @@ int snapdir_create(const char *dir, const char *name, bool *ret_incomplete)
 	default:
 		return args_status(path, errno);
 	}
+}
+
+static bool has_snapshot(const char *dir, const char *name)
+{
+	REPORT_TEXT *root = report_join(dir, CFS_SNAPDIR_NAME, name);
+	struct stat st;
+
+	return !inode_stat(AT_FDCWD, root, &st, AT_SYMLINK_NOFOLLOW) && cfs_ino_is_view(st.st_ino);
 }
 
 int snapdir_find(const char *path, const char *name, char **ret_copy)
@@ -145,8 +165,7 @@ int snapdir_find(const char *path, const char *name, char **ret_copy)
 		if (err && err != EACCES)
 			return args_status(path, err);
 		inside = true;
-		if (!inode_stat(AT_FDCWD, root, &st, AT_SYMLINK_NOFOLLOW) &&
-		    cfs_ino_is_view(st.st_ino)) {
+		if (has_snapshot(dir, name)) {
 			*ret_copy = report_join(root, place_below(real, dir), "");
 			return CMD_OK;
 		}
@@ -158,13 +177,40 @@ int snapdir_find(const char *path, const char *name, char **ret_copy)
 		"neither it nor a directory above it in its volume has that snapshot: see claudefs snapshot ls");
 }
 
+bool snapdir_ascend(char *dir)
+{
+	struct statx child, parent;
+
+	return !statx(AT_FDCWD, dir, 0, STATX_MNT_ID, &child) && place_ascend(dir) &&
+	       !statx(AT_FDCWD, dir, 0, STATX_MNT_ID, &parent) &&
+	       child.stx_mnt_id == parent.stx_mnt_id;
+}
+
+bool snapdir_find_above(const char *dir, const char *name, char **ret_above, char **ret_below)
+{
+	REPORT_TEXT *real = realpath(dir, NULL);
+	REPORT_TEXT *above = real ? report_need(strdup(real)) : NULL;
+	struct volume_totals totals;
+
+	if (!real || has_snapshot(real, name))
+		return false;
+	do {
+		if (snapdir_totals(above, &totals) || totals.flags & CFS_TOTALS_VOLUME ||
+		    !snapdir_ascend(above))
+			return false;
+	} while (!has_snapshot(above, name));
+	if (snapdir_totals(above, &totals) || totals.flags & CFS_TOTALS_COVERS)
+		return false;
+	*ret_below = report_need(strdup(place_below(real, above)));
+	*ret_above = report_need(strdup(above));
+	return true;
+}
+
 int snapdir_report_covered(const char *path, const char *participle)
 {
 	struct volume_totals totals;
-	VOLUME_FD dir = -1;
 
-	if (volume_open(path, &dir) || volume_totals(dir, false, &totals) ||
-	    !(totals.flags & CFS_TOTALS_COVERS) || !totals.volumes)
+	if (snapdir_totals(path, &totals) || !(totals.flags & CFS_TOTALS_COVERS) || !totals.volumes)
 		return CMD_OK;
 	return args_fail(path, "the %" PRIu64 " volumes below it are not %s: name each one",
 			 totals.volumes, participle);

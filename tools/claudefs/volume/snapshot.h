@@ -10,10 +10,14 @@
 int snapdir_check_name(const char *name);
 /* The current time in UTC, as a snapshot's name. */
 struct cell snapdir_timestamp(void);
+/* Returns 0 or an errno, without a message. */
+int snapdir_totals(const char *path, struct volume_totals *ret_totals);
 /* Opens the `.snap` of a directory. */
 int snapdir_open(const char *dir, int *ret_snapdir);
 /* Warns if it is incomplete. @ret_incomplete may be NULL. */
 int snapdir_create(const char *dir, const char *name, bool *ret_incomplete);
+/* The part of snapdir_create() that follows its mkdir. */
+int snapdir_check_complete(const char *dir, const char *name, bool *ret_incomplete);
 /* Fails if snapshots of @path cover volumes, which a command for one volume leaves out. */
 int snapdir_report_covered(const char *path, const char *participle);
 /*
@@ -21,6 +25,13 @@ int snapdir_report_covered(const char *path, const char *participle);
  * *@ret_copy is where @path would be in that snapshot. The caller frees it.
  */
 int snapdir_find(const char *path, const char *name, char **ret_copy);
+/* Cuts the last component off a resolved path. False if that leaves the mount. */
+bool snapdir_ascend(char *dir);
+/*
+ * Whether the nearest snapshot @name belongs to a directory above @dir, in the same volume and
+ * mount, that covers no other volumes. If so, the caller frees that and the rest of @dir's path.
+ */
+bool snapdir_find_above(const char *dir, const char *name, char **ret_above, char **ret_below);
 
 /* ---- the actions in files of their own ---- */
 

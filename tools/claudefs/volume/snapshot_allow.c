@@ -14,14 +14,6 @@ static const char *const policies[] = {
 	[CFS_SNAP_POLICY_ADMIN] = "admin",
 };
 
-static int totals_of(const char *path, struct volume_totals *ret_totals)
-{
-	VOLUME_FD dir = -1;
-	const int err = volume_open(path, &dir);
-
-	return err ? err : volume_totals(dir, false, ret_totals);
-}
-
 static enum cfs_snap_policy policy_of(const struct volume_totals *totals)
 {
 	return (enum cfs_snap_policy)(totals->flags >> CFS_TOTALS_POLICY_SHIFT & 3);
@@ -32,7 +24,7 @@ int snapdir_refuse_caller(const char *dir, const char *otherwise)
 	struct volume_totals totals;
 	struct stat st;
 
-	if (stat(dir, &st) || (geteuid() && st.st_uid != geteuid()) || totals_of(dir, &totals))
+	if (stat(dir, &st) || (geteuid() && st.st_uid != geteuid()) || snapdir_totals(dir, &totals))
 		return args_fail(dir, "only its owner and root may take snapshots of it");
 	if (totals.flags & CFS_TOTALS_COVERS)
 		return args_fail(dir, "only an administrator may take snapshots of a directory of "
@@ -53,7 +45,7 @@ void snapdir_warn_of_volumes(const char *dir)
 {
 	struct volume_totals totals;
 
-	if (totals_of(dir, &totals) || totals.flags & CFS_TOTALS_COVERS)
+	if (snapdir_totals(dir, &totals) || totals.flags & CFS_TOTALS_COVERS)
 		return;
 	if (totals.flags & CFS_TOTALS_AUTO_VOLUMES)
 		args_fail(dir, "warning: its automatic volumes are not protected until you run "
@@ -125,7 +117,7 @@ int snapshot_allow(const struct args *args)
 		if (err || !args->json)
 			return err;
 	}
-	err = totals_of(args->path, &totals);
+	err = snapdir_totals(args->path, &totals);
 	if (err)
 		return args_status(args->path, err);
 	if (!args->json)

@@ -29,25 +29,58 @@ static int restore_missing(const struct args *args, const char *source, const ch
 	return report_result(args, report_size(&size), path);
 }
 
-/* Takes a snapshot of @dir, and returns its path, or NULL after a message. */
-static char *take_backup(const char *dir)
+struct backup_name {
+	char text[sizeof(struct cell) + 32];
+};
+
+static struct backup_name unused_name(const char *dir)
 {
 	const struct cell now = snapdir_timestamp();
+	struct backup_name name;
 
 	for (unsigned n = 1;; n++) {
-		char name[sizeof(now.text) + 32];
-		char *path;
+		snprintf(name.text, sizeof(name.text), "before-restore-%s-%u", now.text, n);
+		REPORT_TEXT *path = report_join(dir, CFS_SNAPDIR_NAME, name.text);
 
-		snprintf(name, sizeof(name), "before-restore-%s-%u", now.text, n);
-		path = report_join(dir, CFS_SNAPDIR_NAME, name);
-		if (n > CFS_DIR_SNAPSHOTS_MAX || access(path, F_OK)) {
-			if (!snapdir_create(dir, name, NULL))
-				return path;
-			report_free(&path);
-			return NULL;
-		}
-		report_free(&path);
+		if (n > CFS_DIR_SNAPSHOTS_MAX || access(path, F_OK))
+			return name;
 	}
+}
+
+/*
+ * Takes a snapshot that has @dir, and returns the path of @dir in it, or NULL after a message.
+ * A snapshot keeps its directory from being removed, so it goes beside @source_name if the caller
+ * may take one there.
+ */
+static char *take_backup(const char *dir, const char *source_name)
+{
+	REPORT_TEXT *above = NULL;
+	REPORT_TEXT *below = NULL;
+	struct backup_name name;
+
+	if (snapdir_find_above(dir, source_name, &above, &below)) {
+		name = unused_name(above);
+		REPORT_TEXT *root = report_join(above, CFS_SNAPDIR_NAME, name.text);
+
+		if (!mkdir(root, 0777))
+			return snapdir_check_complete(above, name.text, NULL) ?
+				       NULL :
+				       report_join(root, below, "");
+	}
+	name = unused_name(dir);
+	return snapdir_create(dir, name.text, NULL) ? NULL :
+						      report_join(dir, CFS_SNAPDIR_NAME, name.text);
+}
+
+/* What take_backup() has returned for the snapshot @name. */
+static char *find_backup(const char *dir, const char *name)
+{
+	REPORT_TEXT *above = NULL;
+	REPORT_TEXT *below = NULL;
+	const bool is_above = snapdir_find_above(dir, name, &above, &below);
+	REPORT_TEXT *root = report_join(is_above ? above : dir, CFS_SNAPDIR_NAME, name);
+
+	return report_join(root, is_above ? below : "", "");
 }
 
 static void announce(const struct args *args, const char *backup)
@@ -90,7 +123,7 @@ static int restore_over(const struct args *args, const char *source, const char 
 
 	if (err)
 		return args_status(path, err);
-	snapshot = take_backup(is_dir ? path : dirname(copy));
+	snapshot = take_backup(is_dir ? path : dirname(copy), args->operands[1]);
 	if (!snapshot)
 		return CMD_FAIL;
 	backup = report_join(snapshot, place.name, "");
@@ -104,9 +137,9 @@ static int restore_over(const struct args *args, const char *source, const char 
 static int resume(const struct args *args, const struct rollback_job *job)
 {
 	REPORT_TEXT *copy = report_need(strdup(job->path));
-	REPORT_TEXT *snapshot =
-		report_join(*job->live.name ? dirname(copy) : copy, CFS_SNAPDIR_NAME, job->backup);
-	REPORT_TEXT *backup = *job->backup ? report_join(snapshot, job->live.name, "") : NULL;
+	const char *dir = *job->live.name ? dirname(copy) : copy;
+	REPORT_TEXT *snapshot = *job->backup ? find_backup(dir, job->backup) : NULL;
+	REPORT_TEXT *backup = snapshot ? report_join(snapshot, job->live.name, "") : NULL;
 	struct volume_result size = { 0 };
 
 	announce(args, backup);

@@ -258,6 +258,14 @@ static void test_volumes_and_snapshots_stay(void **state)
 	assert_true(child_of(&s, child_of(&s, top, "kept"), "file"));
 }
 
+static uint32_t start_with_backup_of(uint64_t dir)
+{
+	const uint64_t copy = cfs_ino_in_slot(top, volume_snapshot(&s, dir, "backup"));
+
+	return CALL(&s, CFS_CONTROL_ROLLBACK, .ino = top, .source = saved, .name = "one",
+		    .cursor = copy);
+}
+
 static void test_one_name(void **state)
 {
 	const uint64_t renamed = file(top, "one", 0644, BOB), other = file(top, "other", 0644, ANN);
@@ -273,6 +281,9 @@ static void test_one_name(void **state)
 	assert_int_equal(child_of(&s, top, "renamed"), renamed);
 	assert_int_equal(run_start(&s, &run, state_mkdir(&s, ROOT, "else"), saved, "one", 0),
 			 EXDEV);
+	/* The backup is a snapshot of the directory or above it, not beside it. */
+	assert_int_equal(start_with_backup_of(child_of(&s, ROOT, "else")), EXDEV);
+	assert_int_equal(start_with_backup_of(ROOT), 0);
 }
 
 static void start_large_file(void)
