@@ -286,7 +286,8 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	leads out of it, it is taken of the restored directory, or of the restored file's directory.
 
 	*schedule* takes a snapshot every _TIME_, and keeps the last _N_. *--keep 0* ends the rule
-	with that interval. Without options, it lists the rules at and below _DIR_.
+	with that interval. Without options, it lists the rules at and below _DIR_. Rules of
+	readable directories above that cover _DIR_ are noted on standard error, except with *--json*.
 
 *clone*
 	Copies a file or tree as *cp -a* does, but shares its data. _COPY_ must be a new name on the

@@ -107,6 +107,16 @@ like "$(claudefs snapshot restore a/q large --force 2>&1)" "a/q/sub/file: .*does
 mkdir a/timed
 try "a schedule" claudefs snapshot schedule a/timed --every 1s --keep 2
 like "$(claudefs snapshot schedule b | xargs)" " 1s 2 .*b/timed$" "is listed"
+mkdir a/homes
+claudefs volume auto a/homes
+install -d -o 1001 a/homes/ann{,/src}
+claudefs snapshot schedule a/homes --every 1d --keep 30
+for dir in ann ann/src; do
+	like "$(as 1001 claudefs snapshot schedule b/homes/$dir 2>&1)" "covered by .*/b/homes: every 1d, keep 30$" \
+		"$dir shows the rule that covers it"
+done
+claudefs volume create a/timed/nested
+is "$(claudefs snapshot schedule b/timed/nested 2>&1)" "" "a volume that no rule covers shows none"
 has_two() { [ "$(names b/timed | wc -w)" = 2 ]; }
 try "it takes snapshots" wait_for 30 has_two
 first=$(names b/timed | cut -d ' ' -f 1)

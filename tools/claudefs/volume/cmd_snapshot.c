@@ -3,6 +3,7 @@
 #include "tools/claudefs/volume/snapshot.h"
 
 #include <fcntl.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 static const char usage[] =
@@ -168,6 +169,38 @@ static int set_rule(const struct args *args)
 	return args_status(args->path, err);
 }
 
+static int note_rule(void *arg, const struct volume_row *row)
+{
+	const char *const *paths = arg; /* the listed directory, and the one above */
+
+	if (!*row->path)
+		args_fail(paths[0], "covered by the rule of %s: every %s, keep %" PRIu64, paths[1],
+			  report_duration(row->seconds).text, row->count);
+	return 0;
+}
+
+/* They go to stderr, so that a script which ends the listed rules does not end these. */
+static void note_rules_above(const char *path)
+{
+	const struct volume_request request = { .action = CFS_QUERY_SCHEDULES };
+	REPORT_TEXT *above = realpath(path, NULL);
+	const char *paths[] = { path, above };
+	struct volume_totals totals;
+	bool same_volume = true;
+
+	if (!above || snapdir_totals(above, &totals))
+		return;
+	while (snapdir_ascend(above)) {
+		VOLUME_FD dir = -1;
+
+		same_volume &= !(totals.flags & CFS_TOTALS_VOLUME);
+		if (volume_open(above, &dir) || volume_totals(dir, false, &totals))
+			return;
+		if (same_volume || totals.flags & CFS_TOTALS_COVERS)
+			(void)volume_list(dir, &request, note_rule, paths);
+	}
+}
+
 static int schedule(const struct args *args)
 {
 	struct report report = { .args = args,
@@ -180,6 +213,8 @@ static int schedule(const struct args *args)
 		if (code || !args->json)
 			return code;
 	}
+	if (!args->json)
+		note_rules_above(args->path);
 	return report_list(&report, CFS_QUERY_SCHEDULES, print_rule);
 }
 
