@@ -100,6 +100,12 @@ def inodes():
 
 
 def full():
+    limited("vast", "--bytes", "100T")
+    Path("a/vast/file").write_bytes(DATA[:MIB])
+    used("vast")
+    space = os.statvfs("c/vast")
+    check([(space.f_blocks - space.f_bfree) * space.f_frsize, space.f_files - space.f_ffree], [MIB, 1],
+          "statfs shows the usage under a quota that exceeds the cluster")
     limited("full", "--bytes", "1M")
     Path("a/full/file").write_bytes(DATA[:MIB])
     used("full")

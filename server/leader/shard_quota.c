@@ -667,6 +667,7 @@ void quota_applied(struct cfs_shard *s, const struct shard_op *op)
 void quota_statfs(struct cfs_shard *s, uint64_t ino, struct cfs_statfs_rep *rep)
 {
 	const struct shard_quota *q = s->quota;
+	const uint64_t cluster_free = cfs_le64_to_cpu(rep->free_bytes);
 	uint64_t bytes_left = UINT64_MAX, inodes_left = UINT64_MAX;
 	struct cfs_demand d;
 
@@ -678,7 +679,11 @@ void quota_statfs(struct cfs_shard *s, uint64_t ino, struct cfs_statfs_rep *rep)
 
 		if (u->limit_bytes && minus(u->limit_bytes, u->bytes) < bytes_left) {
 			bytes_left = minus(u->limit_bytes, u->bytes);
-			rep->total_bytes = cfs_cpu_to_le64(u->limit_bytes);
+			/* df takes the size minus the free space for the usage. */
+			const uint64_t available = cfs_min(bytes_left, cluster_free);
+
+			rep->total_bytes = cfs_cpu_to_le64(u->bytes + available);
+			rep->free_bytes = cfs_cpu_to_le64(available);
 		}
 		if (u->limit_inodes && minus(u->limit_inodes, u->inodes) < inodes_left) {
 			inodes_left = minus(u->limit_inodes, u->inodes);
@@ -686,7 +691,6 @@ void quota_statfs(struct cfs_shard *s, uint64_t ino, struct cfs_statfs_rep *rep)
 			rep->files_free = cfs_cpu_to_le64(inodes_left);
 		}
 	}
-	rep->free_bytes = cfs_cpu_to_le64(cfs_min(cfs_le64_to_cpu(rep->free_bytes), bytes_left));
 }
 
 int quota_init(struct cfs_shard *s)

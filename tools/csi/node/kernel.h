@@ -22,7 +22,7 @@ struct csi_mount {
 	bool is_bound; /* the same client is mounted in another place too */
 };
 
-/* statfs(2) does not give the usage: its free space is the cluster's, if that is less. */
+/* statfs(2) gives the usage only under a limit, and not with older servers. */
 struct csi_usage {
 	struct statfs fs;
 	uint64_t bytes, inodes;
