@@ -69,6 +69,14 @@ fails "if all fail, the error is that of the handshake" handshake cfs node ls --
 try "a client joins" cfs cluster join --token "$(cfs cert token site/ca client c1)" 10.79.0.1:9511
 try "health ADDRESS uses its credentials" cfs health 10.79.0.1:9511
 try "so does health alone" cfs health
+chmod 755 . && cp "$T_BIN/claudefs" .
+as_user() { setpriv --reuid 1001 --regid 1001 --clear-groups ./claudefs "$@" 2>&1; }
+for command in health status 'node ls'; do
+	# shellcheck disable=SC2086 # several words
+	like "$(as_user $command)" "^claudefs [a-z]+: [^ ]+ Permission denied: run this as root$" \
+		"$command tells a user to run it as root"
+done
+like "$(as_user health 10.79.0.1:9511)" "Permission denied" "so it does with an address"
 try "and a plain mount" cfs mount -o "cachedir=$T_DIR/cache" 10.79.0.1:9511:/ m
 try "and health MOUNT" cfs health "$T_DIR/m"
 like "$(cfs health "$T_DIR/site")" 'site: not on a ClaudeFS mount' "another directory is refused"

@@ -107,6 +107,20 @@ static bool use_credentials(const char *verb, const struct cmd_access *access,
 	return true;
 }
 
+/* Whether the caller may not read a file that names the servers. True after a message. */
+static bool is_denied(const char *verb)
+{
+	static const char *const paths[] = { CMD_DEFAULT_CONFIG, CMD_JOINED_SERVERS };
+
+	for (size_t i = 0; i < CFS_ARRAY_SIZE(paths); i++)
+		if (eaccess(paths[i], R_OK) && errno == EACCES) {
+			cmd_fail(CMD_FAIL, verb, "%s: %s: run this as root", paths[i],
+				 strerror(EACCES));
+			return true;
+		}
+	return false;
+}
+
 static const char *find(const char *verb, const struct cmd_access *access, const char *given,
 			bool any_server)
 {
@@ -123,8 +137,11 @@ static const char *find(const char *verb, const struct cmd_access *access, const
 	}
 	if (!found && !given && !eaccess(path, R_OK))
 		cmd_fail(CMD_OK, verb, "warning: %s; asking " CMD_DEFAULT_SERVER, why);
-	if (!found && !given && !default_is_another(&local))
+	if (!found && !given && !default_is_another(&local)) {
 		given = cmd_joined_servers();
+		if (!given && is_denied(verb))
+			return NULL;
+	}
 	if (!use_credentials(verb, access, &local, asks_local, given))
 		return NULL;
 	if (given || !asks_local)

@@ -41,7 +41,7 @@ static bool has_joined(void)
 const char *cmd_joined_servers(void)
 {
 	static char list[LIST_BYTES];
-	FILE *file = has_joined() ? fopen(CMD_JOINED_TLS FILE_NAME, "re") : NULL;
+	FILE *file = has_joined() ? fopen(CMD_JOINED_SERVERS, "re") : NULL;
 
 	if (!file)
 		return NULL;
@@ -124,7 +124,7 @@ bool cmd_joined_applies(const char *verb, const char *servers)
 	if (cmd_needs_tls(servers, cmd_joined_servers()))
 		return true;
 	copy_servers(servers, list);
-	cmd_fail(CMD_OK, verb,
-		 "warning: not using TLS: %s is not listed in " CMD_JOINED_TLS FILE_NAME, list);
+	cmd_fail(CMD_OK, verb, "warning: not using TLS: %s is not listed in " CMD_JOINED_SERVERS,
+		 list);
 	return false;
 }

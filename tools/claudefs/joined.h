@@ -9,6 +9,7 @@
 #include <stdbool.h>
 
 #define CMD_JOINED_TLS "/etc/claudefs/tls"
+#define CMD_JOINED_SERVERS CMD_JOINED_TLS "/servers"
 
 /* Stores HOST[:PORT][,...] beside the credentials in @dir. Return: an exit code, after a message. */
 int cmd_joined_store(const char *verb, const char *dir, const char *servers);
