@@ -46,7 +46,10 @@ wait_for 30 claudefs status --config 1.conf >/dev/null
 for i in 2 3; do
 	try "the command for server $i" env -C m$i bash -c "$(printed "cluster init.*--listen 127.0.0.1:951$i")"
 done
-for i in 2 3; do start $i; done
+start 2
+waits() { [[ $(claudefs health --config 1.conf 127.0.0.1:9511) = *"new cluster"*"start 127.0.0.1:9513"* ]]; }
+try "health names the server that a new cluster waits for" wait_for 20 waits
+start 3
 try "the printed health check passes" wait_for 60 env -C m1 bash -c "$(printed health)"
 like "$(claudefs status 127.0.0.1:9512 2>&1)" "speaks only TLS" "plaintext is refused"
 join=$(printed 'cluster join')

@@ -148,9 +148,28 @@ static bool merely_lags(const struct cfs_health *h)
 	return h->had_quorum;
 }
 
+/* A member that a new cluster still waits for. NULL if any server shows an earlier life. */
+static const struct member *missing_founder(const struct cfs_health *h)
+{
+	const struct node_members *ms = h->node->members;
+	const struct member *missing = NULL;
+
+	if (!cfs_members_awaited(h->node) || h->node->host->p.n_join ||
+	    cfs_lineage_earlier_life(h->node))
+		return NULL;
+	for (const struct member *m = ms->m + 1; m < ms->m + ms->count; m++) {
+		if (m->list || m->flags & CFS_TARGETS_USED)
+			return NULL;
+		if (!missing && m->role && !cfs_member_is_here(ms, m))
+			missing = m;
+	}
+	return missing;
+}
+
 static json_t *no_quorum_report(const struct cfs_health *h)
 {
 	const struct node_members *ms = h->node->members;
+	const struct member *founder = missing_founder(h);
 	json_t *faults = json_array(), *report;
 	char text[400];
 	const size_t len = (size_t)snprintf(text, sizeof(text),
@@ -166,6 +185,10 @@ static json_t *no_quorum_report(const struct cfs_health *h)
 				", and %s has an empty journal, so it cannot vote; start the other "
 				"servers, or put the previous journal disks back",
 				cfs_node_name(h->node, m->addr));
+	if (founder)
+		snprintf(text + len, sizeof(text) - len,
+			 ", and an empty journal; a new cluster needs all its members: start %s",
+			 cfs_node_name(h->node, founder->addr));
 	if (cfs_lineage_is_behind(h->node) && !json_array_size(faults))
 		snprintf(text + len, sizeof(text) - len,
 			 ", and its journal lacks committed entries; %s",
