@@ -66,6 +66,11 @@ is $? 0 "the writer saw no error and no wrong byte" || diag "$(cat fio.log)"
 cluster_umount a
 try "the cluster settles at the end" wait_for 120 nodes_settled
 like "$(node ok-to-stop 5)" "too few nodes would be left to write to" "one of two data nodes must not stop"
+servers_stop 2
+names_drained() { [[ $(health 1) = *"target 2 of 127.0.0.1:9512 is down, and has been drained"* ]]; }
+try "a drained target that is down is not called rebuilt" wait_for 20 names_drained
+server_start 2
+try "it returns" wait_for 120 nodes_settled
 cluster_kill9 server5
 nodes_verify "the last data node has everything"
 servers_stop 1 2 3

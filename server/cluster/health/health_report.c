@@ -205,7 +205,8 @@ static void add_targets(const struct cfs_health *h, struct verdict *verdict, jso
 			cfs_roster_target_live(&ms->roster, ms->survey.nodes[t->node], said);
 		const bool is_down = !t->up || live == CFS_LIVE_DOWN,
 			   matters = used[i] || t->state == CFS_TARGET_IN,
-			   wanted = t->state < CFS_TARGET_REMOVED;
+			   wanted = t->state < CFS_TARGET_REMOVED,
+			   drained = t->state == CFS_TARGET_DRAINED;
 		const bool untracked = !is_down && said &&
 				       cfs_le32_to_cpu(said->flags) & CFS_TARGET_REPORT_UNTRACKED;
 
@@ -223,6 +224,7 @@ static void add_targets(const struct cfs_health *h, struct verdict *verdict, jso
 			    node_name(h, t->node),
 			    untracked ? "has too many corrupt replicas to count" :
 			    matters   ? "is down" :
+			    drained   ? "is down, and has been drained" :
 			    wanted    ? "is down, and its data has been rebuilt: bring it back, "
 					"replace it or remove it" :
 					"is down, and its data has been rebuilt");
