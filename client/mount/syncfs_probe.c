@@ -48,16 +48,17 @@ static _Noreturn void mount_and_sync(const char *source, int device, const char 
 	_exit(0);
 }
 
-/* Accepts INIT and refuses all else, such as SELinux's request for the root's label. */
+/* Accepts INIT and refuses all else. SELinux's request for the root's label needs ENODATA. */
 static void answer(int device, const struct fuse_in_header *request)
 {
 	const bool init = request->opcode == FUSE_INIT;
+	const int refusal = request->opcode == FUSE_GETXATTR ? -ENODATA : -EOPNOTSUPP;
 	const struct {
 		struct fuse_out_header header;
 		struct fuse_init_out init;
 	} reply = {
 		.header = { .len = init ? sizeof(reply) : sizeof(reply.header),
-			    .error = init ? 0 : -EOPNOTSUPP,
+			    .error = init ? 0 : refusal,
 			    .unique = request->unique },
 		.init = { .major = FUSE_KERNEL_VERSION, .minor = FUSE_KERNEL_MINOR_VERSION },
 	};
