@@ -1,5 +1,5 @@
 #!/bin/bash
-# A data disk dies under a running server: its capacity drops to zero, as that of an NVMe drive whose
+# A disk dies under a running server: its capacity drops to zero, as that of an NVMe drive whose
 # controller has failed, or all its requests fail. It is replaced, and the server stops and starts.
 # lane: long
 # timeout: 600
@@ -69,8 +69,23 @@ is "$(disk_id 2new.img)" "$shrinking" "... under its ID"
 try "the cluster is healthy again" wait_for 60 nodes_settled
 is "$(disks_starts 2)" 2 "the server has not restarted by itself"
 
+servers_stop 1
+mv 1.img journal.img
+loop=$(losetup -f --show journal.img)
+cleanup losetup -d "$loop"
+ln -s "$loop" 1.img
+server_start 1
+try "a journal is on a block device" wait_for 60 nodes_settled
+truncate -s 0 journal.img && losetup -c "$loop"
+try "writes go on when that loses its capacity" write_files fourth 100
+try "its server waits for it" wait_for 30 grep -q 'not serving until it is back' claudefsd1.log
+stops_cleanly 1
+try "it is replaced" replace 1 1 1new.img
+server_start 1
+try "the cluster is healthy again" wait_for 60 nodes_settled
+
 nodes_sums a >sums
-is "$(wc -l <sums)" 4200 "all files are readable"
+is "$(wc -l <sums)" 4300 "all files are readable"
 cluster_umount a
 nodes_verify "... also from the targets"
 servers_stop
