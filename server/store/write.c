@@ -114,15 +114,15 @@ static void run_ended(struct cfs_list *ended)
 /* the same, but not inside the present call */
 static void fail(struct cfs_store *st, struct cfs_store_write *w, int err)
 {
-	struct cfs_list ended;
+	struct wpriv *p = wpriv(w);
 
-	cfs_list_init(&ended);
-	detach(w, err, &ended);
-	while (!cfs_list_empty(&ended)) {
-		struct wpriv *p = cfs_list_first(&ended, struct wpriv, q);
+	cfs_list_del(&p->hash);
+	finish_later(st, w, err);
+	while (!cfs_list_empty(&p->dups)) {
+		struct wpriv *dup = cfs_list_first(&p->dups, struct wpriv, q);
 
-		cfs_list_del(&p->q);
-		finish_later(st, w_of(p), p->err);
+		cfs_list_del(&dup->q);
+		finish_later(st, w_of(dup), err);
 	}
 }
 
