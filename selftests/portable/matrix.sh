@@ -45,6 +45,7 @@ mainline_headers() { # DIR
 	cat >>"$include/linux/mount.h" <<-'END'
 		#ifndef MOUNT_ATTR_IDMAP
 		#define MOUNT_ATTR_IDMAP 0x100000
+		#define MOUNT_ATTR_NOSYMFOLLOW 0x200000
 		struct mount_attr { unsigned long long attr_set, attr_clr, propagation, userns_fd; };
 		#endif
 	END
