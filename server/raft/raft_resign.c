@@ -14,6 +14,7 @@
 
 #define RESIGN_RETRY_NS (5 * CFS_NSEC_PER_SEC)
 #define UNFIT_PAUSE_MAX_NS (320 * CFS_NSEC_PER_SEC) /* so that unfit members do not take turns */
+#define UNFIT_MEMORY_NS (30 * CFS_NSEC_PER_SEC) /* after a pause: until the next is short again */
 #define UNFIT_ELECTIONS 3u /* timeouts: for a successor to catch up, or for others to be elected */
 
 struct cfs_raft_fitness cfs_raft_fitness(const struct cfs_raft_log *l)
@@ -92,10 +93,14 @@ static bool is_attempting(struct cfs_raft_log *l, enum motive motive, uint64_t n
 		if (!l->resign_until_ns || now_ns > l->resign_until_ns + RESIGN_RETRY_NS)
 			l->resign_until_ns = now_ns + l->election_ms * CFS_NSEC_PER_MSEC;
 	} else if (now_ns >= l->unfit_retry_ns) {
+		if (now_ns >= l->unfit_retry_ns + UNFIT_MEMORY_NS)
+			l->unfit_pause_ns = 0;
 		l->unfit_pause_ns = cfs_min(cfs_max(2 * l->unfit_pause_ns, RESIGN_RETRY_NS),
 					    UNFIT_PAUSE_MAX_NS);
 		l->resign_until_ns = now_ns + unfit_window_ns(l);
 		l->unfit_retry_ns = l->resign_until_ns + l->unfit_pause_ns;
+	} else if (l->led_ns + unfit_window_ns(l) >= l->resign_until_ns) {
+		return false; /* it has handed over in this attempt, and leadership has come back */
 	}
 	return now_ns < l->resign_until_ns;
 }
@@ -113,8 +118,6 @@ static bool resign(struct cfs_raft_log *l)
 	enum motive motive;
 	uint64_t now_ns;
 
-	if (l->unfit_pause_ns && !cfs_raft_fitness(l).unfit)
-		l->unfit_pause_ns = l->unfit_retry_ns = 0;
 	motive = l->leader && !cfs_raft_dead(l) ? motive_of(l) : STAYS;
 	if (motive == STAYS)
 		return false;

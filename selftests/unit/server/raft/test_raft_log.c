@@ -308,6 +308,7 @@ struct member {
 	unsigned checkpoints, checkpointed, installs;
 	bool hold_checkpoint, hold_fetch;
 	bool no_room;			/* below the state */
+	bool unfit;
 	struct state *copy;		/* the checkpoint under way */
 };
 static struct member m[MEMBERS + 1];	/* by id */
@@ -410,6 +411,11 @@ static bool u_has_space(void *arg)
 	return !((struct member *)arg)->no_room;
 }
 
+static struct cfs_raft_fitness u_fitness(void *arg)
+{
+	return (struct cfs_raft_fitness){ .unfit = ((struct member *)arg)->unfit };
+}
+
 static void u_send(void *arg, struct cfs_raft_out *out)
 {
 	struct member *me = arg;
@@ -438,6 +444,7 @@ static const struct cfs_raft_user user = {
 	.installed = u_installed,
 	.install_aborted = u_install_aborted,
 	.has_space = u_has_space,
+	.fitness = u_fitness,
 	.send = u_send,
 	.failed = u_failed,
 };
@@ -1236,6 +1243,40 @@ static void full_leader_resigns(void **state)
 	same_state(lead, heir);
 }
 
+static void set_all_unfit(bool unfit)
+{
+	m[1].unfit = m[2].unfit = m[3].unfit = unfit;
+}
+
+/* Handovers become rare while no member is fit for long. A fit member then takes over as before. */
+static void unfit_leaders_do_not_take_turns(void **state)
+{
+	struct member *lead;
+	uint64_t term;
+
+	(void)state;
+	three_start();
+	term = wait_leader(5000)->lead_term;
+	for (unsigned i = 0; i < 60; i++) {
+		set_all_unfit(true);
+		ticks(4000);
+		set_all_unfit(false);
+		ticks(1000);
+	}
+	/* Each member tries at once, and after pauses of 5 to 80 s. */
+	assert_in_range(wait_leader(5000)->lead_term - term, 3, 3 * 6);
+
+	ticks(300000);
+	for (unsigned i = 0; i < 4; i++) {
+		lead = wait_leader(5000);
+		lead->unfit = true;
+		ticks(2000);
+		assert_false(lead->leader);
+		lead->unfit = false;
+		ticks(10000);
+	}
+}
+
 static void three_reads(void **state)
 {
 	struct cfs_raft_read r1 = { .done = read_done }, r2 = { .done = read_done };
@@ -1738,6 +1779,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(three_reads, setup, teardown),
 		cmocka_unit_test_setup_teardown(restart_keeps_lease, setup, teardown),
 		cmocka_unit_test_setup_teardown(full_leader_resigns, setup, teardown),
+		cmocka_unit_test_setup_teardown(unfit_leaders_do_not_take_turns, setup, teardown),
 		cmocka_unit_test_setup_teardown(three_chaos, setup, teardown),
 		cmocka_unit_test_setup_teardown(one_becomes_three, setup, teardown),
 		cmocka_unit_test_setup_teardown(leader_leaves, setup, teardown),
