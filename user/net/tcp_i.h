@@ -107,6 +107,7 @@ struct tcp_conn {
 	struct cfs_list wait_link;	/* in t->starved, t->deferred, t->nobufs or t->shaking */
 	bool starved;			/* received bytes wait to be parsed: for a payload buffer, or */
 	bool deferred;			/* for its next turn */
+	int32_t deferred_err;		/* of a receive meanwhile: the socket reports it only once */
 	uint32_t quantum;		/* messages that it may still deliver in this turn */
 	bool rx_wide;			/* it has lately needed more than an idle one's buffers */
 	uint32_t wide_tick;

@@ -480,8 +480,12 @@ static void rx_failed(struct tcp_conn *c, enum rx_kind was, int32_t res)
 		c->t->multi_recv = false;	/* before 6.0 */
 		return;
 	}
-	if (c->deferred)	/* its backlog goes first; the next receive finds the end again */
+	if (!res)
+		res = c->deferred_err;
+	if (c->deferred) {	/* its backlog goes first; the next receive finds the end again */
+		c->deferred_err = res;
 		return;
+	}
 	if (res < 0 && !c->closing && cfs_channel_offloaded(&c->channel, CFS_TLS_RECEIVE)) {
 		res = cfs_channel_receive_failed(&c->channel, res);
 		if (res)

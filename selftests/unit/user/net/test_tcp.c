@@ -451,6 +451,23 @@ static void test_fair_turns_of_a_backlog(void **state)
 	assert_int_equal(flood.received, total);
 }
 
+/* a reset behind a backlog is not taken for an orderly end */
+static void test_reset_behind_a_backlog(void **state)
+{
+	struct fixture *f = *state;
+	const struct linger reset = { .l_onoff = 1 };
+	struct end flood;
+	const int fd = raw_accepted(f, &flood);
+
+	raw_send_headers(fd, 256, 0);
+	TURN_UNTIL(f, flood.received);
+	assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset)), 0);
+	close(fd);
+	TURN_UNTIL(f, flood.closed);
+	assert_int_equal(flood.received, 256);
+	assert_int_equal(flood.close_err, -ECONNRESET);
+}
+
 /* those who stall inside a payload lose their buffers to one who waits */
 static void test_stalled_payloads(void **state)
 {
@@ -869,6 +886,7 @@ int main(void)
 		T(test_fair_turns, single),
 		T(test_fair_turns, own),
 		T(test_fair_turns_of_a_backlog, multi),
+		T(test_reset_behind_a_backlog, multi),
 		T(test_stalled_payloads, multi_small),
 		T(test_quiet, tls),
 		ON_TCP(test_garbage),
