@@ -60,9 +60,11 @@ int cfs_fs_set_immutable(struct cfs_op *op, uint64_t ino, bool immutable);
  * unknown; EOPNOTSUPP: the cluster does not have it.
  */
 int cfs_fs_set_layout(struct cfs_op *op, uint64_t ino, uint32_t pool);
-/* Never fails: without a timely answer it returns the last known values. */
-/* Shows the tightest directory quota above @ino, or above the top directory if that is 0. */
-void cfs_fs_statfs(struct cfs_op *op, uint64_t ino, struct statvfs *ret_stat);
+/*
+ * Shows the tightest directory quota above @ino, or above the top directory if that is 0. Without a
+ * timely answer it repeats the last one, and fails only if there is none.
+ */
+int cfs_fs_statfs(struct cfs_op *op, uint64_t ino, struct statvfs *ret_stat);
 
 /* The value, or the list of names, stays valid until this thread's next operation. */
 int cfs_fs_getxattr(struct cfs_op *op, uint64_t ino, const char *name, struct iovec *ret_value);

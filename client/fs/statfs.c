@@ -6,12 +6,13 @@
 
 enum {
 	STATFS_MS = 1000, /* the maximum age of an answer, and the wait for a new one */
-	FIRST_STATFS_MS = 5000, /* outlasts a failover: without an answer, the size shows as 0 */
+	FIRST_STATFS_MS = 5000, /* outlasts a failover: there is no earlier answer to repeat */
 };
 
 struct cfs_statfs_cache {
 	pthread_mutex_t lock;
 	struct cfs_statfs_rep rep;
+	bool answered; /* rep is valid */
 	uint64_t ino; /* that it was asked for */
 	uint64_t fetched_ns; /* 0: expired */
 };
@@ -38,53 +39,70 @@ void cfs_statfs_expire(struct cfs_client *c)
 	pthread_mutex_unlock(&cache->lock);
 }
 
-static struct cfs_statfs_rep current(struct cfs_op *op, uint64_t ino)
+static int current(struct cfs_op *op, uint64_t ino, struct cfs_statfs_rep *ret_rep)
 {
 	struct cfs_statfs_cache *cache = op->c->fs->statfs;
 	const struct cfs_ino_req body = { .ino = cfs_cpu_to_le64(ino) };
-	struct cfs_statfs_rep known, rep;
+	struct cfs_statfs_rep known;
 	struct cfs_op_req r = { .opcode = CFS_OP_STATFS,
 				.fixed = &body,
 				.fixed_len = ino ? sizeof(body) : 0,
-				.rep = &rep,
-				.rep_max = sizeof(rep) };
-	bool fresh;
+				.rep = ret_rep,
+				.rep_max = sizeof(*ret_rep) };
+	bool fresh, answered;
+	int rc;
 
 	pthread_mutex_lock(&cache->lock);
 	fresh = cache->fetched_ns && cache->ino == ino &&
 		cfs_boot_ns() - cache->fetched_ns < STATFS_MS * CFS_NSEC_PER_MSEC;
+	answered = cache->answered;
 	known = cache->rep;
 	pthread_mutex_unlock(&cache->lock);
-	if (fresh)
-		return known;
-	r.timeout_ms = known.total_bytes ? STATFS_MS : FIRST_STATFS_MS;
-	if (cfs_op_call_want(op, &r, sizeof(rep)))
-		rep = known; /* an unreachable server must not hang df */
+	if (fresh) {
+		*ret_rep = known;
+		return 0;
+	}
+	r.timeout_ms = answered ? STATFS_MS : FIRST_STATFS_MS;
+	rc = cfs_op_call_want(op, &r, sizeof(*ret_rep));
+	if (rc && !answered)
+		return rc;
+	if (rc)
+		*ret_rep = known; /* an unreachable server must not hang df */
 	pthread_mutex_lock(&cache->lock);
-	cache->rep = rep;
+	cache->rep = *ret_rep;
+	cache->answered = true;
 	cache->ino = ino;
 	cache->fetched_ns = cfs_boot_ns();
 	pthread_mutex_unlock(&cache->lock);
-	return rep;
+	return 0;
 }
 
-void cfs_fs_statfs(struct cfs_op *op, uint64_t ino, struct statvfs *ret_stat)
+static struct statvfs to_statvfs(const struct cfs_statfs_rep *rep)
 {
-	const struct cfs_statfs_rep rep =
-		current(op, cfs_client_features(op->c) & CFS_FEAT_VOLUMES ? ino : 0);
-	const uint64_t block = rep.block_bytes ? cfs_le32_to_cpu(rep.block_bytes) : 4096;
-	const uint64_t free_blocks = cfs_le64_to_cpu(rep.free_bytes) / block;
-	const uint64_t free_files = cfs_le64_to_cpu(rep.files_free);
+	const uint64_t block = rep->block_bytes ? cfs_le32_to_cpu(rep->block_bytes) : 4096;
+	const uint64_t free_blocks = cfs_le64_to_cpu(rep->free_bytes) / block;
+	const uint64_t free_files = cfs_le64_to_cpu(rep->files_free);
 
-	*ret_stat = (struct statvfs){
+	return (struct statvfs){
 		.f_namemax = CFS_NAME_MAX,
 		.f_bsize = block,
 		.f_frsize = block,
-		.f_blocks = cfs_le64_to_cpu(rep.total_bytes) / block,
+		.f_blocks = cfs_le64_to_cpu(rep->total_bytes) / block,
 		.f_bfree = free_blocks,
 		.f_bavail = free_blocks,
-		.f_files = cfs_le64_to_cpu(rep.files) + free_files,
+		.f_files = cfs_le64_to_cpu(rep->files) + free_files,
 		.f_ffree = free_files,
 		.f_favail = free_files,
 	};
+}
+
+int cfs_fs_statfs(struct cfs_op *op, uint64_t ino, struct statvfs *ret_stat)
+{
+	struct cfs_statfs_rep rep;
+	const int rc = current(op, cfs_client_features(op->c) & CFS_FEAT_VOLUMES ? ino : 0, &rep);
+
+	if (rc)
+		return cfs_op_errno(rc);
+	*ret_stat = to_statvfs(&rep);
+	return 0;
 }

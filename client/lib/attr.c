@@ -223,12 +223,14 @@ int claudefs_statfs_at(struct claudefs *fs, const struct claudefs_caller *caller
 {
 	struct cfs_lib_call call;
 	struct statvfs sv;
-	const int rc = cfs_lib_begin(&call, fs, caller);
+	int rc = cfs_lib_begin(&call, fs, caller);
 
 	if (rc)
 		return rc;
-	cfs_fs_statfs(&call.op, cfs_lib_ino(fs, ino), &sv);
+	rc = -cfs_fs_statfs(&call.op, cfs_lib_ino(fs, ino), &sv);
 	cfs_lib_end(&call);
+	if (rc)
+		return rc;
 	*ret_usage = (struct claudefs_usage){
 		.total_bytes = (uint64_t)sv.f_blocks * sv.f_frsize,
 		.free_bytes = (uint64_t)sv.f_bfree * sv.f_frsize,

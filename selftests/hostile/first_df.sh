@@ -1,6 +1,6 @@
 #!/bin/bash
-# A mount's first df waits out a failover instead of showing a size of 0. A later one repeats the
-# last answer while the server is silent.
+# A mount's first df never shows a size of 0: it waits for a server that pauses briefly, and fails
+# if the server stays silent. A later one repeats the last answer.
 # lane: gate
 # parallel: idle
 # shellcheck source=selftests/lib/tap.sh
@@ -12,10 +12,11 @@ cluster_start
 cluster_mount a
 server=$(cluster_pid server)
 kill -STOP "$server"
+like "$(stat -f -c %b a 2>&1)" "timed out" "the first df fails without a server"
 (sleep 1.5 && kill -CONT "$server") &
 blocks=$(stat -f -c %b a)
 wait $!
-try "the first df has the size" test "$blocks" -gt 0
+try "it waits for a server that resumes" test "$blocks" -gt 0
 
 sleep 1
 kill -STOP "$server"

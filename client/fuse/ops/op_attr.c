@@ -270,8 +270,12 @@ static void op_statfs(fuse_req_t req, fuse_ino_t ino)
 {
 	struct cfs_op op = cfs_fuse_begin(req);
 	struct statvfs sv;
+	const int err = cfs_fs_statfs(&op, ino, &sv);
 
-	cfs_fs_statfs(&op, ino, &sv);
+	if (err) {
+		cfs_fuse_status(&op, err);
+		return;
+	}
 	cfs_op_finish(&op);
 	fuse_reply_statfs(req, &sv);
 	cfs_op_end(&op);
