@@ -263,12 +263,12 @@ void shard_run(struct cfs_shard *s)
 
 void shard_space(struct cfs_shard *s)
 {
-	uint64_t every_ms = shard_space_tight(s) ? SHARD_SPACE_TIGHT_MS : SHARD_SPACE_EVERY_MS;
+	/* A new cluster has a leader before it has targets. */
+	uint64_t every_ms = shard_space_tight(s) || !s->space_total ? SHARD_SPACE_TIGHT_MS : SHARD_SPACE_EVERY_MS;
 
 	if (!s->p.space)
 		return;
-	/* A new cluster has a leader before it has targets. */
-	if (!s->space_ns || !s->space_total || s->now_ns - s->space_ns >= every_ms * CFS_NSEC_PER_MSEC) {
+	if (!s->space_ns || s->now_ns - s->space_ns >= every_ms * CFS_NSEC_PER_MSEC) {
 		s->p.space(s->p.arg, &s->space_total, &s->space_free);
 		s->space_ns = s->now_ns;
 		space_sampled(s);
@@ -281,6 +281,8 @@ void cfs_shard_space(struct cfs_shard *s, uint64_t *ret_total, uint64_t *ret_fre
 	uint64_t kept;
 
 	s->now_ns = cfs_clock_boot_ns(s->p.clock);
+	if (!s->space_total)	/* df must not show that for longer than it holds */
+		s->space_ns = 0;
 	shard_space(s);
 	kept = shard_space_kept(s);
 	*ret_total = s->space_total - kept;
