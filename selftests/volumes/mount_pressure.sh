@@ -24,6 +24,11 @@ cluster_mount a nowsync
 try "a snapshot is taken" pressure_fill a 1000
 snapshot_mount s /d/.snap/s nolocal_reads
 need_declined_opens s
+# At the limit, some kernels find enough in the page cache and leave the inodes alone.
+while sleep 0.5; do echo 0 >"$group/memory.force_empty"; done &
+reclaimer=$!
+cleanup stop_pid "$reclaimer"
 pressure_read s 1000 "$group"
+stop_pid "$reclaimer"
 cluster_end
 done_testing
