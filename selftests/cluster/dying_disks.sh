@@ -30,6 +30,12 @@ write_files() { # DIRECTORY COUNT
 replace() { # SERVER ID FILE
 	timeout "$(slow 90)" claudefs target --config "$1.conf" replace --size 512M "$2" "$3"
 }
+# A write between the two steps would extend the file again.
+lose_capacity() { # SERVER FILE
+	suspend_pid "$(cluster_pid "server$1")"
+	sync "$loop" && truncate -s 0 "$2" && losetup -c "$loop"
+	kill -CONT "$(cluster_pid "server$1")"
+}
 says() { health 1 | grep -q "$1"; }
 stops_cleanly() { # SERVER
 	servers_stop "$1"
@@ -45,20 +51,23 @@ shrinking=$(disks_where id "t['device'] == '$loop'") failing=$(disk_id 103.img)
 cluster_mount a
 try "the cluster settles" wait_for 60 nodes_settled
 try "files are written" write_files kept 4000
-try "and files to be deleted" write_files doomed 100
+try "and files to be deleted" write_files doomed 2000
 
 slow_disk_break 103
-rm -r a/doomed
+# Those that are freed during the drain remain on this disk alone, and look uncommitted.
+(for file in a/doomed/*; do rm "$file" && sleep 0.04; done) &
+remover=$!
 try "writes go on beside a disk that fails every request" write_files second 100
 try "which cannot delete" wait_for 120 grep -q "target $failing did not delete" claudefsd{1,2,3}.log
 try "and has more unreadable objects than its server lists" wait_for 60 says 'too many corrupt'
 try "it is replaced" replace 3 "$failing" 3new.img
+wait "$remover"
 try "the cluster is healthy again" wait_for 60 nodes_settled
 stops_cleanly 3
 server_start 3
 try "... and after a restart" wait_for 60 nodes_settled
 
-truncate -s 0 loop.img && losetup -c "$loop"
+lose_capacity 2 loop.img
 try "writes go on beside a disk without capacity" write_files third 100
 try "its target is down" wait_for 30 disk_is "$shrinking" up False
 stops_cleanly 2
@@ -76,7 +85,7 @@ cleanup losetup -d "$loop"
 ln -s "$loop" 1.img
 server_start 1
 try "a journal is on a block device" wait_for 60 nodes_settled
-truncate -s 0 journal.img && losetup -c "$loop"
+lose_capacity 1 journal.img
 try "writes go on when that loses its capacity" write_files fourth 100
 try "its server waits for it" wait_for 30 grep -q 'not serving until it is back' claudefsd1.log
 stops_cleanly 1

@@ -95,6 +95,8 @@ static void pull_done(struct cfs_peer_call *call, int err, struct cfs_msg *reply
 			   PULL_IDLE;
 	if (!status) {
 		pull_succeeded(p);
+	} else if (status == CFS_E_CORRUPT) {
+		a->items[p->item].unreadable = true;
 	} else if (status == ENOSPC) {
 		a->repair = false;
 		a->recovery->blocked_ns = recovery_now(a->recovery);

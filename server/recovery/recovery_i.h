@@ -59,6 +59,7 @@ struct audit_item {
 	struct cfs_oid oid; /* as in extents */
 	uint32_t len; /* as stored */
 	bool staged;
+	bool unreadable; /* a pull has found that; a failing drive cannot list all such copies */
 	uint8_t states[CFS_MAP_HOLDERS_MAX]; /* enum cfs_replica_state, by holder */
 };
 

@@ -146,14 +146,17 @@ static void next_pending(struct sweep *s)
 	cfs_audit_start(a);
 }
 
-/* An object that cannot be rebuilt was never written completely, and will not be committed. */
+/*
+ * An object that cannot be rebuilt must not hold up its group. It was never written completely, and
+ * will not be committed; or it has been deleted everywhere but on a failing drive.
+ */
 static void audited(struct audit *a, bool ok)
 {
 	struct sweep *s = cfs_container_of(a, struct sweep, audit);
 	uint32_t hidden;
 
-	if (!ok ||
-	    (cfs_audit_gaps(a, a->items) && cfs_audit_good(a, a->items, &hidden) >= a->group.data))
+	if (!ok || (!a->items->unreadable && cfs_audit_gaps(a, a->items) &&
+		    cfs_audit_good(a, a->items, &hidden) >= a->group.data))
 		group_of(a->recovery, a->pg)->sweeping = false;
 	next_pending(s);
 }

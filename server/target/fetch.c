@@ -52,14 +52,24 @@ static int keep(struct cfs_fetch *f, const void *data, uint32_t off, uint32_t le
 
 static void ask_next(struct cfs_fetch *f);
 
+static void note_failure(struct cfs_fetch *f, int err)
+{
+	if (err == -ENOENT)
+		return;
+	f->err = err;
+	if (err != -EIO && err != -EBADMSG)
+		f->failure = CFS_FETCH_UNANSWERED;
+	else if (f->failure == CFS_FETCH_ABSENT)
+		f->failure = CFS_FETCH_UNREADABLE;
+}
+
 static void answered(struct cfs_fetch *f, int err)
 {
 	if (!err) {
 		f->done(f, 0);
 		return;
 	}
-	if (err != -ENOENT)
-		f->err = err;
+	note_failure(f, err);
 	ask_next(f);
 }
 
@@ -136,7 +146,7 @@ static void ask_next(struct cfs_fetch *f)
 		rc = ask_remote(f, id);
 		if (!rc)
 			return;
-		f->err = rc;
+		note_failure(f, rc);
 	}
 	f->done(f, f->err);
 }
@@ -172,6 +182,7 @@ void cfs_fetch(struct cfs_reactor *reactor, struct cfs_fetch *f)
 	f->data = NULL;
 	f->n_sources = f->tried = 0;
 	f->err = -ENOENT;
+	f->failure = CFS_FETCH_ABSENT;
 	if (map && cfs_map_locate(map, cfs_map_group(map, &f->oid), &group))
 		find_sources(f, &group);
 	ask_next(f);

@@ -6,6 +6,12 @@
 #include "base/page_buffer.h"
 #include "server/target/request.h"
 
+enum cfs_fetch_failure {
+	CFS_FETCH_ABSENT,
+	CFS_FETCH_UNREADABLE, /* the copy is corrupt, or its drive fails */
+	CFS_FETCH_UNANSWERED, /* another attempt may succeed */
+};
+
 /* The caller's memory until done(), which may be called before cfs_fetch() returns. */
 struct cfs_fetch {
 	struct cfs_oid oid; /* as stored */
@@ -19,6 +25,7 @@ struct cfs_fetch {
 	uint8_t *data; /* a page buffer, padded with zeros to a disk block */
 	uint32_t ret_off, ret_len, obj_len;
 	uint32_t crcs[CFS_OBJECT_CRCS];
+	enum cfs_fetch_failure failure; /* the highest among the holders that were asked */
 	/* private */
 	struct cfs_reactor *reactor;
 	uint32_t sources[CFS_MAP_HOLDERS_MAX], n_sources, tried;

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: MIT
 /*
  * pull.c - OBJ_PULL: a target fetches a replica that it lacks, or whose copy is corrupt. A fragment
- * comes from its previous holder if possible, and is otherwise computed from others.
+ * comes from its previous holder if possible, and is otherwise computed from others. CFS_E_CORRUPT
+ * means that all holders that are up have answered, and too few could read their copies.
  */
 #include "server/target/backfill.h"
 #include "server/target/fetch.h"
@@ -24,6 +25,7 @@ struct pull {
 	struct cfs_fetch copy;
 	struct cfs_request store;
 	bool throttled; /* a source has answered EBUSY */
+	enum cfs_fetch_failure failure; /* the highest among the sources */
 	/* rebuilding */
 	enum cfs_pool_id pool;
 	uint32_t next_slot, pending, have;
@@ -112,9 +114,19 @@ static bool is_whole(struct pull *p, struct cfs_fetch *f, int err)
 	p->throttled |= err == -EBUSY;
 	if (!err && f->obj_len == p->asked->write.len)
 		return true;
+	if (err && f->failure > p->failure)
+		p->failure = f->failure;
 	cfs_page_buffer_free(f->data);
 	f->data = NULL;
 	return false;
+}
+
+static void give_up(struct pull *p)
+{
+	if (p->throttled)
+		finish(p, EBUSY);
+	else
+		finish(p, p->failure == CFS_FETCH_UNREADABLE ? CFS_E_CORRUPT : CFS_E_NOOBJECT);
 }
 
 static void gather(struct pull *p);
@@ -156,7 +168,7 @@ static void gather(struct pull *p)
 	if (p->have == code.data)
 		rebuild(p);
 	else
-		finish(p, p->throttled ? EBUSY : CFS_E_NOOBJECT);
+		give_up(p);
 }
 
 static void copy_done(struct cfs_fetch *f, int err)
@@ -166,7 +178,7 @@ static void copy_done(struct cfs_fetch *f, int err)
 	if (is_whole(p, f, err))
 		store(p);
 	else if (p->pool == CFS_POOL_REPLICATED)
-		finish(p, p->throttled ? EBUSY : CFS_E_NOOBJECT);
+		give_up(p);
 	else
 		gather(p);
 }
