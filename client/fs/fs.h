@@ -62,7 +62,8 @@ int cfs_fs_set_immutable(struct cfs_op *op, uint64_t ino, bool immutable);
 int cfs_fs_set_layout(struct cfs_op *op, uint64_t ino, uint32_t pool);
 /*
  * Shows the tightest directory quota above @ino, or above the top directory if that is 0. Without a
- * timely answer it repeats the last one, and fails only if there is none.
+ * timely answer it repeats the last one for @ino. If it has none, it fails for the top directory
+ * after 5 s, and waits like any request for other inodes.
  */
 int cfs_fs_statfs(struct cfs_op *op, uint64_t ino, struct statvfs *ret_stat);
 

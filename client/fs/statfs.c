@@ -6,15 +6,19 @@
 
 enum {
 	STATFS_MS = 1000, /* the maximum age of an answer, and the wait for a new one */
-	FIRST_STATFS_MS = 5000, /* outlasts a failover: there is no earlier answer to repeat */
+	FIRST_STATFS_MS = 5000, /* for the top directory: silent servers must not hang df or umount */
+};
+
+struct answer {
+	struct cfs_statfs_rep rep;
+	bool valid;
+	uint64_t ino; /* that it was asked for: others may be under other quotas */
+	uint64_t fetched_ns; /* 0: expired */
 };
 
 struct cfs_statfs_cache {
 	pthread_mutex_t lock;
-	struct cfs_statfs_rep rep;
-	bool answered; /* rep is valid */
-	uint64_t ino; /* that it was asked for */
-	uint64_t fetched_ns; /* 0: expired */
+	struct answer top, below; /* the last ones for the top directory, and for any other inode */
 };
 
 int cfs_statfs_cache_create(struct cfs_statfs_cache **ret_cache)
@@ -35,44 +39,43 @@ void cfs_statfs_expire(struct cfs_client *c)
 	struct cfs_statfs_cache *cache = c->fs->statfs;
 
 	pthread_mutex_lock(&cache->lock);
-	cache->fetched_ns = 0;
+	cache->top.fetched_ns = cache->below.fetched_ns = 0;
 	pthread_mutex_unlock(&cache->lock);
 }
 
 static int current(struct cfs_op *op, uint64_t ino, struct cfs_statfs_rep *ret_rep)
 {
 	struct cfs_statfs_cache *cache = op->c->fs->statfs;
+	const bool is_top = ino <= CFS_INO_ROOT;
+	struct answer *const last = is_top ? &cache->top : &cache->below;
 	const struct cfs_ino_req body = { .ino = cfs_cpu_to_le64(ino) };
-	struct cfs_statfs_rep known;
 	struct cfs_op_req r = { .opcode = CFS_OP_STATFS,
 				.fixed = &body,
 				.fixed_len = ino ? sizeof(body) : 0,
 				.rep = ret_rep,
 				.rep_max = sizeof(*ret_rep) };
-	bool fresh, answered;
+	struct answer known;
 	int rc;
 
 	pthread_mutex_lock(&cache->lock);
-	fresh = cache->fetched_ns && cache->ino == ino &&
-		cfs_boot_ns() - cache->fetched_ns < STATFS_MS * CFS_NSEC_PER_MSEC;
-	answered = cache->answered;
-	known = cache->rep;
+	known = *last;
 	pthread_mutex_unlock(&cache->lock);
-	if (fresh) {
-		*ret_rep = known;
+	known.valid &= known.ino == ino;
+	if (known.valid && known.fetched_ns &&
+	    cfs_boot_ns() - known.fetched_ns < STATFS_MS * CFS_NSEC_PER_MSEC) {
+		*ret_rep = known.rep;
 		return 0;
 	}
-	r.timeout_ms = answered ? STATFS_MS : FIRST_STATFS_MS;
+	r.timeout_ms = known.valid ? STATFS_MS : is_top ? FIRST_STATFS_MS : 0;
 	rc = cfs_op_call_want(op, &r, sizeof(*ret_rep));
-	if (rc && !answered)
+	if (rc && !known.valid)
 		return rc;
 	if (rc)
-		*ret_rep = known; /* an unreachable server must not hang df */
+		*ret_rep = known.rep;
 	pthread_mutex_lock(&cache->lock);
-	cache->rep = *ret_rep;
-	cache->answered = true;
-	cache->ino = ino;
-	cache->fetched_ns = cfs_boot_ns();
+	*last = (struct answer){
+		.rep = *ret_rep, .valid = true, .ino = ino, .fetched_ns = cfs_boot_ns()
+	};
 	pthread_mutex_unlock(&cache->lock);
 	return 0;
 }

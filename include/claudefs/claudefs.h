@@ -591,7 +591,7 @@ struct claudefs_usage {
 	uint64_t reserved[11];
 };
 
-/* Without a timely answer from the servers it repeats the last one, or fails if there is none. */
+/* Without a timely answer from the servers it repeats the last one, if there is one. */
 int claudefs_statfs(struct claudefs *fs, const struct claudefs_caller *caller,
 		    struct claudefs_usage *ret_usage);
 /* The same for an inode: under a directory's quota, it shows that limit and what is left of it. */

@@ -1,6 +1,6 @@
 #!/bin/bash
 # A mount's first df never shows a size of 0: it waits for a server that pauses briefly, and fails
-# if the server stays silent. A later one repeats the last answer.
+# if the server stays silent. A later one repeats the last answer, but never another directory's.
 # lane: gate
 # parallel: idle
 # shellcheck source=selftests/lib/tap.sh
@@ -18,9 +18,17 @@ blocks=$(stat -f -c %b a)
 wait $!
 try "it waits for a server that resumes" test "$blocks" -gt 0
 
+mkdir a/{limited,other}
+try "a directory has a quota" claudefs quota set a/limited --bytes 4M
+limit=$(stat -f -c %b a/limited)
+exec {other}<a/other
 sleep 1
 kill -STOP "$server"
 is "$(stat -f -c %b a)" "$blocks" "a later one needs no server"
-kill -CONT "$server"
+(sleep 2 && kill -CONT "$server") &
+try "one for another directory waits for its own size" \
+	test "$(stat -f -c %b "/proc/$$/fd/$other")" -gt "$limit"
+wait $!
+exec {other}<&-
 cluster_end
 done_testing
