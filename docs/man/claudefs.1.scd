@@ -357,8 +357,8 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	and lagging servers, degraded, unreachable and lost objects, up to 32 damaged files, and the
 	progress of recovery. Every server in the quorum gives the leader's report. Exits 0 if the
 	cluster is healthy, and 1 if it is degraded or its state is not yet known. Exits 2 if there
-	is no quorum, data is unreachable or lost, or the server does not answer. See
-	docs/reference/cluster.md.
+	is no quorum, data is unreachable or lost, or the server cannot be asked. Under TLS it needs
+	readable credentials. See docs/reference/cluster.md.
 
 	It warns 30 days before the certificate of a node, a CA or a mounted client expires, and while
 	a server has *tls_migration* set. Warnings do not change the exit status.

@@ -203,7 +203,7 @@ static int open_request(struct cfs_data *d, unsigned mode, uint64_t off, unsigne
 		content_seq = d->extents.content_seq;
 	} else if (d->wb.stranded) {
 		cfs_data_abandon(d, -EIO, d->wb.refused ? "they exceed a quota, and another client has changed the file" :
-							  "the file changed while this client was evicted");
+							  "the file changed while this client was evicted, or the metadata was recovered");
 	}
 	if (d->lease.mode == CFS_LEASE_NONE) {
 		cfs_data_install_attr(d, &b->rep.attr);
