@@ -10,6 +10,7 @@
 #include "client/mount/mount_i.h"
 
 #include "base/cond.h"
+#include "base/heap.h"
 #include "base/log.h"
 #include "base/manager.h"
 #include "base/obstacle.h"
@@ -768,6 +769,17 @@ static void await_end(struct mounted *m, struct pollfd *end)
 	}
 }
 
+/* Does the periodic work that is due. Returns the milliseconds until more is. */
+static int housekeep(struct mounted *m, uint64_t *trim_ns)
+{
+	const int refresh_ms = cfs_observe_refresh(m->c);
+	const uint64_t now = cfs_boot_ns();
+
+	if (now >= *trim_ns)
+		*trim_ns = now + cfs_heap_trim();
+	return refresh_ms >= 0 ? refresh_ms : (int)((*trim_ns - now) / CFS_NSEC_PER_MSEC) + 1;
+}
+
 /* true: another process is to go on */
 static bool serve(struct mounted *m)
 {
@@ -775,9 +787,11 @@ static bool serve(struct mounted *m)
 			       { .fd = cfs_transport_end_fd(m->c->requests->transport), .events = POLLIN },
 			       { .fd = m->persist ? m->persist->holder : -1, .events = POLLIN } };
 	struct signalfd_siginfo si;
+	uint64_t trim_ns = 0;
 
+	cfs_heap_bound();
 	while (!p[1].revents) {
-		if (poll(p, 3, cfs_observe_refresh(m->c)) < 0 && errno != EINTR)
+		if (poll(p, 3, housekeep(m, &trim_ns)) < 0 && errno != EINTR)
 			break;
 		if (p[2].revents && hear_holder(m))
 			return true;

@@ -65,7 +65,8 @@ suffer() { # WHAT REGEX MEND...: the fault has begun
 	advance
 	"${@:3}"
 	advance
-	try "the cluster recovers from $1" wait_for 180 nodes_settled
+	# A part that keeps failing stays out of service for up to 320 s.
+	try "the cluster recovers from $1" wait_for $((320 + 180)) nodes_settled
 	for _ in $(seq "$(long 1 6)"); do
 		advance
 		sample

@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * trim.h - returns free heap pages to the kernel. glibc does so only at the end of an arena, and
- * the holes that large buffers leave between long-lived allocations grow for hours.
- */
+/* trim.h - the server's timer for base/heap.h. */
 #ifndef CFS_SERVER_TRIM_H
 #define CFS_SERVER_TRIM_H
 
