@@ -6,7 +6,7 @@
 
 enum {
 	STATFS_MS = 1000, /* the maximum age of an answer, and the wait for a new one */
-	FIRST_STATFS_MS = 5000, /* for the top directory: silent servers must not hang df or umount */
+	FIRST_STATFS_MS = 5000, /* for the top: silent servers must not hang df or umount */
 };
 
 struct answer {

@@ -12,7 +12,7 @@
 #define HEAP_BUFFER_MAX (CFS_OBJECT_MAX + (256 << 10))
 #define PAUSE_MIN_NS (5 * CFS_NSEC_PER_SEC)
 #define PAUSE_MAX_NS (30 * CFS_NSEC_PER_SEC)
-#define PAUSE_PER_CPU_TIME 1000u /* trimming holds each arena's lock, so a large heap waits longer */
+#define PAUSE_PER_CPU_TIME 1000u /* it holds the arenas' locks, so a large heap waits longer */
 
 void cfs_heap_bound(void)
 {
