@@ -13,6 +13,7 @@
 cluster_real || skip_all "this is about claudefs mount"
 lot=6000 files=0
 little=500 # KiB: 85 bytes a file
+ghosts=$((16384 * 320 / 1024)) # KiB: the limit on evicted entries that the kernel may still have
 # malloc keeps what it was given, in an arena a thread: few threads make figures that repeat
 export MALLOC_ARENA_MAX=2
 cluster_start 4G
@@ -33,7 +34,7 @@ measure() { # into $rss
 }
 some && ok "files are made, listed and read" || not_ok "files are made, listed and read"
 measure "$files files"
-for grown in yes yes yes yes; do
+for grown in yes yes yes yes yes yes; do
 	before=$rss
 	some || { not_ok "another lot of them"; break; }
 	measure "$files files"
@@ -43,6 +44,6 @@ is "$grown" no "its memory ceases to grow"
 before=$rss
 try "each file is found all the same" bash -c "[ \$(find '$T_DIR/a' -type f | wc -l) = $((files + files / 1000)) ]"
 measure "find"
-[ $((rss - before)) -lt $((4 * little)) ] && ok "nor does it by finding them" || not_ok "nor does it by finding them" "$before KiB, then $rss KiB"
+[ $((rss - before)) -lt $((4 * little + ghosts)) ] && ok "nor does it by finding them" || not_ok "nor does it by finding them" "$before KiB, then $rss KiB"
 cluster_end
 done_testing
