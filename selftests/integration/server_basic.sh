@@ -121,6 +121,8 @@ map_epoch() { "$raw" $A map | awk '$1 == "epoch" {print $2}'; }
 old_epoch=$(map_epoch)
 term "it ends again with status 0"
 start --advertise localhost:9520
+# A server tells its stored map at once, but opens no session before it has updated that.
+try "it opens a session" "$raw" $A count later 1
 like "$("$raw" $A map)" "epoch [0-9]+ pgs 64.target 0 localhost:9520" "a new address makes a new map"
 try "with a higher epoch" test "$(map_epoch)" -gt "$old_epoch"
 term "it ends a third time with status 0"
