@@ -66,6 +66,8 @@ int cfs_fs_set_layout(struct cfs_op *op, uint64_t ino, uint32_t pool);
  * after 5 s, and waits like any request for other inodes.
  */
 int cfs_fs_statfs(struct cfs_op *op, uint64_t ino, struct statvfs *ret_stat);
+/* Fetches an answer for the root, which a first call during a failover can repeat. */
+void cfs_fs_statfs_prime(struct cfs_client *c);
 
 /* The value, or the list of names, stays valid until this thread's next operation. */
 int cfs_fs_getxattr(struct cfs_op *op, uint64_t ino, const char *name, struct iovec *ret_value);

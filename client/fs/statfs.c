@@ -68,7 +68,7 @@ static int current(struct cfs_op *op, uint64_t ino, struct cfs_statfs_rep *ret_r
 	}
 	r.timeout_ms = known.valid ? STATFS_MS : is_top ? FIRST_STATFS_MS : 0;
 	rc = cfs_op_call_want(op, &r, sizeof(*ret_rep));
-	if (rc && !known.valid)
+	if (rc && (!known.valid || (rc > 0 && rc < CFS_E_BADSESSION)))
 		return rc;
 	if (rc)
 		*ret_rep = known.rep;
@@ -108,4 +108,13 @@ int cfs_fs_statfs(struct cfs_op *op, uint64_t ino, struct statvfs *ret_stat)
 		return cfs_op_errno(rc);
 	*ret_stat = to_statvfs(&rep);
 	return 0;
+}
+
+void cfs_fs_statfs_prime(struct cfs_client *c)
+{
+	struct cfs_op op = { .c = c, .t = cfs_thread_self(c) };
+	struct statvfs unused;
+
+	if (!cfs_fs_statfs(&op, CFS_INO_ROOT, &unused))
+		cfs_statfs_expire(c);
 }

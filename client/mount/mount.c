@@ -7,6 +7,7 @@
  */
 #define FUSE_USE_VERSION FUSE_MAKE_VERSION(3, 18)
 #include "client/cache/numbering.h"
+#include "client/fs/fs.h"
 #include "client/mount/mount_i.h"
 
 #include "base/cond.h"
@@ -488,6 +489,7 @@ static int check_root(struct mounted *m)
 	if (rc)
 		return fail(m, rc, "%s does not show its root directory: %s", m->servers[0],
 			    strerror(rc < 0 ? -rc : rc < 512 ? rc : EIO));
+	cfs_fs_statfs_prime(m->c);
 	return 0;
 }
 

@@ -139,7 +139,7 @@ docs/guide/tuning.md says which options suit which workload.
 	The behavior when no server responds. With *hard* (default), calls wait indefinitely, but
 	SIGKILL and other signals interrupt them after two seconds. With *softerr*, calls fail with
 	ETIMEDOUT after *timeo*. In both modes, *statfs*(2) of the mount point repeats its last result
-	after one second, or fails with ETIMEDOUT after five if it has none.
+	after one second.
 
 *timeo=*_SECONDS_
 	The timeout for *softerr*. Default: 60.

@@ -591,10 +591,13 @@ struct claudefs_usage {
 	uint64_t reserved[11];
 };
 
-/* Without a timely answer from the servers it repeats the last one, if there is one. */
+/* Silent servers: it repeats the last answer after 1 s, or without one gives -ETIMEDOUT after 5. */
 int claudefs_statfs(struct claudefs *fs, const struct claudefs_caller *caller,
 		    struct claudefs_usage *ret_usage);
-/* The same for an inode: under a directory's quota, it shows that limit and what is left of it. */
+/*
+ * The same for an inode: under a directory's quota, it shows that limit and what is left of it.
+ * Without an earlier answer for that inode, it waits like any other call.
+ */
 int claudefs_statfs_at(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t ino,
 		       struct claudefs_usage *ret_usage);
 /* Makes all data written through @fs durable. Reports each lost write once per connection. */

@@ -1,6 +1,6 @@
 #!/bin/bash
-# A mount's first df never shows a size of 0: it waits for a server that pauses briefly, and fails
-# if the server stays silent. A later one repeats the last answer, but never another directory's.
+# Without a server, even a mount's first df shows the cluster's size. It repeats the last answer,
+# but never another directory's.
 # lane: gate
 # parallel: idle
 # shellcheck source=selftests/lib/tap.sh
@@ -12,11 +12,9 @@ cluster_start
 cluster_mount a
 server=$(cluster_pid server)
 kill -STOP "$server"
-like "$(stat -f -c %b a 2>&1)" "timed out" "the first df fails without a server"
-(sleep 1.5 && kill -CONT "$server") &
 blocks=$(stat -f -c %b a)
-wait $!
-try "it waits for a server that resumes" test "$blocks" -gt 0
+kill -CONT "$server"
+try "the first df needs no server" test "$blocks" -gt 0
 
 mkdir a/{limited,other}
 try "a directory has a quota" claudefs quota set a/limited --bytes 4M
