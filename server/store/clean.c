@@ -15,6 +15,7 @@
 
 #include "base/crc32c.h"
 #include "base/log.h"
+#include "base/pages.h"
 #include "server/store/store_i.h"
 
 #define IDLE_NS (200 * CFS_NSEC_PER_MSEC)
@@ -238,6 +239,11 @@ static void begin(struct cfs_store *st)
 		}
 	}
 	if (v == UINT32_MAX) {
+		if (c->has_pages) {
+			cfs_pages_discard(c->buf, CFS_COPY_BYTES);
+			cfs_pages_discard(c->pack, CFS_COPY_BYTES + BLK);
+			c->has_pages = false;
+		}
 		seal_if_all_dead(st);
 		/* nothing to be gained: who waits is told */
 		if (st->want_space && !sealing(st)) {
@@ -534,6 +540,7 @@ static void copy(struct cfs_store *st)
 	if (c->retry)
 		return;
 	c->n_items = c->buf_used = 0;
+	c->has_pages = true;
 	for (; c->pos < c->n_ents && c->n_items < CFS_COPY_ITEMS; c->pos++) {
 		const struct cfs_disk_ent *ent = &c->ents[c->pos];
 		struct cfs_copy *it = &c->item[c->n_items];

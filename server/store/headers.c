@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: MIT
 /*
  * headers.c - a cache of object header blocks, so that a small read takes one device request. An entry
- * names its segment's incarnation and its own place, so it never has to be invalidated.
+ * names its segment's incarnation and its own place, so it never has to be invalidated. A reader is not
+ * told of deletions, so each insertion checks a few entries, and frees those of deleted objects.
  */
 #include "server/store/store_i.h"
 
@@ -13,14 +14,19 @@
 #define WAYS 4u
 #define SETS_MIN 64u
 #define SETS_MAX (1u << 18) /* 4 GiB of headers, which cover 4 TiB of large objects */
+#define CHECKS 3u /* for each insertion: about a third of the entries can be of deleted objects */
+
+struct entry {
+	struct cfs_list link;
+	struct cfs_oid oid;
+	uint8_t block[BLK];
+};
 
 struct cfs_header_cache {
+	struct cfs_list entries; /* the first is checked next */
 	size_t n_sets;
-	struct set {
-		struct cfs_oid oids[WAYS];
-		void *blocks[WAYS];
-		unsigned next; /* the way that is replaced next */
-	} sets[];
+	unsigned victim; /* the way that a full set loses next */
+	struct entry *sets[][WAYS];
 };
 
 /* Takes half of the store's memory that read buffers cannot use. */
@@ -29,61 +35,90 @@ static struct cfs_header_cache *create(const struct cfs_store *st)
 	const uint64_t left = st->cache_bytes - cfs_min(cfs_read_bytes_max(st), st->cache_bytes);
 	const size_t n_sets =
 		cfs_min(cfs_max(left / 2 / WAYS / BLK, (uint64_t)SETS_MIN), (uint64_t)SETS_MAX);
-	struct cfs_header_cache *cache = calloc(1, sizeof(*cache) + n_sets * sizeof(struct set));
+	struct cfs_header_cache *cache =
+		calloc(1, sizeof(*cache) + n_sets * sizeof(cache->sets[0]));
 
-	if (cache)
+	if (cache) {
+		cfs_list_init(&cache->entries);
 		cache->n_sets = n_sets;
+	}
 	return cache;
 }
 
-static struct set *set_of(struct cfs_header_cache *cache, const struct cfs_oid *oid)
+/* The way that has the entry of @oid, or else the one for a new entry. */
+static struct entry **way_of(struct cfs_header_cache *cache, const struct cfs_oid *oid)
 {
-	return &cache->sets[cfs_oid_hash(oid) % cache->n_sets];
-}
+	struct entry **set = cache->sets[cfs_oid_hash(oid) % cache->n_sets];
+	struct entry **spare = &set[cache->victim];
 
-static void **find(struct set *set, const struct cfs_oid *oid)
-{
-	for (unsigned way = 0; way < WAYS; way++)
-		if (set->blocks[way] && cfs_oid_eq(&set->oids[way], oid))
-			return &set->blocks[way];
-	return NULL;
+	for (struct entry **way = set; way < set + WAYS; way++) {
+		if (!*way)
+			spare = way;
+		else if (cfs_oid_eq(&(*way)->oid, oid))
+			return way;
+	}
+	return spare;
 }
 
 const void *cfs_headers_get(struct cfs_store *st, const struct cfs_oid *oid,
 			    const struct cfs_loc *loc, const struct cfs_seg_id *id)
 {
-	void **block = st->headers ? find(set_of(st->headers, oid), oid) : NULL;
+	struct entry *e = st->headers ? *way_of(st->headers, oid) : NULL;
 
-	return block ? cfs_obj_header(*block, id, loc->block, 0) : NULL;
+	return e && cfs_oid_eq(&e->oid, oid) ? cfs_obj_header(e->block, id, loc->block, 0) : NULL;
+}
+
+static void drop_deleted(struct cfs_store *st)
+{
+	struct cfs_list *entries = &st->headers->entries, *pos, *next;
+	unsigned checks = 0;
+
+	cfs_list_for_each_safe(pos, next, entries) {
+		struct entry *e = cfs_list_entry(pos, struct entry, link);
+		struct cfs_seg_id id;
+		struct cfs_loc loc;
+
+		if (checks++ == CHECKS)
+			break;
+		cfs_list_del(&e->link);
+		if (cfs_object_find(st, &e->oid, &loc, &id)) {
+			cfs_list_add_tail(entries, &e->link);
+		} else {
+			*way_of(st->headers, &e->oid) = NULL;
+			free(e);
+		}
+	}
 }
 
 void cfs_headers_put(struct cfs_store *st, const struct cfs_oid *oid, const void *header)
 {
-	struct set *set;
-	void **block;
+	struct entry **way;
 
 	if (!st->headers)
 		st->headers = create(st);
 	if (!st->headers)
 		return;
-	set = set_of(st->headers, oid);
-	block = find(set, oid);
-	if (!block) {
-		const unsigned way = set->next++ % WAYS;
-
-		set->oids[way] = *oid;
-		block = &set->blocks[way];
+	drop_deleted(st);
+	st->headers->victim = (st->headers->victim + 1) % WAYS;
+	way = way_of(st->headers, oid);
+	if (!*way) {
+		*way = malloc(sizeof(**way));
+		if (!*way)
+			return;
+		cfs_list_add_tail(&st->headers->entries, &(*way)->link);
 	}
-	if (!*block)
-		*block = malloc(BLK);
-	if (*block)
-		memcpy(*block, header, BLK);
+	(*way)->oid = *oid;
+	memcpy((*way)->block, header, BLK);
 }
 
 void cfs_headers_free(struct cfs_store *st)
 {
-	for (size_t i = 0; st->headers && i < st->headers->n_sets * WAYS; i++)
-		free(st->headers->sets[i / WAYS].blocks[i % WAYS]);
+	struct cfs_list *pos, *next;
+
+	if (!st->headers)
+		return;
+	cfs_list_for_each_safe(pos, next, &st->headers->entries)
+		free(cfs_list_entry(pos, struct entry, link));
 	free(st->headers);
 	st->headers = NULL;
 }

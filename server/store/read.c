@@ -17,6 +17,7 @@
 
 #include "base/crc32c.h"
 #include "base/log.h"
+#include "base/pages.h"
 #include "net/rdma/rdma_mem.h"
 #include "server/store/store_i.h"
 
@@ -31,11 +32,12 @@ struct cfs_rbuf {
 	uint32_t pending;
 	int err;
 	uint8_t *buf;
-	struct cfs_rbuf *next;	/* in `all` of its class */
+	uint64_t released_ns;
 };
 
 #define POOL_MIN	2u
 #define POOL_SHARES_MAX	8u
+#define SPARE_NS	(15 * CFS_NSEC_PER_SEC)	/* then a free buffer goes */
 
 /* A pool has two of the largest shares with CFS_STORE_CACHE_DEFAULT, and follows the memory. */
 static const struct {
@@ -62,6 +64,7 @@ int cfs_read_init(struct cfs_store *st)
 		const uint64_t pool = cfs_min(2 * share * st->cache_bytes / CFS_STORE_CACHE_DEFAULT, POOL_SHARES_MAX * share);
 
 		st->rclass[i].size = classes[i].size;
+		cfs_list_init(&st->rclass[i].used);
 		cfs_list_init(&st->rclass[i].free);
 		cfs_shares_init(&st->rclass[i].shares, cfs_max((uint32_t)pool, POOL_MIN), (uint32_t)share);
 	}
@@ -77,13 +80,26 @@ uint64_t cfs_read_bytes_max(const struct cfs_store *st)
 	return bytes;
 }
 
+static void rbuf_move(struct cfs_rbuf *rb, struct cfs_list *list)
+{
+	cfs_list_del(&rb->node);
+	cfs_list_add_head(list, &rb->node);
+}
+
+static void rbuf_free(struct cfs_store *st, struct cfs_rbuf *rb)
+{
+	cfs_list_del(&rb->node);
+	cfs_rdma_mem_del(rb->buf);
+	cfs_dev_mem_del(st->dev, rb->buf);
+	cfs_pages_free(rb->buf, BLK + rb->cls->size);
+	free(rb);
+}
+
 void cfs_store_abandon_reads(struct cfs_store *st)
 {
-	for (struct cfs_rclass *c = st->rclass; c < st->rclass + CFS_RCLASSES; c++) {
-		cfs_list_init(&c->free);
-		for (struct cfs_rbuf *rb = c->all; rb; rb = rb->next)
-			cfs_list_add_head(&c->free, &rb->node);
-	}
+	for (struct cfs_rclass *c = st->rclass; c < st->rclass + CFS_RCLASSES; c++)
+		while (!cfs_list_empty(&c->used))
+			rbuf_move(cfs_list_first(&c->used, struct cfs_rbuf, node), &c->free);
 }
 
 void cfs_read_exit(struct cfs_store *st)
@@ -93,15 +109,8 @@ void cfs_read_exit(struct cfs_store *st)
 		struct cfs_rclass *c = &st->rclass[i];
 
 		cfs_shares_exit(&c->shares);
-		while (c->free.next && !cfs_list_empty(&c->free)) {
-			struct cfs_rbuf *rb = cfs_list_first(&c->free, struct cfs_rbuf, node);
-
-			cfs_list_del(&rb->node);
-			cfs_rdma_mem_del(rb->buf);
-			cfs_dev_mem_del(st->dev, rb->buf);
-			free(rb->buf);
-			free(rb);
-		}
+		while (c->free.next && !cfs_list_empty(&c->free))
+			rbuf_free(st, cfs_list_first(&c->free, struct cfs_rbuf, node));
 	}
 }
 
@@ -187,7 +196,7 @@ static struct cfs_rbuf *rbuf_take(struct cfs_store *st, struct cfs_rclass *c)
 
 	if (!cfs_list_empty(&c->free)) {
 		rb = cfs_list_first(&c->free, struct cfs_rbuf, node);
-		cfs_list_del(&rb->node);
+		rbuf_move(rb, &c->used);
 		return rb;
 	}
 	rb = calloc(1, sizeof(*rb));
@@ -200,10 +209,8 @@ static struct cfs_rbuf *rbuf_take(struct cfs_store *st, struct cfs_rclass *c)
 	}
 	cfs_dev_mem_add(st->dev, rb->buf, BLK + c->size);
 	cfs_rdma_mem_add(rb->buf, BLK + c->size);
-	cfs_list_init(&rb->node);
+	cfs_list_add_head(&c->used, &rb->node);
 	rb->cls = c;
-	rb->next = c->all;
-	c->all = rb;
 	return rb;
 }
 
@@ -216,13 +223,26 @@ static void start_waiting(struct cfs_rclass *c)
 		start(cfs_list_entry(next, struct cfs_rjob, node));
 }
 
+/* Each read frees at most one buffer of each size that only a burst needed. */
+static void trim_buffers(struct cfs_store *st, uint64_t now_ns)
+{
+	for (struct cfs_rclass *c = st->rclass; c < st->rclass + CFS_RCLASSES; c++) {
+		struct cfs_rbuf *oldest = cfs_list_empty(&c->free) ? NULL : cfs_list_entry(c->free.prev, struct cfs_rbuf, node);
+
+		if (oldest && now_ns >= oldest->released_ns + SPARE_NS)
+			rbuf_free(st, oldest);
+	}
+}
+
 void cfs_rjob_release(struct cfs_rjob *job)
 {
 	struct cfs_rbuf *rb = job->rb;
 	struct cfs_rclass *c = rb->cls;
 
 	job->rb = NULL;
-	cfs_list_add_head(&c->free, &rb->node);
+	rb->released_ns = cfs_clock_boot_ns(job->st->clock);
+	rbuf_move(rb, &c->free);
+	trim_buffers(job->st, rb->released_ns);
 	cfs_shares_give(&c->shares, rb->share);
 	start_waiting(c);
 }

@@ -202,8 +202,7 @@ struct cfs_rjob {		/* one read of an object, or of its header alone */
 };
 struct cfs_rclass {
 	uint32_t size;		/* bytes of data in a buffer */
-	struct cfs_rbuf *all;
-	struct cfs_list free;	/* of cfs_rbuf */
+	struct cfs_list used, free;	/* of cfs_rbuf; the last one released is the first free one */
 	struct cfs_shares shares;	/* its requests are cfs_rjob */
 };
 #define CFS_RCLASSES	3u
@@ -236,6 +235,7 @@ struct cfs_cleaner {
 	uint8_t state;
 	enum cfs_oseg_class cls;	/* where the batch goes */
 	bool copying;		/* a batch is between looking at the index and switching it */
+	bool has_pages;		/* its buffers have been used since it was last idle */
 	bool rot;		/* the victim has a damaged live object */
 	bool stuck;		/* no segment to move things to */
 	bool retry;		/* no space or slot just now: try the same step again */

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/boottime.h"
+#include "base/pages.h"
 #include "net/header.h"
 #include "net/iov.h"
 #include "net/send_buffer.h"
@@ -151,21 +152,11 @@ int cfs_direct_connect(struct cfs_direct *d, const char *addr, const struct cfs_
 	return rc;
 }
 
-/* free() alone would keep the pages in this thread's arena. */
-static void free_buffer(uint8_t *buf, size_t size)
-{
-	const size_t page = (size_t)getpagesize(), head = -(uintptr_t)buf % page;
-
-	if (buf && size >= head + page)
-		madvise(buf + head, (size - head) / page * page, MADV_DONTNEED);
-	free(buf);
-}
-
 void cfs_direct_close(struct cfs_direct *d)
 {
 	cfs_channel_fini(&d->channel);
-	free_buffer(d->staging, CFS_CHANNEL_STAGING_BYTES);
-	free_buffer(d->rx, d->rx_size);
+	cfs_pages_free(d->staging, CFS_CHANNEL_STAGING_BYTES);
+	cfs_pages_free(d->rx, d->rx_size);
 	close(d->fd);
 }
 

@@ -52,6 +52,7 @@ struct lb_net {
 	struct cfs_net net;
 	struct cfs_loop *loop;
 	struct cfs_pool *pool;
+	uint64_t trim_ns;
 	struct cfs_list conns, listeners;
 	struct lb_event *head, **tail;
 	uint32_t n_conns;
@@ -278,6 +279,16 @@ static int lb_connect(struct cfs_net *net, const char *addr, const struct cfs_co
 	return 0;
 }
 
+static void trim_if_due(struct lb_net *n)
+{
+	const uint64_t now_ns = cfs_clock_boot_ns(cfs_loop_clock(n->loop));
+
+	if (now_ns < n->trim_ns)
+		return;
+	n->trim_ns = now_ns + CFS_POOL_TRIM_S * CFS_NSEC_PER_SEC;
+	cfs_pool_trim(n->pool);
+}
+
 static int lb_send(struct cfs_conn *conn, const struct cfs_send *send)
 {
 	struct lb_net *n = lb_net_of(conn->net);
@@ -291,6 +302,7 @@ static int lb_send(struct cfs_conn *conn, const struct cfs_send *send)
 		return -EPIPE;
 	if (c->queued >= CFS_NET_QUEUE_MSGS)
 		return -ENOBUFS;
+	trim_if_due(n);
 	if (send->payload_len && !(buf = cfs_pool_take(n->pool, send->payload_len)))
 		return -ENOBUFS;
 	e = event_new(LB_MSG, c->peer, send->body_len);

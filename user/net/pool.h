@@ -41,7 +41,8 @@ void cfs_pool_set_registrar(struct cfs_pool *pool, struct cfs_pool_registrar reg
 /* a buffer for `len` <= CFS_PAYLOAD_MAX bytes; NULL when the bound is reached: wait for the waiter's call */
 struct cfs_pbuf *cfs_pool_take(struct cfs_pool *pool, uint32_t len);
 void cfs_pool_give(struct cfs_pbuf *buf);
-/* Frees the buffers that nobody has taken since the last call. */
+/* Frees the buffers that nobody has taken since the last call. A net calls it every CFS_POOL_TRIM_S. */
+#define CFS_POOL_TRIM_S 15u
 void cfs_pool_trim(struct cfs_pool *pool);
 /* zeros from len up to the next multiple of 4096: writers to disk read that far */
 void cfs_pbuf_zero_tail(struct cfs_pbuf *buf, uint32_t len);

@@ -511,7 +511,7 @@ static void tcp_tick(struct cfs_timer *timer)
 
 	t->ticks++;
 	tcp_admit_tick(t);
-	if (t->ticks % TCP_TRIM_TICKS == 0)
+	if (t->ticks % CFS_POOL_TRIM_S == 0)
 		cfs_pool_trim(t->pool);
 	recheck_some(t);
 	cfs_list_for_each_safe(pos, next, &t->watched)

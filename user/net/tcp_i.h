@@ -23,7 +23,6 @@
 #include "ring/loop.h"
 
 #define TCP_TICK_NS		CFS_NSEC_PER_SEC
-#define TCP_TRIM_TICKS		15u	/* so that a burst does not keep its payload buffers for good */
 #define TCP_CONNECT_TICKS	10u
 #define TCP_DRAIN_TICKS		2u	/* at least one whole second, for what is queued at close */
 #define TCP_ABORT_TICKS		4u	/* then what the peer has not acknowledged is dropped */

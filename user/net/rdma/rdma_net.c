@@ -145,6 +145,8 @@ static void tick(struct cfs_timer *timer)
 		else
 			rdma_upgrade_try(c);
 	}
+	if (++n->ticks % CFS_POOL_TRIM_S == 0)
+		cfs_pool_trim(n->pool);
 	feed_starved(n);
 	wake_later(n);
 	poll_arm(n);

@@ -37,6 +37,7 @@ struct rdma_net {
 	int epoll_fd;
 	struct cfs_ring_op poll_op;
 	struct cfs_timer timer;
+	uint64_t ticks;
 	bool polling, wake_posted, closing;
 	uint8_t traffic_class; /* that it offers */
 	bool requested; /* transport=rdma: obstacles are logged */

@@ -3,7 +3,8 @@
 /*
  * Proves: clients that never release their read buffers do not stall another, within the memory
  * that the store was given; and a client that floods a target does not starve a quiet one.
- * Another thread's reader pins nothing, and returns nothing stale.
+ * Another thread's reader pins nothing, and returns nothing stale. The memory of a burst, and that
+ * of deleted objects, is freed.
  */
 #include "selftests/unit/server/store/world.h"
 #include "server/store/reader.h"
@@ -98,6 +99,73 @@ static void buffers_follow_the_memory(void **state)
 	}
 }
 
+static void ignore_timer(struct cfs_timer *timer)
+{
+	(void)timer;
+}
+
+static unsigned count_spare_buffers(const struct world *w)
+{
+	const struct cfs_list *pos;
+	unsigned count = 0;
+
+	for (unsigned i = 0; i < CFS_RCLASSES; i++)
+		cfs_list_for_each(pos, &w->st->rclass[i].free)
+			count++;
+	return count;
+}
+
+static void the_buffers_of_a_burst_are_freed(void **state)
+{
+	enum { BURST = 20 };
+	struct cfs_timer minute = { .fn = ignore_timer };
+	static struct rd reads[BURST];
+	struct world w;
+
+	(void)state;
+	open_with(&w, 0);
+	for (unsigned i = 0; i < BURST; i++)
+		start_read(&w, &reads[i], 1 + i);
+	world_idle(&w, 1000);
+	drain(&w, reads, BURST);
+	assert_int_equal(count_spare_buffers(&w), BURST);
+	cfs_timer_set(w.st->clock, &minute, cfs_clock_boot_ns(w.st->clock) + 60 * CFS_NSEC_PER_SEC);
+	while (cfs_timer_armed(&minute))
+		world_idle(&w, 1);
+	for (unsigned i = 0; i < BURST; i++)
+		assert_int_equal(get_obj(&w, 1, OBJECT_BYTES), 0);
+	assert_int_equal(count_spare_buffers(&w), 1);
+	world_end(&w);
+}
+
+static void the_headers_of_deleted_objects_are_freed(void **state)
+{
+	enum { OBJECTS = 40, LIVE = 4 };
+	struct cfs_seg_id ids[OBJECTS];
+	struct cfs_loc locs[OBJECTS];
+	struct cfs_oid oids[OBJECTS];
+	struct world w;
+
+	(void)state;
+	open_with(&w, 0);
+	for (unsigned i = 0; i < OBJECTS; i++) {
+		struct rd read = { .r = { .len = 100, .narrow = true, .done = rd_done } };
+
+		read.r.oid = oids[i] = oid_of(2 + i);
+		assert_int_equal(put_obj(&w, 2 + i, OBJECT_BYTES), 0);
+		assert_true(cfs_object_find(w.st, &oids[i], &locs[i], &ids[i]));
+		cfs_store_read(w.st, &read.r);
+		world_wait(&w, &read.done);
+		cfs_store_read_release(w.st, &read.r);
+		if (i >= LIVE)
+			assert_int_equal(del_obj(&w, 2 + i), 0);
+	}
+	for (unsigned i = 0; i < OBJECTS - LIVE; i++)
+		assert_int_equal(cfs_headers_get(w.st, &oids[i], &locs[i], &ids[i]) != NULL,
+				 i < LIVE);
+	world_end(&w);
+}
+
 static void a_flood_of_reads_leaves_the_drive_queue_short(void **state)
 {
 	static struct rd reads[FLOOD];
@@ -172,6 +240,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(dead_readers_hold_only_their_shares),
 		cmocka_unit_test(buffers_follow_the_memory),
+		cmocka_unit_test(the_buffers_of_a_burst_are_freed),
+		cmocka_unit_test(the_headers_of_deleted_objects_are_freed),
 		cmocka_unit_test(a_flood_of_reads_leaves_the_drive_queue_short),
 		cmocka_unit_test(a_quiet_writer_overtakes_a_flood),
 		cmocka_unit_test(a_reader_notices_that_its_object_has_gone),
