@@ -3,6 +3,7 @@
 #include "client/core/thread.h"
 
 #include "base/barrier.h"
+#include "base/pages.h"
 #include "client/core/client.h"
 #include "client/core/persist.h"
 #include "net/rdma/rdma_mem.h"
@@ -29,10 +30,10 @@ static void thread_free(void *arg)
 	cfs_node_conn_retire(&t->own);
 	if (t->intr_fd >= 0)
 		close(t->intr_fd);
-	free(t->buf);
+	cfs_pages_free(t->buf, CFS_BODY_MAX);
 	if (t->io_buf)
 		cfs_rdma_mem_del(t->io_buf);
-	free(t->io_buf);
+	cfs_pages_free(t->io_buf, CFS_IO_MAX);
 	free(t);
 }
 

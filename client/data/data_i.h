@@ -111,6 +111,8 @@ struct cfs_data_ctx {
 	/* write-back buffers of CFS_OBJECT_MAX, and scratch for parity */
 	void *bufs[CFS_WRITE_BUFFERS_MAX];	/* free ones. Beyond the limit, a queue that has none gets a temporary one */
 	unsigned n_bufs, n_bufs_made;
+	unsigned n_bufs_unused;		/* the first free ones, which nobody has taken since ... */
+	uint64_t bufs_trimmed_ms;
 
 	uint32_t evict_shard;		/* atomic: clock hand */
 	pthread_mutex_t evict_lock;	/* one evictor at a time */
@@ -213,6 +215,7 @@ struct cfs_data_ctx *cfs_data_ctx_of(struct cfs_client *c);
 struct cfs_data *cfs_data_get_ino(struct cfs_data_ctx *g, uint64_t ino);	/* as cfs_data_get() */
 void cfs_data_ref(struct cfs_data *d);
 void cfs_data_buffer_free(unsigned char *buf);	/* one of `bufs`: data_objects.c */
+void cfs_data_buffers_trim(struct cfs_data_ctx *g);	/* frees those that only a burst needed */
 bool cfs_data_is_crowded(struct cfs_data_ctx *g);	/* inodes are to leave the table */
 /* up to max inodes of a shard from a position on, each with a reference; *pos starts at 0; 0: the end */
 unsigned cfs_data_walk(struct cfs_data_ctx *g, unsigned shard, uint32_t *pos, struct cfs_data **ret, unsigned max);
@@ -222,7 +225,7 @@ unsigned cfs_data_walk_cached(struct cfs_data_ctx *g, unsigned shard, uint32_t *
 unsigned cfs_data_walk_mds(const struct cfs_data_queue *q, unsigned shard, uint32_t *pos, struct cfs_data **ret, unsigned max);
 uint64_t cfs_data_now_ms(void);
 struct cfs_time cfs_data_time(void);
-int cfs_data_errno(int rc);		/* what a cfs_call returned, as a negative errno */
+int cfs_data_errno(int rc);		/* what a cfs_call returned, as a negative errno; CFS_E_UNAPPLIED is -ERESTART */
 /*
  * A wait that may be for somebody else's request. 0: look again; -EINTR: whom this thread serves got a signal, and no server has answered for
  * a while. *since_ms: 0 at first

@@ -9,6 +9,7 @@
 
 #include "base/cond.h"
 #include "base/log.h"
+#include "base/pages.h"
 #include "client/core/baseline.h"
 #include "client/core/client.h"
 #include "client/core/interrupt.h"
@@ -42,6 +43,7 @@
 
 #define NAP_MS		20u
 #define IDLE_MAX	8u		/* readers that stay; more end, one a second, or at once beyond cfs_sizing.idle_workers */
+#define SPARE_S		10		/* ... and so do those, once they have not been needed for so long */
 #define OVERFLOW_MAX	1024u		/* requests queued at the limit ... */
 #define OVERFLOW_BYTES	(64u << 20)	/* ... and their bytes */
 #define AWAY_MAX	64u		/* workers beyond the limit, for those that a stand-in answered for */
@@ -86,7 +88,7 @@ struct cfs_transport {
 	size_t overflow_bytes;
 	uint64_t overflowed;
 	uint64_t newest;		/* the highest request number that a reader has begun to serve */
-	time_t last_end;
+	time_t last_end, last_needed;
 	bool stop, gone;		/* gone: the kernel has ended the connection */
 	int end_fd;
 	struct cfs_async_reads *async[CFS_ENGINES_MAX];	/* cfs_sizing.engines of them; any may be NULL */
@@ -492,13 +494,27 @@ static bool hand_off(struct cfs_transport *tr, struct worker *w, const struct fu
 	return true;
 }
 
+/* After a request, with the lock held. @all_needed: with one worker less, that request would have started one */
+static bool worker_stays(struct cfs_transport *tr, bool all_needed)
+{
+	struct timespec now;
+
+	clock_gettime(CLOCK_MONOTONIC, &now);
+	if (all_needed || tr->readers <= 1)
+		tr->last_needed = now.tv_sec;
+	if (tr->readers < tr->c->sizing.idle_workers &&
+	    (now.tv_sec == tr->last_end || (tr->readers < IDLE_MAX && now.tv_sec < tr->last_needed + SPARE_S)))
+		return true;
+	tr->last_end = now.tv_sec;
+	return false;
+}
+
 /* a request was read: serve it, or see that it is served. false: this worker is not needed any more */
 static bool handle(struct cfs_transport *tr, struct worker *w, char *bytes, size_t len)
 {
 	const struct fuse_in_header *in = (const void *)bytes;
 	const bool direct = cfs_async_read_fits(bytes, len);
-	bool stay = true, forsaken;
-	struct timespec ts;
+	bool stay, forsaken, all_needed;
 
 	if (is_quick(bytes)) {
 		cfs_transport_serve(tr->c, &w->chan->base, bytes, len);
@@ -516,7 +532,7 @@ static bool handle(struct cfs_transport *tr, struct worker *w, char *bytes, size
 			return true;
 		}
 	}
-	tr->readers--;
+	all_needed = --tr->readers <= 1;
 	tr->newest = cfs_max(tr->newest, in->unique & ~CFS_UNIQUE_RESENT);
 	pthread_mutex_unlock(&tr->lock);
 	if (direct) {
@@ -528,13 +544,8 @@ static bool handle(struct cfs_transport *tr, struct worker *w, char *bytes, size
 	pthread_mutex_lock(&tr->lock);
 	tr->n_away -= forsaken;
 	serve_overflow(tr);
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	if (tr->readers >= tr->c->sizing.idle_workers || (tr->readers >= IDLE_MAX && ts.tv_sec != tr->last_end)) {
-		tr->last_end = ts.tv_sec;
-		stay = false;
-	} else {
-		tr->readers++;
-	}
+	stay = worker_stays(tr, all_needed);
+	tr->readers += stay;
 	pthread_mutex_unlock(&tr->lock);
 	return stay;
 }
@@ -567,6 +578,7 @@ static void *worker_main(void *arg)
 		}
 	}
 	cfs_thread_drop(tr->c);
+	cfs_pages_discard(w->mem, BUF_BYTES);
 	pthread_mutex_lock(&tr->lock);
 	if (stay) {
 		tr->readers--;

@@ -720,6 +720,7 @@ void cfs_data_idle(struct cfs_client *c, uint32_t mds, uint32_t idle_ms)
 	continue_idle(q, idle_ms);
 	cfs_local_idle(g->local);
 	cfs_slabs_idle(g->store.slabs);
+	cfs_data_buffers_trim(g);
 }
 
 static int youngest_last(const void *a, const void *b)

@@ -37,6 +37,7 @@
 #define ABANDONS_MAX	32u		/* ... while this client itself gives up on their targets */
 #define CODED_ATTEMPTS	6u		/* of those; then it is replicated, which needs fewer targets */
 #define SMALL_PIECE	(1u << 20)	/* packed together */
+#define TRIM_MS		10000u
 #define ALIGN		4096u
 
 struct piece {
@@ -92,6 +93,7 @@ static unsigned char *buf_get(struct cfs_data_queue *q, bool wait)
 		pthread_cond_wait(&g->buf_cond, &g->buf_lock);
 	if (g->n_bufs) {
 		buf = g->bufs[--g->n_bufs];
+		g->n_bufs_unused = cfs_min(g->n_bufs_unused, g->n_bufs);
 	} else if (g->n_bufs_made < g->sizing.write_buffers + extra || !q->n_bufs) {
 		buf = cfs_send_buffer_alloc(CFS_OBJECT_MAX + cfs_object_scratch_len(CFS_OBJECT_MAX));
 		if (buf) {
@@ -108,6 +110,27 @@ void cfs_data_buffer_free(unsigned char *buf)
 {
 	cfs_rdma_mem_del(buf);
 	cfs_send_buffer_free(buf);
+}
+
+void cfs_data_buffers_trim(struct cfs_data_ctx *g)
+{
+	const uint64_t now_ms = cfs_data_now_ms();
+	void *unused[CFS_WRITE_BUFFERS_MAX];
+	unsigned n = 0;
+
+	pthread_mutex_lock(&g->buf_lock);
+	if (now_ms >= g->bufs_trimmed_ms + TRIM_MS) {
+		n = g->n_bufs_unused;
+		g->n_bufs -= n;
+		g->n_bufs_made -= n;
+		memcpy(unused, g->bufs, n * sizeof(g->bufs[0]));
+		memmove(g->bufs, g->bufs + n, g->n_bufs * sizeof(g->bufs[0]));
+		g->n_bufs_unused = g->n_bufs;
+		g->bufs_trimmed_ms = now_ms;
+	}
+	pthread_mutex_unlock(&g->buf_lock);
+	while (n)
+		cfs_data_buffer_free(unused[--n]);
 }
 
 static void buf_put(struct cfs_data_queue *q, unsigned char *buf)
