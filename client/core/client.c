@@ -128,6 +128,14 @@ bool cfs_client_broken_since(struct cfs_client *c, uint64_t ino, uint64_t break_
 	return cfs_breaks_data(&c->breaks, break_gen, ino);
 }
 
+bool cfs_client_was_cut_off(struct cfs_client *c, uint64_t ino, uint64_t since_ns)
+{
+	const struct cfs_mds *m = cfs_mds_of(c, ino);
+
+	return !cfs_client_stopping(c) &&
+	       (!cfs_mds_responsive(m) || __atomic_load_n(&m->connected_ns, __ATOMIC_RELAXED) > since_ns);
+}
+
 bool cfs_client_live(struct cfs_client *c, uint64_t ino)
 {
 	return cfs_mds_live(cfs_mds_of(c, ino));

@@ -35,6 +35,7 @@ struct cfs_mds {
 	uint64_t conn_gen; /* raised to make every thread reconnect */
 	uint32_t lease_ms;
 	bool connected; /* the leader answers heartbeats */
+	uint64_t connected_ns; /* when that last became true */
 
 	uint32_t leader; /* index in cfs_client.nodes of the presumed leader */
 	uint32_t n_members, members[CFS_SHARD_MEMBERS_MAX]; /* not of shard 0; under nodes.lock */
@@ -76,7 +77,7 @@ static inline bool cfs_mds_live(const struct cfs_mds *m)
 /* Whether a request is likely to be answered. A hint, on which no guarantee depends. */
 static inline bool cfs_mds_responsive(const struct cfs_mds *m)
 {
-	return __atomic_load_n(&m->connected, __ATOMIC_RELAXED) && cfs_mds_live(m);
+	return __atomic_load_n(&m->connected, __ATOMIC_ACQUIRE) && cfs_mds_live(m);
 }
 
 #endif

@@ -24,6 +24,7 @@ struct cfs_mds *cfs_call_mds(struct cfs_client *c, const struct cfs_call *call)
 	case CFS_OP_SHARD_ROUTE:
 		return &c->mds[0];
 	case CFS_OP_MAP:
+	case CFS_OP_OUTCOME:
 	case CFS_OP_RESERVE:
 	case CFS_OP_INTENTS:
 		return &c->mds[call->shard];

@@ -9,6 +9,7 @@
  */
 #include "client/core/client.h"
 #include "client/core/interrupt.h"
+#include "client/core/outcome.h"
 #include "client/core/persist.h"
 #include "client/core/route.h"
 
@@ -83,6 +84,7 @@ struct attempt {
 	uint32_t backoff_ms;
 	uint64_t unique;		/* of the kernel's request that it is for; 0: none, or nobody would take over */
 	bool maybe_done;		/* it may be in the server's hands, or carried out */
+	bool deferred;			/* the same, although it was answered: by a deposed leader, or to be repeated */
 	bool interrupted;
 	bool may_yield_slot;
 	bool slot_unused;		/* as the last reply said (wire_conn.h) */
@@ -131,6 +133,7 @@ static int exchange(struct attempt *a, struct cfs_mux *mux)
 	cfs_conn_pool_put(mux);
 	/* even a broken send may have got through; an answer tells nothing of what was sent before, unless it is the result */
 	a->maybe_done |= r.rc < 0 && r.transfer.tag;
+	a->deferred |= r.rc == CFS_E_NOTLEADER || r.rc == CFS_E_GRACE;
 	a->slot_unused = r.slot_unused;
 	return r.rc;
 }
@@ -317,7 +320,7 @@ static int back_off(struct attempt *a, uint32_t ms)
 }
 
 /*
- * A declined mutation gives its slot back, and run_call() takes another. Not after an ordinary CFS_E_GRACE, which may follow the
+ * A declined mutation gives its slot back, and cfs_call() takes another. Not after an ordinary CFS_E_GRACE, which may follow the
  * mutation: but then the leader finds the reply, and declines nothing.
  */
 static int wait_out_grace(struct attempt *a)
@@ -328,6 +331,7 @@ static int wait_out_grace(struct attempt *a)
 		return back_off(a, GRACE_RETRY_MS);
 	cfs_slots_put(&a->m->slots, &a->slot, false);
 	a->slot.slot = CFS_SLOT_NONE;
+	a->deferred = false;
 	return back_off(a, (uint32_t)cfs_min(GRACE_RETRY_MS + waited_ms / 2, (uint64_t)DECLINED_MAX_MS));
 }
 
@@ -480,6 +484,8 @@ static int take_slot(struct attempt *a)
 	}
 	while (!rc && a->slot.slot == CFS_SLOT_NONE && cfs_slots_get(&a->m->slots, 100, &use, &a->slot))
 		rc = have_patience(a);
+	if (!rc)	/* the slot may be of the next session */
+		rc = get_session(a);
 	if (use.unique && !cfs_thread_unique(a->t))	/* answered since (standin.c) */
 		cfs_slots_forsake(&a->m->slots, use.unique);
 	if (!rc && a->call->n_covers)
@@ -487,7 +493,7 @@ static int take_slot(struct attempt *a)
 	return rc;
 }
 
-static int run_call(struct cfs_client *c, struct cfs_call *call, bool *ret_maybe_done)
+int cfs_call(struct cfs_client *c, struct cfs_call *call)
 {
 	struct attempt a;
 	int rc;
@@ -518,9 +524,8 @@ static int run_call(struct cfs_client *c, struct cfs_call *call, bool *ret_maybe
 		cfs_persist_commit_ended(c->persist, call, &a.slot, rc);
 	finish_slot(&a, rc);
 	call->session_gen = a.session_gen;
-	*ret_maybe_done = a.maybe_done;
-	if (rc == CFS_E_BADSESSION && a.maybe_done && !call->mutating)
-		*ret_maybe_done = false;
+	if (rc == CFS_E_BADSESSION && call->outlives_session)
+		rc = a.maybe_done || a.deferred ? cfs_call_outcome(c, call, a.session, &a.slot, a.maybe_done) : CFS_E_UNAPPLIED;
 	if (call->opcode == CFS_OP_LEASE_RETURN)
 		c->up->returned(c, call);
 	else if (!rc && call->opcode == CFS_OP_COMMIT)
@@ -528,22 +533,17 @@ static int run_call(struct cfs_client *c, struct cfs_call *call, bool *ret_maybe
 	return rc;
 }
 
-int cfs_call(struct cfs_client *c, struct cfs_call *call)
-{
-	bool maybe_done;
-
-	return run_call(c, call, &maybe_done);
-}
-
 int cfs_call_again(struct cfs_client *c, struct cfs_call *call)
 {
 	struct cfs_thread *t = cfs_thread_self(c);
-	bool maybe_done = false;
 	int rc;
 
+	call->outlives_session = call->mutating;
 	for (unsigned tries = 0;; tries++) {
-		rc = run_call(c, call, &maybe_done);
-		if (rc != CFS_E_BADSESSION || maybe_done || tries >= 5)
+		rc = cfs_call(c, call);
+		if (call->mutating && rc == CFS_E_UNAPPLIED)
+			rc = CFS_E_BADSESSION;
+		if (rc != CFS_E_BADSESSION || tries >= 5)
 			break;
 		while (cfs_mds_state(cfs_call_mds(c, call)) == CFS_SESS_LOST && rc == CFS_E_BADSESSION)
 			if (cfs_pause_ms(t, BACKOFF_MIN_MS))

@@ -31,8 +31,9 @@ struct cfs_commit_cover {
 
 struct cfs_call {
 	uint16_t opcode;
-	uint32_t shard;			/* of MAP, RESERVE and INTENTS; others are routed by their body (route.h) */
+	uint32_t shard;			/* of MAP, OUTCOME, RESERVE and INTENTS; others are routed by their body (route.h) */
 	bool mutating;			/* takes a slot; exactly once */
+	bool outlives_session;		/* of a mutation: instead of CFS_E_BADSESSION, wait for cfs_call_outcome() */
 	bool interruptible;		/* an interrupt ends the wait at once with EINTR (locks); others
 					 * end only when the server has not answered for 2 s */
 	bool gives_way;			/* to a target: ends with -ETIME if its node is slow and others can serve */
@@ -153,6 +154,8 @@ uint64_t cfs_client_features(struct cfs_client *c);
 bool cfs_client_live(struct cfs_client *c, uint64_t ino);
 /* wait until it is, under a new session if need be. 0, -EINTR, -ETIMEDOUT, -ESHUTDOWN */
 int cfs_client_await_session(struct cfs_client *c, uint64_t ino);
+/* True if the leader was out of reach at some time since then. A target's silence then says nothing about the target. */
+bool cfs_client_was_cut_off(struct cfs_client *c, uint64_t ino, uint64_t since_ns);
 /* where the data path keeps its context */
 struct cfs_data_ctx **cfs_client_data(struct cfs_client *c);
 /* id of the present session on the inode's shard; 0 while there is none */

@@ -317,6 +317,9 @@ static int insist(struct cfs_client *c, struct cfs_thread *t, uint32_t target, s
 		if (rc == -ECONNREFUSED && call->opcode == CFS_OP_OBJ_WRITE && route.has_peers)
 			review_map(m, t, route.node);
 		patience = route.has_peers ? TARGET_PATIENCE_MS : 0;
+		/* The client itself may be cut off, and nothing can be committed meanwhile. */
+		if (call->opcode == CFS_OP_OBJ_WRITE && !cfs_mds_responsive(m))
+			patience = 0;
 		if (call->timeout_ms)
 			patience = call->timeout_ms;
 		spent_ms = (cfs_boot_ns() - start) / CFS_NSEC_PER_MSEC;

@@ -55,7 +55,9 @@ void cfs_session_renew(struct cfs_mds *m, uint64_t sent_ns)
 {
 	struct cfs_client *c = m->c;
 
-	__atomic_store_n(&m->connected, true, __ATOMIC_RELAXED);
+	if (!__atomic_load_n(&m->connected, __ATOMIC_RELAXED))
+		__atomic_store_n(&m->connected_ns, cfs_boot_ns(), __ATOMIC_RELAXED);
+	__atomic_store_n(&m->connected, true, __ATOMIC_RELEASE);
 	pthread_mutex_lock(&c->lock);
 	if (m->state == CFS_SESS_LIVE)
 		__atomic_store_n(&m->deadline_ns, sent_ns + ms_ns(m->lease_ms), __ATOMIC_SEQ_CST);

@@ -56,6 +56,8 @@ struct cfs_upward_ops {
 	 * none, on ino was revoked. On a thread without a request: if any lock on ino was revoked. Takes only a leaf lock.
 	 */
 	bool (*fenced)(struct cfs_client *c, uint64_t ino);
+	/* The same for an fcntl(2) lock of the calling process on any file. It scans all locks. */
+	bool (*lost_locks)(struct cfs_client *c);
 };
 
 #endif

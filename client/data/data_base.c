@@ -45,6 +45,8 @@ int cfs_data_errno(int rc)
 {
 	if (rc <= 0)
 		return rc;
+	if (rc == CFS_E_UNAPPLIED)
+		return -ERESTART;
 	return rc < 512 ? -rc : -EIO;
 }
 

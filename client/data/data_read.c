@@ -15,6 +15,7 @@
 #include "client/data/objects/data_fetch.h"
 #include "client/data/readahead/read_pool.h"
 
+#include "base/boottime.h"
 #include "base/errname.h"
 #include "base/hash.h"
 #include "base/log.h"
@@ -238,9 +239,13 @@ static int take_read_ahead(struct cfs_data *d, struct plan *p)
 	return rc;
 }
 
-/* read what was planned, without the lock. -ESTALE: an extent's object is gone everywhere, see look_again() */
+/*
+ * read what was planned, without the lock. -ESTALE: an extent's object is gone everywhere, see look_again().
+ * -EAGAIN: this client was cut off, and must wait for the leader
+ */
 static int plan_run(struct cfs_data *d, struct plan *p, bool pinned)
 {
+	uint64_t start_ns;
 	int rc = 0;
 
 	for (unsigned i = 0; i < p->n_cached && !rc; i++) {
@@ -258,11 +263,15 @@ static int plan_run(struct cfs_data *d, struct plan *p, bool pinned)
 		p->n_f = 0;	/* nothing was fetched, nothing to free */
 		return rc;
 	}
-	if (p->n_f)
-		cfs_data_fetch(d->g, d->ino, p->f, p->n_f);
+	if (!p->n_f)
+		return 0;
+	start_ns = cfs_boot_ns();
+	cfs_data_fetch(d->g, d->ino, p->f, p->n_f);
 	for (unsigned i = 0; i < p->n_f && !rc; i++) {
 		rc = p->f[i].rc;
-		if (rc == -EIO)
+		if (rc == -EIO && !p->f[i].met_damage && cfs_client_was_cut_off(d->g->c, d->ino, start_ns))
+			rc = -EAGAIN;
+		else if (rc == -EIO)
 			cfs_err("inode %" PRIu64 ": no good copy of the %u bytes at %" PRIu64, d->ino, p->f[i].len,
 				p->f[i].ext.off + (p->f[i].obj_off - p->f[i].ext.obj_off));
 	}
@@ -352,7 +361,7 @@ static int step(struct cfs_data *d, unsigned char *buf, uint64_t *pos, uint64_t 
 	}
 	plan_free(&p);
 	cfs_data_io_end(d);
-	return rc;
+	return rc == -EAGAIN ? cfs_data_await_leader(d) : rc;
 }
 
 /* pos is in no long hole: where the next one begins. As zeros_until() */

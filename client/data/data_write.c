@@ -192,7 +192,7 @@ static int setattr_size(struct cut *t)
 	struct iovec iov = { &req, sizeof(req) };
 	struct cfs_call call = {
 		.opcode = CFS_OP_SETATTR, .mutating = true, .body = &iov, .n_body = 1, .rep = &rep, .rep_max = sizeof(rep),
-		.fenced_ino = t->d->ino,
+		.fenced_ino = t->d->ino, .outlives_session = true,
 	};
 	int rc = cfs_call(t->d->g->c, &call);
 
@@ -353,7 +353,7 @@ static int shrink(struct cfs_data *d, uint64_t size, bool kill_priv, struct cfs_
 }
 
 /* lock held, dropped meanwhile */
-static int set_size(struct cfs_data *d, uint64_t size, bool kill_priv, struct cfs_attr *ret_attr)
+static int try_set_size(struct cfs_data *d, uint64_t size, bool kill_priv, struct cfs_attr *ret_attr)
 {
 	uint64_t since = 0;
 	bool trim;
@@ -386,6 +386,19 @@ static int set_size(struct cfs_data *d, uint64_t size, bool kill_priv, struct cf
 	d->meta.size = size;
 	touch(d, kill_priv);
 	return 0;
+}
+
+/* After an eviction it starts again, because stranded data must be reinstated first. */
+static int set_size(struct cfs_data *d, uint64_t size, bool kill_priv, struct cfs_attr *ret_attr)
+{
+	int rc;
+
+	while ((rc = try_set_size(d, size, kill_priv, ret_attr)) == -ERESTART) {
+		rc = cfs_data_await_leader(d);
+		if (rc)
+			break;
+	}
+	return rc;
 }
 
 /* the same with a backing file, which the caller has entered */

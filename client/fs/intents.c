@@ -282,6 +282,7 @@ static uint64_t dependency(const struct cfs_intents *x, const struct cfs_call *c
 	case CFS_OP_INTENTS:
 	case CFS_OP_STATFS:
 	case CFS_OP_MAP:
+	case CFS_OP_OUTCOME:
 		return 0;
 	case CFS_OP_LOOKUP:
 		ino = cfs_get_le64(call->body[0].iov_base);

@@ -296,6 +296,8 @@ static int attend(struct lane *l, struct cfs_node_conn *nc, struct cfs_lock_wait
 	bool cancel = w->turn == CFS_TURN_OVER || __atomic_load_n(&w->cancel, __ATOMIC_ACQUIRE);
 	int rc = 0;
 
+	if (w->session_gen != __atomic_load_n(&l->m->session_gen, __ATOMIC_ACQUIRE))
+		return 0;	/* fail_stale() moves it first */
 	if (l->in_flight >= nc->credits || cfs_boot_ns() < w->retry_ns || !has_slot(l, w))
 		return 0;
 	if (!w->tag)
@@ -331,21 +333,35 @@ static bool any_waiter(struct lane *l)
 	return any;
 }
 
-/* locks do not survive their session, and waiters not the mount. An interrupted waiter that the server has not seen ends here */
+/* It waits for admission again. @answered: its slot was used */
+static void leave_window(struct lane *l, struct cfs_lock_waiter *w, bool answered)
+{
+	if (w->slot.slot != CFS_SLOT_NONE)
+		cfs_slots_put(&l->m->slots, &w->slot, answered);
+	w->slot.slot = CFS_SLOT_NONE;
+	w->turn = CFS_TURN_QUEUED;
+	resend(w);
+}
+
+/* Waiters move on to the next session, but end with the mount. An interrupted waiter that the server has not seen ends here */
 static void fail_stale(struct lane *l)
 {
 	struct cfs_list failed = CFS_LIST_INIT(failed), *pos, *tmp;
-	bool lost, stop;
+	enum cfs_session_state state;
+	bool stop;
 	uint64_t gen;
 
 	pthread_mutex_lock(&l->lock);
 	gen = __atomic_load_n(&l->m->session_gen, __ATOMIC_ACQUIRE);
-	lost = cfs_mds_state(l->m) == CFS_SESS_LOST || cfs_mds_state(l->m) == CFS_SESS_UNUSED;
+	state = cfs_mds_state(l->m);
 	stop = l->stop;
 	cfs_list_for_each_safe(pos, tmp, &l->waiters) {
-		const struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
+		struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
 
-		if (stop || lost || w->session_gen != gen || (w->cancel && w->slot.slot == CFS_SLOT_NONE)) {
+		if (state != CFS_SESS_LIVE || w->session_gen != gen)
+			leave_window(l, w, false);
+		w->session_gen = gen;
+		if (stop || state == CFS_SESS_UNUSED || (w->cancel && w->slot.slot == CFS_SLOT_NONE)) {
 			cfs_list_del(pos);
 			cfs_list_add_tail(&failed, pos);
 		}
@@ -361,17 +377,14 @@ static void fail_stale(struct lane *l)
 /* the server has answered without granting the lock: to the end of the queue */
 static void requeue(struct lane *l, struct cfs_lock_waiter *w)
 {
-	cfs_slots_put(&l->m->slots, &w->slot, true);
-	w->slot.slot = CFS_SLOT_NONE;
-	w->turn = CFS_TURN_QUEUED;
-	resend(w);
+	leave_window(l, w, true);
 	pthread_mutex_lock(&l->lock);
 	cfs_list_del(&w->link);
 	cfs_list_add_tail(&l->waiters, &w->link);
 	pthread_mutex_unlock(&l->lock);
 }
 
-static void take_reply(struct lane *l, const struct cfs_lock_window *window, const struct cfs_rpc_reply *r)
+static void take_reply(struct lane *l, uint64_t session, const struct cfs_lock_window *window, const struct cfs_rpc_reply *r)
 {
 	uint32_t status = cfs_le32_to_cpu(r->hdr.status);
 	uint64_t tag = cfs_le64_to_cpu(r->hdr.tag);
@@ -404,8 +417,7 @@ static void take_reply(struct lane *l, const struct cfs_lock_window *window, con
 		break;
 	case CFS_E_BADSESSION:
 	case CFS_E_BADSEQ:
-		cfs_session_report_lost(l->m, cfs_mds_session(l->m));
-		finish(l, w, EIO, false);
+		cfs_session_report_lost(l->m, session);
 		break;
 	default:
 		finish(l, w, status < 512 ? (int)status : EIO, true);
@@ -422,16 +434,17 @@ static void serve(struct lane *l)
 	struct cfs_node_conn *nc = NULL;
 	struct cfs_lock_window window;
 	struct cfs_thread *t = cfs_thread_self(c);
-	uint64_t v;
+	uint64_t session, v;
 	int rc;
 
 	if (cfs_mds_state(l->m) != CFS_SESS_LIVE) {
 		poll(NULL, 0, RETRY_MS);
 		return;
 	}
-	rc = cfs_node_conn(c, t, leader, cfs_mds_session(l->m), CFS_RPC_NO_DEADLINE, &nc);
+	session = cfs_mds_session(l->m);
+	rc = cfs_node_conn(c, t, leader, session, CFS_RPC_NO_DEADLINE, &nc);
 	if (rc == CFS_E_BADSESSION) {
-		cfs_session_report_lost(l->m, cfs_mds_session(l->m));
+		cfs_session_report_lost(l->m, session);
 		return;
 	}
 	if (rc) {
@@ -457,7 +470,7 @@ static void serve(struct lane *l)
 	if (rc == -EINTR && read(l->wake_fd, &v, sizeof(v)) < 0 && errno != EAGAIN)
 		cfs_warn("lock wake-up: %s", strerror(errno));
 	if (!rc) {
-		take_reply(l, &window, &r);
+		take_reply(l, session, &window, &r);
 	} else if (cfs_rpc_broken(nc->conn) || (rc != -EINTR && rc != -ETIMEDOUT)) {
 		cfs_node_conn_close(nc);
 	}

@@ -275,6 +275,21 @@ bool cfs_lockstate_fenced(struct cfs_client *c, uint64_t ino)
 	return !t->n_fhs && !none_revoked(c, ino) && find_revoked(c, ino, 0);
 }
 
+bool cfs_lockstate_any_revoked(struct cfs_client *c)
+{
+	struct cfs_lockstate *s = cfs_inodes_lockstate(c);
+	const struct cfs_thread *t = cfs_thread_self(c);
+	bool found = false;
+
+	pthread_mutex_lock(&s->lock);
+	for (unsigned i = 0; i < BUCKETS; i++)
+		for (const struct holder *h = s->by_ino[i]; h && !found; h = h->next)
+			found = !is_current(c, h->ino, h->session_gen) &&
+				(!t->serves || is_thread_of((pid_t)t->pid, h->pid));
+	pthread_mutex_unlock(&s->lock);
+	return found;
+}
+
 /* ---- life cycle ---- */
 
 /* Ranges are not saved, so an inherited lock covers the whole file. */

@@ -41,5 +41,7 @@ bool cfs_lockstate_may_hold(struct cfs_client *c, uint64_t owner);
 bool cfs_lockstate_revoked(struct cfs_client *c, const struct cfs_fh *fh);
 /* cfs_upward_ops.fenced */
 bool cfs_lockstate_fenced(struct cfs_client *c, uint64_t ino);
+/* cfs_upward_ops.lost_locks */
+bool cfs_lockstate_any_revoked(struct cfs_client *c);
 
 #endif

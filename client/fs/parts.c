@@ -97,6 +97,7 @@ int cfs_fs_assemble(const struct cfs_client_opts *opts, const struct cfs_fs_para
 		.returned = cfs_breaks_returned,
 		.committed = cfs_breaks_committed,
 		.fenced = cfs_lockstate_fenced,
+		.lost_locks = cfs_lockstate_any_revoked,
 	};
 	c->fs = fs;
 	c->up = &fs->upward;

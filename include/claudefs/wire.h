@@ -83,6 +83,7 @@ enum cfs_status {
 	CFS_E_MAPEPOCH   = 520,	/* the sender's cluster map is too old */
 	CFS_E_PROTO      = 521,	/* malformed request */
 	CFS_E_LEASED     = 522,	/* LOCK: the session has the lock lease of this file, and decides by itself */
+	CFS_E_UNAPPLIED  = 523,	/* wire_outcome.h */
 };
 
 enum cfs_opcode {
@@ -117,6 +118,7 @@ enum cfs_opcode {
 	CFS_OP_QUERY = 44,	/* these two: wire_volume.h */
 	CFS_OP_ALLOWANCE = 45,
 	CFS_OP_RANGE = 46,	/* wire_range.h */
+	CFS_OP_OUTCOME = 47,	/* wire_outcome.h */
 	/* mutating: slot and seq required */
 	CFS_OP_SETATTR = 64,
 	CFS_OP_MKNODE = 65,	/* create, mknod, mkdir, symlink, O_TMPFILE */

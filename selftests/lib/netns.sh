@@ -63,6 +63,7 @@ netns_three() {
 			listen = $NETNS_NET.$i:9510
 			state_dir = $T_DIR/state$i
 			${NETNS_RACKS[i]:+rack = ${NETNS_RACKS[i]}}
+			${LEASE_MS:+lease_ms = $LEASE_MS}
 			[cluster]
 			members = 1@$NETNS_NET.1:9510 2@$NETNS_NET.2:9510 3@$NETNS_NET.3:9510
 			copies = 2

@@ -696,6 +696,9 @@ static void request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_
 	case CFS_OP_RANGE:
 		range_request(s, c, msg);
 		return;
+	case CFS_OP_OUTCOME:
+		op_outcome(s, c, msg);
+		return;
 	case CFS_OP_ALLOWANCE:
 		quota_request(s, c, msg);
 		return;

@@ -474,6 +474,7 @@ int op_add_holder(struct shard_op *op, uint64_t session);
 /* shard_op.c */
 /* refusal: if not 0, the answer unless the request is a repetition */
 void op_mutation(struct cfs_shard *s, struct shard_conn *c, struct cfs_msg *msg, uint32_t refusal);
+void op_outcome(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg);
 void op_start(struct cfs_shard *s, struct shard_op *op);
 void op_log(struct cfs_shard *s, struct shard_op *op);
 void op_fail(struct cfs_shard *s, struct shard_op *op, uint32_t status);

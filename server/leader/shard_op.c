@@ -7,7 +7,9 @@
 #include "server/leader/shard_junction.h"
 #include "server/leader/shard_range.h"
 #include "server/leader/shard_volume.h"
+#include "server/meta/replies.h"
 #include "server/meta/rollback/rollback.h"
+#include "tls/creds.h"
 
 #include <errno.h>
 
@@ -32,6 +34,25 @@ static void replay(struct cfs_shard *s, struct shard_conn *c, const struct cfs_m
 		op_free(s, op);
 	}
 	shard_reply_hdr(s, c, &msg->hdr, status, s->out, len);
+}
+
+/* The same for a slot of the client's evicted session, without leases. */
+void op_outcome(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
+{
+	const struct cfs_identity *who = c->conn->who;
+	struct cfs_outcome_req req;
+	uint32_t status, len;
+
+	if (cfs_le32_to_cpu(msg->hdr.body_len) != sizeof(req)) {
+		shard_reply_hdr(s, c, &msg->hdr, CFS_E_PROTO, NULL, 0);
+		return;
+	}
+	memcpy(&req, msg->body, sizeof(req));
+	status = cfs_meta_outcome(s->p.meta, &req, who ? &who->rights.principal : NULL, s->out, &len);
+	if (cover_delays(s, cfs_le16_to_cpu(req.opcode), status, s->out, len))
+		shard_reply_hdr(s, c, &msg->hdr, CFS_E_GRACE, NULL, 0);
+	else
+		shard_reply_hdr(s, c, &msg->hdr, status, s->out, len);
 }
 
 /* step 1. Is this request new? If not it has been answered, or will be */

@@ -420,7 +420,7 @@ int cfs_ms_op_reserve(struct cfs_tx *t, uint32_t len);
 int cfs_ms_op_intents(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 int cfs_ms_range_drop(struct cfs_tx *t, uint64_t session);
 int cfs_ms_op_session_open(struct cfs_tx *t, const uint8_t *body, uint32_t len);
-int cfs_ms_op_session_close(struct cfs_tx *t);
+int cfs_ms_op_session_close(struct cfs_tx *t, bool keep_replies);
 int cfs_ms_op_map(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 
 /* what the session keeps open goes, *left files at most, which are counted down; *ret_more: there are others */

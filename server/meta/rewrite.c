@@ -82,7 +82,7 @@ static int end_session(struct cfs_tx *t, const struct cfs_key *k, const MDB_val 
 {
 	(void)v;
 	t->session = cfs_key_get_u64(k->b, 1);
-	return cfs_ms_op_session_close(t);
+	return cfs_ms_op_session_close(t, false);
 }
 
 int cfs_ms_end_sessions(struct cfs_meta *m)

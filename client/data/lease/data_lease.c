@@ -319,7 +319,7 @@ static bool wait_recall(struct cfs_data *d, unsigned mode, uint64_t off, uint64_
  * We hold the lease, but the session's deadline has passed: the server may be gone, or we. Nothing counts until it has
  * answered; any request will do to wait for that in the way the mount's options want. 0: look again
  */
-static int wait_live(struct cfs_data *d)
+int cfs_data_await_leader(struct cfs_data *d)
 {
 	struct cfs_data_open_buf *b = malloc(sizeof(*b));
 	int rc = b ? ask(d, false, 0, 0, 0, b) : -ENOMEM;
@@ -361,7 +361,7 @@ int cfs_data_want(struct cfs_data *d, unsigned mode, uint64_t off, uint64_t end,
 		if (d->lease.mode >= mode && cfs_client_live(d->g->c, d->ino))
 			break;
 		if (d->lease.mode >= mode) {
-			rc = wait_live(d);
+			rc = cfs_data_await_leader(d);
 			continue;
 		}
 		if (d->lease.opening || d->lease.n_through) {

@@ -139,6 +139,8 @@ int cfs_data_want(struct cfs_data *d, unsigned mode, uint64_t off, uint64_t end,
  * meet the next read, without end.
  */
 bool cfs_data_is_swept(const struct cfs_data *d, uint32_t sweep_seq, uint64_t off, uint64_t end);
+/* Waits until the leader answers, under a new session if need be. Drops the lock. 0: look again. */
+int cfs_data_await_leader(struct cfs_data *d);
 /* Fetches and installs the extents or inline data at @pos. Drops the lock. 0: look again. */
 int cfs_data_learn(struct cfs_data *d, uint64_t pos);
 /* Installs inline data from a reply. The rest of the first CFS_INLINE_MAX bytes is zeros. */

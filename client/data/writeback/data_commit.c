@@ -63,6 +63,7 @@ static void send(struct cfs_data_ctx *g, struct cfs_data_commit **v, unsigned n,
 	struct cfs_call call = {
 		.opcode = CFS_OP_COMMIT, .mutating = true, .body = &iov, .n_body = 1, .rep = rep, .rep_max = rep_len,
 		.fenced_ino = v[0]->may_refuse ? v[0]->ino : 0,	/* write-through, on the writer's thread */
+		.outlives_session = v[0]->may_refuse,
 	};
 	struct cfs_commit_cover covers[CFS_COMMIT_MAX];
 	struct cfs_commit_rep head;

@@ -17,6 +17,7 @@
 #include "client/data/writeback/data_ranges.h"
 #include "client/data/writeback/job_i.h"
 
+#include "base/boottime.h"
 #include "base/log.h"
 #include "client/core/payload.h"
 
@@ -102,7 +103,7 @@ static int let_go(struct cfs_data *d, uint64_t off, uint64_t end, bool cached, b
 
 static int refused(int rc)
 {
-	return rc == -EMSGSIZE || rc == -EINVAL;
+	return rc == -EMSGSIZE || rc == -EINVAL || rc == -ERESTART;
 }
 
 /* a few bytes of a file that is in its inode. 0, -EMSGSIZE: it is not, or does not fit; or -errno */
@@ -119,17 +120,21 @@ static int patch(struct cfs_data *d, const void *buf, uint32_t len, uint64_t off
 static int object(struct cfs_data *d, enum cfs_pool_id layout, const void *buf, uint32_t len, uint64_t off, uint32_t flags,
 		  struct cfs_data_commit *ci)
 {
+	const uint64_t start_ns = cfs_boot_ns();
 	struct cfs_extent ext;
 	int rc = cfs_data_object_put(d->g, d->ino, layout, buf, len, &ext);
 
 	if (rc)
-		return rc;
+		return !cfs_given_up(rc) && cfs_client_was_cut_off(d->g->c, d->ino, start_ns) ? -ERESTART : rc;
 	ext.file_off = cfs_cpu_to_le64(flags & CFS_CI_APPEND ? 0 : off);
 	*ci = (struct cfs_data_commit){
 		.ino = d->ino, .flags = flags, .ext = &ext, .n_ext = 1, .may_refuse = true,
 	};
 	cfs_data_commit_alone(d->g, ci);
 	ci->ext = NULL;
+	/* The session that wrote the object has ended, and the servers collect it. */
+	if (ci->rc == -ERESTART || (ci->rc == -EPERM && cfs_client_was_cut_off(d->g->c, d->ino, start_ns)))
+		return -ERESTART;
 	/* the server's words; after others it may have happened all the same */
 	if (refused(ci->rc) || ci->rc == -ENOSPC || ci->rc == -EDQUOT || ci->rc == -ENOENT || ci->rc == -ESTALE || ci->rc == -EFBIG)
 		cfs_object_delete(d->g->c, &ext.oid);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* check_data.c - the check of what hangs on inodes and on sessions. See check_i.h. */
 #include "server/meta/check/check_i.h"
+#include "server/meta/replies.h"
 #include "server/meta/volume/kept.h"
 
 #include "base/hash.h"
@@ -501,6 +502,8 @@ int cfs_ck_sessions(struct cfs_ck *c)
 		if (it.key.mv_size != 13 || it.v.mv_size < sizeof(struct cfs_slot_rec))
 			return -EUCLEAN;
 		rc = session_there(c, cfs_key_get_u64(it.key.mv_data, 1));
+		if (rc == ENOENT)
+			rc = cfs_ms_evicted_get(c->t, cfs_key_get_u64(it.key.mv_data, 1), &s);
 		if (rc < 0)
 			return rc;
 		if (!rc)

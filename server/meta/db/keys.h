@@ -111,6 +111,8 @@ enum cfs_key_type {
 	CFS_KEY_SLOT = 0x31,
 	CFS_KEY_NONCE = 0x32,
 	CFS_KEY_RANGE = 0x33,
+	CFS_KEY_EVICTED = 0x34, /* these two: replies.h */
+	CFS_KEY_EVICTION = 0x35,
 	CFS_KEY_ORPHAN = 0x40,
 	CFS_KEY_HELD = 0x41,
 	CFS_KEY_LOCK = 0x50,

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * op_session.c - sessions as replicated state: opening (idempotent by nonce), closing and
- * fencing, reply slots, and the cluster map. Session numbers grow and are never used again.
+ * fencing, and the cluster map. Session numbers grow and are never used again.
  */
 #include "server/meta/meta_i.h"
 
 #include "placement/map_delta.h"
+#include "server/meta/replies.h"
 
 int cfs_ms_session_get(struct cfs_tx *t, uint64_t session, struct cfs_session_rec *ret_rec)
 {
@@ -82,25 +83,6 @@ int cfs_ms_op_session_open(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	return rc;
 }
 
-static int drop_slots(struct cfs_tx *t, uint64_t session)
-{
-	struct cfs_key k;
-	MDB_val key, v;
-	int rc;
-
-	/* ends: CFS_SLOTS_MAX */
-	cfs_key_slot(&k, session, 0);
-	while (!(rc = cfs_ms_db_seek(t, &k, 9, &key, &v))) {
-		if (key.mv_size != k.len)
-			return -EUCLEAN;
-		cfs_key_slot(&k, session, cfs_key_get_u32(key.mv_data, 9));
-		rc = cfs_ms_db_del(t, &k);
-		if (rc)
-			return rc;
-	}
-	return rc == ENOENT ? 0 : rc;
-}
-
 int cfs_ms_session_drop_held(struct cfs_tx *t, uint64_t session, uint32_t *left, bool *ret_more)
 {
 	struct cfs_key k;
@@ -139,7 +121,7 @@ static int drop_held(struct cfs_tx *t, uint64_t session)
 }
 
 /* SESSION_CLOSE and CFS_LOG_FENCE: the record's session */
-int cfs_ms_op_session_close(struct cfs_tx *t)
+int cfs_ms_op_session_close(struct cfs_tx *t, bool keep_replies)
 {
 	struct cfs_session_rec r;
 	struct cfs_key k;
@@ -152,7 +134,7 @@ int cfs_ms_op_session_close(struct cfs_tx *t)
 	if (!rc)
 		rc = drop_held(t, t->session);
 	if (!rc)
-		rc = drop_slots(t, t->session);
+		rc = keep_replies ? cfs_ms_replies_keep(t, t->session, &r) : cfs_ms_replies_drop(t, t->session);
 	if (!rc)
 		rc = cfs_ms_range_drop(t, t->session);
 	if (rc)
@@ -245,42 +227,6 @@ int cfs_meta_map(struct cfs_meta *m, struct cfs_map **ret_map, const char **ret_
 }
 
 /* ---- reading -------------------------------------------------------------------- */
-int cfs_meta_slot(struct cfs_meta *m, uint64_t session, uint32_t slot, uint64_t seq,
-		  uint32_t *ret_status, void *out, uint32_t *ret_len)
-{
-	struct cfs_slot_rec r = { .seq = 0 };
-	struct cfs_session_rec s;
-	struct cfs_tx *t;
-	struct cfs_key k;
-	MDB_val v;
-	int rc;
-
-	rc = cfs_ms_state_rd(m, &t);
-	if (!rc)
-		rc = cfs_ms_session_get(t, session, &s);
-	if (rc)
-		return rc == ENOENT ? -ESTALE : rc;
-	if (slot >= cfs_le32_to_cpu(s.slots))
-		return -EILSEQ;
-	cfs_key_slot(&k, session, slot);
-	rc = cfs_ms_db_get(t, &k, &v);
-	if (!rc) {
-		if (v.mv_size < sizeof(r) || v.mv_size > sizeof(r) + CFS_REPLY_MAX)
-			return -EUCLEAN;
-		memcpy(&r, v.mv_data, sizeof(r));
-	} else if (rc != ENOENT) {
-		return rc;
-	}
-	if (seq == cfs_le64_to_cpu(r.seq) + 1)
-		return -EAGAIN;
-	if (seq != cfs_le64_to_cpu(r.seq) || rc == ENOENT)
-		return -EILSEQ;
-	*ret_status = cfs_le32_to_cpu(r.status);
-	*ret_len = (uint32_t)(v.mv_size - sizeof(r));
-	memcpy(out, (const uint8_t *)v.mv_data + sizeof(r), *ret_len);
-	return 0;
-}
-
 bool cfs_meta_session_exists(struct cfs_meta *m, uint64_t session)
 {
 	struct cfs_session_rec s;

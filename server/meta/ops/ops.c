@@ -15,7 +15,14 @@ static int close_session(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 {
 	(void)body;
 	(void)len;
-	return cfs_ms_op_session_close(t);
+	return cfs_ms_op_session_close(t, false);
+}
+
+static int fence(struct cfs_tx *t, const uint8_t *body, uint32_t len)
+{
+	(void)body;
+	(void)len;
+	return cfs_ms_op_session_close(t, t->version >= CFS_LOG_VERSION_LEVEL_3);
 }
 
 static int noop(struct cfs_tx *t, const uint8_t *body, uint32_t len)
@@ -67,6 +74,7 @@ static const struct cfs_meta_op requests[] = {
 	[CFS_OP_LEASE_RETURN] = { .kind = CFS_OP_KIND_LEASE, .scope = CFS_OP_SCOPE_ANY, .in_grace = true, .read_only = true, .no_permission = true },
 	[CFS_OP_DELEGATE] = { .kind = CFS_OP_KIND_LEASE, .scope = CFS_OP_SCOPE_INODE,  },
 	[CFS_OP_RANGE] = { .kind = CFS_OP_KIND_LEASE, .scope = CFS_OP_SCOPE_INODE, .no_permission = true },
+	[CFS_OP_OUTCOME] = { .kind = CFS_OP_KIND_LEASE, .scope = CFS_OP_SCOPE_ANY, .read_only = true, .no_permission = true },
 	[CFS_OP_LOOKUP] = { .kind = CFS_OP_KIND_READ, .scope = CFS_OP_SCOPE_INODE, .read_only = true, .in_views = true, .read = cfs_ms_read_lookup },
 	[CFS_OP_GETATTR] = { .kind = CFS_OP_KIND_READ, .scope = CFS_OP_SCOPE_INODE, .read_only = true, .no_permission = true, .in_views = true, .read = cfs_ms_read_getattr },
 	[CFS_OP_READDIR] = { .kind = CFS_OP_KIND_READ, .scope = CFS_OP_SCOPE_INODE, .read_only = true, .in_views = true, .read = cfs_ms_read_readdir },
@@ -98,9 +106,8 @@ static const struct cfs_meta_op requests[] = {
 };
 
 static const struct cfs_meta_op records[] = {
-	[CFS_LOG_FENCE - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
-					    .slotless = true,
-					    .apply = close_session },
+	[CFS_LOG_FENCE -
+	 CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL, .slotless = true, .apply = fence },
 	[CFS_LOG_DEAD_DONE - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
 						.slotless = true,
 						.apply = cfs_ms_op_dead_done },

@@ -867,6 +867,14 @@ uint64_t cfs_client_session(struct cfs_client *c, uint64_t ino)
 	return c->id;
 }
 
+bool cfs_client_was_cut_off(struct cfs_client *c, uint64_t ino, uint64_t since_ns)
+{
+	(void)c;
+	(void)ino;
+	(void)since_ns;
+	return false;
+}
+
 bool cfs_client_live(struct cfs_client *c, uint64_t ino)
 {
 	(void)c;

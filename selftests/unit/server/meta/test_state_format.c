@@ -139,6 +139,10 @@ static void test_keys(void **arg)
 	expect(k.b, k.len, "30" "00000000000003e8");
 	cfs_key_slot(&k, 1000, 7);
 	expect(k.b, k.len, "31" "00000000000003e8" "00000007");
+	cfs_key_u64(&k, CFS_KEY_EVICTED, 1000);
+	expect(k.b, k.len, "34" "00000000000003e8");
+	cfs_key_u64(&k, CFS_KEY_EVICTION, 5);
+	expect(k.b, k.len, "35" "0000000000000005");
 	cfs_key_nonce(&k, (const uint8_t *)"nonce-0123456789");
 	expect(k.b, k.len, "32" "6e6f6e63652d30313233343536373839");
 	cfs_key_u64x2(&k, CFS_KEY_ORPHAN, 2, 1000);
