@@ -118,7 +118,8 @@ void cfs_data_unstrand(struct cfs_data *d)
 {
 	cfs_data_uncharge_dirty(d, d->wb.stranded_dirty.bytes);
 	cfs_rangeset_clear(&d->wb.stranded_dirty);
-	d->wb.stranded = d->wb.evicted = d->wb.refused = false;
+	__atomic_sub_fetch(&d->g->n_evicted, d->wb.evicted, __ATOMIC_RELAXED);
+	d->wb.stranded = d->wb.evicted = d->wb.lock_lost = d->wb.refused = false;
 }
 
 bool cfs_data_cache_fits(const struct cfs_data_ctx *g, uint64_t bytes)

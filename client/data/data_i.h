@@ -85,6 +85,7 @@ struct cfs_data_ctx {
 		uint64_t until_ms;	/* atomic: recording ends then */
 	} saver;
 	uint64_t dirty_bytes;		/* atomic: dirty, and being written back */
+	uint64_t n_evicted;		/* atomic: files whose dirty data an eviction has left without a lease */
 	uint64_t saved_at_stop;		/* atomic: files moved to the recovery directory since cfs_data_stop() began */
 	unsigned n_detached;		/* atomic: writeback/detach.c */
 	uint64_t drain_progress;	/* atomic: COMMITs of files that cfs_data_drain() waits for */

@@ -290,6 +290,10 @@ static void cut_answered(struct cut *t, int rc)
 			d->meta.times_known = true;
 		}
 	} else if (!rc) {
+		const uint64_t change = cfs_le64_to_cpu(t->attr.change);
+
+		if (t->excl && d->wb.evicted && cfs_data_version(change) - cfs_data_version(d->meta.change) == 1)
+			d->meta.change = change;	/* no conflict with the stranded data */
 		if (t->size % CFS_ALLOC_BLOCK)
 			cfs_extcache_forget(&d->extents.map, t->size - 1, t->size);
 		changed(d, t->size, UINT64_MAX, &t->attr);

@@ -75,6 +75,8 @@ static int try_lock(struct cfs_op *op, const struct cfs_fh *fh, const struct cfs
 	uint64_t gen;
 	int rc;
 
+	if (cfs_lockstate_refuses(op->c, fh->id, body))
+		return EIO;
 	do {
 		gen = cfs_mds_session_gen(cfs_mds_of(op->c, fh->i->ino));
 		rc = cfs_op_lock(op, body);
@@ -83,7 +85,7 @@ static int try_lock(struct cfs_op *op, const struct cfs_fh *fh, const struct cfs
 		cfs_lockstate_unlocked(op->c, fh->id, body);
 	else if (!rc)
 		cfs_lockstate_granted(op->c, fh->id, body, gen);
-	return rc;
+	return rc >= 0 && cfs_lockstate_refuses(op->c, fh->id, body) ? EIO : rc;
 }
 
 /* who does not want to wait for others does not have to wait for himself: locks of files that were closed before are none */

@@ -357,11 +357,13 @@ static void fail_stale(struct lane *l)
 	stop = l->stop;
 	cfs_list_for_each_safe(pos, tmp, &l->waiters) {
 		struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
+		const bool stale = state != CFS_SESS_LIVE || w->session_gen != gen;
 
-		if (state != CFS_SESS_LIVE || w->session_gen != gen)
+		if (stale)
 			leave_window(l, w, false);
 		w->session_gen = gen;
-		if (stop || state == CFS_SESS_UNUSED || (w->cancel && w->slot.slot == CFS_SLOT_NONE)) {
+		if (stop || state == CFS_SESS_UNUSED || (w->cancel && w->slot.slot == CFS_SLOT_NONE) ||
+		    (stale && cfs_lockstate_refuses(l->c, w->fh_id, &w->body))) {
 			cfs_list_del(pos);
 			cfs_list_add_tail(&failed, pos);
 		}

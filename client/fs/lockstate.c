@@ -138,6 +138,16 @@ static bool same_owner(const struct holder *h, uint64_t fh_id, const struct cfs_
 	       (h->space == CFS_LOCK_FLOCK && h->fh_id == fh_id);
 }
 
+static struct holder *find_holder(struct cfs_lockstate *s, uint64_t fh_id,
+				  const struct cfs_lock_req *lock)
+{
+	struct holder *h = *bucket(s, cfs_le64_to_cpu(lock->ino));
+
+	while (h && (h->fh_id != fh_id || !same_owner(h, fh_id, lock)))
+		h = h->next;
+	return h;
+}
+
 void cfs_lockstate_granted(struct cfs_client *c, uint64_t fh_id, const struct cfs_lock_req *lock,
 			   uint64_t session_gen)
 {
@@ -153,9 +163,7 @@ void cfs_lockstate_granted(struct cfs_client *c, uint64_t fh_id, const struct cf
 	struct holder *h;
 
 	pthread_mutex_lock(&s->lock);
-	h = *bucket(s, init.ino);
-	while (h && (h->fh_id != fh_id || !same_owner(h, fh_id, lock)))
-		h = h->next;
+	h = find_holder(s, fh_id, lock);
 	/* A revoked holder stays revoked: upgrading a lost read lock must not allow the write. */
 	if (!h) {
 		h = holder_add(s, &init);
@@ -263,6 +271,22 @@ static bool find_revoked(struct cfs_client *c, uint64_t ino, uint64_t fh_id)
 bool cfs_lockstate_revoked(struct cfs_client *c, const struct cfs_fh *fh)
 {
 	return !none_revoked(c, fh->i->ino) && find_revoked(c, fh->i->ino, fh->id);
+}
+
+bool cfs_lockstate_refuses(struct cfs_client *c, uint64_t fh_id, const struct cfs_lock_req *lock)
+{
+	struct cfs_lockstate *s = cfs_inodes_lockstate(c);
+	const uint64_t ino = cfs_le64_to_cpu(lock->ino);
+	const struct holder *h;
+	bool revoked;
+
+	if (lock->kind == CFS_LOCK_UNLOCK || none_revoked(c, ino))
+		return false;
+	pthread_mutex_lock(&s->lock);
+	h = find_holder(s, fh_id, lock);
+	revoked = h && !is_current(c, ino, h->session_gen);
+	pthread_mutex_unlock(&s->lock);
+	return revoked;
 }
 
 bool cfs_lockstate_fenced(struct cfs_client *c, uint64_t ino)

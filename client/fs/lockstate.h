@@ -39,6 +39,11 @@ bool cfs_lockstate_may_hold(struct cfs_client *c, uint64_t owner);
 
 /* True if the request that this thread serves must not do I/O through @fh. */
 bool cfs_lockstate_revoked(struct cfs_client *c, const struct cfs_fh *fh);
+/*
+ * True if @lock would add to locks that its owner has lost through that open file. It must fail, or
+ * the owner would act on what it read under them: SQLite would write a journal of stale pages.
+ */
+bool cfs_lockstate_refuses(struct cfs_client *c, uint64_t fh_id, const struct cfs_lock_req *lock);
 /* cfs_upward_ops.fenced */
 bool cfs_lockstate_fenced(struct cfs_client *c, uint64_t ino);
 /* cfs_upward_ops.lost_locks */

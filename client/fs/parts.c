@@ -5,6 +5,7 @@
 
 #include "client/cache/memo.h"
 #include "client/data/data.h"
+#include "client/data/writeback/data_sync.h"
 #include "client/fs/ahead/ahead.h"
 #include "client/fs/breaks.h"
 #include "client/fs/giveback.h"
@@ -17,6 +18,7 @@
 #include "client/fs/prefetch.h"
 #include "client/fs/ahead/statahead.h"
 
+#include <claudefs/wire_volume.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -37,6 +39,18 @@ static void deadline_changed(struct cfs_client *c)
 {
 	c->fs->deadline_changed(c);
 	cfs_locallocks_live(c);
+}
+
+/* A snapshot or a clone collects only the dirty data that a lease covers. */
+static int order(struct cfs_client *c, const struct cfs_call *call)
+{
+	const bool collects =
+		call->opcode == CFS_OP_CONTROL ||
+		(call->opcode == CFS_OP_MKNODE &&
+		 cfs_ino_slot(cfs_get_le64(call->body[0].iov_base)) == CFS_SLOT_SNAPDIR);
+	const int rc = collects ? cfs_data_reclaim_stranded(c) : 0;
+
+	return rc ? rc : cfs_intents_order(c, call);
 }
 
 static void forget_attr(void *client, uint64_t ino)
@@ -89,7 +103,7 @@ int cfs_fs_assemble(const struct cfs_client_opts *opts, const struct cfs_fs_para
 		.deadline = deadline_changed,
 		.forget = cfs_breaks_drop_all,
 		.chores = cfs_give_back,
-		.order = cfs_intents_order,
+		.order = order,
 		.drained = cfs_intents_drained,
 		.leases = list_leases,
 		.refused = cfs_breaks_refused,

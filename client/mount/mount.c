@@ -48,6 +48,7 @@
 #include "client/mount/kernel_mount.h"
 #include "client/mount/metrics.h"
 #include "client/mount/observe.h"
+#include "client/mount/periodic.h"
 #include "client/mount/own_root.h"
 #include "client/mount/snapshot/reclaim_guard.h"
 #include "client/mount/snapshot/snapshot_root.h"
@@ -771,17 +772,6 @@ static void await_end(struct mounted *m, struct pollfd *end)
 	}
 }
 
-/* Does the periodic work that is due. Returns the milliseconds until more is. */
-static int housekeep(struct mounted *m, uint64_t *trim_ns)
-{
-	const int refresh_ms = cfs_observe_refresh(m->c);
-	const uint64_t now = cfs_boot_ns();
-
-	if (now >= *trim_ns)
-		*trim_ns = now + cfs_heap_trim();
-	return refresh_ms >= 0 ? refresh_ms : (int)((*trim_ns - now) / CFS_NSEC_PER_MSEC) + 1;
-}
-
 /* true: another process is to go on */
 static bool serve(struct mounted *m)
 {
@@ -789,11 +779,11 @@ static bool serve(struct mounted *m)
 			       { .fd = cfs_transport_end_fd(m->c->requests->transport), .events = POLLIN },
 			       { .fd = m->persist ? m->persist->holder : -1, .events = POLLIN } };
 	struct signalfd_siginfo si;
-	uint64_t trim_ns = 0;
+	struct cfs_periodic periodic = { 0 };
 
 	cfs_heap_bound();
 	while (!p[1].revents) {
-		if (poll(p, 3, housekeep(m, &trim_ns)) < 0 && errno != EINTR)
+		if (poll(p, 3, cfs_periodic_run(m->c, &periodic)) < 0 && errno != EINTR)
 			break;
 		if (p[2].revents && hear_holder(m))
 			return true;

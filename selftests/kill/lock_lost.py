@@ -108,8 +108,8 @@ check({os.pread(create(path(name, THERE)), 9999, 0) for name in (*KINDS, *WRITES
       f"{HERE}: the new holder's data is intact")
 for name in ("waited", "partly released"):
     check(outcome(write, files[name]), "EIO", f"{HERE}: {name}: the write fails")
-check(outcome(write, lock("posix", files["partly released"])), "EIO",
-      f"{HERE}: upgrading a revoked lock does not restore it")
+check([outcome(lock, "posix", files["partly released"]), outcome(write, files["partly released"])],
+      ["EIO"] * 2, f"{HERE}: a revoked lock cannot be upgraded")
 for name in ("never locked", *(f"released {kind}" for kind in KINDS)):
     check(outcome(write, files[name]), "ok", f"{HERE}: {name}: the write succeeds")
 for kind in KINDS:

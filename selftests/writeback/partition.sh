@@ -14,7 +14,7 @@ host=4
 NETNS_SERVERS+=("$host")
 netns_begin
 LEASE_MS=3000 netns_three
-MOUNT_NETNS=${netns_holders[host]} cluster_mount a
+MOUNT_NETNS=${netns_holders[host]} cluster_mount a writeback_delay=3600
 cluster_mount b
 
 PYTHONPATH=$T_TOP/selftests/lib python3 -B "$T_TOP/selftests/writeback/partition.py" a b >results &
@@ -23,14 +23,14 @@ cleanup stop_pid $programs
 try "the programs run" wait_for 120 test -e ready
 
 partition() { # KIND LOG-LINE
-	echo old >"a/$1"
-	sync "a/$1"
+	echo dirty >"a/$1"
 	netns_fault "$1" $host
-	echo new >"b/$1" # waits for the eviction
+	cat "b/$1" >/dev/null # waits for the eviction
 	[ "$T_LANE" = gate ] || sleep 70
 	rm ready
 	netns_heal
 	try "$1: the programs go on" wait_for 180 test -e ready
+	is "$(sync "a/$1" && cat "b/$1")" dirty "$1: the recalled data is written back"
 	try "$1: a request $2" grep -q "$2" client-a.log
 }
 partition mute "is repeated after the eviction"

@@ -239,6 +239,9 @@ static bool recall_excl(struct cfs_data *d, unsigned to, bool drained)
 				cfs_data_set_aside(d, rc);
 				return false;
 			}
+			/* the end of the session strands the data, which may yet be written back */
+			if (rc == -EIO && cfs_client_was_cut_off(d->g->c, d->ino, UINT64_MAX))
+				give_up = cfs_data_now_ms() + FLUSH_GIVE_UP_MS;
 			if (rc == -EDQUOT || cfs_data_now_ms() > give_up) {
 				cfs_data_abandon(d, rc, "another client needs the file, and write-back keeps failing");
 				return false;
@@ -781,7 +784,9 @@ static struct cfs_data_inval *lose_one(struct cfs_data *d, bool evicted)
 	if (d->cache.old)	/* after a restore from a backup, the names of objects are used again */
 		cfs_extcache_clear(&d->cache.old->ext);
 	if (d->wb.stranded) {
+		__atomic_add_fetch(&d->g->n_evicted, evicted && !d->wb.evicted, __ATOMIC_RELAXED);
 		d->wb.evicted |= evicted;
+		d->wb.lock_lost |= evicted && cfs_call_fenced(d->g->c, d->ino);
 		cfs_data_due_now(d);
 		cfs_data_mark_dirty(d);
 	}

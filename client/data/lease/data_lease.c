@@ -198,7 +198,9 @@ static int open_request(struct cfs_data *d, unsigned mode, uint64_t off, unsigne
 		return CFS_DATA_UNLEASED;
 	if (d->pages.state == CFS_PAGES_LAPSED && !cfs_data_unchanged(d, &b->rep.attr))
 		d->pages.state = CFS_PAGES_OUTDATED;
-	if (d->wb.stranded && cfs_data_unchanged(d, &b->rep.attr)) {
+	if (d->wb.lock_lost) {
+		cfs_data_abandon(d, -EIO, "the eviction of this client has revoked a lock on the file");
+	} else if (d->wb.stranded && cfs_data_unchanged(d, &b->rep.attr)) {
 		cfs_data_reinstate(d, &b->rep.attr);
 		content_seq = d->extents.content_seq;
 	} else if (d->wb.stranded) {
@@ -364,7 +366,8 @@ int cfs_data_want(struct cfs_data *d, unsigned mode, uint64_t off, uint64_t end,
 			rc = cfs_data_await_leader(d);
 			continue;
 		}
-		if (d->lease.opening || d->lease.n_through) {
+		/* only the outcome of a truncation tells whether the change since an eviction is our own */
+		if (d->lease.opening || d->lease.n_through || (d->wb.evicted && d->meta.truncating)) {
 			rc = cfs_data_wait(d->g, &d->cond, &d->lock, &since);
 			continue;
 		}

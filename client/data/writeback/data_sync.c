@@ -192,6 +192,25 @@ static int sync_files(struct cfs_client *c)
 	return rc;
 }
 
+int cfs_data_reclaim_stranded(struct cfs_client *c)
+{
+	struct cfs_data_ctx *g = cfs_data_ctx_of(c);
+	struct scan s = { 0 };
+	int rc = 0;
+
+	if (!g || !__atomic_load_n(&g->n_evicted, __ATOMIC_RELAXED))
+		return 0;
+	while (scan_next(g, &s)) {
+		for (unsigned i = 0; i < s.n && !cfs_given_up(rc); i++) {
+			pthread_mutex_lock(&s.v[i]->lock);
+			if (s.v[i]->wb.evicted && cfs_client_live(c, s.v[i]->ino))
+				rc = cfs_data_resolve(s.v[i]);
+			pthread_mutex_unlock(&s.v[i]->lock);
+		}
+	}
+	return cfs_given_up(rc) ? rc : 0;
+}
+
 void cfs_data_count_loss(struct cfs_client *c, int err)
 {
 	struct cfs_data_ctx *g = cfs_data_ctx_of(c);

@@ -45,6 +45,12 @@ struct cfs_unstored {
 void cfs_data_unstored(struct cfs_client *c, void (*cb)(void *arg, const struct cfs_unstored *file),
 		       void *arg);
 
+/*
+ * Takes the leases again for the dirty data that an eviction has stranded, so that the leader can
+ * recall it. Fails only if it is given up; other errors are reported for their files.
+ */
+int cfs_data_reclaim_stranded(struct cfs_client *c);
+
 /* How many files cfs_data_stop() has moved to the recovery directory. */
 uint64_t cfs_data_saved_files(struct cfs_client *c);
 

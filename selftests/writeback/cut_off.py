@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: MIT
+"""cut_off.py MOUNT OTHER: see cut_off.sh, which cuts MOUNT off between the files `cut` and `heal`."""
+import concurrent.futures
+import contextlib
+import ctypes
+import mmap
+import os
+import pathlib
+import sqlite3
+import sys
+
+from locking import EXCLUSIVE, SHARED, UNLOCK, check, create, done, lock, outcome, reap, spawn, wait_for
+
+HERE, THERE = sys.argv[1:]
+FILES = 200
+PAGE = os.sysconf("SC_PAGESIZE")
+
+
+def ask_for(event):
+    pathlib.Path(event).touch()
+    wait_for(lambda: not os.path.exists(event))
+
+
+def prepare(name):
+    fd = create(f"{HERE}/{name}")
+    os.write(fd, b"old".ljust(2 * PAGE))
+    os.fsync(fd)
+    return fd
+
+
+def connect(mount):
+    return sqlite3.connect(f"{mount}/db", isolation_level=None, timeout=60)
+
+
+def insert(db, rows):
+    db.execute("insert into t values " + ",".join(["(randomblob(500))"] * rows))
+
+
+def fails(function, *args):
+    try:
+        function(*args)
+    except sqlite3.OperationalError:
+        return True
+    return False
+
+
+def is_cached(mapping):
+    resident = ctypes.create_string_buffer(1)
+    address = ctypes.byref(ctypes.c_char.from_buffer(mapping))
+    assert ctypes.CDLL(None).mincore(address, ctypes.c_size_t(PAGE), resident) == 0
+    return bool(resident.raw[0] & 1)
+
+
+cached, dirty, flocked = prepare("cached"), prepare("dirty"), prepare("flocked")
+mapping = mmap.mmap(cached, PAGE, access=mmap.ACCESS_COPY)
+check((mapping[:3], is_cached(mapping)), (b"old", True), "the kernel caches an open file")
+os.pwrite(lock("flock", dirty), b"new", 0)
+lock("flock", flocked, SHARED)
+reader = connect(HERE)
+reader.execute("create table t(x)")
+insert(reader, 10)
+reader.execute("begin")
+reader.execute("select * from t").fetchall()
+os.mkdir(f"{HERE}/tree")
+for number in range(FILES):
+    pathlib.Path(f"{HERE}/tree/{number}").write_text("unsynced")
+shrunk = prepare("shrunk")
+os.pwrite(shrunk, b"new", 0)
+os.fstat(shrunk)
+
+ask_for("cut")
+shrinking = spawn(os.ftruncate, shrunk, 3)
+os.write(create(f"{THERE}/cached", os.O_SYNC), b"new")  # waits for the eviction
+with contextlib.suppress(TimeoutError):
+    wait_for(lambda: not is_cached(mapping))
+check(is_cached(mapping), False, "its pages go while the client is still cut off")
+snapshotting = spawn(os.mkdir, f"{HERE}/tree/.snap/s")
+reading = concurrent.futures.ThreadPoolExecutor().submit(os.pread, cached, 3, 0)
+guarded = lock("flock", create(f"{THERE}/dirty"))
+writer = connect(THERE)
+insert(writer, 400)
+ask_for("heal")
+
+check(reading.result(), b"new", "a read waits, and returns the other mount's data")
+check((reap(snapshotting), {path.read_text() for path in pathlib.Path(f"{THERE}/tree/.snap/s").iterdir()}),
+      ("ok", {"unsynced"}), "a snapshot has what its own mount had written")
+check(reap(shrinking), "ok", "a truncation succeeds")
+check((outcome(os.fsync, shrunk), os.pread(create(f"{THERE}/shrunk"), PAGE, 0)), ("ok", b"new"),
+      "the client's own truncation is no conflict with its dirty data")
+check((outcome(os.fsync, lock("flock", dirty, UNLOCK)), os.pread(guarded, 3, 0)), ("EIO", b"old"),
+      "data under a revoked lock is not written under the next holder's")
+check(outcome(lock, "flock", flocked, EXCLUSIVE), "EIO", "a revoked lock cannot be upgraded")
+check(fails(insert, reader, 1) or fails(reader.execute, "commit"), True, "SQLite's old reader cannot write")
+reader.close()
+check((os.path.exists(f"{THERE}/db-journal"), writer.execute("select count(*) from t").fetchone()),
+      (False, (410,)), "and leaves no journal that would undo the other mount's transaction")
+done()
