@@ -7,7 +7,7 @@
 #include "client/core/grant.h"
 
 #include "base/cond.h"
-#include "client/core/session_i.h"
+#include "client/core/session/session_i.h"
 
 #define WAIT_SLICE_MS 100u
 #define RETRY_MS 20u /* between requests while the leader has nothing to give */

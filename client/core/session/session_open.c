@@ -2,7 +2,7 @@
 /*
  * session_open.c - how a session begins; see session_i.h
  */
-#include "client/core/session_i.h"
+#include "client/core/session/session_i.h"
 
 #include "base/log.h"
 #include "base/obstacle.h"

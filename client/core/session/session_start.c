@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* session_start.c - starts and stops the session threads, one for each shard in use. */
-#include "client/core/session_i.h"
+#include "client/core/session/session_i.h"
 
 #include "client/core/persist.h"
 #include "client/core/spawn.h"

@@ -7,7 +7,7 @@
  * last answered heartbeat was sent, plus the lease time (docs/internals/leases.md). When it passes, nothing cached is used
  * until a heartbeat is answered again; a session that the server has not closed has lost nothing meanwhile.
  */
-#include "client/core/session_i.h"
+#include "client/core/session/session_i.h"
 
 #include "base/cond.h"
 #include "base/log.h"

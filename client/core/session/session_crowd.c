@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* session_crowd.c - applies crowd.h to a session and its requests; see session_i.h. */
 #include "client/core/crowd.h"
-#include "client/core/session_i.h"
+#include "client/core/session/session_i.h"
 
 #include <poll.h>
 #include <sys/random.h>

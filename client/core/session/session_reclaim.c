@@ -2,7 +2,7 @@
 /*
  * session_reclaim.c - a new leader is told which leases this client holds, and what it does not grant again is given up; see session_i.h
  */
-#include "client/core/session_i.h"
+#include "client/core/session/session_i.h"
 
 #include "base/log.h"
 #include "client/core/persist.h"
