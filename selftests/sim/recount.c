@@ -7,6 +7,7 @@
  */
 #include "witness.h"
 
+#include "server/meta/replies.h"
 #include "server/meta/meta_i.h"
 
 #define IN_FLIGHT_NS (500 * MS) /* a request sent this long after a limit was admitted against it */
@@ -321,9 +322,10 @@ void limits_compare(struct cfs_meta *m)
 /* ---- leaks ---- */
 
 /* Whether an empty file system has this key. */
-static bool stays(const MDB_val *key)
+static bool stays(struct cfs_tx *tx, const MDB_val *key)
 {
 	const uint8_t *bytes = key->mv_data;
+	struct cfs_session_rec session;
 
 	switch (bytes[0]) {
 	case CFS_KEY_INODE:
@@ -336,6 +338,10 @@ static bool stays(const MDB_val *key)
 		return cfs_key_get_u64(bytes, 1) == CFS_INO_ROOT;
 	case CFS_KEY_OWNED: /* of a restored volume; only its owner's next one deletes it */
 		return bytes[1] == CFS_OWNED_VOLUME;
+	case CFS_KEY_SLOT:
+		return !cfs_ms_evicted_get(tx, cfs_key_get_u64(bytes, 1), &session);
+	case CFS_KEY_EVICTED:
+	case CFS_KEY_EVICTION:
 	case CFS_KEY_WORN: /* the compactor looks again after minutes */
 		return true;
 	default:
@@ -354,7 +360,7 @@ void check_no_key_is_left(struct cfs_meta *m)
 	cfs_key_init(&first, CFS_KEY_STATE);
 	for (int rc = cfs_ms_db_seek(tx, &first, 0, &key, &value); !rc;
 	     rc = cfs_ms_db_next(tx, &first, 0, &key, &value))
-		if (!stays(&key))
+		if (!stays(tx, &key))
 			fail("everything is deleted, but a key of type %#x is left",
 			     *(const uint8_t *)key.mv_data);
 	volumes_count(EV_EMPTIED);
