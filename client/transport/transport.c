@@ -43,7 +43,7 @@
 
 #define NAP_MS		20u
 #define IDLE_MAX	8u		/* readers that stay; more end, one a second, or at once beyond cfs_sizing.idle_workers */
-#define SPARE_S		10		/* ... and so do those, once they have not been needed for so long */
+#define SPARE_S		10		/* those are parked once they have not been needed for so long */
 #define OVERFLOW_MAX	1024u		/* requests queued at the limit ... */
 #define OVERFLOW_BYTES	(64u << 20)	/* ... and their bytes */
 #define AWAY_MAX	64u		/* workers beyond the limit, for those that a stand-in answered for */
@@ -82,9 +82,10 @@ struct cfs_transport {
 	struct cfs_client *c;
 	int fd;				/* libfuse's own; notifications go here */
 	pthread_mutex_t lock;
-	pthread_cond_t changed;
+	pthread_cond_t changed, unparked;
 	struct cfs_list workers, overflow;
 	unsigned n_workers, n_ended, readers, n_away, n_overflow;
+	unsigned n_parked, n_unparked;	/* the latter count as readers, but have not woken yet */
 	size_t overflow_bytes;
 	uint64_t overflowed;
 	uint64_t newest;		/* the highest request number that a reader has begun to serve */
@@ -105,9 +106,15 @@ static int worker_start(struct cfs_transport *tr);
 static void join_ended(struct cfs_transport *tr);
 
 /* the lock is held */
+static unsigned n_active(const struct cfs_transport *tr)
+{
+	return tr->n_workers - tr->n_ended - tr->n_parked;
+}
+
+/* the lock is held */
 static bool at_limit(const struct cfs_transport *tr)
 {
-	return tr->n_workers - tr->n_ended >= cfs_client_workers_max(tr->c) + cfs_min(tr->n_away, AWAY_MAX);
+	return n_active(tr) >= cfs_client_workers_max(tr->c) + cfs_min(tr->n_away, AWAY_MAX);
 }
 
 static void fd_waiting(struct cfs_chan *ch, bool begin)
@@ -468,7 +475,7 @@ bool cfs_transport_forsake(struct cfs_transport *tr)
 static bool may_add_worker(const struct cfs_transport *tr, const struct fuse_in_header *in)
 {
 	return !at_limit(tr) || (in->opcode == FUSE_WRITE && in->unique < tr->newest &&
-				 tr->n_workers - tr->n_ended < cfs_client_workers_max(tr->c) + AWAY_MAX);
+				 n_active(tr) < cfs_client_workers_max(tr->c) + AWAY_MAX);
 }
 
 /* A lone read is served faster by the thread that has it. A successor could not answer for the engine */
@@ -524,7 +531,7 @@ static bool handle(struct cfs_transport *tr, struct worker *w, char *bytes, size
 		return true;
 	pthread_mutex_lock(&tr->lock);
 	if (tr->readers == 1 && (!may_add_worker(tr, in) || worker_start(tr))) {
-		if (tr->n_workers - tr->n_ended > 1) {
+		if (n_active(tr) > 1) {
 			if (in->opcode != FUSE_WRITE)
 				cfs_write_order_skip(tr->c->kernel->write_order, in->unique);
 			overflow(tr, w, bytes, len);
@@ -550,14 +557,17 @@ static bool handle(struct cfs_transport *tr, struct worker *w, char *bytes, size
 	return stay;
 }
 
-static void *worker_main(void *arg)
+/* False: this worker is not needed any more. True: the transport ends */
+static bool read_requests(struct worker *w)
 {
-	struct worker *w = arg;
 	struct cfs_transport *tr = w->t;
 	char *bytes = w->mem + BUF_HEADER - WRITE_HEADER;
 	size_t room = BUF_BYTES - BUF_HEADER + WRITE_HEADER;
 	bool stay = true;
 
+	/* a request that is being copied into a page which is not there yet would be lost with a process that is killed just then */
+	if (tr->c->persist)
+		memset(w->mem, 0, BUF_BYTES);
 	pthread_mutex_lock(&tr->lock);
 	if (tr->readers > 1 && !cfs_list_empty(&tr->overflow)) {	/* it is here for these */
 		tr->readers--;
@@ -579,8 +589,40 @@ static void *worker_main(void *arg)
 	}
 	cfs_thread_drop(tr->c);
 	cfs_pages_discard(w->mem, BUF_BYTES);
+	return stay;
+}
+
+/* A few threads wait to be needed again, because GnuTLS never frees a thread's random generator. False: this one ends */
+static bool park(struct cfs_transport *tr)
+{
+	bool needed = false;
+
 	pthread_mutex_lock(&tr->lock);
-	if (stay) {
+	if (tr->readers + tr->n_parked < IDLE_MAX) {
+		tr->n_parked++;
+		while (!tr->n_unparked && !tr->stop)
+			pthread_cond_wait(&tr->unparked, &tr->lock);
+		needed = tr->n_unparked;
+		if (needed)
+			tr->n_unparked--;
+		else
+			tr->n_parked--;
+	}
+	pthread_mutex_unlock(&tr->lock);
+	return needed;
+}
+
+static void *worker_main(void *arg)
+{
+	struct worker *w = arg;
+	struct cfs_transport *tr = w->t;
+	bool is_reader;
+
+	do
+		is_reader = read_requests(w);
+	while (!is_reader && park(tr));
+	pthread_mutex_lock(&tr->lock);
+	if (is_reader) {
 		tr->readers--;
 		if (!tr->stop && !tr->gone) {
 			uint64_t one = 1;
@@ -628,17 +670,22 @@ static void join_ended(struct cfs_transport *tr)
 /* the lock is held */
 static int worker_start(struct cfs_transport *tr)
 {
-	struct worker *w = calloc(1, sizeof(*w));
+	struct worker *w;
 	int rc = -ENOMEM;
 
+	if (tr->n_parked && !tr->stop) {
+		tr->n_parked--;
+		tr->n_unparked++;
+		tr->readers++;
+		pthread_cond_signal(&tr->unparked);
+		return 0;
+	}
 	join_ended(tr);
+	w = calloc(1, sizeof(*w));
 	if (!w)
 		return rc;
 	w->t = tr;
 	w->mem = aligned_alloc(4096, BUF_BYTES);
-	/* a request that is being copied into a page which is not there yet would be lost with a process that is killed just then */
-	if (w->mem && tr->c->persist)
-		memset(w->mem, 0, BUF_BYTES);
 	if (w->mem)
 		rc = tr->stop ? -ESHUTDOWN : chan_new(tr, tr->c->persist, &w->chan);
 	if (!rc) {
@@ -677,6 +724,7 @@ int cfs_transport_create(struct cfs_client *c, int fd, unsigned workers_max, str
 	cfs_list_init(&t->overflow);
 	pthread_mutex_init(&t->lock, NULL);
 	cfs_cond_init(&t->changed);
+	cfs_cond_init(&t->unparked);
 	sigaction(CFS_WAKE_SIGNAL, &sa, NULL);
 	t->end_fd = eventfd(0, EFD_CLOEXEC);
 	rc = t->end_fd < 0 ? -errno : fuse_session_custom_io(c->kernel->se, &io, sizeof(io), t->fd);
@@ -712,6 +760,7 @@ void cfs_transport_stop(struct cfs_transport *t)
 	pthread_mutex_lock(&t->lock);
 	__atomic_store_n(&t->stop, true, __ATOMIC_RELEASE);
 	pthread_cond_broadcast(&t->changed);
+	pthread_cond_broadcast(&t->unparked);
 	pthread_mutex_unlock(&t->lock);
 }
 
@@ -765,6 +814,7 @@ void cfs_transport_destroy(struct cfs_transport *t)
 	}
 	close(t->end_fd);
 	pthread_cond_destroy(&t->changed);
+	pthread_cond_destroy(&t->unparked);
 	pthread_mutex_destroy(&t->lock);
 	free(t);
 }
@@ -772,7 +822,7 @@ void cfs_transport_destroy(struct cfs_transport *t)
 void cfs_transport_stat(struct cfs_transport *t, struct cfs_transport_stat *ret)
 {
 	pthread_mutex_lock(&t->lock);
-	*ret = (struct cfs_transport_stat){ .workers = t->n_workers - t->n_ended, .idle = t->readers,
+	*ret = (struct cfs_transport_stat){ .workers = n_active(t), .idle = t->readers,
 					    .overflow = t->n_overflow, .overflowed = t->overflowed };
 	pthread_mutex_unlock(&t->lock);
 }
