@@ -1,7 +1,7 @@
 #!/bin/bash
 # A busy client is cut off from three servers, and evicted: once its requests are lost, and once the
 # replies. Its programs wait, and then go on without an error. In the long lane the partition also
-# outlasts every timeout for a target.
+# outlasts the timeouts of a read from its targets, and with T_LONG=1 those of a write.
 # lane: gate,long
 # parallel: yes
 # timeout: 600
@@ -26,7 +26,7 @@ partition() { # KIND LOG-LINE
 	echo dirty >"a/$1"
 	netns_fault "$1" $host
 	cat "b/$1" >/dev/null # waits for the eviction
-	[ "$T_LANE" = gate ] || sleep 70
+	[ "$T_LANE" = gate ] || sleep "$(long 70 330)"
 	rm ready
 	netns_heal
 	try "$1: the programs go on" wait_for 180 test -e ready
