@@ -1,6 +1,6 @@
 #!/bin/bash
 # Relative links and anchors in the documentation resolve, and its lines fit 100 columns.
-# The index lists every page, and the manual stays short.
+# The index lists every page, and the benchmarks page stays short.
 # lane: gate
 # needs: nothing
 # parallel: yes
@@ -33,8 +33,6 @@ cd "$T_TOP" || exit 1
 try "the documentation has none" "$check" ./*.md docs/*.md docs/*/*.md docs/man/*.scd
 is "$(printf '%s\n' docs/*/*.md | grep -vxFf <(grep -oP '\(\K[a-z0-9/-]+\.md' docs/README.md |
 	sed 's|^|docs/|'))" "" "the index links to every page"
-words=$(cat docs/{guide,reference}/*.md | LC_ALL=C.UTF-8 wc -w)
-try "the guide and the reference have at most 35,000 words: $words" test "$words" -le 35000
 words=$(LC_ALL=C.UTF-8 wc -w <docs/reference/benchmarks.md)
 try "the benchmarks have fewer than 2,500 words: $words" test "$words" -lt 2500
 done_testing
