@@ -10,7 +10,14 @@
 cd "$T_TOP" || exit 1
 . tools/completion/claudefs.bash
 sorted() { tr -s ' \t\n' '\n' | sed '/^$/d' | sort -u | tr '\n' ' '; }
-long_options() { sed -n 's/{ "/\n{ "/gp' "$1" | sed -n 's/^{ "\([a-z0-9-]*\)", [a-z]*_argument,.*/--\1/p' | sorted; }
+long_options() { # FILE: the options in its tables for options.h or getopt_long(3)
+	{
+		echo --help
+		grep -oE '\{ "[a-z0-9-]+", ([a-z]+_argument|\.(letter|flag|text|number|size|parse) )' "$1" |
+			sed 's/{ "\([^"]*\)".*/--\1/'
+		! grep -q CMD_ACCESS_OPTIONS "$1" || echo --config --tls
+	} | sorted
+}
 shared_options() { # FILE: the options of volume/args.c whose letters its table of actions names
 	local letters
 	letters=$(grep -oE ', "[a-z]*", [0-9], ' "$1" | tr -cd '[:lower:]')

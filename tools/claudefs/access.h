@@ -26,6 +26,13 @@ struct cmd_access {
 	"                 (default: " CMD_DEFAULT_CONFIG ", else " CMD_DEFAULT_SERVER ")\n" \
 	"  --tls DIR      credentials (default: $CLAUDEFS_TLS, else this server's)\n"
 
+/* The entries for a table of options.h. */
+#define CMD_ACCESS_OPTIONS(access)                  \
+	{ "tls", .text = &(access)->tls },          \
+	{                                           \
+		"config", .text = &(access)->config \
+	}
+
 /* Takes `optarg` if @option is 't' (--tls) or 'c' (--config), and says whether it is. */
 bool cmd_access_option(struct cmd_access *access, int option);
 

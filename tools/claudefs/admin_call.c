@@ -7,6 +7,7 @@
 #include "base/addr.h"
 #include "base/boottime.h"
 #include "cmd.h"
+#include "table.h"
 #include "node_operand.h"
 #include "placement/map_feed.h"
 
@@ -18,7 +19,6 @@
 
 #define PATIENCE_NS (30 * CFS_NSEC_PER_SEC)
 #define FIRST_MAP_NS (15 * CFS_NSEC_PER_SEC) /* for a cluster that is just forming */
-#define COLUMNS_MAX 16u
 #define PAUSE_US 200000u
 
 /* Return: 0, a status with the reason in @reply, -ETIME, or an error of @server. */
@@ -179,7 +179,7 @@ static const char *cell_text(const struct cmd_column *column, const json_t *valu
 {
 	if (!value)
 		return "-";
-	switch (column->kind) {
+	switch (column->kind & ~CMD_COLUMN_OPTIONAL) {
 	case CMD_COLUMN_TEXT:
 		return json_string_length(value) ? json_string_value(value) : "-";
 	case CMD_COLUMN_NUMBER:
@@ -192,34 +192,20 @@ static const char *cell_text(const struct cmd_column *column, const json_t *valu
 	}
 }
 
-/* A column of text grows to its longest cell, unless it is the last. */
-static int column_width(const struct cmd_column *column, const json_t *rows)
+static struct table_column layout_of(const struct cmd_column *column)
 {
-	size_t width = (size_t)column->width;
+	enum table_flag flags = TABLE_GROW;
 
-	for (size_t i = 0; column[1].title && i < json_array_size(rows); i++)
-		width = cfs_max(width, json_string_length(json_object_get(json_array_get(rows, i),
-									  column->key)));
-	return (int)width;
-}
-
-/* @row NULL: the titles */
-static void print_row(const struct cmd_column *columns, const int *widths, const json_t *row)
-{
-	for (const struct cmd_column *column = columns; column->title; column++) {
-		char buf[32];
-
-		printf("%-*s%c", widths[column - columns],
-		       row ? cell_text(column, json_object_get(row, column->key), buf,
-				       sizeof(buf)) :
-			     column->title,
-		       column[1].title ? ' ' : '\n');
-	}
+	if (column->kind & CMD_COLUMN_OPTIONAL)
+		flags |= TABLE_OPTIONAL;
+	else if (column->kind == CMD_COLUMN_TEXT)
+		flags |= column[1].title ? TABLE_ELIDE : TABLE_WRAP;
+	return (struct table_column){ column->title, column->width, flags };
 }
 
 void cmd_print_rows(const struct cmd_column *columns, const json_t *rows, bool json)
 {
-	int widths[COLUMNS_MAX] = { 0 };
+	struct table_column layout[TABLE_COLUMNS_MAX + 1] = { 0 };
 
 	if (json) {
 		json_dumpf(rows, stdout, JSON_INDENT(1));
@@ -227,12 +213,23 @@ void cmd_print_rows(const struct cmd_column *columns, const json_t *rows, bool j
 		return;
 	}
 	for (size_t i = 0; columns[i].title; i++) {
-		CFS_ASSERT(i < COLUMNS_MAX);
-		widths[i] = column_width(&columns[i], rows);
+		CFS_ASSERT(i < TABLE_COLUMNS_MAX);
+		layout[i] = layout_of(&columns[i]);
 	}
-	print_row(columns, widths, NULL);
-	for (size_t i = 0; i < json_array_size(rows); i++)
-		print_row(columns, widths, json_array_get(rows, i));
+	table_begin(layout);
+	for (size_t row = 0; row < json_array_size(rows); row++) {
+		const char *cells[TABLE_COLUMNS_MAX] = { NULL };
+		char texts[TABLE_COLUMNS_MAX][32];
+
+		for (size_t i = 0; columns[i].title; i++) {
+			const json_t *value =
+				json_object_get(json_array_get(rows, row), columns[i].key);
+
+			cells[i] = cell_text(&columns[i], value, texts[i], sizeof(texts[i]));
+		}
+		table_row(cells);
+	}
+	table_end();
 }
 
 static void add_label(json_t *row, enum cfs_member_action action)

@@ -47,12 +47,19 @@ int cmd_try_map(const char *server, struct cfs_map **ret_map);
 bool cmd_admin_parse_id(const char *text, struct cfs_member_req *req);
 bool cmd_admin_parse_server(const char *text, struct cfs_member_req *req);
 
-enum cmd_column_kind { CMD_COLUMN_TEXT, CMD_COLUMN_NUMBER, CMD_COLUMN_BYTES, CMD_COLUMN_UP };
+enum cmd_column_kind {
+	CMD_COLUMN_TEXT,
+	CMD_COLUMN_NUMBER,
+	CMD_COLUMN_BYTES,
+	CMD_COLUMN_UP,
+	CMD_COLUMN_OPTIONAL = 1 << 4, /* added to a kind: a narrow terminal may lack the column */
+};
 struct cmd_column {
 	const char *title, *key; /* title NULL: the end */
 	enum cmd_column_kind kind;
 	int width;
 };
+/* Prints an array of objects as JSON, or as a table of table.h. */
 void cmd_print_rows(const struct cmd_column *columns, const struct json_t *rows, bool json);
 /*
  * Fetches the list of nodes or targets and prints it. A table is ordered by node, and its rows have

@@ -16,15 +16,32 @@
 #include <string.h>
 #include <unistd.h>
 
+char *cmd_escape(const char *text)
+{
+	const size_t size = (strlen(text) + 2) * strlen("\\xNN");
+	char *escaped = malloc(size);
+
+	if (!escaped) {
+		fputs("claudefs: out of memory\n", stderr);
+		exit(CMD_FAIL);
+	}
+	cfs_escape_message(text, escaped, size);
+	return escaped;
+}
+
 int cmd_fail(int code, const char *verb, const char *fmt, ...)
 {
+	char *text, *escaped;
 	va_list ap;
 
-	fprintf(stderr, "claudefs %s: ", verb);
 	va_start(ap, fmt);
-	vfprintf(stderr, fmt, ap);
+	if (vasprintf(&text, fmt, ap) < 0)
+		text = NULL;
 	va_end(ap);
-	fputc('\n', stderr);
+	escaped = cmd_escape(text ?: "out of memory");
+	fprintf(stderr, "claudefs %s: %s\n", verb, escaped);
+	free(escaped);
+	free(text);
 	return code;
 }
 

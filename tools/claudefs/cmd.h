@@ -52,9 +52,11 @@ int cmd_nfs(int argc, char **argv);
 int cmd_client(int argc, char **argv);
 int cmd_bench(int argc, char **argv);
 
-/* "claudefs VERB: message" on stderr, one line; returns `code` */
+/* "claudefs VERB: message" on stderr, one line with control characters escaped; returns `code` */
 int cmd_fail(int code, const char *verb, const char *fmt, ...) CFS_PRINTF(3, 4);
 
+/* Returns a copy with control characters as \xNN, which the caller frees. Exits without memory. */
+char *cmd_escape(const char *text);
 /* prints untrusted text, with control characters as \xNN */
 void cmd_print_text(const char *text);
 /* bytes for people: "1.2 GiB" */

@@ -192,9 +192,9 @@ static int print_volume(void *arg, const struct volume_row *row)
 		return 0;
 	}
 	report_line(report);
-	printf("%10s %10s %10" PRIu64 " %9" PRIu64 " %6s %5u  ", report_bytes(row->bytes).text,
-	       row->limit_bytes ? report_bytes(row->limit_bytes).text : "-", row->inodes,
-	       row->count, report_duration(row->seconds).text, cfs_shard_of(row->id));
+	printf("%10s %10s %10" PRIu64 " %9" PRIu64 " %6s %5u  ", cell_bytes(row->bytes).text,
+	       row->limit_bytes ? cell_bytes(row->limit_bytes).text : "-", row->inodes, row->count,
+	       report_duration(row->seconds).text, cfs_shard_of(row->id));
 	report_path(report_need(label));
 	return 0;
 }

@@ -2,11 +2,11 @@
 /* cmd_client.c - `claudefs client`: list the sessions of a cluster, and evict one. */
 #include "tools/claudefs/admin_call.h"
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/options.h"
 
 #include "base/boottime.h"
 
 #include <claudefs/wire_shard.h>
-#include <getopt.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,24 +21,20 @@ static const struct cmd_column columns[] = {
 	{ "id", "id", CMD_COLUMN_NUMBER, 8 },
 	{ "state", "state", CMD_COLUMN_TEXT, 9 },
 	{ "address", "address", CMD_COLUMN_TEXT, 22 },
-	{ "leases", "leases", CMD_COLUMN_NUMBER, 8 },
-	{ "recalls", "recalls", CMD_COLUMN_NUMBER, 8 },
-	{ "version", "version", CMD_COLUMN_TEXT, 8 },
+	{ "leases", "leases", CMD_COLUMN_NUMBER | CMD_COLUMN_OPTIONAL, 8 },
+	{ "recalls", "recalls", CMD_COLUMN_NUMBER | CMD_COLUMN_OPTIONAL, 8 },
+	{ "version", "version", CMD_COLUMN_TEXT | CMD_COLUMN_OPTIONAL, 8 },
 	{ "certificate", "certificate", CMD_COLUMN_TEXT, 12 },
 	{ "name", "name", CMD_COLUMN_TEXT, 0 },
 	{ 0 },
 };
 
-static int usage(int code)
-{
-	fputs("Usage: claudefs client ls [--json] [SERVER]\n"
-	      "       claudefs client evict ID [SERVER]\n"
-	      "The clients of the cluster that SERVER belongs to.\n"
-	      "  evict      close its sessions, which releases its locks and leases; takes up to one\n"
-	      "             lease time. A running client opens a new session\n" CMD_ACCESS_HELP,
-	      code == CMD_OK ? stdout : stderr);
-	return code;
-}
+static const char usage[] =
+	"Usage: claudefs client ls [--json] [SERVER]\n"
+	"       claudefs client evict ID [SERVER]\n"
+	"The clients of the cluster that SERVER belongs to.\n"
+	"  evict      close its sessions, which releases its locks and leases; takes up to one\n"
+	"             lease time. A running client opens a new session\n" CMD_ACCESS_HELP;
 
 /* Appends the sessions of the shards that are up to @rows, and the other shards to @skipped. */
 static int fetch_once(const char *server, json_t *rows, json_t *skipped)
@@ -150,32 +146,24 @@ static int evict(const char *server, const char *text)
 
 int cmd_client(int argc, char **argv)
 {
-	static const struct option options[] = {
-		{ "json", no_argument, NULL, 'j' },
-		{ "tls", required_argument, NULL, 't' },
-		{ "config", required_argument, NULL, 'c' },
-		{ "help", no_argument, NULL, 'h' },
+	enum { LS, EVICT };
+	static const struct cmd_action actions[] = {
+		[LS] = { "ls", "json", 0, 1 },
+		[EVICT] = { "evict", "", 1, 2 },
 		{ 0 },
 	};
 	struct cmd_access access = { 0 };
-	const char *server;
-	bool json = false, evicts;
-	int option, operands;
+	bool json = false;
+	const struct cmd_option options[] = {
+		{ "json", .flag = &json },
+		CMD_ACCESS_OPTIONS(&access),
+		{ 0 },
+	};
+	const struct cmd_syntax syntax = { VERB, usage, options, .actions = actions };
+	const struct cmd_line line = cmd_parse(argc, argv, &syntax);
+	const char *server = cmd_find_cluster(VERB, &access, line.optional);
 
-	while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
-		if (option == 'j')
-			json = true;
-		else if (!cmd_access_option(&access, option))
-			return usage(option == 'h' ? CMD_OK : CMD_USAGE);
-	}
-	argc -= optind;
-	argv += optind;
-	evicts = argc && !strcmp(argv[0], "evict");
-	operands = evicts ? 2 : 1;
-	if (argc < operands || argc > operands + 1 || (evicts ? json : strcmp(argv[0], "ls") != 0))
-		return usage(CMD_USAGE);
-	server = cmd_find_cluster(VERB, &access, argc > operands ? argv[operands] : NULL);
 	if (!server)
 		return CMD_FAIL;
-	return evicts ? evict(server, argv[1]) : list(server, json);
+	return line.action == EVICT ? evict(server, line.operands[0]) : list(server, json);
 }

@@ -25,8 +25,8 @@ static const struct cmd_column columns[] = {
 	{ "leader", "leader", CMD_COLUMN_TEXT, 22 },
 	{ "volumes", "volumes", CMD_COLUMN_NUMBER, 8 },
 	{ "inodes", "inodes", CMD_COLUMN_NUMBER, 11 },
-	{ "size", "state_bytes", CMD_COLUMN_BYTES, 10 },
-	{ "clients", "sessions", CMD_COLUMN_NUMBER, 8 },
+	{ "size", "state_bytes", CMD_COLUMN_BYTES | CMD_COLUMN_OPTIONAL, 10 },
+	{ "clients", "sessions", CMD_COLUMN_NUMBER | CMD_COLUMN_OPTIONAL, 8 },
 	{ "nodes", "nodes", CMD_COLUMN_TEXT, 0 },
 	{ 0 },
 };

@@ -98,7 +98,7 @@ static int check_space(const struct move *m, const struct volume_totals *totals)
 	return args_fail(
 		m->args->path,
 		"its copy needs %s, since clones no longer share data, but only %s is free",
-		report_bytes(totals->bytes).text, report_bytes(free_bytes).text);
+		cell_bytes(totals->bytes).text, cell_bytes(free_bytes).text);
 }
 
 static int check_volume(const struct move *m)
@@ -135,7 +135,7 @@ static void announce_fetch(const struct move *m)
 		puts("Data that is only in S3 is downloaded and uploaded again: see claudefs s3 where.");
 	else if (bytes)
 		printf("%s are only in S3, and will be downloaded and uploaded again.\n",
-		       report_bytes(bytes).text);
+		       cell_bytes(bytes).text);
 }
 
 static int confirm(const struct move *m)

@@ -84,7 +84,7 @@ static void print_progress(const struct end *end)
 	const uint64_t total = end->state.next.bytes, done = cfs_min(end->state.round_bytes, total);
 	const uint64_t seconds = seconds_left(end);
 
-	printf("first copy:   %s of %s (%u%%)", report_bytes(done).text, report_bytes(total).text,
+	printf("first copy:   %s of %s (%u%%)", cell_bytes(done).text, cell_bytes(total).text,
 	       total ? (unsigned)(100.0 * (double)done / (double)total) : 100);
 	if (seconds)
 		printf(", about %s left", time_span(seconds).text);
@@ -199,7 +199,7 @@ static void print_settings(const struct end *end)
 		printf("%-13s %s\n", end->state.side ? "reached at:" : "connects to:", addresses);
 	printf("interval:     %s\n", report_duration(end->state.seconds).text);
 	if (end->config.bandwidth)
-		printf("bandwidth:    %s/s\n", report_bytes(end->config.bandwidth).text);
+		printf("bandwidth:    %s/s\n", cell_bytes(end->config.bandwidth).text);
 	print_map("uid", &end->config.uids);
 	print_map("gid", &end->config.gids);
 }
@@ -230,11 +230,11 @@ int mirror_status(const struct args *args)
 	printf("last contact: %s\n", report_time(m->contact_ns).text);
 	printf("rounds:       %" PRIu64 "\n", m->rounds);
 	printf("%s round:   %s of file data\n", m->next.serial ? "this" : "last",
-	       report_bytes(m->round_bytes).text);
+	       cell_bytes(m->round_bytes).text);
 	if (is_first_copy(m))
 		print_progress(&end);
-	printf("link traffic: %s\n", report_bytes(m->link_bytes).text);
-	printf("held space:   %s\n", report_bytes(end.status.held_bytes).text);
+	printf("link traffic: %s\n", cell_bytes(m->link_bytes).text);
+	printf("held space:   %s\n", cell_bytes(end.status.held_bytes).text);
 	print_settings(&end);
 	return CMD_OK;
 }

@@ -26,8 +26,8 @@ static void print(struct report *report, const char *path, const struct volume_t
 		return;
 	}
 	report_line(report);
-	printf("%10s %10" PRIu64 " %10" PRIu64 " %10s  ", report_bytes(t->bytes).text, t->files,
-	       t->dirs, report_bytes(t->trash_bytes).text);
+	printf("%10s %10" PRIu64 " %10" PRIu64 " %10s  ", cell_bytes(t->bytes).text, t->files,
+	       t->dirs, cell_bytes(t->trash_bytes).text);
 	report_path(path);
 }
 

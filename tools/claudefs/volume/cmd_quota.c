@@ -88,8 +88,8 @@ static void print(struct listing *l, const char *path, const struct volume_row *
 		snprintf(inodes.text, sizeof(inodes.text), "%" PRIu64, row->limit_inodes);
 	report_line(&l->report);
 	printf("%-9s %10s %10s %10" PRIu64 " %10s  ", kinds[l->kind].name,
-	       report_bytes(row->bytes).text,
-	       row->limit_bytes ? report_bytes(row->limit_bytes).text : "-", row->inodes,
+	       cell_bytes(row->bytes).text,
+	       row->limit_bytes ? cell_bytes(row->limit_bytes).text : "-", row->inodes,
 	       inodes.text);
 	if (!is_owner(l->kind))
 		report_path(path);

@@ -101,7 +101,7 @@ static int print_snapshot(void *arg, const struct volume_row *row)
 	}
 	report_line(report);
 	printf("%-19s %10s %10" PRIu64 "  ", report_time(row->time_ns).text,
-	       report_bytes(row->bytes).text, row->inodes);
+	       cell_bytes(row->bytes).text, row->inodes);
 	if (incomplete)
 		fputs("(incomplete) ", stdout);
 	if (row->flags & CFS_ROW_PARTIAL)

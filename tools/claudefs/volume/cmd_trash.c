@@ -94,7 +94,7 @@ static int print_entry(void *arg, const struct volume_row *row)
 	}
 	report_line(&l->report);
 	printf("%-19s  %-9s %-8s %10s  ", report_time(row->time_ns).text, report_type(row->mode),
-	       report_owner(row->uid, false).text, report_bytes(row->count).text);
+	       report_owner(row->uid, false).text, cell_bytes(row->count).text);
 	report_path(path);
 	return 0;
 }
@@ -182,7 +182,7 @@ static int empty(const struct args *args)
 		return args_status(args->path, err);
 	if (!args->json)
 		printf("Entries deleted: %" PRIu64 " (%s)\n", l.dropped.inodes,
-		       report_bytes(l.dropped.bytes).text);
+		       cell_bytes(l.dropped.bytes).text);
 	return report_result(args, report_size(&l.dropped), args->path);
 }
 

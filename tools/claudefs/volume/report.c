@@ -131,14 +131,6 @@ const char *report_type(uint32_t mode)
 	return S_ISREG(mode) ? "file" : S_ISDIR(mode) ? "directory" : "special";
 }
 
-struct cell report_bytes(uint64_t bytes)
-{
-	struct cell cell;
-
-	cmd_human(bytes, cell.text, sizeof(cell.text));
-	return cell;
-}
-
 struct cell report_duration(uint64_t seconds)
 {
 	static const uint64_t units[] = { 86400, 3600, 60, 1 };

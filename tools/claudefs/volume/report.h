@@ -3,6 +3,7 @@
 #ifndef CFS_TOOLS_VOLUME_REPORT_H
 #define CFS_TOOLS_VOLUME_REPORT_H
 
+#include "tools/claudefs/table.h"
 #include "tools/claudefs/volume/args.h"
 #include "tools/claudefs/volume/call.h"
 
@@ -39,11 +40,6 @@ const char *report_type(uint32_t mode);
 /* Sets @key to a file name. One that is not UTF-8 is escaped, and also given as KEY_hex. */
 void report_set_name(json_t *object, const char *key, const char *name);
 
-/* Short texts, returned by value so that several fit in one printf(). */
-struct cell {
-	char text[40];
-};
-struct cell report_bytes(uint64_t bytes);
 /* "-" for 0. */
 struct cell report_duration(uint64_t seconds);
 /* In local time; "-" for 0. */

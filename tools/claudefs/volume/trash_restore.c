@@ -396,7 +396,7 @@ int trash_restore(const struct args *args)
 		return code;
 	if (!args->json && r.size.inodes)
 		printf("Entries restored: %" PRIu64 " (%s)\n", r.size.inodes,
-		       report_bytes(r.size.bytes).text);
+		       cell_bytes(r.size.bytes).text);
 	if (!args->json && r.older)
 		printf("Entries of older versions left in the trash: %" PRIu64 "\n", r.older);
 	result = report_size(&r.size);
