@@ -114,6 +114,7 @@ struct cfs_threads {
 	pthread_mutex_t places_lock;	/* steadily.c: cfs_thread.standin leaves _BUSY, */
 	pthread_cond_t places_left;	/* and who waits is told */
 	uint64_t interrupts[CFS_INTERRUPTS];	/* atomic: numbers of requests, each at its place */
+	bool signals_wait;		/* a mount: an interrupt alone ends no wait (interrupt.h) */
 };
 
 struct cfs_client {
@@ -217,7 +218,7 @@ int cfs_client_node(struct cfs_client *c, const char *addr);
 /* with the credentials as they are in their directory now, so that renewed ones need no new mount */
 const struct cfs_link_opts *cfs_client_link(struct cfs_client *c);
 
-/* When a server last answered. 0 while one of several shards is down, so that signals end the waits for it. */
+/* When a server last answered. 0 while one of several shards is down, so that a cancellation ends the waits for it. */
 uint64_t cfs_client_heard_ns(struct cfs_client *c);
 
 static inline void cfs_client_heard(struct cfs_thread *t)

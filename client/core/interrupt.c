@@ -38,13 +38,28 @@ void cfs_interrupt_tell(struct cfs_thread *t, uint64_t unique)
 
 	if (__atomic_load_n(&t->serves, __ATOMIC_SEQ_CST) != unique)
 		return;
+	if (__atomic_load_n(&t->interrupted, __ATOMIC_SEQ_CST) != unique)
+		__atomic_store_n(&t->interrupted_ns, cfs_boot_ns(), __ATOMIC_SEQ_CST);
 	__atomic_store_n(&t->interrupted, unique, __ATOMIC_SEQ_CST);
 	if (write(t->intr_fd, &one, sizeof(one)) < 0 && errno != EAGAIN)
 		cfs_warn("interrupt: %s", strerror(errno));
 }
 
+void cfs_interrupt_abandon(struct cfs_thread *t, uint64_t unique)
+{
+	__atomic_store_n(&t->abandoned, unique, __ATOMIC_SEQ_CST);
+	cfs_interrupt_tell(t, unique);
+}
+
+void cfs_interrupt_heed(struct cfs_thread *t, bool heed)
+{
+	t->heeds_signals = heed;
+	cfs_interrupt_again(t);
+}
+
 void cfs_interrupt_watch(struct cfs_thread *t, uint64_t unique)
 {
+	t->sent_change = false;
 	__atomic_store_n(&t->serves, unique, __ATOMIC_SEQ_CST);
 	if (cfs_unlikely(cfs_interrupt_came(t->c, unique)))
 		cfs_interrupt_tell(t, unique);
@@ -54,7 +69,10 @@ bool cfs_interrupted(const struct cfs_thread *t)
 {
 	uint64_t unique = t->serves;
 
-	return t->req && unique && __atomic_load_n(&t->interrupted, __ATOMIC_SEQ_CST) == unique;
+	if (!t->req || !unique || __atomic_load_n(&t->interrupted, __ATOMIC_SEQ_CST) != unique)
+		return false;
+	return !t->c->threads.signals_wait || t->heeds_signals ||
+	       __atomic_load_n(&t->abandoned, __ATOMIC_SEQ_CST) == unique;
 }
 
 void cfs_interrupt_again(struct cfs_thread *t)

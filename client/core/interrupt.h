@@ -2,9 +2,10 @@
 /*
  * interrupt.h - signals of those whom the client serves.
  *
- * The kernel tells by an INTERRUPT that who waits for a request got a signal. From then on nothing
- * but an answer sets him free, not even when he was killed. So what waits for a server on his behalf
- * ends when none has answered for a while (rpc.h), or a stand-in answers (standin.h).
+ * The kernel sends one INTERRUPT for any signal, and none when a fatal signal follows. Only an
+ * answer then releases the caller. Programs do not expect EINTR from files, so on a mount an
+ * interrupted request keeps waiting until the stand-in (standin.h) finds its caller dying and
+ * abandons it. In the library an interrupt is a cancellation, and abandons the call by itself.
  */
 #ifndef CFS_CLIENT_INTERRUPT_H
 #define CFS_CLIENT_INTERRUPT_H
@@ -28,7 +29,11 @@ bool cfs_interrupt_pending(struct cfs_client *c, uint64_t unique);
 void cfs_interrupt_watch(struct cfs_thread *t, uint64_t unique);
 /* another thread's request is interrupted, if it has this number */
 void cfs_interrupt_tell(struct cfs_thread *t, uint64_t unique);
-/* who waits for the request being served got a signal, and may have its calls given up */
+/* The same, and its waits end once they have lasted CFS_SILENT_MS. */
+void cfs_interrupt_abandon(struct cfs_thread *t, uint64_t unique);
+/* While @heed is set, any signal ends this thread's waits. The caller must undo what was sent. */
+void cfs_interrupt_heed(struct cfs_thread *t, bool heed);
+/* True if the calls for the request being served may be given up. */
 bool cfs_interrupted(const struct cfs_thread *t);
 /* t->intr_fd was emptied by one wait, and is to end the next one, too */
 void cfs_interrupt_again(struct cfs_thread *t);

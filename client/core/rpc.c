@@ -52,7 +52,7 @@ bool cfs_pause_ms(struct cfs_thread *t, uint32_t ms)
 
 bool cfs_call_interrupted(struct cfs_client *c, uint64_t waited_ms)
 {
-	uint64_t heard_ns = cfs_client_heard_ns(c);
+	const uint64_t heard_ns = c->threads.signals_wait ? 0 : cfs_client_heard_ns(c);
 
 	return waited_ms >= CFS_SILENT_MS && cfs_interrupted(cfs_thread_self(c)) &&
 	       cfs_boot_ns() >= heard_ns + ms_ns(CFS_SILENT_MS);
@@ -95,8 +95,7 @@ struct attempt {
 /* may an interrupt end this wait now? */
 static bool gives_in(const struct attempt *a)
 {
-	return a->interrupted && (a->call->interruptible ||
-				  cfs_boot_ns() - a->start_ns >= ms_ns(CFS_SILENT_MS));
+	return a->interrupted && cfs_boot_ns() - a->start_ns >= ms_ns(CFS_SILENT_MS);
 }
 
 static int keeps_waiting(struct cfs_direct_watch *watch, uint64_t quiet_ns)
@@ -134,6 +133,7 @@ static int exchange(struct attempt *a, struct cfs_mux *mux)
 	/* even a broken send may have got through; an answer tells nothing of what was sent before, unless it is the result */
 	a->maybe_done |= r.rc < 0 && r.transfer.tag;
 	a->deferred |= r.rc == CFS_E_NOTLEADER || r.rc == CFS_E_GRACE;
+	a->t->sent_change |= a->call->mutating && r.transfer.tag && !a->t->heeds_signals;
 	a->slot_unused = r.slot_unused;
 	return r.rc;
 }
@@ -241,7 +241,8 @@ static void finish_slot(struct attempt *a, int rc)
 		return;
 	if (answered && a->unique && !a->t->answered)
 		hold_slot(a->t, &a->slot);
-	else if (answered || !a->maybe_done || !cfs_slots_current(&a->m->slots, &a->slot))
+	else if (answered || !(a->maybe_done || a->deferred) ||
+		 !cfs_slots_current(&a->m->slots, &a->slot))
 		cfs_slots_put(&a->m->slots, &a->slot, answered);
 	else
 		park(a, a->call->settles && cfs_call_gave_up(rc));

@@ -34,8 +34,6 @@ struct cfs_call {
 	uint32_t shard;			/* of MAP, OUTCOME, RESERVE and INTENTS; others are routed by their body (route.h) */
 	bool mutating;			/* takes a slot; exactly once */
 	bool outlives_session;		/* of a mutation: instead of CFS_E_BADSESSION, wait for cfs_call_outcome() */
-	bool interruptible;		/* an interrupt ends the wait at once with EINTR (locks); others
-					 * end only when the server has not answered for 2 s */
 	bool gives_way;			/* to a target: ends with -ETIME if its node is slow and others can serve */
 	const struct iovec *body;	/* request body in parts */
 	unsigned n_body;
@@ -84,17 +82,17 @@ static inline bool cfs_call_gave_up(int rc)
  */
 void cfs_call_settle(struct cfs_client *c, struct cfs_call *call, void (*fn)(struct cfs_client *c, void *arg), void *arg);
 /*
- * For waits that are no call of their own, but may be for somebody else's: is this one to end after so long, because whom it is for got a
- * signal, and nothing was heard from any server for a while? What takes long on a server that answers is not interrupted: few programs expect
- * that of files.
+ * For waits that are no call of their own, but may be for another thread's: true if this one is to
+ * end, because its request was abandoned (interrupt.h). A cancelled call of the library ends only
+ * while no server answers.
  */
 bool cfs_call_interrupted(struct cfs_client *c, uint64_t waited_ms);
 /**
  * cfs_call_steadily() - fn(arg), which changes a file at the server and must not be left halfway: a
  * request that is given up could be carried out after what was written since, and nobody would know
  * what the server has. So no signal ends a call of it.
- * Return: true: whom this thread serves got a signal meanwhile, while no server answered, and has
- * been told EINTR (standin.h). The caller gives up, too, and touches no bytes of the request any more.
+ * Return: true: the request was abandoned meanwhile, and the stand-in has failed it
+ * (standin.h). The caller gives up, too, and touches no bytes of the request any more.
  */
 bool cfs_call_steadily(struct cfs_client *c, void (*fn)(void *arg), void *arg);
 

@@ -76,6 +76,10 @@ struct cfs_thread {
 	/* interrupt.c: numbers of requests; atomic */
 	uint64_t serves;		/* the present one, also when it is answered; 0: none */
 	uint64_t interrupted;		/* the last one that was */
+	uint64_t interrupted_ns;	/* when */
+	uint64_t abandoned;		/* the last one whose caller is not waited for any longer */
+	bool heeds_signals;		/* cfs_interrupt_heed() */
+	bool sent_change;		/* the request being served may have changed something */
 	/* standin.c */
 	uint32_t pid;			/* atomic: who waits for the request */
 	uint64_t seen;			/* the stand-in's: `serves` when it last looked */

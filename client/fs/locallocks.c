@@ -737,7 +737,7 @@ void cfs_locallocks_waited(struct cfs_client *c, struct cfs_lockfile *f)
 	pthread_mutex_unlock(&l->lock);
 }
 
-void cfs_locallocks_cancel(struct cfs_client *c, uint64_t unique, bool (*was_killed)(uint32_t pid))
+void cfs_locallocks_cancel(struct cfs_client *c, uint64_t unique, cfs_gives_up_fn *was_killed)
 {
 	struct cfs_list done = CFS_LIST_INIT(done), *pos, *tmp;
 	struct cfs_locallocks *l = c->fs->locallocks;
@@ -746,7 +746,7 @@ void cfs_locallocks_cancel(struct cfs_client *c, uint64_t unique, bool (*was_kil
 	cfs_list_for_each_safe(pos, tmp, &l->waiters) {
 		struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
 
-		if (was_killed ? was_killed(w->pid) : w->unique == unique)
+		if (was_killed ? was_killed(w->pid, 0) : w->unique == unique)
 			waiter_done(w, &done);
 	}
 	pthread_mutex_unlock(&l->lock);

@@ -12,6 +12,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "client/fs/locks.h"
+
 struct cfs_call;
 struct cfs_client;
 struct cfs_lock_waiter;
@@ -44,7 +46,7 @@ bool cfs_locallocks_wait(struct cfs_client *c, struct cfs_request *req, uint64_t
 			 const struct cfs_lock_req *body, struct cfs_lockfile **ret_f);
 void cfs_locallocks_waited(struct cfs_client *c, struct cfs_lockfile *f);
 /* the waits of a request, or (was_killed) of those whose callers are being killed, end with EINTR */
-void cfs_locallocks_cancel(struct cfs_client *c, uint64_t unique, bool (*was_killed)(uint32_t pid));
+void cfs_locallocks_cancel(struct cfs_client *c, uint64_t unique, cfs_gives_up_fn *was_killed);
 
 /* the server wants the lease back: when this returns it has it, with all locks. Waits */
 void cfs_locallocks_recall(struct cfs_client *c, uint64_t ino);

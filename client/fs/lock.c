@@ -4,6 +4,7 @@
  * matter of this mount alone (locallocks.h). Waiting at the server is locks.c's. A lock is first asked for without waiting, on the
  * worker's own connection: that is the common case.
  */
+#include "client/core/interrupt.h"
 #include "client/data/data_coherence.h"
 #include "client/fs/fs.h"
 #include "client/fs/locallocks.h"
@@ -103,6 +104,19 @@ static int ask_now(struct cfs_op *op, const struct cfs_fh *fh, const struct cfs_
 	return rc;
 }
 
+/* Even this attempt can wait, for a server or a recall. A signal ends it if an unlock undoes it. */
+static int try_before_wait(struct cfs_op *op, const struct cfs_fh *fh,
+			   const struct cfs_lock_req *body)
+{
+	int rc;
+
+	cfs_interrupt_heed(op->t, body->kind != CFS_LOCK_UNLOCK &&
+					  !cfs_lockstate_overlaps(op->c, fh->id, body));
+	rc = try_lock(op, fh, body);
+	cfs_interrupt_heed(op->t, false);
+	return rc;
+}
+
 static int wait_lock(struct cfs_op *op, const struct cfs_fh *fh, struct cfs_lock_req *body)
 {
 	struct cfs_lockfile *f;
@@ -126,7 +140,7 @@ static int take_lock(struct cfs_op *op, struct cfs_fh *fh, struct cfs_lock_req *
 			__atomic_store_n(&flocker->flocked, true, __ATOMIC_RELAXED);
 		return wait_lock(op, fh, body);
 	}
-	rc = sleep ? try_lock(op, fh, body) : ask_now(op, fh, body);
+	rc = sleep ? try_before_wait(op, fh, body) : ask_now(op, fh, body);
 	/*
 	 * flock(2) changes a lock by giving up the old one first: two that share the file and both want it for themselves get it
 	 * in turn, and who does not want to wait has lost what he had.

@@ -13,6 +13,7 @@
 #include "client/fs/lockstate.h"
 
 #include "base/log.h"
+#include "client/fs/locks.h"
 
 #include <stdlib.h>
 
@@ -70,8 +71,32 @@ static struct owed *find(struct cfs_client *c, const struct cfs_lock_req *body)
 	return NULL;
 }
 
-static void settled(struct cfs_client *c, void *arg);
-static void settled_lease(struct cfs_client *c, void *arg);
+struct cfs_lock_debt {
+	struct owed *owed;
+	struct cfs_lock_req request;
+};
+
+struct cfs_lock_debt *cfs_lock_debt_new(struct cfs_client *c, const struct cfs_lock_req *request,
+					bool closing)
+{
+	struct cfs_lock_debt *debt = malloc(sizeof(*debt));
+	struct owed *o;
+
+	CFS_ASSERT(debt != NULL);
+	pthread_mutex_lock(&c->fs->owed->lock);
+	o = find(c, request);
+	if (!o) {
+		o = calloc(1, sizeof(*o));
+		CFS_ASSERT(o != NULL);
+		o->unlock = unlock_of(request);
+		cfs_list_add_tail(&c->fs->owed->list, &o->link);
+	}
+	o->n++;
+	o->closed |= closing;
+	pthread_mutex_unlock(&c->fs->owed->lock);
+	*debt = (struct cfs_lock_debt){ .owed = o, .request = *request };
+	return debt;
+}
 
 /* as cfs_call(); what is given up is looked after */
 static int ask(struct cfs_client *c, const struct cfs_lock_req *lock, bool closing)
@@ -83,7 +108,6 @@ static int ask(struct cfs_client *c, const struct cfs_lock_req *lock, bool closi
 		.rep_max = CFS_BODY_MAX, .settles = true,
 	};
 	struct cfs_lockfile *f;
-	struct owed *o;
 	int rc;
 
 	for (unsigned tries = 0; !cfs_locallocks_begin(c, body, &f, &rc); tries++) {
@@ -93,20 +117,8 @@ static int ask(struct cfs_client *c, const struct cfs_lock_req *lock, bool closi
 			break;
 		cfs_locallocks_disown(c, cfs_le64_to_cpu(body->ino));
 	}
-	if (!cfs_call_gave_up(rc))
-		return rc;
-	pthread_mutex_lock(&c->fs->owed->lock);
-	o = find(c, body);
-	if (!o) {
-		o = calloc(1, sizeof(*o));
-		CFS_ASSERT(o != NULL);
-		o->unlock = unlock_of(body);
-		cfs_list_add_tail(&c->fs->owed->list, &o->link);
-	}
-	o->n++;
-	o->closed |= closing;
-	pthread_mutex_unlock(&c->fs->owed->lock);
-	cfs_call_settle(c, &call, body->flags & CFS_LF_LEASE ? settled_lease : settled, o);
+	if (cfs_call_gave_up(rc))
+		cfs_call_settle(c, &call, cfs_lock_debt_settle, cfs_lock_debt_new(c, body, closing));
 	return rc;
 }
 
@@ -119,9 +131,8 @@ static void unlock_all(struct cfs_client *c, const struct cfs_lock_req *body)
 			 strerror(cfs_op_errno(rc)));
 }
 
-static void settled(struct cfs_client *c, void *arg)
+static void settled(struct cfs_client *c, struct owed *o)
 {
-	struct owed *o = arg;
 	bool last;
 
 	pthread_mutex_lock(&c->fs->owed->lock);
@@ -139,13 +150,19 @@ static void settled(struct cfs_client *c, void *arg)
 		free(o);
 }
 
-/* the file's lock lease was asked for, too */
-static void settled_lease(struct cfs_client *c, void *arg)
+void cfs_lock_debt_settle(struct cfs_client *c, void *arg)
 {
-	struct owed *o = arg;
+	struct cfs_lock_debt *debt = arg;
+	struct cfs_lock_req undo = debt->request;
 
-	cfs_locallocks_settled(c, cfs_le64_to_cpu(o->unlock.ino));
-	settled(c, o);
+	if (undo.flags & CFS_LF_LEASE)
+		cfs_locallocks_settled(c, cfs_le64_to_cpu(undo.ino));
+	undo.kind = CFS_LOCK_UNLOCK;
+	undo.wait = 0;
+	if (!cfs_lockstate_overlaps(c, 0, &undo))
+		ask(c, &undo, false);
+	settled(c, debt->owed);
+	free(debt);
 }
 
 /* until nothing is owed for this owner: 0, or as a call that is given up */

@@ -82,7 +82,7 @@ static void wake(struct lane *l)
 }
 
 /* end the waits of a request, or (was_killed) of those whose callers are being killed */
-static void cancel_waits(struct lane *l, uint64_t unique, bool (*was_killed)(uint32_t pid))
+static void cancel_waits(struct lane *l, uint64_t unique, cfs_gives_up_fn *was_killed)
 {
 	struct cfs_list *pos;
 	bool found = false;
@@ -91,8 +91,11 @@ static void cancel_waits(struct lane *l, uint64_t unique, bool (*was_killed)(uin
 	cfs_list_for_each(pos, &l->waiters) {
 		struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
 
-		if (__atomic_load_n(&w->cancel, __ATOMIC_RELAXED) || !(was_killed ? was_killed(w->pid) : w->unique == unique))
+		if (w->dying || (was_killed && !w->cancel_ns && !l->c->fs->waits_hold_threads))
 			continue;
+		if (!(was_killed ? was_killed(w->pid, w->cancel_ns) : w->unique == unique))
+			continue;
+		w->dying = was_killed;
 		__atomic_store_n(&w->cancel, true, __ATOMIC_RELEASE);
 		found = true;
 	}
@@ -102,9 +105,10 @@ static void cancel_waits(struct lane *l, uint64_t unique, bool (*was_killed)(uin
 }
 
 /* Local waiters first: a recall moves them here, so the other order could miss one in both lists. */
-static void cancel_everywhere(struct cfs_locks *locks, uint64_t unique, bool (*was_killed)(uint32_t pid))
+static void cancel_everywhere(struct cfs_locks *locks, uint64_t unique, cfs_gives_up_fn *was_killed)
 {
-	cfs_locallocks_cancel(locks->c, unique, was_killed);
+	if (!was_killed || locks->c->fs->waits_hold_threads) /* only rings can lose an INTERRUPT */
+		cfs_locallocks_cancel(locks->c, unique, was_killed);
 	for (uint32_t shard = 0; shard < CFS_SHARDS_MAX; shard++) {
 		struct lane *l = __atomic_load_n(&locks->lanes[shard], __ATOMIC_SEQ_CST);
 
@@ -118,7 +122,7 @@ void cfs_locks_interrupt(struct cfs_locks *locks, uint64_t unique)
 	cancel_everywhere(locks, unique, NULL);
 }
 
-void cfs_locks_look(struct cfs_locks *locks, bool (*was_killed)(uint32_t pid))
+void cfs_locks_look(struct cfs_locks *locks, cfs_gives_up_fn *was_killed)
 {
 	cancel_everywhere(locks, 0, was_killed);
 }
@@ -211,7 +215,7 @@ static bool needs_refresh(struct cfs_client *c, uint64_t fh_id)
 }
 
 /* the kernel gets its answer on the descriptor that the request came by */
-static void answer(struct cfs_client *c, struct cfs_lock_waiter *w, int err)
+static void reply(struct cfs_client *c, const struct cfs_lock_waiter *w, int err)
 {
 	struct cfs_thread *t = cfs_thread_self(c);
 	struct cfs_chan *chan = t->chan;
@@ -219,6 +223,11 @@ static void answer(struct cfs_client *c, struct cfs_lock_waiter *w, int err)
 	t->chan = w->chan;
 	cfs_front(c)->lock_done(w->req, err);
 	t->chan = chan;
+}
+
+static void answer(struct cfs_client *c, struct cfs_lock_waiter *w, int err)
+{
+	reply(c, w, err);
 	cfs_lock_waiter_drop(c, w);
 }
 
@@ -249,7 +258,45 @@ static void finish(struct lane *l, struct cfs_lock_waiter *w, int err, bool answ
 	if (w->slot.slot != CFS_SLOT_NONE)
 		cfs_slots_put(&l->m->slots, &w->slot, answered);
 	cfs_locallocks_waited(l->c, w->file);
-	cfs_lock_waiter_end(l->c, w, err);
+	if (!w->debt) {
+		cfs_lock_waiter_end(l->c, w, err);
+		return;
+	}
+	if (cfs_jobs_submit(l->refreshes, cfs_lock_debt_settle, w->debt))
+		cfs_lock_debt_settle(l->c, w->debt);
+	cfs_lock_waiter_drop(l->c, w);
+}
+
+/* True if the server is slow to confirm the cancellation, and the caller need not wait for that. */
+static bool may_leave_early(struct lane *l, struct cfs_lock_waiter *w)
+{
+	if (!w->cancel || w->debt)
+		return false;
+	if (!w->cancel_ns)
+		w->cancel_ns = cfs_boot_ns();
+	return cfs_boot_ns() >= w->cancel_ns + CFS_SILENT_MS * CFS_NSEC_PER_MSEC &&
+	       (w->dying || !cfs_lockstate_overlaps(l->c, w->fh_id, &w->body));
+}
+
+/* Answers one such caller, whose waiter stays until the server has answered. False if none is left. */
+static bool release_caller(struct lane *l)
+{
+	struct cfs_lock_waiter *w = NULL;
+	struct cfs_list *pos;
+
+	pthread_mutex_lock(&l->lock);
+	for (pos = l->waiters.next; pos != &l->waiters && !w; pos = pos->next)
+		if (may_leave_early(l, cfs_list_entry(pos, struct cfs_lock_waiter, link)))
+			w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
+	pthread_mutex_unlock(&l->lock);
+	if (!w)
+		return false;
+	w->debt = cfs_lock_debt_new(l->c, &w->body, false);
+	cfs_slots_forsake(&l->m->slots, w->unique & ~CFS_UNIQUE_RESENT);
+	reply(l->c, w, cfs_lockstate_overlaps(l->c, w->fh_id, &w->body) ? EIO : EINTR);
+	cfs_chan_put(w->chan);
+	w->chan = NULL;
+	return true;
 }
 
 static int send_lock(struct lane *l, struct cfs_node_conn *nc, struct cfs_lock_waiter *w, bool cancel)
@@ -488,6 +535,8 @@ static void *locks_main(void *arg)
 		bool stop = __atomic_load_n(&l->stop, __ATOMIC_ACQUIRE);	/* who comes after that is not listed */
 
 		fail_stale(l);
+		while (release_caller(l))
+			;
 		if (any_waiter(l)) {
 			serve(l);
 			continue;

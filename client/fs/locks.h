@@ -18,6 +18,7 @@
 
 struct cfs_chan;
 struct cfs_client;
+struct cfs_lock_debt;
 struct cfs_lockfile;
 struct cfs_locks;
 struct cfs_request;
@@ -50,6 +51,9 @@ struct cfs_lock_waiter {
 	uint64_t admitted_ns;
 	uint64_t retry_ns;		/* nothing is sent for it before this time */
 	bool cancel;
+	uint64_t cancel_ns;		/* these two are under the lane's lock */
+	bool dying;
+	struct cfs_lock_debt *debt;	/* its caller has been answered already; or NULL */
 };
 /* for the request that this thread serves; NULL: too many wait, or no memory. `body` with wait 1 */
 struct cfs_lock_waiter *cfs_lock_waiter_new(struct cfs_client *c, struct cfs_request *req, uint64_t fh_id, const struct cfs_lock_req *body);
@@ -64,8 +68,17 @@ void cfs_locks_add(struct cfs_locks *locks, struct cfs_lock_waiter *w);
 /* somebody who waits got a signal: the request with this number, if it is here */
 void cfs_locks_interrupt(struct cfs_locks *locks, uint64_t unique);
 
-/* the same for those whose process is one that was killed, as the caller can tell */
-void cfs_locks_look(struct cfs_locks *locks, bool (*was_killed)(uint32_t pid));
+/* The same for the waiters whose callers are dying. @interrupted_ns is 0 without an interrupt. */
+typedef bool cfs_gives_up_fn(uint32_t pid, uint64_t interrupted_ns);
+void cfs_locks_look(struct cfs_locks *locks, cfs_gives_up_fn *gives_up);
+
+/*
+ * lock_ask.c: a LOCK whose caller gets an error before its outcome is known. The owner's further
+ * requests for the file wait until the job cfs_lock_debt_settle() has undone it and freed the debt.
+ */
+struct cfs_lock_debt *cfs_lock_debt_new(struct cfs_client *c, const struct cfs_lock_req *request,
+					bool closing);
+void cfs_lock_debt_settle(struct cfs_client *c, void *debt);
 
 /* wait at the server: answers `req` in any case, perhaps later; called by the worker that serves it. body->wait is 1; f: of cfs_locallocks_wait() */
 void cfs_locks_wait(struct cfs_client *c, struct cfs_request *req, uint64_t fh_id, const struct cfs_lock_req *body, struct cfs_lockfile *f);

@@ -213,6 +213,22 @@ void cfs_lockstate_closed(struct cfs_client *c, const struct cfs_fh *fh)
 	pthread_mutex_unlock(&s->lock);
 }
 
+bool cfs_lockstate_overlaps(struct cfs_client *c, uint64_t fh_id, const struct cfs_lock_req *lock)
+{
+	struct cfs_lockstate *s = cfs_inodes_lockstate(c);
+	struct cfs_range held;
+	bool found = false;
+
+	pthread_mutex_lock(&s->lock);
+	for (const struct holder *h = *bucket(s, cfs_le64_to_cpu(lock->ino)); h && !found;
+	     h = h->next)
+		found = same_owner(h, fh_id, lock) &&
+			cfs_rangeset_next(&h->ranges, cfs_le64_to_cpu(lock->start), &held) &&
+			held.off <= cfs_le64_to_cpu(lock->end);
+	pthread_mutex_unlock(&s->lock);
+	return found;
+}
+
 bool cfs_lockstate_may_hold(struct cfs_client *c, uint64_t owner)
 {
 	return __atomic_load_n(owner_counter(cfs_inodes_lockstate(c), owner), __ATOMIC_RELAXED);

@@ -34,6 +34,8 @@ void cfs_lockstate_unlocked(struct cfs_client *c, uint64_t fh_id,
 			    const struct cfs_lock_req *unlock);
 /* The open file is about to be freed. */
 void cfs_lockstate_closed(struct cfs_client *c, const struct cfs_fh *fh);
+/* True if the owner of @lock holds a lock on any of its bytes. */
+bool cfs_lockstate_overlaps(struct cfs_client *c, uint64_t fh_id, const struct cfs_lock_req *lock);
 /* False if @owner holds no lock on any file. May return true for an owner without locks. */
 bool cfs_lockstate_may_hold(struct cfs_client *c, uint64_t owner);
 

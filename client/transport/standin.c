@@ -6,54 +6,59 @@
 
 #include "base/cond.h"
 #include "base/log.h"
-#include "base/proc.h"
 #include "client/core/client.h"
 #include "client/core/interrupt.h"
 #include "client/core/persist.h"
 #include "client/fs/locks.h"
 #include "client/fs/parts.h"
+#include "client/fuse/caller/fate.h"
 #include "client/transport/state.h"
 #include "client/transport/transport_i.h"
 
 #include <errno.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
-#define LOOK_MS		100u	/* as long as somebody got a signal and has no answer */
-#define LOOK_RINGS_MS	1000u	/* for those of whom the kernel does not tell */
+#define LOOK_MS		100u	/* while an abandoned request has no answer */
+#define POLL_MS		1000u	/* between checks of the callers that wait */
 
 struct cfs_standin {
 	struct cfs_client *c;
 	pthread_mutex_t lock;
 	pthread_cond_t cond;
-	bool look, stop, rings;
-	uint64_t looked_ns;		/* the thread's: when it last looked at rings */
+	bool stop;
+	uint64_t looked_ns;		/* the thread's: when it last checked the callers */
 	pthread_t thread;
 };
 
-/* ---- signals that the kernel does not tell of ---------------------------------------------- */
-/*
- * When a signal comes before the request has been copied into a ring, Linux 6.18 sends no
- * INTERRUPT. But for who was killed SIGKILL is pending until he has his answer.
- */
-static bool was_killed(uint32_t pid)
+/* ---- dying callers ------------------------------------------------------------------------- */
+static bool is_abandoned(const struct cfs_thread *t, uint64_t unique)
 {
-	char text[32];
-
-	return cfs_proc_status(pid, "SigPnd:", text, sizeof(text)) &&
-	       strtoull(text, NULL, 16) & 1ull << (SIGKILL - 1);
+	return __atomic_load_n(&t->abandoned, __ATOMIC_SEQ_CST) == unique;
 }
 
-/* at requests that were here the last time, too */
-static void look_at_rings(struct cfs_standin *s)
+static bool caller_gives_up(const struct cfs_thread *t, uint64_t unique)
+{
+	const bool interrupted = __atomic_load_n(&t->interrupted, __ATOMIC_SEQ_CST) == unique;
+	const uint64_t since_ns = __atomic_load_n(&t->interrupted_ns, __ATOMIC_SEQ_CST);
+
+	return cfs_caller_gives_up(__atomic_load_n(&t->pid, __ATOMIC_SEQ_CST),
+				   interrupted ? since_ns : 0);
+}
+
+/*
+ * Checks the callers of the requests that were here the last time, too. Those without an INTERRUPT
+ * count as well: the kernel sends none for the close(2) of a killed process, and Linux 6.18 none
+ * for a signal that comes before the request has been copied into a ring.
+ */
+static void poll_callers(struct cfs_standin *s)
 {
 	struct cfs_client *c = s->c;
 	struct cfs_list *pos;
 
-	if (cfs_boot_ns() < s->looked_ns + LOOK_RINGS_MS * CFS_NSEC_PER_MSEC)
+	if (cfs_boot_ns() < s->looked_ns + POLL_MS * CFS_NSEC_PER_MSEC)
 		return;
 	s->looked_ns = cfs_boot_ns();
 	pthread_mutex_lock(&c->threads.lock);
@@ -61,14 +66,14 @@ static void look_at_rings(struct cfs_standin *s)
 		struct cfs_thread *t = cfs_list_entry(pos, struct cfs_thread, link);
 		uint64_t unique = __atomic_load_n(&t->serves, __ATOMIC_SEQ_CST);
 
-		if (unique && unique == t->seen &&
-		    __atomic_load_n(&t->interrupted, __ATOMIC_SEQ_CST) != unique &&
-		    was_killed(__atomic_load_n(&t->pid, __ATOMIC_RELAXED)))
-			cfs_interrupt_tell(t, unique);
+		if (unique && unique == t->seen && !is_abandoned(t, unique) &&
+		    caller_gives_up(t, unique))
+			cfs_interrupt_abandon(t, unique);
 		t->seen = unique;
 	}
 	pthread_mutex_unlock(&c->threads.lock);
-	cfs_locks_look(c->fs->locks, was_killed);
+	cfs_locks_look(c->fs->locks, cfs_caller_gives_up);
+	cfs_transport_forsake(c->requests->transport);
 }
 
 /* ---- the stand-in --------------------------------------------------------------------------- */
@@ -80,7 +85,7 @@ static bool is_silent(const struct cfs_thread *t)
 }
 
 /*
- * Take the place of a thread whose caller got a signal while no server answers; NULL: there is
+ * Take the place of a thread whose request was abandoned while no server answers; NULL: there is
  * none. *ret_left: somebody is to be looked at again.
  */
 static struct cfs_thread *take_place(struct cfs_client *c, bool *ret_left)
@@ -93,7 +98,7 @@ static struct cfs_thread *take_place(struct cfs_client *c, bool *ret_left)
 		struct cfs_thread *t = cfs_list_entry(pos, struct cfs_thread, link);
 		uint64_t unique = __atomic_load_n(&t->serves, __ATOMIC_SEQ_CST);
 
-		if (!unique || __atomic_load_n(&t->interrupted, __ATOMIC_SEQ_CST) != unique)
+		if (!unique || !is_abandoned(t, unique))
 			continue;
 		*ret_left |= __atomic_load_n(&t->standin, __ATOMIC_RELAXED) != CFS_STANDIN_GIVEN;
 		if (!found && is_silent(t) && cfs_place_take(t))
@@ -107,11 +112,11 @@ static struct cfs_thread *take_place(struct cfs_client *c, bool *ret_left)
 static bool answer(struct cfs_client *c, struct cfs_thread *t)
 {
 	uint64_t unique = t->head.unique;
-	struct fuse_out_header out = { .len = sizeof(out), .error = -EINTR, .unique = unique };
+	struct fuse_out_header out = { .len = sizeof(out), .error = -EIO, .unique = unique };
 	struct iovec iov = { &out, sizeof(out) };
 
 	/* it may have gone on to another request since it was looked at */
-	if (__atomic_load_n(&t->interrupted, __ATOMIC_SEQ_CST) != unique || !is_silent(t))
+	if (!is_abandoned(t, unique) || !is_silent(t))
 		return false;
 	/*
 	 * Once answered it does not come again, and the next process (persist.h) has to see to what
@@ -135,60 +140,27 @@ static bool look_at_all(struct cfs_standin *s)
 
 	while ((t = take_place(s->c, &left)))
 		cfs_place_leave(t, answer(s->c, t));
-	return cfs_transport_forsake(s->c->requests->transport) || left;
-}
-
-/* the lock is held. wakes: not for so long when somebody gets a signal */
-static void rest(struct cfs_standin *s, uint32_t ms, bool wakes)
-{
-	struct timespec until = cfs_cond_after(ms);
-	bool left = true;
-
-	while (left && !s->stop && !(wakes && s->look))
-		left = cfs_cond_wait(&s->cond, &s->lock, &until);
+	return left;
 }
 
 static void *standin_main(void *arg)
 {
 	struct cfs_standin *s = arg;
+	bool left = false;
 
 	pthread_mutex_lock(&s->lock);
 	while (!s->stop) {
-		bool rings = s->rings, left;
-
-		if (!s->look && !rings) {
-			pthread_cond_wait(&s->cond, &s->lock);
-			continue;
-		}
-		s->look = false;
+		cfs_cond_wait_ms(&s->cond, &s->lock, left ? LOOK_MS : POLL_MS);
+		if (s->stop)
+			break;
 		pthread_mutex_unlock(&s->lock);
-		if (rings)
-			look_at_rings(s);
+		poll_callers(s);
 		left = look_at_all(s);
 		pthread_mutex_lock(&s->lock);
-		s->look |= left;
-		if (left || rings)
-			rest(s, left ? LOOK_MS : LOOK_RINGS_MS, !left);
 	}
 	pthread_mutex_unlock(&s->lock);
 	cfs_thread_drop(s->c);
 	return NULL;
-}
-
-void cfs_standin_look(struct cfs_standin *s)
-{
-	pthread_mutex_lock(&s->lock);
-	s->look = true;
-	pthread_cond_broadcast(&s->cond);
-	pthread_mutex_unlock(&s->lock);
-}
-
-void cfs_standin_rings(struct cfs_standin *s)
-{
-	pthread_mutex_lock(&s->lock);
-	s->rings = true;
-	pthread_cond_broadcast(&s->cond);
-	pthread_mutex_unlock(&s->lock);
 }
 
 static void standin_free(struct cfs_standin *s)

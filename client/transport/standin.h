@@ -2,10 +2,10 @@
 /*
  * standin.h - who answers the kernel when a thread cannot.
  *
- * While no server answers, most of what is done for somebody who got a signal is given up
+ * While no server answers, most of what is done for a dying caller is given up
  * (interrupt.h). What changes a file at the server must not be left halfway: the thread that is at
  * it goes on to the end (cfs_call_steadily()), and a stand-in, a thread of its own, gives the
- * kernel the answer, EINTR. The thread's own answer, later, finds that nobody wants it. So a request
+ * kernel the answer, EIO. The thread's own answer, later, finds that nobody wants it. So a request
  * is answered once, by who comes first; and what the kernel spoke of may be gone before the thread
  * is through: the open file stays for as long (cfs_op_use()), the bytes of the request do not.
  */
@@ -18,9 +18,5 @@ struct cfs_standin;
 int cfs_standin_start(struct cfs_client *c, struct cfs_standin **ret_s);
 /* no thread serves any more */
 void cfs_standin_stop(struct cfs_standin *s);
-/* an INTERRUPT has come: somebody may need an answer */
-void cfs_standin_look(struct cfs_standin *s);
-/* requests come by rings from now on: the kernel does not tell of every signal */
-void cfs_standin_rings(struct cfs_standin *s);
 
 #endif

@@ -40,6 +40,7 @@
 #include <unistd.h>
 
 #include "base/compat.h"
+#include "client/fuse/caller/fate.h"
 
 #define NAP_MS		20u
 #define IDLE_MAX	8u		/* readers that stay; more end, one a second, or at once beyond cfs_sizing.idle_workers */
@@ -64,7 +65,7 @@ struct queued {
 	struct cfs_list link;
 	struct cfs_chan *chan;
 	uint64_t since_ns;
-	bool interrupted;		/* a later INTERRUPT can replace the note of interrupt.h */
+	uint64_t interrupted_ns;	/* 0: not. A later INTERRUPT can replace the note of interrupt.h */
 	size_t len;
 	char bytes[];
 };
@@ -216,7 +217,7 @@ static void keep_init(struct cfs_client *c, const struct cfs_thread *t, const st
 /* answers go where their request came from; notifications have no request */
 static ssize_t io_writev(int fd, struct iovec *iov, int count, void *userdata)
 {
-	const struct fuse_out_header *out = iov[0].iov_base;
+	struct fuse_out_header *out = iov[0].iov_base;
 	struct cfs_client *c = userdata;
 	struct cfs_thread *t;
 	bool served;
@@ -227,10 +228,14 @@ static ssize_t io_writev(int fd, struct iovec *iov, int count, void *userdata)
 	t = cfs_thread_self(c);
 	served = t->in && ((const struct fuse_in_header *)t->in)->unique == out->unique;
 	if (served && t->forsaken) {
-		cfs_serving_done(t, -EINTR, 0);
+		cfs_serving_done(t, -EIO, 0);
 		errno = ENOENT;		/* as the kernel says it of what it does not wait for */
 		return -1;
 	}
+	/* EINTR promises that the call had no effect. */
+	if (served && out->error == -EINTR && t->sent_change &&
+	    __atomic_load_n(&t->abandoned, __ATOMIC_SEQ_CST) == out->unique)
+		out->error = -EIO;
 	if (served) { /* before anybody can know of the answer */
 		cfs_serving_done(t, out->error, out->len - sizeof(*out));
 		cfs_fh_done(t);
@@ -278,7 +283,8 @@ static void interrupt_queued(struct cfs_transport *tr, uint64_t unique)
 	cfs_list_for_each(pos, &tr->overflow) {
 		struct queued *q = cfs_list_entry(pos, struct queued, link);
 
-		q->interrupted |= header(q)->unique == unique;
+		if (header(q)->unique == unique)
+			q->interrupted_ns = cfs_boot_ns();
 	}
 	pthread_mutex_unlock(&tr->lock);
 }
@@ -292,7 +298,6 @@ static void take_interrupt(struct cfs_client *c, const struct fuse_in_header *in
 	cfs_interrupt(c, body->unique);
 	interrupt_queued(c->requests->transport, body->unique);
 	cfs_locks_interrupt(c->fs->locks, body->unique);
-	cfs_standin_look(c->requests->standin);
 }
 
 /* libfuse lacks SYNCFS, and after DESTROY it would refuse the RELEASE requests that are still queued */
@@ -376,7 +381,7 @@ static void overflow(struct cfs_transport *tr, struct worker *w, const char *byt
 	q->since_ns = cfs_boot_ns();
 	q->len = len;
 	memcpy(q->bytes, bytes, len);
-	q->interrupted = cfs_interrupt_came(tr->c, header(q)->unique);
+	q->interrupted_ns = cfs_interrupt_came(tr->c, header(q)->unique) ? q->since_ns : 0;
 	cfs_list_add_tail(&tr->overflow, &q->link);
 	tr->n_overflow++;
 	tr->overflow_bytes += len;
@@ -407,7 +412,7 @@ static void serve_overflow(struct cfs_transport *tr)
 
 		unqueue(tr, q);
 		pthread_mutex_unlock(&tr->lock);
-		if (q->interrupted)
+		if (q->interrupted_ns)
 			cfs_interrupt(tr->c, header(q)->unique);
 		forsaken = cfs_transport_serve(tr->c, q->chan, q->bytes, q->len);
 		queued_free(q);
@@ -416,7 +421,14 @@ static void serve_overflow(struct cfs_transport *tr)
 	}
 }
 
-/* can it fail unseen, and did who waits get a signal? What a process leaves must be cleared away */
+static bool is_lock_wait(const struct queued *q)
+{
+	const struct fuse_lk_in *in = (const void *)(header(q) + 1);
+
+	return header(q)->opcode == FUSE_SETLKW && in->lk.type != F_UNLCK;
+}
+
+/* Can it fail unseen, and does its caller give up? What a process leaves must be cleared away */
 static bool can_forsake(const struct queued *q)
 {
 	switch (header(q)->opcode) {
@@ -427,7 +439,8 @@ static bool can_forsake(const struct queued *q)
 	case FUSE_DESTROY:
 		return false;
 	}
-	return q->interrupted;
+	return (q->interrupted_ns && is_lock_wait(q)) ||
+	       cfs_caller_gives_up(header(q)->pid, q->interrupted_ns);
 }
 
 static void forsake_queued(struct queued *q)
@@ -440,25 +453,19 @@ static void forsake_queued(struct queued *q)
 	queued_free(q);
 }
 
-bool cfs_transport_forsake(struct cfs_transport *tr)
+void cfs_transport_forsake(struct cfs_transport *tr)
 {
-	uint64_t heard_ns = cfs_client_heard_ns(tr->c);
 	uint64_t before = cfs_boot_ns() - CFS_SILENT_MS * CFS_NSEC_PER_MSEC;
 	struct cfs_list gone, *pos, *tmp;
-	bool left = false;
 
 	cfs_list_init(&gone);
 	pthread_mutex_lock(&tr->lock);
 	cfs_list_for_each_safe(pos, tmp, &tr->overflow) {
 		struct queued *q = cfs_list_entry(pos, struct queued, link);
 
-		if (!can_forsake(q))
-			continue;
-		if (cfs_max(heard_ns, q->since_ns) <= before) {
+		if (q->since_ns <= before && can_forsake(q)) {
 			unqueue(tr, q);
 			cfs_list_add_tail(&gone, &q->link);
-		} else {
-			left = true;
 		}
 	}
 	pthread_mutex_unlock(&tr->lock);
@@ -468,7 +475,6 @@ bool cfs_transport_forsake(struct cfs_transport *tr)
 		cfs_list_del(&q->link);
 		forsake_queued(q);
 	}
-	return left;
 }
 
 /* The lock is held. An overtaken request is not queued, because an append may wait for it (write_order.h) */
@@ -717,6 +723,7 @@ int cfs_transport_create(struct cfs_client *c, int fd, unsigned workers_max, str
 	if (!t)
 		return -ENOMEM;
 	t->c = c;
+	c->threads.signals_wait = true;
 	if (workers_max)
 		c->sizing.workers = cfs_max(workers_max, 2u);
 	t->fd = c->fuse_fd = fd;

@@ -17,10 +17,7 @@
  * stand-in has answered it
  */
 bool cfs_transport_serve(struct cfs_client *c, struct cfs_chan *chan, char *bytes, size_t len);
-/*
- * answer requests that still wait for a thread, of those who got a signal, if no server has answered
- * anybody for a while. True: look again
- */
-bool cfs_transport_forsake(struct cfs_transport *t);
+/* Fails the requests that still wait for a thread, and whose callers give up. */
+void cfs_transport_forsake(struct cfs_transport *t);
 
 #endif

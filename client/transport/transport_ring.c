@@ -33,7 +33,6 @@
 #include "client/core/client.h"
 #include "client/fs/parts.h"
 #include "client/fuse/kernel.h"
-#include "client/transport/standin.h"
 #include "client/transport/state.h"
 
 #include <errno.h>
@@ -359,7 +358,6 @@ static int uring_start(struct cfs_client *c, char *why, size_t len)
 	}
 	c->requests->rings = r;
 	c->fs->waits_hold_threads = true;
-	cfs_standin_rings(c->requests->standin);
 	return 0;
 }
 

@@ -136,8 +136,9 @@ docs/guide/tuning.md says which options suit which workload.
 	docs/guide/network.md. *claudefs status --links* shows what each connection uses.
 
 *hard*, *softerr*
-	The behavior when no server responds. With *hard* (default), calls wait indefinitely, but
-	SIGKILL and other signals interrupt them after two seconds. With *softerr*, calls fail with
+	The behavior when no server responds. With *hard* (default), calls wait indefinitely. A signal
+	that kills the caller ends the wait within a few seconds. Other signals are delivered when the
+	call returns, except in a wait for a lock. With *softerr*, calls fail with
 	ETIMEDOUT after *timeo*. In both modes, *statfs*(2) of the mount point repeats its last result
 	after one second.
 

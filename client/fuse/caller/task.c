@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #define STAT_FIELD_STATE 3
+#define STAT_FIELD_FLAGS 9
 #define STAT_FIELD_UTIME 14 /* followed by stime */
 
 static bool read_task_file(uint32_t tid, const char *file, char *buf, size_t size)
@@ -83,14 +84,28 @@ static char *read_state(uint32_t tid, char *stat, size_t size)
 	return name_end && name_end[1] ? name_end + 2 : NULL;
 }
 
+static char *skip_to_field(char *state, int wanted)
+{
+	for (int field = STAT_FIELD_STATE; state && field < wanted; field++)
+		state = strchr(state + 1, ' ');
+	return state;
+}
+
+uint32_t cfs_task_flags(uint32_t tid)
+{
+	char stat[512];
+	const char *flags = skip_to_field(read_state(tid, stat, sizeof(stat)), STAT_FIELD_FLAGS);
+
+	return flags ? (uint32_t)strtoul(flags, NULL, 10) : 0;
+}
+
 bool cfs_task_runnable(uint32_t tid, uint64_t *ret_ticks)
 {
 	char stat[512], *p = read_state(tid, stat, sizeof(stat));
 
 	if (!p || *p != 'R')
 		return false;
-	for (int field = STAT_FIELD_STATE; p && field < STAT_FIELD_UTIME; field++)
-		p = strchr(p + 1, ' ');
+	p = skip_to_field(p, STAT_FIELD_UTIME);
 	if (!p)
 		return false;
 	*ret_ticks = strtoull(p, &p, 10);

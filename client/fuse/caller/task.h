@@ -27,6 +27,8 @@ enum cfs_task_state {
 
 enum cfs_task_state cfs_task_state(uint32_t tid);
 bool cfs_task_is_blocked(uint32_t tid);
+/* The kernel's PF_* flags of the thread; 0 if they are unknown. */
+uint32_t cfs_task_flags(uint32_t tid);
 /* A thread of the daemon: a size probe. It acts for a READ, so it must not wait for pages. */
 bool cfs_task_is_own(uint32_t tid);
 
