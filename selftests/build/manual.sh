@@ -18,10 +18,8 @@ long_options() { # FILE: the options in its tables for options.h or getopt_long(
 		! grep -q CMD_ACCESS_OPTIONS "$1" || echo --config --tls
 	} | sorted
 }
-shared_options() { # FILE: the options of volume/args.c whose letters its table of actions names
-	local letters
-	letters=$(grep -oE ', "[a-z]*", [0-9], ' "$1" | tr -cd '[:lower:]')
-	long_options <(grep "NULL, '[hj${letters}]'" tools/claudefs/volume/args.c)
+shared_options() { # FILE: the options that its table of actions for volume/args.h names
+	{ echo help json; grep -oE ', "[a-z -]*", [0-9],' "$1" | cut -d'"' -f2; } | sed 's/[a-z-]\+/--&/g' | sorted
 }
 missing() { # TEXT WORD...: the words that it does not have
 	local text=$1 word
@@ -53,7 +51,7 @@ for verb in "${verbs[@]}" "device ls" "device bench" "s3 restore"; do
 	volume | du | quota | snapshot | clone | rm | trash | mirror) options=$(shared_options "$source") ;;
 	*) options=$(long_options "$source") ;;
 	esac
-	short=$(sed -n 's/.*getopt_long(argc, argv, \(helper ? "[^"]*" : \)\?"\([^"]*\)".*/\2/p' "$source" | tr -d h: | sed 's/./ -&/g')
+	short=$(sed -n "/The table ends here/q; s/.*{ .letter = '\(.\)'.*/-\1/p" "$source")
 	case $verb in mount | umount) options=$(sorted <<<"$options $short") ;; esac # elsewhere they stand for long ones
 	synopsis=$(grep "^claudefs $verb" <<<"$man")
 	is "$(missing "$synopsis" ${options//--help/})" "" "claudefs(1), synopsis of $verb: every option"

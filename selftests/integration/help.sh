@@ -25,4 +25,22 @@ helps "claudefs device bench" "$T_BIN/claudefs" device bench
 helps "claudefs mount" ./mount.claudefs
 helps "claudefs umount" ./umount.fuse.claudefs
 helps claudefsd "$T_BIN/claudefsd"
+
+is "$(claudefs help s3 restore)" "$(claudefs s3 restore --help)" "help takes a verb and an action"
+is "$(claudefs version)" "$(claudefs --version)" "version is a verb"
+
+misuse() { # STATUS REASON ARGUMENT...
+	like "$(claudefs "${@:3}" 2>&1 >/dev/null; echo "exit $?")" "claudefs $3: [^:]*$2.*exit $1\$" "${*:3}: $2"
+}
+misuse 2 "unknown action 'list'" volume list
+misuse 2 "missing action" node
+misuse 2 "missing operand" layout set file
+misuse 2 "extra operand 'b'" sync a b
+misuse 2 "unrecognized option '--bytes'" du --bytes 1
+misuse 2 "requires an argument" events --since
+misuse 2 "takes no argument" health --json=1
+misuse 2 "does not apply" node ls --force
+misuse 2 "is too large" format --size 9E file
+misuse 1 "invalid option '-r'" mount -r server dir
+misuse 16 "needs --repair" fsck --accept-rollback
 done_testing

@@ -9,6 +9,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <jansson.h>
 #include <limits.h>
 #include <sched.h>
 #include <stdarg.h>
@@ -27,6 +28,25 @@ char *cmd_escape(const char *text)
 	}
 	cfs_escape_message(text, escaped, size);
 	return escaped;
+}
+
+/* jansson's parser bounds the depth. */
+void cmd_escape_strings(json_t *document)
+{
+	const char *key;
+	json_t *item;
+	size_t i;
+
+	json_object_foreach(document, key, item)
+		cmd_escape_strings(item);
+	json_array_foreach(document, i, item)
+		cmd_escape_strings(item);
+	if (json_is_string(document)) {
+		char *escaped = cmd_escape(json_string_value(document));
+
+		json_string_set(document, escaped);
+		free(escaped);
+	}
 }
 
 int cmd_fail(int code, const char *verb, const char *fmt, ...)

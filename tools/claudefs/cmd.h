@@ -94,6 +94,8 @@ int cmd_call_mount(const char *dir, const char *line, int *ret_fd);
 /* "key: value" lines for people, objects and arrays indented below their key (cmd_status.c); depth 0 to begin with */
 struct json_t;
 void cmd_print_value(const char *key, struct json_t *v, int depth);
+/* Applies cmd_escape() to every string in a document that is about to be printed as text. */
+void cmd_escape_strings(struct json_t *document);
 /* The JSON document that a mount sends on @fd, which the caller owns. NULL: none within five seconds */
 struct json_t *cmd_read_reply(int fd);
 /* cmd_ask_mount() with the reply parsed. -ETIMEDOUT: the client sent none */

@@ -2,6 +2,9 @@
 /* cmd_bench.c - `claudefs bench DIR`: runs the workloads of bench_load.h in turn, and reports them. */
 #include "bench_load.h"
 #include "cmd.h"
+#include "table.h"
+#include "terminal.h"
+#include "options.h"
 
 #include "base/boottime.h"
 #include "obs/latency.h"
@@ -10,7 +13,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <getopt.h>
 #include <jansson.h>
 #include <limits.h>
 #include <signal.h>
@@ -52,17 +54,14 @@ struct result {
 	double seconds;
 };
 
-static int usage(int code)
-{
-	fputs("Usage: claudefs bench [--seconds N] [--jobs N] [--size SIZE] [--json] DIR\n"
-	      "Measures data and metadata operations in a temporary directory below DIR, and verifies\n"
-	      "what it reads. Exits 1 if an operation fails.\n"
-	      "  --seconds N  for all workloads together (default 60)\n"
-	      "  --jobs N     threads (default 4, at most 64)\n"
-	      "  --size SIZE  to write at most (default 8G; never over a quarter of the free space)\n",
-	      code == CMD_OK ? stdout : stderr);
-	return code;
-}
+static const char usage[] =
+	"Usage: claudefs bench [--seconds N] [--jobs N] [--size SIZE] [--json] DIR\n"
+	"Measures data and metadata operations in a temporary directory below DIR, and\n"
+	"verifies what it reads. Exits 1 if an operation fails.\n"
+	"  --seconds N  for all workloads together (default 60)\n"
+	"  --jobs N     threads (default 4, at most 64)\n"
+	"  --size SIZE  to write at most (default 8G; never over a quarter of the free\n"
+	"               space)\n";
 
 static void on_signal(int number)
 {
@@ -125,8 +124,23 @@ static int run_phase(struct bench *b, enum bench_phase phase, struct result *r)
 	return error;
 }
 
+/* Scripts get plain microseconds. */
+static struct cell latency(double us)
+{
+	return terminal_columns() ? cell_latency(us) : cell_format("%.1f", us);
+}
+
 static void report(const struct bench *b, enum bench_phase phase, const struct result *r)
 {
+	const struct table_column columns[] = {
+		{ "workload", 12, TABLE_LEFT },
+		{ "operations/s", 12, TABLE_RIGHT },
+		{ "bytes/s", 12, TABLE_RIGHT },
+		{ terminal_columns() ? "p50" : "p50 us", 10, TABLE_RIGHT },
+		{ terminal_columns() ? "p99" : "p99 us", 10, TABLE_RIGHT },
+		{ "from servers", 13, TABLE_RIGHT | TABLE_OPTIONAL },
+		{ 0 },
+	};
 	const double p50_us = (double)cfs_latency_percentile_ns(&r->ops, 500) / 1000;
 	const double p99_us = (double)cfs_latency_percentile_ns(&r->ops, 990) / 1000;
 	char rate[32] = "-", fetched[32] = "-";
@@ -141,14 +155,13 @@ static void report(const struct bench *b, enum bench_phase phase, const struct r
 		return;
 	}
 	if (phase == BENCH_WRITE)
-		printf("%-12s %12s %12s %10s %10s %13s\n", "workload", "operations/s", "bytes/s",
-		       "p50 us", "p99 us", "from servers");
+		table_begin_live(columns, stdout);
 	if (r->bytes)
 		cmd_human((uint64_t)((double)r->bytes / r->seconds), rate, sizeof(rate));
 	if (r->fetched >= 0)
 		cmd_human((uint64_t)r->fetched, fetched, sizeof(fetched));
-	printf("%-12s %12.0f %12s %10.1f %10.1f %13s\n", phases[phase].name,
-	       (double)r->ops.count / r->seconds, rate, p50_us, p99_us, fetched);
+	TABLE_ROW(phases[phase].name, cell_format("%.0f", (double)r->ops.count / r->seconds).text,
+		  rate, latency(p50_us).text, latency(p99_us).text, fetched);
 	fflush(stdout);
 }
 
@@ -223,33 +236,26 @@ static int run(struct bench *b)
 
 int cmd_bench(int argc, char **argv)
 {
-	static const struct option options[] = {
-		{ "seconds", required_argument, NULL, 's' },
-		{ "jobs", required_argument, NULL, 'n' },
-		{ "size", required_argument, NULL, 'z' },
-		{ "json", no_argument, NULL, 'j' },
-		{ "help", no_argument, NULL, 'h' },
+	static struct bench b = { .size = 8192 * CFS_MIB };
+	const char *seconds = "60", *jobs = "4";
+	const struct cmd_option options[] = {
+		{ "seconds", .text = &seconds },
+		{ "jobs", .text = &jobs },
+		{ "size", .size = &b.size, .min = CFS_MIB },
+		{ "json", .flag = &b.json },
 		{ 0 },
 	};
-	static struct bench b = { .seconds = 60, .n_jobs = 4, .size = 8192 * CFS_MIB };
-	int option, rc;
+	const struct cmd_syntax syntax = { VERB, usage, options, .operands_min = 1,
+					   .operands_max = 1 };
+	int rc;
 
-	while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
-		if (option == 's' && cfs_config_number(&b.seconds, optarg, 1, SECONDS_MAX, false))
-			return cmd_fail(CMD_USAGE, VERB, "--seconds is a number from 1 to %u",
-					SECONDS_MAX);
-		if (option == 'n' && cfs_config_number(&b.n_jobs, optarg, 1, JOBS_MAX, false))
-			return cmd_fail(CMD_USAGE, VERB, "--jobs is a number from 1 to %u",
-					JOBS_MAX);
-		if (option == 'z' && cfs_config_number(&b.size, optarg, CFS_MIB, INT64_MAX, true))
-			return cmd_fail(CMD_USAGE, VERB, "--size is a size of 1M or more");
-		if (option == 'h' || option == '?')
-			return usage(option == 'h' ? CMD_OK : CMD_USAGE);
-		b.json |= option == 'j';
-	}
-	if (argc - optind != 1 || !*argv[optind])
-		return usage(CMD_USAGE);
-	b.dir = argv[optind];
+	b.dir = cmd_parse(argc, argv, &syntax).operands[0];
+	if (cfs_config_number(&b.seconds, seconds, 1, SECONDS_MAX, false))
+		return cmd_fail(CMD_USAGE, VERB, "--seconds is a number from 1 to %u", SECONDS_MAX);
+	if (cfs_config_number(&b.n_jobs, jobs, 1, JOBS_MAX, false))
+		return cmd_fail(CMD_USAGE, VERB, "--jobs is a number from 1 to %u", JOBS_MAX);
+	if (!*b.dir)
+		return cmd_misuse(&syntax, "DIR is empty");
 	b.results = json_object();
 	rc = run(&b);
 	if (!rc && b.json) {

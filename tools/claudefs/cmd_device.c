@@ -4,11 +4,12 @@
  * decides whether and how well they serve. Reads only. `claudefs device bench` is in device_bench.c.
  */
 #include "cmd.h"
+#include "table.h"
+#include "options.h"
 #include "device.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <getopt.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,14 +18,12 @@
 #include "dev/holds.h"
 #include "dev/nvme.h"
 
-static void usage(FILE *f)
-{
-	fputs("Usage: claudefs device ls [--json] [NAME]...\n"
-	      "       claudefs device bench [OPTION]... NAME    (see claudefs device bench --help)\n"
-	      "ls lists this machine's NVMe namespaces, or those named: the name for `claudefs format`\n"
-	      "and the configuration, access path, model, size, block size, zones, atomic write unit,\n"
-	      "volatile write cache, wear, temperature and contents.\n", f);
-}
+static const char usage[] =
+	"Usage: claudefs device ls [--json] [NAME]...\n"
+	"       claudefs device bench [OPTION]... NAME (see its --help)\n"
+	"ls lists this machine's NVMe namespaces, or those named: the name for `claudefs\n"
+	"format` and the configuration, access path, model, size, block size, zones,\n"
+	"atomic write unit, volatile write cache, wear, temperature and contents.\n";
 
 /* who has it, or what it holds */
 static void state_of(const struct cfs_nvme_ns *ns, char *state, size_t len)
@@ -51,13 +50,24 @@ static void state_of(const struct cfs_nvme_ns *ns, char *state, size_t len)
 
 static void print_table(const struct cfs_nvme_ns *ns, int n)
 {
-	char size[32], zones[32], atomic[32], wear[16], temp[16], state[200];
-	int width = (int)strlen("NAME");
+	static const struct table_column columns[] = {
+		{ "NAME", 4, TABLE_GROW },
+		{ "NODE", 13, TABLE_GAP | TABLE_OPTIONAL },
+		{ "VIA", 4, TABLE_OPTIONAL },
+		{ "MODEL", 24, TABLE_OPTIONAL },
+		{ "SIZE", 10, TABLE_RIGHT },
+		{ "BLOCK", 5, TABLE_RIGHT | TABLE_OPTIONAL },
+		{ "ZONES", 14, TABLE_OPTIONAL },
+		{ "ATOMIC", 9, TABLE_OPTIONAL },
+		{ "CACHE", 8, TABLE_OPTIONAL },
+		{ "WEAR", 5, TABLE_RIGHT | TABLE_OPTIONAL },
+		{ "TEMP", 5, TABLE_RIGHT | TABLE_OPTIONAL },
+		{ "STATE", 0, TABLE_GAP | TABLE_WRAP },
+		{ 0 },
+	};
+	char zones[32], wear[16], temp[16], state[200], remark[256];
 
-	for (int i = 0; i < n; i++)
-		width = cfs_max(width, (int)strlen(ns[i].name));
-	printf("%-*s  %-13s %-4s %-24s %10s %5s %-14s %-9s %-8s %5s %5s  %s\n", width, "NAME", "NODE", "VIA", "MODEL", "SIZE",
-	       "BLOCK", "ZONES", "ATOMIC", "CACHE", "WEAR", "TEMP", "STATE");
+	table_begin(columns);
 	for (int i = 0; i < n; i++) {
 		const struct cfs_nvme_health *h = &ns[i].health;
 
@@ -72,13 +82,15 @@ static void print_table(const struct cfs_nvme_ns *ns, int n)
 				snprintf(temp, sizeof(temp), "%d C", h->temperature_c);
 		}
 		state_of(&ns[i], state, sizeof(state));
-		printf("%-*s  %-13s %-4s %-24.24s %10s %5u %-14s %-9s %-8s %5s %5s  %s%s\n", width, ns[i].name, ns[i].generic,
-		       ns[i].transport[0] ? ns[i].transport : "-", ns[i].model,
-		       cmd_human(ns[i].size_bytes, size, sizeof(size)), ns[i].block_bytes, zones,
-		       cmd_human(ns[i].atomic_unit, atomic, sizeof(atomic)), ns[i].volatile_cache ? "volatile" : "safe",
-		       wear, temp, state,
-		       h->critical_warning ? "; THE DRIVE WARNS of its health" : "");
+		snprintf(remark, sizeof(remark), "%s%s", state,
+			 h->critical_warning ? "; THE DRIVE WARNS of its health" : "");
+		TABLE_ROW(ns[i].name, ns[i].generic, ns[i].transport[0] ? ns[i].transport : "-",
+			  cell_format("%.24s", ns[i].model).text, cell_bytes(ns[i].size_bytes).text,
+			  cell_number(ns[i].block_bytes).text, zones,
+			  cell_bytes(ns[i].atomic_unit).text,
+			  ns[i].volatile_cache ? "volatile" : "safe", wear, temp, remark);
 	}
+	table_end();
 }
 
 static json_t *health_json(const struct cfs_nvme_health *h)
@@ -128,34 +140,23 @@ static void print_json(const struct cfs_nvme_ns *ns, int n)
 	json_decref(root);
 }
 
-static int device_ls(int argc, char **argv)
+static int device_ls(const struct cmd_line *line, bool json)
 {
-	static const struct option opts[] = {
-		{ "json", no_argument, NULL, 'j' }, { "help", no_argument, NULL, 'h' }, { 0 },
-	};
 	struct cfs_nvme_ns *list = NULL;
-	bool json = false;
-	int c, n;
+	int n;
 
-	while ((c = getopt_long(argc, argv, "h", opts, NULL)) != -1) {
-		switch (c) {
-		case 'j': json = true; break;
-		case 'h': usage(stdout); return CMD_OK;
-		default: usage(stderr); return CMD_USAGE;
-		}
-	}
-	if (optind == argc) {
+	if (!line->count) {
 		n = cfs_nvme_scan(&list);
 		if (n < 0)
 			return cmd_fail(CMD_FAIL, "device", "cannot look for NVMe namespaces: %s", strerror(-n));
 	} else {
-		list = calloc((size_t)(argc - optind), sizeof(*list));
-		for (n = 0; list && optind < argc; n++, optind++) {
-			int rc = cfs_nvme_identify(argv[optind], &list[n]);
+		list = calloc((size_t)line->count, sizeof(*list));
+		for (n = 0; list && n < line->count; n++) {
+			int rc = cfs_nvme_identify(line->operands[n], &list[n]);
 
 			if (rc) {
 				free(list);
-				return cmd_fail(CMD_FAIL, "device", "%s: %s", argv[optind],
+				return cmd_fail(CMD_FAIL, "device", "%s: %s", line->operands[n],
 						rc == -ENOTTY ? "is not an NVMe namespace" : strerror(-rc));
 			}
 		}
@@ -172,16 +173,17 @@ static int device_ls(int argc, char **argv)
 
 int cmd_device(int argc, char **argv)
 {
-	const char *verb = argc > 1 ? argv[1] : "";
+	static const struct cmd_action actions[] = { { "ls", "", 0, CMD_ANY_NUMBER }, { 0 } };
+	bool json = false;
+	const struct cmd_option options[] = {
+		{ "json", .flag = &json },
+		{ 0 },
+	};
+	const struct cmd_syntax syntax = { "device", usage, options, .actions = actions };
+	struct cmd_line line;
 
-	if (!strcmp(verb, "ls"))
-		return device_ls(argc - 1, argv + 1);
-	if (!strcmp(verb, "bench"))
+	if (argc > 1 && !strcmp(argv[1], "bench"))
 		return device_bench(argc - 1, argv + 1);
-	if (!strcmp(verb, "--help") || !strcmp(verb, "-h")) {
-		usage(stdout);
-		return CMD_OK;
-	}
-	usage(stderr);
-	return CMD_USAGE;
+	line = cmd_parse(argc, argv, &syntax);
+	return device_ls(&line, json);
 }

@@ -5,83 +5,100 @@
  * prints for the configuration is one that stays: the kernel's numbers change from start to start.
  */
 #include "cmd.h"
+#include "table.h"
+#include "tools/claudefs/volume/report.h"
+#include "options.h"
 
 #include "base/size.h"
 #include "cmd_offline.h"
 
-#include <errno.h>
-#include <getopt.h>
+#include <jansson.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
 
-static void usage(FILE *f)
+static const char usage[] =
+	"Usage: claudefs format [--size SIZE] [--force] [--cluster UUID] [--target-id N]\n"
+	"           [--json] PATH\n"
+	"Makes PATH, a regular file, a block device or an NVMe namespace (nvme:NAME as\n"
+	"`claudefs device ls` prints it, or /dev/ngXnY), an empty ClaudeFS target.\n"
+	"  --size SIZE      create PATH as a sparse file of this size (8G, 1.5TiB) if\n"
+	"                   absent\n"
+	"  --force          overwrite what PATH holds\n"
+	"  --yes            accepted for scripts: there is no question to answer\n"
+	"  --cluster UUID   join this cluster (default: a new one)\n"
+	"  --target-id N    number of the target in its cluster (default 0)\n"
+	"  --json           print the result as JSON\n";
+
+static void print_json(const struct cfs_new_target *t, const uint8_t cluster[16], uint32_t id)
 {
-	fputs("Usage: claudefs format [--size SIZE] [--force] [--cluster UUID] [--target-id N] [--json] PATH\n"
-	      "Makes PATH, a regular file, a block device or an NVMe namespace (nvme:NAME as `claudefs\n"
-	      "device ls` prints it, or /dev/ngXnY), an empty ClaudeFS target.\n"
-	      "  --size SIZE      create PATH as a sparse file of this size (8G, 1.5TiB) if absent\n"
-	      "  --force          overwrite what PATH holds\n"
-	      "  --yes            accepted for scripts: there is no question to answer\n"
-	      "  --cluster UUID   join this cluster (default: a new one)\n"
-	      "  --target-id N    number of the target in its cluster (default 0)\n"
-	      "  --json           print the result as JSON\n", f);
+	json_auto_t *result = json_pack("{s:i}", "schema", 1);
+	char uuid[37];
+
+	cmd_print_uuid(uuid, cluster);
+	report_set_name(result, "path", t->path);
+	report_set_name(result, "name", t->name);
+	json_object_set_new(result, "cluster", json_string(uuid));
+	json_object_set_new(result, "target", json_integer(id));
+	json_object_set_new(result, "bytes", json_integer((json_int_t)t->dev->info.size_bytes));
+	json_dumpf(result, stdout, JSON_COMPACT);
+	putchar('\n');
+}
+
+/* An existing device keeps its size, and a sparse file may promise more than its disk has. */
+static void warn_about_size(const struct cfs_new_target *t, uint64_t wanted_bytes)
+{
+	const uint64_t bytes = t->dev->info.size_bytes;
+	struct statvfs disk;
+	uint64_t possible;
+	struct stat st;
+
+	if (wanted_bytes >= bytes + CFS_MIB)
+		cmd_fail(CMD_OK, "format", "warning: %s has only %s; --size applies to new files",
+			 t->path, cell_bytes(bytes).text);
+	if (stat(t->path, &st) || !S_ISREG(st.st_mode) || statvfs(t->path, &disk) || !disk.f_blocks)
+		return;
+	possible = (uint64_t)disk.f_bavail * disk.f_frsize + (uint64_t)st.st_blocks * S_BLKSIZE;
+	if (possible < bytes)
+		cmd_fail(CMD_OK, "format", "warning: the disk of %s has space for only %s of %s",
+			 t->path, cell_bytes(possible).text, cell_bytes(bytes).text);
 }
 
 int cmd_format(int argc, char **argv)
 {
-	static const struct option opts[] = {
-		{ "size", required_argument, NULL, 's' }, { "force", no_argument, NULL, 'f' },
-		{ "yes", no_argument, NULL, 'y' }, { "cluster", required_argument, NULL, 'c' },
-		{ "target-id", required_argument, NULL, 't' }, { "json", no_argument, NULL, 'j' },
-		{ "help", no_argument, NULL, 'h' }, { 0 },
-	};
 	struct cfs_new_target t = { .console = cmd_console("format") };
-	bool force = false, json = false, have_uuid = false;
+	bool force = false, json = false, yes = false;
+	const char *uuid = NULL, *id = "0";
 	uint64_t size = 0, target = 0;
+	const struct cmd_option options[] = {
+		{ "size", .size = &size },
+		{ "force", .flag = &force },
+		{ "yes", .flag = &yes },
+		{ "cluster", .text = &uuid },
+		{ "target-id", .text = &id },
+		{ "json", .flag = &json },
+		{ 0 },
+	};
+	const struct cmd_syntax syntax = { "format", usage, options,
+					   .operands_min = 1, .operands_max = 1 };
 	uint8_t cluster[16];
-	char uuid[37];
-	int c, rc;
+	int rc;
 
-	while ((c = getopt_long(argc, argv, "h", opts, NULL)) != -1) {
-		switch (c) {
-		case 's':
-			rc = cfs_size_parse(optarg, &size);
-			if (rc == -ERANGE || size > INT64_MAX)
-				return cmd_fail(CMD_USAGE, "format", "--size '%s' is too large", optarg);
-			if (rc)
-				return cmd_fail(CMD_USAGE, "format", "--size '%s' is not a size (such as 8G)", optarg);
-			break;
-		case 'f': force = true; break;
-		case 'y': break;
-		case 'j': json = true; break;
-		case 'c':
-			if (cmd_parse_uuid(optarg, cluster))
-				return cmd_fail(CMD_USAGE, "format", "--cluster '%s' is not a uuid", optarg);
-			have_uuid = true;
-			break;
-		case 't':
-			if (cfs_size_parse(optarg, &target) || target > UINT32_MAX)
-				return cmd_fail(CMD_USAGE, "format", "--target-id '%s' is not a number", optarg);
-			break;
-		case 'h': usage(stdout); return CMD_OK;
-		default: usage(stderr); return CMD_USAGE;
-		}
-	}
-	if (optind + 1 != argc) {
-		usage(stderr);
-		return CMD_USAGE;
-	}
-	t.path = argv[optind];
-	if (!have_uuid && cfs_offline_new_uuid(cmd_console("format"), cluster))
+	t.path = cmd_parse(argc, argv, &syntax).operands[0];
+	if (cfs_size_parse(id, &target) || target > UINT32_MAX)
+		return cmd_fail(CMD_USAGE, "format", "--target-id '%s' is not a number", id);
+	if (uuid && cmd_parse_uuid(uuid, cluster))
+		return cmd_fail(CMD_USAGE, "format", "--cluster '%s' is not a uuid", uuid);
+	if (!uuid && cfs_offline_new_uuid(cmd_console("format"), cluster))
 		return CMD_FAIL;
 	rc = cmd_exit_code(cfs_new_target_open(&t, size, force));
 	if (!rc)
 		rc = cmd_exit_code(cfs_new_target_format(&t, cluster, (uint32_t)target));
-	if (!rc && json) {
-		cmd_print_uuid(uuid, cluster);
-		printf("{\"schema\":1,\"path\":\"%s\",\"name\":\"%s\",\"cluster\":\"%s\",\"target\":%u,\"bytes\":%llu}\n",
-		       t.path, t.name, uuid, (unsigned)target, (unsigned long long)t.dev->info.size_bytes);
-	} else if (!rc) {
+	if (!rc && json)
+		print_json(&t, cluster, (uint32_t)target);
+	else if (!rc)
 		cmd_target_print(&t, cluster, (uint32_t)target);
-	}
+	if (!rc)
+		warn_about_size(&t, size);
 	cfs_new_target_close(&t, rc != CMD_OK);
 	return rc;
 }

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /* cmd_fsck.c - `claudefs fsck --config FILE`: its options and output. Exit codes are fsck(8)'s. */
 #include "cmd.h"
+#include "access.h"
+#include "options.h"
 #include "cmd_offline.h"
 #include "progress.h"
 
-#include <getopt.h>
 #include <inttypes.h>
 #include <jansson.h>
+#include <unistd.h>
 
 #define FSCK_OK 0
 #define FSCK_FIXED 1
@@ -86,51 +88,48 @@ static int run(const struct cfs_fsck_params *params, json_t *findings)
 	return totals.findings[CFS_FSCK_FIXED] ? FSCK_FIXED : FSCK_OK;
 }
 
-static void usage(FILE *out)
-{
-	fputs("Usage: claudefs fsck [--repair [--accept-rollback]] [--no-s3|--read-s3] [--json] --config FILE\n"
-	      "Checks the data of a server that is not running; FILE is its claudefsd.conf.\n"
-	      "  --repair   fix the errors that have an unambiguous repair\n"
-	      "  --accept-rollback  use a journal that is older than the other disks or the state\n"
-	      "             directory of a single server, and delete all data written since\n"
-	      "  --no-s3    do not check the blobs in S3\n"
-	      "  --read-s3  also download all data in S3 and verify its checksums\n"
-	      "Exits 0 clean, 1 errors corrected, 4 errors left, 8 operational error, 16 usage error.\n", out);
-}
+static const char usage[] =
+	"Usage: claudefs fsck [--repair [--accept-rollback]] [--no-s3|--read-s3] [--json]\n"
+	"           [--config FILE]\n"
+	"Checks the data of a server that is not running.\n"
+	"  --config   its configuration (default: " CMD_DEFAULT_CONFIG ")\n"
+	"  --repair   fix the errors that have an unambiguous repair\n"
+	"  --accept-rollback  use a journal that is older than the other disks or the\n"
+	"             state directory of a single server, and delete all data written\n"
+	"             since\n"
+	"  --no-s3    do not check the blobs in S3\n"
+	"  --read-s3  also download all data in S3 and verify its checksums\n"
+	"Exits 0 clean, 1 errors corrected, 4 errors left, 8 operational error, 16 usage\n"
+	"error.\n";
 
 int cmd_fsck(int argc, char **argv)
 {
-	static const struct option opts[] = {
-		{ "config", required_argument, NULL, 'c' }, { "repair", no_argument, NULL, 'r' },
-		{ "no-s3", no_argument, NULL, 'n' }, { "read-s3", no_argument, NULL, 's' },
-		{ "accept-rollback", no_argument, NULL, 'a' },
-		{ "json", no_argument, NULL, 'j' }, { "help", no_argument, NULL, 'h' }, { 0 },
-	};
 	struct output out = { .findings = NULL };
 	struct cfs_config cfg;
 	struct cfs_fsck_params f = { .console = cmd_console("fsck"), .config = &cfg, .finding = on_finding,
 				     .progress = on_progress, .arg = &out };
 	const char *config = NULL;
 	bool json = false;
-	int c, rc;
+	const struct cmd_option options[] = {
+		{ "config", .letter = 'c', .text = &config },
+		{ "repair", .flag = &f.repair },
+		{ "accept-rollback", .flag = &f.accept_rollback },
+		{ "no-s3", .flag = &f.no_s3 },
+		{ "read-s3", .flag = &f.read_s3 },
+		{ "json", .flag = &json },
+		{ 0 },
+	};
+	const struct cmd_syntax syntax = { "fsck", usage, options, .usage_status = FSCK_USAGE };
+	int rc;
 
-	while ((c = getopt_long(argc, argv, "c:h", opts, NULL)) != -1) {
-		switch (c) {
-		case 'c': config = optarg; break;
-		case 'r': f.repair = true; break;
-		case 'a': f.accept_rollback = true; break;
-		case 'n': f.no_s3 = true; break;
-		case 's': f.read_s3 = true; break;
-		case 'j': json = true; break;
-		default:
-			usage(c == 'h' ? stdout : stderr);
-			return c == 'h' ? FSCK_OK : FSCK_USAGE;
-		}
-	}
-	if (!config || optind != argc || (f.no_s3 && f.read_s3) || (f.accept_rollback && !f.repair)) {
-		usage(stderr);
-		return FSCK_USAGE;
-	}
+	cmd_parse(argc, argv, &syntax);
+	if (f.no_s3 && f.read_s3)
+		return cmd_misuse(&syntax, "give either --no-s3 or --read-s3");
+	if (f.accept_rollback && !f.repair)
+		return cmd_misuse(&syntax, "--accept-rollback needs --repair");
+	if (!config && access(CMD_DEFAULT_CONFIG, F_OK) && errno == ENOENT)
+		return cmd_misuse(&syntax, "there is no " CMD_DEFAULT_CONFIG ": give --config");
+	config = config ?: CMD_DEFAULT_CONFIG;
 	cfs_log_init("claudefs fsck", NULL, CFS_LOG_ERR);
 	out.findings = json ? json_array() : NULL;
 	rc = cmd_load_config("fsck", config, &cfg) ? FSCK_OPERATIONAL : run(&f, out.findings);

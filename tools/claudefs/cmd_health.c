@@ -3,27 +3,25 @@
 #include "access.h"
 #include "base/obstacle.h"
 #include "cmd.h"
+#include "terminal.h"
+#include "options.h"
 #include "health_print.h"
 
 #include "claudefs/wire.h"
 
 #include <errno.h>
-#include <getopt.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 
 enum health_exit { EXIT_HEALTHY, EXIT_DEGRADED, EXIT_UNAVAILABLE };
 
-static void usage(FILE *f)
-{
-	fputs("Usage: claudefs health [--json] [--tls DIR] [HOST:PORT]\n"
-	      "The health of the cluster that a server belongs to.\n"
-	      "  --json  print the report as JSON\n" CMD_ACCESS_HELP
-	      "Exits 0 if healthy, 1 if degraded or not yet known, and 2 if the cluster or some\n"
-	      "data is unavailable, data is lost, or the server does not answer.\n",
-	      f);
-}
+static const char usage[] =
+	"Usage: claudefs health [--json] [--tls DIR] [HOST:PORT]\n"
+	"The health of the cluster that a server belongs to.\n"
+	"  --json  print the report as JSON\n" CMD_ACCESS_HELP
+	"Exits 0 if healthy, 1 if degraded or not yet known, and 2 if the cluster or some\n"
+	"data is unavailable, data is lost, or the server does not answer.\n";
 
 static json_t *bare_report(const char *state, const char *addr, const char *problem)
 {
@@ -114,42 +112,20 @@ static enum health_exit exit_status(const json_t *report)
 
 int cmd_health(int argc, char **argv)
 {
-	static const struct option options[] = {
-		{ "json", no_argument, NULL, 'j' },
-		{ "tls", required_argument, NULL, 't' },
-		{ "config", required_argument, NULL, 'c' },
-		{ "help", no_argument, NULL, 'h' },
-		{ 0 },
-	};
 	enum health_exit status;
 	struct cmd_access access = { 0 };
 	const char *server;
 	bool json = false;
 	json_t *report;
-	int c;
+	const struct cmd_option options[] = {
+		{ "json", .flag = &json },
+		CMD_ACCESS_OPTIONS(&access),
+		{ 0 },
+	};
+	const struct cmd_syntax syntax = { "health", usage, options, .operands_max = 1 };
+	const struct cmd_line line = cmd_parse(argc, argv, &syntax);
 
-	while ((c = getopt_long(argc, argv, "h", options, NULL)) != -1) {
-		switch (c) {
-		case 'j':
-			json = true;
-			break;
-		case 't':
-		case 'c':
-			cmd_access_option(&access, c);
-			break;
-		case 'h':
-			usage(stdout);
-			return CMD_OK;
-		default:
-			usage(stderr);
-			return CMD_USAGE;
-		}
-	}
-	if (argc - optind > 1) {
-		usage(stderr);
-		return CMD_USAGE;
-	}
-	server = cmd_find_cluster("health", &access, optind < argc ? argv[optind] : NULL);
+	server = cmd_find_cluster("health", &access, line.optional);
 	if (!server)
 		return EXIT_UNAVAILABLE;
 	report = fetch_best_report(server);
@@ -157,6 +133,7 @@ int cmd_health(int argc, char **argv)
 		json_dumpf(report, stdout, JSON_INDENT(1));
 		putchar('\n');
 	} else {
+		terminal_wrap();
 		health_print(report);
 	}
 	status = exit_status(report);

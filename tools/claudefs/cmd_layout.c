@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: MIT
 /* cmd_layout.c - `claudefs layout`: whether new data is replicated or erasure-coded. */
 #include "cmd.h"
+#include "options.h"
 
 #include "claudefs/ioctl.h"
 #include "placement/erasure.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <getopt.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
@@ -15,17 +15,13 @@
 
 #include "base/compat.h"
 
-static int usage(int code)
-{
-	fputs("Usage: claudefs layout get [--json] PATH\n"
-	      "       claudefs layout set PATH replicated|2+1|4+2|8+3\n"
-	      "Shows or sets how the new data of a file or directory is stored: replicated, or\n"
-	      "erasure-coded as DATA+PARITY fragments. A file's existing data is converted\n"
-	      "in the background if it would survive fewer failures than the layout does.\n"
-	      "New files and directories inherit the layout of their directory.\n",
-	      code == CMD_OK ? stdout : stderr);
-	return code;
-}
+static const char usage[] =
+	"Usage: claudefs layout get [--json] PATH\n"
+	"       claudefs layout set PATH replicated|2+1|4+2|8+3\n"
+	"Shows or sets how the new data of a file or directory is stored: replicated, or\n"
+	"erasure-coded as DATA+PARITY fragments. A file's existing data is converted\n"
+	"in the background if it would survive fewer failures than the layout does.\n"
+	"New files and directories inherit the layout of their directory.\n";
 
 /* 0 or an errno. ENOTTY: another file system; ENXIO: a special file, which is not opened. */
 static int layout_ioctl(const char *path, unsigned long request, uint32_t *pool)
@@ -119,24 +115,21 @@ static int set(const char *path, const char *name)
 
 int cmd_layout(int argc, char **argv)
 {
-	static const struct option options[] = {
-		{ "json", no_argument, NULL, 'j' },
-		{ "help", no_argument, NULL, 'h' },
+	enum { GET, SET };
+	static const struct cmd_action actions[] = {
+		[GET] = { "get", "json", 1, 1 },
+		[SET] = { "set", "", 2, 2 },
 		{ 0 },
 	};
 	bool json = false;
-	int option;
+	const struct cmd_option options[] = {
+		{ "json", .flag = &json },
+		{ 0 },
+	};
+	const struct cmd_syntax syntax = { "layout", usage, options, .actions = actions };
+	const struct cmd_line line = cmd_parse(argc, argv, &syntax);
 
-	while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
-		if (option != 'j')
-			return usage(option == 'h' ? CMD_OK : CMD_USAGE);
-		json = true;
-	}
-	argc -= optind;
-	argv += optind;
-	if (argc == 2 && strcmp(argv[0], "get") == 0)
-		return get(argv[1], json);
-	if (argc == 3 && strcmp(argv[0], "set") == 0 && !json)
-		return set(argv[1], argv[2]);
-	return usage(CMD_USAGE);
+	if (line.action == GET)
+		return get(line.operands[0], json);
+	return set(line.operands[0], line.operands[1]);
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* cmd_meta.c - `claudefs meta`: its options, and the verbs that ask a running cluster. */
 #include "cmd.h"
+#include "options.h"
 
 #include "admin_call.h"
 #include "cmd_offline.h"
@@ -145,8 +146,10 @@ static int save_shard(const char *server, uint32_t shard, const char *path, stru
 	memcpy(set->leader, d.addr, sizeof(d.addr));
 	rc = cmd_exit_code(cfs_backup_save(&d.source, path));
 	download_close(&d);
-	if (!rc && shard)
-		printf("%s: ", path);
+	if (!rc && shard) {
+		cmd_print_text(path);
+		fputs(": ", stdout);
+	}
 	if (!rc)
 		printf("saved %s of metadata, up to log entry %" PRIu64 " of %s\n",
 		       cmd_human(cfs_le64_to_cpu(d.source.head.bytes), size, sizeof(size)),
@@ -334,57 +337,51 @@ out:
 
 /* ---- options ---- */
 
-static int usage(int code)
-{
-	fputs("Usage: claudefs meta backup [--config FILE] [--tls DIR] FILE [SERVER]\n"
-	      "       claudefs meta restore [--config FILE] [--yes] [--finalize] [--no-s3] FILE\n"
-	      "       claudefs meta lost [--config FILE] [--tls DIR] [--json] [SERVER]\n"
-	      "backup saves a consistent image of a running cluster's metadata, without file data.\n"
-	      "restore puts it onto this server's targets, while all metadata servers are stopped.\n"
-	      "Each added shard is saved as FILE.shardN, and restored from that on any stopped node.\n"
-	      "lost names all files whose data is missing, and exits with 1 if there are any.\n"
-	      "" CMD_ACCESS_HELP RECOVER_HELP "  --json         print the list as JSON\n",
-	      code == CMD_OK ? stdout : stderr);
-	return code;
-}
+static const char usage[] =
+	"Usage: claudefs meta backup [--config FILE] [--tls DIR] FILE [SERVER]\n"
+	"       claudefs meta restore [--config FILE] [--yes] [--finalize] [--no-s3] FILE\n"
+	"       claudefs meta lost [--config FILE] [--tls DIR] [--json] [SERVER]\n"
+	"backup saves a consistent image of a running cluster's metadata, without file\n"
+	"data.\n"
+	"restore puts it onto this server's targets, while all metadata servers are\n"
+	"stopped.\n"
+	"Each added shard is saved as FILE.shardN, and restored from that on any stopped\n"
+	"node.\n"
+	"lost names all files whose data is missing, and exits with 1 if there are any.\n"
+	"" CMD_ACCESS_HELP RECOVER_HELP "  --json         print the list as JSON\n";
 
 int cmd_meta(int argc, char **argv)
 {
-	static const struct option options[] = {
-		{ "config", required_argument, NULL, 'c' }, { "tls", required_argument, NULL, 't' },
-		{ "yes", no_argument, NULL, 'y' },	    { "finalize", no_argument, NULL, 'F' },
-		{ "no-s3", no_argument, NULL, 'N' },	    { "json", no_argument, NULL, 'j' },
-		{ "help", no_argument, NULL, 'h' },	    { 0 },
+	enum { BACKUP, RESTORE, LOST };
+	static const struct cmd_action actions[] = {
+		[BACKUP] = { "backup", "tls", 1, 2 },
+		[RESTORE] = { "restore", "yes finalize no-s3", 1, 1 },
+		[LOST] = { "lost", "tls json", 0, 1 },
+		{ 0 },
 	};
 	struct recover_options restore = { 0 };
 	struct cmd_access access = { 0 };
-	const char *verb, *server;
 	bool json = false;
-	int option, count;
+	const struct cmd_option options[] = {
+		{ "config", .letter = 'c', .text = &access.config },
+		{ "tls", .text = &access.tls },
+		{ "yes", .flag = &restore.yes },
+		{ "finalize", .flag = &restore.finalize },
+		{ "no-s3", .flag = &restore.no_s3 },
+		{ "json", .flag = &json },
+		{ 0 },
+	};
+	const struct cmd_syntax syntax = { VERB, usage, options, .actions = actions };
+	const struct cmd_line line = cmd_parse(argc, argv, &syntax);
+	const char *server;
 
-	while ((option = getopt_long(argc, argv, "c:h", options, NULL)) != -1) {
-		if (option == 'h' || option == '?')
-			return usage(option == 'h' ? CMD_OK : CMD_USAGE);
-		cmd_access_option(&access, option);
-		restore.yes |= option == 'y';
-		restore.finalize |= option == 'F';
-		restore.no_s3 |= option == 'N';
-		json |= option == 'j';
-	}
-	verb = optind < argc ? argv[optind] : "";
-	count = argc - optind - 1;
-	argv += optind + 1;
 	restore.config = access.config;
-	if (!strcmp(verb, "restore") && count == 1 && !json && !access.tls)
-		return cmd_meta_restore(&restore, argv[0]);
-	if (restore.yes || restore.finalize || restore.no_s3)
-		return usage(CMD_USAGE);
-	if (!strcmp(verb, "backup") && (count == 1 || count == 2) && *argv[0] && !json) {
-		server = cmd_find_cluster(VERB, &access, argv[1]);
-		return server ? backup(server, argv[0]) : CMD_FAIL;
-	}
-	if (strcmp(verb, "lost") != 0 || count > 1)
-		return usage(CMD_USAGE);
-	server = cmd_find_cluster(VERB, &access, argv[0]);
-	return server ? lost(server, json) : CMD_FAIL;
+	if (line.action == RESTORE)
+		return cmd_meta_restore(&restore, line.operands[0]);
+	if (line.action == BACKUP && !*line.operands[0])
+		return cmd_misuse(&syntax, "FILE is empty");
+	server = cmd_find_cluster(VERB, &access, line.optional);
+	if (!server)
+		return CMD_FAIL;
+	return line.action == BACKUP ? backup(server, line.operands[0]) : lost(server, json);
 }

@@ -63,6 +63,7 @@ void cmd_target_print(const struct cfs_new_target *t, const uint8_t cluster[16],
 	char uuid[37], human[32];
 
 	cmd_print_uuid(uuid, cluster);
-	printf("%s: target %u of cluster %s, %s\n", t->name, id, uuid,
+	cmd_print_text(t->name);
+	printf(": target %u of cluster %s, %s\n", id, uuid,
 	       cmd_human(t->dev->info.size_bytes, human, sizeof(human)));
 }

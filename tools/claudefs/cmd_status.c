@@ -5,30 +5,30 @@
  */
 #include "access.h"
 #include "cmd.h"
+#include "terminal.h"
+#include "options.h"
 #include "status_links.h"
 #include "status_summary.h"
 
 #include "claudefs/wire.h"
 
 #include <errno.h>
-#include <getopt.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define DEPTH_MAX 8
 
-static void usage(FILE *f)
-{
-	fputs("Usage: claudefs status [--all | --json | --links] [--tls DIR] [HOST:PORT | MOUNTPOINT]\n"
-	      "Summarizes the state of a server, or of a mount on this machine. Lines that begin\n"
-	      "with \"!\" report problems.\n"
-	      "  --all   print all state and counters\n"
-	      "  --json  print them as JSON\n"
-	      "  --links each connection with its transport, cipher and offload (at most 256)\n"
-	      CMD_ACCESS_HELP
-	      "Exits 0 when it answers, 1 when it does not.\n", f);
-}
+static const char usage[] =
+	"Usage: claudefs status [--all | --json | --links] [--tls DIR]\n"
+	"           [HOST:PORT | MOUNTPOINT]\n"
+	"Summarizes the state of a server, or of a mount on this machine. Lines that\n"
+	"begin with \"!\" report problems.\n"
+	"  --all   print all state and counters\n"
+	"  --json  print them as JSON\n"
+	"  --links each connection with its transport, cipher and offload (at most 256)\n"
+	CMD_ACCESS_HELP
+	"Exits 0 when it answers, 1 when it does not.\n";
 
 /* "key: value" lines, objects and arrays indented below their key */
 void cmd_print_value(const char *key, json_t *v, int depth)
@@ -75,10 +75,6 @@ void cmd_print_value(const char *key, json_t *v, int depth)
 
 int cmd_status(int argc, char **argv)
 {
-	static const struct option opts[] = {
-		{ "all", no_argument, NULL, 'a' }, { "json", no_argument, NULL, 'j' }, { "tls", required_argument, NULL, 't' }, { "config", required_argument, NULL, 'c' },
-		{ "links", no_argument, NULL, 'l' }, { "help", no_argument, NULL, 'h' }, { 0 },
-	};
 	struct cmd_access access = { 0 };
 	const char *target = NULL;
 	char *buf = NULL;
@@ -86,25 +82,17 @@ int cmd_status(int argc, char **argv)
 	uint32_t len = 0;
 	json_error_t jerr;
 	json_t *root;
-	int c, rc;
+	const struct cmd_option options[] = {
+		{ "all", .flag = &all },
+		{ "json", .flag = &json },
+		{ "links", .flag = &links },
+		CMD_ACCESS_OPTIONS(&access),
+		{ 0 },
+	};
+	const struct cmd_syntax syntax = { "status", usage, options, .operands_max = 1 };
+	int rc;
 
-	while ((c = getopt_long(argc, argv, "h", opts, NULL)) != -1) {
-		switch (c) {
-		case 'a': all = true; break;
-		case 'j': json = true; break;
-		case 'l': links = true; break;
-		case 't':
-		case 'c': cmd_access_option(&access, c); break;
-		case 'h': usage(stdout); return CMD_OK;
-		default: usage(stderr); return CMD_USAGE;
-		}
-	}
-	if (argc - optind > 1) {
-		usage(stderr);
-		return CMD_USAGE;
-	}
-	if (optind < argc)
-		target = argv[optind];
+	target = cmd_parse(argc, argv, &syntax).optional;
 	is_dir = target && cmd_names_mount(target);
 	if (!is_dir)
 		target = cmd_find_server("status", &access, target);
@@ -134,6 +122,10 @@ int cmd_status(int argc, char **argv)
 			      jerr.text);
 		goto out;
 	}
+	if (!json)
+		terminal_wrap();
+	if (!json && !all)
+		cmd_escape_strings(root);
 	if (json)
 		puts(buf);
 	else if (all)

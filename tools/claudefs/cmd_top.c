@@ -6,9 +6,11 @@
 #include "top_i.h"
 
 #include "cmd.h"
+#include "table.h"
+#include "terminal.h"
+#include "options.h"
 #include "obs/latency.h"
 
-#include <getopt.h>
 #include <jansson.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -18,15 +20,16 @@
 #include <time.h>
 #include <unistd.h>
 
-static void usage(FILE *f)
-{
-	fputs("Usage: claudefs top [--once] [--interval SECONDS] [--json] [--tls DIR] [MOUNTPOINT | HOST:PORT]\n"
-	      "Shows request rates and latencies every second, or every SECONDS. For a mount, it adds\n"
-	      "hit ratios, leases and the busiest files; for a server, the log, leases and data.\n"
-	      "q quits, and --once exits after one interval. --json prints one object per line.\n"
-	      "Only root and the mount's owner may observe a mount.\n"
-	      "docs/reference/observability.md explains the columns.\n" CMD_ACCESS_HELP, f);
-}
+static const char usage[] =
+	"Usage: claudefs top [--once] [--interval SECONDS] [--json] [--tls DIR]\n"
+	"           [MOUNTPOINT | HOST:PORT]\n"
+	"Shows request rates and latencies every second, or every SECONDS. For a mount,\n"
+	"it adds hit ratios, leases and the busiest files; for a server, the log, leases\n"
+	"and data.\n"
+	"q quits, and --once exits after one interval. --json prints one object per line.\n"
+	"Only root and the mount's owner may observe a mount.\n"
+	"The columns are requests per second, failed requests, and their latency: the\n"
+	"mean, the 50th, 90th and 99th percentile, and the maximum.\n" CMD_ACCESS_HELP;
 
 /* ---- numbers out of samples ------------------------------------------------------------------- */
 uint64_t top_num(json_t *o, const char *key)
@@ -98,22 +101,6 @@ const char *top_text(json_t *o, const char *key)
 	return s ? s : "";
 }
 
-/* five characters */
-static const char *us(double v, char buf[16])
-{
-	if (v < 9.95)
-		snprintf(buf, 16, "%.1fus", v);
-	else if (v < 999.5)
-		snprintf(buf, 16, "%.0fus", v);
-	else if (v < 9950)
-		snprintf(buf, 16, "%.1fms", v / 1e3);
-	else if (v < 999500)
-		snprintf(buf, 16, "%.0fms", v / 1e3);
-	else
-		snprintf(buf, 16, "%.1fs", v / 1e6);
-	return buf;
-}
-
 static int busier(const void *a, const void *b)
 {
 	json_t *x = json_object_iter_value(*(void *const *)a), *y = json_object_iter_value(*(void *const *)b);
@@ -124,21 +111,38 @@ static int busier(const void *a, const void *b)
 
 void top_print_ops(json_t *ops)
 {
+	static const struct table_column columns[] = {
+		{ "OPERATION", 18, TABLE_LEFT },
+		{ "/s", 9, TABLE_RIGHT },
+		{ "errors", 9, TABLE_RIGHT },
+		{ "mean", 8, TABLE_RIGHT | TABLE_OPTIONAL },
+		{ "p50", 8, TABLE_RIGHT },
+		{ "p90", 8, TABLE_RIGHT | TABLE_OPTIONAL },
+		{ "p99", 8, TABLE_RIGHT },
+		{ "max", 8, TABLE_RIGHT },
+		{ 0 },
+	};
 	void *iters[CFS_BPF_OPS * 2];
-	char b[5][16];
 	size_t n = 0;
 
-	printf("\n%-18s %9s %9s %8s %8s %8s %8s %8s\n", "OPERATION", "/s", "errors", "mean", "p50", "p90", "p99", "max");
+	putchar('\n');
+	table_begin(columns);
 	for (void *it = json_object_iter(ops); it && n < CFS_ARRAY_SIZE(iters); it = json_object_iter_next(ops, it))
 		iters[n++] = it;
 	qsort(iters, n, sizeof(iters[0]), busier);
 	for (size_t i = 0; i < n; i++) {
 		json_t *o = json_object_iter_value(iters[i]);
 
-		printf("%-18s %9.1f %9llu %8s %8s %8s %8s %8s\n", json_object_iter_key(iters[i]), top_real(o, "per_s"),
-		       (unsigned long long)top_num(o, "errors"), us(top_real(o, "mean_us"), b[0]), us(top_real(o, "p50_us"), b[1]),
-		       us(top_real(o, "p90_us"), b[2]), us(top_real(o, "p99_us"), b[3]), us(top_real(o, "max_us"), b[4]));
+		TABLE_ROW(json_object_iter_key(iters[i]),
+			  cell_format("%.1f", top_real(o, "per_s")).text,
+			  cell_number(top_num(o, "errors")).text,
+			  cell_latency(top_real(o, "mean_us")).text,
+			  cell_latency(top_real(o, "p50_us")).text,
+			  cell_latency(top_real(o, "p90_us")).text,
+			  cell_latency(top_real(o, "p99_us")).text,
+			  cell_latency(top_real(o, "max_us")).text);
 	}
+	table_end_quietly();
 }
 
 void top_print_clock(const struct top *t)
@@ -148,7 +152,7 @@ void top_print_clock(const struct top *t)
 	struct tm tm;
 
 	if (t->screen)
-		printf("\033[H\033[J");
+		terminal_new_screen();
 	strftime(clock, sizeof(clock), "%T", localtime_r(&now, &tm));
 	fputs(clock, stdout);
 }
@@ -189,6 +193,7 @@ static int run(struct top *t, bool raw)
 			json_dumpf(doc, stdout, JSON_COMPACT | JSON_PRESERVE_ORDER);
 			putchar('\n');
 		} else {
+			terminal_wrap();
 			t->view->print(t, doc);
 		}
 		fflush(stdout);
@@ -204,38 +209,28 @@ static int run(struct top *t, bool raw)
 
 int cmd_top(int argc, char **argv)
 {
-	static const struct option opts[] = {
-		{ "json", no_argument, NULL, 'j' }, { "tls", required_argument, NULL, 't' }, { "config", required_argument, NULL, 'c' }, { "once", no_argument, NULL, '1' },
-		{ "interval", required_argument, NULL, 'i' }, { "help", no_argument, NULL, 'h' }, { 0 },
+	struct top t = { .fd = -1 };
+	const char *interval = "1";
+	const struct cmd_option options[] = {
+		{ "json", .flag = &t.json },
+		{ "once", .letter = '1', .flag = &t.once },
+		{ "interval", .letter = 'i', .text = &interval },
+		CMD_ACCESS_OPTIONS(&t.access),
+		{ 0 },
 	};
-	struct top t = { .interval_ms = 1000, .fd = -1 };
+	const struct cmd_syntax syntax = { "top", usage, options, .operands_max = 1 };
 	struct termios saved;
+	double seconds;
+	char *end;
 	bool raw;
-	int c, rc;
+	int rc;
 
-	while ((c = getopt_long(argc, argv, "h1i:", opts, NULL)) != -1) {
-		char *end = NULL;
-		double s;
-
-		switch (c) {
-		case 'j': t.json = true; break;
-		case 't':
-		case 'c': cmd_access_option(&t.access, c); break;
-		case '1': t.once = true; break;
-		case 'i':
-			s = strtod(optarg, &end);
-			if (*end || !(s >= 0.1 && s <= 3600))
-				return cmd_fail(CMD_USAGE, "top", "--interval %s: must be 0.1 to 3600 seconds", optarg);
-			t.interval_ms = (unsigned)(s * 1000);
-			break;
-		default: usage(c == 'h' ? stdout : stderr); return c == 'h' ? CMD_OK : CMD_USAGE;
-		}
-	}
-	if (argc - optind > 1) {
-		usage(stderr);
-		return CMD_USAGE;
-	}
-	t.target = argv[optind];
+	t.target = cmd_parse(argc, argv, &syntax).optional;
+	seconds = strtod(interval, &end);
+	if (*end || !(seconds >= 0.1 && seconds <= 3600))
+		return cmd_fail(CMD_USAGE, "top", "--interval %s: must be 0.1 to 3600 seconds",
+				interval);
+	t.interval_ms = (unsigned)(seconds * 1000);
 	t.view = t.target && cmd_names_mount(t.target) ? &top_mount : &top_server;
 	t.screen = !t.json && !t.once && isatty(0) && isatty(1);
 	rc = t.view->open(&t);

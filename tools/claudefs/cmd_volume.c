@@ -18,11 +18,14 @@ static const char usage[] =
 	"       claudefs volume ls [--json] [DIR]\n"
 	"       claudefs volume move [--json] [--yes] [--force] --shard N DIR\n"
 	"       claudefs volume rm [--json] DIR\n"
-	"A volume is a directory tree with its own snapshots, trash, and user and group quotas.\n"
-	"  create  makes DIR on shard N or the least loaded one, or converts it if it exists\n"
+	"A volume is a directory tree with its own snapshots, trash, and user and group\n"
+	"quotas.\n"
+	"  create  makes DIR on shard N or the least loaded one, or converts it if it\n"
+	"          exists\n"
 	"  auto    makes each new subdirectory of DIR a volume; --off ends that\n"
 	"  ls      lists the volumes at and below DIR\n"
-	"  move    copies DIR to shard N, and switches; --force gives up its snapshots and trash\n"
+	"  move    copies DIR to shard N, and switches; --force gives up its snapshots\n"
+	"          and trash\n"
 	"  rm      removes an empty volume\n";
 
 static int refuse_create(const char *path, int err)
@@ -191,20 +194,29 @@ static int print_volume(void *arg, const struct volume_row *row)
 			    path);
 		return 0;
 	}
-	report_line(report);
-	printf("%10s %10s %10" PRIu64 " %9" PRIu64 " %6s %5u  ", cell_bytes(row->bytes).text,
-	       row->limit_bytes ? cell_bytes(row->limit_bytes).text : "-", row->inodes, row->count,
-	       report_duration(row->seconds).text, cfs_shard_of(row->id));
-	report_path(report_need(label));
+	REPORT_ROW(report, report_need(label), cell_bytes(row->bytes).text,
+		   row->limit_bytes ? cell_bytes(row->limit_bytes).text : "-",
+		   cell_number(row->inodes).text, cell_number(row->count).text,
+		   report_duration(row->seconds).text, cell_number(cfs_shard_of(row->id)).text);
 	return 0;
 }
 
 static int list(const struct args *args)
 {
+	static const struct table_column columns[] = {
+		{ "SIZE", 10, TABLE_RIGHT },
+		{ "LIMIT", 10, TABLE_RIGHT },
+		{ "INODES", 10, TABLE_RIGHT },
+		{ "SNAPSHOTS", 9, TABLE_RIGHT },
+		{ "TRASH", 6, TABLE_RIGHT | TABLE_OPTIONAL },
+		{ "SHARD", 5, TABLE_RIGHT | TABLE_OPTIONAL },
+		{ "PATH", 0, TABLE_PATH },
+		{ 0 },
+	};
 	struct report report = {
 		.args = args,
 		.key = "volumes",
-		.heading = "      SIZE      LIMIT     INODES SNAPSHOTS  TRASH SHARD  PATH",
+		.columns = columns,
 	};
 
 	return report_list(&report, CFS_QUERY_VOLUMES, print_volume);
@@ -247,10 +259,10 @@ static int remove_volume(const struct args *args)
 int cmd_volume(int argc, char **argv)
 {
 	static const struct action actions[] = {
-		{ "create", volume_create, "n", 1, 1 },
-		{ "auto", set_auto, "o", 1, 1 },
+		{ "create", volume_create, "shard", 1, 1 },
+		{ "auto", set_auto, "off", 1, 1 },
 		{ "ls", list, "", 0, 1 },
-		{ "move", volume_move, "nyf", 1, 1 },
+		{ "move", volume_move, "shard yes force", 1, 1 },
 		{ "rm", remove_volume, "", 1, 1 },
 	};
 

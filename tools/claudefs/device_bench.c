@@ -5,10 +5,11 @@
  * unless --destructive says that what the device holds may be lost.
  */
 #include "cmd.h"
+#include "table.h"
+#include "options.h"
 #include "device.h"
 
 #include <errno.h>
-#include <getopt.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
@@ -129,49 +130,61 @@ struct way {
 };
 enum { BACKEND, BARE, BLOCK, WAYS };
 
-static void usage(FILE *f)
+static const char usage[] =
+	"Usage: claudefs device bench [--destructive [--force]] [--seconds N] [--json]\n"
+	"           NAME\n"
+	"Benchmarks a device (NAME as for `claudefs format`) through the server's back\n"
+	"end. An NVMe namespace is also measured with raw commands and through the block\n"
+	"device.\n"
+	"  --destructive  also writes: WHAT THE DEVICE HOLDS IS LOST; refused if it holds\n"
+	"                 anything\n"
+	"  --force        ... unless this is given as well\n"
+	"  --seconds N    for each workload and access path (default 2)\n"
+	"  --json         print the result as JSON\n";
+
+static struct cell rate_of(const struct way *way, size_t i)
 {
-	fputs("Usage: claudefs device bench [--destructive [--force]] [--seconds N] [--json] NAME\n"
-	      "Benchmarks a device (NAME as for `claudefs format`) through the server's back end. An NVMe\n"
-	      "namespace is also measured with raw commands and through the block device.\n"
-	      "  --destructive  also writes: WHAT THE DEVICE HOLDS IS LOST; refused if it holds anything\n"
-	      "  --force        ... unless this is given as well\n"
-	      "  --seconds N    for each workload and access path (default 2)\n"
-	      "  --json         print the result as JSON\n", f);
+	const struct device_rate *r = &way->rate[i];
+
+	if (r->err)
+		return cell_format("%s", r->err == -ENODEV ? "-" : strerror(-r->err));
+	if (loads[i].bytes > 65536)
+		return cell_format("%.0f MiB/s", r->per_second * loads[i].bytes / CFS_MIB);
+	return cell_format("%.0f IOPS", r->per_second);
 }
 
-static void print_row(const struct way *ways, size_t i)
+static struct cell ratio(const struct device_rate *r, const struct device_rate *base)
 {
-	const struct device_rate *r = &ways[BACKEND].rate[i];
-
-	printf("%-34s", loads[i].name);
-	for (unsigned w = 0; w < WAYS; w++) {
-		const struct device_rate *o = &ways[w].rate[i];
-
-		if (o->err)
-			printf(" %14s", o->err == -ENODEV ? "-" : strerror(-o->err));
-		else if (loads[i].bytes > 65536)
-			printf(" %8.0f MiB/s", o->per_second * loads[i].bytes / CFS_MIB);
-		else
-			printf(" %9.0f IOPS", o->per_second);
-	}
-	for (unsigned w = BARE; w < WAYS; w++) {
-		if (ways[w].rate[i].err || r->err || ways[w].rate[i].per_second <= 0)
-			printf(" %7s", "-");
-		else
-			printf(" %6.2fx", r->per_second / ways[w].rate[i].per_second);
-	}
-	printf(" %8.0f ns\n", r->cpu_ns);
+	if (r->err || base->err || base->per_second <= 0)
+		return cell_format("-");
+	return cell_format("%.2fx", r->per_second / base->per_second);
 }
 
 static void print_table(const struct way *ways, bool destructive)
 {
-	printf("%-34s %14s %14s %14s %7s %7s %11s\n", "", ways[BACKEND].name, ways[BARE].name, ways[BLOCK].name,
-	       "/bare", "/block", "CPU each");
+	const struct table_column columns[] = {
+		{ "", 34, TABLE_ELIDE },
+		{ ways[BACKEND].name, 14, TABLE_RIGHT },
+		{ ways[BARE].name, 14, TABLE_RIGHT },
+		{ ways[BLOCK].name, 14, TABLE_RIGHT },
+		{ "/bare", 7, TABLE_RIGHT | TABLE_OPTIONAL },
+		{ "/block", 7, TABLE_RIGHT | TABLE_OPTIONAL },
+		{ "CPU each", 11, TABLE_RIGHT },
+		{ 0 },
+	};
+
+	table_begin(columns);
 	for (size_t i = 0; i < CFS_ARRAY_SIZE(loads); i++) {
-		if (!loads[i].destructive || destructive)
-			print_row(ways, i);
+		const struct device_rate *r = &ways[BACKEND].rate[i];
+
+		if (loads[i].destructive && !destructive)
+			continue;
+		TABLE_ROW(loads[i].name, rate_of(&ways[BACKEND], i).text,
+			  rate_of(&ways[BARE], i).text, rate_of(&ways[BLOCK], i).text,
+			  ratio(r, &ways[BARE].rate[i]).text, ratio(r, &ways[BLOCK].rate[i]).text,
+			  cell_format("%.0f ns", r->cpu_ns).text);
 	}
+	table_end();
 }
 
 static void print_json(const char *name, const struct way *ways, bool destructive)
@@ -244,40 +257,29 @@ static int open_ways(struct cfs_loop *loop, const char *name, bool destructive, 
 
 int device_bench(int argc, char **argv)
 {
-	static const struct option opts[] = {
-		{ "destructive", no_argument, NULL, 'd' }, { "force", no_argument, NULL, 'f' },
-		{ "seconds", required_argument, NULL, 's' }, { "json", no_argument, NULL, 'j' },
-		{ "help", no_argument, NULL, 'h' }, { 0 },
-	};
 	struct way ways[WAYS] = { { .name = "", .key = "backend" }, { .name = "bare", .key = "bare" },
 				  { .name = "block device", .key = "block" } };
 	bool destructive = false, force = false, json = false;
 	struct cfs_loop *loop = NULL;
 	char generic[32], what[160], *end;
-	double seconds = 2;
-	const char *name;
+	const char *duration = "2";
+	const struct cmd_option options[] = {
+		{ "destructive", .flag = &destructive },
+		{ "force", .flag = &force },
+		{ "seconds", .text = &duration },
+		{ "json", .flag = &json },
+		{ 0 },
+	};
+	const struct cmd_syntax syntax = { "device", usage, options,
+					   .operands_min = 1, .operands_max = 1 };
+	const char *name = cmd_parse(argc, argv, &syntax).operands[0];
+	const double seconds = strtod(duration, &end);
 	uint64_t span;
-	int c, rc;
+	int rc;
 
-	while ((c = getopt_long(argc, argv, "h", opts, NULL)) != -1) {
-		switch (c) {
-		case 'd': destructive = true; break;
-		case 'f': force = true; break;
-		case 'j': json = true; break;
-		case 's':
-			seconds = strtod(optarg, &end);
-			if (*end || !(seconds > 0 && seconds <= 3600))
-				return cmd_fail(CMD_USAGE, "device", "--seconds '%s' is not a number up to 3600", optarg);
-			break;
-		case 'h': usage(stdout); return CMD_OK;
-		default: usage(stderr); return CMD_USAGE;
-		}
-	}
-	if (optind + 1 != argc) {
-		usage(stderr);
-		return CMD_USAGE;
-	}
-	name = argv[optind];
+	if (*end || !(seconds > 0 && seconds <= 3600))
+		return cmd_fail(CMD_USAGE, "device", "--seconds '%s' is not a number up to 3600",
+				duration);
 	rc = cfs_dev_loop_create(256, &name, 1, &loop);
 	if (rc)
 		return cmd_fail(CMD_FAIL, "device", "io_uring: %s", cfs_io_uring_strerror(rc));

@@ -6,6 +6,7 @@
 
 #include <jansson.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 static long long number(const json_t *object, const char *key)
@@ -16,12 +17,10 @@ static long long number(const json_t *object, const char *key)
 /* The server escapes paths. This keeps any other control character from the terminal. */
 void health_print_line(const char *prefix, const json_t *string)
 {
-	const char *text = json_string_value(string);
+	char *text = cmd_escape(json_string_value(string) ?: "");
 
-	fputs(prefix, stdout);
-	for (; text && *text; text++)
-		putchar(*text >= ' ' && *text <= '~' ? *text : '?');
-	putchar('\n');
+	printf("%s%s\n", prefix, text);
+	free(text);
 }
 
 static void print_counts(const json_t *report)

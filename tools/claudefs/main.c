@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/escape.h"
 #include "base/version.h"
 
 static const struct verb {
@@ -66,12 +67,14 @@ static void usage(FILE *f)
 		else
 			fprintf(f, "%s:\n", verbs[i].help);
 	}
-	fprintf(f, "\n'claudefs VERB --help' lists a verb's options. Server: claudefsd(8).\n");
+	fprintf(f, "\n'claudefs help VERB' lists a verb's options, and 'claudefs version' prints the\n"
+		   "version. The server is claudefsd(8).\n");
 }
 
 int main(int argc, char **argv)
 {
 	const char *self = strrchr(argv[0], '/') ? strrchr(argv[0], '/') + 1 : argv[0];
+	char shown[80];
 
 	if (!strncmp(self, "mount.", 6))
 		return cmd_mount_helper(argc, argv);
@@ -81,11 +84,17 @@ int main(int argc, char **argv)
 		usage(stderr);
 		return CMD_USAGE;
 	}
+	if (!strcmp(argv[1], "help") && argc > 2 && argv[2][0] != '-') {
+		static char help[] = "--help";
+
+		memmove(argv + 1, argv + 2, (size_t)(argc - 2) * sizeof(*argv));
+		argv[argc - 1] = help;
+	}
 	if (!strcmp(argv[1], "--help") || !strcmp(argv[1], "-h") || !strcmp(argv[1], "help")) {
 		usage(stdout);
 		return CMD_OK;
 	}
-	if (!strcmp(argv[1], "--version")) {
+	if (!strcmp(argv[1], "--version") || !strcmp(argv[1], "version")) {
 		printf("claudefs %s\n", CFS_VERSION);
 		return CMD_OK;
 	}
@@ -94,6 +103,7 @@ int main(int argc, char **argv)
 	for (size_t i = 0; i < CFS_ARRAY_SIZE(verbs); i++)
 		if (verbs[i].name && !strcmp(argv[1], verbs[i].name))
 			return verbs[i].run(argc - 1, argv + 1);
-	fprintf(stderr, "claudefs: unknown verb '%s' (see claudefs --help)\n", argv[1]);
+	fprintf(stderr, "claudefs: unknown verb '%s' (see claudefs --help)\n",
+		cfs_escape(argv[1], shown, sizeof(shown)));
 	return CMD_USAGE;
 }

@@ -6,9 +6,12 @@
 #include "top_i.h"
 
 #include "cmd.h"
+#include "table.h"
+#include "base/escape.h"
 
 #include <errno.h>
 #include <jansson.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -205,14 +208,42 @@ static void print_opens(json_t *opens)
 		putchar('\n');
 }
 
+static void print_hot(json_t *hot)
+{
+	static const struct table_column columns[] = {
+		{ "HOT: ops/s", 10, TABLE_RIGHT },
+		{ "read/s", 12, TABLE_RIGHT },
+		{ "written/s", 12, TABLE_RIGHT },
+		{ "FILE", 0, TABLE_PATH },
+		{ 0 },
+	};
+	char path[4 * PATH_MAX], label[sizeof(path) + 32];
+
+	if (!json_array_size(hot))
+		return;
+	putchar('\n');
+	table_begin(columns);
+	for (size_t i = 0; i < json_array_size(hot) && i < HOT_SHOWN; i++) {
+		json_t *file = json_array_get(hot, i);
+
+		snprintf(label, sizeof(label), "%s (inode %llu)",
+			 cfs_escape(top_text(file, "path"), path, sizeof(path)),
+			 (unsigned long long)top_num(file, "inode"));
+		TABLE_ROW(cell_format("%.1f", top_real(file, "ops_per_s")).text,
+			  cell_bytes((uint64_t)top_real(file, "read_bytes_per_s")).text,
+			  cell_bytes((uint64_t)top_real(file, "write_bytes_per_s")).text, label);
+	}
+	table_end_quietly();
+}
+
 static void print_screen(struct top *t, json_t *d)
 {
-	json_t *hot = json_object_get(d, "hot"), *l = json_object_get(d, "leases"), *v;
-	char r[32], w[32];
-	size_t i;
+	json_t *l = json_object_get(d, "leases");
 
 	top_print_clock(t);
-	printf("  %s  %s, lease %.1f s, %s's view of %.1f s\n", top_text(d, "mountpoint"), top_text(d, "state"),
+	fputs("  ", stdout);
+	cmd_print_text(top_text(d, "mountpoint"));
+	printf("  %s, lease %.1f s, %s's view of %.1f s\n", top_text(d, "state"),
 	       top_real(d, "lease_left_ms") / 1000, top_text(d, "view"), top_real(d, "seconds"));
 	if (top_text(d, "why")[0])
 		printf("no kernel's view: %s\n", top_text(d, "why"));
@@ -226,17 +257,7 @@ static void print_screen(struct top *t, json_t *d)
 	print_opens(json_object_get(d, "opens"));
 	print_tiers(json_object_get(d, "tiers"));
 	top_print_ops(json_object_get(d, "ops"));
-	if (json_array_size(hot))
-		printf("\n%9s %12s %12s  %s\n", "HOT: ops/s", "read/s", "written/s", "FILE");
-	json_array_foreach(hot, i, v) {
-		if (i == HOT_SHOWN)
-			break;
-		printf("%10.1f %12s %12s  ", top_real(v, "ops_per_s"),
-		       cmd_human((uint64_t)top_real(v, "read_bytes_per_s"), r, sizeof(r)),
-		       cmd_human((uint64_t)top_real(v, "write_bytes_per_s"), w, sizeof(w)));
-		cmd_print_text(top_text(v, "path"));
-		printf(" (inode %llu)\n", (unsigned long long)top_num(v, "inode"));
-	}
+	print_hot(json_object_get(d, "hot"));
 }
 
 /* ---- samples --------------------------------------------------------------------------------------- */

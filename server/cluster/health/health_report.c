@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* health_report.c - turns the nodes' reports and recovery's census into the health report. */
 #include "server/cluster/health/health_i.h"
+#include "base/escape.h"
 #include "server/cluster/health/health_slow.h"
 #include "server/cluster/nodes/members_i.h"
 #include "server/cluster/nodes/outsiders.h"
@@ -233,19 +234,18 @@ static void add_targets(const struct cfs_health *h, struct verdict *verdict, jso
 	json_object_set_new(report, "targets_down", json_integer(down));
 }
 
-/* Printable ASCII stays; a backslash and every other byte become \xHH. */
 json_t *cfs_health_path_json(const char *path)
 {
-	char text[4 * CFS_PATH_WALK_BYTES];
-	size_t len = 0;
+	const char *mark = strncmp(path, "...", strlen("...")) ? "" : "...";
+	const char *rest = path + strlen(mark);
+	char text[4 * CFS_PATH_WALK_BYTES + 1];
 
-	for (const unsigned char *c = (const unsigned char *)path; *c; c++) {
-		if (*c >= ' ' && *c <= '~' && *c != '\\')
-			text[len++] = (char)*c;
-		else
-			len += (size_t)snprintf(text + len, sizeof(text) - len, "\\x%02x", *c);
-	}
-	return len ? json_stringn(text, len) : json_null();
+	if (!*path)
+		return json_null();
+	/* A long path has lost its start, perhaps inside a UTF-8 character. */
+	for (int i = 0; i < 3 && (*rest & 0xc0) == 0x80; i++)
+		rest++;
+	return json_sprintf("%s%s", mark, cfs_escape(rest, text, sizeof(text)));
 }
 
 void cfs_health_add_files(const struct health_scans *scans, json_t *report)

@@ -33,8 +33,8 @@ static const char usage[] =
 	"Usage: claudefs client ls [--json] [SERVER]\n"
 	"       claudefs client evict ID [SERVER]\n"
 	"The clients of the cluster that SERVER belongs to.\n"
-	"  evict      close its sessions, which releases its locks and leases; takes up to one\n"
-	"             lease time. A running client opens a new session\n" CMD_ACCESS_HELP;
+	"  evict      close its sessions, which releases its locks and leases; takes up\n"
+	"             to one lease time. A running client opens a new session\n" CMD_ACCESS_HELP;
 
 /* Appends the sessions of the shards that are up to @rows, and the other shards to @skipped. */
 static int fetch_once(const char *server, json_t *rows, json_t *skipped)

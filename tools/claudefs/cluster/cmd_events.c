@@ -4,6 +4,8 @@
 #include "placement/map.h"
 #include "tools/claudefs/admin_call.h"
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/terminal.h"
+#include "tools/claudefs/options.h"
 
 #include <claudefs/wire_events.h>
 #include <errno.h>
@@ -31,29 +33,22 @@ struct reader {
 	char reply[CFS_BODY_MAX];
 };
 
-static int usage(int code)
-{
-	fputs("Usage: claudefs events [--since TIME] [--follow] [--json] [SERVER]\n"
-	      "The history of the cluster that SERVER belongs to: elections, failures, evictions,\n"
-	      "health changes and commands. It has the last 1,000 events of each kind.\n"
-	      "  --since TIME   an age such as 30m, 12h or 7d, or a local time: 2027-03-01 [14:30[:05]]\n"
-	      "  --follow       go on printing new events\n"
-	      "  --json         print one JSON object per line\n" CMD_ACCESS_HELP,
-	      code == CMD_OK ? stdout : stderr);
-	return code;
-}
+static const char usage[] =
+	"Usage: claudefs events [--since TIME] [--follow] [--json] [SERVER]\n"
+	"The history of the cluster that SERVER belongs to: elections, failures,\n"
+	"evictions, health changes and commands. It has the last 1,000 events of each\n"
+	"kind.\n"
+	"  --since TIME   an age such as 30m, 12h or 7d, or a local time: 2027-03-01\n"
+	"                 [14:30[:05]]\n"
+	"  --follow       go on printing new events\n"
+	"  --json         print one JSON object per line\n" CMD_ACCESS_HELP;
 
 static bool parse_since(const char *text, json_int_t *ret_ns)
 {
 	static const char *const formats[] = { "%F", "%F %R", "%F %T", "%FT%R", "%FT%T", "%FT%T%z" };
-	static const char units[] = "smhdw";
-	static const long long unit_s[] = { 1, 60, 3600, 86400, 604800 };
-	const size_t digits = strspn(text, "0123456789");
-	const char *unit = digits && digits < 10 && text[digits] && !text[digits + 1] ?
-				   strchr(units, text[digits]) :
-				   NULL;
-	long long when = unit ? time(NULL) - strtoll(text, NULL, 10) * unit_s[unit - units] : 0;
-	bool valid = unit;
+	uint64_t age_s = 0;
+	bool valid = cmd_parse_duration(text, INT64_MAX, &age_s);
+	long long when = time(NULL) - (long long)age_s;
 
 	for (size_t i = 0; !valid && i < CFS_ARRAY_SIZE(formats); i++) {
 		struct tm tm = { .tm_isdst = -1 };
@@ -228,40 +223,30 @@ static int run(struct reader *r, bool follow)
 
 int cmd_events(int argc, char **argv)
 {
-	static const struct option options[] = {
-		{ "json", no_argument, NULL, 'j' },
-		{ "follow", no_argument, NULL, 'f' },
-		{ "since", required_argument, NULL, 's' },
-		{ "tls", required_argument, NULL, 't' },
-		{ "config", required_argument, NULL, 'c' },
-		{ "help", no_argument, NULL, 'h' },
-		{ 0 },
-	};
 	static struct reader r;
 	struct cmd_access access = { 0 };
 	const char *since = NULL;
 	bool follow = false;
-	int option, rc;
+	const struct cmd_option options[] = {
+		{ "json", .flag = &r.json },
+		{ "follow", .flag = &follow },
+		{ "since", .text = &since },
+		CMD_ACCESS_OPTIONS(&access),
+		{ 0 },
+	};
+	const struct cmd_syntax syntax = { VERB, usage, options, .operands_max = 1 };
+	const struct cmd_line line = cmd_parse(argc, argv, &syntax);
+	int rc;
 
-	while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
-		if (option == 'j')
-			r.json = true;
-		else if (option == 'f')
-			follow = true;
-		else if (option == 's')
-			since = optarg;
-		else if (!cmd_access_option(&access, option))
-			return usage(option == 'h' ? CMD_OK : CMD_USAGE);
-	}
-	if (argc - optind > 1)
-		return usage(CMD_USAGE);
 	if (since && !parse_since(since, &r.since_ns))
 		return cmd_fail(
 			CMD_USAGE, VERB,
 			"--since takes an age such as 30m, or a time such as '2027-03-01 14:30'");
-	r.first = cmd_find_cluster(VERB, &access, optind < argc ? argv[optind] : NULL);
+	r.first = cmd_find_cluster(VERB, &access, line.optional);
 	if (!r.first)
 		return CMD_FAIL;
+	if (!r.json)
+		terminal_wrap();
 	r.printed = json_object();
 	rc = run(&r, follow);
 	json_decref(r.printed);

@@ -5,26 +5,36 @@
  */
 #include "tools/claudefs/admin_call.h"
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/table.h"
+#include "tools/claudefs/options.h"
 #include "tools/claudefs/node_operand.h"
 
-#include <getopt.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 
-static void usage(FILE *f)
-{
-	fputs("Usage: claudefs member ls [--json] [SERVER]\n"
-	      "       claudefs member add TARGET@HOST:PORT [SERVER]\n"
-	      "       claudefs member remove NODE [SERVER]\n"
-	      "       claudefs member copies N [SERVER]\n"
-	      "The servers of a cluster, each by the number of its first target; SERVER is any of them.\n"
-	      "  ls      list the servers, their roles, and whether their backfill is complete\n"
-	      "  add     add a server that was started with \"join\" in its configuration\n"
-	      "  remove  remove a server; keep it running until its data has moved and ls omits it\n"
-	      "  copies  raise the number of replicas of each object to N\n" CMD_ACCESS_HELP,
-	      f);
-}
+static const char usage[] =
+	"Usage: claudefs member ls [--json] [SERVER]\n"
+	"       claudefs member add TARGET@HOST:PORT [SERVER]\n"
+	"       claudefs member remove NODE [SERVER]\n"
+	"       claudefs member copies N [SERVER]\n"
+	"The servers of a cluster, each by the number of its first target; SERVER is any\n"
+	"of them.\n"
+	"  ls      list the servers, their roles, and whether their backfill is complete\n"
+	"  add     add a server that was started with \"join\" in its configuration\n"
+	"  remove  remove a server; keep it running until its data has moved and ls omits\n"
+	"          it\n"
+	"  copies  raise the number of replicas of each object to N\n" CMD_ACCESS_HELP;
+
+static const struct table_column columns[] = {
+	{ "target", 8, TABLE_LEFT },
+	{ "address", 24, TABLE_ELIDE },
+	{ "part", 8, TABLE_LEFT },
+	{ "there", 6, TABLE_LEFT },
+	{ "copies", 12, TABLE_LEFT },
+	{ "name", 0, TABLE_ELIDE },
+	{ 0 },
+};
 
 static int print_list(const char *server, json_t *root, bool json)
 {
@@ -41,23 +51,21 @@ static int print_list(const char *server, json_t *root, bool json)
 		return CMD_OK;
 	}
 	cmd_sort_rows(members, "name");
-	printf("%-8s %-24s %-8s %-6s %-12s %s\n", "target", "address", "part", "there", "copies",
-	       "name");
+	table_begin(columns);
 	json_array_foreach(members, i, m)
 	{
-		const char *addr = "?", *part = "?";
+		const char *addr = "?", *part = "?", *copies = "-";
 		int here = 0, filled = 0;
 		json_int_t target = 0;
 
 		json_unpack(m, "{s?I, s?s, s?s, s?b, s?b}", "target", &target, "address", &addr,
 			    "part", &part, "here", &here, "filled", &filled);
-		printf("%-8lld %-24s %-8s %-6s %-12s %s\n", (long long)target, addr, part,
-		       here ? "yes" : "no",
-		       strcmp(part, "voter") && strcmp(part, "learner") ? "-" :
-		       filled						? "all" :
-									  "not yet all",
-		       json_string_value(json_object_get(m, "name")) ?: "-");
+		if (!strcmp(part, "voter") || !strcmp(part, "learner"))
+			copies = filled ? "all" : "not yet all";
+		TABLE_ROW(cell_format("%lld", target).text, addr, part, here ? "yes" : "no", copies,
+			  json_string_value(json_object_get(m, "name")));
 	}
+	table_end();
 	return CMD_OK;
 }
 
@@ -81,69 +89,42 @@ static int list(const char *server, bool json)
 	return rc;
 }
 
-/* false: neither this nor anything else that there is */
-static bool parse(const char *what, const char *arg, struct cfs_member_req *req)
-{
-	*req = (struct cfs_member_req){ 0 };
-	if (!strcmp(what, "add")) {
-		req->action = cfs_cpu_to_le32(CFS_MEMBER_ADD);
-		return cmd_admin_parse_server(arg, req) && req->member;
-	}
-	if (!strcmp(what, "remove")) {
-		req->action = cfs_cpu_to_le32(CFS_MEMBER_REMOVE);
-		return true;
-	}
-	if (!cmd_admin_parse_id(arg, req))
-		return false;
-	req->action = cfs_cpu_to_le32(CFS_MEMBER_COPIES);
-	req->value = cfs_cpu_to_le32((uint32_t)(cfs_le64_to_cpu(req->member) - 1));
-	return !strcmp(what, "copies");
-}
-
 int cmd_member(int argc, char **argv)
 {
-	static const struct option opts[] = {
-		{ "json", no_argument, NULL, 'j' },
-		{ "tls", required_argument, NULL, 't' },
-		{ "config", required_argument, NULL, 'c' },
-		{ "help", no_argument, NULL, 'h' },
+	enum { LS, ADD, REMOVE, COPIES };
+	static const struct cmd_action actions[] = {
+		[LS] = { "ls", "json", 0, 1 },
+		[ADD] = { "add", "", 1, 2 },
+		[REMOVE] = { "remove", "", 1, 2 },
+		[COPIES] = { "copies", "", 1, 2 },
 		{ 0 },
 	};
 	struct cmd_access access = { 0 };
-	const char *server;
-	struct cfs_member_req req;
-	bool json = false, ls;
-	int c, args;
+	bool json = false;
+	const struct cmd_option options[] = {
+		{ "json", .flag = &json },
+		CMD_ACCESS_OPTIONS(&access),
+		{ 0 },
+	};
+	const struct cmd_syntax syntax = { "member", usage, options, .actions = actions };
+	const struct cmd_line line = cmd_parse(argc, argv, &syntax);
+	struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_REMOVE) };
+	const char *operand = line.operands[0], *server;
 
-	while ((c = getopt_long(argc, argv, "h", opts, NULL)) != -1) {
-		switch (c) {
-		case 'j':
-			json = true;
-			break;
-		case 't':
-		case 'c':
-			cmd_access_option(&access, c);
-			break;
-		case 'h':
-			usage(stdout);
-			return CMD_OK;
-		default:
-			usage(stderr);
-			return CMD_USAGE;
-		}
+	if (line.action == ADD) {
+		if (!cmd_admin_parse_server(operand, &req) || !req.member)
+			return cmd_misuse(&syntax, "'%.80s' is not TARGET@HOST:PORT", operand);
+		req.action = cfs_cpu_to_le32(CFS_MEMBER_ADD);
+	} else if (line.action == COPIES) {
+		if (!cmd_admin_parse_id(operand, &req))
+			return cmd_misuse(&syntax, "'%.80s' is not a number", operand);
+		req.action = cfs_cpu_to_le32(CFS_MEMBER_COPIES);
+		req.value = cfs_cpu_to_le32((uint32_t)(cfs_le64_to_cpu(req.member) - 1));
 	}
-	args = argc - optind;
-	ls = args > 0 && !strcmp(argv[optind], "ls");
-	if (args < (ls ? 1 : 2) || args > (ls ? 2 : 3) ||
-	    (!ls && (json || !parse(argv[optind], argv[optind + 1], &req)))) {
-		usage(stderr);
-		return CMD_USAGE;
-	}
-	server = cmd_find_cluster("member", &access, args == (ls ? 2 : 3) ? argv[argc - 1] : NULL);
-	if (!server)
+	server = cmd_find_cluster("member", &access, line.optional);
+	if (!server || (line.action == REMOVE && cmd_resolve_node("member", server, operand, &req)))
 		return CMD_FAIL;
-	if (!ls && cfs_le32_to_cpu(req.action) == CFS_MEMBER_REMOVE &&
-	    cmd_resolve_node("member", server, argv[optind + 1], &req))
-		return CMD_FAIL;
-	return ls ? list(server, json) : cmd_admin_call("member", server, &req, "", NULL);
+	if (line.action == LS)
+		return list(server, json);
+	return cmd_admin_call("member", server, &req, "", NULL);
 }

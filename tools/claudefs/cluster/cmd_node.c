@@ -2,10 +2,10 @@
 /* cmd_node.c - `claudefs node`: list and change the nodes of a cluster. */
 #include "tools/claudefs/admin_call.h"
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/options.h"
 #include "tools/claudefs/node_operand.h"
 
 #include <claudefs/wire_map.h>
-#include <getopt.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,81 +29,40 @@ static const struct cmd_column columns[] = {
 	{ 0 },
 };
 
-static int usage(int code)
+static const char usage[] =
+	"Usage: claudefs node ls [--json] [SERVER]\n"
+	"       claudefs node add HOST:PORT|NODE [SERVER]\n"
+	"       claudefs node drain NODE [SERVER]\n"
+	"       claudefs node remove [--force] NODE [SERVER]\n"
+	"       claudefs node ok-to-stop NODE [SERVER]\n"
+	"       claudefs node maintenance [--for TIME] NODE on|off [SERVER]\n"
+	"The nodes of the cluster that SERVER belongs to. NODE is a name, address or ID.\n"
+	"  add         admit a node that was started with \"join\"; or end a node's drain\n"
+	"  drain       move its data to other nodes\n"
+	"  remove      drain it and remove it; keep it running until ls omits it\n"
+	"              or shows it as waiting\n"
+	"  ok-to-stop  exit 0 if all data stays available without it, else 1 with the\n"
+	"              reason\n"
+	"  maintenance do not rebuild its targets while they are down, until off or TIME\n"
+	"              is over\n"
+	"  --for TIME  such as 90s, 30m, 4h or 2d (default 1h, at most 7d)\n"
+	"  --force     abandon the data that only this node has, if it is down\n" CMD_ACCESS_HELP;
+
+/* @duration is the value of --for, or NULL. Returns an exit code. */
+static int parse_maintenance(const char *state, const char *duration, struct cfs_member_req *req)
 {
-	fputs("Usage: claudefs node ls [--json] [SERVER]\n"
-	      "       claudefs node add HOST:PORT|NODE [SERVER]\n"
-	      "       claudefs node drain NODE [SERVER]\n"
-	      "       claudefs node remove [--force] NODE [SERVER]\n"
-	      "       claudefs node ok-to-stop NODE [SERVER]\n"
-	      "       claudefs node maintenance [--for TIME] NODE on|off [SERVER]\n"
-	      "The nodes of the cluster that SERVER belongs to. NODE is a name, address or ID.\n"
-	      "  add         admit a node that was started with \"join\"; or end a node's drain\n"
-	      "  drain       move its data to other nodes\n"
-	      "  remove      drain it and remove it; keep it running until ls omits it\n"
-	      "              or shows it as waiting\n"
-	      "  ok-to-stop  exit 0 if all data stays available without it, else 1 with the reason\n"
-	      "  maintenance do not rebuild its targets while they are down, until off or TIME is over\n"
-	      "  --for TIME  such as 90s, 30m, 4h or 2d (default 1h, at most 7d)\n"
-	      "  --force     abandon the data that only this node has, if it is down\n" CMD_ACCESS_HELP,
-	      code == CMD_OK ? stdout : stderr);
-	return code;
-}
+	uint64_t seconds = MAINTENANCE_DEFAULT_S;
 
-static bool parse(const char *what, struct cfs_member_req *req)
-{
-	static const struct {
-		const char *name;
-		enum cfs_member_action action;
-	} actions[] = { { "add", CFS_MEMBER_ADD },
-			{ "drain", CFS_MEMBER_DRAIN },
-			{ "remove", CFS_MEMBER_REMOVE },
-			{ "ok-to-stop", CFS_MEMBER_OK_TO_STOP } };
-
-	for (size_t i = 0; i < CFS_ARRAY_SIZE(actions); i++) {
-		if (strcmp(what, actions[i].name) != 0)
-			continue;
-		req->action = cfs_cpu_to_le32(actions[i].action);
-		return !req->value || actions[i].action == CFS_MEMBER_REMOVE;
-	}
-	return false;
-}
-
-/* 0: it is none, or too long. */
-static uint32_t parse_duration_s(const char *text)
-{
-	static const struct {
-		const char *name;
-		uint32_t seconds;
-	} units[] = { { "s", 1 }, { "m", 60 }, { "h", 3600 }, { "d", 86400 } };
-	const char *unit = text + strspn(text, "0123456789");
-	const unsigned long long count = unit > text ? strtoull(text, NULL, 10) : 0;
-
-	for (size_t i = 0; i < CFS_ARRAY_SIZE(units); i++)
-		if (!strcmp(unit, units[i].name) &&
-		    count <= CFS_MAINTENANCE_MAX_S / units[i].seconds)
-			return (uint32_t)count * units[i].seconds;
-	return 0;
-}
-
-/* @duration: the value of --for, or NULL */
-static int maintenance(const struct cmd_access *access, const char *duration, int argc, char **argv)
-{
-	struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_MAINTENANCE) };
-	const uint32_t seconds = duration ? parse_duration_s(duration) : MAINTENANCE_DEFAULT_S;
-	const bool on = argc > 2 && !strcmp(argv[2], "on");
-	const char *server;
-
-	if (argc < 3 || argc > 4 || (!on && (duration || strcmp(argv[2], "off") != 0)))
-		return usage(CMD_USAGE);
-	if (!seconds)
+	if (!strcmp(state, "off") && !duration)
+		return CMD_OK;
+	if (strcmp(state, "on") != 0)
+		return cmd_fail(CMD_USAGE, VERB, "maintenance takes 'on [--for TIME]' or 'off'");
+	if (duration &&
+	    (!cmd_parse_duration(duration, CFS_MAINTENANCE_MAX_S, &seconds) || !seconds))
 		return cmd_fail(CMD_USAGE, VERB,
 				"--for takes a time from 1s to 7d, such as 30m or 4h");
-	req.value = cfs_cpu_to_le32(on ? seconds : 0);
-	server = cmd_find_cluster(VERB, access, argc > 3 ? argv[3] : NULL);
-	if (!server || cmd_resolve_node(VERB, server, argv[1], &req))
-		return CMD_FAIL;
-	return cmd_admin_call(VERB, server, &req, "", NULL);
+	req->value = cfs_cpu_to_le32((uint32_t)seconds);
+	return CMD_OK;
 }
 
 /* A listed node is admitted if it waits, and otherwise its drain ends. Any other text is an address. */
@@ -126,7 +85,7 @@ static int add(const char *server, const char *text, struct cfs_member_req *req)
 		req->member = cfs_cpu_to_le64(
 			(uint64_t)json_integer_value(json_object_get(row, "id")) + 1);
 	else if (!cmd_admin_parse_server(address, req))
-		return usage(CMD_USAGE);
+		return cmd_fail(CMD_USAGE, VERB, "'%.80s' is neither a node nor HOST:PORT", text);
 	return cmd_admin_call(VERB, server, req, "", NULL);
 }
 
@@ -186,52 +145,53 @@ static int check_exists(const char *server, const struct cfs_member_req *req)
 
 int cmd_node(int argc, char **argv)
 {
-	static const struct option options[] = {
-		{ "json", no_argument, NULL, 'j' },
-		{ "force", no_argument, NULL, 'f' },
-		{ "tls", required_argument, NULL, 't' },
-		{ "config", required_argument, NULL, 'c' },
-		{ "for", required_argument, NULL, 'd' },
-		{ "help", no_argument, NULL, 'h' },
+	enum { LS, ADD, DRAIN, REMOVE, OK_TO_STOP, MAINTENANCE };
+	static const struct cmd_action actions[] = {
+		[LS] = { "ls", "json", 0, 1 },
+		[ADD] = { "add", "", 1, 2 },
+		[DRAIN] = { "drain", "", 1, 2 },
+		[REMOVE] = { "remove", "force", 1, 2 },
+		[OK_TO_STOP] = { "ok-to-stop", "", 1, 2 },
+		[MAINTENANCE] = { "maintenance", "for", 2, 3 },
 		{ 0 },
 	};
-	struct cfs_member_req req = { 0 };
+	static const enum cfs_member_action requests[] = {
+		[LS] = CFS_MEMBER_LIST,
+		[ADD] = CFS_MEMBER_ADD,
+		[DRAIN] = CFS_MEMBER_DRAIN,
+		[REMOVE] = CFS_MEMBER_REMOVE,
+		[OK_TO_STOP] = CFS_MEMBER_OK_TO_STOP,
+		[MAINTENANCE] = CFS_MEMBER_MAINTENANCE,
+	};
 	const char *duration = NULL, *server;
 	struct cmd_access access = { 0 };
-	bool json = false, ls;
-	int option, needed;
+	bool json = false, force = false;
+	const struct cmd_option options[] = {
+		{ "json", .flag = &json },
+		{ "force", .flag = &force },
+		{ "for", .text = &duration },
+		CMD_ACCESS_OPTIONS(&access),
+		{ 0 },
+	};
+	const struct cmd_syntax syntax = { VERB, usage, options, .actions = actions };
+	const struct cmd_line line = cmd_parse(argc, argv, &syntax);
+	struct cfs_member_req req = { .action = cfs_cpu_to_le32(requests[line.action]),
+				      .value = cfs_cpu_to_le32(force) };
 
-	while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
-		if (option == 'j')
-			json = true;
-		else if (option == 'f')
-			req.value = cfs_cpu_to_le32(1);
-		else if (option == 'd')
-			duration = optarg;
-		else if (!cmd_access_option(&access, option))
-			return usage(option == 'h' ? CMD_OK : CMD_USAGE);
-	}
-	argc -= optind;
-	argv += optind;
-	if (argc && !strcmp(argv[0], "maintenance") && !json && !req.value)
-		return maintenance(&access, duration, argc, argv);
-	ls = argc && !strcmp(argv[0], "ls");
-	needed = ls ? 1 : 2;
-	if (duration || argc < needed || argc > needed + 1 ||
-	    (ls ? req.value != 0 : json || !parse(argv[0], &req)))
-		return usage(CMD_USAGE);
-	server = cmd_find_cluster(VERB, &access, argc > needed ? argv[needed] : NULL);
+	if (line.action == MAINTENANCE && parse_maintenance(line.operands[1], duration, &req))
+		return CMD_USAGE;
+	server = cmd_find_cluster(VERB, &access, line.optional);
 	if (!server)
 		return CMD_FAIL;
-	if (ls)
+	if (line.action == LS)
 		return cmd_admin_list(VERB, server, CFS_MEMBER_LIST, columns, json);
-	if (cfs_le32_to_cpu(req.action) == CFS_MEMBER_ADD)
-		return add(server, argv[1], &req);
-	if (cmd_resolve_node(VERB, server, argv[1], &req))
+	if (line.action == ADD)
+		return add(server, line.operands[0], &req);
+	if (cmd_resolve_node(VERB, server, line.operands[0], &req))
 		return CMD_FAIL;
-	if (cfs_le32_to_cpu(req.action) == CFS_MEMBER_OK_TO_STOP)
-		return ok_to_stop(server, argv[1], &req);
-	if (cfs_le32_to_cpu(req.action) == CFS_MEMBER_REMOVE && check_exists(server, &req))
+	if (line.action == OK_TO_STOP)
+		return ok_to_stop(server, line.operands[0], &req);
+	if (line.action == REMOVE && check_exists(server, &req))
 		return CMD_FAIL;
 	return cmd_admin_call(VERB, server, &req, "", NULL);
 }

@@ -2,12 +2,12 @@
 /* cmd_shard.c - `claudefs shard`: list, add, drain and remove metadata shards. */
 #include "tools/claudefs/admin_call.h"
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/options.h"
 #include "tools/claudefs/node_operand.h"
 
 #include "base/boottime.h"
 
 #include <claudefs/wire_shard.h>
-#include <getopt.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
@@ -31,22 +31,19 @@ static const struct cmd_column columns[] = {
 	{ 0 },
 };
 
-static int usage(int code)
-{
-	fputs("Usage: claudefs shard ls [--json] [SERVER]\n"
-	      "       claudefs shard add [--members 3|5 | --nodes NODE,NODE,NODE] [SERVER]\n"
-	      "       claudefs shard drain [--cancel] ID [SERVER]\n"
-	      "       claudefs shard remove [--force] ID [SERVER]\n"
-	      "       claudefs shard abandon ID [SERVER]\n"
-	      "The metadata shards of the cluster that SERVER belongs to.\n"
-	      "  add        start a shard on the least loaded nodes, or on three or five given ones\n"
-	      "  drain      place no new volumes on it; --cancel ends that\n"
-	      "  remove     remove a shard that has no volumes\n"
-	      "  --force    remove a shard that has no quorum, and destroy its volumes\n"
-	      "  abandon    destroy its journals that a recovered shard 0 does not know\n" CMD_ACCESS_HELP,
-	      code == CMD_OK ? stdout : stderr);
-	return code;
-}
+static const char usage[] =
+	"Usage: claudefs shard ls [--json] [SERVER]\n"
+	"       claudefs shard add [--members 3|5 | --nodes NODE,NODE,NODE] [SERVER]\n"
+	"       claudefs shard drain [--cancel] ID [SERVER]\n"
+	"       claudefs shard remove [--force] ID [SERVER]\n"
+	"       claudefs shard abandon ID [SERVER]\n"
+	"The metadata shards of the cluster that SERVER belongs to.\n"
+	"  add        start a shard on the least loaded nodes, or on three or five given\n"
+	"             ones\n"
+	"  drain      place no new volumes on it; --cancel ends that\n"
+	"  remove     remove a shard that has no volumes\n"
+	"  --force    remove a shard that has no quorum, and destroy its volumes\n"
+	"  abandon    destroy its journals that a recovered shard 0 does not know\n" CMD_ACCESS_HELP;
 
 static int fetch(const char *server, json_t **ret_rows)
 {
@@ -122,11 +119,14 @@ static int list(const char *server, bool json)
 }
 
 /* Return: an exit code, after a message unless it is CMD_USAGE. */
-static int parse_nodes(const char *server, char *text, struct cfs_member_req *req)
+static int parse_nodes(const char *server, const char *list, struct cfs_member_req *req)
 {
+	char copy[CFS_SHARD_VOTERS_MAX * (NAME_MAX + 1)], *text = copy;
 	cfs_le32 ids[CFS_SHARD_VOTERS_MAX] = { 0 };
 	uint32_t count = 0;
 
+	if ((size_t)snprintf(copy, sizeof(copy), "%s", list) >= sizeof(copy))
+		return CMD_USAGE;
 	for (const char *word; (word = strsep(&text, ",")); count++) {
 		if (count == CFS_SHARD_VOTERS_MAX || !*word)
 			return CMD_USAGE;
@@ -170,7 +170,7 @@ static int await_formed(const char *server, json_int_t id)
 			id, FORMING_S);
 }
 
-static int add(const char *server, const char *members, char *nodes)
+static int add(const char *server, const char *members, const char *nodes)
 {
 	struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_SHARD_ADD),
 				      .value = cfs_cpu_to_le32(CFS_SHARD_VOTERS_DEFAULT) };
@@ -223,55 +223,41 @@ static int change(const char *server, const char *id, enum cfs_shard_action acti
 
 int cmd_shard(int argc, char **argv)
 {
-	static const struct option options[] = {
-		{ "json", no_argument, NULL, 'j' },
-		{ "force", no_argument, NULL, 'f' },
-		{ "cancel", no_argument, NULL, 'x' },
-		{ "members", required_argument, NULL, 'm' },
-		{ "nodes", required_argument, NULL, 'n' },
-		{ "tls", required_argument, NULL, 't' },
-		{ "config", required_argument, NULL, 'c' },
-		{ "help", no_argument, NULL, 'h' },
+	enum { LS, ADD, DRAIN, REMOVE, ABANDON };
+	static const struct cmd_action actions[] = {
+		[LS] = { "ls", "json", 0, 1 },	       [ADD] = { "add", "members nodes", 0, 1 },
+		[DRAIN] = { "drain", "cancel", 1, 2 }, [REMOVE] = { "remove", "force", 1, 2 },
+		[ABANDON] = { "abandon", "", 1, 2 },   { 0 },
+	};
+	static const enum cfs_shard_action changes[] = {
+		[DRAIN] = CFS_MEMBER_SHARD_DRAIN,
+		[REMOVE] = CFS_MEMBER_SHARD_REMOVE,
+		[ABANDON] = CFS_MEMBER_SHARD_ABANDON,
+	};
+	const char *members = NULL, *nodes = NULL, *server;
+	bool json = false, force = false, cancel = false;
+	struct cmd_access access = { 0 };
+	const struct cmd_option options[] = {
+		{ "json", .flag = &json },
+		{ "force", .flag = &force },
+		{ "cancel", .flag = &cancel },
+		{ "members", .text = &members },
+		{ "nodes", .text = &nodes },
+		CMD_ACCESS_OPTIONS(&access),
 		{ 0 },
 	};
-	/* Each takes at most one of its own options. */
-	static const struct subcommand {
-		const char *name, *options;
-		enum cfs_shard_action action;
-		int operands;
-	} subcommands[] = { { "ls", "j", CFS_MEMBER_SHARD_LIST, 1 },
-			    { "add", "mn", CFS_MEMBER_SHARD_ADD, 1 },
-			    { "drain", "x", CFS_MEMBER_SHARD_DRAIN, 2 },
-			    { "remove", "f", CFS_MEMBER_SHARD_REMOVE, 2 },
-			    { "abandon", "", CFS_MEMBER_SHARD_ABANDON, 2 } };
-	const struct subcommand *sub = NULL;
-	struct cmd_access access = { 0 };
-	const char *server;
-	char *value = NULL;
-	int option, own = 0;
+	const struct cmd_syntax syntax = { VERB, usage, options, .actions = actions };
+	const struct cmd_line line = cmd_parse(argc, argv, &syntax);
 
-	while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
-		if (cmd_access_option(&access, option))
-			continue;
-		if (own || option == 'h')
-			return usage(option == 'h' ? CMD_OK : CMD_USAGE);
-		own = option;
-		value = optarg;
-	}
-	argc -= optind;
-	argv += optind;
-	for (size_t i = 0; argc && i < CFS_ARRAY_SIZE(subcommands); i++)
-		if (!strcmp(argv[0], subcommands[i].name))
-			sub = &subcommands[i];
-	if (!sub || !strchr(sub->options, own) || argc < sub->operands || argc > sub->operands + 1)
-		return usage(CMD_USAGE);
-	server = cmd_find_cluster(VERB, &access, argc > sub->operands ? argv[sub->operands] : NULL);
+	if (members && nodes)
+		return cmd_misuse(&syntax, "give either --members or --nodes");
+	server = cmd_find_cluster(VERB, &access, line.optional);
 	if (!server)
 		return CMD_FAIL;
-	if (sub->action == CFS_MEMBER_SHARD_LIST)
-		return list(server, own);
-	if (sub->action == CFS_MEMBER_SHARD_ADD)
-		return add(server, own == 'm' ? value : NULL, own == 'n' ? value : NULL);
-	return change(server, argv[1], own == 'x' ? CFS_MEMBER_SHARD_RESUME : sub->action,
-		      own == 'f');
+	if (line.action == LS)
+		return list(server, json);
+	if (line.action == ADD)
+		return add(server, members, nodes);
+	return change(server, line.operands[0],
+		      cancel ? CFS_MEMBER_SHARD_RESUME : changes[line.action], force);
 }

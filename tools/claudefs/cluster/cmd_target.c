@@ -3,10 +3,10 @@
 #include "tools/claudefs/admin_call.h"
 #include "base/size.h"
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/options.h"
 #include "tools/claudefs/node_operand.h"
 #include "target_change.h"
 
-#include <getopt.h>
 #include <string.h>
 
 #define VERB "target"
@@ -24,39 +24,44 @@ static const struct cmd_column columns[] = {
 	{ 0 },
 };
 
-static const struct action {
-	const char *name;
-	enum cfs_member_action action;
-	int operands; /* its own name included, without SERVER */
-} actions[] = {
-	{ "ls", CFS_MEMBER_TARGET_LIST, 1 },	   { "add", CFS_MEMBER_TARGET_ADD, 2 },
-	{ "drain", CFS_MEMBER_TARGET_DRAIN, 2 },   { "remove", CFS_MEMBER_TARGET_REMOVE, 2 },
-	{ "weight", CFS_MEMBER_TARGET_WEIGHT, 3 },
+enum target_action { LS, ADD, REPLACE, DRAIN, REMOVE, WEIGHT };
+
+static const struct cmd_action actions[] = {
+	[LS] = { "ls", "json", 0, 1 },
+	[ADD] = { "add", "size force", 1, 2 },
+	[REPLACE] = { "replace", "size force abandon", 2, 3 },
+	[DRAIN] = { "drain", "", 1, 2 },
+	[REMOVE] = { "remove", "force", 1, 2 },
+	[WEIGHT] = { "weight", "", 2, 3 },
+	{ 0 },
 };
 
-static int usage(int code)
-{
-	fputs("Usage: claudefs target ls [--json] [SERVER]\n"
-	      "       claudefs target add [--size SIZE] [--force] DEVICE [SERVER]\n"
-	      "       claudefs target replace [--size SIZE] [--force] [--abandon] ID DEVICE [SERVER]\n"
-	      "       claudefs target add|drain ID [SERVER]\n"
-	      "       claudefs target remove [--force] ID [SERVER]\n"
-	      "       claudefs target weight ID SIZE|auto [SERVER]\n"
-	      "The targets of the cluster that SERVER belongs to. An ID can also be NODE:DEVICE, or\n"
-	      "a NODE that has one target.\n"
-	      "  add        on a server: format DEVICE and use it; with an ID: use a drained or\n"
-	      "             removed target again\n"
-	      "  replace    on a server: use DEVICE instead; a disk that works is drained first\n"
-	      "  drain      move its data to other targets\n"
-	      "  remove     the same, and forget it when its server no longer has it\n"
-	      "  weight     give it the share of data of a target of this size\n"
-	      "  --size     create DEVICE as a sparse file of this size\n"
-	      "  --force    overwrite what DEVICE holds; remove: give up the data that only this\n"
-	      "             target has, if it is down\n"
-	      "  --abandon  do not drain the old disk, and give up the data that only it has\n" CMD_ACCESS_HELP,
-	      code == CMD_OK ? stdout : stderr);
-	return code;
-}
+static const enum cfs_member_action requests[] = {
+	[LS] = CFS_MEMBER_TARGET_LIST,	     [ADD] = CFS_MEMBER_TARGET_ADD,
+	[DRAIN] = CFS_MEMBER_TARGET_DRAIN,   [REMOVE] = CFS_MEMBER_TARGET_REMOVE,
+	[WEIGHT] = CFS_MEMBER_TARGET_WEIGHT,
+};
+
+static const char usage[] =
+	"Usage: claudefs target ls [--json] [SERVER]\n"
+	"       claudefs target add [--size SIZE] [--force] DEVICE [SERVER]\n"
+	"       claudefs target replace [--size SIZE] [--force] [--abandon] ID DEVICE\n"
+	"           [SERVER]\n"
+	"       claudefs target add|drain ID [SERVER]\n"
+	"       claudefs target remove [--force] ID [SERVER]\n"
+	"       claudefs target weight ID SIZE|auto [SERVER]\n"
+	"The targets of the cluster that SERVER belongs to. An ID can also be\n"
+	"NODE:DEVICE, or a NODE that has one target.\n"
+	"  add        on a server: format DEVICE and use it; with an ID: use a drained or\n"
+	"             removed target again\n"
+	"  replace    on a server: use DEVICE instead; a disk that works is drained first\n"
+	"  drain      move its data to other targets\n"
+	"  remove     the same, and forget it when its server no longer has it\n"
+	"  weight     give it the share of data of a target of this size\n"
+	"  --size     create DEVICE as a sparse file of this size\n"
+	"  --force    overwrite what DEVICE holds; remove: give up the data that only\n"
+	"             this target has, if it is down\n"
+	"  --abandon  do not drain the old disk, and give up the data that only it has\n" CMD_ACCESS_HELP;
 
 static int parse_weight(const char *text, struct cfs_member_req *req)
 {
@@ -77,81 +82,46 @@ static bool is_node_and_device(const char *text)
 }
 
 /* A number is an ID, so a file of such a name needs a "./". */
-static bool names_device(int argc, char **argv)
+static bool names_device(const char *text)
 {
-	return argc > 1 && (!strcmp(argv[0], "replace") ||
-			    (!strcmp(argv[0], "add") && argv[1][strspn(argv[1], "0123456789")] &&
-			     !is_node_and_device(argv[1])));
-}
-
-static int change_disk(struct cmd_target_change *change, int argc, char **argv)
-{
-	int operands;
-
-	change->replaces = !strcmp(argv[0], "replace");
-	operands = change->replaces ? 3 : 2;
-	if (argc < operands || argc > operands + 1 || (!change->replaces && change->abandon))
-		return usage(CMD_USAGE);
-	change->old = argv[1];
-	change->device = argv[operands - 1];
-	change->server = argc > operands ? argv[operands] : NULL;
-	return cmd_target_change(change);
+	return text[strspn(text, "0123456789")] && !is_node_and_device(text);
 }
 
 int cmd_target(int argc, char **argv)
 {
-	static const struct option options[] = {
-		{ "json", no_argument, NULL, 'j' },
-		{ "force", no_argument, NULL, 'f' },
-		{ "tls", required_argument, NULL, 't' },
-		{ "config", required_argument, NULL, 'c' },
-		{ "size", required_argument, NULL, 's' },
-		{ "abandon", no_argument, NULL, 'a' },
-		{ "help", no_argument, NULL, 'h' },
+	struct cmd_target_change change = { .device = NULL };
+	bool json = false, has_size = false;
+	const struct cmd_option options[] = {
+		{ "json", .flag = &json },
+		{ "force", .flag = &change.force },
+		{ "abandon", .flag = &change.abandon },
+		{ "size", .flag = &has_size, .size = &change.size_bytes },
+		CMD_ACCESS_OPTIONS(&change.access),
 		{ 0 },
 	};
-	const struct action *a = NULL;
-	struct cfs_member_req req = { 0 };
-	struct cmd_target_change change = { .device = NULL };
-	const char *server, *size = NULL;
-	bool json = false;
-	int option;
+	const struct cmd_syntax syntax = { VERB, usage, options, .actions = actions };
+	const struct cmd_line line = cmd_parse(argc, argv, &syntax);
+	struct cfs_member_req req = { .action = cfs_cpu_to_le32(requests[line.action]),
+				      .value = cfs_cpu_to_le32(change.force) };
+	const char *server;
 
-	while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
-		if (option == 'j')
-			json = true;
-		else if (option == 'f')
-			change.force = true;
-		else if (option == 'a')
-			change.abandon = true;
-		else if (option == 's')
-			size = optarg;
-		else if (!cmd_access_option(&change.access, option))
-			return usage(option == 'h' ? CMD_OK : CMD_USAGE);
+	change.replaces = line.action == REPLACE;
+	if (change.replaces || (line.action == ADD && names_device(line.operands[0]))) {
+		change.old = line.operands[0];
+		change.device = line.operands[change.replaces ? 1 : 0];
+		change.server = line.optional;
+		return cmd_target_change(&change);
 	}
-	argc -= optind;
-	argv += optind;
-	if (size && (cfs_size_parse(size, &change.size_bytes) || change.size_bytes > INT64_MAX))
-		return cmd_fail(CMD_USAGE, VERB, "--size '%s' is not a size (such as 8G)", size);
-	if (!json && names_device(argc, argv))
-		return change_disk(&change, argc, argv);
-	req.value = cfs_cpu_to_le32(change.force);
-	for (size_t i = 0; argc && i < CFS_ARRAY_SIZE(actions); i++)
-		a = strcmp(argv[0], actions[i].name) != 0 ? a : &actions[i];
-	if (!a || size || change.abandon || argc < a->operands || argc > a->operands + 1 ||
-	    (json && a->action != CFS_MEMBER_TARGET_LIST) ||
-	    (req.value && a->action != CFS_MEMBER_TARGET_REMOVE))
-		return usage(CMD_USAGE);
-	if (a->action == CFS_MEMBER_TARGET_WEIGHT && parse_weight(argv[2], &req))
+	if (line.action == ADD && (has_size || change.force))
+		return cmd_misuse(&syntax, "--size and --force apply to a DEVICE, not to an ID");
+	if (line.action == WEIGHT && parse_weight(line.operands[1], &req))
 		return CMD_USAGE;
-	server = cmd_find_cluster(VERB, &change.access,
-				  argc > a->operands ? argv[a->operands] : NULL);
+	server = cmd_find_cluster(VERB, &change.access, line.optional);
 	if (!server)
 		return CMD_FAIL;
-	if (a->action == CFS_MEMBER_TARGET_LIST)
-		return cmd_admin_list(VERB, server, a->action, columns, json);
-	if (cmd_resolve_target(VERB, server, argv[1], &req))
+	if (line.action == LS)
+		return cmd_admin_list(VERB, server, CFS_MEMBER_TARGET_LIST, columns, json);
+	if (cmd_resolve_target(VERB, server, line.operands[0], &req))
 		return CMD_FAIL;
-	req.action = cfs_cpu_to_le32(a->action);
 	return cmd_admin_call(VERB, server, &req, "", NULL);
 }

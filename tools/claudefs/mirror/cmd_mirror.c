@@ -11,17 +11,22 @@ static const char usage[] =
 	"       claudefs mirror pause|resync DIR\n"
 	"       claudefs mirror promote|remove|resume [--force] DIR\n"
 	"Mirrors a volume to another cluster. Both sites run claudefs-mirror(8).\n"
-	"  add      makes an empty replica and prints its token, or mirrors DIR to that replica\n"
+	"  add      makes an empty replica and prints its token, or mirrors DIR to that\n"
+	"           replica\n"
 	"  sync     waits for a new round; --restart gives up an unfinished one first\n"
-	"  promote  makes the replica the primary; --force does not wait for the latest changes\n"
-	"  resync   makes DIR the replica after a conflict, and keeps its files in a snapshot\n"
+	"  promote  makes the replica the primary; --force does not wait for the latest\n"
+	"           changes\n"
+	"  resync   makes DIR the replica after a conflict, and keeps its files in a\n"
+	"           snapshot\n"
 	"  remove   makes this end an ordinary volume; a replica needs --force\n"
-	"  resume   ends a pause; --force lets a restored cluster take the original's place\n"
+	"  resume   ends a pause; --force lets a restored cluster take the original's\n"
+	"           place\n"
 	"All actions take --json. Settings:\n"
 	"  --interval TIME                 between rounds (default 1m)\n"
 	"  --bandwidth SIZE                per second (default 0: no limit)\n"
 	"  --uid-map FILE, --gid-map FILE  lines of: first ID here, first ID there, count\n"
-	"  --address HOST[:PORT][,...]     of the second site's agents (default port 9530)\n";
+	"  --address HOST[:PORT][,...]     of the second site's agents (default port\n"
+	"                                  9530)\n";
 
 struct newest_snapshot {
 	uint64_t id;
@@ -164,11 +169,17 @@ static int resync(const struct args *args)
 int cmd_mirror(int argc, char **argv)
 {
 	static const struct action actions[] = {
-		{ "add", mirror_add, "ptavwmq", 1, 1 }, { "set", mirror_set, "avwmq", 1, 1 },
-		{ "ls", mirror_list, "", 0, 1 },	{ "status", mirror_status, "", 0, 1 },
-		{ "sync", sync_now, "z", 1, 1 },	{ "pause", pause_end, "", 1, 1 },
-		{ "resume", resume_end, "f", 1, 1 },	{ "remove", remove_end, "f", 1, 1 },
-		{ "promote", promote, "f", 1, 1 },	{ "resync", resync, "", 1, 1 },
+		{ "add", mirror_add, "replica to address interval bandwidth uid-map gid-map", 1,
+		  1 },
+		{ "set", mirror_set, "address interval bandwidth uid-map gid-map", 1, 1 },
+		{ "ls", mirror_list, "", 0, 1 },
+		{ "status", mirror_status, "", 0, 1 },
+		{ "sync", sync_now, "restart", 1, 1 },
+		{ "pause", pause_end, "", 1, 1 },
+		{ "resume", resume_end, "force", 1, 1 },
+		{ "remove", remove_end, "force", 1, 1 },
+		{ "promote", promote, "force", 1, 1 },
+		{ "resync", resync, "", 1, 1 },
 	};
 
 	return args_run(argc, argv, usage, actions, CFS_ARRAY_SIZE(actions));

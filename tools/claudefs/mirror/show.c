@@ -3,6 +3,7 @@
 #include "base/escape.h"
 #include "mirror_config/summary.h"
 #include "tools/claudefs/mirror/actions.h"
+#include "tools/claudefs/terminal.h"
 
 static const char *state_name(const struct end *end)
 {
@@ -164,18 +165,19 @@ static int print_row(void *arg, const struct volume_row *row)
 		report_json(report, mirror_describe(&end), path);
 		return 0;
 	}
-	report_line(report);
-	printf("%-8s %-10s %8s %8s  ", cfs_mirror_role_name(&end.state), state_name(&end),
-	       mirror_lag(&end).text, report_duration(end.state.seconds).text);
-	report_path(path);
+	REPORT_ROW(report, path, cfs_mirror_role_name(&end.state), state_name(&end),
+		   mirror_lag(&end).text, report_duration(end.state.seconds).text);
 	return 0;
 }
 
 int mirror_list(const struct args *args)
 {
-	struct report report = { .args = args,
-				 .key = "mirrors",
-				 .heading = "ROLE     STATE           LAG INTERVAL  PATH" };
+	static const struct table_column columns[] = {
+		{ "ROLE", 8, TABLE_LEFT }, { "STATE", 10, TABLE_LEFT },
+		{ "LAG", 8, TABLE_RIGHT }, { "INTERVAL", 8, TABLE_RIGHT },
+		{ "PATH", 0, TABLE_PATH }, { 0 },
+	};
+	struct report report = { .args = args, .key = "mirrors", .columns = columns };
 	MIRROR_END(top);
 	const int err = end_open(&top, args->path);
 
@@ -213,6 +215,7 @@ int mirror_status(const struct args *args)
 	if (err || args->json)
 		return mirror_result(args, &end, err);
 	end_query_status(&end);
+	terminal_wrap();
 	printf("mirror:       %016" PRIx64 "\n", m->id);
 	printf("role:         %s\n", cfs_mirror_role_name(m));
 	printf("state:        %s\n", state_name(&end));

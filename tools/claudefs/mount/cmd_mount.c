@@ -5,6 +5,7 @@
  */
 #include "tools/claudefs/access.h"
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/options.h"
 #include "remount.h"
 
 #include "client/mount/fuseblk.h"
@@ -13,7 +14,6 @@
 #include "client/mount/mount_rights.h"
 
 #include <errno.h>
-#include <getopt.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -24,14 +24,59 @@
 #define MOUNT_SYSERR 2
 #define MOUNT_FAIL 32
 
-static void usage(FILE *f)
+static const char usage[] =
+	"Usage: claudefs mount [-f] [-s] [-o OPTION[,OPTION]...]\n"
+	"           SERVER[:PORT][,SERVER...][:/[SUBDIR]] DIR\n"
+	"Mounts the file system that SERVER serves at DIR; unmount with umount(8).\n"
+	"  -f          stay in the foreground\n"
+	"  -o OPTIONS  ro, remount, allow_other, own_root, cachedir=DIR, cachesize=SIZE,\n"
+	"              dirtysize=SIZE, cache_entries=N, hard, softerr, timeo=SECONDS,\n"
+	"              cache=strict|cto|none, nowsync, persist, tls=DIR,\n"
+	"              metrics=[ADDRESS:]PORT: see mount.claudefs(8)\n"
+	"  -s          ignore options that are not known\n";
+
+struct request {
+	const char *source, *dir, *namespace;
+	const char *options[OPTIONS_MAX + 1]; /* The last one is for the default credentials. */
+	unsigned n_options;
+	bool sloppy, fake;
+};
+
+static bool add_options(const char *text, void *arg)
 {
-	fputs("Usage: claudefs mount [-f] [-s] [-o OPTION[,OPTION]...] SERVER[:PORT][,SERVER...][:/[SUBDIR]] DIR\n"
-	      "Mounts the file system that SERVER serves at DIR; unmount with umount(8).\n"
-	      "  -f          stay in the foreground\n"
-	      "  -o OPTIONS  ro, remount, allow_other, cachedir=DIR, cachesize=SIZE, dirtysize=SIZE, cache_entries=N,\n"
-	      "              hard, softerr, timeo=SECONDS, cache=strict|cto|none, nowsync, persist, tls=DIR: see mount.claudefs(8)\n"
-	      "  -s          ignore options that are not known\n", f);
+	struct request *r = arg;
+
+	if (r->n_options == OPTIONS_MAX + (cfs_mount_goes_on() ? 1u : 0u)) {
+		cmd_fail(MOUNT_USAGE, "mount", "more than %d -o options", OPTIONS_MAX);
+		return false;
+	}
+	r->options[r->n_options++] = text;
+	return true;
+}
+
+static void parse(int argc, char **argv, bool helper, struct request *r, struct cfs_mount_opts *o)
+{
+	const char *type;
+	const struct cmd_option options[] = {
+		{ .letter = 'o', .parse = add_options, .arg = r },
+		{ .letter = 's', .flag = &r->sloppy },
+		{ .letter = 'f', .flag = helper ? &r->fake : &o->foreground },
+		/* The table ends here unless mount(8) is the caller. */
+		{ .letter = helper ? 'r' : 0, .flag = &o->ro },
+		{ .letter = 'N', .text = &r->namespace },
+		{ .letter = 't', .text = &type },
+		{ .letter = 'n' },
+		{ .letter = 'v' },
+		{ .letter = 'w' },
+		{ 0 },
+	};
+	const struct cmd_syntax syntax = { "mount", usage, options,
+					   .operands_min = 2, .operands_max = 2,
+					   .usage_status = MOUNT_USAGE };
+	const struct cmd_line line = cmd_parse(argc, argv, &syntax);
+
+	r->source = line.operands[0];
+	r->dir = line.operands[1];
 }
 
 /* `mount -a` asks again for a subdirectory that it has mounted already, and for a source that the mount table abbreviates */
@@ -77,87 +122,52 @@ static const char **restart_args(const struct cfs_mount_opts *o, const char *con
 /* shared by both ways of calling: positional arguments may stand before or after the options */
 static int run(int argc, char **argv, bool helper)
 {
-	static const struct option long_options[] = { { "help", no_argument, NULL, 'h' }, { 0 } };
 	struct cfs_mount_opts *o = calloc(1, sizeof(*o));
-	bool sloppy = false, fake = false;
+	struct request r = { 0 };
 	char err[256] = "", dir[PATH_MAX], tls_option[PATH_MAX + sizeof("tls=")];
-	const char *options[OPTIONS_MAX + 1], *tls, **again = NULL;
-	unsigned n_options = 0;
+	const char *tls, **again = NULL;
 	struct stat st;
-	int c, rc;
+	int rc;
 
 	if (!o)
 		return cmd_fail(MOUNT_SYSERR, "mount", "out of memory");
 	cfs_mount_opts_init(o);
-	while ((c = getopt_long(argc, argv, helper ? "o:sfnvrwN:t:h" : "o:sfh", long_options, NULL)) != -1) {
-		switch (c) {
-		case 'o':
-			if (n_options == OPTIONS_MAX + (cfs_mount_goes_on() ? 1u : 0u)) {
-				rc = cmd_fail(MOUNT_USAGE, "mount", "more than %d -o options", OPTIONS_MAX);
-				goto out;
-			}
-			options[n_options++] = optarg;
-			break;
-		case 's': sloppy = true; break;
-		case 'f':	/* mount(8): fake; by hand: foreground */
-			if (helper)
-				fake = true;
-			else
-				o->foreground = true;
-			break;
-		case 'r': o->ro = true; break;
-		case 'n': case 'v': case 'w': case 't': break;
-		case 'N':
-			if (cmd_enter_namespace("mount", optarg))
-				break;
-			rc = MOUNT_SYSERR;
-			goto out;
-		case 'h':
-			usage(stdout);
-			rc = MOUNT_OK;
-			goto out;
-		default:
-			usage(stderr);
-			rc = MOUNT_USAGE;
-			goto out;
-		}
-	}
-	if (argc - optind != 2) {
-		usage(stderr);
-		rc = MOUNT_USAGE;
+	parse(argc, argv, helper, &r, o);
+	if (r.namespace && !cmd_enter_namespace("mount", r.namespace)) {
+		rc = MOUNT_SYSERR;
 		goto out;
 	}
-	for (unsigned i = 0; i < n_options; i++) {
-		if (cfs_mount_parse_options(o, options[i], sloppy, err, sizeof(err))) {
+	for (unsigned i = 0; i < r.n_options; i++) {
+		if (cfs_mount_parse_options(o, r.options[i], r.sloppy, err, sizeof(err))) {
 			rc = cmd_fail(MOUNT_USAGE, "mount", "%s", err);
 			goto out;
 		}
 	}
 	if (o->remount) {	/* without stat(2), which would wait for a server */
-		if (!realpath(argv[optind + 1], o->mountpoint))
-			rc = cmd_fail(MOUNT_FAIL, "mount", "%s: %s", argv[optind + 1], strerror(errno));
+		if (!realpath(r.dir, o->mountpoint))
+			rc = cmd_fail(MOUNT_FAIL, "mount", "%s: %s", r.dir, strerror(errno));
 		else
-			rc = fake || cmd_remount("mount", o, !helper) ? MOUNT_OK : MOUNT_FAIL;
+			rc = r.fake || cmd_remount("mount", o, !helper) ? MOUNT_OK : MOUNT_FAIL;
 		goto out;
 	}
-	if (cfs_mount_parse_source(o, argv[optind], err, sizeof(err))) {
+	if (cfs_mount_parse_source(o, r.source, err, sizeof(err))) {
 		rc = cmd_fail(MOUNT_USAGE, "mount", "%s", err);
 		goto out;
 	}
-	tls = o->tls[0] || cfs_mount_goes_on() ? NULL : cmd_mount_credentials(argv[optind]);
+	tls = o->tls[0] || cfs_mount_goes_on() ? NULL : cmd_mount_credentials(r.source);
 	if (tls) {
 		snprintf(o->tls, sizeof(o->tls), "%s", tls);
 		snprintf(tls_option, sizeof(tls_option), "tls=%s", tls);
-		options[n_options++] = tls_option;	/* for its successor */
+		r.options[r.n_options++] = tls_option;	/* for its successor */
 	}
 	if (cfs_mount_fit_rights(o, err, sizeof(err))) {
 		rc = cmd_fail(MOUNT_FAIL, "mount", "%s", err);
 		goto out;
 	}
 	if (cfs_mount_goes_on()) {	/* looking there would wait for us */
-		snprintf(dir, sizeof(dir), "%s", argv[optind + 1]);
-	} else if (!realpath(argv[optind + 1], dir) || stat(dir, &st)) {
-		rc = cmd_fail(MOUNT_FAIL, "mount", "%s: %s", argv[optind + 1], strerror(errno));
+		snprintf(dir, sizeof(dir), "%s", r.dir);
+	} else if (!realpath(r.dir, dir) || stat(dir, &st)) {
+		rc = cmd_fail(MOUNT_FAIL, "mount", "%s: %s", r.dir, strerror(errno));
 		goto out;
 	} else if (!S_ISDIR(st.st_mode)) {
 		rc = cmd_fail(MOUNT_FAIL, "mount", "%s: is not a directory", dir);
@@ -168,13 +178,13 @@ static int run(int argc, char **argv, bool helper)
 		rc = MOUNT_OK;
 		goto out;
 	}
-	again = restart_args(o, options, n_options, sloppy, argv[optind]);
+	again = restart_args(o, r.options, r.n_options, r.sloppy, r.source);
 	if (!again) {
 		rc = cmd_fail(MOUNT_SYSERR, "mount", "out of memory");
 		goto out;
 	}
 	o->restart_argv = again;
-	rc = fake || !cfs_mount_main(o) ? MOUNT_OK : MOUNT_FAIL;
+	rc = r.fake || !cfs_mount_main(o) ? MOUNT_OK : MOUNT_FAIL;
 out:
 	free(again);
 	free(o);

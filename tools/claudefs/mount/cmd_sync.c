@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: MIT
 /* cmd_sync.c - `claudefs sync DIR`: syncfs(2) that is durable on every kernel. */
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/options.h"
 #include "dirty_data.h"
 
 #include "claudefs/ioctl.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <getopt.h>
 #include <string.h>
 #include <sys/vfs.h>
 #include <unistd.h>
@@ -32,20 +32,15 @@ int cmd_sync_mount(const char *dir)
 
 int cmd_sync(int argc, char **argv)
 {
-	static const struct option options[] = { { "help", no_argument, NULL, 'h' }, { 0 } };
-	const int option = getopt_long(argc, argv, "h", options, NULL);
-	const char *dir = argv[optind];
+	static const char usage[] =
+		"Usage: claudefs sync DIR\n"
+		"Makes everything written to the mount that contains DIR durable.\n"
+		"Waits as fsync(2) does. Exits 1 if data could not be stored.\n";
+	const struct cmd_syntax syntax = { "sync", usage, .operands_min = 1, .operands_max = 1 };
+	const char *dir = cmd_parse(argc, argv, &syntax).operands[0];
+	const int err = cmd_sync_mount(dir);
 	json_t *report = NULL;
-	int err;
 
-	if (option != -1 || argc - optind != 1) {
-		fputs("Usage: claudefs sync DIR\n"
-		      "Makes everything written to the mount that contains DIR durable.\n"
-		      "Waits as fsync(2) does. Exits 1 if data could not be stored.\n",
-		      option == 'h' ? stdout : stderr);
-		return option == 'h' ? CMD_OK : CMD_USAGE;
-	}
-	err = cmd_sync_mount(dir);
 	if (!err)
 		return CMD_OK;
 	if (err == ENOTTY)

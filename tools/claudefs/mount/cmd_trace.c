@@ -4,16 +4,18 @@
  * sends them (client/mount/observe_conn.c); while this runs, the kernel's view is attached.
  */
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/table.h"
+#include "tools/claudefs/terminal.h"
+#include "tools/claudefs/options.h"
 
+#include "base/escape.h"
 #include "base/mount_table.h"
 #include "claudefs/bpf_shared.h"
 #include "client/mount/kernel_mount.h"
 #include "client/mount/mount.h"
 #include "tools/claudefs/inode_number.h"
 
-#include <ctype.h>
 #include <errno.h>
-#include <getopt.h>
 #include <jansson.h>
 #include <limits.h>
 #include <poll.h>
@@ -25,6 +27,7 @@
 
 #define MOUNTS_MAX	16u
 #define LINE_BYTES	8192u
+#define WIDE_COLUMNS	120
 
 struct source {
 	char dir[PATH_MAX];
@@ -38,17 +41,16 @@ struct trace {
 	unsigned n, n_open;
 	uint64_t pid, ino;
 	uint64_t dir, name_sum;		/* where the inode's name stands: struct cfs_observe_want */
-	long count;			/* lines left to print; -1: no end */
-	bool json;
+	uint64_t count;			/* lines left to print; 0: no end */
+	bool json, narrow;
 };
 
-static void usage(FILE *f)
-{
-	fputs("Usage: claudefs trace [--count N] [--json] PATH|PID\n"
-	      "Prints each FUSE request: completion time, process, operation, inode, name, latency and\n"
-	      "result. PATH selects a file, a directory or a whole mount; PID selects a process on all\n"
-	      "mounts. Ends with Ctrl-C, or after N lines. Kernel cache hits cause no request.\n", f);
-}
+static const char usage[] =
+	"Usage: claudefs trace [--count N] [--json] PATH|PID\n"
+	"Prints each FUSE request: completion time, process, operation, inode, name,\n"
+	"latency and result. PATH selects a file, a directory or a whole mount; PID\n"
+	"selects a process on all mounts. Ends with Ctrl-C, or after N lines. Kernel\n"
+	"cache hits cause no request.\n";
 
 /* ---- which mounts ----------------------------------------------------------------------------------------- */
 /* a bind mount leads to the same client as its origin */
@@ -150,41 +152,65 @@ static void process_name(uint64_t pid, char *buf, size_t len)
 		fclose(f);
 }
 
-static void print_plain(const char *s)
+static const struct table_column wide_columns[] = {
+	{ "TIME", 15, TABLE_LEFT },
+	{ "PID", 7, TABLE_RIGHT },
+	{ "PROCESS", 15, TABLE_ELIDE },
+	{ "OPERATION", 15, TABLE_LEFT },
+	{ "INODE", 12, TABLE_RIGHT },
+	{ "LATENCY", 11, TABLE_RIGHT },
+	{ "RESULT", 0, TABLE_PATH },
+	{ 0 },
+};
+
+static const struct table_column narrow_columns[] = {
+	{ "TIME", 8, TABLE_LEFT },
+	{ "PID", 7, TABLE_RIGHT | TABLE_OPTIONAL },
+	{ "PROCESS", 10, TABLE_ELIDE },
+	{ "OPERATION", 11, TABLE_ELIDE },
+	{ "INODE", 7, TABLE_RIGHT | TABLE_OPTIONAL },
+	{ "LATENCY", 7, TABLE_RIGHT },
+	{ "RESULT", 20, TABLE_PATH },
+	{ 0 },
+};
+
+static void format_result(json_t *e, char *text, size_t size)
 {
-	for (; *s; s++)
-		putchar(iscntrl((unsigned char)*s) ? '?' : *s);
+	const int error = (int)json_integer_value(json_object_get(e, "error"));
+	const uint64_t bytes = (uint64_t)json_integer_value(json_object_get(e, "bytes"));
+	const char *name = json_string_value(json_object_get(e, "name"));
+	const char *to = json_string_value(json_object_get(e, "to"));
+	const char *status = json_is_true(json_object_get(e, "absent")) ? "ENOENT" : "ok";
+	struct cell amount = { "" };
+
+	if (error)
+		status = strerrorname_np(-error) ?: "error";
+	if (bytes && terminal_columns())
+		amount = cell_format(" %s", cell_bytes(bytes).text);
+	else if (bytes)
+		amount = cell_format(" %llu bytes", (unsigned long long)bytes);
+	snprintf(text, size, "%s%s%s%s%s%s", status, amount.text, name ? " " : "", name ?: "",
+		 to ? " -> " : "", to ?: "");
+	cfs_make_printable(text);
 }
 
-static void print_event(json_t *e)
+static void print_event(const struct trace *t, json_t *e)
 {
 	uint64_t ns = (uint64_t)json_integer_value(json_object_get(e, "time_ns"));
 	uint64_t pid = (uint64_t)json_integer_value(json_object_get(e, "pid"));
-	int error = (int)json_integer_value(json_object_get(e, "error"));
-	uint64_t bytes = (uint64_t)json_integer_value(json_object_get(e, "bytes"));
-	const char *name = json_string_value(json_object_get(e, "name")), *to = json_string_value(json_object_get(e, "to"));
+	const double us = (double)json_integer_value(json_object_get(e, "latency_ns")) / 1000;
 	time_t s = (time_t)(ns / 1000000000u);
-	char clock[16], who[32];
+	char clock[16], who[32], result[LINE_BYTES];
 	struct tm tm;
 
 	strftime(clock, sizeof(clock), "%T", localtime_r(&s, &tm));
 	process_name(pid, who, sizeof(who));
-	printf("%s.%06llu %7llu %-15s %-15s %12llu %9.1fus  %s", clock, (unsigned long long)(ns % 1000000000u / 1000),
-	       (unsigned long long)pid, who, json_string_value(json_object_get(e, "op")),
-	       (unsigned long long)json_integer_value(json_object_get(e, "inode")),
-	       (double)json_integer_value(json_object_get(e, "latency_ns")) / 1000,
-	       !error ? "ok" : strerrorname_np(-error) ? strerrorname_np(-error) : "error");
-	if (bytes)
-		printf(" %llu bytes", (unsigned long long)bytes);
-	if (name) {
-		printf(" ");
-		print_plain(name);
-	}
-	if (to) {
-		printf(" -> ");
-		print_plain(to);
-	}
-	putchar('\n');
+	format_result(e, result, sizeof(result));
+	if (!t->narrow)
+		sprintf(clock + strlen(clock), ".%06u", (unsigned)(ns % 1000000000u / 1000));
+	TABLE_ROW(clock, cell_number(pid).text, who, json_string_value(json_object_get(e, "op")),
+		  cell_number((uint64_t)json_integer_value(json_object_get(e, "inode"))).text,
+		  (terminal_columns() ? cell_latency(us) : cell_format("%.1fus", us)).text, result);
 }
 
 /* -1: go on */
@@ -197,18 +223,18 @@ static int handle_line(struct trace *t, struct source *s, char *line)
 		rc = cmd_fail(CMD_FAIL, "trace", "%s: %s", s->dir, json_string_value(v));
 	} else if (json_object_get(doc, "view")) {
 		if ((v = json_object_get(doc, "why")))
-			fprintf(stderr, "claudefs trace: %s: the client's own view (%s)\n", s->dir, json_string_value(v));
+			cmd_fail(CMD_OK, "trace", "%s: the client's own view (%s)", s->dir,
+				 json_string_value(v));
 		if (!t->json)
-			fprintf(stderr, "%-15s %7s %-15s %-15s %12s %11s  RESULT\n", "TIME", "PID", "PROCESS", "OPERATION", "INODE",
-				"LATENCY");
+			table_begin_live(t->narrow ? narrow_columns : wide_columns, stderr);
 	} else if ((v = json_object_get(doc, "lost"))) {
-		fprintf(stderr, "claudefs trace: %s: %llu requests came too fast to be shown\n", s->dir,
+		cmd_fail(CMD_OK, "trace", "%s: %llu requests came too fast to be shown", s->dir,
 			(unsigned long long)json_integer_value(v));
 	} else if (doc) {
 		if (t->json)
 			puts(line);
 		else
-			print_event(doc);
+			print_event(t, doc);
 		fflush(stdout);
 		if (ferror(stdout) || (t->count > 0 && !--t->count))
 			rc = CMD_OK;
@@ -284,29 +310,17 @@ static int run(struct trace *t)
 
 int cmd_trace(int argc, char **argv)
 {
-	static const struct option opts[] = {
-		{ "json", no_argument, NULL, 'j' }, { "count", required_argument, NULL, 'n' }, { "help", no_argument, NULL, 'h' },
+	static struct trace t;
+	const struct cmd_option options[] = {
+		{ "json", .flag = &t.json },
+		{ "count", .letter = 'n', .number = &t.count, .min = 1 },
 		{ 0 },
 	};
-	static struct trace t = { .count = -1 };
-	int c, rc;
+	const struct cmd_syntax syntax = { "trace", usage, options,
+					   .operands_min = 1, .operands_max = 1 };
+	int rc = choose(&t, cmd_parse(argc, argv, &syntax).operands[0]);
 
-	while ((c = getopt_long(argc, argv, "hn:", opts, NULL)) != -1) {
-		switch (c) {
-		case 'j': t.json = true; break;
-		case 'n':
-			t.count = is_number(optarg) ? strtol(optarg, NULL, 10) : 0;
-			if (t.count <= 0)
-				return cmd_fail(CMD_USAGE, "trace", "--count %s: must be a number above 0", optarg);
-			break;
-		default: usage(c == 'h' ? stdout : stderr); return c == 'h' ? CMD_OK : CMD_USAGE;
-		}
-	}
-	if (argc - optind != 1) {
-		usage(stderr);
-		return CMD_USAGE;
-	}
-	rc = choose(&t, argv[optind]);
+	t.narrow = terminal_columns() && terminal_columns() < WIDE_COLUMNS;
 	if (!rc)
 		rc = connect_all(&t);
 	if (!rc)

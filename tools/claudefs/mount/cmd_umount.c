@@ -7,6 +7,7 @@
  * When the client ends, it reports on what was written in between.
  */
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/options.h"
 #include "dirty_data.h"
 #include "remount.h"
 
@@ -16,7 +17,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <getopt.h>
 #include <limits.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -35,13 +35,14 @@
 #define BEGIN_MS	2000	/* after that a mount that still answers is mounted in another place, too */
 #define END_MS		120000	/* beyond what the mount takes at most: client/mount/mount.c */
 
-static void usage(FILE *f)
-{
-	fputs("Usage: claudefs umount [-f | -l] DIR\n"
-	      "Stores all dirty data and unmounts DIR. If that fails, names the files, exits 32 and leaves DIR mounted.\n"
-	      "  -f    unmount regardless; data that cannot be stored goes to the recovery directory\n"
-	      "  -l    detach it now, finish when nothing uses it any more; does not wait\n", f);
-}
+static const char usage[] =
+	"Usage: claudefs umount [-f | -l] DIR\n"
+	"Stores all dirty data and unmounts DIR. If that fails, names the files, exits 32\n"
+	"and leaves DIR mounted.\n"
+	"  -f    unmount regardless; data that cannot be stored goes to the recovery\n"
+	"        directory\n"
+	"  -l    detach it now, finish when nothing uses it any more; does not wait\n"
+	"To unmount all: umount -a -t fuse.claudefs,fuseblk.claudefs\n";
 
 /* the process that serves a mount */
 struct client {
@@ -172,36 +173,32 @@ static int unmount(const struct client *client, const char *dir, int flags, bool
 
 static int run(int argc, char **argv, bool helper)
 {
-	static const struct option long_options[] = { { "help", no_argument, NULL, 'h' }, { 0 } };
-	bool or_read_only = false;
+	bool force = false, lazy = false, or_read_only = false;
+	const char *namespace = NULL, *type;
+	const struct cmd_option options[] = {
+		{ .letter = 'f', .flag = &force },
+		{ .letter = 'l', .flag = &lazy },
+		/* The table ends here unless umount(8) is the caller. */
+		{ .letter = helper ? 'r' : 0, .flag = &or_read_only },
+		{ .letter = 'N', .text = &namespace },
+		{ .letter = 't', .text = &type },
+		{ .letter = 'n' },
+		{ .letter = 'v' },
+		{ 0 },
+	};
+	const struct cmd_syntax syntax = { "umount", usage, options,
+					   .operands_min = 1, .operands_max = 1,
+					   .usage_status = UMOUNT_USAGE };
+	const char *given = cmd_parse(argc, argv, &syntax).operands[0];
+	const int flags = (force ? MNT_FORCE : 0) | (lazy ? MNT_DETACH : 0);
 	struct client client;
 	char dir[PATH_MAX];
-	int c, flags = 0, rc;
+	int rc;
 
-	while ((c = getopt_long(argc, argv, helper ? "flnrvN:t:h" : "flh", long_options, NULL)) != -1) {
-		switch (c) {
-		case 'f': flags |= MNT_FORCE; break;
-		case 'l': flags |= MNT_DETACH; break;
-		case 'r': or_read_only = true; break;
-		case 'n': case 'v': case 't': break;
-		case 'N':
-			if (!cmd_enter_namespace("umount", optarg))
-				return UMOUNT_FAIL;
-			break;
-		case 'h':
-			usage(stdout);
-			return UMOUNT_OK;
-		default:
-			usage(stderr);
-			return UMOUNT_USAGE;
-		}
-	}
-	if (argc - optind != 1) {
-		usage(stderr);
-		return UMOUNT_USAGE;
-	}
-	if (!realpath(argv[optind], dir))	/* a mount without its process cannot be looked at, but can be unmounted */
-		snprintf(dir, sizeof(dir), "%s", argv[optind]);
+	if (namespace && !cmd_enter_namespace("umount", namespace))
+		return UMOUNT_FAIL;
+	if (!realpath(given, dir))	/* a mount without its process cannot be looked at, but can be unmounted */
+		snprintf(dir, sizeof(dir), "%s", given);
 	if (flags & MNT_DETACH)
 		return unmount_lazily(dir, flags);
 	client = client_of(dir);

@@ -4,9 +4,9 @@
  * its open files. For mounts with -o persist. If the new program cannot, the old process stays.
  */
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/options.h"
 
 #include <errno.h>
-#include <getopt.h>
 #include <jansson.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -20,12 +20,11 @@
 #define TRIES		300u	/* to see the new process answer */
 #define TRY_MS		100
 
-static void usage(FILE *f)
-{
-	fputs("Usage: claudefs upgrade MOUNTPOINT\n"
-	      "Replaces the client process of a -o persist mount with the installed program. Open files,\n"
-	      "locks and written data are preserved. Exits 1 and changes nothing if the takeover is refused.\n", f);
-}
+static const char usage[] =
+	"Usage: claudefs upgrade MOUNTPOINT\n"
+	"Replaces the client process of a -o persist mount with the installed program.\n"
+	"Open files, locks and written data are preserved. Exits 1 and changes nothing if\n"
+	"the takeover is refused.\n";
 
 /* one question and its answer; NULL and *ret_rc: none */
 static json_t *ask(const char *dir, const char *line, int *ret_rc)
@@ -63,22 +62,14 @@ static json_int_t pid_of(const char *dir, bool *ret_remount)
 
 int cmd_upgrade(int argc, char **argv)
 {
-	static const struct option opts[] = { { "help", no_argument, NULL, 'h' }, { 0 } };
+	const struct cmd_syntax syntax = { "upgrade", usage, .operands_min = 1, .operands_max = 1 };
 	json_int_t old, new = 0;
 	const char *dir, *why;
 	json_t *root;
 	bool remount = false;
-	int c, rc;
+	int rc;
 
-	while ((c = getopt_long(argc, argv, "h", opts, NULL)) != -1) {
-		usage(c == 'h' ? stdout : stderr);
-		return c == 'h' ? CMD_OK : CMD_USAGE;
-	}
-	if (argc - optind != 1) {
-		usage(stderr);
-		return CMD_USAGE;
-	}
-	dir = argv[optind];
+	dir = cmd_parse(argc, argv, &syntax).operands[0];
 	root = ask(dir, "upgrade", &rc);
 	if (!root)
 		return cmd_fail(CMD_FAIL, "upgrade", "%s: %s", dir,
@@ -98,8 +89,10 @@ int cmd_upgrade(int argc, char **argv)
 	if (!new || new == old)
 		return cmd_fail(CMD_FAIL, "upgrade", "%s: process %lld has exited, but its successor does not answer: see its log", dir,
 				(long long)old);
-	printf("%s: process %lld took over from %lld\n", dir, (long long)new, (long long)old);
+	cmd_print_text(dir);
+	printf(": process %lld took over from %lld\n", (long long)new, (long long)old);
 	if (remount)
-		fprintf(stderr, "claudefs upgrade: %s: an earlier release made this mount: remount it, or reads of files that other mounts resize can return zeros\n", dir);
+		cmd_fail(CMD_OK, "upgrade", "%s: an earlier release made this mount: remount it, "
+			 "or reads of files that other mounts resize can return zeros", dir);
 	return CMD_OK;
 }

@@ -5,6 +5,8 @@
  */
 #include "base/escape.h"
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/options.h"
+#include "tools/claudefs/terminal.h"
 #include "tools/claudefs/inode_number.h"
 #include "tools/claudefs/progress.h"
 
@@ -14,7 +16,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fts.h>
-#include <getopt.h>
 #include <inttypes.h>
 #include <jansson.h>
 #include <limits.h>
@@ -322,6 +323,7 @@ static void print_result(const struct warmup *w, double seconds)
 		json_decref(doc);
 		return;
 	}
+	terminal_wrap();
 	printf("%zu file%s, %s cached; fetched %s in %.1f s\n", files, files == 1 ? "" : "s",
 	       cmd_human(bytes, cached, sizeof(cached)),
 	       cmd_human(w->fetched_bytes, fetched, sizeof(fetched)), seconds);
@@ -361,49 +363,31 @@ static int run(struct warmup *w, char *const *paths, unsigned jobs)
 	return code || w->n_errors ? CMD_FAIL : CMD_OK;
 }
 
-static int usage(FILE *f)
-{
-	fprintf(f,
-		"Usage: claudefs warmup [--jobs N] [--json] PATH...\n"
-		"Fetches files and directory trees of one mount into its cache.\n"
-		"  --jobs  parallel requests, 1 to %u (%u)\n"
-		"  --json  print the result as JSON\n"
-		"Exits 1 if they do not fit in the cache, or if a file could not be fetched.\n",
-		JOBS_MAX, JOBS_DEFAULT);
-	return f == stdout ? CMD_OK : CMD_USAGE;
-}
+static const char usage[] =
+	"Usage: claudefs warmup [--jobs N] [--json] PATH...\n"
+	"Fetches files and directory trees of one mount into its cache.\n"
+	"  --jobs  parallel requests, 1 to 32 (8)\n"
+	"  --json  print the result as JSON\n"
+	"Exits 1 if they do not fit in the cache, or if a file could not be fetched.\n";
 
 int cmd_warmup(int argc, char **argv)
 {
-	static const struct option options[] = {
-		{ "jobs", required_argument, NULL, 'n' },
-		{ "json", no_argument, NULL, 'j' },
-		{ "help", no_argument, NULL, 'h' },
+	struct warmup w = { .lock = PTHREAD_MUTEX_INITIALIZER };
+	uint64_t jobs = JOBS_DEFAULT;
+	const struct cmd_option options[] = {
+		{ "jobs", .number = &jobs, .min = 1, .max = JOBS_MAX },
+		{ "json", .flag = &w.json },
 		{ 0 },
 	};
-	struct warmup w = { .lock = PTHREAD_MUTEX_INITIALIZER };
-	unsigned long jobs = JOBS_DEFAULT;
-	int option, code;
-	char *end;
+	const struct cmd_syntax syntax = { VERB, usage, options, .operands_min = 1,
+					   .operands_max = CMD_ANY_NUMBER };
+	const struct cmd_line line = cmd_parse(argc, argv, &syntax);
+	int code;
 
-	while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
-		if (option == 'j') {
-			w.json = true;
-		} else if (option == 'n') {
-			jobs = strtoul(optarg, &end, 10);
-			if (*end || !jobs || jobs > JOBS_MAX)
-				return cmd_fail(CMD_USAGE, VERB, "--jobs %s: must be 1 to %u",
-						optarg, JOBS_MAX);
-		} else {
-			return usage(option == 'h' ? stdout : stderr);
-		}
-	}
-	if (optind == argc)
-		return usage(stderr);
 	w.bar = !w.json && isatty(STDERR_FILENO);
 	w.errors = json_array();
 	cfs_cond_init(&w.finished);
-	code = run(&w, argv + optind, (unsigned)jobs);
+	code = run(&w, line.operands, (unsigned)jobs);
 	for (size_t i = 0; i < w.n_files; i++)
 		free(w.files[i].path);
 	free(w.files);

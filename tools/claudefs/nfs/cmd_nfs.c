@@ -4,9 +4,10 @@
 
 #include "base/escape.h"
 #include "client/mount/kernel_mount.h"
+#include "tools/claudefs/options.h"
+#include "tools/claudefs/terminal.h"
 
 #include <errno.h>
-#include <getopt.h>
 #include <jansson.h>
 #include <limits.h>
 #include <stdlib.h>
@@ -18,22 +19,19 @@ struct table {
 	size_t n;
 };
 
-static int usage(int code)
-{
-	fputs("Usage: claudefs nfs export [OPTION]... DIR CLIENT...\n"
-	      "       claudefs nfs unexport [--json] DIR\n"
-	      "       claudefs nfs ls [--json]\n"
-	      "Exports the mount at DIR through the kernel's NFS server, also after a reboot.\n"
-	      "A CLIENT is a host, ADDRESS/BITS, a pattern such as '*.example.org', or @NETGROUP.\n"
-	      "Exporting DIR again replaces its clients and options. While there are exports,\n"
-	      "file leases and NFS delegations are off on this host (fs.leases-enable).\n"
-	      "  --read-only       refuse changes\n"
-	      "  --no-root-squash  do not map the clients' root to nobody\n"
-	      "  --security-label  let clients read and set SELinux labels\n"
-	      "  --json            print the result as JSON\n",
-	      code == CMD_OK ? stdout : stderr);
-	return code;
-}
+static const char usage[] =
+	"Usage: claudefs nfs export [OPTION]... DIR CLIENT...\n"
+	"       claudefs nfs unexport [--json] DIR\n"
+	"       claudefs nfs ls [--json]\n"
+	"Exports the mount at DIR through the kernel's NFS server, also after a reboot.\n"
+	"A CLIENT is a host, ADDRESS/BITS, a pattern such as '*.example.org', or\n"
+	"@NETGROUP.\n"
+	"Exporting DIR again replaces its clients and options. While there are exports,\n"
+	"file leases and NFS delegations are off on this host (fs.leases-enable).\n"
+	"  --read-only       refuse changes\n"
+	"  --no-root-squash  do not map the clients' root to nobody\n"
+	"  --security-label  let clients read and set SELinux labels\n"
+	"  --json            print the result as JSON\n";
 
 /* Why NFS clients cannot use the export, or not safely. NULL if they can. */
 static const char *problem_of(const struct nfs_export *export, struct nfs_mount *ret_mount)
@@ -95,6 +93,7 @@ static int print(const struct nfs_export *exports, size_t n, bool json)
 	json_t *list, *doc;
 
 	if (!json) {
+		terminal_wrap();
 		for (size_t i = 0; i < n; i++)
 			print_text(&exports[i]);
 		return CMD_OK;
@@ -254,35 +253,27 @@ static int list(bool json)
 
 int cmd_nfs(int argc, char **argv)
 {
-	static const struct option options[] = {
-		{ "read-only", no_argument, NULL, 'r' },
-		{ "no-root-squash", no_argument, NULL, 'n' },
-		{ "security-label", no_argument, NULL, 'l' },
-		{ "json", no_argument, NULL, 'j' },
-		{ "help", no_argument, NULL, 'h' },
+	enum { EXPORT, UNEXPORT, LS };
+	static const struct cmd_action actions[] = {
+		[EXPORT] = { "export", "read-only no-root-squash security-label", 1,
+			     CMD_ANY_NUMBER },
+		[UNEXPORT] = { "unexport", "", 1, 1 },
+		[LS] = { "ls", "", 0, 0 },
 		{ 0 },
 	};
 	struct nfs_export export = { 0 };
 	bool json = false;
-	int option;
+	const struct cmd_option options[] = {
+		{ "read-only", .flag = &export.read_only },
+		{ "no-root-squash", .flag = &export.no_root_squash },
+		{ "security-label", .flag = &export.security_label },
+		{ "json", .flag = &json },
+		{ 0 },
+	};
+	const struct cmd_syntax syntax = { "nfs", usage, options, .actions = actions };
+	const struct cmd_line line = cmd_parse(argc, argv, &syntax);
 
-	while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
-		if (option == 'h' || option == '?')
-			return usage(option == 'h' ? CMD_OK : CMD_USAGE);
-		export.read_only |= option == 'r';
-		export.no_root_squash |= option == 'n';
-		export.security_label |= option == 'l';
-		json |= option == 'j';
-	}
-	argc -= optind;
-	argv += optind;
-	if (argc == 2 && !strcmp(argv[0], "export"))
+	if (line.action == EXPORT && !line.optional)
 		return cmd_fail(CMD_USAGE, "nfs", "name the clients, such as 10.0.0.0/24");
-	if (argc > 2 && !strcmp(argv[0], "export"))
-		return change(argv + 1, &export, json);
-	if (export.read_only || export.no_root_squash || export.security_label)
-		return usage(CMD_USAGE);
-	if (argc == 2 && !strcmp(argv[0], "unexport"))
-		return change(argv + 1, &export, json);
-	return argc == 1 && !strcmp(argv[0], "ls") ? list(json) : usage(CMD_USAGE);
+	return line.action == LS ? list(json) : change(line.operands, &export, json);
 }

@@ -5,11 +5,12 @@
 #include "tools/claudefs/admin_call.h"
 #include "base/boottime.h"
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/terminal.h"
+#include "tools/claudefs/options.h"
 #include "tools/claudefs/health_print.h"
 #include "s3/status.h"
 #include "s3_traffic.h"
 
-#include <getopt.h>
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
@@ -20,27 +21,23 @@ struct request {
 	bool json, force;
 };
 
-static int usage(int code)
-{
-	fputs("Usage: claudefs s3 status|flush [OPTION]... [HOST[:PORT]|MOUNT]\n"
-	      "       claudefs s3 where|evict|pin|unpin [OPTION]... PATH...\n"
-	      "       claudefs s3 take-over [--force] [OPTION]... [HOST[:PORT]|MOUNT]\n"
-	      "       claudefs s3 restore --config FILE [OPTION]...\n"
-	      "  status   backlog, blobs, errors, requests by purpose, and the recovery point\n"
-	      "  flush    upload all data; in cache mode, also make a recovery point\n"
-	      "  where    how much of these files and trees is on flash, and in S3\n"
-	      "  evict    move them off flash, except for what is pinned\n"
-	      "  pin      bring them to flash and keep them there; new files inherit the pin\n"
-	      "  unpin    let them be evicted again\n"
-	      "  take-over  resume after a rollback, or with an emptied or replaced bucket;\n"
-	      "           without --force, only say what that means\n"
-	      "  restore  rebuild the file system from the bucket; see restore --help\n"
-	      "  --json   print the result as JSON\n" CMD_ACCESS_HELP
-	      "Commands wait until the work is done, and give up after 120 s without progress\n"
-	      "(15 minutes during uploads).\n",
-	      code == CMD_OK ? stdout : stderr);
-	return code;
-}
+static const char usage[] =
+	"Usage: claudefs s3 status|flush [OPTION]... [HOST[:PORT]|MOUNT]\n"
+	"       claudefs s3 where|evict|pin|unpin [OPTION]... PATH...\n"
+	"       claudefs s3 take-over [--force] [OPTION]... [HOST[:PORT]|MOUNT]\n"
+	"       claudefs s3 restore --config FILE [OPTION]...\n"
+	"  status   backlog, blobs, errors, requests by purpose, and the recovery point\n"
+	"  flush    upload all data; in cache mode, also make a recovery point\n"
+	"  where    how much of these files and trees is on flash, and in S3\n"
+	"  evict    move them off flash, except for what is pinned\n"
+	"  pin      bring them to flash and keep them there; new files inherit the pin\n"
+	"  unpin    let them be evicted again\n"
+	"  take-over  resume after a rollback, or with an emptied or replaced bucket;\n"
+	"           without --force, only say what that means\n"
+	"  restore  rebuild the file system from the bucket; see restore --help\n"
+	"  --json   print the result as JSON\n" CMD_ACCESS_HELP
+	"Commands wait until the work is done, and give up after 120 s without progress\n"
+	"(15 minutes during uploads).\n";
 
 static void print_bytes(const char *title, const json_t *object, const char *key, const char *rest)
 {
@@ -207,18 +204,16 @@ static int take_over(const struct s3_cluster *cluster, const struct request *req
 	return CMD_OK;
 }
 
-static int run(const struct request *request, char *const *args, int n_args)
+static int run(const struct request *request, char *const *args)
 {
 	const enum cfs_s3_action action = request->action;
 	const bool on_files = action >= CFS_S3_WHERE && action <= CFS_S3_UNPIN;
 	struct s3_cluster cluster;
 	const char *server;
 
-	if (request->force && action != CFS_S3_TAKE_OVER)
-		return usage(CMD_USAGE);
-	if (on_files ? !n_args : n_args > 1)
-		return usage(CMD_USAGE);
-	server = cmd_find_cluster("s3", &request->access, n_args ? args[0] : NULL);
+	if (!request->json)
+		terminal_wrap();
+	server = cmd_find_cluster("s3", &request->access, args[0]);
 	if (!server)
 		return CMD_FAIL;
 	if (on_files)
@@ -232,35 +227,30 @@ static int run(const struct request *request, char *const *args, int n_args)
 
 int cmd_s3(int argc, char **argv)
 {
-	static const char *const actions[] = {
-		[CFS_S3_STATUS] = "status",
-		[CFS_S3_FLUSH] = "flush",
-		[CFS_S3_WHERE] = "where",
-		[CFS_S3_EVICT] = "evict",
-		[CFS_S3_PIN] = "pin",
-		[CFS_S3_UNPIN] = "unpin",
-		[CFS_S3_TAKE_OVER] = "take-over",
-	};
-	static const struct option options[] = {
-		{ "json", no_argument, NULL, 'j' },	 { "force", no_argument, NULL, 'f' },
-		{ "tls", required_argument, NULL, 't' }, { "config", required_argument, NULL, 'c' },
-		{ "help", no_argument, NULL, 'h' },	 { 0 },
+	/* These are in the order of enum cfs_s3_action. */
+	static const struct cmd_action actions[] = {
+		{ "status", "", 0, 1 },
+		{ "flush", "", 0, 1 },
+		{ "where", "", 1, CMD_ANY_NUMBER },
+		{ "evict", "", 1, CMD_ANY_NUMBER },
+		{ "pin", "", 1, CMD_ANY_NUMBER },
+		{ "unpin", "", 1, CMD_ANY_NUMBER },
+		{ "take-over", "force", 0, 1 },
+		{ 0 },
 	};
 	struct request request = { .action = CFS_S3_STATUS };
-	int option;
+	const struct cmd_option options[] = {
+		{ "json", .flag = &request.json },
+		{ "force", .flag = &request.force },
+		CMD_ACCESS_OPTIONS(&request.access),
+		{ 0 },
+	};
+	const struct cmd_syntax syntax = { "s3", usage, options, .actions = actions };
+	struct cmd_line line;
 
 	if (argc > 1 && strcmp(argv[1], "restore") == 0)
 		return s3_restore(argc - 1, argv + 1);
-	while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
-		if (option == 'j')
-			request.json = true;
-		else if (option == 'f')
-			request.force = true;
-		else if (!cmd_access_option(&request.access, option))
-			return usage(option == 'h' ? CMD_OK : CMD_USAGE);
-	}
-	for (; optind < argc && request.action <= CFS_S3_TAKE_OVER; request.action++)
-		if (strcmp(argv[optind], actions[request.action]) == 0)
-			return run(&request, argv + optind + 1, argc - optind - 1);
-	return usage(CMD_USAGE);
+	line = cmd_parse(argc, argv, &syntax);
+	request.action = CFS_S3_STATUS + line.action;
+	return run(&request, line.operands);
 }

@@ -2,11 +2,10 @@
 /* s3_restore.c - `claudefs s3 restore`: its options and output. */
 #include "s3_verbs.h"
 
-#include "base/size.h"
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/options.h"
 #include "tools/claudefs/cmd_offline.h"
 
-#include <getopt.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,23 +17,20 @@ struct point_text {
 	char id[32], time[32], cluster[37];
 };
 
-static int usage(int code)
-{
-	fputs("Usage: claudefs s3 restore --config FILE [OPTION]... [--take-over]\n"
-	      "Rebuilds the file system from its bucket, as a single server on empty targets.\n"
-	      "  --config FILE  the new server's claudefsd.conf, with the old [s3] section\n"
-	      "  --take-over    restore, and take the prefix away from the old cluster;\n"
-	      "                 without it, only say what would be restored\n"
-	      "  --list         list the recovery points\n"
-	      "  --point ID     restore this one (default: the newest); one for each shard\n"
-	      "  --size SIZE    create absent targets as sparse files of this size\n"
-	      "  --force        overwrite targets and state, and restore even if blobs are missing\n"
-	      "  --no-owner-check  do not wait 25 s to see whether the old cluster is running;\n"
-	      "                 if it is, it loses evicted data that is newer than the point\n"
-	      "  --json         print the result as JSON\n",
-	      code == CMD_OK ? stdout : stderr);
-	return code;
-}
+static const char usage[] =
+	"Usage: claudefs s3 restore --config FILE [OPTION]... [--take-over]\n"
+	"Rebuilds the file system from its bucket, as a single server on empty targets.\n"
+	"  --config FILE  the new server's claudefsd.conf, with the old [s3] section\n"
+	"  --take-over    restore, and take the prefix away from the old cluster;\n"
+	"                 without it, only say what would be restored\n"
+	"  --list         list the recovery points\n"
+	"  --point ID     restore this one (default: the newest); one for each shard\n"
+	"  --size SIZE    create absent targets as sparse files of this size\n"
+	"  --force        overwrite targets and state, and restore even if blobs are\n"
+	"                 missing\n"
+	"  --no-owner-check  do not wait 25 s to see whether the old cluster is running;\n"
+	"                 if it is, it loses evicted data that is newer than the point\n"
+	"  --json         print the result as JSON\n";
 
 static struct point_text text_of(const struct cfs_restore_point *point)
 {
@@ -177,43 +173,39 @@ static bool parse_point(const char *text, uint64_t ids[CFS_SHARDS_MAX])
 	return ids[shard];
 }
 
+static bool take_point(const char *text, void *ids)
+{
+	if (parse_point(text, ids))
+		return true;
+	cmd_fail(CMD_USAGE, VERB, "--point takes an id from --list");
+	return false;
+}
+
 int s3_restore(int argc, char **argv)
 {
-	static const struct option options[] = {
-		{ "config", required_argument, NULL, 'c' },
-		{ "point", required_argument, NULL, 'p' },
-		{ "size", required_argument, NULL, 's' },
-		{ "list", no_argument, NULL, 'l' },
-		{ "force", no_argument, NULL, 'f' },
-		{ "json", no_argument, NULL, 'j' },
-		{ "take-over", no_argument, NULL, 'T' },
-		{ "no-owner-check", no_argument, NULL, 'N' },
-		{ "help", no_argument, NULL, 'h' },
-		{ 0 },
-	};
 	struct cfs_config config;
 	struct cfs_restore_params r = { .console = cmd_console(VERB), .config = &config };
 	bool list = false, json = false;
 	const char *path = NULL;
-	int option, rc;
+	const struct cmd_option options[] = {
+		{ "config", .letter = 'c', .text = &path },
+		{ "point", .parse = take_point, .arg = r.point_ids },
+		{ "size", .size = &r.size_bytes },
+		{ "list", .flag = &list },
+		{ "force", .flag = &r.force },
+		{ "json", .flag = &json },
+		{ "take-over", .flag = &r.take_over },
+		{ "no-owner-check", .flag = &r.no_owner_check },
+		{ 0 },
+	};
+	const struct cmd_syntax syntax = { VERB, usage, options, .operands_max = 0 };
+	int rc;
 
-	while ((option = getopt_long(argc, argv, "c:h", options, NULL)) != -1) {
-		if (option == 'h' || option == '?')
-			return usage(option == 'h' ? CMD_OK : CMD_USAGE);
-		if (option == 'p' && !parse_point(optarg, r.point_ids))
-			return cmd_fail(CMD_USAGE, VERB, "--point takes an id from --list");
-		if (option == 's' &&
-		    (cfs_size_parse(optarg, &r.size_bytes) || r.size_bytes > INT64_MAX))
-			return cmd_fail(CMD_USAGE, VERB, "--size takes a size such as 8G");
-		path = option == 'c' ? optarg : path;
-		list |= option == 'l';
-		r.force |= option == 'f';
-		json |= option == 'j';
-		r.take_over |= option == 'T';
-		r.no_owner_check |= option == 'N';
-	}
-	if (!path || optind != argc || (list && r.take_over))
-		return usage(CMD_USAGE);
+	cmd_parse(argc, argv, &syntax);
+	if (!path)
+		return cmd_misuse(&syntax, "--config is required");
+	if (list && r.take_over)
+		return cmd_misuse(&syntax, "give either --list or --take-over");
 	cfs_log_init("claudefs " VERB, NULL, CFS_LOG_ERR);
 	rc = cmd_load_config(VERB, path, &config) ? CMD_FAIL : run(&r, path, list, json);
 	cfs_config_free(&config);

@@ -7,6 +7,7 @@
 #include "s3_verbs.h"
 #include "tools/claudefs/admin_call.h"
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/table.h"
 #include "tools/claudefs/health_print.h"
 
 #include <inttypes.h>
@@ -99,16 +100,28 @@ json_t *s3_traffic_gather(const char *server)
 	return NULL;
 }
 
+static const struct table_column columns[] = {
+	{ "", 9, TABLE_LEFT },
+	{ "PURPOSE", 14, TABLE_LEFT },
+	{ "PUT", 10, TABLE_RIGHT },
+	{ "GET", 10, TABLE_RIGHT },
+	{ "DELETE", 8, TABLE_RIGHT | TABLE_OPTIONAL },
+	{ "LIST", 8, TABLE_RIGHT | TABLE_OPTIONAL },
+	{ "SENT", 10, TABLE_RIGHT },
+	{ "RECEIVED", 10, TABLE_RIGHT },
+	{ 0 },
+};
+
 static void print_purpose(const char *name, const json_t *usage)
 {
 	const json_t *requests = json_object_get(usage, "requests");
-	char sent[32], received[32];
 
-	printf("          %-14s %10" PRIu64 " %10" PRIu64 " %8" PRIu64 " %8" PRIu64 " %10s %10s\n",
-	       name, s3_number(requests, "put"), s3_number(requests, "get"),
-	       s3_number(requests, "delete"), s3_number(requests, "list"),
-	       cmd_human(s3_number(usage, "sent_bytes"), sent, sizeof(sent)),
-	       cmd_human(s3_number(usage, "received_bytes"), received, sizeof(received)));
+	TABLE_ROW("", name, cell_number(s3_number(requests, "put")).text,
+		  cell_number(s3_number(requests, "get")).text,
+		  cell_number(s3_number(requests, "delete")).text,
+		  cell_number(s3_number(requests, "list")).text,
+		  cell_bytes(s3_number(usage, "sent_bytes")).text,
+		  cell_bytes(s3_number(usage, "received_bytes")).text);
 }
 
 void s3_traffic_print(const json_t *traffic)
@@ -131,7 +144,7 @@ void s3_traffic_print(const json_t *traffic)
 	       s3_number(traffic, "throttled_requests"));
 	json_array_foreach(json_object_get(traffic, "unanswered"), i, value)
 		health_print_line("          no figures from ", value);
-	printf("          %-14s %10s %10s %8s %8s %10s %10s\n", "PURPOSE", "PUT", "GET", "DELETE",
-	       "LIST", "SENT", "RECEIVED");
+	table_begin(columns);
 	json_object_foreach(purposes, name, value) print_purpose(name, value);
+	table_end();
 }

@@ -4,10 +4,11 @@
 
 #include "base/escape.h"
 #include "base/size.h"
+#include "tools/claudefs/options.h"
+#include "tools/claudefs/table.h"
 
 #include <ctype.h>
 #include <errno.h>
-#include <getopt.h>
 #include <grp.h>
 #include <inttypes.h>
 #include <limits.h>
@@ -16,49 +17,22 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { SHOWN_MAX = 80 };
+enum { SHOWN_MAX = 80, ACTIONS_MAX = 16 };
 
 static const char *verb;
-
-static const struct option options[] = {
-	{ "json", no_argument, NULL, 'j' },
-	{ "help", no_argument, NULL, 'h' },
-	{ "force", no_argument, NULL, 'f' },
-	{ "recursive", no_argument, NULL, 'r' },
-	{ "bytes", required_argument, NULL, 'b' },
-	{ "inodes", required_argument, NULL, 'i' },
-	{ "user", required_argument, NULL, 'u' },
-	{ "group", required_argument, NULL, 'g' },
-	{ "every", required_argument, NULL, 'e' },
-	{ "keep", required_argument, NULL, 'k' },
-	{ "to", required_argument, NULL, 't' },
-	{ "since", required_argument, NULL, 's' },
-	{ "shard", required_argument, NULL, 'n' },
-	{ "yes", no_argument, NULL, 'y' },
-	{ "default", no_argument, NULL, 'd' },
-	{ "off", no_argument, NULL, 'o' },
-	{ "replica", no_argument, NULL, 'p' },
-	{ "restart", no_argument, NULL, 'z' },
-	{ "address", required_argument, NULL, 'a' },
-	{ "interval", required_argument, NULL, 'v' },
-	{ "bandwidth", required_argument, NULL, 'w' },
-	{ "uid-map", required_argument, NULL, 'm' },
-	{ "gid-map", required_argument, NULL, 'q' },
-	{ 0 },
-};
 
 /* ---- messages ---- */
 
 static void CFS_PRINTF(2, 0) say(const char *path, const char *format, va_list list)
 {
-	char text[PATH_MAX];
+	char name[PATH_MAX], text[2 * PATH_MAX];
 
 	fflush(stdout);
-	fprintf(stderr, "claudefs %s: ", verb);
+	vsnprintf(text, sizeof(text), format, list);
 	if (path)
-		fprintf(stderr, "%s: ", cfs_escape(path, text, sizeof(text)));
-	vfprintf(stderr, format, list);
-	fputc('\n', stderr);
+		cmd_fail(CMD_FAIL, verb, "%s: %s", cfs_escape(path, name, sizeof(name)), text);
+	else
+		cmd_fail(CMD_FAIL, verb, "%s", text);
 }
 
 int args_fail(const char *path, const char *format, ...)
@@ -164,13 +138,7 @@ bool args_number(const char *option, const char *text, uint64_t max, uint64_t *r
 
 bool args_duration(const char *option, const char *text, uint64_t *ret_seconds)
 {
-	static const char letters[] = "smhdw";
-	static const uint64_t seconds[] = { 1, 60, 3600, 86400, 604800 };
-	const char *end = take_number(text, ARGS_SECONDS_MAX, ret_seconds);
-	const char *unit = end && *end && !end[1] ? strchr(letters, *end) : NULL;
-
-	*ret_seconds *= unit ? seconds[unit - letters] : 0;
-	return (*ret_seconds && *ret_seconds <= ARGS_SECONDS_MAX) ||
+	return (cmd_parse_duration(text, ARGS_SECONDS_MAX, ret_seconds) && *ret_seconds) ||
 	       refuse(option, text, "a time from 1s to 3660d, such as 30m, 12h, 7d or 4w");
 }
 
@@ -192,68 +160,73 @@ bool args_owner(const char *text, bool group, uint32_t *ret_id)
 
 /* ---- the command line ---- */
 
-static void set_option(struct args *args, int letter)
+/* Fills @ret_options with --json and the options that some action names. */
+static void select_options(const struct cmd_action *actions, size_t count, struct args *args,
+			   struct cmd_option *ret_options)
 {
-	static const char letters[] = "biugektsnavwmq";
-	const char **const values[] = { &args->bytes,	&args->inodes,	 &args->user,
-					&args->group,	&args->every,	 &args->keep,
-					&args->to,	&args->since,	 &args->shard,
-					&args->address, &args->interval, &args->bandwidth,
-					&args->uid_map, &args->gid_map };
-	const char *valued = strchr(letters, letter);
+	const struct cmd_option options[] = {
+		{ "force", .letter = 'f', .flag = &args->force },
+		{ "recursive", .letter = 'r', .flag = &args->recursive },
+		{ "default", .flag = &args->is_default },
+		{ "yes", .flag = &args->yes },
+		{ "off", .flag = &args->off },
+		{ "replica", .flag = &args->replica },
+		{ "restart", .flag = &args->restart },
+		{ "bytes", .text = &args->bytes },
+		{ "inodes", .text = &args->inodes },
+		{ "user", .text = &args->user },
+		{ "group", .text = &args->group },
+		{ "every", .text = &args->every },
+		{ "keep", .text = &args->keep },
+		{ "to", .text = &args->to },
+		{ "since", .text = &args->since },
+		{ "shard", .text = &args->shard },
+		{ "address", .text = &args->address },
+		{ "interval", .text = &args->interval },
+		{ "bandwidth", .text = &args->bandwidth },
+		{ "uid-map", .text = &args->uid_map },
+		{ "gid-map", .text = &args->gid_map },
+		{ 0 },
+	};
 
-	if (valued)
-		*values[valued - letters] = optarg;
-	args->json |= letter == 'j';
-	args->force |= letter == 'f';
-	args->recursive |= letter == 'r';
-	args->off |= letter == 'o';
-	args->replica |= letter == 'p';
-	args->restart |= letter == 'z';
-	args->yes |= letter == 'y';
-	args->is_default |= letter == 'd';
-}
+	*ret_options++ = (struct cmd_option){ "json", .flag = &args->json };
+	for (const struct cmd_option *option = options; option->name; option++) {
+		bool named = false;
 
-static int run_action(const struct action *action, struct args *args, const bool given[UCHAR_MAX])
-{
-	int code;
-
-	for (const struct option *option = options; option->name; option++)
-		if (given[option->val] && option->val != 'j' &&
-		    !strchr(action->options, option->val))
-			return args_misuse("--%s does not apply here (see claudefs %s --help)",
-					   option->name, verb);
-	args->path = args->count ? args->operands[0] : ".";
-	code = action->run(args);
-	return fflush(stdout) || ferror(stdout) ? args_fail(NULL, "cannot write the output") : code;
+		for (size_t i = 0; i < count; i++)
+			named |= cmd_action_names(&actions[i], option->name);
+		if (named)
+			*ret_options++ = *option;
+		if (named && option->letter == 'r') /* rm(1) also takes -R. */
+			*ret_options++ = (struct cmd_option){ .letter = 'R', .flag = option->flag };
+	}
 }
 
 int args_run(int argc, char **argv, const char *usage, const struct action *actions, size_t count)
 {
-	bool given[UCHAR_MAX] = { false };
+	struct cmd_option options[CMD_OPTIONS_MAX] = { 0 };
+	struct cmd_action words[ACTIONS_MAX] = { 0 };
+	const struct cmd_syntax syntax = { argv[0],
+					   usage,
+					   options,
+					   .actions = actions->name ? words : NULL,
+					   .operands_min = actions->operands_min,
+					   .operands_max = actions->operands_max };
 	struct args args = { .json = false };
-	int letter;
+	struct cmd_line line;
+	int code;
 
-	verb = argv[0];
-	while ((letter = getopt_long(argc, argv, "hfrR", options, NULL)) != -1) {
-		if (letter == 'h' || letter == '?') {
-			fputs(usage, letter == 'h' ? stdout : stderr);
-			return letter == 'h' ? CMD_OK : CMD_USAGE;
-		}
-		letter = tolower(letter);
-		given[letter] = true;
-		set_option(&args, letter);
-	}
-	for (const struct action *action = actions; action < actions + count; action++) {
-		const int first = optind + (action->name != NULL);
-
-		if (action->name && (optind == argc || strcmp(argv[optind], action->name) != 0))
-			continue;
-		args.operands = argv + first;
-		args.count = argc - first;
-		if (args.count >= action->operands_min && args.count <= action->operands_max)
-			return run_action(action, &args, given);
-	}
-	fputs(usage, stderr);
-	return CMD_USAGE;
+	CFS_ASSERT(count < ACTIONS_MAX);
+	for (size_t i = 0; i < count; i++)
+		words[i] = (struct cmd_action){ actions[i].name, actions[i].options,
+						actions[i].operands_min, actions[i].operands_max };
+	select_options(words, count, &args, options);
+	line = cmd_parse(argc, argv, &syntax);
+	verb = syntax.verb;
+	args.count = line.count;
+	args.operands = line.operands;
+	args.path = line.operands[0] ?: ".";
+	code = actions[line.action].run(&args);
+	table_end(); /* A list that failed halfway still shows its rows. */
+	return fflush(stdout) || ferror(stdout) ? args_fail(NULL, "cannot write the output") : code;
 }

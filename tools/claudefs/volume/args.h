@@ -21,7 +21,7 @@ struct args {
 struct action {
 	const char *name; /* NULL for a verb without actions */
 	int (*run)(const struct args *args); /* returns the exit code */
-	const char *options; /* besides --json, by their letters in args.c */
+	const char *options; /* besides --json, as in struct cmd_action */
 	int operands_min, operands_max;
 };
 

@@ -8,9 +8,10 @@
 
 static const char usage[] =
 	"Usage: claudefs clone [--json] SOURCE COPY\n"
-	"Copies a file or a tree as cp -a does, but shares its data instead of copying it.\n"
-	"SOURCE may be in a snapshot. COPY must be a new name on the same mount. It appears\n"
-	"atomically, and shows SOURCE as it was at the start. Ctrl-C cancels.\n";
+	"Copies a file or a tree as cp -a does, but shares its data instead of copying\n"
+	"it.\n"
+	"SOURCE may be in a snapshot. COPY must be a new name on the same mount. It\n"
+	"appears atomically, and shows SOURCE as it was at the start. Ctrl-C cancels.\n";
 
 static int run(const struct args *args)
 {

@@ -5,8 +5,10 @@
 
 static const char usage[] =
 	"Usage: claudefs du [--json] [DIR]...\n"
-	"Shows the allocated bytes, files and directories below each DIR, without walking it.\n"
-	"The totals include this mount's dirty data, and what other clients have written back.\n"
+	"Shows the allocated bytes, files and directories below each DIR, without walking\n"
+	"it.\n"
+	"The totals include this mount's dirty data, and what other clients have written\n"
+	"back.\n"
 	"They exclude snapshots; the trash is shown separately.\n";
 
 static void print(struct report *report, const char *path, const struct volume_totals *t)
@@ -25,10 +27,8 @@ static void print(struct report *report, const char *path, const struct volume_t
 			    path);
 		return;
 	}
-	report_line(report);
-	printf("%10s %10" PRIu64 " %10" PRIu64 " %10s  ", cell_bytes(t->bytes).text, t->files,
-	       t->dirs, cell_bytes(t->trash_bytes).text);
-	report_path(path);
+	REPORT_ROW(report, path, cell_bytes(t->bytes).text, cell_number(t->files).text,
+		   cell_number(t->dirs).text, cell_bytes(t->trash_bytes).text);
 }
 
 /* A file counts as itself, so that `claudefs du *` works. */
@@ -47,9 +47,12 @@ static int measure(struct parts *parts, struct volume_totals *ret_totals)
 
 static int run(const struct args *args)
 {
-	struct report report = { .args = args,
-				 .key = "usage",
-				 .heading = "      SIZE      FILES       DIRS      TRASH  PATH" };
+	static const struct table_column columns[] = {
+		{ "SIZE", 10, TABLE_RIGHT }, { "FILES", 10, TABLE_RIGHT },
+		{ "DIRS", 10, TABLE_RIGHT }, { "TRASH", 10, TABLE_RIGHT },
+		{ "PATH", 0, TABLE_PATH },   { 0 },
+	};
+	struct report report = { .args = args, .key = "usage", .columns = columns };
 	int code = CMD_OK;
 
 	for (int i = 0; i < cfs_max(args->count, 1); i++) {

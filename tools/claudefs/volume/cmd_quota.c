@@ -14,10 +14,12 @@ static const char usage[] =
 	"       claudefs quota ls [DIR]\n"
 	"  set  limits what is below DIR, or what a user or group owns in the volume DIR.\n"
 	"       0 or 'none' removes a limit. Only administrators set limits.\n"
-	"  get  shows the usage and limits of DIR and of the limited directories above it,\n"
-	"       or those of a user or group in the volume that contains DIR\n"
-	"  ls   lists the limited directories at and below DIR, and its volume's users and groups\n"
-	"WHOSE is --user USER, --group GROUP, or --default: each volume later made in DIR.\n"
+	"  get  shows the usage and limits of DIR and of the limited directories above\n"
+	"       it, or those of a user or group in the volume that contains DIR\n"
+	"  ls   lists the limited directories at and below DIR, and its volume's users\n"
+	"       and groups\n"
+	"WHOSE is --user USER, --group GROUP, or --default: each volume later made in\n"
+	"DIR.\n"
 	"All take --json.\n";
 
 enum kind { KIND_DIRECTORY, KIND_USER, KIND_GROUP, KIND_DEFAULT };
@@ -46,11 +48,18 @@ struct listing {
 /* False after a message. */
 static bool begin(const struct args *args, struct listing *ret_listing)
 {
+	static const struct table_column columns[] = {
+		{ "KIND", 9, TABLE_LEFT },
+		{ "SIZE", 10, TABLE_RIGHT },
+		{ "LIMIT", 10, TABLE_RIGHT },
+		{ "INODES", 10, TABLE_RIGHT },
+		{ "LIMIT", 10, TABLE_RIGHT },
+		{ "NAME", 0, TABLE_PATH },
+		{ 0 },
+	};
+
 	*ret_listing = (struct listing){
-		.report = { .args = args,
-			    .key = "quotas",
-			    .heading =
-				    "KIND            SIZE      LIMIT     INODES      LIMIT  NAME" },
+		.report = { .args = args, .key = "quotas", .columns = columns },
 		.kind = args->user	 ? KIND_USER :
 			args->group	 ? KIND_GROUP :
 			args->is_default ? KIND_DEFAULT :
@@ -86,15 +95,10 @@ static void print(struct listing *l, const char *path, const struct volume_row *
 	}
 	if (row->limit_inodes)
 		snprintf(inodes.text, sizeof(inodes.text), "%" PRIu64, row->limit_inodes);
-	report_line(&l->report);
-	printf("%-9s %10s %10s %10" PRIu64 " %10s  ", kinds[l->kind].name,
-	       cell_bytes(row->bytes).text,
-	       row->limit_bytes ? cell_bytes(row->limit_bytes).text : "-", row->inodes,
-	       inodes.text);
-	if (!is_owner(l->kind))
-		report_path(path);
-	else
-		puts(owner.text);
+	REPORT_ROW(&l->report, is_owner(l->kind) ? NULL : path, kinds[l->kind].name,
+		   cell_bytes(row->bytes).text,
+		   row->limit_bytes ? cell_bytes(row->limit_bytes).text : "-",
+		   cell_number(row->inodes).text, inodes.text, owner.text);
 }
 
 static void print_directory(struct listing *l, const char *path, const struct volume_totals *t)
@@ -273,8 +277,8 @@ static int set(const struct args *args)
 int cmd_quota(int argc, char **argv)
 {
 	static const struct action actions[] = {
-		{ "set", set, "biugd", 1, 1 },
-		{ "get", get, "ugd", 0, 1 },
+		{ "set", set, "bytes inodes user group default", 1, 1 },
+		{ "get", get, "user group default", 0, 1 },
 		{ "ls", list, "", 0, 1 },
 	};
 

@@ -9,8 +9,9 @@
 
 static const char usage[] =
 	"Usage: claudefs rm -r [-f] [--json] PATH...\n"
-	"Removes each tree at once; the server frees it in the background. It checks permissions\n"
-	"as rm -r does, follows no symbolic link, and refuses a tree that contains a mount point.\n"
+	"Removes each tree at once; the server frees it in the background. It checks\n"
+	"permissions as rm -r does, follows no symbolic link, and refuses a tree that\n"
+	"contains a mount point.\n"
 	"  -r, --recursive  required\n"
 	"  -f, --force      a missing PATH is not an error\n";
 
@@ -67,7 +68,7 @@ static int run(const struct args *args)
 
 int cmd_rm(int argc, char **argv)
 {
-	static const struct action action = { NULL, run, "rf", 1, INT_MAX };
+	static const struct action action = { NULL, run, "recursive force", 1, INT_MAX };
 
 	return args_run(argc, argv, usage, &action, 1);
 }

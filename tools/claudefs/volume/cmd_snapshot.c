@@ -17,11 +17,12 @@ static const char usage[] =
 	"A snapshot is a read-only image of a tree, in DIR/.snap/NAME.\n"
 	"  create    takes one; the default NAME is the time in UTC\n"
 	"  ls        lists those of DIR and below, with the space that each holds\n"
-	"  diff      lists what was added (+), removed (-) or modified (M) since the snapshot\n"
-	"  restore   clones PATH back from the snapshot. If it exists, --force takes another\n"
-	"            snapshot and then replaces what differs\n"
-	"  schedule  takes one every TIME (30m, 12h, 7d), and keeps the last N; --keep 0 ends\n"
-	"            that rule. Without options, it lists the rules of DIR and below\n"
+	"  diff      lists what was added (+), removed (-) or modified (M) since the\n"
+	"            snapshot\n"
+	"  restore   clones PATH back from the snapshot. If it exists, --force takes\n"
+	"            another snapshot and then replaces what differs\n"
+	"  schedule  takes one every TIME (30m, 12h, 7d), and keeps the last N; --keep 0\n"
+	"            ends that rule. Without options, it lists the rules of DIR and below\n"
 	"  allow     shows or sets who else than root may take snapshots at and below DIR\n"
 	"All take --json.\n";
 
@@ -82,6 +83,7 @@ static int print_snapshot(void *arg, const struct volume_row *row)
 	REPORT_TEXT *dir = report_row_path(report->args->path, row, false);
 	REPORT_TEXT *path = report_join(dir, CFS_SNAPDIR_NAME, row->name);
 	const bool incomplete = row->flags & CFS_ROW_INCOMPLETE;
+	char *label;
 
 	if (report->args->json) {
 		json_t *object =
@@ -99,22 +101,25 @@ static int print_snapshot(void *arg, const struct volume_row *row)
 		report_json(report, object, path);
 		return 0;
 	}
-	report_line(report);
-	printf("%-19s %10s %10" PRIu64 "  ", report_time(row->time_ns).text,
-	       cell_bytes(row->bytes).text, row->inodes);
-	if (incomplete)
-		fputs("(incomplete) ", stdout);
-	if (row->flags & CFS_ROW_PARTIAL)
-		fputs("(partial) ", stdout);
-	report_path(path);
+	if (asprintf(&label, "%s%s%s", incomplete ? "(incomplete) " : "",
+		     row->flags & CFS_ROW_PARTIAL ? "(partial) " : "", path) < 0)
+		return ENOMEM;
+	REPORT_ROW(report, label, report_time(row->time_ns).text, cell_bytes(row->bytes).text,
+		   cell_number(row->inodes).text);
+	free(label);
 	return 0;
 }
 
 static int list(const struct args *args)
 {
-	struct report report = { .args = args,
-				 .key = "snapshots",
-				 .heading = "TAKEN                     HELD     INODES  PATH" };
+	static const struct table_column columns[] = {
+		{ "TAKEN", 19, TABLE_LEFT },
+		{ "HELD", 10, TABLE_RIGHT },
+		{ "INODES", 10, TABLE_RIGHT },
+		{ "PATH", 0, TABLE_PATH },
+		{ 0 },
+	};
+	struct report report = { .args = args, .key = "snapshots", .columns = columns };
 
 	return report_list(&report, CFS_QUERY_SNAPSHOTS, print_snapshot);
 }
@@ -133,10 +138,8 @@ static int print_rule(void *arg, const struct volume_row *row)
 			    path);
 		return 0;
 	}
-	report_line(report);
-	printf("%6s %5" PRIu64 "  %-19s  ", report_duration(row->seconds).text, row->count,
-	       report_time(row->time_ns).text);
-	report_path(path);
+	REPORT_ROW(report, path, report_duration(row->seconds).text, cell_number(row->count).text,
+		   report_time(row->time_ns).text);
 	return 0;
 }
 
@@ -203,9 +206,14 @@ static void note_rules_above(const char *path)
 
 static int schedule(const struct args *args)
 {
-	struct report report = { .args = args,
-				 .key = "schedules",
-				 .heading = " EVERY  KEEP  LAST                 PATH" };
+	static const struct table_column columns[] = {
+		{ "EVERY", 6, TABLE_RIGHT },
+		{ "KEEP", 5, TABLE_RIGHT },
+		{ "LAST", 19, TABLE_GAP },
+		{ "PATH", 0, TABLE_PATH },
+		{ 0 },
+	};
+	struct report report = { .args = args, .key = "schedules", .columns = columns };
 
 	if (args->every || args->keep) {
 		const int code = set_rule(args);
@@ -225,8 +233,8 @@ int cmd_snapshot(int argc, char **argv)
 		{ "rm", remove_snapshots, "", 2, INT_MAX },
 		{ "ls", list, "", 0, 1 },
 		{ "diff", snapshot_diff, "", 2, 3 },
-		{ "restore", snapshot_restore, "tf", 2, 2 },
-		{ "schedule", schedule, "ek", 0, 1 },
+		{ "restore", snapshot_restore, "to force", 2, 2 },
+		{ "schedule", schedule, "every keep", 0, 1 },
 		{ "allow", snapshot_allow, "", 1, 2 },
 	};
 

@@ -14,9 +14,10 @@ static const char usage[] =
 	"  on       keeps removed files for TIME (30m, 12h, 4w; at first " DEFAULT_KEEP
 	"), space permitting\n"
 	"  off      adds no more; the entries stay until they expire\n"
-	"  ls       lists what was removed at and below PATH, with --since only in the last TIME\n"
-	"  restore  puts PATH back as it was removed, and overwrites nothing; with --since, also\n"
-	"           what was deleted from it earlier in that TIME\n"
+	"  ls       lists what was removed at and below PATH, with --since only in the\n"
+	"           last TIME\n"
+	"  restore  puts PATH back as it was removed, and overwrites nothing; with\n"
+	"           --since, also what was deleted from it earlier in that TIME\n"
 	"  empty    deletes those entries for good\n"
 	"Users list and delete only their own files. All take --json.\n";
 
@@ -92,20 +93,21 @@ static int print_entry(void *arg, const struct volume_row *row)
 			    path);
 		return 0;
 	}
-	report_line(&l->report);
-	printf("%-19s  %-9s %-8s %10s  ", report_time(row->time_ns).text, report_type(row->mode),
-	       report_owner(row->uid, false).text, cell_bytes(row->count).text);
-	report_path(path);
+	REPORT_ROW(&l->report, path, report_time(row->time_ns).text, report_type(row->mode),
+		   report_owner(row->uid, false).text, cell_bytes(row->count).text);
 	return 0;
 }
 
 static int list(const struct args *args)
 {
+	static const struct table_column columns[] = {
+		{ "REMOVED", 19, TABLE_LEFT },	{ "TYPE", 9, TABLE_GAP | TABLE_OPTIONAL },
+		{ "OWNER", 8, TABLE_OPTIONAL }, { "SIZE", 10, TABLE_RIGHT },
+		{ "PATH", 0, TABLE_PATH },	{ 0 },
+	};
 	TRASH_SCOPE(scope);
 	struct listing l = {
-		.report = { .args = args,
-			    .key = "entries",
-			    .heading = "REMOVED              TYPE      OWNER          SIZE  PATH" },
+		.report = { .args = args, .key = "entries", .columns = columns },
 		.scope = &scope,
 	};
 	int code = trash_scope_open(args, &scope);
@@ -189,8 +191,8 @@ static int empty(const struct args *args)
 int cmd_trash(int argc, char **argv)
 {
 	static const struct action actions[] = {
-		{ "on", turn_on, "k", 1, 1 }, { "off", turn_off, "", 1, 1 },
-		{ "ls", list, "s", 0, 1 },    { "restore", trash_restore, "st", 1, 1 },
+		{ "on", turn_on, "keep", 1, 1 }, { "off", turn_off, "", 1, 1 },
+		{ "ls", list, "since", 0, 1 },	 { "restore", trash_restore, "since to", 1, 1 },
 		{ "empty", empty, "", 1, 1 },
 	};
 

@@ -59,10 +59,18 @@ static void dump(json_t *head, const char *path, json_t *members)
 	json_decref(head);
 }
 
-void report_line(struct report *report)
+void report_row(struct report *report, const char *path, const char *cells[TABLE_COLUMNS_MAX])
 {
-	if (!report->rows++ && report->heading)
-		puts(report->heading);
+	REPORT_TEXT *escaped = path ? escape(path) : NULL;
+	size_t last = 0;
+
+	if (!report->rows++)
+		table_begin(report->columns);
+	while (report->columns[last + 1].title)
+		last++;
+	if (escaped)
+		cells[last] = escaped;
+	table_row(cells);
 }
 
 void report_path(const char *path)
@@ -83,6 +91,7 @@ void report_json(struct report *report, json_t *row, const char *path)
 
 void report_end(const struct report *report)
 {
+	table_end();
 	if (report->args->json && report->rows)
 		puts("\n]}");
 	else if (report->args->json)

@@ -14,12 +14,15 @@
 struct report {
 	const struct args *args;
 	const char *key; /* of the JSON array */
-	const char *heading; /* of the table, or NULL */
+	const struct table_column *columns; /* NULL if the list is no table */
 	uint64_t rows;
 };
 
-/* Begins a row of the table. The caller prints its columns, and ends it with report_path(). */
-void report_line(struct report *report);
+/* Adds a row of cells to the table. Unless @path is NULL, it is escaped and becomes the last one. */
+#define REPORT_ROW(report, path, ...) \
+	report_row(report, path, (const char *[TABLE_COLUMNS_MAX]){ __VA_ARGS__ })
+void report_row(struct report *report, const char *path, const char *cells[TABLE_COLUMNS_MAX]);
+/* Ends a line with an escaped path. */
 void report_path(const char *path);
 /* Prints a row as JSON, with its "path", and releases it. */
 void report_json(struct report *report, json_t *row, const char *path);
