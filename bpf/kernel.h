@@ -42,11 +42,16 @@ struct fuse_in_arg {
 	const void *value;
 };
 
+struct fuse_arg {
+	void *value;
+};
+
 struct fuse_args {
 	__u64 nodeid;
 	__u32 opcode;
 	__u8 in_numargs;
 	struct fuse_in_arg in_args[4];
+	struct fuse_arg out_args[2];
 };
 
 struct fuse_conn {

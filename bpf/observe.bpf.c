@@ -190,6 +190,13 @@ static __always_inline void read_name(struct cfs_bpf_event *e, const struct fuse
 	bpf_probe_read_kernel(e->name, len, from);
 }
 
+static __always_inline bool is_negative_entry(const struct fuse_args *args)
+{
+	__u64 nodeid; /* the first member of struct fuse_entry_out */
+
+	return !bpf_probe_read_kernel(&nodeid, sizeof(nodeid), args->out_args[0].value) && !nodeid;
+}
+
 /* the client looks closer, at processes that are not known and at names */
 static __always_inline bool wanted(const struct cfs_bpf_obs_ctl *c, const struct fuse_req *req, const struct cfs_bpf_req *r)
 {
@@ -220,6 +227,7 @@ static __always_inline void trace(struct cfs_bpf_obs_ctl *c, const struct fuse_r
 	e->tgid = r->tgid;
 	e->uid = r->uid;
 	e->error = req->out.h.error;
+	e->absent = r->opcode == FUSE_LOOKUP && !e->error && is_negative_entry(req->args);
 	e->bytes = bytes;
 	read_name(e, req->args);
 	read_other(e, req->args);

@@ -66,6 +66,9 @@ static json_t *name_json(const char *name, size_t len)
 	json_t *v = json_stringn(name, len);
 	char plain[PATH_BYTES];
 
+	/* An event has only the start of a long name, which may end inside a UTF-8 character. */
+	for (size_t cut = 1; !v && len == CFS_BPF_EVENT_NAME && cut < 4; cut++)
+		v = json_stringn(name, len - cut);
 	if (v)
 		return v;
 	len = cfs_min(len, sizeof(plain));
@@ -187,6 +190,8 @@ static json_t *event_json(const struct cfs_bpf_event *e)
 	o = json_pack("{s:o, s:o, s:o, s:o, s:s, s:o, s:i, s:o}", "time_ns", integer(now - ago), "latency_ns",
 		      integer(e->latency_ns), "pid", integer(e->tgid), "tid", integer(e->pid), "op", cfs_opstat_name(e->opcode, buf),
 		      "inode", integer(cfs_reported_ino(e->nodeid)), "error", e->error, "bytes", integer(e->bytes));
+	if (e->absent)
+		json_object_set_new(o, "absent", json_true());
 	if (e->name_len)
 		json_object_set_new(o, "name", name_json(e->name, strnlen(e->name, cfs_min(e->name_len, CFS_BPF_EVENT_NAME))));
 	if (e->to_name[0])

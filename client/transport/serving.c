@@ -80,13 +80,14 @@ static void put_other(struct cfs_bpf_event *e, const char *body, size_t len, int
 		memcpy(e->to_name, body + to, strnlen(body + to, cfs_min(len - to, (size_t)CFS_BPF_EVENT_NAME)));
 }
 
-static void put_event(struct cfs_thread *t, struct cfs_trace *trace, int32_t error, size_t bytes, uint64_t now)
+static void put_event(struct cfs_thread *t, struct cfs_trace *trace, int32_t error, size_t bytes,
+		      bool absent, uint64_t now)
 {
 	const struct fuse_in_header *in = t->in;
 	struct cfs_bpf_event e = {
 		.end_ns = now, .latency_ns = now - t->took_ns, .unique = in->unique, .nodeid = in->nodeid,
 		.opcode = in->opcode, .pid = in->pid, .uid = in->uid, .error = error,
-		.bytes = in->opcode == FUSE_READ ? (uint32_t)bytes : 0,
+		.bytes = in->opcode == FUSE_READ ? (uint32_t)bytes : 0, .absent = absent,
 	};
 	size_t body = t->in_len - sizeof(*in);
 	int at = name_at(t->c, in->opcode);
@@ -103,7 +104,7 @@ static void put_event(struct cfs_thread *t, struct cfs_trace *trace, int32_t err
 	cfs_trace_put(trace, &e);
 }
 
-void cfs_serving_done(struct cfs_thread *t, int32_t error, size_t bytes)
+static void finish(struct cfs_thread *t, int32_t error, size_t bytes, bool absent)
 {
 	const struct fuse_in_header *in = t->in;
 	struct cfs_bpf_req *r = place_of(t);
@@ -118,6 +119,21 @@ void cfs_serving_done(struct cfs_thread *t, int32_t error, size_t bytes)
 	cfs_opstat_count(t->c->requests->opstat, in->opcode, now - t->took_ns, error != 0);
 	trace = __atomic_load_n(&t->c->requests->traced, __ATOMIC_ACQUIRE);
 	if (cfs_unlikely(trace != NULL))
-		put_event(t, trace, error, bytes, now);
+		put_event(t, trace, error, bytes, absent, now);
 	t->took_ns = 0;
+}
+
+void cfs_serving_done(struct cfs_thread *t, int32_t error, size_t bytes)
+{
+	finish(t, error, bytes, false);
+}
+
+void cfs_serving_replied(struct cfs_thread *t, const struct iovec *iov, int count)
+{
+	const struct fuse_in_header *in = t->in;
+	const struct fuse_out_header *out = iov[0].iov_base;
+	const struct fuse_entry_out *entry =
+		in->opcode == FUSE_LOOKUP && count > 1 ? iov[1].iov_base : NULL;
+
+	finish(t, out->error, out->len - sizeof(*out), entry && !entry->nodeid);
 }

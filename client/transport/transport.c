@@ -237,7 +237,7 @@ static ssize_t io_writev(int fd, struct iovec *iov, int count, void *userdata)
 	    __atomic_load_n(&t->abandoned, __ATOMIC_SEQ_CST) == out->unique)
 		out->error = -EIO;
 	if (served) { /* before anybody can know of the answer */
-		cfs_serving_done(t, out->error, out->len - sizeof(*out));
+		cfs_serving_replied(t, iov, count);
 		cfs_fh_done(t);
 		direct_end();
 	}

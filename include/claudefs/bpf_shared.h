@@ -274,7 +274,7 @@ struct cfs_bpf_event {
 	uint32_t name_len;	/* its whole length; 0: this request has no name */
 	char name[CFS_BPF_EVENT_NAME];	/* its beginning, padded with zeros */
 	uint32_t tgid;		/* of the calling process; 0: not known */
-	uint32_t pad;
+	uint32_t absent;	/* 1: a LOOKUP got a negative entry, which is no error in FUSE */
 	uint64_t other;		/* of RENAME: the new directory; of LINK: the file; else 0 */
 	char to_name[CFS_BPF_EVENT_NAME];	/* of RENAME: the new name, likewise */
 };
