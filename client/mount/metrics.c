@@ -2,6 +2,7 @@
 /* metrics.c - see metrics.h. */
 #include "client/mount/metrics.h"
 
+#include "base/escape.h"
 #include "client/core/client.h"
 #include "client/mount/mount.h"
 #include "client/mount/report.h"
@@ -100,11 +101,12 @@ static void put_ops(struct cfs_prom *p, struct cfs_client *c, const char *common
 
 char *cfs_metrics_page(struct cfs_client *c, const struct cfs_mount_opts *o, size_t *ret_len)
 {
-	char labels[LABELS_BYTES] = "";
+	char labels[LABELS_BYTES] = "", mount[PATH_MAX];
 	struct cfs_prom p = { 0 };
 	json_t *doc = cfs_report(c, o);
 
-	cfs_prom_label(labels, sizeof(labels), "mount", o->mountpoint);
+	cfs_escape_message(o->mountpoint, mount, sizeof(mount));
+	cfs_prom_label(labels, sizeof(labels), "mount", mount);
 	cfs_prom_rows(&p, doc, rows, CFS_ARRAY_SIZE(rows), labels);
 	put_ops(&p, c, labels);
 	json_decref(doc);
@@ -134,7 +136,7 @@ int cfs_metrics_start(struct cfs_client *c, const struct cfs_mount_opts *o, stru
 		return -ENOMEM;
 	m->c = c;
 	m->o = o;
-	rc = cfs_http_start(CFS_HTTP_LOOPBACK, (uint16_t)o->metrics_port, routes, m, &m->http);
+	rc = cfs_http_start(o->metrics_address, (uint16_t)o->metrics_port, routes, m, &m->http);
 	if (rc)
 		free(m);
 	else

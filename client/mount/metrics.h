@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * metrics.h - a mount's metrics for Prometheus, on a port of the loopback interface (-o metrics=PORT). Names and meaning:
+ * metrics.h - a mount's metrics for Prometheus, with -o metrics=[ADDRESS:]PORT. Names and meaning:
  * docs/reference/observability.md. Made from the client's own counters, so that they are the same on every kernel.
  */
 #ifndef CFS_CLIENT_METRICS_H

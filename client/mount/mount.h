@@ -56,7 +56,8 @@ struct cfs_mount_opts {
 	uint32_t persist_deaths;	/* of the daemon within a minute; with more the mount ends */
 	/* how this program is called to go on with a mount (persist.h): NULL-terminated, argv[0] first; the caller's */
 	const char *const *restart_argv;
-	uint32_t metrics_port;		/* on 127.0.0.1; 0: none */
+	uint32_t metrics_port;		/* 0: none */
+	char metrics_address[46];	/* numeric; the size is INET6_ADDRSTRLEN */
 	uint64_t bpf_mem;		/* ceiling of the BPF tables, bytes; 0: only what an answering program needs */
 };
 

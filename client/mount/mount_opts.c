@@ -8,7 +8,9 @@
 #include "base/hash.h"
 #include "base/size.h"
 #include "client/core/sizing.h"
+#include "obs/http.h"
 
+#include <arpa/inet.h>
 #include <ctype.h>
 #include <errno.h>
 #include <jansson.h>
@@ -21,7 +23,8 @@
 
 #define ESCAPED_MAX	80u	/* longer mount points are known by a hash */
 
-enum opt_kind { O_FLAG, O_FLAG_OFF, O_TIER_FLAG, O_SIZE, O_COUNT, O_PATH, O_CACHE, O_LOCAL_LOCK, O_TRANSPORT, O_TIER };
+enum opt_kind { O_FLAG, O_FLAG_OFF, O_TIER_FLAG, O_SIZE, O_COUNT, O_METRICS, O_PATH, O_CACHE,
+		O_LOCAL_LOCK, O_TRANSPORT, O_TIER };
 
 static const char *const tier_wants[] = { [CFS_TIER_WANT_AUTO] = "auto", [CFS_TIER_WANT_ON] = "on",
 					  [CFS_TIER_WANT_OFF] = "off", NULL };
@@ -100,7 +103,7 @@ static const struct opt {
 	{ "bpf", O_TIER, AT(bpf), 0, 0 },
 	{ "persist", O_TIER_FLAG, AT(persist), 0, 0 },
 	{ "persist_deaths", O_COUNT, AT(persist_deaths), 1, 4000 },
-	{ "metrics", O_COUNT, AT(metrics_port), 1, 65535 },
+	{ "metrics", O_METRICS, AT(metrics_port), 1, 65535 },
 	{ "bpf_mem", O_SIZE, AT(bpf_mem), 1 << 16, 1ull << 36 },
 	{ "own_root", O_FLAG, AT(own_root), 0, 0 },
 #undef AT
@@ -128,6 +131,7 @@ void cfs_mount_opts_init(struct cfs_mount_opts *o)
 	o->persist_deaths = 5;
 	o->pass_min = 64 << 10;
 	o->pass_max = 1ull << 50;
+	strcpy(o->metrics_address, CFS_HTTP_LOOPBACK);
 	o->timeo_s = 60;
 	o->umount_timeo_s = 30;
 	o->allow_other = geteuid() == 0;
@@ -146,6 +150,34 @@ static int parse_number(const char *text, bool sizes, uint64_t min, uint64_t max
 	if (v < min || v > max)
 		return -ERANGE;
 	*ret = v;
+	return 0;
+}
+
+/* [ADDRESS:]PORT, with an IPv6 address in brackets */
+static int parse_metrics(struct cfs_mount_opts *o, const struct opt *opt, const char *text)
+{
+	char address[sizeof(o->metrics_address)] = CFS_HTTP_LOOPBACK;
+	const char *colon = strrchr(text, ':');
+	const bool ipv6 = colon && *text == '[' && colon[-1] == ']';
+	struct in6_addr binary;
+	uint64_t port;
+	int rc;
+
+	if (colon) {
+		const size_t len = (size_t)(colon - text) - (ipv6 ? strlen("[]") : 0);
+
+		if (len >= sizeof(address))
+			return -EINVAL;
+		memcpy(address, text + ipv6, len);
+		address[len] = 0;
+	}
+	if (inet_pton(ipv6 ? AF_INET6 : AF_INET, address, &binary) != 1)
+		return -EINVAL;
+	rc = parse_number(colon ? colon + 1 : text, false, opt->min, opt->max, &port);
+	if (rc)
+		return rc;
+	memcpy(o->metrics_address, address, sizeof(address));
+	o->metrics_port = (uint32_t)port;
 	return 0;
 }
 
@@ -199,6 +231,9 @@ static int set_opt(struct cfs_mount_opts *o, const struct opt *opt, const char *
 		if (!rc)
 			*(uint32_t *)field = (uint32_t)v;
 		break;
+	case O_METRICS:
+		rc = parse_metrics(o, opt, value);
+		break;
 	case O_PATH:
 		if (*value != '/' || strlen(value) >= PATH_MAX)
 			rc = -EINVAL;
@@ -220,6 +255,7 @@ static int set_opt(struct cfs_mount_opts *o, const struct opt *opt, const char *
 		snprintf(err, errlen, "option '%s=%s': must be %s", opt->name, value, say_words(words[opt->kind], said, sizeof(said)));
 	else if (rc)
 		snprintf(err, errlen, "option '%s=%s': %s", opt->name, value,
+			 opt->kind == O_METRICS ? "must be PORT, IPV4:PORT or [IPV6]:PORT" :
 			 opt->kind == O_PATH ? "must be an absolute path" : "not a number");
 	return rc ? -EINVAL : 0;
 }
@@ -291,6 +327,7 @@ static json_t *value_of(const struct cfs_mount_opts *o, const struct opt *opt)
 	case O_SIZE:
 		return json_integer((json_int_t)*(const uint64_t *)field);
 	case O_COUNT:
+	case O_METRICS:
 		return json_integer(*(const uint32_t *)field);
 	case O_PATH:
 		return json_string(field);
@@ -306,6 +343,8 @@ json_t *cfs_mount_client_options(const struct cfs_mount_opts *o, bool given_only
 	for (size_t i = 0; i < CFS_ARRAY_SIZE(opts); i++)
 		if (!is_generic(&opts[i]) && (!given_only || o->given >> i & 1))
 			json_object_set_new(all, opts[i].name, value_of(o, &opts[i]));
+	if (json_object_get(all, "metrics"))
+		json_object_set_new(all, "metrics_address", json_string(o->metrics_address));
 	return all;
 }
 

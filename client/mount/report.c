@@ -3,6 +3,7 @@
 #include "client/bpf/accel.h"
 #include "client/mount/report.h"
 
+#include "base/escape.h"
 #include "base/obstacle.h"
 #include "client/bpf/bpf_maps.h"
 #include "client/bpf/state.h"
@@ -284,6 +285,14 @@ static json_t *shards(struct cfs_client *c)
 	return all;
 }
 
+/* JSON cannot hold a path that is not UTF-8. */
+static json_t *path_json(const char *path)
+{
+	char escaped[PATH_MAX];
+
+	return json_string(path) ?: json_string(cfs_escape(path, escaped, sizeof(escaped)));
+}
+
 json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 {
 	struct cfs_transport_stat ts = { 0 };
@@ -291,7 +300,7 @@ json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 
 	for (unsigned i = 0; i < c->nodes.n_servers; i++)
 		json_array_append_new(servers, json_string(c->nodes.addr[i]));
-	json_object_set_new(o, "mountpoint", json_string(mo->mountpoint));
+	json_object_set_new(o, "mountpoint", path_json(mo->mountpoint));
 	put(o, "pid", (uint64_t)getpid());
 	json_object_set_new(o, "remount_needed", json_boolean(c->kernel->explicit_inval));
 	json_object_set_new(o, "cluster", cluster_id(c));

@@ -187,8 +187,10 @@ docs/guide/tuning.md says which options suit which workload.
 	(docs/reference/passthrough.md). With *pass_min=0*, every new file is passed through too,
 	however many turn out to be small. Default: 64K, and no upper limit.
 
-*metrics=*_PORT_
-	Serves Prometheus metrics at /metrics on 127.0.0.1 at this port (docs/reference/observability.md).
+*metrics=*[_ADDRESS_:]_PORT_
+	Serves Prometheus metrics at /metrics (docs/reference/observability.md). _ADDRESS_ is an IPv4
+	address, or an IPv6 address in brackets; 0.0.0.0 stands for all interfaces. The page has no
+	authentication. Default: 127.0.0.1.
 
 *bpf_mem=*_SIZE_
 	The limit on kernel memory for the BPF maps of entries, attributes and opens. If the
@@ -241,6 +243,9 @@ These isolate a fault or measure one mechanism. Ordinary mounts do not need them
 
 The client writes back its dirty data when the mount ends. After *umount_timeo* without progress it
 moves the rest to the recovery directory, names the files in its log, and exits 32.
+
+To unmount every ClaudeFS mount, run *umount -a -t fuse.claudefs,fuseblk.claudefs*. The kernel lists
+mounts under these two types, so *-t claudefs* matches none.
 
 *claudefs umount*, and *umount*(8) with the installed helper
 	Wait for write-back first. If it stalls, they name the files, fail, and leave the mount in
