@@ -35,6 +35,9 @@ static inline bool cfs_generation_is_unused(uint64_t last_term, uint64_t last_in
 	       last_index == cfs_generation_first_number(cfs_generation_of(last_term));
 }
 
+/* A value of CFS_MEMBER_BACKUP_OPEN, for the event history: the command is `meta lost`. */
+#define CFS_BACKUP_FOR_LOST 1u
+
 /* Further values of cfs_member_req.action. */
 enum cfs_recover_action {
 	/* Pins the leader's state. The reply is JSON text: token, address and the image's facts. */

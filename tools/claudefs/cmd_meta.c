@@ -63,9 +63,12 @@ static cfs_le64 field(const json_t *reply, const char *key)
 }
 
 /* @server relays the image of an added shard. */
-static int download_open(struct download *d, const char *verb, const char *server, uint32_t shard)
+static int download_open(struct download *d, bool for_lost, const char *server, uint32_t shard)
 {
+	const char *verb = for_lost ? VERB " lost" : VERB " backup";
 	const struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_BACKUP_OPEN),
+					    .value = cfs_cpu_to_le32(
+						    for_lost ? CFS_BACKUP_FOR_LOST : 0),
 					    .addr = { (char)shard } };
 	struct cfs_backup_head *head = &d->source.head;
 	const char *addr;
@@ -141,7 +144,7 @@ static int save_shard(const char *server, uint32_t shard, const char *path, stru
 	struct download d;
 	int rc;
 
-	if (download_open(&d, VERB " backup", server, shard))
+	if (download_open(&d, false, server, shard))
 		return CMD_FAIL;
 	memcpy(set->leader, d.addr, sizeof(d.addr));
 	rc = cmd_exit_code(cfs_backup_save(&d.source, path));
@@ -249,7 +252,7 @@ static int fetch_state(const char *server, uint32_t shard, struct shard_set *set
 	struct download d;
 	int rc;
 
-	if (download_open(&d, VERB " lost", server, shard))
+	if (download_open(&d, true, server, shard))
 		return CMD_FAIL;
 	rc = cfs_backup_open(&d.source, ret_meta);
 	memcpy(set->leader, d.addr, sizeof(d.addr));

@@ -34,7 +34,7 @@ static const struct command {
 	{ CFS_MEMBER_ENABLE_ERASURE, NO_OPERAND, "cluster enable erasure", NULL },
 	{ CFS_MEMBER_FINALIZE, NO_OPERAND, "cluster finalize", NULL },
 	{ CFS_MEMBER_ACCEPT, NO_OPERAND, "cluster accept", NULL },
-	{ CFS_MEMBER_BACKUP_OPEN, NO_OPERAND, "meta backup", NULL },
+	{ CFS_MEMBER_BACKUP_OPEN, NO_OPERAND, "meta", NULL },
 	{ CFS_MEMBER_CLIENT_EVICT, SESSION, "client evict", NULL },
 	{ CFS_MEMBER_SHARD_ADD, NO_OPERAND, "shard add", " members=" },
 	{ CFS_MEMBER_SHARD_DRAIN, SHARD, "shard drain", NULL },
@@ -79,6 +79,8 @@ void cfs_events_command(const struct cfs_cluster_node *n, const struct cfs_calle
 	value = c->value && req->value ? c->value : "";
 	if (c->action == CFS_MEMBER_MAINTENANCE && !req->value)
 		value = " off";
+	if (c->action == CFS_MEMBER_BACKUP_OPEN)
+		value = cfs_le32_to_cpu(req->value) == CFS_BACKUP_FOR_LOST ? " lost" : " backup";
 	if (strchr(value, '='))
 		snprintf(number, sizeof(number), "%" PRIu32, cfs_le32_to_cpu(req->value));
 	describe_operand(n, c->operand, req, operand);
