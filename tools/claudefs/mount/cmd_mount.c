@@ -79,16 +79,27 @@ static void parse(int argc, char **argv, bool helper, struct request *r, struct 
 	r->dir = line.operands[1];
 }
 
-/* `mount -a` asks again for a subdirectory that it has mounted already, and for a source that the mount table abbreviates */
-static bool is_there(const struct cfs_mount_opts *o)
+static bool is_there(const struct cfs_mount_opts *o, struct cfs_mount_entry *ret_entry)
 {
-	struct cfs_mount_entry entry;
 	char shown[PATH_MAX];
 
-	if (cfs_mount_find(o->mountpoint, &entry))
+	if (cfs_mount_goes_on() || cfs_mount_find(o->mountpoint, ret_entry))
 		return false;
 	cfs_fuseblk_source(o->source, shown);
-	return (o->subdir[0] || strlen(o->source) > NAME_MAX) && !strcmp(entry.source, entry.fuseblk ? shown : o->source);
+	return !strcmp(ret_entry->source, ret_entry->fuseblk ? shown : o->source);
+}
+
+/* A repeated mount succeeds without a second client, unless the first cannot stand in for it. */
+static int keep_existing(const struct cfs_mount_opts *o, const struct cfs_mount_entry *entry,
+			 bool helper)
+{
+	const bool read_only = !strncmp(entry->options, "ro,", strlen("ro,"));
+
+	/* `mount -a` does not recognize a subdirectory, or a source that the table abbreviates. */
+	if (helper && (o->subdir[0] || strlen(o->source) > NAME_MAX))
+		return MOUNT_OK;
+	return cmd_fail(o->foreground || o->ro != read_only ? MOUNT_FAIL : MOUNT_OK, "mount",
+			"%s is already mounted, and keeps its options", o->mountpoint);
 }
 
 /* how this program is called to go on with a mount that outlives it: all that was said, with the mount point spelled out. To be freed */
@@ -126,6 +137,7 @@ static int run(int argc, char **argv, bool helper)
 	struct request r = { 0 };
 	char err[256] = "", dir[PATH_MAX], tls_option[PATH_MAX + sizeof("tls=")];
 	const char *tls, **again = NULL;
+	struct cfs_mount_entry entry;
 	struct stat st;
 	int rc;
 
@@ -174,8 +186,8 @@ static int run(int argc, char **argv, bool helper)
 		goto out;
 	}
 	snprintf(o->mountpoint, sizeof(o->mountpoint), "%s", dir);
-	if (helper && is_there(o)) {
-		rc = MOUNT_OK;
+	if (is_there(o, &entry)) {
+		rc = keep_existing(o, &entry, helper);
 		goto out;
 	}
 	again = restart_args(o, r.options, r.n_options, r.sloppy, r.source);
