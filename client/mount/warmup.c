@@ -3,7 +3,7 @@
 #include "client/mount/warmup.h"
 
 #include "client/data/data_warm.h"
-#include "client/fs/op.h"
+#include "client/fs/ioctl/file_warm.h"
 #include "client/mount/control/control.h"
 
 #include <errno.h>
@@ -38,34 +38,18 @@ static bool read_request(int fd, char line[REQUEST_MAX])
 	return false;
 }
 
-/* The kernel or the BPF program may have opened the peer's file without the client. */
-static int open_file(struct cfs_client *c, uint64_t ino, struct cfs_fh **ret_fh)
-{
-	struct cfs_op op = { .c = c, .t = cfs_thread_self(c) };
-	struct cfs_attr attr;
-	int err = cfs_op_getattr(&op, ino, &attr);
-
-	if (!err)
-		err = S_ISREG(cfs_le32_to_cpu(attr.mode)) ? cfs_op_open_for(&op, &attr, ret_fh) :
-							    EBADF;
-	cfs_op_finish(&op);
-	cfs_op_end(&op);
-	return -err;
-}
-
 static int serve_request(struct cfs_client *c, char *line, uint64_t *ret_fetched)
 {
+	struct cfs_op op = { .c = c, .t = cfs_thread_self(c) };
 	const uint64_t ino = strtoull(line, &line, 10);
-	const uint64_t off = strtoull(line, &line, 10);
-	const uint64_t end = strtoull(line, &line, 10);
-	struct cfs_fh *fh = NULL;
-	int rc = *line != '\n' || off >= end ? -EINVAL : open_file(c, ino, &fh);
+	const uint64_t offset = strtoull(line, &line, 10);
+	struct cfs_ioc_warm warm = { offset, .end = strtoull(line, &line, 10) };
+	const int err = *line == '\n' ? cfs_fs_file_warm(&op, ino, &warm) : EINVAL;
 
-	if (rc)
-		return rc;
-	rc = cfs_data_warm(c, ino, off, end, ret_fetched);
-	cfs_fh_put(c, fh);
-	return rc;
+	cfs_op_finish(&op);
+	cfs_op_end(&op);
+	*ret_fetched = warm.fetched_bytes;
+	return -err;
 }
 
 static void *serve(void *arg)

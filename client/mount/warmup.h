@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * warmup.h - the mount's side of `claudefs warmup`: a thread for each control connection.
+ * warmup.h - serves the `claudefs warmup` of releases up to 0.3, with a thread for each control
+ * connection. Later commands use CFS_IOC_WARM.
  *
  * The mount first sends {"limit_bytes", "limit_files", "persistent"}. It then answers each line
  * "INODE OFFSET END" with {"errno", "fetched_bytes"}.

@@ -24,6 +24,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* umount [-f | -l] _DIR_++
 *claudefs* sync _DIR_++
 *claudefs* warmup [--jobs _N_] [--json] _PATH_...++
+*claudefs* info [--json] _PATH_++
 *claudefs* layout get [--json] _PATH_++
 *claudefs* layout set _PATH_ replicated|2+1|4+2|8+3++
 *claudefs* volume create [--json] [--shard _N_] _DIR_++
@@ -99,7 +100,18 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* trace [--count _N_] [--json] _PATH_|_PID_++
 *claudefs* doctor [--config _FILE_] [--json]++
 *claudefs* bench [--seconds _N_] [--jobs _N_] [--size _SIZE_] [--json] _DIR_++
-*claudefs* fsck [--repair [--accept-rollback]] [--no-s3 | --read-s3] [--json] --config _FILE_
+*claudefs* fsck [--repair [--accept-rollback]] [--no-s3 | --read-s3] [--json] [--config _FILE_]++
+*claudefs* help [_VERB_]++
+*claudefs* version
+
+# OUTPUT
+
+On a terminal, long lines break between words. A table that is too wide loses its less important
+columns, and then the middle of long names. A pipe or a file always gets whole lines and all
+columns, so add *| cat* to see everything. Scripts should prefer *--json*.
+
+Names appear as UTF-8. Control characters, and the non-ASCII bytes of a name that is not UTF-8,
+appear as \\xHH; *trace*, *events*, *fsck* and *nfs* show them as question marks.
 
 # ADDRESSES
 
@@ -171,7 +183,8 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	holds a target, a file system, a partition table, zones in use, or non-zero bytes at its
 	start.
 
-	*--size* creates a sparse file; _SIZE_ takes the units K, M, G and T. *--cluster* gives the
+	*--size* creates a sparse file, and warns if its disk has less free space.
+	_SIZE_ takes the units K, M, G and T. *--cluster* gives the
 	UUID of the cluster to join; the default is a new cluster. *--target-id* sets the ID used in
 	maps and logs (default 0), which must be unique in the cluster. *--yes* is accepted for
 	scripts; the command never prompts.
@@ -192,6 +205,8 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	Mounts the file system from _SERVER_, a comma-separated list of HOST:PORT. The command
 	returns when the mount responds, and the client continues in the background. *-f* keeps it
 	in the foreground, and *-s* ignores unknown options. See *mount.claudefs*(8) for _OPTIONS_.
+	If _SERVER_ is already mounted at _DIR_, the command says so and changes nothing. It then
+	exits 0, or 32 with *-f* or if only one of the two is read-only.
 
 *umount* [*-f* | *-l*] _DIR_
 	Stores all dirty data, unmounts, and waits for the client to exit. If write-back makes no
@@ -211,8 +226,13 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	terminal. Symbolic links are followed only as arguments. *--jobs* sets the number of
 	parallel requests (1 to 32, default 8). *--json* prints _files_, _bytes_, _fetched\_bytes_,
 	_seconds_, _persistent_, _failed_, and the first 100 _errors_. Exits 1 if the files exceed
-	three quarters of *cachesize*, or if one could not be fetched. Only root and the mount's
-	owner may run it.
+	three quarters of *cachesize*, or if one could not be fetched. Every user can warm up the
+	files that they may read.
+
+*info* _PATH_
+	Shows a file's layout, the servers and targets that hold it, and how much of it is in S3,
+	cached on this mount, or dirty. For a directory, it shows the layout that new files inherit.
+	It needs only read permission, and reads no data. See docs/reference/observability.md.
 
 *layout* *get* _PATH_ | *set* _PATH_ _LAYOUT_
 	Shows or sets how the new data of a regular file or directory is stored: *replicated*, or
@@ -585,7 +605,8 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	operation fails or returns wrong data.
 
 *fsck*
-	Checks a stopped server: the consistency of the metadata, the checksums of every object, and
+	Checks the stopped server of *--config*, by default that of /etc/claudefs/claudefsd.conf:
+	the consistency of the metadata, the checksums of every object, and
 	the references between the two in both directions. It names the files that have lost data.
 	*--repair* fixes unambiguous errors on every shard: wrong counts, unreferenced objects, and
 	files without a name, which it links below _/lost+found_. It repairs a copy of the shard's

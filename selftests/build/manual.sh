@@ -48,7 +48,7 @@ for verb in "${verbs[@]}" "device ls" "device bench" "s3 restore"; do
 	read -ra words <<<"$verb"
 	source=$(find tools/claudefs -name "$source")
 	case $verb in
-	volume | du | quota | snapshot | clone | rm | trash | mirror) options=$(shared_options "$source") ;;
+	volume | info | du | quota | snapshot | clone | rm | trash | mirror) options=$(shared_options "$source") ;;
 	*) options=$(long_options "$source") ;;
 	esac
 	short=$(sed -n "/The table ends here/q; s/.*{ .letter = '\(.\)'.*/-\1/p" "$source")

@@ -11,20 +11,24 @@
 tier_start 1G "upload_seconds = 3600"
 cluster_mount a
 where() { tier_where 's["flash_only_bytes"] // M, s["cached_bytes"] // M, s["evicted_bytes"] // M, s["pinned_bytes"] // M' "$@"; }
+info() { tier_json 's["s3_bytes"] // M, s["s3_only_bytes"] // M, s["s3_unknown_bytes"], len(s["targets"])' claudefs info "$1"; }
 received() { tier_value 's["activity"]["received_bytes"]'; }
 
 mkdir a/keep
 tier_write a/one 12
 tier_write a/keep/two 8
 is "$(where a)" "20 0 0 0" "new data is only on flash"
+is "$(info a/one)" "0 0 0 1" "info agrees"
 is "$(tier_json 's["backlog_bytes"]' tier flush a)" 0 "flush does not wait for upload_seconds"
 is "$(where a)" "0 20 0 0" "and leaves the data on flash"
+is "$(info a/one)" "12 0 0 1" "info agrees"
 
 like "$(tier pin a/keep)" "^1 file: .* 8.0 MiB pinned$" "pin reports what it has done"
 tier_write a/keep/three 4
 cp --reflink=auto a/keep/two a/shared
 try "evict" tier evict a
 is "$(where a/one)" "0 0 12 0" "an evicted file is only in S3"
+is "$(info a/one)" "12 12 0 0" "info agrees"
 is "$(tier_where 's["evicted_bytes"], s["pinned_bytes"] // M' a/keep)" "0 12" \
 	"pinned files stay, and a new one inherits the pin"
 tier_expect "the flash copies are deleted" 's["evicted_bytes"] == 12 * M'

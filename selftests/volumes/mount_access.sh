@@ -57,8 +57,8 @@ has_no_handles() { [ "$(mount_status s "s['snapshot']['handles']")" = 0 ]; }
 try "and closed when idle" wait_for 30 has_no_handles
 
 like "$(claudefs warmup --json s/many s/large)" '"files":1501,.*"failed":0' "warmup opens the files itself"
-like "$(cd s && setpriv --reuid 1001 "$T_BIN/claudefs" warmup many 2>&1)" "only root and the mount's owner" \
-	"and tells others why not, also below the root"
+like "$(cd s && setpriv --reuid 1001 "$T_BIN/claudefs" warmup many 2>&1)" "^1500 files" \
+	"also for an ordinary user"
 
 try "a remount asks for rw" claudefs mount -o remount,rw,noexec "$CLUSTER_ADDR" s
 like "$(findmnt -no OPTIONS "$T_DIR/s")" "^ro,.*noexec" "the mount stays read-only"

@@ -6,6 +6,7 @@
 #include "server/leader/shard_access.h"
 #include "server/leader/shard_junction.h"
 #include "server/leader/shard_range.h"
+#include "server/leader/shard_residence.h"
 #include "server/leader/shard_share.h"
 #include "server/leader/shard_volume.h"
 #include "server/meta/elapsed.h"
@@ -545,8 +546,10 @@ void read_op(struct cfs_shard *s, struct shard_conn *c, struct cfs_msg *msg)
 		patch_readdir(s, c->sess, msg, len);
 	if (!status && opcode == CFS_OP_GETATTR)
 		patch_getattr(s, c->sess);
-	if (!status && opcode == CFS_OP_EXTENTS)
+	if (!status && opcode == CFS_OP_EXTENTS) {
 		patch_open(s, c->sess);
+		cfs_shard_mark_residence(s->p.meta, msg->body, s->out);
+	}
 	if (!status && opcode == CFS_OP_STATFS)
 		patch_statfs(s, c->sess, msg);
 	if (!status && opcode == CFS_OP_QUERY)

@@ -39,6 +39,7 @@ int cmd_node(int argc, char **argv);
 int cmd_target(int argc, char **argv);
 int cmd_layout(int argc, char **argv);
 int cmd_volume(int argc, char **argv);
+int cmd_info(int argc, char **argv);
 int cmd_du(int argc, char **argv);
 int cmd_quota(int argc, char **argv);
 int cmd_snapshot(int argc, char **argv);

@@ -3,6 +3,7 @@
 #include "cmd.h"
 
 #include "base/mount_table.h"
+#include "client/mount/control/run_dir.h"
 #include "client/mount/kernel_mount.h"
 #include "client/mount/mount.h"
 
@@ -38,7 +39,7 @@ static int connect_by_device(int fd, const char *dir)
 {
 	struct sockaddr_un sa = { .sun_family = AF_UNIX };
 	struct cfs_mount_entry entry = { .owner = geteuid() };
-	char places[3][40] = { "/run/claudefs" };
+	char places[4][CFS_RUN_DIR_MAX] = { "/run/claudefs" };
 	uint32_t connection;
 	struct stat st;
 	int rc = -ENOTCONN;
@@ -46,10 +47,12 @@ static int connect_by_device(int fd, const char *dir)
 	if (cfs_mount_connection(dir, &connection))
 		return rc;
 	cfs_mount_find(dir, &entry);
-	snprintf(places[1], sizeof(places[1]), "/run/user/%u/claudefs", entry.owner);
-	snprintf(places[2], sizeof(places[2]), "/tmp/claudefs-%u", entry.owner);
-	for (size_t i = 0; i < (entry.owner ? CFS_ARRAY_SIZE(places) : 1); i++) {
-		snprintf(sa.sun_path, sizeof(sa.sun_path), "%.39s/" CFS_CONTROL_ALIAS, places[i], connection);
+	cfs_run_dir(places[1]);
+	snprintf(places[2], sizeof(places[2]), "/run/user/%u/claudefs", entry.owner);
+	snprintf(places[3], sizeof(places[3]), "/tmp/claudefs-%u", entry.owner);
+	for (size_t i = 0; i < (entry.owner ? CFS_ARRAY_SIZE(places) : 2); i++) {
+		snprintf(sa.sun_path, sizeof(sa.sun_path), "%.*s/" CFS_CONTROL_ALIAS,
+			 (int)CFS_RUN_DIR_MAX, places[i], connection);
 		if (lstat(sa.sun_path, &st) || !S_ISSOCK(st.st_mode) || (st.st_uid && st.st_uid != entry.owner))
 			continue;
 		if (!connect(fd, (struct sockaddr *)&sa, sizeof(sa)))

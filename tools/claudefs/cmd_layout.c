@@ -1,19 +1,14 @@
 // SPDX-License-Identifier: MIT
 /* cmd_layout.c - `claudefs layout`: whether new data is replicated or erasure-coded. */
 #include "cmd.h"
+#include "mount_file.h"
 #include "options.h"
 
 #include "claudefs/ioctl.h"
 #include "placement/erasure.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <sys/vfs.h>
-#include <unistd.h>
-
-#include "base/compat.h"
 
 static const char usage[] =
 	"Usage: claudefs layout get [--json] PATH\n"
@@ -23,32 +18,11 @@ static const char usage[] =
 	"in the background if it would survive fewer failures than the layout does.\n"
 	"New files and directories inherit the layout of their directory.\n";
 
-/* 0 or an errno. ENOTTY: another file system; ENXIO: a special file, which is not opened. */
-static int layout_ioctl(const char *path, unsigned long request, uint32_t *pool)
-{
-	struct statfs fs;
-	struct stat st;
-	int fd, err;
-
-	if (stat(path, &st) || statfs(path, &fs))
-		return errno;
-	if (fs.f_type != FUSE_SUPER_MAGIC)
-		return ENOTTY;
-	if (!S_ISREG(st.st_mode) && !S_ISDIR(st.st_mode))
-		return ENXIO;
-	fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-	if (fd < 0)
-		return errno;
-	err = ioctl(fd, request, pool) ? errno : 0;
-	close(fd);
-	return err;
-}
-
 static int fail(const char *path, int err)
 {
 	const char *why = strerror(err);
 
-	if (err == ENOTTY || err == ENOSYS)
+	if (err == ENOTTY)
 		why = "not on a ClaudeFS mount that supports this command";
 	else if (err == ENXIO)
 		why = "only regular files and directories have a layout";
@@ -60,7 +34,7 @@ static int fail(const char *path, int err)
 static int get(const char *path, bool json)
 {
 	uint32_t pool = 0;
-	const int err = layout_ioctl(path, CFS_IOC_GET_LAYOUT, &pool);
+	const int err = -mount_file_ioctl(path, CFS_IOC_GET_LAYOUT, &pool);
 
 	if (err)
 		return fail(path, err);
@@ -81,7 +55,7 @@ static void warn_about_metadata(const char *path, enum cfs_pool_id pool)
 	const uint32_t parity = cfs_pool_code(pool).parity;
 	uint32_t servers = 0;
 
-	if (layout_ioctl(path, CFS_IOC_GET_METADATA_SERVERS, &servers) || !servers ||
+	if (mount_file_ioctl(path, CFS_IOC_GET_METADATA_SERVERS, &servers) || !servers ||
 	    servers > 2 * parity)
 		return;
 	cmd_fail(
@@ -101,7 +75,7 @@ static int set(const char *path, const char *name)
 		return cmd_fail(CMD_USAGE, "layout",
 				"'%s' is not a layout: use replicated, 2+1, 4+2 or 8+3", name);
 	value = pool;
-	err = layout_ioctl(path, CFS_IOC_SET_LAYOUT, &value);
+	err = -mount_file_ioctl(path, CFS_IOC_SET_LAYOUT, &value);
 	if (err == EOPNOTSUPP)
 		return cmd_fail(
 			CMD_FAIL, "layout",

@@ -32,6 +32,7 @@ static const struct verb {
 	{ "nfs", cmd_nfs, "export a mount through the kernel's NFS server" },
 	{ .help = "Files and volumes" },
 	{ "volume", cmd_volume, "create, list and remove volumes" },
+	{ "info", cmd_info, "show how and where a file is stored, and how much of it is cached" },
 	{ "du", cmd_du, "show the size of a directory tree, without walking it" },
 	{ "quota", cmd_quota, "limit the bytes and inodes of a directory, a user or a group" },
 	{ "snapshot", cmd_snapshot, "take, list, compare, restore and schedule snapshots" },

@@ -45,8 +45,8 @@ _claudefs()
 	local cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD - 1]} verb=${COMP_WORDS[1]-}
 
 	COMPREPLY=()
-	if [ "$COMP_CWORD" -eq 1 ]; then
-		_claudefs_words "$cur" 'cluster format device mount umount sync warmup layout volume du quota snapshot clone rm trash mirror status health events member node target shard client cert s3 nfs fastpath upgrade top trace doctor bench meta fsck --help --version'
+	if [[ $COMP_CWORD = 1 || $verb:$COMP_CWORD = help:2 ]]; then
+		_claudefs_words "$cur" 'cluster format device mount umount sync warmup layout info volume du quota snapshot clone rm trash mirror status health events member node target shard client cert s3 nfs fastpath upgrade top trace doctor bench meta fsck --help --version'
 		return
 	fi
 	if [ "$verb" = mount ] && _claudefs_after_o; then _claudefs_mount_options "$cur"; return; fi
@@ -127,7 +127,7 @@ _claudefs()
 	snapshot:-*) _claudefs_words "$cur" '--to --force --every --keep --json --help' ;;
 	rm:-*) _claudefs_words "$cur" '--recursive --force --json --help' ;;
 	trash:-*) _claudefs_words "$cur" '--keep --since --to --json --help' ;;
-	fastpath:-* | tier:-* | layout:-* | du:-* | clone:-*) _claudefs_words "$cur" '--json --help' ;;
+	fastpath:-* | tier:-* | layout:-* | info:-* | du:-* | clone:-*) _claudefs_words "$cur" '--json --help' ;;
 	upgrade:-* | sync:-*) _claudefs_words "$cur" '--help' ;;
 	warmup:-*) _claudefs_words "$cur" '--jobs --json --help' ;;
 	top:-*) _claudefs_words "$cur" '--once --interval --json --tls --config --help' ;;
@@ -137,7 +137,7 @@ _claudefs()
 	bench:* | status:* | mount:* | umount:* | sync:* | fastpath:* | tier:* | upgrade:* | top:* | cert:* | nfs:*) _claudefs_dirs "$cur" ;;
 	volume:* | du:* | quota:*) _claudefs_dirs "$cur" ;;
 	snapshot:* | clone:* | rm:* | trash:* | mirror:*) _claudefs_files "$cur" ;;
-	warmup:* | meta:* | s3:* | layout:* | trace:* | cluster:* | format:* | device:*) _claudefs_files "$cur" ;;
+	info:* | warmup:* | meta:* | s3:* | layout:* | trace:* | cluster:* | format:* | device:*) _claudefs_files "$cur" ;;
 	esac
 }
 

@@ -2,6 +2,8 @@
 /* op_ioctl.c - the FUSE handler for ioctl(2). */
 #include "claudefs/ioctl.h"
 #include "client/core/placement.h"
+#include "client/fs/ioctl/file_info.h"
+#include "client/fs/ioctl/file_warm.h"
 #include "client/fuse/adapter.h"
 #include "client/fuse/caller/caller.h"
 #include "client/fuse/ops/fuse_sync.h"
@@ -75,6 +77,36 @@ static int set_layout(struct cfs_op *op, uint64_t ino, uint32_t pool)
 	return cfs_fs_set_layout(op, ino, pool);
 }
 
+static void reply(struct cfs_op *op, fuse_req_t req, uint64_t ino, int err, const void *value,
+		  size_t size)
+{
+	if (!err)
+		err = cfs_frozen_check(op, ino, 0);
+	if (err) {
+		cfs_fuse_status(op, err);
+		return;
+	}
+	cfs_op_finish(op);
+	fuse_reply_ioctl(req, 0, value, size);
+	cfs_op_end(op);
+}
+
+static void serve_info(struct cfs_op *op, fuse_req_t req, uint64_t ino, const void *in)
+{
+	struct cfs_ioc_info info = { 0 };
+
+	memcpy(&info.offset, in, sizeof(info.offset));
+	reply(op, req, ino, cfs_fs_file_info(op, ino, &info), &info, sizeof(info));
+}
+
+static void serve_warm(struct cfs_op *op, fuse_req_t req, uint64_t ino, const void *in)
+{
+	struct cfs_ioc_warm warm;
+
+	memcpy(&warm, in, sizeof(warm));
+	reply(op, req, ino, cfs_fs_file_warm(op, ino, &warm), &warm, sizeof(warm));
+}
+
 static void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned cmd, void *arg,
 		     struct fuse_file_info *fi, unsigned flags, const void *in, size_t in_size,
 		     size_t out_size)
@@ -92,6 +124,14 @@ static void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned cmd, void *arg,
 	}
 	if (cmd == CFS_IOC_TOKEN) {
 		cfs_fuse_token(&op, ino);
+		return;
+	}
+	if (cmd == CFS_IOC_INFO && in_size == sizeof(struct cfs_ioc_info)) {
+		serve_info(&op, req, ino, in);
+		return;
+	}
+	if (cmd == CFS_IOC_WARM && in_size == sizeof(struct cfs_ioc_warm)) {
+		serve_warm(&op, req, ino, in);
 		return;
 	}
 	if (cmd == CFS_IOC_SYNC) {
@@ -115,15 +155,7 @@ static void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned cmd, void *arg,
 		memcpy(&value, in, cfs_min(in_size, sizeof(value)));
 		err = set_flags(&op, ino, extended, &value);
 	}
-	if (!err)
-		err = cfs_frozen_check(&op, ino, 0);
-	if (err) {
-		cfs_fuse_status(&op, err);
-		return;
-	}
-	cfs_op_finish(&op);
-	fuse_reply_ioctl(req, 0, &value, reply_size);
-	cfs_op_end(&op);
+	reply(&op, req, ino, err, &value, reply_size);
 }
 
 void cfs_fuse_ioctl_ops(struct fuse_lowlevel_ops *ops)

@@ -1,16 +1,19 @@
 // SPDX-License-Identifier: MIT
 /*
  * cmd_warmup.c - `claudefs warmup PATH...`: lists the files, checks that they fit, and lets the
- * mount fetch them over several control connections (client/mount/warmup.h).
+ * mount fetch them in parallel. Mounts of releases up to 0.3 lack CFS_IOC_WARM, and are asked over
+ * their control sockets instead (client/mount/warmup.h).
  */
 #include "base/escape.h"
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/mount_file.h"
 #include "tools/claudefs/options.h"
 #include "tools/claudefs/terminal.h"
 #include "tools/claudefs/inode_number.h"
 #include "tools/claudefs/progress.h"
 
 #include "base/cond.h"
+#include "claudefs/ioctl_file.h"
 #include "client/data/data_warm.h"
 
 #include <errno.h>
@@ -59,7 +62,7 @@ struct warmup {
 
 struct worker {
 	struct warmup *w;
-	int fd;
+	int fd; /* a control connection, or -1 for the ioctl */
 	pthread_t thread;
 };
 
@@ -89,7 +92,24 @@ static void report_error(struct warmup *w, const char *path, const char *why)
 			      json_pack("{s:o?, s:s}", "path", json_string(path), "error", why));
 }
 
-/* ---- connections ---- */
+/* Asks through the first path that the user can open. Returns 0, or the first path's -errno. */
+static int ask_limits(struct warmup *w, char *const *paths)
+{
+	struct cfs_ioc_warm warm = { 0 };
+	int rc = mount_file_ioctl(*paths, CFS_IOC_WARM, &warm);
+	struct stat st;
+
+	while (rc && rc != -ENOTTY && *++paths)
+		if (!stat(*paths, &st) && st.st_dev == w->device &&
+		    !mount_file_ioctl(*paths, CFS_IOC_WARM, &warm))
+			rc = 0;
+	w->limit_bytes = warm.limit_bytes;
+	w->limit_files = warm.limit_files;
+	w->persistent = warm.persistent;
+	return rc;
+}
+
+/* ---- connections to an older mount ---- */
 /* A connection whose greeting has been read, or -1 after a message. */
 static int connect_mount(struct warmup *w)
 {
@@ -100,10 +120,13 @@ static int connect_mount(struct warmup *w)
 	const int rc = cmd_call_mount(w->mount_path, VERB, &fd);
 
 	if (rc)
-		return cmd_fail(-1, VERB, "%s: %s", w->mount_path,
-				rc == -ENOTCONN ? "not on a ClaudeFS mount" :
-				rc == -EACCES	? "only root and the mount's owner may warm it up" :
-						  strerror(-rc));
+		return cmd_fail(
+			-1, VERB, "%s: %s", w->mount_path,
+			rc == -ENOTCONN ?
+				"not on a ClaudeFS mount" :
+			rc == -EACCES ?
+				"only root and the mount's owner may warm up this older mount" :
+				strerror(-rc));
 	greeting = cmd_read_reply(fd);
 	if (json_unpack(greeting, "{s:I, s:I, s:b}", "limit_bytes", &bytes, "limit_files", &files,
 			"persistent", &persistent)) {
@@ -230,12 +253,19 @@ static bool next_segment(struct warmup *w, struct segment *ret)
 static int fetch(const struct worker *worker, const struct segment *s, uint64_t *ret_fetched)
 {
 	const int fd = open(s->file->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	struct cfs_ioc_warm warm = { .offset = s->off, .end = s->end };
 	struct stat st;
 	int err;
 
 	if (fd < 0)
 		return errno;
-	err = inode_stat(fd, "", &st, 0) ? errno : request(worker->fd, st.st_ino, s, ret_fetched);
+	if (worker->fd < 0)
+		err = ioctl(fd, CFS_IOC_WARM, &warm) ? errno : 0;
+	else if (inode_stat(fd, "", &st, 0))
+		err = errno;
+	else
+		err = request(worker->fd, st.st_ino, s, &warm.fetched_bytes);
+	*ret_fetched = warm.fetched_bytes;
 	close(fd);
 	return err;
 }
@@ -248,6 +278,7 @@ static const char *explain(int err)
 	case EBUSY:
 		return "another mount keeps changing it";
 	case EPIPE:
+	case ENOTCONN:
 		return "the mount has ended";
 	default:
 		return strerror(err);
@@ -338,15 +369,20 @@ static int run(struct warmup *w, char *const *paths, unsigned jobs)
 	const double start_s = now_s();
 	struct worker workers[JOBS_MAX];
 	unsigned connected = 0;
-	int code = CMD_OK;
+	int code = CMD_OK, rc;
 	struct stat st;
 
 	if (stat(paths[0], &st))
 		return cmd_fail(CMD_FAIL, VERB, "%s: %s", paths[0], strerror(errno));
 	w->mount_path = paths[0];
 	w->device = st.st_dev;
-	while (!code && connected < jobs) {
-		workers[connected] = (struct worker){ .w = w, .fd = connect_mount(w) };
+	rc = ask_limits(w, paths);
+	if (rc && rc != -ENOTTY && rc != -ENXIO)
+		return cmd_fail(CMD_FAIL, VERB, "%s: %s", paths[0], strerror(-rc));
+	for (unsigned i = 0; i < jobs; i++)
+		workers[i] = (struct worker){ .w = w, .fd = -1 };
+	while (rc && !code && connected < jobs) {
+		workers[connected].fd = connect_mount(w);
 		if (workers[connected].fd < 0)
 			code = CMD_FAIL;
 		else

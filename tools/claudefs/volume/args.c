@@ -16,6 +16,9 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/vfs.h>
+
+#include "base/compat.h"
 
 enum { SHOWN_MAX = 80, ACTIONS_MAX = 16 };
 
@@ -89,6 +92,10 @@ const char *args_explain(int err)
 
 int args_status(const char *path, int err)
 {
+	struct statfs fs;
+
+	if (err == ENOTTY && path && !statfs(path, &fs) && fs.f_type != FUSE_SUPER_MAGIC)
+		return args_fail(path, "not on a ClaudeFS mount");
 	return err ? args_fail(path, "%s", args_explain(err)) : CMD_OK;
 }
 
