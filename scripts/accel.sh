@@ -67,7 +67,6 @@ load_module() { # NAME
 
 accel_enable() {
 	local name error
-	[ "$(id -u)" = 0 ] || die "ACCEL=1 loads kernel modules: run it as root"
 	rm -f "$UP/kmod.log"
 	touch "$ACCEL_CHANGES"
 	module_loaded fuse || modprobe -q fuse || true

@@ -7,6 +7,8 @@ cd "$(dirname "$0")/.."
 . scripts/accel.sh
 . scripts/up-mirror.sh
 . scripts/up-nfs.sh
+. scripts/up-user.sh
+follow_owner
 
 users_of_mount() { # "name (pid N) ..." of who has a file or directory open below it
 	local l p

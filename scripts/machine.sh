@@ -1,12 +1,13 @@
 #!/bin/bash
-# machine.sh [--list]: checks that this machine or container lets ClaudeFS serve and mount. If not, it
+# machine.sh [--list|--sudo]: checks that this machine or container lets ClaudeFS serve and mount. If not, it
 # prints one line that names the remedy, and fails. --list prints only the words "fuse" and
 # "io_uring" for what is missing. It asks the kernel and not ClaudeFS, so that tests can rely on it.
+# --sudo accepts a /dev/fuse that only root may open.
 set -uo pipefail
 CAP_SYS_ADMIN=21
-lacks=() problems=() flags=()
+mode=${1-} lacks=() problems=() flags=()
 
-fuse_opens() { (exec 3<>/dev/fuse) 2>/dev/null; }
+fuse_opens() { [[ $mode = --sudo && ! -w /dev/fuse ]] || (exec 3<>/dev/fuse) 2>/dev/null; }
 check_fuse() {
 	local before=${#flags[@]}
 	[ -c /dev/fuse ] || PATH=$PATH:/usr/sbin:/sbin modprobe -q fuse 2>/dev/null
@@ -51,7 +52,7 @@ check_io_uring() {
 
 check_fuse
 check_io_uring
-if [ "${1-}" = --list ]; then
+if [ "$mode" = --list ]; then
 	echo "${lacks[*]}"
 elif [ ${#lacks[@]} != 0 ]; then
 	printf -v line '%s; ' "${problems[@]}"

@@ -2,15 +2,35 @@
 # and listens on $PORT + N - 1.
 # shellcheck shell=bash
 
-# Sets NODES. The data in $UP fixes it, so it needs to be given only once.
+stored_size() { # DIR: prints nothing if it has no data yet
+	if [ -e "$1/cluster" ]; then
+		cut -d' ' -f1 "$1/cluster"
+	elif [ -e "$1/store.img" ]; then
+		echo 1
+	fi
+}
+
+# Each number of servers has a file system of its own. The first is in $UP_TOP, and the others are
+# below it. The link "current" names the one in use.
+cluster_switch() { # DIR
+	local before
+	before=$(stored_size "$UP")
+	stop_everything
+	mkdir -p "$1"
+	ln -sfnr "$1" "$UP_TOP/current"
+	[ -z "$before" ] || echo "NODES=$NODES has its own files;" \
+		"make up NODES=$before brings back the previous ones" >&2
+	UP=$UP_TOP NODES=$NODES exec scripts/up.sh
+}
+
+# Sets NODES, which defaults to its previous value.
 cluster_size() {
-	local stored=
-	[ ! -e "$UP/store.img" ] || stored=1
-	[ ! -e "$UP/cluster" ] || read -r stored _ <"$UP/cluster"
-	NODES=${NODES:-${stored:-1}}
+	local first dir=$UP_TOP
+	first=$(stored_size "$UP_TOP")
+	: "${NODES:=$(stored_size "$UP")}" "${NODES:=${first:-1}}"
 	[[ $NODES = [13-7] ]] || die "NODES=$NODES: must be 1, or 3 to 7"
-	[ "$NODES" = "${stored:-$NODES}" ] ||
-		die "NODES=$NODES: the data in ${UP#"$PWD/"} is for NODES=$stored; set UP to another directory"
+	[ "$NODES" = "${first:-$NODES}" ] || dir=$(realpath -m "$UP_TOP/cluster-of-$NODES")
+	[ "$dir" = "$UP" ] || cluster_switch "$dir"
 }
 
 cluster_configure() { # NODE UUID MEMBERS

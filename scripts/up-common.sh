@@ -1,11 +1,15 @@
 # up-common.sh: what up.sh and down.sh share: where things are, and whether they run.
 # shellcheck shell=bash
 PORT=${PORT:-9510}
-UP=$(realpath -m "${UP:-build/up}")
+UP_TOP=$(realpath -m "${UP:-build/up}")
+UP=$(realpath -m "$UP_TOP/current") # see cluster_switch
+[ -L "$UP_TOP/current" ] || UP=$UP_TOP
 MNT=$(realpath -ms "${MNT:-mnt}") # -s: look at no file below a mount that may hang
 BIN=$(realpath -m "${BIN:-build/release/bin}")
 
 die() { echo "${0##*/}: $*" >&2; exit 1; }
+stop_everything() { UP=$UP_TOP scripts/down.sh >/dev/null; }
+typed() { printf %q "${1#"$PWD/"}"; } # PATH: as the user would type it
 ours() { # PID PROGRAM: does this process run our PROGRAM? (a rebuilt one reads "... (deleted)")
 	local exe
 	exe=$(readlink "/proc/$1/exe" 2>/dev/null) && [ "${exe% (deleted)}" = "$BIN/$2" ]

@@ -5,7 +5,7 @@ MIRROR_UP=$UP/site2 MIRROR_MNT=${MNT}2
 
 mirror_prepare() { # MIRROR defaults to whether there is a second site
 	[ ! -d "$MIRROR_UP" ] || : "${MIRROR:=1}"
-	[[ ${MIRROR:=0} = [01] ]] || die "MIRROR=$MIRROR: must be 0 or 1"
+	: "${MIRROR:=0}"
 	[[ $MIRROR = 0 || -x $BIN/claudefs-mirror ]] || die "$BIN/claudefs-mirror is missing: run make first"
 }
 
@@ -42,6 +42,7 @@ mirror_pair() { # ADDRESS of the second site's agent
 		return
 	fi
 	[ -e "$first" ] || "$BIN/claudefs" volume create "$first" || return
+	give_to_user "$first"
 	"$BIN/claudefs" mirror add "$second" --replica --address "$1" |
 		"$BIN/claudefs" mirror add "$first" --to - --interval 5s || return
 	touch "$MIRROR_UP/paired"
@@ -57,7 +58,7 @@ mirror_up() { # SERVERS of the first site
 
 mirror_report() {
 	echo "mirror:     between ${MNT#"$PWD/"}/mirrored and ${MIRROR_MNT#"$PWD/"}/mirrored" \
-		"at a second site (claudefs mirror ls ${MNT#"$PWD/"})"
+		"at a second site ($(typed "$BIN/claudefs") mirror ls $(typed "$MNT"))"
 }
 
 mirror_down() { # prints something if anything was up

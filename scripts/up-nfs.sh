@@ -1,5 +1,5 @@
 # up-nfs.sh: the NFS gateway of `make up NFS=1`, for up.sh and down.sh. Its files are in $UP/nfs.
-# It serves 127.0.0.1 only, and does not squash root, who owns the new file system.
+# It serves 127.0.0.1 only, and does not squash root.
 # shellcheck shell=bash
 NFS_DIR=$UP/nfs NFS_MOUNT=$UP/nfs/export NFS_PORT=${NFS_PORT:-2049}
 NFSD=/proc/fs/nfsd
@@ -14,7 +14,6 @@ nfs_prepare() { # sets NFS to 0, knfsd or ganesha
 	[[ $running = 0 || $NFS = 1 || $NFS = "$running" ]] || die "NFS=$NFS: $running is up: run make down first"
 	[ "$running" = 0 ] || NFS=$running
 	[ "$NFS" != 0 ] || return 0
-	[ "$(id -u)" = 0 ] || die "NFS=$NFS: needs root"
 	[ "$NFS" != ganesha ] || return 0
 	if grep -qw nfsd /proc/filesystems || modprobe -q nfsd 2>/dev/null; then
 		NFS=knfsd

@@ -6,7 +6,6 @@ s3_prepare() {
 	local previous=0 dir
 	[ ! -e "$UP/s3/credentials" ] || previous=1
 	S3=${S3:-$previous}
-	[[ $S3 = [01] ]] || die "S3=$S3: must be 0 or 1"
 	[ "$S3" -ge $previous ] ||
 		die "S3=0: the data in ${UP#"$PWD/"} is for S3=1; set UP to another directory"
 	[ "$S3" = 1 ] || return 0

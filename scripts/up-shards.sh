@@ -16,9 +16,11 @@ shards_up() {
 	for (( ; count < SHARDS; count++)); do shards_command add >/dev/null || die "cannot add a shard"; done
 	SHARDS=$count
 	mkdir -p "$MNT/projects"
+	give_to_user "$MNT/projects"
 	"$BIN/claudefs" volume auto "$MNT/projects" >/dev/null || die "cannot make projects/ spread over the shards"
 }
 
 shards_report() {
-	echo "shards:     $SHARDS; new directories in ${MNT#"$PWD/"}/projects spread over them (claudefs volume ls)"
+	echo "shards:     $SHARDS; new directories in ${MNT#"$PWD/"}/projects spread over them" \
+		"($(typed "$BIN/claudefs") volume ls $(typed "$MNT"))"
 }

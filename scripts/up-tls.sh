@@ -11,7 +11,6 @@ tls_prepare() {
 	local previous=0 dir node
 	[ ! -e "$UP/tls/enabled" ] || previous=1
 	TLS=${TLS:-$previous} TLS_OPTION=
-	[[ $TLS = [01] ]] || die "TLS=$TLS: must be 0 or 1"
 	for dir in "$UP" "$UP"/node[1-7]; do
 		if [ "$TLS" != $previous ] && { mounted || server_pid "$dir" >/dev/null; }; then
 			die "TLS=$TLS: it is up with TLS=$previous: run make down first"

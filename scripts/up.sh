@@ -1,5 +1,5 @@
 #!/bin/bash
-# up.sh (`make up`): one server with one store in a sparse file, mounted at ./mnt; says in four lines where.
+# up.sh (`make up`): one server with one store in a sparse file, mounted at ./mnt; says where, and what to try.
 # Formats the store the first time only, so data survives `make down`. A no-op when all is up.
 # PORT=9510, UP=build/up (store, configuration, logs), MNT=mnt and BIN=build/release/bin can be set.
 # NODES=n starts a cluster of n servers instead (up-cluster.sh).
@@ -21,6 +21,7 @@ cd "$(dirname "$0")/.."
 . scripts/up-sched.sh
 . scripts/up-shards.sh
 . scripts/up-tls.sh
+. scripts/up-user.sh
 
 holder_of_port() { # "name (pid N)" of who listens there
 	local inode fd
@@ -62,15 +63,27 @@ mount_with() { # MORE-OPTIONS
 	timeout 60 "$BIN/claudefs" mount "${servers:-127.0.0.1:$PORT}" "$MNT" -o "cachedir=$UP/cache,cache=cto$TLS_OPTION$1" \
 		>"$UP/mount.log" 2>&1 </dev/null
 }
+await_health() { # Servers that have just started report "unknown". Bad health is no reason to fail.
+	local tls=() end=$((SECONDS + 20))
+	[ "$TLS" = 0 ] || tls=(--tls "$UP/tls/admin")
+	until "$BIN/claudefs" health "${tls[@]}" "127.0.0.1:$PORT" >/dev/null 2>&1; do
+		[ $SECONDS -lt $end ] || break
+		sleep 0.2
+	done
+}
 
 ACCEL=${ACCEL:-0}
-[[ $ACCEL = [01] ]] || die "ACCEL=$ACCEL: must be 0 or 1"
+for name in ACCEL MIRROR S3 TLS; do
+	[[ ${!name:-0} = [01] ]] || die "$name=${!name}: must be 0 or 1"
+done
 for program in claudefsd claudefs; do
 	[ -x "$BIN/$program" ] || die "$BIN/$program is missing: run make first"
 done
-cluster_size
+choose_user
 mirror_prepare
 nfs_prepare
+take_over
+cluster_size
 mkdir -p "$UP/state" "$UP/cache"
 store=$UP/store.img
 tls_prepare
@@ -113,14 +126,19 @@ if mounted; then
 else
 	mkdir -p "$MNT"
 	# passthrough=on fails the mount where passthrough cannot work; the report then gives the reason
-	{ [ "$ACCEL" = 1 ] && mount_with ,passthrough=on; } || mount_with "" ||
+	# own_root fails it if the user has given the root directory away.
+	{ [ "$ACCEL" = 1 ] && mount_with ,passthrough=on; } ||
+		{ [ $EUID != 0 ] && mount_with ,own_root; } || mount_with "" ||
 		die "cannot mount $MNT: $(tail -n 1 "$UP/mount.log")"
 	mounted || die "claudefs mount succeeded, but nothing is mounted at $MNT"
 fi
+give_to_user "$MNT"
 [ "$SHARDS" = 1 ] || shards_up
 [ "$MIRROR" = 0 ] || mirror_up "${servers:-127.0.0.1:$PORT}"
 [ "$NFS" = 0 ] || nfs_up "${servers:-127.0.0.1:$PORT}"
-address=
+await_health
+claudefs=$(typed "$BIN/claudefs") mnt=$(typed "$MNT")
+admin=$claudefs address=
 [ "$PORT" = 9510 ] || address=" 127.0.0.1:$PORT"
 echo "${already}mounted at ${MNT#"$PWD/"}"
 "$BIN/claudefs" status "$MNT" | sed -nE 's/^cache +(.*)/cache:      \1 (the default of mount is strict)/p'
@@ -128,11 +146,19 @@ echo "${already}mounted at ${MNT#"$PWD/"}"
 [ "$ACCEL" = 0 ] || sched_report
 if [ "$TLS" = 1 ]; then
 	tls_report
-	address=" --tls ${UP#"$PWD/"}/tls/admin$address"
+	address=" --tls $(typed "$UP/tls/admin")$address"
+	[[ $EUID != 0 || ${SUDO_UID:-0} = 0 ]] || admin="sudo $claudefs" # only root reads the key
 fi
 [ "$SHARDS" = 1 ] || shards_report
 [ "$S3" = 0 ] || s3_report
 [ "$MIRROR" = 0 ] || mirror_report
 [ "$NFS" = 0 ] || nfs_report
-echo "state:      ${BIN#"$PWD/"}/claudefs status$address"
+echo "state:      $admin status$address"
 echo "stop:       make down"
+cat <<END
+
+Try these: store a tree, take a snapshot, and check the servers.
+    cp -r docs $mnt/ && $claudefs du $mnt/docs
+    $claudefs snapshot create $mnt && ls $mnt/.snap
+    $admin health$address
+END

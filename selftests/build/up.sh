@@ -1,5 +1,5 @@
 #!/bin/bash
-# `make up` and `make down`: four lines, idempotent both ways, data survives, an occupied port is named.
+# `make up` and `make down`: a short report, idempotent both ways, data survives, an occupied port is named.
 # lane: gate
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -14,8 +14,8 @@ cleanup down
 
 is "$(down)" "was not up" "down before up does nothing"
 out=$(up)
-is "$(wc -l <<<"$out")" 4 "up prints four lines"
-like "$out" "mounted at .*/mnt"$'\n'"cache: +cto: close-to-open.*claudefs status 127.0.0.1:19510"$'\n'".*make down$" "where, with which consistency, how it is, how to stop" || exit
+is "$(wc -l <<<"$out")" 9 "up prints nine lines"
+like "$out" "mounted at .*/mnt"$'\n'"cache: +cto: close-to-open.*claudefs status 127.0.0.1:19510"$'\n'".*make down" "where, with which consistency, how it is, how to stop" || exit
 try "the mount takes a file" sh -c "echo kept >$MNT/file && sync $MNT/file"
 like "$(up)" "^already up: mounted" "up again says that it is up"
 like "$(PORT=19511 up)" "127.0.0.1:19510" "and on which port it is, whatever was asked for"

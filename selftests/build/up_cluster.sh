@@ -18,7 +18,8 @@ try "they are healthy" wait_for 60 healthy
 head -c 9M /dev/urandom >data
 try "a file is stored" dd if=data of=mnt/data conv=fsync bs=1M
 like "$(up)" "^already up" "a second call changes nothing"
-like "$(NODES=5 up)" "is for NODES=3" "another size is refused"
+like "$(NODES=1 up)" "make up NODES=3 brings back.*mounted at" "another size has its own files"
+like "$(NODES=3 up)" "mounted at" "the three come back"
 
 read -r pid <up/node2/claudefsd.pid
 kill -KILL "$pid"
