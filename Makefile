@@ -40,7 +40,7 @@ no_deps := help clean dist distclean down check-includes kmod install-dkms test-
 ifneq ($(filter-out $(no_deps),$(or $(MAKECMDGOALS),all)),)
 include $(DEPS)/deps.mk
 $(DEPS)/deps.mk: $(wildcard scripts/deps*) $(if $(if $(filter 1,$(PINNED)),$(DEPS_PINNED),$(DEPS_LMDB)),,FORCE)
-	$(deps_sh) $(if $(filter test,$(MAKECMDGOALS)),gate)
+	$(Q)$(deps_sh) $(if $(filter test test-ci,$(MAKECMDGOALS)),gate)
 include scripts/mk/optional.mk
 endif
 
@@ -62,8 +62,8 @@ dist:						## a source archive that builds with no network, in build/dist
 	@scripts/dist.sh
 
 up:						## build, format a store, start a server, mount it at ./mnt; NODES=3: a cluster; SHARDS=4: metadata shards; S3=1: with an S3 tier; MIRROR=1: with a second site; NFS=1: with a gateway; ACCEL=1: all fast paths
-	@scripts/machine.sh
-	@$(MAKE) --no-print-directory VARIANT=release all >&2
+	@scripts/machine.sh --sudo
+	@scripts/build-phase.sh 'building the programs' $(MAKE) VARIANT=release all >&2
 	@scripts/up.sh
 
 down:						## unmount ./mnt, stop the server, undo ACCEL=1; data stays
@@ -96,7 +96,7 @@ fuzz:						## every fuzz target, FUZZ_SECONDS=60 each
 
 clean:						## what was compiled; keeps build/deps and the data in build/up
 	case $$(readlink $(B)/test-run) in /var/tmp/claudefs-test.*) rm -rf "$$(readlink $(B)/test-run)" ;; esac
-	rm -rf $(addprefix $(B)/,release* asan* tsan* fuzz* bpf dist man proto claudefs-csi.tar deb portable rpm wheel test-run)
+	rm -rf $(addprefix $(B)/,release* asan* tsan* fuzz* bpf dist man proto claudefs-csi.tar deb portable rpm wheel test-run*)
 
 distclean: clean				## clean, and the libraries of `make deps`
 	rm -rf build/deps build/dl build/kmod build/debian13 $(B)/matrix

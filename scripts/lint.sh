@@ -1,7 +1,8 @@
 #!/bin/bash
-# lint.sh [--changed] [--list] (`make lint`): clang-format, clang-tidy, shellcheck and ruff on the files added
+# lint.sh [--changed] [--list|--filter] (`make lint`): clang-format, clang-tidy, shellcheck and ruff on the files added
 # since the release (release.sh), untracked ones included. A released file is exempt, also after a move.
 # --changed also leaves out files whose content passed in commit $PASSED, unless the rules have changed.
+# --filter applies only that selection, to the file names on standard input.
 # Runs at the top of a checkout. LINT_CFLAGS and LINT_BPF_FLAGS hold the compiler flags.
 # LINT_QUICK=1 leaves out clang-tidy's path-sensitive analyzer. With it, the shell linter reads the
 # files that a script sources only if the script has findings without them.
@@ -9,7 +10,7 @@ set -euo pipefail
 # shellcheck source=scripts/release.sh
 . "$(dirname "$0")/release.sh"
 export LC_ALL=C
-PASSED=${CLAUDEFS_LINT_PASSED:-4779bb0b0776e65dc6bb9930ae3149c824c7a8fc}
+PASSED=${CLAUDEFS_LINT_PASSED:-$RELEASE_4}
 
 git() { command git -c core.quotePath=false "$@"; }
 
@@ -91,6 +92,9 @@ if [ "${1-}" = --changed ]; then
 fi
 if [ "${1-}" = --list ]; then
 	new_files "$RELEASE" | $select
+	exit
+elif [ "${1-}" = --filter ]; then
+	$select
 	exit
 fi
 

@@ -1,8 +1,9 @@
 #!/bin/bash
-# run.sh [--lane gate|vm|long|portable] [--resume|--failed] [PATTERN]: runs the cases of a lane whose names match the regular
+# run.sh [--lane gate|ci|vm|long|portable] [--resume|--failed] [--quiet] [PATTERN]: runs the cases of a lane whose names match the regular
 # expression PATTERN. Prints a line for each, and last "N passed, N failed, N skipped". Exits 0 only if something passed
 # and nothing failed. --resume leaves out the cases that passed last time, and --failed also those that did not end. Both
-# repeat a case with the seed that it had, and count the earlier passes.
+# repeat a case with the seed that it had, and count the earlier passes. --quiet prints the progress and the
+# failures only. The ci lane includes the gate, and its cases run as they would there.
 #
 # A case speaks TAP. Cases are
 #   selftests/DIR/X.sh        any executable script (DIR is not lib): name DIR/X
@@ -10,11 +11,11 @@
 #   selftests/sim/*.c         the simulator of the asan build:        name sim/sim
 #   selftests/fuzz/X.c        a libFuzzer target, run by lib/fuzz.sh:  name fuzz/X (the asan build; in the long lane the fuzz build)
 # Lines such as "# timeout: 900" in the first twelve of a case's source change how it runs:
-#   lane: gate, vm, long, portable, or a list such as gate,long (required; without --lane a case runs as in its first lane)
+#   lane: gate, ci, vm, long, portable, or a list such as gate,long (required; without --lane a case runs as in its first lane)
 #   guest: yes (needs the VM's kernel: in the vm lane it is run there, by vm/cases)
 #   timeout: SECONDS (300)   parallel: yes (beside others)   variant: asan (which build's programs, release)
 #   parallel: idle (as yes, but it mostly waits, so it starts first)
-#   parallel: background (only computes: it runs at the lowest priority, with ten times its timeout. The default for the
+#   parallel: background (only computes: it runs at a low priority, with ten times its timeout. The default for the
 #      simulator and the server's unit tests)
 #   net: host (keep the machine's network, host name and accounts)
 #   needs: nothing, or io_uring (a script that mounts nothing. The others are skipped on a machine without FUSE or io_uring)
@@ -22,6 +23,7 @@
 #      with T_LONG=1 "plain uring passthrough"; the rest is for vm/tiers)
 #   oldest: LANE (there it also runs as NAME@5.14, with clients that use no optional kernel feature. By default the gate's
 #      cluster and coherence cases do so in the long lane)
+#   upgrade: yes (an upgrade case that also runs as NAME@0.3, from that release)
 # The long s3 cases that put a cluster on radosgw also run as NAME@minio.
 #
 # Each case has session, mounts, process ids, network (127.0.0.1 only), host name and accounts to itself, and sees
@@ -46,19 +48,22 @@ unset LANGUAGE
 . selftests/lib/runner/case.sh || exit 1
 # shellcheck source=selftests/lib/runner/queue.sh
 . selftests/lib/runner/queue.sh || exit 1
+# shellcheck source=selftests/lib/runner/summary.sh
+. selftests/lib/runner/summary.sh || exit 1
 umask 022
 B=${B:-build} JOBS=${JOBS:-2}
-lane='' repeat=''
+lane='' repeat='' quiet=''
 refuse() { echo "run.sh: $1" >&2; exit 2; }
 while [[ ${1-} = --* ]]; do
 	case $1 in
 	--lane)
 		lane=${2-}
-		[[ $lane =~ ^(gate|vm|long|portable)$ ]] || refuse "unknown lane '$lane': use gate, vm, long or portable"
+		[[ $lane =~ ^(gate|ci|vm|long|portable)$ ]] || refuse "unknown lane '$lane': use gate, ci, vm, long or portable"
 		shift
 		;;
 	--resume | --failed) repeat=${1#--} ;;
-	*) refuse "unknown option '$1': use --lane, --resume or --failed" ;;
+	--quiet) quiet=yes ;;
+	*) refuse "unknown option '$1': use --lane, --quiet, --resume or --failed" ;;
 	esac
 	shift
 done
@@ -69,6 +74,7 @@ export T_SEED=${T_SEED:-1}
 echo "# lane ${lane:-any}, T_SEED=$T_SEED${repeat:+ for cases without an earlier one}"
 [[ $B = /* ]] || B=$PWD/$B
 root=${T_ROOT:-$B/test-run} pattern=${1-}
+[[ ${T_ROOT-} || ! -d $root || -w $root ]] || root+=-$EUID # root has tested here before
 # Socket addresses and client names are short, and cases put their directory into regular expressions.
 if [[ -z ${T_ROOT-} && ! $root =~ ^[A-Za-z0-9/._-]{1,48}$ ]]; then
 	if [[ ! -L $root || ! -O $root/ ]]; then
@@ -104,7 +110,7 @@ if [[ ! -v T_LACKS && -x scripts/machine.sh ]]; then
 	[ -z "$T_LACKS" ] || echo "# $(scripts/machine.sh 2>&1)"
 	if [[ -z $T_LACKS$pattern && $(id -u) != 0 ]]; then
 		T_LACKS=root
-		echo "# the cases that serve or mount are skipped: run them as root"
+		echo "# the cases that serve or mount are skipped: run them as root, as with sudo make test"
 	fi
 fi
 export T_LACKS=${T_LACKS-}
@@ -128,21 +134,23 @@ is_due() { # NAME: sets `seed`
 	unfinished=$((unfinished + 1))
 	return 1
 }
+in_lane() { [[ -z $lane || ,$1, = *,$lane,* || ($lane = ci && ,$1, = *,gate,*) ]]; } # LANES
 can_run() { [[ $1 = nothing || ($1 = io_uring && $T_LACKS = fuse) ]]; } # NEEDS
 add() { # NAME SOURCE LANES SETTING COMMAND...: SETTING is VARIABLE=VALUE, or empty
 	[[ $1 =~ $pattern ]] || return 0
 	local name=$1 source=$2 lanes=${3:-$(tag "$2" lane)} setting=$4 how limit seed T_LANE
 	shift 4
-	if ! [[ $lanes, =~ ^((gate|vm|long|portable),)+$ ]]; then # it fails in every lane, instead of running in none
-		set -- printf '1..1\nnot ok 1 - %s declares its lane: gate, vm, long or portable\n' "$source"
+	if ! [[ $lanes, =~ ^((gate|ci|vm|long|portable),)+$ ]]; then # it fails in every lane, instead of running in none
+		set -- printf '1..1\nnot ok 1 - %s declares its lane: gate, ci, vm, long or portable\n' "$source"
 		lanes=gate
-	elif [[ $lane && ,$lanes, != *,$lane,* ]] || [[ $lane = vm && $(tag "$source" guest) = yes ]]; then
+	elif ! in_lane "$lanes" || [[ $lane = vm && $(tag "$source" guest) = yes ]]; then
 		return 0
 	fi
 	if [[ $T_LACKS && $source = *.sh ]] && ! can_run "$(tag "$source" needs)"; then
 		set -- echo "1..0 # SKIP needs ${T_LACKS// / and }"
 	fi
 	T_LANE=${lane:-${lanes%%,*}}
+	[ "$T_LANE" != ci ] || T_LANE=gate
 	is_due "$name" || return 0
 	matching=$((matching + 1))
 	echo "- - - $name $seed" >"$(record_of "$name")"
@@ -154,12 +162,15 @@ add_script() { # SOURCE
 	local name=${1#selftests/} tier oldest
 	name=${name%.sh}
 	add "$name" "$1" '' '' "$T_TOP/$1" # one that is not executable fails, and says so
-	if [[ $name =~ ^(cluster|coherence)/ && $(tag "$1" lane) = gate* ]]; then
+	if [[ $name =~ ^(cluster|coherence)/ && $(tag "$1" lane) =~ ^(gate|ci) ]]; then
 		oldest=$(tag "$1" oldest)
 		add "$name@5.14" "$1" "${oldest:-long}" CLAUDEFS_TEST_KERNEL=5.14 "$T_TOP/$1"
 	fi
 	if [[ $name = s3/* && $(tag "$1" lane) = *long* ]] && grep -qE '\btier_(start|store)\b' "$1"; then
 		add "$name@minio" "$1" long T_S3=minio "$T_TOP/$1"
+	fi
+	if [[ $name = upgrade/* && $(tag "$1" upgrade) = yes ]]; then
+		add "$name@0.3" "$1" long UPGRADE_FROM=fourth "$T_TOP/$1"
 	fi
 	for tier in ${T_TIERS-${T_LONG:+plain uring passthrough}}; do
 		[ "$(tag "$1" tiers)" != yes ] || add "$name@$tier" "$1" '' "T_TIER=$tier" "$T_TOP/$1"
@@ -184,7 +195,9 @@ for f in selftests/fuzz/*.c; do
 done
 [ "$passed_before" = 0 ] || echo "# $passed_before cases passed in an earlier run, and are counted"
 [ "$unfinished" = 0 ] || echo "# $unfinished cases have no result: --resume runs them"
+summary_begin
 queue_run
+summary_end
 
 sums=$(cat "$work"/*.sum 2>/dev/null | awk '{p += $1; f += $2; s += $3} END {print p+0, f+0, s+0}')
 read -r passed failed skipped <<<"$sums"
@@ -193,10 +206,6 @@ if [ "$(find "$work" -name '*.sum' | wc -l)" != "$matching" ]; then
 	failed=$((failed + 1))
 fi
 if [ "$failed" != 0 ]; then
-	if [ "$matching" -gt 20 ]; then # of a long output often only the end is kept
-		echo "once more, what failed:"
-		grep -lZ '^FAIL' "$work"/*.out | xargs -0r head -qn 30
-	fi
 	awk '$2 {names[$5] = names[$5] " " $4} END {for (seed in names) print "failed with T_SEED=" seed ":" names[seed]}' \
 		"$work"/*.sum 2>/dev/null
 fi

@@ -71,7 +71,7 @@ TEST_PROGRAMS := $(UNITS) $(PROGS) $(SIM) $(FLEET)
 LIBFUZZER := -fsanitize=fuzzer
 ifeq ($(VARIANT),asan) # without coverage, the fuzz targets can only replay inputs
 TEST_PROGRAMS += $(FUZZERS)
-LIBFUZZER = $(shell clang -print-file-name=libclang_rt.fuzzer-$$(uname -m).a) -l:libstdc++.so.6
+LIBFUZZER = $(shell clang -print-file-name=libclang_rt.fuzzer-$$(uname -m).a) -l:libstdc++.so.6 $(FAST_LINKER)
 endif
 ifeq ($(VARIANT),fuzz) # here main() is libFuzzer's, and only its targets make sense
 PROGRAMS :=
@@ -92,6 +92,8 @@ $(O)/obj/%.o: %.c $(DEPS)/stamp-libs scripts/mk/build.mk
 	$(call say,CC,$<)
 	$(Q)mkdir -p $(@D) && $(CC) $(CPPFLAGS_ALL) $(CFLAGS_ALL) -MMD -MP -c $< -o $@
 $(DEPS)/stamp-libs: ;
+# The long functions of unit tests compile a third faster this way.
+$(B)/asan/obj/selftests/unit/%.o: private FLAGS_asan += -Og
 
 # An archive is made anew, and also when its list of objects changes: a deleted source must not live on in it.
 # `q` and not `r`: two objects may have the same base name.
@@ -106,8 +108,9 @@ $(O)/libcfs_user.list: LIST = $(SRC_user)
 $(O)/libcfs_server.list: LIST = $(SRC_server)
 $(O)/libcfs_client.list: LIST = $(SRC_client)
 $(O)/libcfs_test.list: LIST = $(SRC_test)
+# With "+", a dry run sees which lists are unchanged, and build-phase.sh counts the right steps.
 $(O)/%.list: FORCE
-	@mkdir -p $(@D); [ -e $@ ] && [ "$$(cat $@)" = "$(LIST)" ] || echo "$(LIST)" >$@
+	+@mkdir -p $(@D); [ -e $@ ] && [ "$$(cat $@)" = "$(LIST)" ] || echo "$(LIST)" >$@
 FORCE:
 
 $(O)/bin/claudefsd: $(call obj,$(SRC_main)) $(LIB_server) $(LIB_user)

@@ -1,19 +1,24 @@
 # test.mk: the test lanes and the linters; see docs/internals/testing.md.
-.PHONY: test test-vm test-long test-portable test-tiers tests-build gate-programs objects check-clang lint lint-changed
+.PHONY: test test-ci test-vm test-long test-portable test-tiers tests-build
+.PHONY: gate-programs lane-programs objects check-clang lint lint-changed
 
 TEST_VARIANTS := release asan fuzz tsan
+GATE_OPTIONS := --lane gate $(if $(V),,--quiet)
 
 # $(call run_tests,BUILDS,OPTIONS[,PACKAGES]): the last line is always "N passed, N failed, N skipped".
 define run_tests
 	+@$(deps_sh) $(or $(3),test) && $(MAKE) --no-print-directory tests-build TEST_VARIANTS='$(1)' || \
 		{ echo "the build failed"; echo "0 passed, 1 failed, 0 skipped"; exit 1; }
 	$(if $(findstring long,$(2))$(findstring csi,$(T)),@scripts/kubernetes.sh fetch || echo "the csi cases are skipped")
-	+$(if $(or $(findstring gate,$(2)),$(findstring ganesha,$(T))),@$(MAKE) --no-print-directory VARIANT=release CC=gcc fsal || true)
+	+$(if $(or $(filter gate ci,$(2)),$(findstring ganesha,$(T))),@$(call build_phase,fsal) || true)
 	@selftests/run.sh $(2) $(if $(RESUME),--resume) $(if $(FAILED),--failed) $(if $(T),'$(T)')
 endef
 
 test:						## the test gate; T=pattern runs the matching cases of any lane
-	$(call run_tests,$(if $(T),$(TEST_VARIANTS),gate asan),$(if $(T),,--lane gate),$(if $(T),,gate))
+	$(call run_tests,$(if $(T),$(TEST_VARIANTS),gate asan_gate),$(if $(T),,$(GATE_OPTIONS)),$(if $(T),,gate))
+
+test-ci:					## the gate, and the further cases that .ci/run adds
+	$(call run_tests,gate asan_ci,--lane ci,gate)
 
 test-vm:					## the tests that boot a virtual machine; T=pattern, RESUME=1 or FAILED=1 runs a part
 	$(call run_tests,release asan,--lane vm)
@@ -35,17 +40,37 @@ build_release := VARIANT=release CC=gcc everything
 build_asan := VARIANT=asan CC=gcc everything
 build_fuzz := VARIANT=fuzz everything
 build_tsan := VARIANT=tsan all
+build_asan_gate := VARIANT=asan CC=gcc LANES=gate lane-programs
+build_asan_ci := VARIANT=asan CC=gcc LANES='gate|ci' lane-programs
+build_fsal := VARIANT=release CC=gcc fsal
+title_gate := the test programs
+title_asan_gate := with sanitizers
+title_asan_ci := with sanitizers
+title_fsal := the NFS-Ganesha module
+build_phase = scripts/build-phase.sh 'building $(or $(title_$(1)),the $(1) variant)' $(MAKE) $(build_$(1))
 tests-build:
-	@$(foreach v,$(TEST_VARIANTS),$(MAKE) --no-print-directory $(build_$(v)) &&) true
+	+@$(foreach v,$(TEST_VARIANTS),$(call build_phase,$(v)) &&) true
 
 # The gate runs the unit tests of the asan variant only.
 gate-programs: all $(LIBS) $(filter-out $(UNITS),$(TEST_PROGRAMS))
+
+# What the cases of LANES run in the asan variant: their own programs, and the helper programs that
+# a script with "variant: asan" or a shared library of scripts names.
+ifdef LANES
+in_lanes = $(shell grep -lE '^\W*lane: (\w+,)*($(LANES))\b' $(1))
+ASAN_SCRIPTS := $(call in_lanes,$$(grep -l 'variant: asan' selftests/*/*.sh))
+ASAN_HELPERS := $(shell grep -ohP 'T_PROGS"?/\K\w+' $(ASAN_SCRIPTS) selftests/lib/*.sh)
+lane-programs: $(PROGRAMS) $(SHARED_LIB) $(O)/lib/pkgconfig/claudefs.pc \
+	$(filter-out $(UNITS) $(PROGS) $(FLEET),$(TEST_PROGRAMS)) \
+	$(patsubst %.c,$(O)/%,$(call in_lanes,$(SRC_unit))) \
+	$(filter $(addprefix %/,$(ASAN_HELPERS)),$(PROGS))
+endif
 
 objects: $(OBJECTS) $(call obj,$(SRC_mirror))	## compile every source and link nothing, as the compiler matrix does
 
 # Unlike those of gcc, the warnings of clang do not depend on code generation.
 check-clang: $(SKELETONS)			## every source passes clang without a warning; builds nothing
-	@printf '%s\n' $(OBJECTS:$(O)/obj/%.o=%.c) | xargs -n 16 -P "$$(nproc)" \
+	@printf '%s\n' $(OBJECTS:$(O)/obj/%.o=%.c) | $(or $(CLANG_FILTER),cat) | xargs -r -n 16 -P "$$(nproc)" \
 		clang -fsyntax-only $(CPPFLAGS_ALL) $(CFLAGS_ALL)
 
 define run_lint
@@ -56,6 +81,7 @@ endef
 lint: check-clang				## clang's warnings; clang-format, clang-tidy, shellcheck and ruff on files added since the release
 	$(call run_lint,scripts/lint.sh)
 
+lint-changed: CLANG_FILTER := scripts/lint.sh --changed --filter
 lint-changed: check-clang			## the same for CI: without the static analyzer, and on changed files only
 	$(call run_lint,LINT_QUICK=1 scripts/lint.sh --changed)
 

@@ -1,7 +1,7 @@
 #!/bin/bash
 # In a container that lacks FUSE or io_uring, one line names the missing flags, and the runner skips
 # the cases that cannot run.
-# lane: gate
+# lane: ci
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -7,11 +7,9 @@
 . "$T_TOP/selftests/lib/tap.sh"
 
 symbols() { # TYPE: lines of "SYMBOL FILE"
-	local source name
-	for source in "$T_TOP"/client/data/{,*/}*.c; do
-		name=${source#"$T_TOP"/} name=${name%.c}
-		nm -P "$T_BIN/../obj/$name.o" | awk -v type="$1" -v file="${name##*/}" '$2 == type {print $1, file}'
-	done | sort
+	env -C "$T_TOP" find client/data -name '*.c' | sed 's/c$/o/' |
+		env -C "$T_BIN/../obj" xargs nm -AP |
+		awk -v type="$1" '$3 == type {gsub(/.*\/|\.o:$/, "", $1); print $2, $1}' | sort
 }
 
 join -o 1.2,2.2 <(symbols U) <(symbols T) | sort -u >calls

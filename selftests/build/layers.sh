@@ -8,10 +8,8 @@
 
 sources() { (cd "$T_TOP" && find "$@" -name '*.[ch]' | sort); } # DIRECTORY...
 symbols() { # TYPE DIRECTORY...: lines of "SYMBOL SOURCE"
-	local source
-	for source in $(sources "${@:2}" | grep '\.c$'); do
-		nm -P "$T_BIN/../obj/${source%.c}.o" | awk -v type="$1" -v source="$source" '$2 == type {print $1, source}'
-	done | sort
+	sources "${@:2}" | sed -n 's/\.c$/.o/p' | env -C "$T_BIN/../obj" xargs nm -AP |
+		awk -v type="$1" '$3 == type {sub(/o:$/, "c", $1); print $2, $1}' | sort
 }
 
 join -o 1.2,2.2 <(symbols U server/meta/db) <(symbols T server/meta) | sort -u >calls

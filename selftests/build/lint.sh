@@ -1,7 +1,7 @@
 #!/bin/bash
 # Each linter rejects a bad new file; released files are exempt, also when moved. In the long lane,
 # `make lint` passes.
-# lane: gate,long
+# lane: ci,long
 # needs: nothing
 # timeout: 1200
 # parallel: background

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Whatever options and keys the programs' own tables have, --help, manual pages and completion know, and completion offers
 # nothing else.
-# lane: gate
+# lane: ci
 # needs: nothing
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh

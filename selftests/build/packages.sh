@@ -1,7 +1,7 @@
 #!/bin/bash
 # Packages come from apt or dnf, through sudo for an ordinary user, and are listed where neither is
 # possible. The package managers, sudo and the user's identity are mocks.
-# lane: gate
+# lane: ci
 # parallel: yes
 # needs: nothing
 # shellcheck source=selftests/lib/tap.sh

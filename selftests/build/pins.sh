@@ -1,7 +1,7 @@
 #!/bin/bash
 # A library is the installed one if that is suitable, and otherwise the pinned, verified archive. If
 # that is gone, the fallback is the oldest version within the limits. PINNED=1 accepts only the pin.
-# lane: gate
+# lane: ci
 # parallel: yes
 # needs: nothing
 # shellcheck source=selftests/lib/tap.sh

@@ -1,11 +1,12 @@
 #!/bin/bash
 # The test runner counts what a case says, and fails a case that lies, dies, hangs, or leaves something behind.
-# lane: gate
+# lane: ci
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
-mkdir -p tree/selftests/lib tree/selftests/c
+mkdir -p tree/selftests/lib tree/selftests/c tree/scripts
+cp "$T_TOP/scripts/progress.sh" tree/scripts/
 cp "$T_TOP/selftests/run.sh" tree/selftests/
 cp -r "$T_TOP"/selftests/lib/{tap.sh,aws_env.sh,runner} tree/selftests/lib/
 fresh() { # NAME LINE...: the only case of the tree
@@ -26,8 +27,18 @@ expect() { # LAST-LINE REGEX WHAT: what the runner says about the tree's case
 
 fresh good 'echo 1..3; echo ok 1 - a; echo "ok 2 # SKIP no such device"; echo "not ok 3 # SKIP as cmocka says it"'
 expect "1 passed, 0 failed, 2 skipped rc=0" "SKIP no such device" "good"
-fresh low '# parallel: background' 'echo 1..1; [ "$(nice)" = 19 ] && echo ok 1'
-JOBS=2 expect "1 passed, 0 failed, 0 skipped rc=0" "" "a background case is waited for, and has the lowest priority"
+fresh low '# parallel: background' 'echo 1..1; echo "ok 1 # SKIP nice $(nice)."'
+JOBS=2 expect "0 passed, 0 failed, 1 skipped rc=1" "nice (0|$(nice))\." "a lone background case has the usual priority"
+printf '%s\n' '#!/bin/sh' '# lane: ci' 'echo 1..1; [ $T_LANE = gate ] && echo ok 1' |
+	install /dev/stdin tree/selftests/c/more.sh
+like "$(JOBS=2 run --lane ci)" "nice 1[0-9]\..*1 passed, 0 failed, 1 skipped$" \
+	"beside another it has a low one; the ci lane includes the gate"
+like "$(run --lane gate)" "0 passed, 0 failed, 1 skipped$" "but not the reverse"
+echo 'echo not ok 2 - sum' >>tree/selftests/c/more.sh
+out=$(run --quiet)
+like "$out" "cases: 2 of 2.*skipped .1.: nice.*not ok 2 - sum.*1 passed, 2 failed, 1 skipped$" \
+	"--quiet shows the progress, the skips, the failures and the total"
+lacks "and no case that passed" c/low echo "$out"
 fresh aws 'echo 1..1; [ "${AWS_ROLE_ARN-}$AWS_EC2_METADATA_DISABLED" = true ] && echo ok 1'
 AWS_ROLE_ARN=role AWS_EC2_METADATA_DISABLED=false expect "1 passed, 0 failed, 0 skipped rc=0" "" "a case has no AWS identity"
 fresh all_skipped 'echo "1..0 # SKIP no kernel"'
@@ -86,6 +97,10 @@ expect "2 passed, 5 failed, 0 skipped rc=1" "both values are empty" "an assertio
 fresh errors '. "$T_TOP/selftests/lib/tap.sh"' 'fails right "No such" ls none' 'fails other "denied" ls none' 'fails noisy "" grep x none' \
 	'fails hang "" timeout 0.01 sleep 9' 'lacks right x echo y' 'lacks found x echo x' 'lacks failed x false' 'lacks regex "(" true' done_testing
 expect "2 passed, 6 failed, 0 skipped rc=1" "wanted: denied" "fails needs the expected error, and lacks a command that works"
+fresh number '. "$T_TOP/selftests/lib/tap.sh"' 'try few test $(($(number false) - 5)) -lt 9' done_testing
+expect "1 passed, 1 failed, 0 skipped rc=1" "not a number" "a counter that cannot be read is not 0"
+fresh lost '. "$T_TOP/selftests/lib/tap.sh"' 'is $(($(false) / 2)) 1 lost' 'ok a; done_testing'
+expect "1 passed, 1 failed, 0 skipped rc=1" "why: .*syntax error" "a check that bash abandons"
 fresh forgot '. "$T_TOP/selftests/lib/tap.sh"' 'ok a'
 expect "1 passed, 1 failed, 0 skipped rc=1" "without done_testing" "tap.sh notices an early end"
 from() { fresh from '. "$T_TOP/selftests/lib/tap.sh"' "tap_from printf '$1'" 'ok after; done_testing'; }

@@ -251,19 +251,27 @@ cluster_kill9() { # server|NAME
 # What killed clients left in the BPF file system: the next mount on this machine would remove it, but there may be none.
 cluster_unpin() {
 	[ -d /sys/fs/bpf/claudefs ] || return 0
-	flock /sys/fs/bpf/claudefs sh -c 'for d in /sys/fs/bpf/claudefs/*/; do [ ! -d "$d" ] || flock -n "$d" rm -rf "$d"; done'
+	flock /sys/fs/bpf/claudefs bash -c 'for d in /sys/fs/bpf/claudefs/"$T_PIN_PREFIX"*/; do
+		[ ! -d "$d" ] || flock -n "$d" rm -rf "$d"; done'
 	return 0
 }
 
 cluster_flip() { # IMAGE TEXT: one bit of the only place in a stopped server's store where it stands
 	python3 - "$1" "$2" <<-'END'
-		import mmap, sys
+		import mmap, os, re, sys
 		with open(sys.argv[1], "r+b") as f, mmap.mmap(f.fileno(), 0) as m:
-		    text = sys.argv[2].encode()
-		    at = m.find(text)
-		    if at < 0 or m.find(text, at + 1) >= 0:
+		    m.madvise(mmap.MADV_RANDOM)  # pages read ahead would count as data
+		    text, places, end = re.compile(re.escape(sys.argv[2].encode())), [], 0
+		    while True:  # most of a store is holes
+		        try:
+		            start = os.lseek(f.fileno(), end, os.SEEK_DATA)
+		        except OSError:
+		            break
+		        end = os.lseek(f.fileno(), start, os.SEEK_HOLE)
+		        places += [match.start() for match in text.finditer(m, start, end)]
+		    if len(places) != 1:
 		        sys.exit("not in one place")
-		    m[at] ^= 1
+		    m[places[0]] ^= 1
 	END
 }
 

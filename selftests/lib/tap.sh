@@ -12,6 +12,8 @@
 #   fails "what" ERROR COMMAND... passes if COMMAND exits with 1..123 and its output matches the regular expression ERROR.
 #                                 With an empty ERROR, it must exit with 1 and print nothing, as a false predicate does
 #   lacks "what" REGEX COMMAND... passes if COMMAND exits 0, and no line of its output matches
+#   number COMMAND...             prints the output of COMMAND, and fails the case unless that is a number. For use in
+#                                 arithmetic, which takes an empty value for 0
 #   is_absent PATH                true only for ENOENT, unlike `test ! -e`, which a dead mount satisfies
 #   cleanup COMMAND...            runs COMMAND at exit, last registered first, whatever happens
 #   wait_for SECONDS COMMAND...   repeats COMMAND until it succeeds; 1 when time is up: T_SLOW (1) times SECONDS
@@ -19,6 +21,7 @@
 #   seeds N...                    prints these, in the long lane or with T_LONG=1 also one that follows from T_SEED; or T_SEEDS if that is set: for who repeats what failed
 #   long USUAL LONG               prints USUAL, or with T_LONG=1 LONG: how much of something is done
 #   in_gate                       true in the gate, where a case of several lanes runs its short form
+#   by_lane GATE FULL             prints GATE in the gate, otherwise FULL
 #   by_kernel FULL GATE OLDEST    prints FULL, or in the gate GATE, or there with CLAUDEFS_TEST_KERNEL OLDEST
 #   tap_from COMMAND...           the TAP results of COMMAND become ours; fails unless it exits 0 and meets its plan
 #   stop_pid PID [SECONDS]        TERM, wait, then KILL (returns 1 if it came to that)
@@ -96,6 +99,15 @@ lacks() {
 	out=$(grep -aE -- "$regex" <<<"$out") && rc=0 || rc=$?
 	if [ "$rc" = 1 ]; then ok "$what"; else not_ok "$what" "$*"$'\n'"$out"; fi
 }
+number() {
+	local tap_value
+	if tap_value=$("$@") && [[ $tap_value =~ ^\ *-?[0-9]+$ ]]; then
+		echo "$tap_value"
+	else # this is a subshell, so tap_exit reports it
+		echo "not a number: '$tap_value' from $*" >>"$T_DIR/not-numbers"
+		return 1
+	fi
+}
 is_absent() { [[ $(stat -- "$1" 2>&1 >/dev/null) = *"No such file or directory" ]]; }
 done_testing() { [ "$tap_planned" ] || plan "$tap_count"; tap_done=1; }
 slow() { echo $(($1 * ${T_SLOW:-1})); }
@@ -104,6 +116,7 @@ seeds() {
 	echo "${T_SEEDS-$*}"
 }
 in_gate() { [ "$T_LANE" = gate ] && [ "${T_LONG:-0}" = 0 ]; }
+by_lane() { if in_gate; then echo "$1"; else echo "$2"; fi; }
 by_kernel() { if ! in_gate; then echo "$1"; elif [ -z "${CLAUDEFS_TEST_KERNEL-}" ]; then echo "$2"; else echo "$3"; fi; }
 long() { if [ "${T_LONG:-0}" != 0 ]; then echo "$2"; else echo "$1"; fi; }
 cleanup() { tap_cleanups+=("$(printf '%q ' "$@")"); }
@@ -179,6 +192,7 @@ tap_exit() {
 		eval "${tap_cleanups[i]}" >"$T_DIR/cleanup.log" 2>&1 || diag "cleanup failed: ${tap_cleanups[i]}: $(tail -n 1 "$T_DIR/cleanup.log")"
 	done
 	if [ -z "$tap_done" ] && [ -z "$tap_planned" ]; then diag "ended without done_testing"; [ "$rc" != 0 ] || rc=1; fi
+	if [ -s "$T_DIR/not-numbers" ]; then diag "$(<"$T_DIR/not-numbers")"; rc=1; fi
 	[ "$rc" != 0 ] || [ "$tap_failed" = 0 ] || rc=1
 	exit "$rc"
 }

@@ -63,6 +63,9 @@ report() { # NAME NOTE LIMIT DURATION: judges $T_DIR/log, prints the verdict, an
 	elif [ "$rc" != 0 ] && [ "$failed" = 0 ]; then why+="; exited with $rc"; fi
 	if [ "$planned" = none ]; then why+="; printed no plan"
 	elif [ "$planned" != "$seen" ]; then why+="; planned $planned tests, reported $seen"; fi
+	# After these errors bash goes on with the next line, and a check is lost without a result.
+	f=$(grep -am 1 -E '^/[^ ]*\.sh: line [0-9]+: .*(\(error token is|: command not found$)' "$T_DIR/log")
+	[ -z "$f" ] || why+="; $f"
 	[ -z "$left" ] || why+="; left behind:$left"
 	for f in /sys/block/loop*/loop/backing_file; do
 		[[ $(cat "$f" 2>/dev/null) = "$T_DIR"/* ]] || continue
@@ -100,7 +103,7 @@ report() { # NAME NOTE LIMIT DURATION: judges $T_DIR/log, prints the verdict, an
 		fi
 		sed -nE '/^(not )?ok.*# *(SKIP|TODO)|^1\.\.0.*# *SKIP/s/^/     /p' "$T_DIR/log"
 	} >"$note.out"
-	cat "$note.out"
+	summary_case "$note.out" "$verdict"
 	[ "$verdict" = FAIL ] || [ "${KEEP-}" ] || find "$T_DIR" -xdev -mindepth 1 -maxdepth 1 ! -name log -exec rm -rf {} +
 	echo "$passed $failed $skipped $name $T_SEED" | tee "$note.sum" >"$(record_of "$name")"
 }

@@ -3,11 +3,13 @@
 # Cases that must run alone go first, and then the others, those that may take longest first. JOBS of
 # them always run. A case that is only waiting holds no CPU slot: while the processors are mostly
 # free, more start, up to three times JOBS. Background cases use the time that is left, JOBS at once.
+# Once only they are left, they start at the usual priority, so other programs cannot starve them.
 # With JOBS=1, every case runs alone.
 # shellcheck shell=bash disable=SC2154
 
 QUEUE_BUSY_PERCENT=60 # above this, no case starts beyond JOBS
 QUEUE_SAMPLE_MS=500
+QUEUE_NICE=10 # a tenth of a busy processor, which the timeout of a background case allows for
 queue_commands=() queue_keys=()
 declare -A queue_running=() # the kind of each case, by process group
 declare -A queue_count=([alone]=0 [yes]=0 [background]=0)
@@ -43,6 +45,7 @@ queue_forget() { # PID
 	wait "$1" 2>/dev/null
 	queue_count[$kind]=$((queue_count[$kind] - 1))
 	unset "queue_running[$1]"
+	summary_step
 }
 
 queue_await() { # until a case ends, or a sample is due
@@ -76,7 +79,8 @@ queue_run() {
 	mkfifo "$work/ended" && exec 7<>"$work/ended" || exit 1
 	while ((${#alone[@]} + ${#beside[@]} + ${#background[@]} + ${#queue_running[@]})); do
 		if ((${#background[@]} && queue_count[background] < JOBS)); then
-			queue_start background "${background[0]}"
+			T_NICE=$((${#alone[@]} + ${#beside[@]} + queue_count[alone] + queue_count[yes] ?
+				QUEUE_NICE : 0)) queue_start background "${background[0]}"
 			background=("${background[@]:1}")
 		elif ((queue_count[alone])); then
 			queue_await

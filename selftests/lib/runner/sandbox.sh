@@ -32,8 +32,43 @@ use_test_identity() {
 	for file in "$T_RUN"/etc/*; do [ ! -e "/etc/${file##*/}" ] || mount --bind "$file" "/etc/${file##*/}"; done
 }
 
-bpf_pins() { ls -A /sys/fs/bpf/claudefs 2>/dev/null; }
-fuse_mounts() { awk '/ - fuse(\.|blk)?/ && !/ - fusectl/ {print $5}' /proc/self/mountinfo | sort; }
+mounts_of_type() { # REGEX: prints their mount points
+	local point
+	awk -v type=" - $1 " '$0 ~ type {print $5}' /proc/self/mountinfo | while read -r point; do
+		printf '%b\n' "${point//\\/\\0}"
+	done
+}
+
+# The namespace starts with copies of the machine's mounts. They would keep the clients alive, and
+# commands that look for ClaudeFS mounts would find them. Removing a copy leaves its original alone.
+hide_foreign_mounts() {
+	local point needed
+	mounts_of_type 'fuse(blk)?[.]claudefs' | sort -r | while IFS= read -r point; do
+		needed=$'\n'$(realpath -m "$T_TOP/x" "$T_BIN" "$T_DIR")
+		[[ $needed = *$'\n'"$point"/* ]] ||
+			umount --lazy --internal-only --no-canonicalize --no-mtab "$point" 2>/dev/null
+	done
+}
+
+# Without namespaces, only the mounts below the case's directory are its own.
+fuse_mounts() {
+	local point
+	mounts_of_type 'fuse(blk)?([.][^ ]*)?' | sort | while IFS= read -r point; do
+		[[ -z $T_ISOLATED && $point != "$real_dir"/* ]] || printf '%s\n' "$point"
+	done
+}
+
+# A client names its pins after its mount point. In a shared BPF file system, the names of the
+# case's own start with $T_PIN_PREFIX.
+pin_prefix() {
+	local name=${real_dir#/}/
+	name=${name//-/\\x2d} name=${name//./\\x2e} name=${name// /\\x20}
+	printf %s "${name//\//-}"
+}
+bpf_pins() {
+	local pin
+	for pin in /sys/fs/bpf/claudefs/"$T_PIN_PREFIX"*; do [ ! -e "$pin" ] || echo "${pin##*/}"; done
+}
 
 find_others() { # sets `others` to the case's remaining processes, as PID(NAME)
 	local dir stat
@@ -47,19 +82,26 @@ find_others() { # sets `others` to the case's remaining processes, as PID(NAME)
 	done 2>/dev/null
 }
 
+real_dir=$(realpath "$T_DIR")
+T_PIN_PREFIX=$(pin_prefix)
+export T_PIN_PREFIX
 if [ "$T_ISOLATED" ]; then
-	mount -t bpf bpf /sys/fs/bpf 2>/dev/null # a private one, if the kernel has any
+	hide_foreign_mounts
+	! mount -t bpf bpf /sys/fs/bpf 2>/dev/null || T_PIN_PREFIX= # a private one
 	for dir in "$T_BIN" "$T_DIR"; do [ ! -d "$dir" ] || make_reachable "$(realpath "$dir")"; done
 fi
 if [ "$T_ISOLATED" = net ]; then # the other cases may install packages, which adds accounts
 	ip link set lo up
 	use_test_identity
+	for dir in /etc/claudefs /run/claudefs; do # the machine's credentials and control sockets
+		[ ! -d $dir ] || mount -t tmpfs -o mode=755 hidden $dir
+	done
 fi
 mounts=$(fuse_mounts) pins=$(bpf_pins)
 cd "$T_DIR" || exit 1
 if [ "$T_PARALLEL" = background ]; then # with autogroups, the session's priority is what counts
-	renice -n 19 -p $$ >/dev/null
-	[ ! -w /proc/self/autogroup ] || echo 19 >/proc/self/autogroup
+	renice -n "$T_NICE" -p $$ >/dev/null 2>&1
+	[ ! -w /proc/self/autogroup ] || echo "$T_NICE" >/proc/self/autogroup
 fi
 ulimit -c 1000000
 timeout -k 10 "$limit_s" "$@" </dev/null
@@ -72,7 +114,7 @@ for ((i = 0; i < 30 * ${T_SLOW:-1}; i++)); do # a daemon that was told to stop m
 done
 mounts=$(comm -13 <(echo "$mounts") <(fuse_mounts)) pins=$(comm -13 <(echo "$pins") <(bpf_pins))
 if [ -z "$T_ISOLATED" ]; then # no namespace takes them along
-	xargs -r umount -l <<<"$mounts"
+	[ -z "$mounts" ] || xargs -d '\n' umount -lc <<<"$mounts"
 	for process in "${others[@]}"; do kill -KILL "${process%%(*}" 2>/dev/null; done
 fi
 printf '%s' "${others:+ processes ${others[*]}}${mounts:+ mounts $mounts}${pins:+ /sys/fs/bpf/claudefs/$pins}" >"$note.left"
