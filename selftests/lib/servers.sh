@@ -2,6 +2,7 @@
 # servers.sh - several real servers on this machine as one cluster, for cases that source cluster.sh before. Server N listens on port 951N, has
 # one target (N.img, of SERVER_SIZE) and its configuration in N.conf, with SERVER_LINES in [server]; all end with the case.
 SERVERS_UUID=$(cat /proc/sys/kernel/random/uuid)
+newest_level() { grep -oP 'CFS_LEVEL_MAX = CFS_LEVEL_\K\d+' "$T_TOP/server/meta/level.h"; }
 SERVERS=()
 
 servers_begin() { # skips the case where there can be none

@@ -1,8 +1,9 @@
 #!/bin/bash
-# The third release stores snapshots, clones, trash, quotas and a mirror, on shard 0 and on an added
+# The release stores snapshots, clones, trash, quotas and a mirror, on shard 0 and on an added
 # shard. After a clean stop, all of it is whole and keeps working in this build, through the current
 # and the released client. The mirror also works while only one of its sites is upgraded.
 # lane: long
+# upgrade: yes
 # timeout: 1800
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -11,7 +12,7 @@
 . "$T_TOP/selftests/lib/mirror.sh"
 # shellcheck source=selftests/upgrade/volumes.sh
 . "$T_TOP/selftests/upgrade/volumes.sh"
-UPGRADE_FROM=third
+: "${UPGRADE_FROM:=third}"
 # shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 upgrade_begin

@@ -1,6 +1,7 @@
 #!/bin/bash
 # upgrade/features, with the released servers and agents killed under load.
 # lane: long
+# upgrade: yes
 # timeout: 1800
 # parallel: yes
 UPGRADE_HOW="kill" exec "$T_TOP/selftests/upgrade/features.sh"

@@ -65,7 +65,9 @@ like "$(wait_for 30 says 1 '9514 is down' && finalize)" 'node 4 .* is down' "fin
 server_start 4
 try "the cluster is finalized" wait_for 60 finalize
 try "... which can be repeated" finalize
-for i in 1 2 3; do try "server $i is at level 3" wait_for 30 level_is $i 3; done
+for i in 1 2 3; do
+	try "server $i has the newest level" wait_for 30 level_is $i "$(newest_level)"
+done
 released write_files finalized
 
 servers_stop 4

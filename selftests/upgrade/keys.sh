@@ -1,7 +1,8 @@
 #!/bin/bash
 # Every JSON key and metric of the released commit still exists, on a server and on a mount.
 # lane: long
-# timeout: 900
+# upgrade: yes
+# timeout: 1800
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -38,7 +38,9 @@ fails "snapshots are refused" "cluster finalize" claudefs snapshot create a/dir 
 fails "and so are shards" "cluster finalize" claudefs shard add "$NODES_ADDR"
 
 try "the cluster is finalized" wait_for 60 finalize
-for i in 1 2 3; do try "server $i has level 3" wait_for 30 level_is $i 3; done
+for i in 1 2 3; do
+	try "server $i has the newest level" wait_for 30 level_is $i "$(newest_level)"
+done
 try "the earlier files are counted" wait_for 60 says '"files": ?3,' claudefs du --json a/dir
 try "the mount takes a snapshot" claudefs snapshot create a/dir one
 rm a/dir/*

@@ -4,6 +4,8 @@
 #   upgrade_begin               builds a release from git history: the first, or as UPGRADE_FROM says
 #                                 latest   $RELEASE_LATEST, unless BASE_BIN names its programs
 #                                 third    $RELEASE_3, unless RELEASE_3_BIN names its programs
+#                                 fourth   $RELEASE_4, unless RELEASE_4_BIN names its programs
+#                               $release_level is the format level of what it stores
 #   released COMMAND...         runs COMMAND with the released programs as $T_BIN
 #   upgrade_write stop|kill     writes every kind of data through the released mount `old`, and
 #                               starts a load that a kill interrupts
@@ -15,13 +17,13 @@
 # shellcheck source=selftests/kill/load.sh
 . "$T_TOP/selftests/kill/load.sh"
 release_prebuilt='' release_ldflags=-Lbuild/deps/lib release_targets=(bin/claudefs bin/claudefsd)
+release_level=1
 case ${UPGRADE_FROM-} in
 latest) RELEASE=$RELEASE_LATEST release_prebuilt=${BASE_BIN-} ;;
-third)
-	RELEASE=$RELEASE_3 release_prebuilt=${RELEASE_3_BIN-}
-	release_targets+=(bin/claudefs-mirror bin/wanlink lib/libclaudefs.so.1)
-	;;
+third) RELEASE=$RELEASE_3 release_prebuilt=${RELEASE_3_BIN-} release_level=2 ;;
+fourth) RELEASE=$RELEASE_4 release_prebuilt=${RELEASE_4_BIN-} release_level=3 ;;
 esac
+[ $release_level = 1 ] || release_targets+=(bin/claudefs-mirror bin/wanlink lib/libclaudefs.so.1)
 release_tree=${T_BIN%/release/bin}/released-${RELEASE:0:7}
 release_bin=${release_prebuilt:-$release_tree/build/release/bin}
 
@@ -83,6 +85,9 @@ upgrade_write() {
 	released cluster_mount old
 	manifest old >"$T_DIR/written" || not_ok "$1: the release reads its own data"
 	try "$1: it has written a checkpoint" wait_for 60 has_checkpoint
+	[ $release_level = 1 ] ||
+		is "$(CLUSTER_ADDR=${CLUSTER_ADDR%%,*} cluster_status 's["node"]["format_level"]')" \
+			$release_level "$1: the data is at format level $release_level"
 	load_rounds=()
 	load_start "$1" old old
 	load_advances "$1" "a load runs on the release" 0 1

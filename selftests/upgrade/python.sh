@@ -1,7 +1,8 @@
 #!/bin/bash
-# Programs written for the Python package of the third release keep working. The current package has
+# Programs written for the Python package of the release keep working. The current package has
 # its whole API, and its tests pass on a current server with each mix of package and library.
 # lane: long
+# upgrade: yes
 # timeout: 1800
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -10,7 +11,7 @@
 . "$T_TOP/selftests/lib/cluster.sh"
 # shellcheck source=selftests/lib/python.sh
 . "$T_TOP/selftests/lib/python.sh"
-UPGRADE_FROM=third
+: "${UPGRADE_FROM:=third}"
 # shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 python_use gate

@@ -1,7 +1,9 @@
 #!/bin/bash
-# Three servers of 0.2 with shards, snapshots, quotas, trash and a mirror go to this build, back,
-# forward again and to level 3, under verifying writers. One mount and the mirror's site stay at 0.2.
+# Three servers of a release with shards, snapshots, quotas, trash and a mirror go to this build,
+# back, forward again and to the newest level, under verifying writers. One mount and the mirror's
+# site stay at the release.
 # lane: long
+# upgrade: yes
 # timeout: 1800
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -18,7 +20,7 @@
 . "$T_TOP/selftests/lib/shards.sh"
 # shellcheck source=selftests/upgrade/volumes.sh
 . "$T_TOP/selftests/upgrade/volumes.sh"
-UPGRADE_FROM=third
+: "${UPGRADE_FROM:=third}"
 # shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 upgrade_begin
@@ -99,11 +101,13 @@ cleanup stop_pid $writer
 roll new forward
 roll old back
 roll new again
-try "the level has not risen by itself" level_is 1 2
+try "the level has not risen by itself" level_is 1 "$release_level"
 try "the cluster is finalized" wait_for 120 claudefs cluster finalize "$NODES_ADDR"
-for i in 1 2 3; do try "server $i has level 3" wait_for 30 level_is $i 3; done
-load_advances busy "the writers go on at level 3" 0 1
-verify "level 3"
+for i in 1 2 3; do
+	try "server $i has the newest level" wait_for 30 level_is $i "$(newest_level)"
+done
+load_advances busy "the writers go on at that level" 0 1
+verify "finalized"
 use_volume new 0 a
 using old use_volume a 1 new
 

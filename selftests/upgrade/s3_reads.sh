@@ -61,7 +61,8 @@ released cluster_mount old
 before=$(tier_fetched_bytes)
 s3_fault shared_bandwidth verb=GET key=blobs/ kib=32768
 try "96 readers of the released client succeed" tier_reads read old/crowd 96 $((4 * MIB)) 96
-tier_at_most "percent of the data fetched" 120 $((100 * ($(tier_fetched_bytes) - before) / (96 * 4 * MIB)))
+tier_at_most "percent of the data fetched" 120 \
+	$((100 * ($(number tier_fetched_bytes) - before) / (96 * 4 * MIB)))
 cluster_umount old
 servers_stop
 cluster_end

@@ -2,7 +2,8 @@
 # Three servers: what the released commit stored opens whole in this build, after a clean stop and
 # after kill -9, through the current and the released client, and with any one server down.
 # lane: long
-# timeout: 900
+# upgrade: yes
+# timeout: 1800
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
