@@ -1,6 +1,6 @@
 #!/bin/bash
 # databench reports the bytes that it transferred, and prints no result for missing or wrong data.
-# lane: gate
+# lane: ci
 # needs: nothing
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh

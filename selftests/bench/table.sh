@@ -1,7 +1,7 @@
 #!/bin/bash
 # The table of `make bench-peers` shows medians, evaluates targets in the right direction, and never
 # shows a number for a failed job. peers.sh rejects bad options.
-# lane: gate
+# lane: ci
 # needs: nothing
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh

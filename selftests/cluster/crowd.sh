@@ -1,6 +1,6 @@
 #!/bin/bash
 # Hundreds of sessions return to a new leader with all their leases, and a mount among them goes on.
-# lane: gate
+# lane: ci
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

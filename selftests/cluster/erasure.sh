@@ -37,7 +37,7 @@ stores() { # WHAT PERCENT FILE LENGTH: a new file takes so much of its size, or 
 	local before percent
 	before=$(stored)
 	put "$3" 0 "$4"
-	percent=$((($(stored) - before) * 100 / $4))
+	percent=$((($(number stored) - before) * 100 / $4))
 	try "$1 takes $2% of its size" test "$percent" -ge "$2" -a "$percent" -le $(($2 + 3))
 }
 refilled() { [ "$(coded_each 's["refilled_bytes"]' | sed -n "$1p")" -ge "$2" ]; } # NODE BYTES

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Nodes are shown by host name, in natural order, and commands accept a name or an address for an ID.
-# lane: gate
+# lane: ci
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

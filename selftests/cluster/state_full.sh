@@ -1,7 +1,7 @@
 #!/bin/bash
 # The leader's state directory runs full under load. It names the cause and hands over, clients
 # see no error, and it keeps running as a follower and catches up once space is freed.
-# lane: gate
+# lane: ci
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

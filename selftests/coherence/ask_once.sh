@@ -1,7 +1,7 @@
 #!/bin/bash
 # Read-only commands that a user repeats on an unchanged tree send no request, and the caches that
 # allow this show every change.
-# lane: gate
+# lane: ci
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

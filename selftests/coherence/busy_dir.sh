@@ -1,7 +1,7 @@
 #!/bin/bash
 # Lookups stay coherent while local mutations hold the directory lock that invalidation needs.
 # The lease is longer than the timeout, so a deadlock cannot resolve itself. See busy_dir.py.
-# lane: gate,long
+# lane: ci,long
 # parallel: yes
 # tiers: yes
 # timeout: 240

@@ -21,6 +21,7 @@ for line in 1 2 3 4 5 6; do
 	echo "line $line" | tee -a expected >>w/file
 	try "the reader sees line $line" cmp expected r/file
 done
-try "after two reads, it fetches little more than the new lines" test $(($(fetched) - before)) -le $((1 << 20))
+try "after two reads, it fetches little more than the new lines" \
+	test $(($(number fetched) - before)) -le $((1 << 20))
 cluster_end
 done_testing

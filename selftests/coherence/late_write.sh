@@ -1,6 +1,6 @@
 #!/bin/bash
 # A reader that has seen a buffered write keeps seeing it, even if its WRITE reaches the client late.
-# lane: gate,long
+# lane: ci,long
 # parallel: yes
 # timeout: 200
 . "$T_TOP/selftests/lib/tap.sh"
@@ -33,7 +33,8 @@ cc -shared -fPIC -U_FORTIFY_SOURCE -DMARK="\"$T_DIR/delayed\"" -o late.so late.c
 cluster_start
 LD_PRELOAD=$T_DIR/late.so ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 cluster_mount a
 cluster_mount b
-tap_from "$T_PROGS/contend" --procs 4 --seconds "${T_SECONDS-4}" "$T_DIR/a" "$T_DIR/b" versions_order
+tap_from "$T_PROGS/contend" --procs 4 --rounds "${T_RACE_ROUNDS-$(by_lane 120 400)}" \
+	"$T_DIR/a" "$T_DIR/b" versions_order
 try "the requests were delayed" test -e delayed
 cluster_end
 done_testing

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Mounts that cache more than the lease table holds keep their data, and never read stale bytes.
-# lane: gate
+# lane: ci
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
@@ -30,7 +30,7 @@ is "$(cluster_status "s['shard']['leases_shed'] >= $FILES // 2")" True "the lead
 fetched=$(mount_counter a read_net_bytes)
 try "a second epoch" dataset_read a/set $FILES
 try "with a file that only the kernel had cached" cmp large a/large
-refetched=$(($(mount_counter a read_net_bytes) - fetched))
+refetched=$(($(number mount_counter a read_net_bytes) - fetched))
 # The kernel may evict any page, and does not count every eviction. Lost leases would cost 11 MiB.
 if [ $refetched -ge 1048576 ] && [ "$(reclaimed_pages)" != "$reclaimed" ]; then
 	skip "the kernel has reclaimed pages meanwhile" "comes from the page cache"

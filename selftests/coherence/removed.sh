@@ -1,7 +1,7 @@
 #!/bin/bash
 # Removed inodes behave as on a local file system: a bind mount keeps its file, a removed directory
 # is empty, and programs that race to create and remove a tree never get ESTALE.
-# lane: gate,long
+# lane: ci,long
 # parallel: yes
 # timeout: 200
 # shellcheck source=selftests/lib/tap.sh
@@ -52,11 +52,11 @@ for mount in a uncached; do
 done
 
 mkdir tree && touch tree/{1..10}
-seconds=60
-! in_gate || seconds=4
-end=$((SECONDS + seconds)) pids=()
+rounds=300
+! in_gate || rounds=10
+pids=()
 for mount in a b c; do
-	while ((SECONDS < end)); do
+	for ((i = 0; i < rounds; i++)); do
 		cp -r tree $mount/
 		ls -l $mount/tree >/dev/null
 		rm -rf $mount/tree
@@ -69,10 +69,9 @@ is "$(grep -hvE 'No such file|File exists|not empty|Is a directory' errors.? | h
 
 pids=()
 for mount in a b c; do
-	python3 - $mount/file $((seconds / 2)) 2>errors.$mount <<-'END' &
-		import contextlib, os, sys, time
-		end = time.monotonic() + int(sys.argv[2])
-		while time.monotonic() < end:
+	python3 - $mount/file $((rounds * 25)) 2>errors.$mount <<-'END' &
+		import contextlib, os, sys
+		for _ in range(int(sys.argv[2])):
 		    open(sys.argv[1], "w").close()
 		    with contextlib.suppress(FileNotFoundError):
 		        os.unlink(sys.argv[1])

@@ -13,12 +13,12 @@ through() { # MOUNT: writes that went through there
 	"$T_BIN/claudefs" status --json "$T_DIR/$1" | grep -o '"writes_through": *[0-9]*' | grep -o '[0-9]*$'
 }
 
-gates=()
+gates=() rounds=${T_RACE_ROUNDS-$(by_lane 40 400)}
 [ ! -d /sys/module/claudefs_gate ] || { cluster_tier_has passthrough && gates=(--gates); }
 cluster_start
 for m in a b c d; do cluster_mount "$m"; done
-tap_from "$T_PROGS/sharedfile" "${gates[@]}" --procs 4 --seconds "${T_SECONDS-$(by_kernel 3 2 1)}" "$T_DIR/a" "$T_DIR/b"
-tap_from "$T_PROGS/sharedfile" "${gates[@]}" --procs 8 --seconds "${T_SECONDS-$(by_kernel 3 2 1)}" "$T_DIR/a" "$T_DIR/b" "$T_DIR/c" "$T_DIR/d"
+tap_from "$T_PROGS/sharedfile" "${gates[@]}" --procs 4 --rounds "$rounds" "$T_DIR/a" "$T_DIR/b"
+tap_from "$T_PROGS/sharedfile" "${gates[@]}" --procs 8 --rounds "$rounds" "$T_DIR/a" "$T_DIR/b" "$T_DIR/c" "$T_DIR/d"
 if cluster_real; then
 	enough=$((${T_SLOW:-1} > 1 ? 10 : 100))
 	for m in a b c d; do

@@ -1,4 +1,4 @@
-"""shared_page.py SECONDS A B: two mounts count in one page, and read each other's last number."""
+"""shared_page.py ROUNDS A B: two mounts count in one page, and read each other's last number."""
 
 import mmap
 import os
@@ -6,7 +6,8 @@ import struct
 import sys
 import time
 
-end = time.monotonic() + float(sys.argv[1])
+from rounds import race
+
 paths = [f"{mount}/shared-page" for mount in sys.argv[2:]]
 written = memoryview(mmap.mmap(-1, 16)).cast("q")
 PLACES = (2 * mmap.PAGESIZE + 8, 2 * mmap.PAGESIZE + 1000)
@@ -29,20 +30,15 @@ def read(fd, side):
     assert number >= expected, f"{paths[side]}: {number} after the write of {expected}"
 
 
-def start(step, side):
-    pid = os.fork()
-    if not pid:
-        fd = os.open(paths[side], os.O_RDWR)
-        while time.monotonic() < end or written[side] < 20:
-            step(fd, side)
-            time.sleep(0.0002)
-        os._exit(0)
-    return pid
+def repeat(step, side):
+    fd = os.open(paths[side], os.O_RDWR)
+    while True:
+        step(fd, side)
+        time.sleep(0.0002)
+        yield
 
 
 with open(paths[0], "wb") as file:
     file.write(bytes(8 * mmap.PAGESIZE))
-pids = [start(step, side) for step in (write, read, read) for side in (0, 1)]
-statuses = [os.waitpid(pid, 0)[1] for pid in pids]
+race(int(sys.argv[1]), *(repeat(step, side) for step in (write, read, read) for side in (0, 1)))
 print("writes:", *written)
-assert not any(statuses)

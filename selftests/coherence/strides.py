@@ -1,4 +1,4 @@
-"""strides.py SECONDS HOW: mounts a and b write every other record, and read the newest ones.
+"""strides.py ROUNDS HOW: mounts a and b write every other record, and read the newest ones.
 
 HOW is one of:
 
@@ -19,11 +19,12 @@ import os
 import sys
 import time
 
+from rounds import race
+
 SIZE, RECORDS = 777, 20000
 LAG = 2 * (mmap.PAGESIZE // SIZE + 2)  # records; always in an earlier page
 UNCHECKED_MAX = 4  # reads of one target in a row
 SIDES = (0, 1)
-end = time.monotonic() + float(sys.argv[1])
 how = sys.argv[2]
 assert how in ("unaligned", "preallocated", "presized", "locked")
 
@@ -32,7 +33,6 @@ def shared(count):
     return memoryview(mmap.mmap(-1, 8 * count)).cast("q")
 
 
-finished = shared(1)
 begun, ended = shared(2), shared(2)  # writes of each side; its write i is record 2 * i + side
 wants_pause = shared(2)
 
@@ -76,10 +76,9 @@ def write(fd, side):
         assert os.pwrite(fd, record(number), number * SIZE) == SIZE
         ended[side] += 1
         lock(fd, fcntl.LOCK_UN)
-        while any(wants_pause) and time.monotonic() < end:
+        yield
+        while any(wants_pause):
             time.sleep(0.0003)
-        if time.monotonic() > end:
-            break
 
 
 def read_once(fd, side, writer, lag):
@@ -102,34 +101,29 @@ def read(fd, side):
     for target in itertools.cycle(targets):
         unchecked[target] = 0 if read_once(fd, side, *target) else unchecked[target] + 1
         wants_pause[side] = max(unchecked.values()) >= UNCHECKED_MAX
-        if finished[0]:
-            break
+        if not wants_pause[side]:
+            yield
         time.sleep(0.0003)
 
 
 def watch(fd, side):
-    while not finished[0]:
+    while True:
         least = size_after(list(ended))
         size = os.fstat(fd).st_size
         most = size_after(list(begun))
         assert least <= size <= most, f"{'ab'[side]}: size {size} is not in {least}..{most}"
+        yield
         time.sleep(0.0003)
 
 
 def start(work, side):
-    pid = os.fork()
-    if not pid:
-        work(os.open(f"{'ab'[side]}/{how}", os.O_RDWR if work is write else os.O_RDONLY), side)
-        os._exit(0)
-    return pid
+    mode = os.O_RDWR if work is write else os.O_RDONLY
+    yield from work(os.open(f"{'ab'[side]}/{how}", mode), side)
 
 
 with open(f"a/{how}", "xb") as file:
     file.truncate(size_after(ended))
 stored = [os.open(f"{mount}/{how}", os.O_RDONLY) for mount in "ab"]
-readers = [start(work, side) for work in (read, watch) for side in SIDES]
-statuses = [os.waitpid(pid, 0)[1] for pid in [start(write, side) for side in SIDES]]
-finished[0] = 1
-assert not any(statuses + [os.waitpid(pid, 0)[1] for pid in readers])
+race(int(sys.argv[1]), *(start(work, side) for work in (read, watch, write) for side in SIDES))
 for mount, fd in zip("ab", stored, strict=True):
     assert os.pread(fd, RECORDS * SIZE + 1, 0) == content(0, RECORDS, ended), f"{mount} differs"

@@ -19,7 +19,7 @@ cluster_start
 cluster_mount a
 cluster_mount b
 timeout "$(slow 100)" "$T_PROGS/coherence" --rounds 2 "$T_DIR/a" "$T_DIR/b" >"$T_DIR/sequential.log" 2>&1
-timeout "$(slow 200)" "$T_PROGS/contend" --seconds 1 "$T_DIR/a" "$T_DIR/b" >"$T_DIR/concurrent.log" 2>&1
+timeout "$(slow 200)" "$T_PROGS/contend" --rounds 50 "$T_DIR/a" "$T_DIR/b" >"$T_DIR/concurrent.log" 2>&1
 if [ "$(cat "$T_DIR"/{sequential,concurrent}.log | grep -c '^ok')" -gt 20 ]; then
 	ok "work was done"
 else

@@ -1,7 +1,7 @@
 #!/bin/bash
 # The fleet simulator's operator makes mistakes with the bucket. The gate has seeds that begin with
 # an old clone and with a wipe; the long lane has new ones.
-# lane: gate,long
+# lane: ci,long
 # needs: nothing
 # timeout: 900
 # parallel: background

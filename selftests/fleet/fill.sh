@@ -1,6 +1,6 @@
 #!/bin/bash
 # The fleet simulator fills clusters and empties them again.
-# lane: gate,long
+# lane: ci,long
 # needs: nothing
 # timeout: 900
 # parallel: background

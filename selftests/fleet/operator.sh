@@ -1,6 +1,6 @@
 #!/bin/bash
 # The fleet simulator's operator makes mistakes with disks and state directories.
-# lane: gate,long
+# lane: ci,long
 # needs: nothing
 # timeout: 900
 # parallel: background

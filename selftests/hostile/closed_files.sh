@@ -21,7 +21,7 @@ cluster_mount b
 try "5,000 files fill the buffers" create a/first 5000
 before=$(cluster_rss a)
 try "20,000 more are created" create a/more 20000
-bytes=$((($(cluster_rss a) - before) * 1024 / 20000))
+bytes=$((($(number cluster_rss a) - before) * 1024 / 20000))
 try "each takes less than 800 bytes: $bytes" [ $bytes -lt 800 ]
 is "$(state 's["data"]["inodes"]')" 25000 "and all are still cached"
 

@@ -32,6 +32,6 @@ wait "$worker"
 is "$(cluster_pid server) $(tap_gone "$pid" && echo gone)" "$pid " "the server lives"
 is "$(cat "$T_DIR/a/file")" before "and has its files"
 diag "server: $rss -> $(cluster_rss server) KiB"
-[ $(($(cluster_rss server) - rss)) -lt 131072 ] && ok "the server did not grow by 128 MiB" || not_ok "the server did not grow by 128 MiB"
+[ $(($(number cluster_rss server) - rss)) -lt 131072 ] && ok "the server did not grow by 128 MiB" || not_ok "the server did not grow by 128 MiB"
 cluster_end
 done_testing

@@ -93,11 +93,7 @@ on() { # FILESYSTEM MKFS...
 	try "$fs: the server never stopped" server_pid_is "$pid"
 	cluster_umount a
 	cluster_stop
-	n=$(cluster_fsck 2>&1)
-	i=$?
-	# what was written for files whose write then failed belongs to nobody: fsck says so, and nothing else
-	if [ $i = 0 ] || ! grep -iE 'missing|damaged|error' <<<"$n" | grep -vqiE '(^|[^0-9])0 (errors|damaged|missing)'; then ok "$fs: fsck"; else not_ok "$fs: fsck" "$n"; fi
-	diag "$(tail -n 2 <<<"$n")"
+	try "$fs: fsck" cluster_fsck
 	cluster_end
 	umount "$T_DIR/below" || not_ok "$fs is let go"
 	mv "$T_DIR/claudefsd.log" "$T_DIR/claudefsd-$fs.log"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # A mount that walks a tree much larger than its cache gives back the leases that came with the answers, of directories and of
 # files with several links, which govern their own attributes: else the server could remember no more some day.
-# lane: gate
+# lane: ci
 # timeout: 300
 # parallel: idle
 # shellcheck source=selftests/lib/tap.sh
@@ -24,7 +24,8 @@ few() { [ "$(leases "$1")" -lt 600 ]; }
 
 cluster_start
 cluster_mount a
-mkdir "$T_DIR/a/tree" && (cd "$T_DIR/a/tree" && for ((i = 0; i < 1200; i++)); do mkdir "d$i" && : >"d$i/f" && ln "d$i/f" "d$i/g"; done)
+mkdir "$T_DIR/a/tree" && (cd "$T_DIR/a/tree" && mkdir d{1..1200} && touch d{1..1200}/f &&
+	python3 -c 'import os; [os.link(f"{name}/f", f"{name}/g") for name in os.listdir()]')
 cluster_umount a
 cluster_mount b cache_entries=256
 n=$(find "$T_DIR/b/tree" -type f -links 2 -printf '%i\n' | sort -u | wc -l)

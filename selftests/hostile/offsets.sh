@@ -14,7 +14,7 @@ cluster_mount a
 server=$(cluster_rss server) client=$(cluster_rss a)
 tap_from "$T_PROGS/hugeoff" "$T_DIR/a"
 diag "server: $server -> $(cluster_rss server) KiB, client: $client -> $(cluster_rss a) KiB"
-[ $(($(cluster_rss server) - server)) -lt 65536 ] && ok "the server did not grow" || not_ok "the server did not grow"
-[ $(($(cluster_rss a) - client)) -lt 65536 ] && ok "the client did not grow" || not_ok "the client did not grow"
+[ $(($(number cluster_rss server) - server)) -lt 65536 ] && ok "the server did not grow" || not_ok "the server did not grow"
+[ $(($(number cluster_rss a) - client)) -lt 65536 ] && ok "the client did not grow" || not_ok "the client did not grow"
 cluster_end
 done_testing

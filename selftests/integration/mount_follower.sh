@@ -1,7 +1,7 @@
 #!/bin/bash
 # Every server of a cluster accepts a mount, whether or not the mount is fuseblk. With the switch for
 # Linux 5.14, a mount uses no optional kernel feature.
-# lane: gate
+# lane: ci
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

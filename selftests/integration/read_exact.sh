@@ -1,7 +1,7 @@
 #!/bin/bash
 # Random reads fetch little more than they ask for, small sequential reads still fetch whole blocks,
 # and a corrupt page is not served. Counted by the mount's own counters.
-# lane: gate
+# lane: ci
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
@@ -57,7 +57,7 @@ cold_reads direct '[(randrange(64 << 20), randrange(1, 300000)) for _ in range(2
 
 cold_reads buffered '[(off, 1 << 17) for off in range(0, 65 << 20, 1 << 17)]'
 below "$(counter read_net_bytes)" $((65 << 20)) "a sequential read fetches the file once"
-below $(($(counter read_net_bytes) - $(counter read_ahead_used_bytes))) $((32 << 20)) "most of it ahead of the reader"
+below $(($(number counter read_net_bytes) - $(counter read_ahead_used_bytes))) $((32 << 20)) "most of it ahead of the reader"
 
 cold_samples() { # WHAT STATEMENT: of the file f and its mapping m, at 100 random offsets
 	cluster_umount a

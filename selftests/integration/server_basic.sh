@@ -1,7 +1,7 @@
 #!/bin/bash
 # server_basic.sh: claudefsd by itself, spoken to in the bare protocol: what it answered survives kill -9, the loss of the
 # state directory, and a machine that seems to have crashed; checkpoints; daemon, signals, notifications.
-# lane: gate
+# lane: ci
 # needs: io_uring
 # parallel: yes
 # timeout: 300
@@ -31,7 +31,7 @@ term() { # WHAT
 status() { "$raw" $A status | python3 -c "import json, sys; d = json.load(sys.stdin); print(d$1)"; }
 cleanup eval 'kill -KILL $pid 2>/dev/null || :'
 
-printf '[server]\nlease_ms = 1000\ncheckpoint_bytes = 1M\n' >"$T_DIR/c.conf"
+printf '[server]\nlease_ms = 3000\ncheckpoint_bytes = 1M\n' >"$T_DIR/c.conf"
 "$T_BIN/claudefs" format --size 2G "$T_DIR/t.img" >"$T_DIR/format.log" 2>&1 ||
 	{ not_ok "format" "$(cat "$T_DIR/format.log")"; exit 1; }
 

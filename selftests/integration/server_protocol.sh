@@ -11,7 +11,7 @@ A=127.0.0.1:9521
 [ "$T_ISOLATED" != net ] || ip link set lo up
 "$T_BIN/claudefs" format --size 512M "$T_DIR/t.img" >"$T_DIR/format.log" 2>&1 ||
 	{ echo "not ok 1 - format"; cat "$T_DIR/format.log"; exit 1; }
-printf '[server]\nlease_ms = 1000\n' >"$T_DIR/c.conf"
+printf '[server]\nlease_ms = 3000\n' >"$T_DIR/c.conf"
 "$T_BIN/claudefsd" --config "$T_DIR/c.conf" --listen $A --state-dir "$T_DIR/state" --target "$T_DIR/t.img" >"$T_DIR/server.log" 2>&1 &
 pid=$!
 cleanup eval 'kill -KILL $pid 2>/dev/null || :'

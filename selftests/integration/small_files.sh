@@ -70,7 +70,8 @@ segments() { awk '$1 == "Tcp:" {n = $12} END {print n}' /proc/net/snmp; }
 before=$(segments)
 like "$(epochbench -S "$CLUSTER_ADDR" ${T_TLS:+-T "$T_DIR/tls/client"} / list)" "^900 90000 " "and through the library"
 if [ "$T_ISOLATED" = net ]; then # single requests would take 3,600
-	try "which needs less than one TCP segment for a file" [ $(($(segments) - before)) -lt 900 ]
+	try "which needs less than one TCP segment for a file" \
+		[ $(($(number segments) - before)) -lt 900 ]
 else
 	skip "the network is shared" "the library's requests are batched"
 fi

@@ -64,7 +64,7 @@ refused "a server with a client's certificate" "node1/tls.crt: .*role" claudefsd
 
 # ---- a server without, and then with
 mkdir no
-T_TLS='' LEASE_MS=2000
+T_TLS='' LEASE_MS=3000
 cluster_start
 cluster_mount clear
 is "$(overheard clear)" "True name contents" "without TLS everything can be read on the wire"

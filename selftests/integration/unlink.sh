@@ -19,9 +19,10 @@ print(sum(r.get(op, 0) for op in sys.argv[1:]))" "$@"
 cluster_start
 cluster_mount a
 mkdir "$T_DIR/a/d"
-before=$(asked getattr commit)
+before=$(number asked getattr commit)
 for ((i = 0; i < 50; i++)); do echo "soon gone" >"$T_DIR/a/d/f$i" && rm "$T_DIR/a/d/f$i"; done
-n=$(($(asked getattr commit) - before))
+try "the removals are counted" test "$(asked unlink)" -ge 50
+n=$(($(number asked getattr commit) - before))
 [ "$n" -lt 10 ] && ok "nothing is asked or saved for 50 files" || not_ok "nothing is asked or saved for 50 files" "$n requests"
 
 cluster_mount b

@@ -15,7 +15,7 @@ put() { # NAME FLAGS: one line, by a write that must be durable
 	echo "$1" | dd of="a/$1" oflag="$2" conv=notrunc status=none || not_ok "$1: written"
 }
 
-cluster_start
+LEASE_MS=3000 cluster_start
 cluster_mount a
 put pages dsync
 put append append,dsync

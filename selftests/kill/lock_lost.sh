@@ -16,7 +16,7 @@ evict() { # MOUNT OPTIONS [takeover]
 	try "$1: the log names the cause" grep -q 'lock was revoked' "client-$1.log"
 }
 
-LEASE_MS=2000 cluster_start
+LEASE_MS=3000 cluster_start
 cluster_mount other
 evict leased passthrough=off
 evict unleased passthrough=off,nolocklease

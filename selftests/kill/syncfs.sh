@@ -11,7 +11,7 @@
 
 cluster_real || skip_all "there is no client process"
 T_MOUNT_OPTS=${T_MOUNT_OPTS:+$T_MOUNT_OPTS,}writeback_delay=3600
-LEASE_MS=2000 cluster_start
+LEASE_MS=3000 cluster_start
 head -c 300000 /dev/urandom >data
 written=()
 

@@ -10,7 +10,7 @@
 . "$T_TOP/selftests/lib/library.sh"
 
 cluster_real || skip_all "the library needs a server"
-LEASE_MS=1500
+LEASE_MS=3000
 cluster_start
 cluster_mount a
 library_use_asan

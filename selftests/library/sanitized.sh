@@ -1,6 +1,6 @@
 #!/bin/bash
 # libclaudefs under ASan and UBSan: the API program beside a mount.
-# lane: gate
+# lane: ci
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

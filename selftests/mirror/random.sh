@@ -50,7 +50,8 @@ forced() { # PRIMARY REPLICA
 	mirror_same expected "$1/v" "resync gives $1 the new primary's files" || exit
 	mirror_same expected "$2/v" "which are unchanged"
 	mirror_same divergent "$1/v/.snap/$snapshot" "the snapshot has the divergent ones"
-	try "the common data is not sent again" test $(($(mirror_link_bytes) - before)) -lt $((ballast_mib << 20))
+	try "the common data is not sent again" \
+		test $(($(number mirror_link_bytes) - before)) -lt $((ballast_mib << 20))
 }
 
 seed=$((T_SEED * 1000)) ballast_mib=$(long 16 64)

@@ -70,7 +70,7 @@ tier pin a/moving/pinned >/dev/null
 stored_mib() { coded_sum 'sum(t["live_bytes"] for t in s["targets"]) >> 20'; }
 before=$(stored_mib)
 try "a volume moves" claudefs volume move --yes a/moving --shard 0
-try "its data stays erasure-coded" test $(($(stored_mib) - before)) -lt 62
+try "its data stays erasure-coded" test $(($(number stored_mib) - before)) -lt 62
 random_file a/moving/pinned/later 1
 is "$(for path in . coded coded/file; do claudefs layout get a/moving/$path; done | xargs)" \
 	"replicated 2+1 2+1" "it keeps its layouts"

@@ -10,16 +10,17 @@
 # shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
+alone=${T_OPS-$(by_lane 1000 5000)} ops=${T_OPS-$(by_lane 600 3000)}
 cluster_start
 cluster_mount a
 cluster_mount b
 for seed in $(seeds 1 2 3); do
-	tap_from "$T_PROGS/fsx" --seed "$seed" --ops "${T_OPS-5000}" "$T_DIR/a/one$seed" || break
+	tap_from "$T_PROGS/fsx" --seed "$seed" --ops "$alone" "$T_DIR/a/one$seed" || break
 done
-tap_from "$T_PROGS/fsx" --seed 4 --ops "${T_OPS-3000}" --size 20000 "$T_DIR/a/small" # around what an inode holds
+tap_from "$T_PROGS/fsx" --seed 4 --ops "$ops" --size 20000 "$T_DIR/a/small" # around what an inode holds
 for seed in $(seeds 11 12 13); do
-	tap_from "$T_PROGS/fsx" --seed "$seed" --ops "${T_OPS-3000}" "$T_DIR/a/two$seed" "$T_DIR/b/two$seed" || break
+	tap_from "$T_PROGS/fsx" --seed "$seed" --ops "$ops" "$T_DIR/a/two$seed" "$T_DIR/b/two$seed" || break
 done
-tap_from "$T_PROGS/fsx" --seed 14 --ops "${T_OPS-3000}" --size 20000 "$T_DIR/a/small2" "$T_DIR/b/small2"
+tap_from "$T_PROGS/fsx" --seed 14 --ops "$ops" --size 20000 "$T_DIR/a/small2" "$T_DIR/b/small2"
 cluster_end
 done_testing

@@ -15,8 +15,8 @@ cluster_mount a
 cluster_mount b
 mkdir "$T_DIR/oracle"
 for seed in $(seeds 21 22 23 24 25 26); do
-	tap_from "$T_PROGS/model" --seed "$seed" --ops "${T_OPS-1500}" --procs 4 --noise 2 --dirs "$T_DIR/a" "$T_DIR/b" \
-		--oracle "$T_DIR/oracle" || break
+	tap_from "$T_PROGS/model" --seed "$seed" --ops "${T_OPS-$(by_lane 400 1500)}" --procs 4 --noise 2 \
+		--dirs "$T_DIR/a" "$T_DIR/b" --oracle "$T_DIR/oracle" || break
 done
 cluster_end
 done_testing

@@ -11,7 +11,7 @@
 # shellcheck source=selftests/lib/nowsync.sh
 . "$T_TOP/selftests/lib/nowsync.sh"
 
-LEASE_MS=2000 cluster_start
+LEASE_MS=3000 cluster_start
 cluster_mount b
 
 entries() { find "$1" -mindepth 1 | wc -l; }
@@ -83,7 +83,7 @@ evict() { # DIR
 	suspend_pid "$(cluster_pid server)"
 	mkdir "a/$1/lost"
 	suspend_pid "$(cluster_pid a)"
-	restart_with_lease 2000
+	restart_with_lease 3000
 	mkdir "b/$1/lost" "b/$1/lost/theirs"
 	kill -CONT "$(cluster_pid a)"
 }

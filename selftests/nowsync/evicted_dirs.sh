@@ -1,7 +1,7 @@
 #!/bin/bash
 # A directory that falls out of the client's cache loses its delegation with its lease. Later
 # operations in it must not count on that delegation.
-# lane: gate
+# lane: ci
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

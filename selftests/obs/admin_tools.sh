@@ -11,7 +11,7 @@ json() { python3 -c "import json, sys; d = json.load(sys.stdin); print($1)"; }
 id_of() { claudefs client ls --json | json "[c['id'] for c in d if c['name'].endswith('/$1')][0]"; }
 fails_with() { like "$(claudefs "${@:3}"; echo "exit $?")" "^claudefs $3: [^"$'\n'"]*$1[^"$'\n'"]*"$'\n'"exit [12]\$" "$2"; } # REGEX WHAT ARG...
 
-LEASE_MS=2000 cluster_start 1G
+LEASE_MS=3000 cluster_start 1G
 cluster_stop
 sed -i '/^\[server\]/a metrics_port = 9520\nmetrics_address = 127.0.0.2' claudefsd.conf
 cluster_restart

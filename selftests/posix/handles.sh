@@ -3,6 +3,7 @@
 # mount; and nowhere once the file is gone.
 # lane: gate
 # timeout: 120
+# parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh
@@ -49,7 +50,7 @@ cluster_umount a
 cluster_mount a
 check "after a remount" a
 ls -R "$T_DIR/a" >/dev/null # all names are known now, and ".." is none of them
-echo 2 >/proc/sys/vm/drop_caches
+try "a remount drops the unused dentries of this mount only" mount -i -o remount "$T_DIR/a"
 check "forgotten" a
 cluster_mount b
 check "on another mount" b

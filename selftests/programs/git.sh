@@ -1,7 +1,7 @@
 #!/bin/bash
-# git: a repository of 3,000 objects and more, cloned into a mount, checked, branched, committed to, collected, cloned
+# git: a repository of 3,000 objects (400 in the gate), cloned into a mount, checked, branched, committed to, collected, cloned
 # from mount to mount.
-# lane: gate
+# lane: gate,long
 # timeout: 240
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -19,9 +19,9 @@ git config --global init.defaultBranch main
 git config --global advice.detachedHead false
 git config --global gc.auto 0
 
-src=$T_DIR/src
+src=$T_DIR/src dirs=$(by_lane 4 30)
 mkdir "$src"
-for d in {1..30}; do # written here, not in the mount
+for d in $(seq "$dirs"); do # written here, not in the mount
 	mkdir "$src/dir$d"
 	for f in {1..50}; do printf '%s\n' "file $f of $d" "$RANDOM $RANDOM $RANDOM" "${RANDOM}line" >"$src/dir$d/file$f.txt"; done
 done
@@ -29,7 +29,7 @@ done
 	for f in dir*/file*.txt; do echo "changed in $f" >>"$f"; done && ln -s dir1/file1.txt link && chmod +x dir2/file2.txt &&
 	git add . && git commit -qm second && git checkout -q main) || exit 1
 objects=$(git -C "$src" count-objects | cut -d' ' -f1)
-[ "$objects" -ge 3000 ] && ok "$objects objects to clone" || not_ok "3000 objects to clone" "$objects"
+try "$objects objects to clone" test "$objects" -ge $((dirs * 100))
 
 cd "$T_DIR/a" || exit 1
 try "clone into the mount" git clone -q --no-local "$src" repo
@@ -38,7 +38,8 @@ try "fsck" git fsck --full --strict
 is "$(git status --porcelain)" "" "status is clean"
 try "checkout of the other branch" git checkout -q other
 is "$(git status --porcelain)" "" "status is clean on the other branch"
-is "$(git diff origin/main --stat | tail -n 1 | grep -o '^ *[0-9]* files')" " 1501 files" "the branches differ as they must"
+is "$(git diff origin/main --stat | tail -n 1 | grep -o '^ *[0-9]* files')" " $((dirs * 50 + 1)) files" \
+	"the branches differ as they must"
 is "$(readlink link) $(stat -c %A dir2/file2.txt | cut -c4)" "dir1/file1.txt x" "symlinks and modes"
 for i in {1..20}; do
 	echo "$i" >>"dir1/file$i.txt"

@@ -1,6 +1,6 @@
 #!/bin/bash
-# sqlite3 with four writers: rollback journal on one mount and on two, WAL ten times; nothing is lost, integrity_check.
-# lane: gate
+# sqlite3 with four writers: rollback journal on one mount and on two, WAL repeatedly; nothing is lost, integrity_check.
+# lane: gate,long
 # timeout: 300
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -35,10 +35,11 @@ run() { # WHAT MODE COUNT FILE...
 	is "$(sql "$1" 'SELECT count(*), (SELECT n FROM c), count(DISTINCT w * 100000 + k) FROM t; PRAGMA integrity_check;' | tr '\n' ' ')" \
 		"$(($# * n))|$(($# * n))|$(($# * n)) ok " "$what: all there, and intact"
 }
-run "rollback" delete 50 "$T_DIR"/a/db "$T_DIR"/a/db "$T_DIR"/a/db "$T_DIR"/a/db
-run "truncate" truncate 50 "$T_DIR"/a/db "$T_DIR"/a/db "$T_DIR"/a/db "$T_DIR"/a/db
-run "rollback on two mounts" delete 25 "$T_DIR"/a/db "$T_DIR"/b/db "$T_DIR"/a/db "$T_DIR"/b/db
-for i in {1..10}; do
+count=$(by_lane 10 25)
+run "rollback" delete $((2 * count)) "$T_DIR"/a/db "$T_DIR"/a/db "$T_DIR"/a/db "$T_DIR"/a/db
+run "truncate" truncate $((2 * count)) "$T_DIR"/a/db "$T_DIR"/a/db "$T_DIR"/a/db "$T_DIR"/a/db
+run "rollback on two mounts" delete "$count" "$T_DIR"/a/db "$T_DIR"/b/db "$T_DIR"/a/db "$T_DIR"/b/db
+for i in $(seq "$(by_lane 2 10)"); do
 	run "WAL, run $i" wal 60 "$T_DIR"/b/wal "$T_DIR"/b/wal "$T_DIR"/b/wal "$T_DIR"/b/wal
 done
 try "VACUUM" sql "$T_DIR/b/wal" VACUUM

@@ -3,9 +3,10 @@
  * contend.c - two mounts, several processes at once: nothing is lost, nobody goes back in time, exactly one
  * wins, locks exclude, and everything ends. Odd processes work on B.
  *
- *	contend [--procs N] [--seconds N] A B [SCENARIO]...
+ *	contend [--procs N] [--rounds N] A B [SCENARIO]...
  */
 #include "prog.h"
+#include "rounds.h"
 
 #include <getopt.h>
 #include <sched.h>
@@ -15,11 +16,11 @@
 #include <sys/syscall.h>
 
 #define LIMIT_SECONDS slow(120)
-#define PROCS_MAX 16
+#define PROCS_MAX ROUNDS_PROCS_MAX
 
 static const char *root[2];
 static char dir[2][2100];
-static unsigned n_procs = 4, seconds = 4;
+static unsigned n_procs = 4, n_rounds = 500;
 
 /* what the processes of a scenario share */
 static struct shared {
@@ -27,7 +28,17 @@ static struct shared {
 	atomic_ullong acked, started, cuts, ops;
 	atomic_uint winners[4096];
 	atomic_bool stop;
+	struct rounds rounds;
 } *shared;
+
+/* While a writer holds the file's lease, a round has hundreds of writes and a recall. */
+enum { RECALL_ROUND_COST = 8 };
+
+/* Notes a step of process @id, and tells whether the scenario goes on. */
+static bool step(unsigned id)
+{
+	return rounds_step(&shared->rounds, id, n_procs) < n_rounds;
+}
 
 static const char *at(int side, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 static const char *at(int side, const char *fmt, ...)
@@ -61,12 +72,10 @@ static pid_t spawn(void (*run)(unsigned id, int side), unsigned id)
 
 static void everybody(void (*run)(unsigned id, int side))
 {
-	pid_t pids[PROCS_MAX];
-
 	for (unsigned i = 0; i < n_procs; i++)
-		pids[i] = spawn(run, i);
+		spawn(run, i);
 	for (unsigned i = 0; i < n_procs; i++)
-		REAP(pids[i]);
+		REAP(rounds_next_exit());
 }
 
 /* waits until all have come here; bounded by the scenario's alarm */
@@ -157,9 +166,8 @@ static void write_versions(unsigned id, int side)
 {
 	if (id == 0) {
 		int fd = (int)OK(open(at(side, "f"), O_RDWR));
-		double end = now_s() + seconds;
 
-		for (uint64_t v = 1; now_s() < end; v++) {
+		for (uint64_t v = 1; step(id); v++) {
 			shared->started = v;
 			IS(pwrite(fd, &v, 8, 0), 8);
 			IS(pwrite(fd, &v, 8, 20000), 8);
@@ -186,6 +194,7 @@ static void write_versions(unsigned id, int side)
 			if (i % 2 == 0)
 				last = v;
 			shared->ops++;
+			step(id);
 		}
 		OK(close(fd));
 	}
@@ -196,6 +205,7 @@ static void run_versions(void)
 	char zeros[30000] = { 0 };
 
 	IS(write((int)OK(open(at(0, "f"), O_CREAT | O_RDWR, 0644)), zeros, sizeof(zeros)), sizeof(zeros));
+	n_rounds = n_rounds / RECALL_ROUND_COST + 1;
 	everybody(write_versions);
 	printf("# %llu written, %llu read, %u steps back\n", (unsigned long long)shared->acked,
 	       (unsigned long long)shared->ops, shared->turn);
@@ -218,9 +228,7 @@ static void grow(unsigned id, int side)
 	int fd = (int)OK(open(at(side, "f"), O_RDWR));
 
 	if (id == 0) {
-		double end = now_s() + seconds;
-
-		for (uint64_t v = 1; now_s() < end; v++) {
+		for (uint64_t v = 1; step(id); v++) {
 			if (v % 64 == 0) {
 				shared->acked = 0;	/* whoever is reading now does not look at what he gets */
 				shared->cuts++;
@@ -244,12 +252,14 @@ static void grow(unsigned id, int side)
 			die("side %d: %zd bytes, version %llu, where %llu had been written", side, n,
 			    (unsigned long long)v, acked);
 		shared->ops++;
+		step(id);
 	}
 }
 
 CHECK(grow_, "one makes a file longer, and now and then cuts it: the others read what is acknowledged, at once")
 {
 	put_file(at(0, "f"), "");
+	n_rounds = n_rounds / RECALL_ROUND_COST + 1;
 	everybody(grow);
 	printf("# %llu written, %llu read\n", (unsigned long long)shared->acked, (unsigned long long)shared->ops);
 }
@@ -259,9 +269,7 @@ static void replace_versions(unsigned id, int side)
 	char text[32];
 
 	if (id == 0) {
-		double end = now_s() + seconds;
-
-		for (unsigned v = 1; now_s() < end; v++) {
+		for (unsigned v = 1; step(id); v++) {
 			snprintf(text, sizeof(text), "%u", v);
 			put_file(at(side, "new"), text);
 			shared->started = v;
@@ -287,6 +295,7 @@ static void replace_versions(unsigned id, int side)
 			die("read '%s', acknowledged was %llu, read before %u", text, acked, last);
 		last = (unsigned)v;
 		shared->ops++;
+		step(id);
 	}
 }
 
@@ -315,9 +324,7 @@ static void change_fresh(unsigned id, int side)
 	struct stat st;
 
 	if (id == 0) {
-		double end = now_s() + seconds;
-
-		for (unsigned v = 1; now_s() < end && v < 100000; v++) {
+		for (unsigned v = 1; step(id) && v < 100000; v++) {
 			OK(mkfifo(at(side, "p%u", v), 0600));
 			shared->started = v;
 			usleep(v % 16 * 40);
@@ -332,15 +339,18 @@ static void change_fresh(unsigned id, int side)
 	for (unsigned long long seen = 0; !shared->stop;) {
 		unsigned long long v = shared->started;
 
-		if (v == seen)
+		if (v == seen) {
+			sched_yield();
 			continue;
+		}
 		seen = v;
 		stat(at(side, "p%llu", v), &st);
 		while (shared->acked < v && !shared->stop)
-			;
+			sched_yield();
 		if (stat(at(side, "p%llu", v), &st) == 0 && (st.st_mode & 07777) != 0640)
 			die("side %d: p%llu has mode %o after chmod", side, v, st.st_mode & 07777);
 		shared->ops++;
+		step(id);
 	}
 }
 
@@ -355,9 +365,7 @@ static void name_versions(unsigned id, int side)
 	struct stat st;
 
 	if (id == 0) {
-		double end = now_s() + seconds;
-
-		for (unsigned v = 1; now_s() < end && v < 100000; v++) {
+		for (unsigned v = 1; step(id) && v < 100000; v++) {
 			put_file(at(side, "n%u", v), "");
 			shared->acked = v;
 			if (v > 20) {
@@ -378,6 +386,7 @@ static void name_versions(unsigned id, int side)
 		if (stat(at(side, "n%llu", made + 3), &st) == 0 && shared->acked + 1 < made + 3)
 			die("n%llu is seen before it was made", made + 3);
 		shared->ops++;
+		step(id);
 	}
 }
 
@@ -434,7 +443,7 @@ CHECK(one_winner, "of many who make, rename or remove the same name at once, exa
 }
 
 /* ---- locks ---------------------------------------------------------------------------------------- */
-enum { COUNTS = 100 };
+#define COUNTS ((int)n_rounds / 4 + 10)
 static int lock_kind;
 
 static int set_lock(int fd, bool on, bool wait)
@@ -578,11 +587,10 @@ CHECK(lock_signal, "a signal ends the wait for a lock held on the other mount, a
 /* ---- a storm in one directory ---------------------------------------------------------------------- */
 static void storm(unsigned id, int side)
 {
-	double end = now_s() + seconds * 2;
 	uint64_t rng = id + 100;
 	struct stat st;
 
-	while (now_s() < end || shared->ops <= 50) {
+	while (step(id)) {
 		unsigned a = (unsigned)rnd_below(&rng, 30), b = (unsigned)rnd_below(&rng, 30);
 		int rc = 0, fd;
 		DIR *d;
@@ -643,17 +651,16 @@ CHECK(storm_, "all make, remove, rename, link and list in one directory at full 
 {
 	everybody(storm);
 	IS(sum_dir(0), sum_dir(1));
-	printf("# %llu operations in %u s\n", (unsigned long long)shared->ops, seconds * 2);
+	printf("# %llu operations\n", (unsigned long long)shared->ops);
 }
 
 /* ---- apart ----------------------------------------------------------------------------------------- */
 static void own_dir(unsigned id, int side)
 {
-	double end = now_s() + seconds;
 	char text[32];
 
 	OK(mkdir(at(side, "own%u", id), 0755));
-	for (unsigned i = 0; now_s() < end; i++) {
+	for (unsigned i = 0; step(id); i++) {
 		snprintf(text, sizeof(text), "%u", i);
 		put_file(at(side, "own%u/f%u", id, i % 50), text);
 		EXPECT(file_is(at(side, "own%u/f%u", id, i % 50), text));
@@ -665,7 +672,7 @@ static void own_dir(unsigned id, int side)
 CHECK(apart, "who works in a directory of his own sees only his own")
 {
 	everybody(own_dir);
-	printf("# %llu rounds in %u s\n", (unsigned long long)shared->ops, seconds);
+	printf("# %llu rounds\n", (unsigned long long)shared->ops);
 	for (unsigned i = 0; i < n_procs; i++)
 		for (unsigned n = 0; n < 50; n++)
 			if (access(at(0, "own%u/g%u", i, n), F_OK) == 0)
@@ -704,7 +711,7 @@ static bool run_one(const struct check *c, unsigned n)
 int main(int argc, char **argv)
 {
 	static const struct option opts[] = {
-		{ "procs", required_argument, NULL, 'p' }, { "seconds", required_argument, NULL, 's' }, { 0 },
+		{ "procs", required_argument, NULL, 'p' }, { "rounds", required_argument, NULL, 'r' }, { 0 },
 	};
 	unsigned n = 0, failed = 0;
 	int c;
@@ -712,12 +719,12 @@ int main(int argc, char **argv)
 	while ((c = getopt_long(argc, argv, "", opts, NULL)) != -1) {
 		switch (c) {
 		case 'p': n_procs = (unsigned)atoi(optarg); break;
-		case 's': seconds = (unsigned)atoi(optarg); break;
+		case 'r': n_rounds = (unsigned)atoi(optarg); break;
 		default: return 2;
 		}
 	}
 	if (argc - optind < 2 || n_procs < 1 || n_procs > PROCS_MAX) {
-		fprintf(stderr, "usage: contend [--procs N] [--seconds N] A B [SCENARIO]...\n");
+		fprintf(stderr, "usage: contend [--procs N] [--rounds N] A B [SCENARIO]...\n");
 		return 2;
 	}
 	root[0] = argv[optind];

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: MIT
 /*
- * follow_growth WRITTEN READ RECORDS SECONDS stat|chmod|link|list [both|unobserved]
+ * follow_growth WRITTEN READ RECORDS ROUNDS stat|chmod|link|list [both|unobserved]
  *
- * WRITTEN and READ name one file on two mounts.
+ * WRITTEN and READ name one file on two mounts. A round is a write during which a read ended.
  *
  * One thread adds numbered records, and truncates the file whenever it has RECORDS of them. Others
  * read the newest record, or repeat a call that gives the kernel a size. Fails if a record that
@@ -24,10 +24,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
-enum { READERS = 3, WATCHERS = 2, WRITES_MIN = 20 };
+enum { READERS = 3, WATCHERS = 2 };
 
 static const char *read_path, *call;
 static uint64_t records;
@@ -143,7 +142,7 @@ int main(int argc, char **argv)
 {
 	pthread_t threads[READERS + WATCHERS];
 	uint64_t number = 0;
-	time_t end;
+	unsigned long rounds;
 	int fd, other_fd;
 
 	unobserved = argc == 7 && !strcmp(argv[6], "unobserved");
@@ -151,17 +150,21 @@ int main(int argc, char **argv)
 	records = argc == 6 + both ? strtoull(argv[3], NULL, 10) : 0;
 	if (!records)
 		errx(2,
-		     "usage: follow_growth WRITTEN READ RECORDS SECONDS stat|chmod|link|list [both|unobserved]");
+		     "usage: follow_growth WRITTEN READ RECORDS ROUNDS stat|chmod|link|list [both|unobserved]");
 	read_path = argv[2];
 	call = argv[5];
-	end = time(NULL) + strtol(argv[4], NULL, 10);
+	rounds = strtoul(argv[4], NULL, 10);
 	fd = open_or_exit(argv[1], O_RDWR | O_CREAT | O_EXCL);
 	other_fd = both ? open_or_exit(read_path, O_RDWR) : fd;
 	for (unsigned i = 0; i < READERS + WATCHERS; i++)
 		if (pthread_create(&threads[i], NULL, i < READERS ? read_newest : watch_size, NULL))
 			errx(1, "cannot start a thread");
-	while (time(NULL) < end || number < WRITES_MIN || !verified)
+	while (rounds) {
+		const uint64_t before = verified;
+
 		add_record(fd, other_fd, ++number);
+		rounds -= verified != before;
+	}
 	stop = true;
 	for (unsigned i = 0; i < READERS + WATCHERS; i++)
 		pthread_join(threads[i], NULL);

@@ -3,13 +3,15 @@
  * sharedfile.c - many processes on several mounts use one file at the same time, as the ranks of a parallel program or the writers
  * of one log do: nothing is lost, nothing is torn, and what was acknowledged is what all see.
  *
- *	sharedfile [--procs N] [--seconds N] [--only SCENARIO] [--gates] MOUNT...      --gates: files may be passed through
+ *	sharedfile [--procs N] [--rounds N] [--only SCENARIO] [--gates] MOUNT...      --gates: files may be passed through
  *	sharedfile --log FILE --id N --acked FILE --seconds N      appends lines with O_DSYNC, notes each number when it was acknowledged
  *	sharedfile --check-log FILE ID:ACKED-FILE...                every noted line is there once, all lines are whole
  *
  * Process i works on mount i modulo their number.
  */
 #include "prog.h"
+#include "rounds.h"
+#include "selftests/lib/c/lane.h"
 
 #include <getopt.h>
 #include <sched.h>
@@ -17,12 +19,12 @@
 #include <sys/prctl.h>
 
 #define LIMIT_SECONDS slow(120)
-#define PROCS_MAX 16
+#define PROCS_MAX ROUNDS_PROCS_MAX
 #define MOUNTS_MAX 8
 #define LINE_MAX_BYTES 3000u
 
 static const char *mounts[MOUNTS_MAX];
-static unsigned n_mounts, n_procs = 4, seconds = 3;
+static unsigned n_mounts, n_procs = 4, n_rounds = 500, seconds = 3;
 static bool gates;
 static char name[64];	/* of this scenario's file */
 
@@ -32,7 +34,13 @@ static struct shared {
 	atomic_ullong writing[PROCS_MAX], before[PROCS_MAX][PROCS_MAX];
 	atomic_uint done, bad;
 	atomic_bool stop;
+	struct rounds rounds;
 } *shared;
+
+static unsigned step(unsigned id)
+{
+	return rounds_step(&shared->rounds, id, n_procs);
+}
 
 static const char *on(unsigned mount)
 {
@@ -59,7 +67,7 @@ static void everybody(void (*run)(unsigned id, const char *path))
 		OK(pids[i]);
 	}
 	for (unsigned i = 0; i < n_procs; i++)
-		REAP(pids[i]);
+		REAP(rounds_next_exit());
 }
 
 static void create(off_t size)
@@ -110,10 +118,9 @@ static uint64_t check_lines(const char *path, unsigned *next, bool strict)
 static void append_lines(unsigned id, const char *path)
 {
 	int fd = (int)OK(open(path, O_WRONLY | O_APPEND));
-	double end = now_s() + seconds;
 	char buf[LINE_MAX_BYTES + 1];
 
-	for (unsigned seq = 0; now_s() < end; seq++) {
+	for (unsigned seq = 0; step(id) < n_rounds; seq++) {
 		unsigned len = make_line(buf, id, seq);
 
 		IS(write(fd, buf, len), len);
@@ -144,8 +151,11 @@ static void append_and_cut(unsigned id, const char *path)
 		append_lines(id, path);
 		return;
 	}
-	for (double end = now_s() + seconds; now_s() < end; usleep(30000))
-		OK(truncate(path, 0));
+	for (unsigned i = 1; step(id) < n_rounds; i++) {
+		usleep(3000);
+		if (i % 10 == 0)
+			OK(truncate(path, 0));
+	}
 }
 
 CHECK(append_cut, "one cuts the file to nothing in between: what stays are whole lines, each process's in order")
@@ -165,13 +175,11 @@ static void append_and_unlink(unsigned id, const char *path)
 {
 	int fd = (int)OK(open(path, O_RDWR | O_APPEND));
 	char buf[LINE_MAX_BYTES + 1];
-	double end;
 
 	shared->done++;
 	while (shared->done < n_procs)
 		sched_yield();
-	end = now_s() + seconds;
-	for (unsigned seq = 0; now_s() < end || (!id && seq <= 20); seq++) {
+	for (unsigned seq = 0; step(id) < n_rounds || (!id && seq <= 20); seq++) {
 		unsigned len = make_line(buf, id, seq);
 
 		IS(write(fd, buf, len), len);
@@ -246,14 +254,14 @@ static void run_stride(unsigned bytes, unsigned n)
 	free(want);
 }
 
-CHECK(stride_4k, "records of 4 KiB by all in turns") { run_stride(4096, 200); }
-CHECK(stride_64k, "records of 64 KiB by all in turns") { run_stride(65536, 60); }
-CHECK(stride_1m, "records of 1 MiB by all in turns") { run_stride(1 << 20, 12); }
-CHECK(stride_odd, "records of 47,008 bytes, which end within pages") { run_stride(47008, 60); }
+CHECK(stride_4k, "records of 4 KiB by all in turns") { run_stride(4096, by_lane(60, 200)); }
+CHECK(stride_64k, "records of 64 KiB by all in turns") { run_stride(65536, by_lane(20, 60)); }
+CHECK(stride_1m, "records of 1 MiB by all in turns") { run_stride(1 << 20, by_lane(3, 12)); }
+CHECK(stride_odd, "records of 47,008 bytes, which end within pages") { run_stride(47008, by_lane(20, 60)); }
 CHECK(stride_small, "records of 132 bytes, many of all in one page") { run_stride(132, 100); }
 
 /* ---- who never stops ----------------------------------------------------------------------------------------- */
-enum { VISITS = 4, VISIT_PAUSE_US = 1500000 };	/* so seldom that the file does not count as contended */
+enum { ROUNDS_PER_VISIT = 128, VISIT_PAUSE_US = 1500000 };	/* so seldom that the file does not count as contended */
 
 /*
  * Those on the first mount write byte by byte, all in one page, which one of them thereby has locked nearly always. One on another mount writes
@@ -265,7 +273,7 @@ static void pieces(unsigned id, const char *path)
 
 	for (unsigned i = 0; id % n_mounts == 0 && !atomic_load(&shared->stop); i++)
 		IS(pwrite(fd, "p", 1, (i * n_procs + id) % 4000), 1);
-	for (unsigned i = 0; id == 1 && i < VISITS; i++) {
+	for (unsigned i = 0; id == 1 && i <= n_rounds / ROUNDS_PER_VISIT; i++) {
 		usleep(VISIT_PAUSE_US);
 		IS(pwrite(fd, "v", 1, 8192 + (off_t)i), 1);
 	}
@@ -346,12 +354,11 @@ static void overwrite(unsigned id, const char *path)
 {
 	bool reads = id >= n_procs / 2;
 	int fd = (int)OK(open(path, reads ? O_RDONLY | O_DIRECT : O_RDWR));
-	double end = now_s() + seconds;
 	uint64_t *buf = aligned_alloc(4096, OVER);
 
-	for (uint64_t n = 1; now_s() < end; n++) {
+	for (uint64_t n = 1; step(id) < n_rounds; n++) {
 		if (reads) {
-			bool settled = now_s() > end - seconds / 2.0;
+			bool settled = shared->rounds.reached[id] > n_rounds / 2;
 			uint64_t acked[PROCS_MAX];
 
 			for (unsigned i = 0; i < n_procs; i++)
@@ -429,10 +436,9 @@ static void write_number(unsigned id, int fd, uint64_t n)
 static void poll_numbers(unsigned id, const char *path)
 {
 	int fd = (int)OK(open(path, O_RDWR));
-	double end = now_s() + seconds / (double)NUMBERS_ROUNDS;
 	uint64_t last[PROCS_MAX] = { 0 };
 
-	for (uint64_t n = 1, v; now_s() < end; n++) {
+	for (uint64_t n = 1, v; step(id) < n_rounds; n++) {
 		unsigned other = (unsigned)((id + n) % n_procs);
 		uint64_t least;
 
@@ -474,14 +480,13 @@ static off_t mapped_at(uint64_t n, unsigned id)
 static void mapped(unsigned id, const char *path)
 {
 	int fd = (int)OK(open(path, O_RDWR));
-	double end = now_s() + seconds;
 	volatile uint64_t *map = NULL;
 
 	if (!id) {
 		map = mmap(NULL, MAPPED, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
 		EXPECT(map != MAP_FAILED);
 	}
-	for (uint64_t n = 1; now_s() < end; n++) {
+	for (uint64_t n = 1; n <= n_rounds || shared->acked[0] < n_rounds; n++) {
 		off_t off = mapped_at(n, id);
 
 		if (map) {
@@ -589,7 +594,8 @@ int main(int argc, char **argv)
 		{ "procs", required_argument, NULL, 'p' }, { "seconds", required_argument, NULL, 's' },
 		{ "only", required_argument, NULL, 'o' }, { "log", required_argument, NULL, 'l' },
 		{ "id", required_argument, NULL, 'i' }, { "acked", required_argument, NULL, 'a' },
-		{ "check-log", no_argument, NULL, 'c' }, { "gates", no_argument, NULL, 'g' }, { 0 },
+		{ "check-log", no_argument, NULL, 'c' }, { "gates", no_argument, NULL, 'g' },
+		{ "rounds", required_argument, NULL, 'r' }, { 0 },
 	};
 	const char *log = NULL, *acked = NULL, *only = NULL;
 	unsigned n = 0, failed = 0, id = 0;
@@ -600,6 +606,7 @@ int main(int argc, char **argv)
 		switch (c) {
 		case 'p': n_procs = (unsigned)atoi(optarg); break;
 		case 's': seconds = (unsigned)atoi(optarg); break;
+		case 'r': n_rounds = (unsigned)atoi(optarg); break;
 		case 'o': only = optarg; break;
 		case 'l': log = optarg; break;
 		case 'i': id = (unsigned)atoi(optarg); break;
@@ -615,7 +622,7 @@ int main(int argc, char **argv)
 		return check_log(argv + optind);
 	n_mounts = (unsigned)(argc - optind);
 	if (!n_mounts || n_mounts > MOUNTS_MAX || n_procs < 1 || n_procs > PROCS_MAX) {
-		fprintf(stderr, "usage: sharedfile [--procs N] [--seconds N] [--only SCENARIO] [--gates] MOUNT...\n");
+		fprintf(stderr, "usage: sharedfile [--procs N] [--rounds N] [--only SCENARIO] [--gates] MOUNT...\n");
 		return 2;
 	}
 	for (unsigned i = 0; i < n_mounts; i++)

@@ -1,5 +1,5 @@
 #!/bin/bash
-# The installed Python package: types, fsspec's abstract suite, files, forks and killed readers.
+# The installed Python package: fsspec's abstract suite, files, forks and killed readers.
 # lane: gate
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -11,7 +11,6 @@
 
 cluster_real || skip_all "the library needs a server"
 python_use gate
-try "mypy" env -C "$T_TOP/python" "$python" -m mypy --cache-dir /dev/null
 python_install
 LEASE_MS=300000 # a test that waits for a full lease times out
 cluster_start

@@ -1,7 +1,7 @@
 #!/bin/bash
 # The S3 client against the fake store: every request type, every injected fault, key rotation,
 # the connection bounds and shutdown.
-# lane: gate
+# lane: ci
 # parallel: yes
 # variant: asan
 # shellcheck source=selftests/lib/tap.sh

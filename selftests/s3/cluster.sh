@@ -65,7 +65,7 @@ received() { for i in 1 2 3; do server_status $i 's["s3"]["activity"]["received_
 tier_remount a
 before=$(received)
 try "every byte reads back" verify_all
-fetched=$(($(received) - before))
+fetched=$(($(number received) - before))
 try "each was fetched once, whichever replica or fragment was asked for" \
 	test "$fetched" -ge $((n * 10 << 20)) -a "$fetched" -lt $((n * 22 << 20))
 

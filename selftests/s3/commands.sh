@@ -37,7 +37,7 @@ tier_remount a
 before=$(received)
 is "$(dd if=a/one bs=4k skip=2000 count=1 iflag=direct status=none | md5sum)" \
 	"$(tier_bytes one $((2001 * 4096)) | tail -c 4096 | md5sum)" "a small read of evicted data"
-try "fetches only its block" test $(($(received) - before)) -lt 70000
+try "fetches only its block" test $(($(number received) - before)) -lt 70000
 try "a whole read" tier_verify a/one 12
 is "$(tier_value 's["promoting_bytes"] + s["activity"]["promoted_bytes"] <= 4 * M')" True \
 	"promotes at most the object that was read twice"

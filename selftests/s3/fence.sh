@@ -1,7 +1,7 @@
 #!/bin/bash
 # An older copy of a server leaves the bucket alone and says why, until an administrator lets it
 # take over. The long form adds a copy that is not behind, and a bucket that is rolled back.
-# lane: gate,long
+# lane: ci,long
 # parallel: yes
 # timeout: 900
 # net: host

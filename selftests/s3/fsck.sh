@@ -1,7 +1,7 @@
 #!/bin/bash
 # fsck accepts evicted data, finds missing, truncated and corrupt blobs, and names their files.
 # health names them too.
-# lane: gate
+# lane: ci
 # parallel: yes
 . "$T_TOP/selftests/lib/tap.sh"
 . "$T_TOP/selftests/lib/cluster.sh"

@@ -1,6 +1,6 @@
 #!/bin/bash
 # A recovery point uploads the changes, pins no metadata while it waits, and restores.
-# lane: gate
+# lane: ci
 # parallel: yes
 # timeout: 900
 # shellcheck source=selftests/lib/tap.sh

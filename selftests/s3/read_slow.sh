@@ -23,7 +23,8 @@ reads_despite() { # WHAT DIRECTORY FILES BYTES FAULT...
 	before=$(tier_fetched_bytes)
 	s3_fault "${@:5}" verb=GET key=blobs/
 	try "$3 readers survive $1" tier_reads read "a/$2" "$3" "$4" "$3"
-	tier_at_most "percent of the data fetched" 120 $((100 * ($(tier_fetched_bytes) - before) / ($3 * $4)))
+	tier_at_most "percent of the data fetched" 120 \
+		$((100 * ($(number tier_fetched_bytes) - before) / ($3 * $4)))
 	s3_fault_clear
 	is "$(tier_value 's["promoting_bytes"] + s["cached_bytes"]')" 0 "nothing is promoted"
 }
@@ -57,7 +58,7 @@ tier_remount a
 before=$(tier_fetched_bytes)
 try "the coded file is intact" cmp <(dd if=a/coded/data bs=1M iflag=direct status=none) \
 	<(tier_bytes data $((96 * MIB)))
-tier_at_most "MiB fetched for 96" 105 $((($(tier_fetched_bytes) - before) / MIB))
+tier_at_most "MiB fetched for 96" 105 $((($(number tier_fetched_bytes) - before) / MIB))
 cluster_umount a
 servers_kill
 cluster_end

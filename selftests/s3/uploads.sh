@@ -1,7 +1,7 @@
 #!/bin/bash
 # Uploads of all shards share one server's buffers, and go on during repacking. A burst of writes
 # leaves the trash alone.
-# lane: gate,long
+# lane: ci,long
 # parallel: yes
 . "$T_TOP/selftests/lib/tap.sh"
 . "$T_TOP/selftests/lib/cluster.sh"
@@ -24,10 +24,10 @@ s3_fault hold verb=PUT key=blobs/
 fill a/one/data 44
 try "one volume on an added shard uploads on nine connections" wait_for 20 arrived PUT 9 blobs/
 fill a/data 12
-sleep 1
-is "$(s3_peak PUT blobs/)" 9 "another shard takes no memory beyond theirs"
+tier_expect "another shard has data to upload" 's["flash_only_bytes"] >= 56 << 20'
 s3_fault_clear
 try "both finish" tier flush a
+is "$(s3_peak PUT blobs/)" 9 "and the second took no memory beyond that of the first"
 rm a/data a/one/data
 if ! in_gate; then
 	s3_count_reset
@@ -62,7 +62,11 @@ try "which are intact" python3 -c 'import os
 assert all(open(f"a/set/{i}", "rb").read() == bytes([int(i) % 251]) * 6000 for i in os.listdir("a/set"))'
 
 cfs trash on a --keep 7d
-entries() { cfs trash ls a | grep -c thesis || true; }
+cfs volume create --shard 0 a/brief && touch a/brief/file && cfs trash on a/brief --keep 2s
+entries() { # VOLUME
+	cfs trash ls --json "$1" | python3 -c 'import json; print(len(json.load(open(0))["entries"]))'
+}
+has_expired() { [ "$(entries "$1")" = 0 ]; }
 is_short() { [ "$(($(stat -f -c '%a * 100 / %b' a)))" -lt 8 ]; }
 s3_fault hold verb=PUT key=blobs/
 for i in 1 2 3; do fill "a/thesis$i" 1; done
@@ -70,12 +74,12 @@ rm a/thesis*
 fill a/one/burst "$(($(stat -f -c '%a * %S * 3 / 4' a) >> 20))"
 for i in $(seq 64); do is_short || fill "a/one/burst$i" 4; done
 try "a burst on the other shard leaves less than a tenth of flash" is_short
-sleep 2
-is "$(entries)" 3 "the trash stays while uploads can free flash"
+rm a/brief/file
+try "the shard goes through its trash meanwhile" wait_for 60 has_expired a/brief
+is "$(entries a)" 3 "the trash stays while uploads can free flash"
 if ! in_gate; then
-	has_expired() { [ "$(entries)" = 0 ]; }
 	s3_fault error verb='GET|PUT' status=403 code=AccessDenied
-	try "and gives way when the bucket fails" wait_for 90 has_expired
+	try "and gives way when the bucket fails" wait_for 90 has_expired a
 fi
 s3_fault_clear
 done_testing

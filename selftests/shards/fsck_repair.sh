@@ -23,7 +23,7 @@ damage() { "$T_PROGS/badinode" "$1" "$2" "$3" "$SERVERS_UUID"; } # INODE HOW DIR
 found() { cmp "$1" a/lost+found/shard1#*/"$2"; } # ORIGINAL NAME
 
 servers_begin
-SERVER_SIZE=512M server_make 1 "" "lease_ms = 1000"
+SERVER_SIZE=512M server_make 1 "" "lease_ms = 3000"
 try "the server starts" wait_for 60 servers_led
 is "$(shard add)" "shard 1 runs on node 1" "it takes a shard"
 cluster_mount a

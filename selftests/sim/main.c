@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* lane: gate */
+/* lane: gate,long */
 /* timeout: 900 */
 /*
  * main.c - the simulator: see docs/internals/simulation.md. Without arguments it proves, for a fixed set of seeds, that a
@@ -7,19 +7,20 @@
  * once, exclusive leases, durability, no rotten byte, no leak; and that a seed replays exactly. TAP on stdout.
  */
 #include "sim_i.h"
+#include "selftests/lib/c/lane.h"
 
 #include <getopt.h>
 #include <time.h>
 
-#define DEFAULT_SEEDS	60u
-#define FULL_SEEDS	6u
-#define CLUSTER_SEEDS	8u	/* of three servers */
-#define SNAPSHOT_SEEDS	6u	/* one for each fault of liveness.c */
+#define DEFAULT_SEEDS	by_lane(6, 60)
+#define FULL_SEEDS	by_lane(1, 6)
+#define CLUSTER_SEEDS	by_lane(1, 8)	/* of three servers */
+#define SNAPSHOT_SEEDS	by_lane(1, 6)	/* one for each fault of liveness.c */
 #define SNAPSHOT_MS	500u
-#define VOLUME_SEEDS	6u
+#define VOLUME_SEEDS	by_lane(1, 6)
 #define VOLUME_MS	1500u
 #define VOLUME_COVERAGE	200u	/* so many seeds must reach every event of volumes.h */
-#define POWERCUT_SEEDS	4u
+#define POWERCUT_SEEDS	by_lane(1, 4)
 #define POWERCUT_MS	2000u
 
 static double seconds(void)
@@ -188,12 +189,12 @@ int main(int argc, char **argv)
 		printf("%s %u - the seeds exercise every part of volumes\n", covered ? "ok" : "not ok", ++test);
 	}
 	covered = report_nowsync();
-	if (!seeds) {
+	if (!seeds && by_lane(false, true)) {
 		failed += !covered;
 		printf("%s %u - the seeds exercise every part of nowsync\n", covered ? "ok" : "not ok", ++test);
 	}
 	covered = staged_report();
-	if (!seeds) {
+	if (!seeds && by_lane(false, true)) {
 		failed += !covered;
 		printf("%s %u - the seeds exercise every part of staging\n", covered ? "ok" : "not ok", ++test);
 	}

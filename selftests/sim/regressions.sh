@@ -1,6 +1,6 @@
 #!/bin/bash
 # Simulator seeds that once failed.
-# lane: gate
+# lane: ci
 # needs: nothing
 # parallel: background
 # shellcheck source=selftests/lib/tap.sh

@@ -15,7 +15,7 @@ kernel_need fuse-passthrough
 export PYTHONPATH=$T_TOP/selftests/lib PYTHONDONTWRITEBYTECODE=1
 status() { claudefs status --json "$T_DIR/$1" | python3 -c "import json, sys; s = json.load(sys.stdin); print($2)"; }
 
-LEASE_MS=2000 cluster_start 512M
+LEASE_MS=3000 cluster_start 512M
 cluster_mount a cache=cto,pass_min=0,writeback_delay=3600
 cluster_mount b cache=cto
 cluster_mount s

@@ -19,7 +19,7 @@ open_files() { # NAME: the connection of a mount has somebody who sleeps in it
 	exec {held}>"$T_DIR/$1/held"
 }
 
-cluster_start
+LEASE_MS=4000 cluster_start
 
 # ---- off ------------------------------------------------------------------------------------------------
 uring_with N cluster_mount a uring=auto
@@ -43,7 +43,7 @@ is "$(tier a state)" on "so it stays on"
 for prog in posix_names posix_locks; do tap_from "$T_PROGS/$prog" "$T_DIR/a"; done
 mkdir "$T_DIR/oracle"
 tap_from "$T_PROGS/model" --seed 31 --ops 400 --procs 4 --noise 2 --dirs "$T_DIR/a" "$T_DIR/b" --oracle "$T_DIR/oracle"
-tap_from "$T_PROGS/contend" --procs 4 --seconds 1 "$T_DIR/a" "$T_DIR/b" append names_come_and_go one_winner count_flock lock_signal apart
+tap_from "$T_PROGS/contend" --procs 4 --rounds 30 "$T_DIR/a" "$T_DIR/b" append names_come_and_go one_winner count_flock lock_signal apart
 
 # ---- waits ---------------------------------------------------------------------------------------------
 exec {gate}>"$T_DIR/a/gate"

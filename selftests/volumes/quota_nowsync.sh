@@ -43,7 +43,8 @@ mkdir n/home/tree
 before=$(requests mknode allowance unlink)
 is "$(fill n/home/tree 3000 1000)" 3000 "small files are written"
 rm n/home/tree/1???
-try "without a request for each" test $(($(requests mknode allowance unlink) - before)) -le 30
+try "without a request for each" \
+	test $(($(number requests mknode allowance unlink) - before)) -le 30
 head -c 1M /dev/urandom >large
 cp large n/home/tree/large
 try "a new file can outgrow its first allowance" cmp large r/home/tree/large

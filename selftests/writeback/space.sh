@@ -1,7 +1,7 @@
 #!/bin/bash
 # Three mounts fill a store without fsync: each gets ENOSPC, and all that was accepted is stored.
 # fallocate reserves space that df shows, that survives a crash, and that stays writable.
-# lane: gate
+# lane: ci
 # parallel: yes
 # timeout: 300
 # shellcheck source=selftests/lib/tap.sh

@@ -32,7 +32,8 @@ vm_cross_cases() {
 		copies direct)
 	vm_cross_need "$1" "${units[@]/#/selftests/}" selftests/progs/{posix_data,fsx,coherence,appends,sharedfile}
 	# shellcheck disable=SC2086 # a list
-	T_OPS=${T_OPS-200} T_ROUNDS=${T_ROUNDS-2} T_SECONDS=${T_SECONDS-1} T_CHECKS=${T_CHECKS-${checks[*]}} \
+	T_OPS=${T_OPS-200} T_ROUNDS=${T_ROUNDS-2} T_SECONDS=${T_SECONDS-1} T_RACE_ROUNDS=20 \
+		T_CHECKS=${T_CHECKS-${checks[*]}} \
 		vm_cross_tap -- "$T_TOP/selftests/vm/guest/in_turn.sh" ${T_STEPS-${cases[*]} ${units[*]}}
 }
 

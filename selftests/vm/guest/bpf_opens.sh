@@ -41,7 +41,7 @@ part_epoch() {
 	local before pid
 	before=$(requests a)
 	try "a warm epoch" epoch a
-	is $(($(requests a) - before)) 0 "... sends the client no request"
+	is $(($(number requests a) - before)) 0 "... sends the client no request"
 	is "$(answered a open) $(answered a flush) $(answered a release)" "$FILES $FILES $FILES" "... the program answers them"
 	pid=$(cluster_pid a)
 	suspend_pid "$pid"
@@ -57,7 +57,7 @@ part_epoch() {
 	echo 1 >/proc/sys/vm/drop_caches
 	before=$(requests a open)
 	try "an epoch without the kernel's pages" epoch a
-	is $(($(requests a open) - before)) 0 "... still needs no OPEN"
+	is $(($(number requests a open) - before)) 0 "... still needs no OPEN"
 	try "... and leaves no descriptor" wait_for 20 has_no_descriptor a
 	try "warmup works on files that the program opens" "$T_BIN/claudefs" warmup a/d/{101..110}
 }

@@ -7,9 +7,11 @@ guest_modules fuse && guest_scratch scratch /mnt && mkdir /mnt/run && insmod "$1
 # an emulated machine is some twenty times slower: the same checks, fewer repetitions
 if [ "${T_LONG-}" ]; then
 	suites='(posix|model|coherence|kill|crash)/|tiers/cto_model|volumes/fast_paths'
+	export T_RACE_ROUNDS=100
 	export T_ROUNDS=${T_ROUNDS:-8} T_OPS=${T_OPS:-300} T_CUTS=${T_CUTS:-4} T_SECONDS=${T_SECONDS:-4} T_KILLS=${T_KILLS:-2}
 else # names, every operation from two mounts, all at once, all that can die, what must outlive that
 	suites='(posix/names|model/two_mounts|coherence/concurrent|kill/both|kill/dsync|tiers/cto_model|volumes/fast_paths)'
+	export T_RACE_ROUNDS=30
 	export T_ROUNDS=${T_ROUNDS:-8} T_OPS=${T_OPS:-100} T_SEEDS=${T_SEEDS:-21} T_SECONDS=${T_SECONDS:-1} T_KILLS=${T_KILLS:-1}
 fi
 # every file goes through a gate where that can be

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* lane: gate */
+/* lane: ci */
 /*
  * test_data.c - proves that cfs_data gives back the bytes that were written, whatever lies between: two clients do random
  * reads, writes, truncations, fsyncs, recalls and evictions on a few files and are compared with plain byte arrays, also

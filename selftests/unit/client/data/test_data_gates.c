@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* lane: gate */
+/* lane: ci */
 /*
  * test_data_gates.c - proves that two clients whose files go through gates show no old bytes, lose none, and do not deadlock. The kernel's
  * part is a small model of the module claudefs_gate (bpf/kmod/claudefs_gate.h): who reads or writes enters the gate, touches the cache

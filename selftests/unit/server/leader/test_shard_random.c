@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* lane: gate */
+/* lane: gate,long */
 /*
  * Proves the one rule of docs/internals/leases.md against random clients: after every message and every log entry, whatever any
  * client may still believe (names, attributes, leases, data) is what the applied state says. The clients keep what V bits allow,
  * with break_gen as the page wants it; they answer recalls late, flush first, lose connections, fall silent, and the leader
  * changes. At the end of each seed nothing is left waiting. A seed that fails is printed, and is the argument to repeat it.
  */
+#include "selftests/lib/c/lane.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -916,10 +917,11 @@ static void run_seed(uint64_t seed, uint64_t *ret_kept, uint64_t *ret_granted)
 	world_free(md.w);
 }
 
-static uint64_t seed_from = 1, seed_to = 30;
+static uint64_t seed_from = 1, seed_to;
 
 static void test_random(void **state)
 {
+	const uint64_t seeds = seed_to - seed_from + 1;
 	uint64_t kept = 0, granted = 0;
 
 	(void)state;
@@ -930,13 +932,14 @@ static void test_random(void **state)
 	}
 	printf("%llu beliefs looked at, %llu replies with bits\n", (unsigned long long)kept, (unsigned long long)granted);
 	/* a rule about nothing would be kept easily */
-	assert_true(seed_from == seed_to || (kept > 50000 && granted > 300));
+	assert_true(seed_from == seed_to || (kept / seeds > 1666 && granted > 10 * seeds));
 }
 
 int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = { cmocka_unit_test(test_random) };
 
+	seed_to = by_lane(8, 30);
 	if (argc > 1)
 		seed_from = seed_to = strtoull(argv[1], NULL, 0);
 	if (argc > 2)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* lane: gate */
+/* lane: ci */
 /*
  * Proves what compacting rests on: RELOCATE changes no byte and no attribute of a file, whatever
  * was written, copied or cut off since its pieces were read, against a byte-by-byte model; objects

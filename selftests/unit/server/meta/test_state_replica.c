@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* lane: gate */
+/* lane: ci */
 /*
  * Proves that two replicas which apply the same entries are the same byte by byte, whatever their
  * batches, transactions, restarts and map sizes; that a checkpoint, taken later than the snapshot claims, skips

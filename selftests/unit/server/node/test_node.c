@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* lane: gate */
+/* lane: ci */
 /*
  * timeout: 300 Proves of whole nodes (server/node/node.h), in the simulator's time, network and
  * disks, with a client that asks again, with the same slot and seq, until it is answered: whatever

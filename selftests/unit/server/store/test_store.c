@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* lane: gate */
+/* lane: ci */
 /*
  * timeout: 900
  * Proves: objects come back as they were written, in whole and in part, also after a clean close

@@ -224,7 +224,10 @@ UNUSED_OK static void fill(uint8_t *p, uint32_t len, uint64_t n)
 	for (uint32_t i = 0; i < len; i += 8) {
 		cfs_le64 v = cfs_cpu_to_le64(x = cfs_hash_u64(x + 1));
 
-		memcpy(p + i, &v, cfs_min(len - i, 8u));
+		if (len - i >= sizeof(v)) /* a constant size avoids a call into the sanitizer */
+			memcpy(p + i, &v, sizeof(v));
+		else
+			memcpy(p + i, &v, len - i);
 	}
 }
 

@@ -13,7 +13,7 @@ data_requests() { echo $(($(knfsd_count p READ) + $(knfsd_count p READ_PLUS) + $
 head -c 33M /dev/urandom >a/original
 before=$(traffic) requests=$(data_requests)
 try "COPY of 33 MiB" copy_range p/original p/copy
-bytes=$(($(traffic) - before))
+bytes=$(($(number traffic) - before))
 is "$(data_requests)" "$requests" "it sends no READ or WRITE"
 try "and $bytes bytes in all" test "$bytes" -gt 0 -a "$bytes" -lt 65536
 try "the native mount reads the copy" cmp a/original a/copy

@@ -270,19 +270,25 @@ static uint64_t ahead_after_one_read(uint64_t off)
 	return counters().bytes_read_ahead - before;
 }
 
-/* A second stream makes memory short, so that unread batches expire soon. */
+/*
+ * A second stream makes memory short, so that the batches of the first expire soon. The second must
+ * stay in use: if its batches expired first, memory would no longer be short.
+ */
 static void a_stream_resumes_after_a_pause(void **state)
 {
+	struct cfs_read_pool *pool = reader->g->read_pool;
 	struct cfs_data *other = copy_of_file(2);
-	uint64_t unread;
+	uint64_t unread, off;
 
 	(void)state;
 	scan(0, CFS_MIB);
-	for (uint64_t off = 0; off < CFS_MIB; off += READ)
-		assert_int_equal(cfs_data_read(other, buf, READ, off), READ);
 	unread = (counters().bytes_read_ahead - counters().bytes_read_ahead_used) / CFS_MIB;
-	for (unsigned i = 0; cfs_read_pool_advance(reader->g->read_pool, 0, 0, 0) < unread; i++) {
-		assert_true(i < 1200);
+	assert_true(unread > 0);
+	for (off = 0; off < CFS_MIB; off += READ)
+		assert_int_equal(cfs_data_read(other, buf, READ, off), READ);
+	for (unsigned i = 0; cfs_read_pool_advance(pool, 0, 0, 0) < unread; i++) {
+		assert_true(i < 400); /* too few pauses for the ordinary expiry */
+		assert_int_equal(cfs_data_read(other, buf, 4096, off + i * 4096), 4096);
 		usleep(50000);
 	}
 	assert_true(ahead_after_one_read(CFS_MIB) > 0);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* lane: gate */
+/* lane: ci */
 /*
  * A map that outgrows its named groups is split without moving an object, stays balanced, and spreads
  * a rebuild. It travels as deltas, or in bounded parts, and no older receiver gets it.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* lane: gate,long */
+/* lane: ci,long */
 /* parallel: yes */
 /*
  * Creating and removing a volume on another shard happens exactly once, loses no file and leaves

@@ -1,0 +1,7 @@
+#!/bin/bash
+# All fixed seeds of the simulator, optimized. The gate runs the first few with sanitizers.
+# lane: ci
+# needs: nothing
+# timeout: 900
+# parallel: background
+exec env -u T_LANE "$T_PROGS/../sim/sim"
