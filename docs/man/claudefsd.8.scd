@@ -23,10 +23,10 @@ about twice the size of the metadata.
 *-c*, *--config* _FILE_
 	Read the configuration from _FILE_; see *claudefsd.conf*(5). Other options override it.
 
-*--listen* _HOST:PORT_
+*--listen* _HOST_[:_PORT_]
 	The address to listen on. Default: 127.0.0.1:9510.
 
-*--advertise* _HOST:PORT_
+*--advertise* _HOST_[:_PORT_]
 	The address that clients and other servers connect to. Default: that of *--listen* or, for a
 	wildcard, this machine's first IPv4 address that is not loopback.
 
@@ -81,7 +81,8 @@ about twice the size of the metadata.
 *--check-config*
 	Validate the configuration and exit. Targets that do not belong together are an error. A
 	target that cannot be opened, or a set of which none is formatted, gives a warning, so that
-	a configuration can be checked before its disks exist.
+	a configuration can be checked before its disks exist. Without *--config* or *--target*, it
+	checks /etc/claudefs/claudefsd.conf.
 
 	With an [s3] section, also write, read and delete a
 	small object under the prefix, and name a wrong key, secret, bucket, region or clock, a store

@@ -76,6 +76,11 @@ Quote the whole name, or rename the file.
 	A storage node holds file data and added shards, but not shard 0, and needs *join*. Default:
 	metadata.
 
+*dedicated_journal* = on | off
+	Keep file data off the target with this metadata server's journal. The cluster drains that
+	target as soon as the server has another one that works. After turning this off, *claudefs
+	target add* _ID_ ends the drain. *claudefs cluster init --journal* turns it on. Default: off.
+
 *rack* = _NAME_
 	The node's failure domain: 1 to 23 letters, digits, dots, dashes or underscores. The replicas
 	of an object are spread over as many racks as possible. Default: none.
@@ -171,6 +176,7 @@ that it remembers in *state_dir*, when it knows of no others or they have moved.
 
 *copies* = _NUMBER_
 	The number of replicas of each object, at most the number of *members*. Default: 2.
+	A new cluster takes the value of the member with the lowest target ID.
 
 *join* = _HOST:PORT_ ...
 	Servers of an existing cluster, instead of *members* and *copies*. This server contacts them
@@ -187,7 +193,8 @@ that it remembers in *state_dir*, when it knows of no others or they have moved.
 # [target.N]
 
 N is from 0 to 63 and only distinguishes the sections. A target's ID is set by *claudefs format*.
-*claudefs target add* and *replace* write these sections themselves.
+*claudefs target add* and *replace* write these sections themselves. A section without a *path* is
+ignored, with a warning.
 
 *path* = _PATH_
 	A regular file, block device or NVMe namespace prepared with *claudefs format*. Prefer the

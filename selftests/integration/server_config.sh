@@ -25,7 +25,7 @@ is "$("$T_BIN/claudefsd" --help | wc -l | awk '{print ($1 <= 24)}')" 1 "--help f
 like "$("$T_BIN/claudefsd" --version)" '^claudefsd [0-9]' "--version"
 refused 2 'unrecognized' "an unknown option" --frobnicate
 refused 2 'unexpected' "an argument" something
-refused 2 'host:port' "a bad address" --listen nonsense --target /x
+refused 2 'host:port' "a bad address" --listen host:nonsense --target /x
 refused 1 'no target' "no target" --listen 127.0.0.1:0
 refused 1 'nowhere.conf: No such file' "no configuration file" --config "$T_DIR/nowhere.conf"
 

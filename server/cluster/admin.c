@@ -61,6 +61,11 @@ static bool is_on(const struct cfs_map *map, const struct cfs_target *t,
 	return &map->nodes[t->node] == node;
 }
 
+static bool is_dedicated(const struct admin *a, const struct cfs_target *t)
+{
+	return cfs_target_is_dedicated(a->map, cfs_membership_survey(a->node->membership), t);
+}
+
 static int no_such_node(const struct admin *a)
 {
 	return REFUSE(a, ENOENT, "node %" PRIu32 " is not a member; see claudefs node ls", a->id);
@@ -193,7 +198,8 @@ static int end_drain(const struct admin *a)
 	if (node->leaving)
 		return REFUSE(a, EBUSY, "%s is being removed", name_of(a, node->addr));
 	for (struct cfs_target *t = a->map->targets; t < a->map->targets + a->map->n_targets; t++)
-		if (is_on(a->map, t, node) && t->state == CFS_TARGET_DRAINED) {
+		if (is_on(a->map, t, node) && t->state == CFS_TARGET_DRAINED &&
+		    !is_dedicated(a, t)) {
 			t->state = CFS_TARGET_IN;
 			changed = true;
 		}
@@ -406,6 +412,12 @@ static int change_target(const struct admin *a, enum cfs_member_action action)
 			return REFUSE(a, EBUSY, "%s is being removed", name_of(a, node->addr));
 		if (t->state <= CFS_TARGET_OUT)
 			return 0;
+		if (is_dedicated(a, t))
+			return REFUSE(
+				a, EPERM,
+				"target %" PRIu32 " holds only the journal: remove "
+				"dedicated_journal from the configuration of %s, and restart it",
+				t->id, name_of(a, node->addr));
 		t->state = CFS_TARGET_IN;
 		return propose(a);
 	case CFS_MEMBER_TARGET_REMOVE:

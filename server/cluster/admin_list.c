@@ -5,6 +5,8 @@
 #include "server/cluster/map/maintenance.h"
 #include "server/cluster/nodes/members_i.h"
 #include "server/cluster/nodes/target_ids.h"
+#include "server/cluster/vitals/judge.h"
+#include "server/cluster/vitals/vitals.h"
 
 #include <jansson.h>
 #include <stdlib.h>
@@ -40,9 +42,14 @@ static struct usage *target_usage(const struct cfs_map *map, const struct cfs_su
 	return usage;
 }
 
+static bool is_empty(const struct usage *usage)
+{
+	return !usage->groups && !usage->moving;
+}
+
 static const char *placement_name(const struct usage *usage)
 {
-	const bool empty = !usage->groups && !usage->moving;
+	const bool empty = is_empty(usage);
 
 	switch (usage->state) {
 	case CFS_TARGET_IN:
@@ -114,6 +121,9 @@ static json_t *targets_json(struct cfs_membership *ms, uint32_t first, uint32_t 
 		with_usage(row, &usage[i]);
 		if (cfs_target_is_reserved(t))
 			json_object_set_new(row, "placement", json_string("reserved"));
+		else if (t->state == CFS_TARGET_DRAINED && is_empty(&usage[i]) &&
+			 cfs_target_is_dedicated(map, &ms->survey, t))
+			json_object_set_new(row, "placement", json_string("journal"));
 		json_array_append_new(rows, row);
 	}
 	add_rebuild_times(ms, rows, first);
@@ -179,6 +189,17 @@ static json_t *member_json(struct cfs_membership *ms, uint32_t index, const stru
 		&sum);
 }
 
+/* File data in both directions. A node without a recent measurement gets no key. */
+static void add_traffic(const struct cfs_membership *ms, uint32_t id, json_t *row)
+{
+	const struct cfs_judge *judge = cfs_vitals_judge(ms->node->vitals);
+	const struct cfs_judged_node *node = cfs_judge_node(judge, id);
+
+	if (node && judge->now_ns < node->heard_ns + CFS_JUDGE_FRESH_NS)
+		json_object_set_new(row, "bytes_per_second",
+				    json_integer((json_int_t)node->traffic));
+}
+
 static void add_waiting(json_t *rows, json_t *row)
 {
 	json_object_set_new(row, "placement", json_string("waiting"));
@@ -216,6 +237,7 @@ json_t *cfs_membership_nodes_json(struct cfs_membership *ms)
 		json_t *row = member_json(ms, i, usage);
 
 		cfs_maintenance_describe(&map->nodes[i], ms->node, row);
+		add_traffic(ms, map->nodes[i].id, row);
 		json_array_append_new(rows, row);
 	}
 	free(usage);

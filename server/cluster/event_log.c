@@ -245,3 +245,28 @@ unsigned cfs_event_log_read(struct cfs_event_log *log, uint64_t *position,
 	pthread_mutex_unlock(&log->lock);
 	return count;
 }
+
+unsigned cfs_event_log_newest(struct cfs_event_log *log, unsigned max, struct cfs_event *ret_events)
+{
+	unsigned taken[CFS_EVENT_KINDS] = { 0 }, count = 0;
+
+	pthread_mutex_lock(&log->lock);
+	while (count < max) {
+		const struct cfs_event *newest = NULL;
+
+		for (unsigned i = 0; i < CFS_EVENT_KINDS; i++) {
+			const struct kind *kind = &log->kinds[i];
+			const unsigned left = kind->count - taken[i];
+
+			if (left &&
+			    (!newest || compare(&kind->entries[left - 1]->event, newest) > 0))
+				newest = &kind->entries[left - 1]->event;
+		}
+		if (!newest)
+			break;
+		taken[cfs_le32_to_cpu(newest->kind)]++;
+		ret_events[count++] = *newest;
+	}
+	pthread_mutex_unlock(&log->lock);
+	return count;
+}

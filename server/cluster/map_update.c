@@ -236,6 +236,36 @@ static void follow_target(struct update *u, uint32_t index)
 			t->id);
 }
 
+bool cfs_target_is_dedicated(const struct cfs_map *map, const struct cfs_survey *survey,
+			     const struct cfs_target *t)
+{
+	const struct cfs_roster_entry *entry = survey->nodes[t->node];
+	const struct cfs_map_node *node = &map->nodes[t->node];
+
+	return node->metadata && node->id == t->id && entry &&
+	       cfs_report_has(&entry->report, CFS_REPORT_DEDICATED_JOURNAL);
+}
+
+static bool has_working_sibling(const struct cfs_map *map, const struct cfs_target *target)
+{
+	for (const struct cfs_target *t = map->targets; t < map->targets + map->n_targets; t++)
+		if (t != target && t->node == target->node && t->up && t->state == CFS_TARGET_IN)
+			return true;
+	return false;
+}
+
+/* A node's only working target is never drained, because that would cost a failure domain. */
+static void drain_dedicated_journals(struct update *u)
+{
+	for (struct cfs_target *t = u->map->targets; t < u->map->targets + u->map->n_targets; t++) {
+		if (t->state != CFS_TARGET_IN || !cfs_target_is_dedicated(u->map, &u->survey, t) ||
+		    !has_working_sibling(u->map, t))
+			continue;
+		t->state = CFS_TARGET_DRAINED;
+		u->changed = true;
+	}
+}
+
 static void mark_out(struct update *u)
 {
 	const uint64_t limit_ns = u->ms->node->host->p.down_out_ms * CFS_NSEC_PER_MSEC;
@@ -341,6 +371,7 @@ int cfs_map_update(struct cfs_membership *ms, struct cfs_map *map)
 	if (u.changed)
 		cfs_map_dirty_targets(map, u.incomplete);
 	u.changed |= cfs_maintenance_expire(map, ms->node);
+	drain_dedicated_journals(&u);
 	mark_out(&u);
 	drop_removed_targets(&u);
 	drop_departed_nodes(&u);

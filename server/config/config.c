@@ -279,6 +279,13 @@ static const char *set(struct cfs_config *c, const char *key, const char *value)
 		c->storage = !strcasecmp(value, "storage");
 		return c->storage || !strcasecmp(value, "metadata") ? NULL : "it must be metadata or storage";
 	}
+	if (!strcmp(key, "dedicated_journal")) {
+		bool off = true;
+
+		why = cfs_config_switch(&off, value);
+		c->dedicated_journal = !off;
+		return why;
+	}
 	if (!strcmp(key, "rack"))
 		return *value && cfs_rack_valid(value) ? set_text(&c->rack, value) : "a rack's name has 1 to 23 letters, digits, dots, dashes or underscores";
 	if (!strcmp(key, "background_rate"))
@@ -377,6 +384,23 @@ static const char *effective_value(const struct reading *r, const struct cfs_con
 	return e->literal;
 }
 
+static bool is_target_section(const char *section, unsigned *ret_number)
+{
+	char end;
+
+	return sscanf(section, "target.%u%c", ret_number, &end) == 1 &&
+	       *ret_number < CFS_NODE_TARGETS_MAX;
+}
+
+static void on_section(void *user, const char *section)
+{
+	struct reading *r = user;
+	unsigned target;
+
+	if (is_target_section(section, &target))
+		r->c->has_section[target] = true;
+}
+
 static const char *on_entry(void *user, const struct cfs_config_entry *e)
 {
 	struct reading *r = user;
@@ -384,7 +408,6 @@ static const char *on_entry(void *user, const struct cfs_config_entry *e)
 	const char *why = NULL;
 	char id[64];
 	unsigned target;
-	char end;
 
 	if (e->is_list && strcmp(name, "members") && strcmp(name, "join"))
 		return "this key takes one value, but more follows after the quotes or on an indented line";
@@ -402,8 +425,7 @@ static const char *on_entry(void *user, const struct cfs_config_entry *e)
 		why = set_cluster(r->c, name, value);
 	else if (!strcmp(section, "s3"))
 		why = cfs_config_s3_set(&r->c->s3, name, value);
-	else if (sscanf(section, "target.%u%c", &target, &end) != 1 ||
-		 target >= CFS_NODE_TARGETS_MAX)
+	else if (!is_target_section(section, &target))
 		why = section[0] ? "unknown section" : "before the first [section]";
 	else if (!strcmp(name, "path"))
 		why = add_target(r->c, target, value);
@@ -420,7 +442,19 @@ int cfs_config_read(struct cfs_config *c, const char *path, char *errbuf, size_t
 		snprintf(errbuf, errlen, "out of memory");
 		return -ENOMEM;
 	}
-	return cfs_config_file_read(path, on_entry, &r, errbuf, errlen);
+	return cfs_config_file_read(path, on_section, on_entry, &r, errbuf, errlen);
+}
+
+bool cfs_config_has_empty_target(const struct cfs_config *c, char *ret_warning, size_t size)
+{
+	for (unsigned i = 0; i < CFS_NODE_TARGETS_MAX && !c->targets_set; i++) {
+		if (!c->has_section[i] || c->targets[i])
+			continue;
+		snprintf(ret_warning, size,
+			 "[target.%u] has no path, and is ignored: add one, or remove the section", i);
+		return true;
+	}
+	return false;
 }
 
 /* ---- the whole ------------------------------------------------------------------------------- */
@@ -509,7 +543,7 @@ static int check_members(struct cfs_config *c, char *errbuf, size_t errlen)
 	if (errbuf[0])
 		return -EINVAL;
 	if (!c->copies)
-		c->copies = 2;
+		c->copies = CFS_CONFIG_DEFAULT_COPIES;
 	return 0;
 }
 
@@ -531,6 +565,10 @@ int cfs_config_check(struct cfs_config *c, char *errbuf, size_t errlen)
 	if (!c->n_targets) {
 		snprintf(errbuf, errlen,
 			 "no target: give --target PATH, or path in a [target.0] section");
+		return -EINVAL;
+	}
+	if (c->dedicated_journal && c->storage) {
+		snprintf(errbuf, errlen, "dedicated_journal = on: a storage node has no journal");
 		return -EINVAL;
 	}
 	if (c->advertise) {

@@ -17,6 +17,9 @@
 #include "server/config/config_s3.h"
 #include "server/member/params.h"
 
+#define CFS_CONFIG_DEFAULT_PATH "/etc/claudefs/claudefsd.conf"
+#define CFS_CONFIG_DEFAULT_COPIES 2u
+
 struct cfs_config {
 	char *file;		/* that was read; NULL: none */
 	char *listen;		/* host:port */
@@ -35,6 +38,7 @@ struct cfs_config {
 	bool no_compact, no_balance;
 	uint32_t scrub_hours;
 	bool storage;		/* role: it has no metadata */
+	bool dedicated_journal;
 	char *rack;		/* NULL: none */
 	int data_threads;	/* -1: by the targets and the CPUs */
 	uint64_t background_rate, drive_rate;
@@ -54,6 +58,7 @@ struct cfs_config {
 	char *targets[CFS_NODE_TARGETS_MAX];	/* paths; NULL where a number is not used */
 	uint32_t poll[CFS_NODE_TARGETS_MAX];	/* CFS_NVME_IOPOLL, CFS_NVME_SQPOLL: flags for cfs_dev_open() */
 	unsigned n_targets;			/* how many are not NULL */
+	bool has_section[CFS_NODE_TARGETS_MAX];	/* the file has [target.N], perhaps without a path */
 	bool targets_set;			/* by options: then the file's do not count */
 };
 
@@ -72,6 +77,9 @@ int cfs_config_set(struct cfs_config *c, const char *key, const char *value, con
 int cfs_config_check(struct cfs_config *c, char *errbuf, size_t errlen);
 /* does it listen beyond loopback without TLS? Names are not resolved: only "localhost" is loopback */
 bool cfs_config_is_exposed(const struct cfs_config *c);
+
+/* Whether a [target.N] section of the file has no path. If so, @ret_warning is one line about it. */
+bool cfs_config_has_empty_target(const struct cfs_config *c, char *ret_warning, size_t size);
 
 static inline bool cfs_config_uses_s3(const struct cfs_config *c)
 {

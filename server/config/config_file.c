@@ -19,6 +19,7 @@
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 struct parser {
+	cfs_config_section_fn *on_section;
 	cfs_config_entry_fn *fn;
 	void *arg;
 	char *line, *next, *end; /* in text */
@@ -196,6 +197,16 @@ static int on_entry(void *user, const char *section, const char *key, const char
 	return 0;
 }
 
+/* inih reports a section only with its entries. */
+static void report_section(const struct parser *p)
+{
+	char name[NAME_MAX_BYTES], folded[NAME_MAX_BYTES];
+
+	snprintf(name, sizeof(name), "%.*s", (int)strcspn(p->line + 1, "]"), p->line + 1);
+	fold_name(folded, name);
+	p->on_section(p->arg, folded);
+}
+
 /* Gives inih each line without its indentation, and continuation lines as empty ones. */
 static char *next_line(char *buf, int size, void *stream)
 {
@@ -206,6 +217,8 @@ static char *next_line(char *buf, int size, void *stream)
 	p->line = skip_blanks(p->next);
 	p->next += strlen(p->next) + 1;
 	p->line_number++;
+	if (!p->n_consumed && *p->line == '[')
+		report_section(p);
 	snprintf(buf, (size_t)size, "%.*s\n", p->n_consumed ? 0 : size - 3, p->line);
 	p->n_consumed -= p->n_consumed > 0;
 	return buf;
@@ -241,13 +254,14 @@ static int load(struct parser *p, const char *path)
 	return 0;
 }
 
-int cfs_config_file_read(const char *path, cfs_config_entry_fn *fn, void *arg, char *errbuf,
-			 size_t errlen)
+int cfs_config_file_read(const char *path, cfs_config_section_fn *on_section,
+			 cfs_config_entry_fn *fn, void *arg, char *errbuf, size_t errlen)
 {
 	struct parser *p = calloc(1, sizeof(*p));
 	int rc = p ? load(p, path) : -ENOMEM, line = 0;
 
 	if (!rc) {
+		p->on_section = on_section;
 		p->fn = fn;
 		p->arg = arg;
 		line = ini_parse_stream(next_line, p, on_entry, p);

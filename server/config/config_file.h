@@ -18,11 +18,14 @@ struct cfs_config_entry {
 /* Returns NULL, or what is wrong with the entry. */
 typedef const char *cfs_config_entry_fn(void *arg, const struct cfs_config_entry *entry);
 
+/* Called for each header, so also for a section without entries. @name is in lower case. */
+typedef void cfs_config_section_fn(void *arg, const char *name);
+
 /**
  * cfs_config_file_read() - call @fn for each entry of a file of at most 1 MiB, until one is refused.
  * Return: 0, or -EINVAL or another -errno with one line in @errbuf.
  */
-int cfs_config_file_read(const char *path, cfs_config_entry_fn *fn, void *arg, char *errbuf,
-			 size_t errlen);
+int cfs_config_file_read(const char *path, cfs_config_section_fn *on_section,
+			 cfs_config_entry_fn *fn, void *arg, char *errbuf, size_t errlen);
 
 #endif

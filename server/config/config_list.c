@@ -48,6 +48,7 @@ static json_t *server_section(const struct cfs_config *c)
 	put_text(s, "listen", c->listen);
 	put_text(s, "advertise", c->advertise);
 	put_text(s, "role", c->storage ? "storage" : "metadata");
+	put_switch(s, "dedicated_journal", c->dedicated_journal);
 	put_text(s, "rack", c->rack);
 	put_text(s, "state_dir", c->state_dir);
 	put_text(s, "tls", c->tls);

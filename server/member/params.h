@@ -23,6 +23,7 @@ struct cfs_node_params {
 	const struct cfs_reactor_seams *data; /* the data reactors; borrowed until destroy */
 	unsigned n_data;
 	bool storage; /* it has no metadata, and needs `join` */
+	bool dedicated_journal; /* the target with the journal is to hold no file data */
 	const char *rack; /* NULL: none. Borrowed until destroy */
 	const char *listen; /* host:port */
 	const char *advertise; /* what others connect to: in the cluster map; NULL: as listen */

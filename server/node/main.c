@@ -56,6 +56,7 @@ struct server {
 	struct cfs_bucket *bucket;
 	struct cfs_node_target targets[CFS_NODE_TARGETS_MAX];
 	unsigned n_targets;
+	struct cfs_raft_member members[CFS_NODE_MEMBERS_MAX];
 	uint32_t dev_flags[CFS_NODE_TARGETS_MAX];
 	const char *journal;		/* path of the target that has it; NULL before the first start */
 	struct cfs_node *node;
@@ -288,7 +289,7 @@ static void tell_slow_start(const struct server *s, uint64_t begun_ns, uint64_t 
 	uint64_t now = cfs_clock_boot_ns(s->clock);
 
 	if (now - begun_ns > SLOW_START_NS)
-		cfs_info("this start took %.1f s: %.1f until the targets were had, %.1f to read them and the state",
+		cfs_info("this start took %.1f s: %.1f s to open the targets, %.1f s to read them and the state",
 			 (double)(now - begun_ns) / 1e9, (double)(held_ns - begun_ns) / 1e9, (double)(now - held_ns) / 1e9);
 }
 
@@ -308,6 +309,7 @@ static int start(struct server *s)
 		.storage = s->config.storage, .rack = s->config.rack, .erasure = s->config.erasure,
 		.down_out_ms = s->config.down_out_seconds * 1000ull, .background_rate = s->config.background_rate,
 		.drive_rate = s->config.drive_rate,
+		.dedicated_journal = s->config.dedicated_journal,
 		.started = on_started,
 		.failed = on_failed,
 		.reload_targets = on_reload_targets,
@@ -315,13 +317,12 @@ static int start(struct server *s)
 		.remembers_members = true,
 		.arg = s,
 	};
-	struct cfs_raft_member members[CFS_NODE_MEMBERS_MAX];
 	uint64_t begun_ns, held_ns;
 	int rc;
 
 	for (unsigned i = 0; i < s->config.n_members; i++)
-		members[i] = (struct cfs_raft_member){ .id = s->config.members[i].id, .address = s->config.members[i].addr };
-	p.members = members;
+		s->members[i] = (struct cfs_raft_member){ .id = s->config.members[i].id, .address = s->config.members[i].addr };
+	p.members = s->members;
 	p.n_members = s->config.n_members;
 	p.join = (const char *const *)s->config.join;
 	p.n_join = s->config.n_join;

@@ -11,39 +11,41 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/addr.h"
 #include "server/config/config_list.h"
 
 static void usage(FILE *f)
 {
 	fputs("Usage: claudefsd [OPTION]...\n"
-	      "The ClaudeFS server: keeps metadata and file data on its targets and serves them.\n\n"
+	      "The ClaudeFS server: stores metadata and file data on its targets.\n\n"
 	      "  -c, --config FILE       read FILE first, see claudefsd.conf(5); options win\n"
-	      "      --listen HOST:PORT  where to listen (default 127.0.0.1:9510)\n"
-	      "      --advertise H:PORT  what clients are told to connect to (default: made from listen)\n"
+	      "      --listen ADDRESS    HOST[:PORT] to listen on (default 127.0.0.1:9510)\n"
+	      "      --advertise ADDRESS what clients connect to (default: made from listen)\n"
 	      "      --target PATH       a formatted file or block device; may be repeated\n"
-	      "      --state-dir DIR     where the working copy of the metadata lives (/var/lib/claudefs)\n"
-	      "      --tls DIR           speak only TLS, with these credentials; SIGHUP reads them anew\n"
-	      "      --log-file FILE     log there instead of stderr; SIGHUP opens it anew\n"
+	      "      --state-dir DIR     the metadata's working copy (/var/lib/claudefs)\n"
+	      "      --tls DIR           require TLS, with these credentials; SIGHUP reloads\n"
+	      "      --log-file FILE     log there instead of stderr; SIGHUP reopens it\n"
 	      "      --log-level LEVEL   error, warning, info (default) or debug\n"
-	      "      --metrics-port PORT metrics for Prometheus on 127.0.0.1:PORT (default: none)\n"
-	      "      --sched MODE        ext: schedule the whole machine, metadata first; auto, off: do not\n"
+	      "      --metrics-port PORT serve Prometheus metrics on 127.0.0.1:PORT\n"
+	      "      --sched MODE        auto, off, or ext to schedule the whole machine\n"
 	      "      --pid-file FILE     write the process id there while serving\n"
 	      "      --foreground        stay in the foreground (default)\n"
-	      "      --daemon            go to the background; return when serving, or with the error\n"
-	      "      --check-config      say whether the configuration is right, and exit\n"
+	      "      --daemon            go to the background once serving\n"
+	      "      --check-config      check the configuration, and exit; without --config\n"
+	      "                          or --target: " CFS_CONFIG_DEFAULT_PATH "\n"
 	      "      --print             with that, print the effective value of every key\n"
 	      "  -h, --help              this text\n"
 	      "  -V, --version           the version\n\n"
-	      "Make a target with 'claudefs format'. Exits 0 after SIGTERM, 1 on an error, 2 on wrong use.\n", f);
+	      "Exits 0 after SIGTERM, 1 on an error, 2 on wrong use.\n", f);
 }
 
-enum { OPT_KEY = 256, OPT_CHECK = 512, OPT_PRINT, OPT_DAEMON, OPT_FOREGROUND };
+enum { OPT_KEY = 256, OPT_TARGET = OPT_KEY + 2, OPT_CHECK = 512, OPT_PRINT, OPT_DAEMON, OPT_FOREGROUND };
 
 static const struct option long_options[] = {
 	{ "config", required_argument, NULL, 'c' },
 	{ "listen", required_argument, NULL, OPT_KEY },
 	{ "advertise", required_argument, NULL, OPT_KEY + 1 },
-	{ "target", required_argument, NULL, OPT_KEY + 2 },
+	{ "target", required_argument, NULL, OPT_TARGET },
 	{ "state-dir", required_argument, NULL, OPT_KEY + 3 },
 	{ "log-file", required_argument, NULL, OPT_KEY + 4 },
 	{ "log-level", required_argument, NULL, OPT_KEY + 5 },
@@ -68,9 +70,23 @@ static int usage_error(void)
 	return CFS_EXIT_USAGE;
 }
 
+/* An address without a port gets the default one. A number alone is no address. */
+static int set_option(struct cfs_config *config, const char *key, const char *value,
+		      const char **ret_why)
+{
+	const bool is_address = !strcmp(key, "listen") || !strcmp(key, "advertise");
+	char full[2 * CFS_ADDR_MAX];
+
+	if (is_address && value[strspn(value, "0123456789")] &&
+	    !cfs_addr_full(value, full, sizeof(full)))
+		value = full;
+	return cfs_config_set(config, key, value, ret_why);
+}
+
 static int read_all(struct cfs_process *p, int argc, char **argv, struct cfs_config *config, struct cfs_options *o)
 {
 	const char *why, *file = NULL;
+	bool has_target = false;
 	char err[512];
 	int c;
 
@@ -78,6 +94,7 @@ static int read_all(struct cfs_process *p, int argc, char **argv, struct cfs_con
 	while ((c = getopt_long(argc, argv, "c:hV", long_options, NULL)) != -1) {
 		switch (c) {
 		case 'c': file = optarg; break;
+		case OPT_TARGET: has_target = true; break;
 		case OPT_CHECK: o->check = true; break;
 		case OPT_PRINT: o->check = o->print = true; break;
 		case OPT_DAEMON: o->daemon = true; break;
@@ -91,6 +108,8 @@ static int read_all(struct cfs_process *p, int argc, char **argv, struct cfs_con
 		fprintf(stderr, "claudefsd: unexpected argument '%s'\n", argv[optind]);
 		return usage_error();
 	}
+	if (!file && o->check && !has_target)
+		file = CFS_CONFIG_DEFAULT_PATH;
 	if (file && cfs_config_read(config, file, err, sizeof(err)))
 		return cfs_process_complain(p, "%s", err);
 	o->file = file ? cfs_config_list(config) : NULL;
@@ -98,7 +117,7 @@ static int read_all(struct cfs_process *p, int argc, char **argv, struct cfs_con
 	while ((c = getopt_long(argc, argv, "c:hV", long_options, NULL)) != -1) {
 		if (c < OPT_KEY || c >= OPT_CHECK)
 			continue;
-		if (cfs_config_set(config, option_keys[c - OPT_KEY], optarg, &why)) {
+		if (set_option(config, option_keys[c - OPT_KEY], optarg, &why)) {
 			fprintf(stderr, "claudefsd: --%s %s: %s\n",
 				long_options[c - OPT_KEY + 1].name, optarg, why);
 			return usage_error();
@@ -106,6 +125,8 @@ static int read_all(struct cfs_process *p, int argc, char **argv, struct cfs_con
 	}
 	if (cfs_config_check(config, err, sizeof(err)))
 		return cfs_process_complain(p, "%s", err);
+	if (cfs_config_has_empty_target(config, err, sizeof(err)))
+		fprintf(stderr, "claudefsd: warning: %s\n", err);
 	if (cfs_config_is_exposed(config))
 		fprintf(stderr, "claudefsd: warning: listen = %s without tls: anyone who can connect has full access\n",
 			config->listen);

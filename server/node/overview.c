@@ -110,6 +110,8 @@ char *cfs_node_overview(struct cfs_node *n)
 		json_object_set_new(root, "health",
 				    from_leader(n, &n->overview.health, CFS_OP_HEALTH_REPORT,
 						CFS_MEMBER_LIST));
+	else if (n->cluster.events)
+		json_object_set_new(root, "events", cfs_events_newest_json(n->cluster.events));
 	text = json_dumps(root, JSON_COMPACT);
 	json_decref(root);
 	return text;

@@ -377,6 +377,8 @@ void cfs_reload_config(struct cfs_reload *r, struct cfs_node *node)
 		cfs_config_free(&file);
 		return;
 	}
+	if (cfs_config_has_empty_target(&file, why, sizeof(why)))
+		cfs_warn("reload: %s", why);
 	if (file.background_rate != c->background_rate || file.drive_rate != c->drive_rate) {
 		c->background_rate = file.background_rate;
 		c->drive_rate = file.drive_rate;

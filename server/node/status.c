@@ -215,6 +215,21 @@ static json_t *map_json(const struct cfs_node *n)
 			 "erasure", n->host.map->erasure);
 }
 
+/* What further founders must be configured with. NULL once the cluster has formed. */
+static json_t *founding_json(const struct cfs_node *n)
+{
+	const struct cfs_node_params *p = &n->host.p;
+	json_t *members;
+
+	if (!cfs_members_awaited(&n->cluster) || !p->n_members)
+		return NULL;
+	members = json_array();
+	for (const struct cfs_raft_member *m = p->members; m < p->members + p->n_members; m++)
+		json_array_append_new(members, json_pack("{s:I, s:o}", "target", I(m->id - 1),
+							 "address", text_json(m->address)));
+	return json_pack("{s:o, s:I}", "members", members, "copies", I(p->copies));
+}
+
 static json_t *scrub_json(const struct cfs_node *n)
 {
 	const struct cfs_scrub_lag lag = cfs_scrub_lag(n->host.service);
@@ -326,6 +341,7 @@ char *cfs_node_status(struct cfs_node *n)
 	root = json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "space", space_json(n), "node", node, "raft",
 			 raft_json(n), "shard", shard_json(n), "map", map_json(n), "objects",
 			 objects, "targets", targets);
+	json_object_set_new(root, "founding", founding_json(n));
 	json_object_set_new(root, "tls", cfs_creds_json(n->host.p.creds));
 	json_object_set_new(root, "ops", cfs_service_opstat_json(n->host.service));
 	json_object_set_new(root, "refilled_objects", json_integer(COUNT(n, BACKFILLED)));

@@ -78,10 +78,16 @@ function showLists(status) {
   const leftOut = cluster?.clients?.sessions_left_out;
   const byName = (a, b) => natural(a.name, b.name) || a.id - b.id;
   const nodes = (cluster?.nodes ?? []).map((row) => ({ ...row, name: nameOf(row.id) })).sort(byName);
-  const targets = cluster?.targets?.map((row) => ({ ...row, name: nameOf(row.node) })).sort(byName) ??
+  // A metadata server has the ID of the target with its journal, which may have been drained by hand.
+  const journals = new Set(nodes.filter((row) => row.role !== "storage" && row.placement === "in")
+    .map((row) => row.id));
+  const placementOf = (row) => (row.placement === "drained" && journals.has(row.id) ? "journal" : row.placement);
+  const describe = (row) => ({ ...row, name: nameOf(row.node), placement: placementOf(row) });
+  const targets = cluster?.targets?.map(describe).sort(byName) ??
     status.targets.map((row) => ({ ...row, name: row.path && (node.name ?? node.address), device: row.path,
       up: row.state === "up" }));
-  const severity = (row) => faultIf(!row.up) || warnIf(row.maintenance_until || (row.placement ?? "in") !== "in");
+  const severity = (row) => faultIf(!row.up) ||
+    warnIf(row.maintenance_until || !["in", "journal"].includes(row.placement ?? "in"));
   const tally = (rows) => {
     const down = rows.filter((row) => !row.up).length;
     return rows.length ? `${count(rows.length - down)} up, ${count(down)} down` : "";
@@ -174,6 +180,14 @@ function showVolumes({ health }) {
   setText("more-quotas", leftOut > 0 ? `${count(leftOut)} more: see claudefs quota ls.` : "");
 }
 
+function showEvents({ events = [] }) {
+  const date = (ns) => new Date(ns / 1e6).toLocaleString();
+
+  byId("history").hidden = !events.length;
+  showTable("events", [["Time", "time_ns", date], ["Kind", "kind"], ["Server", "server"], ["Event", "text"],
+    ["Outcome", "outcome"]], events, () => "");
+}
+
 function showState(state) {
   Object.assign(byId("health"), { textContent: state, className: state });
 }
@@ -202,13 +216,14 @@ function showGauge(id, part, text) {
   setText(id, text);
 }
 
-function showSummary({ space, health, s3, cluster }) {
+function showSummary({ space, health, s3, cluster, map }) {
   const used = space ? space.total_bytes - space.free_bytes : 0;
   const { done = 0, remaining, eta_ms: eta } = health?.recovery ?? {};
   const waits = (cluster?.targets ?? []).map((target) => target.rebuild_in_ms).filter((ms) => ms >= 0);
 
   showGauge("capacity", used / space?.total_bytes,
     space ? `${bytes(used)} used of ${bytes(space.total_bytes)}` : "unknown");
+  setText("replicas", map ? `Replicas of file data: ${map.replicas}` : "");
   if (remaining) {
     showGauge("recovery", done / (done + remaining),
       `${count(remaining)} replicas left${eta ? `, about ${duration(eta)}` : ""}`);
@@ -249,6 +264,7 @@ class Plot {
 }
 
 const plots = {
+  cluster: new Plot("cluster-throughput", ["all servers", "busiest server"], (n) => `${bytes(n)}/s`),
   throughput: new Plot("throughput", ["write", "read"], (n) => `${bytes(n)}/s`),
   requests: new Plot("requests", ["data", "other"], count),
   latency: new Plot("latency", ["data", "other"], duration),
@@ -276,6 +292,11 @@ function showPlots(status) {
   const growth = (key) => now[key].map((value, i) => Math.max(0, value - before[key][i]));
   const rate = (key) => growth(key).map((n) => 1000 * n / (now.ms - before.ms));
 
+  if (status.cluster) {
+    const rates = status.cluster.nodes.map((node) => node.bytes_per_second ?? 0);
+
+    plots.cluster.add([rates.reduce((sum, n) => sum + n, 0), Math.max(0, ...rates)]);
+  }
   plots.throughput.add(rate("bytes"));
   plots.requests.add(rate("requests"));
   plots.latency.add(growth("requests").map((n, i) => n && growth("ns")[i] / n / 1e6));
@@ -287,7 +308,7 @@ async function refresh() {
     if (!reply.ok) throw new Error(`HTTP ${reply.status}`);
     const status = await reply.json();
     for (const show of [showHealth, showSummary, showFiles, showVolumes, showMirrors, showShards,
-      showLatency, showLists, showPlots]) {
+      showLatency, showLists, showEvents, showPlots]) {
       show(status);
     }
   } catch (error) {

@@ -2,6 +2,8 @@
 /* commands.c - events for administrative requests; see events.h. */
 #include "server/cluster/events/events.h"
 
+#include "base/hash.h"
+
 #include <claudefs/wire_recover.h>
 #include <claudefs/wire_s3.h>
 #include <claudefs/wire_shard.h>
@@ -11,6 +13,7 @@
 #include <string.h>
 
 #define OPERAND_BYTES 128u
+#define DAY_NS (86400 * CFS_NSEC_PER_SEC)
 
 enum operand { NO_OPERAND, NODE, TARGET, SHARD, SESSION };
 
@@ -64,6 +67,15 @@ static void describe_operand(const struct cfs_cluster_node *n, enum operand oper
 		snprintf(text, OPERAND_BYTES, " %" PRIu64, id);
 }
 
+/* Scheduled backups would push every other command out of the history within days. */
+static bool was_recorded_today(const struct cfs_cluster_node *n, const struct cfs_event *draft)
+{
+	const uint64_t day = cfs_clock_real_ns(n->host->p.clock) / DAY_NS;
+
+	return n->events &&
+	       cfs_events_is_repeat(n->events, cfs_hash64(draft, sizeof(*draft), day) | 1);
+}
+
 void cfs_events_command(const struct cfs_cluster_node *n, const struct cfs_caller *caller,
 			const struct cfs_member_req *req, uint32_t status, const char *why)
 {
@@ -86,6 +98,8 @@ void cfs_events_command(const struct cfs_cluster_node *n, const struct cfs_calle
 	describe_operand(n, c->operand, req, operand);
 	draft = cfs_event_of_command(CFS_EVENT_COMMAND, caller, status, *why == '{' ? "" : why);
 	snprintf(draft.text, sizeof(draft.text), "%s%s%s%s", c->name, operand, value, number);
+	if (c->action == CFS_MEMBER_BACKUP_OPEN && was_recorded_today(n, &draft))
+		return;
 	cfs_event_record(cfs_events_source(n), &draft);
 }
 

@@ -223,6 +223,17 @@ static json_t *page_json(struct cfs_events *e, const void *body)
 			 count == CFS_EVENTS_PAGE_MAX, "events", rows);
 }
 
+json_t *cfs_events_newest_json(struct cfs_events *e)
+{
+	const unsigned count =
+		cfs_event_log_newest(e->node->event_log, CFS_EVENTS_PAGE_MAX, e->page);
+	json_t *rows = json_array();
+
+	for (unsigned i = 0; i < count; i++)
+		json_array_append_new(rows, event_json(e, &e->page[i]));
+	return rows;
+}
+
 void cfs_events_serve(struct cfs_events *e, struct cfs_caller *caller, const struct cfs_msg *msg)
 {
 	char leader[CFS_ADDR_BYTES];

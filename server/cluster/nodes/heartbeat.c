@@ -78,6 +78,14 @@ static void put_device(char name[CFS_DEVICE_NAME_BYTES], const char *path)
 			 path + len - (CFS_DEVICE_NAME_BYTES - sizeof("...")));
 }
 
+static uint32_t configured_flags(const struct cfs_node_params *p)
+{
+	return (p->storage ? CFS_REPORT_STORAGE : 0) |
+	       (p->tls_migration ? CFS_REPORT_TLS_MIGRATION : 0) |
+	       (p->dedicated_journal ? CFS_REPORT_DEDICATED_JOURNAL : 0) |
+	       p->copies << CFS_REPORT_COPIES_SHIFT;
+}
+
 bool cfs_heartbeat_report(const struct cfs_heartbeat *h, struct cfs_report *ret)
 {
 	const struct cfs_cluster_node *n = h->node;
@@ -87,9 +95,8 @@ bool cfs_heartbeat_report(const struct cfs_heartbeat *h, struct cfs_report *ret)
 		cfs_raft_log_stat(n->root->raft, &raft);
 	ret->head = (struct cfs_node_report){
 		.applied = cfs_cpu_to_le64(raft.applied),
-		.flags = cfs_cpu_to_le32((n->host->p.storage ? CFS_REPORT_STORAGE : 0) |
+		.flags = cfs_cpu_to_le32(configured_flags(&n->host->p) |
 					 (raft.rejoining ? CFS_REPORT_REJOINING : 0) |
-					 (n->host->p.tls_migration ? CFS_REPORT_TLS_MIGRATION : 0) |
 					 (h->stopping ? CFS_REPORT_STOPPING : 0)),
 		.n_targets = cfs_cpu_to_le32(cfs_service_n_targets(n->host->service)),
 	};

@@ -246,7 +246,7 @@ static void meet(struct node_members *ms, uint64_t own_term)
 		if (evidence && !silent && !has_any_log(ms))
 			cfs_err("no metadata server has a journal, but %s shows that this file system exists: put the disks with the journals back; "
 				"to start from nothing, format all disks with a new UUID", evidence);
-		cfs_info("the log on %s is empty: waiting for the other servers%s%s", ms->n->root->journal_target.path, silent ? ", for one " : "",
+		cfs_info("the log on %s is empty: waiting for the other servers%s%s", ms->n->root->journal_target.path, silent ? ", among them " : "",
 			 silent ? silent->addr : "");
 	}
 }

@@ -131,6 +131,33 @@ enum cfs_enlargement cfs_membership_enlargement(const struct cfs_membership *ms,
 								CFS_ENLARGE_NOW;
 }
 
+/* 0 if the node has not said. */
+static uint32_t copies_of(const struct cfs_membership *ms, const struct cfs_map_node *node)
+{
+	const struct cfs_roster_entry *entry = cfs_roster_find(&ms->roster, node->addr);
+
+	return entry ? cfs_report_copies(&entry->report) : 0;
+}
+
+/* The founder with the lowest id decides the replica count, whichever has won the election. */
+static void choose_first_copies(const struct cfs_membership *ms, struct cfs_map *map)
+{
+	const struct cfs_map_node *first = map->nodes, *end = map->nodes + map->n_nodes;
+	uint32_t copies;
+
+	for (const struct cfs_map_node *node = map->nodes; node < end; node++)
+		if (node->id < first->id)
+			first = node;
+	copies = map->n_nodes ? copies_of(ms, first) : 0;
+	if (!copies || copies > cfs_min(map->n_nodes, CFS_MAP_REPLICAS_MAX))
+		return;
+	map->pools[CFS_POOL_REPLICATED].width = copies;
+	for (const struct cfs_map_node *node = map->nodes; node < end; node++)
+		if (copies_of(ms, node) && copies_of(ms, node) != copies)
+			cfs_warn("copies = %u of %s is ignored: the first member, %s, has %u",
+				 copies_of(ms, node), node->addr, first->addr, copies);
+}
+
 /* Return: 1 if it has changed the map, 0 or -errno. */
 static int improve(struct cfs_membership *ms, struct cfs_map *map)
 {
@@ -147,6 +174,7 @@ static int improve(struct cfs_membership *ms, struct cfs_map *map)
 		if (rc)
 			return rc;
 		map->shards = cfs_max(map->shards, (uint32_t)table.n_shards);
+		choose_first_copies(ms, map);
 		rc = restored ? cfs_plan_restored_pool(map, restored) :
 				cfs_plan_pool(map, CFS_POOL_REPLICATED);
 		return rc == -ENOSPC ? -EAGAIN : rc ? rc : 1;

@@ -94,6 +94,9 @@ enum cfs_enlargement cfs_membership_enlargement(const struct cfs_membership *ms,
 int cfs_map_update(struct cfs_membership *ms, struct cfs_map *map);
 /* Adds a node with its targets. Return: 0, -EEXIST if an id is taken, -ENOSPC or -ENOMEM. */
 int cfs_map_admit(struct cfs_map *map, const struct cfs_report *report);
+/* Whether @t has the journal of a node that is configured with `dedicated_journal`. */
+bool cfs_target_is_dedicated(const struct cfs_map *map, const struct cfs_survey *survey,
+			     const struct cfs_target *t);
 /* Whether no group has or had data on the node. */
 bool cfs_map_node_is_empty(const struct cfs_map *map, const struct cfs_map_node *node);
 

@@ -12,6 +12,7 @@
 #include "server/member/notes.h"
 #include "server/meta/level.h"
 
+#include <claudefs/wire_setup.h>
 #include <claudefs/wire_targets.h>
 
 #define CFS_REPORT_EVERY_NS (500 * CFS_NSEC_PER_MSEC)
@@ -59,6 +60,12 @@ static inline uint32_t cfs_report_targets(const struct cfs_report *report)
 static inline bool cfs_report_has(const struct cfs_report *report, uint32_t flag)
 {
 	return cfs_le32_to_cpu(report->head.flags) & flag;
+}
+
+static inline uint32_t cfs_report_copies(const struct cfs_report *report)
+{
+	return cfs_le32_to_cpu(report->head.flags) >> CFS_REPORT_COPIES_SHIFT &
+	       CFS_REPORT_COPIES_MASK;
 }
 
 static inline enum cfs_level cfs_report_level(const struct cfs_report *report)

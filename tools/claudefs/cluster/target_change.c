@@ -501,6 +501,13 @@ static int refuse_journal(const struct change *c)
 			"whole disk to the new one with dd, change its path in %s, and start "
 			"the server",
 			id, c->server.file.path);
+	if (is_placed(cmd_local_target(&c->server, id), "journal"))
+		return cmd_fail(
+			CMD_FAIL, VERB,
+			"target %" PRIu32
+			" has the journal: once 'claudefs node ok-to-stop %" PRIu32
+			"' agrees, stop the server, repeat this command, and start the server",
+			id, id);
 	return cmd_fail(CMD_FAIL, VERB,
 			"target %" PRIu32 " has the journal: run 'claudefs target drain %" PRIu32
 			"', wait until it is drained and 'claudefs node ok-to-stop %" PRIu32
