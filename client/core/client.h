@@ -98,7 +98,6 @@ struct cfs_nodes {
 	uint64_t doubted_ns;		/* atomic: the latest of them */
 	struct cfs_conn_pool pools[CFS_NODES_MAX];
 	struct cfs_conn_reaper reaper;
-	uint64_t refusal_log_ns;	/* atomic: no refused connection is logged before */
 	struct cfs_link_table links;
 	uint32_t n_conns;		/* atomic: open in all threads */
 	uint32_t n;			/* atomic */

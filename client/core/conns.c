@@ -7,12 +7,10 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/log.h"
 #include "client/core/client.h"
 
 #define CONNECT_MS 2000u
 #define HELLO_MS (CFS_CONN_OPEN_MS - CONNECT_MS)
-#define REFUSAL_LOG_NS (10 * CFS_NSEC_PER_SEC)
 
 static unsigned n_in_process; /* atomic */
 
@@ -78,18 +76,6 @@ uint32_t cfs_client_hello_flags(const struct cfs_client *c, uint32_t shard)
 	       CFS_HELLO_LARGE_MAP | (c->o.cache_cto ? CFS_HELLO_COLLECTS : 0);
 }
 
-static void log_refusal(struct cfs_client *c, uint32_t node)
-{
-	const uint64_t now_ns = cfs_boot_ns();
-	uint64_t due_ns = __atomic_load_n(&c->nodes.refusal_log_ns, __ATOMIC_RELAXED);
-
-	if (now_ns >= due_ns &&
-	    __atomic_compare_exchange_n(&c->nodes.refusal_log_ns, &due_ns, now_ns + REFUSAL_LOG_NS,
-					false, __ATOMIC_RELAXED, __ATOMIC_RELAXED))
-		cfs_warn("%s has too many connections, so requests wait: see claudefs health",
-			 c->nodes.addr[node]);
-}
-
 int cfs_node_conn_open(struct cfs_client *c, struct cfs_node_conn *nc,
 		       const struct cfs_conn_key *key, bool spare, uint64_t by_ns)
 {
@@ -129,13 +115,15 @@ int cfs_node_conn_open_needed(struct cfs_client *c, struct cfs_node_conn *nc,
 	left_ms = (by_ns - now_ns) / CFS_NSEC_PER_MSEC + 1;
 	rc = cfs_rpc_connect(c->nodes.addr[key->node], cfs_client_link(c),
 			     (uint32_t)cfs_min(CONNECT_MS, left_ms), &fresh.conn);
-	if (rc)
+	if (rc) {
+		cfs_reach_note(c, key->node, NULL, rc);
 		return rc;
+	}
 	fresh.id = cfs_count(c, reconnects);
 	rc = cfs_rpc_hello_with(fresh.conn, &hello, &rep, -1,
 				cfs_min(by_ns, cfs_boot_ns() + HELLO_MS * CFS_NSEC_PER_MSEC));
-	if (rc == CFS_E_GRACE && !spare)
-		log_refusal(c, key->node);
+	if (rc != CFS_E_GRACE || !spare)
+		cfs_reach_note(c, key->node, fresh.conn, rc);
 	if (rc) {
 		cfs_rpc_close(fresh.conn);
 		return rc;

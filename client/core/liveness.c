@@ -49,6 +49,7 @@ void cfs_node_answered(struct cfs_client *c, uint32_t node)
 
 	if (__atomic_load_n(&l->silent_until_ns, __ATOMIC_RELAXED))
 		__atomic_store_n(&l->silent_until_ns, 0, __ATOMIC_RELAXED);
+	cfs_reach_clear(c, node);
 }
 
 uint32_t cfs_node_patience_ms(const struct cfs_client *c, uint32_t node, uint32_t usual_ms)
@@ -71,6 +72,7 @@ static bool misses_hello(struct cfs_client *c, uint32_t node)
 
 	if (!rc)
 		rc = cfs_rpc_hello(conn, CFS_ROLE_WORKER, 0, NULL, &rep, -1, by_ns);
+	cfs_reach_note(c, node, conn, rc);
 	cfs_rpc_close(conn);
 	return rc == -ETIMEDOUT || rc == -ECONNREFUSED || rc == -EHOSTUNREACH || rc == -ENETUNREACH;
 }

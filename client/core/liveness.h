@@ -15,6 +15,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "client/core/paths/reach.h"
+
 #define CFS_QUIET_MS 500u
 #define CFS_DOUBT_MS 2000u /* without a byte of a reply */
 
@@ -26,6 +28,7 @@ struct cfs_liveness {
 	uint64_t silent_until_ns;
 	uint64_t usual_ns[2]; /* a moving mean of the waits for reads, and for writes; 0: none yet */
 	uint64_t doubted_ns, slow_ns; /* when it was last found so; 0: never */
+	struct cfs_reach reach;
 };
 
 /* Probes the node unless that was done just now. Blocks for at most half a second. */

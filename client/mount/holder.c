@@ -645,6 +645,7 @@ int cfs_hold(const struct cfs_mount_opts *o, int report, int (*first)(const stru
 	if (rc)
 		goto fail;
 	if (report >= 0) {
+		setsid();	/* after the fork: the first daemon needs the caller's process group */
 		close(report);
 		cfs_stdnull(STDERR_FILENO);
 	}

@@ -535,8 +535,10 @@ static int begin(struct mounted *m)
 {
 	int rc = cfs_client_start(m->c, m->err, sizeof(m->err));
 
-	if (!rc)
+	if (!rc) {
+		cfs_reach_survey(m->c);
 		rc = start_data(m);
+	}
 	if (!rc && m->o->own_root)
 		rc = cfs_mount_own_root(m->c, m->err, sizeof(m->err));
 	if (!rc && m->o->subdir[0])
@@ -908,6 +910,19 @@ static int tear_down(struct mounted *m)
 	return rc;
 }
 
+/* A background mount has succeeded. See cfs_mount_main() for why it detaches only now. */
+static void leave_caller(const struct mounted *m, int report)
+{
+	char unreachable[1024];
+
+	if (cfs_reach_describe(m->c, unreachable, sizeof(unreachable)))
+		fprintf(stderr, "claudefs: warning: %s\n", unreachable);
+	setsid();
+	cfs_stdnull(STDERR_FILENO);
+	if (write(report, "", 1) != 1)
+		cfs_warn("whoever called mount has gone");
+}
+
 int cfs_mount_run(const struct cfs_mount_opts *o, int report, struct cfs_persist *persist)
 {
 	struct mounted m = { .o = o, .signal_fd = -1, .persist = persist };
@@ -933,11 +948,8 @@ int cfs_mount_run(const struct cfs_mount_opts *o, int report, struct cfs_persist
 			cfs_holder_tell(persist->holder, CFS_HOLDER_MOUNTED, NULL, -1);
 		else if (o->foreground)
 			cfs_manager_notify("READY=1");
-		if (report >= 0) {
-			cfs_stdnull(STDERR_FILENO);
-			if (write(report, "", 1) != 1)
-				cfs_warn("whoever called mount has gone");
-		}
+		if (report >= 0)
+			leave_caller(&m, report);
 	}
 	if (report >= 0)
 		close(report);

@@ -185,7 +185,10 @@ int cfs_mount_main(const struct cfs_mount_opts *o)
 	}
 	if (!pid) {
 		close(fds[0]);
-		setsid();
+		/*
+		 * The child stays in the caller's process group until it has mounted. Only the
+		 * automounter's group may touch an autofs mount point; all others wait for the mount.
+		 */
 		if (chdir("/"))
 			cfs_warn("chdir /: %s", strerror(errno));
 		exit(start(o, fds[1]));

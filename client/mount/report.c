@@ -337,6 +337,7 @@ json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 	json_object_set_new(o, "callers", json_pack("{s:s*}", "why", cfs_callers_obstacle()));
 	json_object_set_new(o, "options", cfs_mount_client_options(mo, false));
 	json_object_set_new(o, "bpf", bpf_state(c));
+	json_object_set_new(o, "unreachable", cfs_reach_json(c));
 	add_links(c, o);
 	return o;
 }

@@ -113,6 +113,8 @@ static _Noreturn void child_main(pid_t client, int sock, int report)
 	prctl(PR_SET_NAME, "claudefs-watch");
 	if (signals < 0 || prctl(PR_SET_PDEATHSIG, DEATH_SIGNAL) || getppid() != client)
 		_exit(1);
+	if (report >= 0)	/* the client is still in its caller's process group */
+		setsid();
 	/* a log may go to the third */
 	cfs_stdnull(report >= 0 ? STDERR_FILENO : STDOUT_FILENO);
 	if (report > 2)

@@ -75,7 +75,6 @@ int cmd_use_tls(const char *verb, const char *dir);
 /* says why there was no answer; returns CMD_FAIL */
 int cmd_fail_server(const char *verb, const char *addr, int err);
 #define CMD_E_CONFINED 4096	/* an error of a server, negated as the others; above every errno */
-#define CMD_E_UNKNOWN_HOST 4097
 /* whether an operand is a mount point, and not HOST[:PORT][,...] */
 bool cmd_names_mount(const char *text);
 const char *cmd_server_strerror(int err);

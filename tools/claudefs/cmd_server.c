@@ -7,6 +7,7 @@
 #include "base/obstacle.h"
 #include "rpc/codec.h"
 #include "rpc/conn.h"
+#include "rpc/connect_error.h"
 #include "tls/creds.h"
 
 #include <errno.h>
@@ -22,6 +23,7 @@ static const char *spare_dir; /* see cmd_use_tls_on_demand() */
 static void close_creds(void)
 {
 	cfs_creds_close(creds);
+	creds = NULL;
 }
 
 int cmd_use_tls(const char *verb, const char *dir)
@@ -31,6 +33,7 @@ int cmd_use_tls(const char *verb, const char *dir)
 	dir = dir ?: getenv("CLAUDEFS_TLS");
 	if (!dir || !*dir)
 		return CMD_OK;
+	close_creds();
 	if (cfs_creds_open(dir, CFS_CERT_CLIENT, why, &creds))
 		return cmd_fail(CMD_FAIL, verb, "%s", why);
 	atexit(close_creds);
@@ -63,19 +66,15 @@ bool cmd_names_mount(const char *text)
 static int connect_one(const char *addr, size_t len, struct cfs_rpc_conn **ret_conn)
 {
 	const struct cfs_link_opts link = { .creds = creds, .transport = CFS_TRANSPORT_TCP };
-	struct cfs_addr resolved;
 	char name[256], full[300];
 	int rc;
 
 	if (!len || len >= sizeof(name))
-		return -EINVAL;
+		return -CFS_CONNECT_E_ADDRESS;
 	snprintf(name, sizeof(name), "%.*s", (int)len, addr);
 	rc = cfs_addr_full(name, full, sizeof(full));
-	if (!rc)
-		rc = cfs_rpc_connect(full, &link, TIMEOUT_MS, ret_conn);
-	if (rc == -EHOSTUNREACH && cfs_addr_parse(full, false, &resolved, 1) < 0)
-		return -CMD_E_UNKNOWN_HOST;
-	return rc;
+	return rc ? rc :
+		    cfs_connect_cause(full, cfs_rpc_connect(full, &link, TIMEOUT_MS, ret_conn));
 }
 
 static uint64_t deadline_ns(void)
@@ -92,7 +91,9 @@ static int greet(struct cmd_link *link, uint32_t role)
 		cfs_rpc_close(link->conn);
 	else
 		memcpy(link->cluster, hello.cluster, sizeof(link->cluster));
-	return rc == EUSERS ? -EUSERS : rc > 0 ? -EPROTO : rc;
+	if (rc && !cfs_greeting_cause(rc))
+		return -EPROTO;
+	return cfs_greeting_cause(rc);
 }
 
 /*
@@ -166,14 +167,10 @@ int cmd_ask_server(const char *addr, char *buf, uint32_t max, uint32_t *ret_len)
 
 const char *cmd_server_strerror(int err)
 {
-	if (err == -CMD_E_UNKNOWN_HOST)
-		return "unknown host name";
 	if (err == -CMD_E_CONFINED)
 		return "a certificate that is confined to a directory may not query the servers: "
 		       "ask the mount (claudefs status MOUNTPOINT), or use other credentials";
-	if (err == -EUSERS)
-		return "it has too many connections: raise its LimitNOFILE, or give it more memory";
-	return cfs_tls_strerror(err);
+	return cfs_connect_strerror(err);
 }
 
 int cmd_fail_server(const char *verb, const char *addr, int err)

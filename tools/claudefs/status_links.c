@@ -2,9 +2,14 @@
 /* status_links.c - see status_links.h. */
 #include "status_links.h"
 
+#include "cmd.h"
+#include "table.h"
+
 #include <jansson.h>
 #include <stdio.h>
 #include <string.h>
+
+#define OFFLOADS_BYTES 128u
 
 static const char *text(const json_t *object, const char *key, const char *absent)
 {
@@ -13,16 +18,19 @@ static const char *text(const json_t *object, const char *key, const char *absen
 	return value ? value : absent;
 }
 
-static void print_offload(const json_t *link, const char *separator)
+static const char *offloads(const json_t *link, char ret_names[OFFLOADS_BYTES])
 {
 	const json_t *offload = json_object_get(link, "offload");
+	size_t len = 0;
 
-	for (size_t i = 0; i < json_array_size(offload); i++) {
+	ret_names[0] = 0;
+	for (size_t i = 0; i < json_array_size(offload) && len < OFFLOADS_BYTES; i++) {
 		const char *name = json_string_value(json_array_get(offload, i));
 
-		printf("%s%s", i ? " " : separator, name ? name : "?");
+		len += (size_t)snprintf(ret_names + len, OFFLOADS_BYTES - len, "%s%s", i ? " " : "",
+					name ? name : "?");
 	}
-	putchar('\n');
+	return ret_names;
 }
 
 void status_print_link_counts(const json_t *root)
@@ -31,11 +39,13 @@ void status_print_link_counts(const json_t *root)
 
 	for (size_t i = 0; i < json_array_size(counts); i++) {
 		const json_t *kind = json_array_get(counts, i);
+		char names[OFFLOADS_BYTES];
 
-		printf("links     %lld %s, %s",
+		offloads(kind, names);
+		printf("links     %lld %s, %s%s%s\n",
 		       (long long)json_integer_value(json_object_get(kind, "count")),
-		       text(kind, "transport", "?"), text(kind, "cipher", "plaintext"));
-		print_offload(kind, ", ");
+		       text(kind, "transport", "?"), text(kind, "cipher", "plaintext"),
+		       *names ? ", " : "", names);
 	}
 }
 
@@ -59,21 +69,47 @@ static void explain_reasons(const json_t *links)
 
 void status_print_links(const json_t *root)
 {
+	static const struct table_column columns[] = {
+		{ "PEER", 21, TABLE_LEFT },
+		{ "USE", 8, TABLE_LEFT },
+		{ "ROLE", 6, TABLE_OPTIONAL },
+		{ "NAME", 12, TABLE_ELIDE },
+		{ "TRANSPORT", 9, TABLE_LEFT },
+		{ "CIPHER", 11, TABLE_LEFT },
+		{ "NO_RDMA", 13, TABLE_OPTIONAL },
+		{ "OFFLOAD", 0, TABLE_WRAP },
+		{ 0 },
+	};
 	const json_t *links = json_object_get(root, "links");
 	const long long omitted = json_integer_value(json_object_get(root, "links_omitted"));
 
-	printf("%-21s %-8s %-6s %-12s %-9s %-11s %-13s %s\n", "PEER", "USE", "ROLE", "NAME",
-	       "TRANSPORT", "CIPHER", "NO_RDMA", "OFFLOAD");
+	table_begin(columns);
 	for (size_t i = 0; i < json_array_size(links); i++) {
 		const json_t *link = json_array_get(links, i);
+		char names[OFFLOADS_BYTES];
 
-		printf("%-21s %-8s %-6s %-12s %-9s %-11s %-13s", text(link, "peer", "?"),
-		       text(link, "use", "?"), text(link, "role", "-"), text(link, "name", "-"),
-		       text(link, "transport", "?"), text(link, "cipher", "plaintext"),
-		       no_rdma(links, i, "reason", "-"));
-		print_offload(link, " ");
+		TABLE_ROW(text(link, "peer", "?"), text(link, "use", "?"), text(link, "role", "-"),
+			  text(link, "name", "-"), text(link, "transport", "?"),
+			  text(link, "cipher", "plaintext"), no_rdma(links, i, "reason", "-"),
+			  offloads(link, names));
 	}
+	table_end();
 	if (omitted)
 		printf("and %lld more\n", omitted);
 	explain_reasons(links);
+}
+
+void status_print_unreachable(const json_t *root)
+{
+	const json_t *servers = json_object_get(root, "unreachable");
+
+	for (size_t i = 0; i < json_array_size(servers); i++) {
+		const json_t *server = json_array_get(servers, i);
+
+		fputs("! cannot reach ", stdout);
+		cmd_print_text(text(server, "address", "?"));
+		fputs(": ", stdout);
+		cmd_print_text(text(server, "reason", "?"));
+		putchar('\n');
+	}
 }

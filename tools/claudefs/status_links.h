@@ -9,5 +9,7 @@ struct json_t;
 void status_print_link_counts(const struct json_t *root);
 /* A table with one line for each connection. */
 void status_print_links(const struct json_t *root);
+/* One line for each server that a mount cannot connect to. */
+void status_print_unreachable(const struct json_t *root);
 
 #endif

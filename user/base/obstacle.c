@@ -80,7 +80,9 @@ static bool is_loopback(const char *address)
 const char *cfs_connect_hint(const char *address, int error)
 {
 	if (error == -ECONNREFUSED)
-		return ": is claudefsd running?";
+		return is_loopback(address) ?
+			       ": is claudefsd running?" :
+			       ": is claudefsd running? Does it listen on that address?";
 	if ((error != -EHOSTUNREACH && error != -ETIMEDOUT) || is_loopback(address))
 		return "";
 	return ": if the server is up, open the port in its firewall "

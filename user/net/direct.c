@@ -117,8 +117,13 @@ static int connect_any(const char *text, bool mptcp, uint32_t timeout_ms)
 	int fd = n == -EINVAL ? -EINVAL : -EHOSTUNREACH;
 	uint64_t deadline_ns = cfs_boot_ns() + timeout_ms * CFS_NSEC_PER_MSEC;
 
-	for (int i = 0; i < n && fd < 0; i++)
-		fd = connect_one(&addrs[i], mptcp, deadline_ns);
+	/* The resolver puts addresses without a route last, so the first error says the most. */
+	for (int i = 0; i < n && fd < 0; i++) {
+		const int result = connect_one(&addrs[i], mptcp, deadline_ns);
+
+		if (!i || result >= 0)
+			fd = result;
+	}
 	return fd;
 }
 

@@ -36,7 +36,7 @@ static const char *error_text(int err)
 	case CFS_TLS_E_UNTRUSTED:
 		return "it has no sound certificate of an authority in " TLS_FILE_CA;
 	case CFS_TLS_E_EXPIRED:
-		return "its certificate has expired, or is not valid yet";
+		return "its certificate has expired, or is not valid yet by this machine's clock";
 	case CFS_TLS_E_REVOKED:
 		return "its certificate is revoked";
 	case CFS_TLS_E_ROLE:

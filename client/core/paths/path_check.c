@@ -39,11 +39,14 @@ static uint64_t after(uint32_t ms)
 static enum cfs_path_fault greet(struct cfs_client *c, uint32_t node, struct cfs_rpc_conn **conn)
 {
 	struct cfs_hello_rep rep;
+	int rc = cfs_rpc_connect(c->nodes.addr[node], &c->o.link, STEP_MS, conn);
 
-	if (cfs_rpc_connect(c->nodes.addr[node], &c->o.link, STEP_MS, conn))
+	if (!rc)
+		rc = cfs_rpc_hello(*conn, CFS_ROLE_WORKER, 0, c->cluster, &rep, -1, after(STEP_MS));
+	cfs_reach_note(c, node, *conn, rc);
+	if (!*conn)
 		return CFS_PATH_CUT;
-	if (cfs_rpc_hello(*conn, CFS_ROLE_WORKER, 0, c->cluster, &rep, -1, after(STEP_MS)) !=
-	    -ETIMEDOUT)
+	if (rc != -ETIMEDOUT)
 		return CFS_PATH_OK;
 	return c->o.link.creds ? CFS_PATH_NO_LARGE : CFS_PATH_CUT; /* a TLS handshake is large */
 }

@@ -311,6 +311,7 @@ static int connect_callback(struct cfs_session *s)
 					&(struct cfs_rpc_hello){ .role = CFS_ROLE_CALLBACK, .flags = flags,
 								 .session = cfs_mds_session(s->m), .cluster = c->cluster },
 					&rep, -1, cfs_boot_ns() + ms_ns(cfs_node_patience_ms(c, leader, IO_MS)));
+	cfs_reach_note(c, leader, s->conn, rc);
 	if ((!rc || rc == CFS_E_BADSESSION) && cfs_client_is_superseded(s->m, &rep))
 		rc = CFS_E_NOTLEADER;
 	if (!rc) {
@@ -331,8 +332,6 @@ static int connect_callback(struct cfs_session *s)
 	drop_conn(s);
 	if (rc < 0 && !cfs_tls_is_error(rc))
 		cfs_node_doubt(c, leader);
-	if (cfs_tls_is_error(rc))	/* waiting does not help, somebody has to */
-		cfs_warn("cannot reach %s: %s", c->nodes.addr[leader], cfs_session_why(rc));
 	if (rc == CFS_E_BADSESSION)
 		cfs_session_report_lost(s->m, cfs_mds_session(s->m));
 	else

@@ -76,9 +76,9 @@ int cfs_session_open_at(struct cfs_mds *m, uint32_t node)
 	}
 	sent_ns = cfs_boot_ns();
 	rc = cfs_rpc_connect(c->nodes.addr[node], cfs_client_link(c), CONNECT_MS, &conn);
-	if (rc)
-		return rc;
-	rc = cfs_rpc_hello_with(conn, &greeting, &hello, interrupt_fd(c), cfs_boot_ns() + ms_ns(IO_MS));
+	if (!rc)
+		rc = cfs_rpc_hello_with(conn, &greeting, &hello, interrupt_fd(c), cfs_boot_ns() + ms_ns(IO_MS));
+	cfs_reach_note(c, node, conn, rc);
 	if (!rc && cfs_client_is_superseded(m, &hello))
 		rc = CFS_E_NOTLEADER;
 	if (!rc)
@@ -118,7 +118,7 @@ const char *cfs_session_why(int rc)
 	case CFS_E_CLUSTER:
 		return "it belongs to another cluster";
 	case CFS_E_NOTLEADER:
-		return "it is not the leader";
+		return "it is not the leader, and no leader was found: see claudefs health";
 	case CFS_E_GRACE:
 		return "it is starting up, or has too many connections";
 	case EUSERS:
@@ -159,8 +159,9 @@ int cfs_session_open_first(struct cfs_client *c, char *err, size_t errlen)
 			if (full)	/* the others' answers would hide the cause */
 				continue;
 			full = rc == EUSERS;
-			snprintf(err, errlen, "cannot reach %s: %s%s", c->nodes.addr[i], cfs_session_why(rc),
-				 cfs_connect_hint(c->nodes.addr[i], rc));
+			if (full || !cfs_reach_describe(c, err, errlen))
+				snprintf(err, errlen, "cannot reach %s: %s%s", c->nodes.addr[i], cfs_session_why(rc),
+					 cfs_connect_hint(c->nodes.addr[i], rc));
 		}
 		if (full && !full_retries--)
 			return -EUSERS;

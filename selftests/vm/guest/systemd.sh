@@ -1,10 +1,11 @@
 #!/bin/bash
-# systemd.sh first|second NFS_UTILS: runs in the guest. It makes the drive "root" the root file system,
-# and hands the machine to systemd, which runs systemd/checks.sh as a service.
+# systemd.sh first|second TOOLS [CHECKS]: runs in the guest. It makes the drive "root" the root file
+# system, adds the unpacked packages in TOOLS, and hands the machine to systemd, which runs
+# systemd/CHECKS (default: checks.sh) as a service.
 # shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 set -e
-boot=$1 nfs_utils=$2
+boot=$1 tools=$2 checks=${3:-checks.sh}
 if [ "$boot" = first ]; then
 	guest_scratch root /mnt
 else
@@ -23,7 +24,7 @@ for dir in /proc /sys /dev /run /share "$T_TOP"; do mkdir -p ".$dir" && mount --
 prepare() {
 	cp -P /bin /sbin /lib /lib64 .
 	mkdir -p root srv mnt/{a,b,nfs} && mkdir -p tmp && chmod 1777 tmp
-	cp -a "$nfs_utils/usr" . && mkdir -p var/lib/nfs/{rpc_pipefs,v4recovery}
+	cp -a "$tools/usr" . && mkdir -p var/lib/nfs/{rpc_pipefs,v4recovery}
 	touch etc/exports var/lib/nfs/{etab,rmtab}
 	printf '%s\n' '[nfsd]' vers3=n grace-time=10 >etc/nfs.conf
 	rm -rf etc/systemd/system/* etc/init.d var/lib/man-db/auto-update usr/sbin/policy-rc.d
@@ -47,7 +48,7 @@ cat >etc/systemd/system/checks.service <<-END
 	[Service]
 	Environment="T_TOP=$T_TOP" T_DIR=/srv T_ISOLATED= T_SLOW=${T_SLOW:-1}
 	WorkingDirectory=/srv
-	ExecStart=/bin/sh -c '"\$\$T_TOP/selftests/vm/guest/systemd/checks.sh" $boot >/dev/hvc0 2>&1'
+	ExecStart=/bin/sh -c '"\$\$T_TOP/selftests/vm/guest/systemd/$checks" $boot >/dev/hvc0 2>&1'
 END
 printf '%s\n' '#!/run/busybox sh' 'exec env -i /lib/systemd/systemd --unit=multi-user.target' >/run/job/next-init
 chmod +x /run/job/next-init

@@ -4,6 +4,7 @@
 #   qemu        QEMU of trixie-backports (11 or newer, for atomic writes above a block) beside trixie's libc
 #   guest       tools that the host need not have: a static busybox, kmod, zstd, mke2fs
 #   nfs         what the kernel's NFS server and client need; installed, it would be a service of this machine
+#   autofs      the automounter, for the same reason
 #   7 6.1 ...   the newest kernel of that series in Debian's suites, with modules and an initial ramdisk
 #   qemu-cross  the same QEMU for the other architectures, arm64 and ppc64el (ARCH)
 #   cc-ARCH     the cross compiler
@@ -224,6 +225,7 @@ for part in "$@"; do
 	cc-*) make_tools "$part" {gcc-12,cpp-12,binutils}"-$arch_triplet" {libgcc-12-dev,libgcc-s1}"-$arch-cross" ;;
 	root-*) make_root "$part" "${arch_packages[@]}" ;;
 	guest) make_tools guest busybox-static kmod libkmod2 zstd e2fsprogs libext2fs2 libcom-err2 libss2 ;;
+	autofs) make_tools autofs autofs libnsl2 libtirpc3 libxml2 ;;
 	nfs) make_tools nfs nfs-common nfs-kernel-server libnfsidmap1 libevent-core-2.1-7 libwrap0 keyutils ;;
 	[5-9] | [5-9][.-]*) make_kernel "$part" ;;
 	*) die "no part of the test machine is called '$part'" ;;

@@ -8,6 +8,7 @@
 #include "net/link.h"
 #include "rpc/codec.h"
 #include "rpc/conn.h"
+#include "rpc/connect_error.h"
 
 #include <claudefs/wire_tls.h>
 #include <jansson.h>
@@ -17,8 +18,10 @@
 
 #define VERB "cluster"
 #define TIMEOUT_MS 5000u
-#define BUSY_TRIES 100u
-#define BUSY_PAUSE_US 200000u
+/* A server signs one certificate at a time, and all machines of a token may ask at once. */
+#define BUSY_NS (600 * CFS_NSEC_PER_SEC)
+#define BUSY_PAUSE_MIN_US 200000u
+#define BUSY_PAUSE_MAX_US 10000000u
 #define NEW_TOKEN "; make a new one with claudefs cert token"
 
 struct redemption {
@@ -57,7 +60,7 @@ static int call_server(struct redemption *r, const char *server)
 	int rc = cfs_rpc_connect(server, &r->link, TIMEOUT_MS, &conn);
 
 	if (rc)
-		return rc;
+		return cfs_connect_cause(server, rc);
 	cfs_hdr_init(&hdr, CFS_OP_ENROL);
 	rc = cfs_rpc_call(conn, &hdr, &body, 1, NULL, 0, &reply, -1,
 			  cfs_boot_ns() + TIMEOUT_MS * CFS_NSEC_PER_MSEC);
@@ -65,7 +68,7 @@ static int call_server(struct redemption *r, const char *server)
 	r->may_be_spent |=
 		rc ? !cfs_tls_is_error(rc) : cfs_le32_to_cpu(reply.hdr.status) != EKEYREJECTED;
 	if (rc)
-		return rc;
+		return cfs_greeting_cause(rc);
 	r->reply[reply.body_len] = 0;
 	return (int)cfs_le32_to_cpu(reply.hdr.status);
 }
@@ -79,13 +82,16 @@ static int rank(int rc)
 
 static void ask(struct redemption *r, const char *given)
 {
+	const uint64_t end_ns = cfs_boot_ns() + BUSY_NS;
+	unsigned pause_us = BUSY_PAUSE_MIN_US;
 	char server[sizeof(r->server)] = "SERVER";
 	int rc = *given ? cfs_addr_full(given, server, sizeof(server)) : -EINVAL;
 
 	if (!rc)
 		rc = call_server(r, server);
-	for (unsigned i = 0; rc == EAGAIN && i < BUSY_TRIES; i++) {
-		usleep(BUSY_PAUSE_US);
+	while (rc == EAGAIN && cfs_boot_ns() < end_ns) {
+		usleep((useconds_t)(cfs_boot_ns() % pause_us)); /* the clock serves as jitter */
+		pause_us = cfs_min(2 * pause_us, BUSY_PAUSE_MAX_US);
 		rc = call_server(r, server);
 	}
 	if (r->server[0] && rank(rc) <= rank(r->rc))

@@ -5,6 +5,7 @@
 #include "dev/nvme.h"
 #include "tools/claudefs/admin_call.h"
 #include "tools/claudefs/cmd.h"
+#include "rpc/connect_error.h"
 #include "server/offline/offline.h"
 
 #include <errno.h>
@@ -90,7 +91,8 @@ static bool reads_our_file(const struct cmd_local_server *s)
 
 static int take_reply(struct cmd_local_server *s, int status, const char *reply)
 {
-	s->running = status != -ECONNREFUSED && status != -ECONNRESET && status != -EPIPE;
+	s->running = status != -ECONNREFUSED && status != -ECONNRESET && status != -EPIPE &&
+		     status != -CFS_CONNECT_E_CLOSED;
 	if (!s->running)
 		return CMD_OK;
 	if (status < 0)
