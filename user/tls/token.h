@@ -37,9 +37,13 @@ bool cfs_token_parse(const char *text, struct cfs_token *ret_token);
 
 /* ---- the authority ---- */
 
+#define CFS_TOKEN_USES_MAX 10000u
+#define CFS_TOKEN_PREFIX_MAX 53u /* bytes of a name that gets a dash and up to ten digits */
+
 struct cfs_invitation {
 	struct cfs_identity who; /* of the certificate */
 	time_t expires; /* of the token */
+	unsigned uses; /* so many machines get the names NAME-1, NAME-2, ...; 0: one gets NAME */
 };
 
 int cfs_token_create(const char *ca_dir, const struct cfs_invitation *invitation,

@@ -4,6 +4,9 @@
  *
  * A record is a JSON file named by the SHA-256 of the secret, so the directory reveals no token. It
  * changes only while the authority is open, which is exclusive.
+ *
+ * A holder is an object with the `key` that has used the token and its `certificate`. A single-use
+ * record is its own holder. A record with `uses` has an array `holders`, each also with its `name`.
  */
 #include "tls/token.h"
 
@@ -152,12 +155,20 @@ bool cfs_token_any_valid(const struct cfs_creds *creds)
 	return !stat(path, &st) && st.st_mtime > time(NULL);
 }
 
+static json_t *record_new(const struct cfs_invitation *invitation)
+{
+	const unsigned uses = invitation->uses;
+
+	return json_pack("{s:I, s:o, s:o*, s:o*}", "expires", (json_int_t)invitation->expires,
+			 "grants", cfs_identity_json(&invitation->who), "uses",
+			 uses ? json_integer(uses) : NULL, "holders", uses ? json_array() : NULL);
+}
+
 int cfs_token_create(const char *ca_dir, const struct cfs_invitation *invitation,
 		     char why[CFS_CREDS_WHY_MAX], char ret_text[CFS_TOKEN_TEXT_BYTES])
 {
 	struct cfs_token token = { .role = invitation->who.role, .expires = invitation->expires };
-	json_t *record = json_pack("{s:I, s:o}", "expires", (json_int_t)token.expires, "grants",
-				   cfs_identity_json(&invitation->who));
+	json_t *record = record_new(invitation);
 	char name[NAME_BYTES];
 	struct store s;
 	int rc;
@@ -236,36 +247,111 @@ static bool read_key(const char *text, gnutls_pubkey_t key, char ret_id[NAME_BYT
 	return valid;
 }
 
-/* The first key gets a certificate, which the record then keeps for it. */
-static int certify(const struct store *s, const char *name, json_t *record, const char *request,
-		   const struct cfs_identity *who)
+static bool has_key(const json_t *holder, const char *id)
 {
-	const char *bound = json_string_value(json_object_get(record, "key"));
-	gnutls_pubkey_t key = NULL;
+	const char *key = json_string_value(json_object_get(holder, "key"));
+
+	return key && strcmp(key, id) == 0;
+}
+
+static json_t *find_holder(json_t *record, const char *id)
+{
+	const json_t *holders = json_object_get(record, "holders");
+
+	for (size_t i = 0; i < json_array_size(holders); i++)
+		if (has_key(json_array_get(holders, i), id))
+			return json_array_get(holders, i);
+	return has_key(record, id) ? record : NULL;
+}
+
+/* The number follows all that the authority has issued, so that no two machines share a name. */
+static json_t *next_name(const struct store *s, const char *prefix)
+{
+	const size_t len = strlen(prefix);
+	unsigned long long last = 0;
+	struct cfs_identity issued;
+	bool revoked;
+
+	for (unsigned i = 0; cfs_ca_issued(s->ca, i, &issued, &revoked); i++) {
+		unsigned long long number;
+		char *end;
+
+		if (strncmp(issued.name, prefix, len) != 0 || issued.name[len] != '-')
+			continue;
+		number = strtoull(issued.name + len + 1, &end, 10);
+		if (!*end && number <= UINT32_MAX)
+			last = cfs_max(last, number);
+	}
+	return json_sprintf("%s-%llu", prefix, last + 1);
+}
+
+static int add_holder(const struct store *s, json_t *record, const char *prefix,
+		      json_t **ret_holder)
+{
+	const json_int_t uses = json_integer_value(json_object_get(record, "uses"));
+	json_t *holders = json_object_get(record, "holders"), *holder;
+
+	if (json_object_get(record, "key"))
+		return refuse(s, "the token has already been used");
+	if (!holders) {
+		*ret_holder = record;
+		return 0;
+	}
+	if ((json_int_t)json_array_size(holders) >= uses)
+		return refuse(s,
+			      "the token has already been used by as many machines as it allows");
+	holder = json_pack("{s:o}", "name", next_name(s, prefix));
+	if (json_array_append_new(holders, holder))
+		return cfs_pem_fail(s->why, -ENOMEM, s->dir, "", "out of memory");
+	*ret_holder = holder;
+	return 0;
+}
+
+static int sign(const struct store *s, const struct cfs_identity *who, gnutls_pubkey_t key,
+		const char *id, json_t *holder)
+{
 	gnutls_datum_t pem = { 0 };
+	int rc = cfs_ca_sign(s->ca, who, key, &pem);
+
+	if (!rc &&
+	    (json_object_set_new(holder, "key", json_string(id)) ||
+	     json_object_set_new(holder, "certificate", json_stringn((char *)pem.data, pem.size))))
+		rc = cfs_pem_fail(s->why, -ENOMEM, s->dir, "", "out of memory");
+	cfs_pem_free(&pem);
+	return rc;
+}
+
+/* A new key gets a certificate, which the record then keeps for it. @who gets the holder's name. */
+static int certify(const struct store *s, const char *name, json_t *record, const char *request,
+		   struct cfs_identity *who, json_t **ret_holder)
+{
+	gnutls_pubkey_t key = NULL;
+	const char *own_name;
 	char id[NAME_BYTES];
+	json_t *holder;
 	int rc;
 
-	if (gnutls_pubkey_init(&key) || !read_key(request, key, id))
+	if (gnutls_pubkey_init(&key) || !read_key(request, key, id)) {
 		rc = refuse(s, "the certificate request is not valid");
-	else if (bound)
-		rc = strcmp(bound, id) != 0 ? refuse(s, "the token has already been used") : 0;
-	else
-		rc = cfs_ca_sign(s->ca, who, key, &pem);
-	if (!rc && !bound) {
-		if (json_object_set_new(record, "key", json_string(id)) ||
-		    json_object_set_new(record, "certificate",
-					json_stringn((char *)pem.data, pem.size)))
-			rc = cfs_pem_fail(s->why, -ENOMEM, s->dir, "", "out of memory");
-		else
-			rc = record_write(s, name, record);
+		goto out;
 	}
-	cfs_pem_free(&pem);
+	holder = find_holder(record, id);
+	rc = holder ? 0 : add_holder(s, record, who->name, &holder);
+	if (rc)
+		goto out;
+	own_name = json_string_value(json_object_get(holder, "name"));
+	if (own_name)
+		snprintf(who->name, sizeof(who->name), "%s", own_name);
+	if (!has_key(holder, id))
+		rc = sign(s, who, key, id, holder) ?: record_write(s, name, record);
+	if (!rc)
+		*ret_holder = holder;
+out:
 	gnutls_pubkey_deinit(key);
 	return rc;
 }
 
-static int make_reply(const struct store *s, const json_t *record, json_t **ret_reply)
+static int make_reply(const struct store *s, const json_t *holder, json_t **ret_reply)
 {
 	gnutls_datum_t authorities = { 0 }, lists = { 0 };
 	int rc = cfs_pem_read(s->ca_dir, TLS_FILE_CA, false, s->why, &authorities);
@@ -274,7 +360,7 @@ static int make_reply(const struct store *s, const json_t *record, json_t **ret_
 		rc = cfs_pem_read(s->ca_dir, TLS_FILE_CRL, false, s->why, &lists);
 	if (!rc) {
 		*ret_reply = json_pack("{s:O, s:s%, s:s%}", "certificate",
-				       json_object_get(record, "certificate"), "authorities",
+				       json_object_get(holder, "certificate"), "authorities",
 				       authorities.data, (size_t)authorities.size, "revocations",
 				       lists.data, (size_t)lists.size);
 		if (!*ret_reply)
@@ -302,7 +388,7 @@ static int find_valid(const struct store *s, const char *name, json_t **ret_reco
 static int redeem(struct store *s, const char *name, const char *request, struct cfs_identity *who,
 		  json_t **ret_reply)
 {
-	json_t *record = NULL;
+	json_t *record = NULL, *holder = NULL;
 	int rc = find_valid(s, name, &record);
 
 	/* Only a valid token opens the authority. The record counts as it is under the lock. */
@@ -315,9 +401,9 @@ static int redeem(struct store *s, const char *name, const char *request, struct
 	if (!rc)
 		rc = read_grant(s, record, who);
 	if (!rc)
-		rc = certify(s, name, record, request, who);
+		rc = certify(s, name, record, request, who, &holder);
 	if (!rc)
-		rc = make_reply(s, record, ret_reply);
+		rc = make_reply(s, holder, ret_reply);
 	cfs_ca_close(s->ca);
 	json_decref(record);
 	return rc;

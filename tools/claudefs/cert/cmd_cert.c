@@ -6,9 +6,10 @@
 #include "join_token.h"
 #include "server/config/config.h"
 #include "tls/ca.h"
+#include "tools/claudefs/options.h"
+#include "tools/claudefs/table.h"
 
 #include <ctype.h>
-#include <getopt.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,8 +22,7 @@
 
 struct job {
 	const char *args[4]; /* the authority's directory, and what follows it */
-	long days, seconds; /* 0: as usual */
-	char given[16]; /* the letters of the options */
+	uint64_t days, seconds, uses; /* 0: as usual */
 	struct cmd_access access;
 	bool json;
 	struct cfs_rights rights;
@@ -30,29 +30,28 @@ struct job {
 	char why[CFS_CREDS_WHY_MAX];
 };
 
-static void usage(FILE *f)
-{
-	fputs("Usage: claudefs cert init [--days N] CA\n"
-	      "       claudefs cert issue [--days N] CA server|admin NAME DIR\n"
-	      "       claudefs cert issue [--days N] [RESTRICTION...] CA client NAME DIR\n"
-	      "       claudefs cert token [--seconds N] [--days N] [RESTRICTION...] [CA] ROLE NAME\n"
-	      "       claudefs cert revoke [--json] NAME | CA NAME [SERVER]\n"
-	      "       claudefs cert publish [--json] [CA|FILE [SERVER]]\n"
-	      "       claudefs cert ls [--json] [CA]\n"
-	      "Runs a cluster's certificate authority in the directory CA. Keep that directory secret.\n"
-	      "The default is ca beside the server's configuration.\n"
-	      "  init    create it, valid for 20 years or N days\n"
-	      "  issue   write credentials for the tls option to DIR, valid for 3 years or N days\n"
-	      "  token   make a single-use token for claudefs cluster join, valid for 1 h or N seconds\n"
-	      "  revoke  revoke every certificate and token of NAME, and publish that\n"
-	      "  publish send the revocation list to all nodes, and show which have it\n"
-	      "  ls      list the issued certificates\n" CMD_ACCESS_HELP
-	      "Restrictions, which the servers enforce:\n"
-	      "  --read-only     no changes\n"
-	      "  --root-squash   no requests as user or group 0\n"
-	      "  --confine PATH  only the files below this directory of the file system\n",
-	      f);
-}
+static const char usage[] =
+	"Usage: claudefs cert init [--days N] CA\n"
+	"       claudefs cert issue [--days N] CA server|admin NAME DIR\n"
+	"       claudefs cert issue [--days N] [RESTRICTION...] CA client NAME DIR\n"
+	"       claudefs cert token [--seconds N] [--days N] [--uses N] [RESTRICTION...]\n"
+	"                           [CA] ROLE NAME\n"
+	"       claudefs cert revoke [--json] NAME | CA NAME [SERVER]\n"
+	"       claudefs cert publish [--json] [CA|FILE [SERVER]]\n"
+	"       claudefs cert ls [--json] [CA]\n"
+	"Runs a cluster's certificate authority in the directory CA, which is secret.\n"
+	"The default is ca beside the server's configuration.\n"
+	"  init    create it, valid for 20 years or N days\n"
+	"  issue   write credentials to DIR, valid for 3 years or N days\n"
+	"  token   make a token for claudefs cluster join, valid for 1 h or N seconds;\n"
+	"          it works once, or with --uses for N clients: NAME-1, NAME-2, ...\n"
+	"  revoke  revoke every certificate and token of NAME, and publish that\n"
+	"  publish send the revocation list to all nodes, and show which have it\n"
+	"  ls      list the issued certificates\n" CMD_ACCESS_HELP
+	"Restrictions, which the servers enforce:\n"
+	"  --read-only     no changes\n"
+	"  --root-squash   no requests as user or group 0\n"
+	"  --confine PATH  only the files below this directory of the file system\n";
 
 static int failed(const struct job *j)
 {
@@ -78,7 +77,7 @@ static const char *config_of(const struct job *j)
 	return j->access.config ?: CMD_DEFAULT_CONFIG;
 }
 
-static time_t expiry(const struct job *j, long usual_days)
+static time_t expiry(const struct job *j, uint64_t usual_days)
 {
 	return time(NULL) + (time_t)(j->days ?: usual_days) * CFS_DAY_S;
 }
@@ -134,9 +133,10 @@ static void print_join(const struct job *j, const struct cfs_identity *who, cons
 			   !cfs_config_check(&config, why, sizeof(why));
 	const bool server = who->role == CFS_CERT_SERVER;
 
-	printf("Run this on %s%s:\n  claudefs cluster join --token %s%s %s%s\n", who->name,
+	printf("Run this on %s%s:\n  claudefs cluster join --token %s%s %s%s\n",
+	       j->uses ? "each client" : who->name,
 	       server ? "; add --storage for a node without metadata" : "", token,
-	       server ? " --listen HOST --start" : "", known ? config.advertise : "SERVER",
+	       server ? " --start" : "", known ? config.advertise : "SERVER",
 	       server			    ? " TARGET..." :
 	       who->role == CFS_CERT_CLIENT ? " /mnt/data" :
 					      "");
@@ -146,11 +146,17 @@ static void print_join(const struct job *j, const struct cfs_identity *who, cons
 static int make_token(struct job *j)
 {
 	struct cfs_invitation invitation = { .expires = time(NULL) +
-							(j->seconds ?: CMD_TOKEN_SECONDS) };
+							(time_t)(j->seconds ?: CMD_TOKEN_SECONDS),
+					     .uses = (unsigned)j->uses };
 	char token[CFS_TOKEN_TEXT_BYTES];
 
 	if (describe(j, &invitation.who))
 		return CMD_USAGE;
+	if (j->uses && invitation.who.role != CFS_CERT_CLIENT)
+		return cmd_fail(CMD_USAGE, "cert", "--uses: only clients can share a token");
+	if (j->uses && strlen(invitation.who.name) > CFS_TOKEN_PREFIX_MAX)
+		return cmd_fail(CMD_USAGE, "cert", "--uses: the name has at most %u characters",
+				CFS_TOKEN_PREFIX_MAX);
 	if (check_has_ca(j->args[0]))
 		return CMD_FAIL;
 	if (cfs_token_create(j->args[0], &invitation, j->why, token))
@@ -192,13 +198,20 @@ static int publish(struct job *j)
 
 static int list(struct job *j)
 {
+	static const struct table_column columns[] = {
+		{ "role", 7, TABLE_LEFT },
+		{ "until", 11, TABLE_LEFT },
+		{ "state", 8, TABLE_LEFT },
+		{ "name", 0, TABLE_WRAP },
+		{ 0 },
+	};
 	json_t *all = json_array();
 	struct cfs_identity who;
-	char date[16];
+	char date[16], name[sizeof(who.name) + sizeof(who.rights.dir) + 32];
 	bool revoked;
 
 	if (!j->json)
-		printf("%-7s %-11s %-8s %s\n", "role", "until", "state", "name");
+		table_begin(columns);
 	for (unsigned i = 0; cfs_ca_issued(j->ca, i, &who, &revoked); i++) {
 		const char *state = revoked		     ? "revoked" :
 				    who.expires < time(NULL) ? "expired" :
@@ -208,13 +221,15 @@ static int list(struct job *j)
 			json_array_append_new(all, cfs_identity_json(&who));
 			json_object_set_new(json_array_get(all, i), "state", json_string(state));
 		} else {
-			printf("%-7s %-11s %-8s %s%s%s%s%s\n", cfs_cert_role_name(who.role),
-			       cmd_date(who.expires, date), state, who.name,
-			       who.rights.read_only ? " read-only" : "",
-			       who.rights.root_squash ? " root-squash" : "",
-			       who.rights.dir[0] ? " " : "", who.rights.dir);
+			snprintf(name, sizeof(name), "%s%s%s%s%s", who.name,
+				 who.rights.read_only ? " read-only" : "",
+				 who.rights.root_squash ? " root-squash" : "",
+				 who.rights.dir[0] ? " " : "", who.rights.dir);
+			TABLE_ROW(cfs_cert_role_name(who.role), cmd_date(who.expires, date), state,
+				  name);
 		}
 	}
+	table_end();
 	if (j->json) {
 		json_dumpf(all, stdout, JSON_INDENT(1));
 		putchar('\n');
@@ -233,40 +248,36 @@ static const char *default_ca(const struct job *j)
 	return dir;
 }
 
-static const struct action {
-	const char *name;
-	int (*run)(struct job *j);
-	int args_min, args_max; /* with CA */
-	bool ca_optional, opens_ca;
-	const char *options; /* the letters of those that it takes */
-} actions[] = {
-	{ "init", init, 1, 1, false, false, "d" },
-	{ "issue", issue, 4, 4, false, true, "drsC" },
-	{ "token", make_token, 3, 3, true, false, "drsCSc" },
-	{ "revoke", revoke_name, 2, 3, true, false, "jct" },
-	{ "publish", publish, 1, 2, true, false, "jct" },
-	{ "ls", list, 1, 1, true, true, "jc" },
+enum action { INIT, ISSUE, TOKEN, REVOKE, PUBLISH, LIST };
+
+static const struct cmd_action actions[] = {
+	[INIT] = { "init", "days", 1, 1 },
+	[ISSUE] = { "issue", "days read-only root-squash confine", 4, 4 },
+	[TOKEN] = { "token", "days read-only root-squash confine seconds uses config", 2, 3 },
+	[REVOKE] = { "revoke", "json config tls", 1, 3 },
+	[PUBLISH] = { "publish", "json config tls", 0, 2 },
+	[LIST] = { "ls", "json config", 0, 1 },
+	{ 0 },
 };
 
-static int run(struct job *j, char **operands, int n_args)
+static int run(struct job *j, const struct cmd_line *line)
 {
-	for (const struct action *a = actions; n_args >= 0 && a < actions + CFS_ARRAY_SIZE(actions);
-	     a++) {
-		const bool implied = a->ca_optional && n_args == a->args_min - 1;
-		int rc;
+	static int (*const handlers[])(struct job * j) = {
+		[INIT] = init,		[ISSUE] = issue,     [TOKEN] = make_token,
+		[REVOKE] = revoke_name, [PUBLISH] = publish, [LIST] = list,
+	};
+	const enum action action = (enum action)line->action;
+	const bool implies_ca = action != INIT && action != ISSUE && !line->optional;
+	int rc;
 
-		if (strcmp(operands[0], a->name) || (n_args < a->args_min && !implied) ||
-		    n_args > a->args_max || j->given[strspn(j->given, a->options)])
-			continue;
-		j->args[0] = default_ca(j);
-		for (int i = 0; i < n_args; i++)
-			j->args[i + implied] = operands[i + 1];
-		rc = a->opens_ca && cfs_ca_open(j->args[0], j->why, &j->ca) ? failed(j) : a->run(j);
-		cfs_ca_close(j->ca);
-		return rc;
-	}
-	usage(stderr);
-	return CMD_USAGE;
+	j->args[0] = default_ca(j);
+	for (int i = 0; i < line->count; i++)
+		j->args[i + implies_ca] = line->operands[i];
+	if ((action == ISSUE || action == LIST) && cfs_ca_open(j->args[0], j->why, &j->ca))
+		return failed(j);
+	rc = handlers[action](j);
+	cfs_ca_close(j->ca);
+	return rc;
 }
 
 static bool confine(struct cfs_rights *rights, const char *dir)
@@ -281,67 +292,35 @@ static bool confine(struct cfs_rights *rights, const char *dir)
 	return cfs_rights_dir_valid(rights->dir);
 }
 
+static bool parse_confine(const char *text, void *arg)
+{
+	struct cfs_rights *rights = arg;
+
+	if (!rights->dir[0] && confine(rights, text))
+		return true;
+	cmd_fail(CMD_USAGE, "cert",
+		 "--confine takes one absolute path other than /, of at most %u "
+		 "letters, digits and /.-_@",
+		 CFS_RIGHTS_DIR_MAX);
+	return false;
+}
+
 int cmd_cert(int argc, char **argv)
 {
-	static const struct option opts[] = {
-		{ "days", required_argument, NULL, 'd' },
-		{ "json", no_argument, NULL, 'j' },
-		{ "read-only", no_argument, NULL, 'r' },
-		{ "root-squash", no_argument, NULL, 's' },
-		{ "confine", required_argument, NULL, 'C' },
-		{ "seconds", required_argument, NULL, 'S' },
-		{ "tls", required_argument, NULL, 't' },
-		{ "config", required_argument, NULL, 'c' },
-		{ "help", no_argument, NULL, 'h' },
+	struct job j = { 0 };
+	const struct cmd_option options[] = {
+		{ "days", .number = &j.days, .min = 1, .max = DAYS_MAX },
+		{ "seconds", .number = &j.seconds, .min = 1, .max = SECONDS_MAX },
+		{ "uses", .number = &j.uses, .min = 1, .max = CFS_TOKEN_USES_MAX },
+		{ "json", .flag = &j.json },
+		{ "read-only", .flag = &j.rights.read_only },
+		{ "root-squash", .flag = &j.rights.root_squash },
+		{ "confine", .parse = parse_confine, .arg = &j.rights },
+		CMD_ACCESS_OPTIONS(&j.access),
 		{ 0 },
 	};
-	struct job j = { 0 };
-	char *end;
-	int c;
+	const struct cmd_syntax syntax = { "cert", usage, options, .actions = actions };
+	const struct cmd_line line = cmd_parse(argc, argv, &syntax);
 
-	while ((c = getopt_long(argc, argv, "h", opts, NULL)) != -1) {
-		if (!strchr(j.given, c))
-			j.given[strlen(j.given)] = (char)c;
-		switch (c) {
-		case 'd':
-			j.days = strtol(optarg, &end, 10);
-			if (*end || j.days < 1 || j.days > DAYS_MAX)
-				return cmd_fail(CMD_USAGE, "cert", "--days %s: must be 1 to %d",
-						optarg, DAYS_MAX);
-			break;
-		case 'j':
-			j.json = true;
-			break;
-		case 'r':
-			j.rights.read_only = true;
-			break;
-		case 's':
-			j.rights.root_squash = true;
-			break;
-		case 'S':
-			j.seconds = strtol(optarg, &end, 10);
-			if (*end || j.seconds < 1 || j.seconds > SECONDS_MAX)
-				return cmd_fail(CMD_USAGE, "cert", "--seconds %s: must be 1 to %ld",
-						optarg, SECONDS_MAX);
-			break;
-		case 't':
-		case 'c':
-			cmd_access_option(&j.access, c);
-			break;
-		case 'C':
-			if (j.rights.dir[0] || !confine(&j.rights, optarg))
-				return cmd_fail(
-					CMD_USAGE, "cert",
-					"--confine takes one absolute path other than /, of at most %u letters, digits and /.-_@",
-					CFS_RIGHTS_DIR_MAX);
-			break;
-		case 'h':
-			usage(stdout);
-			return CMD_OK;
-		default:
-			usage(stderr);
-			return CMD_USAGE;
-		}
-	}
-	return run(&j, argv + optind, argc - optind - 1);
+	return run(&j, &line);
 }
