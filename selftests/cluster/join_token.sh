@@ -69,7 +69,8 @@ adopt 2
 third=$(token server server3)
 like "$(set_up 3 "$third" --state-dir m3/absent/state --size 256M m3/img)" "did not start" "a start fails"
 mkdir m3/absent
-like "$(set_up 3 "$third" --size 256M m3/img)" "already set up.*Added 127.0.0.1:9513" "and is repeated"
+like "$(set_up 3 "$third" --state-dir m3/absent/state --size 256M m3/img)" \
+	"already set up.*Added 127.0.0.1:9513" "and is repeated"
 adopt 3
 is "$(claudefs node ls --config m2/conf | awk 'NR > 1 { print $1, $3 == "storage" }' | xargs)" \
 	"0 0 16 1 32 0" "both are members, one as a storage node"

@@ -44,7 +44,7 @@ diag "$out"
 start 1
 wait_for 30 claudefs status --config 1.conf >/dev/null
 for i in 2 3; do
-	try "the command for server $i" env -C m$i bash -c "$(printed "cluster init.*--listen 127.0.0.1:951$i")"
+	try "the command for server $i" env -C m$i bash -c "$(printed "cluster join.*--listen 127.0.0.1:951$i")"
 done
 start 2
 waits() { [[ $(claudefs health --config 1.conf 127.0.0.1:9511) = *"new cluster"*"start 127.0.0.1:9513"* ]]; }
@@ -52,7 +52,7 @@ try "health names the server that a new cluster waits for" wait_for 20 waits
 start 3
 try "the printed health check passes" wait_for 60 env -C m1 bash -c "$(printed health)"
 like "$(claudefs status 127.0.0.1:9512 2>&1)" "speaks only TLS" "plaintext is refused"
-join=$(printed 'cluster join')
+join=$(printed 'cluster join --token client')
 out=$(bash -c "${join% /mnt/data} --tls client")
 try "the client's credentials mount" claudefs mount -o "tls=$T_DIR/client,cachedir=$T_DIR/cache" 127.0.0.1:9511 mnt
 try "and stores a file" dd if=/dev/urandom of=mnt/file bs=1M count=3 conv=fsync

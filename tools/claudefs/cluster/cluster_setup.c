@@ -5,8 +5,10 @@
 #include "tools/claudefs/admin_call.h"
 #include "tools/claudefs/cmd.h"
 #include "tools/claudefs/cmd_offline.h"
+#include "tools/claudefs/node_probe.h"
 #include "placement/map.h"
 #include "setup_address.h"
+#include "setup_founders.h"
 #include "setup_start.h"
 #include "setup_tls.h"
 
@@ -56,7 +58,7 @@ static int start_or_say_how(const struct cmd_cluster_args *args)
 	const struct cmd_setup *s = &args->setup;
 
 	printf("Wrote %s.\n", s->config);
-	if (args->start)
+	if (s->start)
 		return cmd_setup_start(s->config);
 	puts("\nStart the server:");
 	if (strcmp(s->config, CMD_DEFAULT_CONFIG) == 0) {
@@ -66,18 +68,6 @@ static int start_or_say_how(const struct cmd_cluster_args *args)
 	fputs("  claudefsd --daemon", stdout);
 	print_option("--config", s->config);
 	putchar('\n');
-	return CMD_OK;
-}
-
-static int take_targets(struct cmd_setup *s, char *const *targets, unsigned n)
-{
-	if (!s->listen)
-		return cmd_fail(CMD_USAGE, VERB, "--listen HOST:PORT is required");
-	if (n > CFS_NODE_TARGETS_MAX)
-		return cmd_fail(CMD_USAGE, VERB, "a server has at most %u targets",
-				CFS_NODE_TARGETS_MAX);
-	s->targets = targets;
-	s->n_targets = n;
 	return CMD_OK;
 }
 
@@ -95,36 +85,47 @@ static void print_issue(const struct cmd_new_tls *tls, const char *role, unsigne
 	putchar('\n');
 }
 
-static void print_init(const struct cmd_cluster_args *args, const char *member, const char *token)
+/* Without a token, the command is complete in itself, so the first server need not be running. */
+static void print_cluster_options(const struct cmd_setup *s)
 {
-	const struct cmd_setup *s = &args->setup;
-	const char *slash = strrchr(s->config, '/');
-	char uuid[37], tls[PATH_MAX], list[CFS_NODE_MEMBERS_MAX * CMD_ADDRESS_BYTES];
+	char uuid[37], list[CFS_NODE_MEMBERS_MAX * CMD_ADDRESS_BYTES];
 	int len = 0;
 
 	for (unsigned i = 0; i < s->n_members; i++)
 		len += snprintf(list + len, sizeof(list) - (size_t)len, "%s%s", i ? "," : "",
 				s->members[i]);
 	cmd_print_uuid(uuid, s->cluster);
-	snprintf(tls, sizeof(tls), "%.*s/tls", slash ? (int)(slash - s->config) : 1,
-		 slash ? s->config : ".");
-	fputs("  claudefs cluster init", stdout);
-	print_option(token ? "--token" : "--cluster", token ? token : uuid);
-	print_option("--listen", member);
+	print_option("--cluster", uuid);
 	print_option("--members", list);
 	if (s->copies)
 		printf(" --copies %u", s->copies);
-	print_config(s);
-	print_option("--state-dir", s->state_dir);
-	print_option("--tls", token ? tls : s->tls);
+	print_option("--tls", s->tls);
 	if (!s->tls)
 		cmd_print_word("--no-tls");
-	if (args->start)
+}
+
+static void print_founder(const struct cmd_cluster_args *args, const char *member,
+			  const char *token)
+{
+	const struct cmd_setup *s = &args->setup;
+
+	printf("  claudefs cluster %s", token ? "join" : "init");
+	if (token)
+		print_option("--token", token);
+	else
+		print_cluster_options(s);
+	print_option("--listen", member);
+	print_config(s);
+	print_option("--state-dir", s->state_dir);
+	if (s->start)
 		cmd_print_word("--start");
 	print_option("--size", args->size_text);
 	if (s->rack)
 		fputs(" --rack RACK", stdout);
-	for (unsigned i = 0; i < s->n_targets; i++)
+	print_option("--journal", s->journal);
+	if (token)
+		cmd_print_word(cmd_setup_self(s));
+	for (unsigned i = s->journal ? 1 : 0; i < s->n_targets; i++)
 		cmd_print_word(s->targets[i]);
 	putchar('\n');
 }
@@ -142,7 +143,7 @@ static int print_founders(const struct cmd_cluster_args *args, unsigned position
 			continue;
 		if (s->new_tls && cmd_new_tls_token(s->new_tls, CFS_CERT_SERVER, i + 1, token))
 			return CMD_FAIL;
-		print_init(args, s->members[i], s->new_tls ? token : NULL);
+		print_founder(args, s->members[i], s->new_tls ? token : NULL);
 	}
 	return CMD_OK;
 }
@@ -194,8 +195,7 @@ static void print_administration(const struct cmd_setup *s, const char *address)
 		puts(" server|client NAME");
 		return;
 	}
-	fputs("\nTo add a server later, run there:\n  claudefs cluster join --listen HOST:PORT",
-	      stdout);
+	fputs("\nTo add a server later, run there:\n  claudefs cluster join --start", stdout);
 	print_option("--tls", s->tls);
 	cmd_print_word(address);
 	puts(" TARGET");
@@ -227,7 +227,7 @@ static int choose_tls(struct cmd_cluster_args *args, unsigned position)
 
 static int find_position(const struct cmd_setup *s, unsigned *ret_position)
 {
-	const char *self = s->advertise ? s->advertise : s->listen;
+	const char *self = cmd_setup_self(s);
 
 	if (s->n_members < 3 || s->n_members % 2 == 0)
 		return cmd_fail(CMD_USAGE, VERB, "--members takes 3, 5 or 7 addresses");
@@ -244,16 +244,16 @@ static int find_position(const struct cmd_setup *s, unsigned *ret_position)
 			self);
 }
 
-int cmd_cluster_init(struct cmd_cluster_args *args)
+static int set_up_founder(struct cmd_cluster_args *args)
 {
 	struct cmd_setup *s = &args->setup;
 	char address[CMD_ADDRESS_BYTES];
 	unsigned position = 0;
-	int rc = take_targets(s, args->operands, args->n_operands);
+	int rc = CMD_OK;
 
-	if (!rc && s->n_members)
+	if (s->n_members)
 		rc = find_position(s, &position);
-	else if (!rc && (s->copies || args->has_cluster))
+	else if (s->copies || args->has_cluster)
 		rc = cmd_fail(CMD_USAGE, VERB, "--copies and --cluster need --members");
 	if (!rc)
 		rc = choose_tls(args, position);
@@ -270,6 +270,9 @@ int cmd_cluster_init(struct cmd_cluster_args *args)
 		       s->new_tls->dirs[CMD_TLS_CA], s->tls, s->new_tls->dirs[CMD_TLS_ADMIN]);
 	if (s->new_tls)
 		puts("Back up the certificate authority: no other server has it, and adding or revoking a machine needs it.");
+	if (strcmp(address, cmd_setup_self(s)) != 0)
+		printf("Clients will connect to %s; the key advertise in %s changes that.\n",
+		       address, s->config);
 	rc = start_or_say_how(args);
 	if (s->n_members && !args->has_cluster && print_founders(args, position))
 		return CMD_FAIL;
@@ -282,6 +285,13 @@ int cmd_cluster_init(struct cmd_cluster_args *args)
 	if (!args->has_cluster)
 		print_administration(s, address);
 	return rc;
+}
+
+int cmd_cluster_init(struct cmd_cluster_args *args)
+{
+	const int rc = args->has_cluster ? cmd_founders_agree(&args->setup) : CMD_OK;
+
+	return rc ? rc : set_up_founder(args);
 }
 
 /* ---- join ---- */
@@ -385,6 +395,7 @@ static int read_map(struct cmd_setup *s, const char *server, struct id_survey *i
 		note_ids(ids, map->targets[i].id, 1);
 	if (cfs_generation_of(map->epoch))
 		skip_lost_ids(ids);
+	cmd_warn_of_unreachable(VERB, map, s->cluster);
 	rc = add_metadata_servers(s, map);
 	cfs_map_put(map);
 	return rc;
@@ -417,17 +428,36 @@ static int ask_cluster(struct cmd_setup *s, const char *server, bool has_first_i
 	return CMD_OK;
 }
 
+static int join_as_founder(struct cmd_cluster_args *args)
+{
+	const struct cmd_setup *s = &args->setup;
+
+	if (s->storage || args->has_first_id)
+		return cmd_fail(CMD_USAGE, VERB,
+				"%s is a founding member, so --storage and --first-id do not apply",
+				cmd_setup_self(s));
+	args->has_cluster = true;
+	args->no_tls = !s->tls;
+	return set_up_founder(args);
+}
+
 int cmd_cluster_join(struct cmd_cluster_args *args)
 {
 	struct cmd_setup *s = &args->setup;
 	char address[CMD_ADDRESS_BYTES];
 	const char *server = args->operands[0];
-	int rc = take_targets(s, args->operands + 1, args->n_operands - 1);
+	int rc = take_servers(s, server);
 
 	if (!rc)
-		rc = take_servers(s, server);
-	if (!rc)
 		rc = cmd_use_tls(VERB, s->tls);
+	if (!rc)
+		rc = cmd_founders_learn(s, server);
+	if (!rc && s->n_members) {
+		s->n_join = 0;
+		return join_as_founder(args);
+	}
+	if (!rc && !s->listen)
+		rc = cmd_setup_choose_listen(s);
 	if (!rc)
 		rc = ask_cluster(s, server, args->has_first_id);
 	if (!rc)
@@ -436,7 +466,7 @@ int cmd_cluster_join(struct cmd_cluster_args *args)
 		return rc;
 	if (start_or_say_how(args))
 		return CMD_FAIL;
-	if (args->start)
+	if (s->start)
 		return cmd_setup_add_node(address, server);
 	fputs("Add it to the cluster:\n  claudefs node add", stdout);
 	print_option("--tls", s->tls); /* a server's certificate includes an admin's rights */

@@ -9,7 +9,9 @@
 #include "tools/claudefs/cmd.h"
 #include "tools/claudefs/cert/join_token.h"
 #include "tools/claudefs/joined.h"
+#include "tools/claudefs/node_probe.h"
 #include "placement/map.h"
+#include "setup_address.h"
 #include "setup_start.h"
 
 #include <libgen.h>
@@ -53,20 +55,14 @@ static void append(char list[LIST_BYTES], const char *address)
 /* ---- servers ---- */
 
 /* An earlier attempt has written the configuration, and failed to start or add the server. */
-static bool was_configured(const struct cmd_setup *s, char ret_address[CMD_ADDRESS_BYTES])
+static bool was_configured(const struct cmd_setup *s, struct cfs_config *config)
 {
 	char why[CFS_CREDS_WHY_MAX];
-	struct cfs_config config;
-	const bool found = !cfs_config_init(&config) && !s->force &&
-			   cfs_join_state(s->tls) == CFS_JOIN_BEGUN &&
-			   !cfs_config_read(&config, s->config, why, sizeof(why)) &&
-			   !cfs_config_check(&config, why, sizeof(why)) && config.tls &&
-			   strcmp(config.tls, s->tls) == 0;
 
-	if (found)
-		snprintf(ret_address, CMD_ADDRESS_BYTES, "%s", config.advertise);
-	cfs_config_free(&config);
-	return found;
+	return !s->force && cfs_join_state(s->tls) == CFS_JOIN_BEGUN &&
+	       !cfs_config_read(config, s->config, why, sizeof(why)) &&
+	       !cfs_config_check(config, why, sizeof(why)) && config->tls &&
+	       strcmp(config->tls, s->tls) == 0;
 }
 
 static bool is_running(const char *address)
@@ -79,30 +75,37 @@ static bool is_running(const char *address)
 	return answers;
 }
 
-static int resume(const struct cmd_cluster_args *args, const char *address, const char *servers)
+static int resume(const struct cmd_setup *s, const struct cfs_config *config, const char *servers)
 {
-	const struct cmd_setup *s = &args->setup;
+	const char *difference = cmd_setup_difference(s, config), *address = config->advertise;
 
+	if (difference)
+		return cmd_fail(
+			CMD_FAIL, VERB,
+			"%s is from an earlier attempt that differs in %s: --force sets the "
+			"server up again, and erases its targets",
+			s->config, difference);
 	printf("%s is already set up.\n", s->config);
-	if (!args->start)
+	if (!s->start)
 		return CMD_OK;
 	if (cmd_use_tls(VERB, s->tls) || (!is_running(address) && cmd_setup_start(s->config)))
 		return CMD_FAIL;
-	return s->n_members ? CMD_OK : cmd_setup_add_node(address, servers);
+	return config->n_members ? CMD_OK : cmd_setup_add_node(address, servers);
 }
 
 static int set_up_server(struct cmd_cluster_args *args, const char *servers,
 			 int (*set_up)(struct cmd_cluster_args *args))
 {
 	struct cmd_setup *s = &args->setup;
-	char address[CMD_ADDRESS_BYTES];
-	int rc = s->listen ? choose_directory(s) :
-			     cmd_fail(CMD_USAGE, VERB, "--listen HOST:PORT is required");
+	struct cfs_config config;
+	int rc = choose_directory(s);
 
 	if (rc)
 		return rc;
-	if (was_configured(s, address)) {
-		rc = resume(args, address, servers);
+	if (cfs_config_init(&config)) {
+		rc = cmd_fail(CMD_FAIL, VERB, "out of memory");
+	} else if (was_configured(s, &config)) {
+		rc = resume(s, &config, servers);
 	} else if (!s->force && !access(s->config, F_OK)) {
 		rc = cmd_fail(CMD_FAIL, VERB, "%s exists: --force overwrites it", s->config);
 	} else {
@@ -111,7 +114,9 @@ static int set_up_server(struct cmd_cluster_args *args, const char *servers,
 		if (!rc)
 			rc = set_up(args);
 	}
-	if (!rc)
+	cfs_config_free(&config);
+	/* After the warning about a foreign address, a corrected command needs the token again. */
+	if (!rc && (!s->listen || cmd_setup_try_listen(s->listen) != -EADDRNOTAVAIL))
 		cfs_join_end(s->tls);
 	return rc;
 }
@@ -127,25 +132,29 @@ static int wrong_role(const struct cfs_token *token)
 int cmd_cluster_init_with_token(struct cmd_cluster_args *args)
 {
 	const struct cmd_setup *s = &args->setup;
-	const char *self = s->advertise ? s->advertise : s->listen;
+	const char *self = cmd_setup_self(s);
 	char others[LIST_BYTES] = "";
 
 	if (args->token->role != CFS_CERT_SERVER)
 		return wrong_role(args->token);
-	if (!s->n_members || args->has_cluster || args->no_tls)
+	if (!s->n_members || !s->listen)
 		return cmd_fail(
 			CMD_USAGE, VERB,
-			"init --token needs --members, and excludes --cluster and --no-tls");
+			"init --token needs --members and --listen; claudefs cluster join --token "
+			"TOKEN SERVER TARGET... needs neither");
+	if (args->has_cluster || args->no_tls)
+		return cmd_fail(CMD_USAGE, VERB, "init --token excludes --cluster and --no-tls");
 	for (unsigned i = 0; i < s->n_members; i++)
-		if (!self || strcmp(s->members[i], self) != 0)
+		if (strcmp(s->members[i], self) != 0)
 			append(others, s->members[i]);
 	return set_up_server(args, others, cmd_cluster_init);
 }
 
 /* ---- clients and admins ---- */
 
-static int find_source(const char *tls, const char *server, char *ret_source, size_t size)
+static int find_source(const struct cmd_cluster_args *args, char *ret_source, size_t size)
 {
+	const char *tls = args->setup.tls, *server = args->operands[0];
 	char why[CFS_CREDS_WHY_MAX], list[LIST_BYTES] = "", known[2 * LIST_BYTES];
 	struct cfs_creds *creds = NULL;
 	struct cfs_map *map = NULL;
@@ -163,6 +172,8 @@ static int find_source(const char *tls, const char *server, char *ret_source, si
 	snprintf(known, sizeof(known), "%s,%s", list, server);
 	snprintf(ret_source, size, "%s:%s", map->n_nodes > 1 ? list : server,
 		 who.rights.dir[0] ? who.rights.dir : "/");
+	if (args->n_operands == 1) /* otherwise the mount does this */
+		cmd_warn_of_unreachable(VERB, map, args->setup.cluster);
 	cfs_map_put(map);
 	printf("Wrote the credentials of %s %s to %s.\n", cfs_cert_role_name(who.role), who.name,
 	       tls);
@@ -175,7 +186,7 @@ static int set_up_client(struct cmd_cluster_args *args)
 	const char *dir = args->n_operands > 1 ? args->operands[1] : NULL;
 	struct cmd_setup *s = &args->setup;
 
-	if (s->listen || s->storage || s->size || args->start || args->n_operands > 2)
+	if (s->listen || s->storage || s->journal || s->size || s->start || args->n_operands > 2)
 		return wrong_role(args->token);
 	if (choose_directory(s))
 		return CMD_FAIL;
@@ -183,7 +194,7 @@ static int set_up_client(struct cmd_cluster_args *args)
 		return cmd_fail(CMD_USAGE, VERB, "%s: a mount option cannot have a comma", s->tls);
 	snprintf(options, sizeof(options), "tls=%s", s->tls);
 	if (cmd_token_redeem(args->token, args->operands[0], s->tls, s->cluster) ||
-	    find_source(s->tls, args->operands[0], source, sizeof(source)) ||
+	    find_source(args, source, sizeof(source)) ||
 	    (dir && cmd_setup_mount(options, source, dir)))
 		return CMD_FAIL;
 	cfs_join_end(s->tls);
@@ -199,8 +210,5 @@ int cmd_cluster_join_with_token(struct cmd_cluster_args *args)
 {
 	if (args->token->role != CFS_CERT_SERVER)
 		return set_up_client(args);
-	if (args->n_operands < 2)
-		return cmd_fail(CMD_USAGE, VERB,
-				"this token sets up a server, which needs a TARGET");
 	return set_up_server(args, args->operands[0], cmd_cluster_join);
 }

@@ -16,7 +16,7 @@ struct cmd_cluster_args {
 	struct recover_options recover;
 	const char *size_text;
 	const struct cfs_token *token; /* or NULL */
-	bool has_cluster, has_first_id, no_tls, start;
+	bool has_cluster, has_first_id, no_tls;
 	char *const *operands; /* those after the verb */
 	unsigned n_operands;
 };

@@ -7,6 +7,7 @@
 
 #include "tools/claudefs/cmd.h"
 #include "tools/claudefs/cmd_offline.h"
+#include "dev/nvme.h"
 #include "setup_address.h"
 #include "setup_tls.h"
 #include "tls/creds.h"
@@ -97,6 +98,8 @@ static int put_config(FILE *file, const struct cmd_setup *s, const struct cfs_ne
 		fprintf(file, "advertise = %s\n", s->advertise);
 	if (s->storage)
 		fputs("role = storage\n", file);
+	if (s->journal)
+		fputs("dedicated_journal = on\n", file);
 	if (s->rack)
 		fprintf(file, "rack = %s\n", s->rack);
 	rc = put_directory(file, "state_dir", s->state_dir);
@@ -265,10 +268,10 @@ int cmd_setup_server(const struct cmd_setup *setup, char ret_address[CMD_ADDRESS
 {
 	static struct cfs_new_target targets[CFS_NODE_TARGETS_MAX];
 	sigset_t deferred, old;
-	int rc = cmd_setup_check_reachable(setup);
+	int rc = check_files(setup);
 
 	if (!rc)
-		rc = check_files(setup);
+		rc = cmd_setup_check_reachable(setup);
 
 	/* An interrupt takes effect once the work is either complete or undone. */
 	sigemptyset(&deferred);
@@ -290,4 +293,74 @@ int cmd_setup_server(const struct cmd_setup *setup, char ret_address[CMD_ADDRESS
 		warn_of_sparse_stores(setup);
 	sigprocmask(SIG_SETMASK, &old, NULL);
 	return rc;
+}
+
+/* ---- a repeated command ---- */
+
+static bool differs(const char *given, const char *configured)
+{
+	return given && (!configured || strcmp(given, configured) != 0);
+}
+
+/* An NVMe namespace is configured under its stable name, which is no path. */
+static bool has_same_targets(const struct cmd_setup *s, const struct cfs_config *c)
+{
+	for (unsigned i = 0; i < s->n_targets; i++) {
+		const char *given = s->targets[i], *configured = c->targets[i];
+
+		if (!configured)
+			return false;
+		if (given[0] == '/' && cfs_dev_is_nvme(configured))
+			continue;
+		if (differs(given, configured) && !same_file(given, configured))
+			return false;
+	}
+	return s->n_targets == c->n_targets;
+}
+
+static bool has_same_size(const struct cmd_setup *s)
+{
+	struct stat st;
+
+	for (unsigned i = 0; s->size && i < s->n_targets; i++)
+		if (!stat(s->targets[i], &st) && S_ISREG(st.st_mode) &&
+		    (uint64_t)st.st_size != s->size)
+			return false;
+	return true;
+}
+
+static bool has_same_members(const struct cmd_setup *s, const struct cfs_config *c)
+{
+	unsigned common = 0;
+
+	for (unsigned i = 0; i < s->n_members; i++)
+		for (unsigned k = 0; k < c->n_members; k++)
+			common += strcmp(s->members[i], c->members[k].addr) == 0;
+	return common == s->n_members && common == c->n_members;
+}
+
+const char *cmd_setup_difference(const struct cmd_setup *s, const struct cfs_config *c)
+{
+	char state_dir[PATH_MAX] = "";
+
+	if (differs(s->listen, c->listen))
+		return "--listen";
+	if (differs(s->advertise, c->advertise))
+		return "--advertise";
+	if (differs(s->rack, c->rack))
+		return "--rack";
+	if (s->state_dir && (cmd_setup_absolute(s->state_dir, state_dir, sizeof(state_dir)) ||
+			     differs(state_dir, c->state_dir)))
+		return "--state-dir";
+	if (s->storage != c->storage)
+		return "--storage";
+	if ((s->journal != NULL) != c->dedicated_journal)
+		return "--journal";
+	if (s->copies && s->copies != c->copies)
+		return "--copies";
+	if (s->n_members && !has_same_members(s, c))
+		return "--members";
+	if (!has_same_targets(s, c))
+		return "the targets";
+	return has_same_size(s) ? NULL : "--size";
 }

@@ -16,13 +16,20 @@ struct cmd_setup {
 	char join[CFS_NODE_MEMBERS_MAX][CMD_ADDRESS_BYTES];
 	unsigned n_join; /* 0: a new cluster */
 	const char *members[CFS_NODE_MEMBERS_MAX];
-	char *const *targets;
-	unsigned n_members, n_targets; /* at most CFS_NODE_TARGETS_MAX targets */
+	const char *journal; /* the first of `targets`, if it is to hold no file data */
+	const char *targets[CFS_NODE_TARGETS_MAX];
+	unsigned n_members, n_targets;
 	uint32_t copies, first_id;
 	uint64_t size;
 	uint8_t cluster[16];
-	bool storage, force;
+	bool storage, force, start;
 };
+
+/* The address that others connect to; NULL while it is not known. */
+static inline const char *cmd_setup_self(const struct cmd_setup *s)
+{
+	return s->advertise ? s->advertise : s->listen;
+}
 
 static inline uint32_t cmd_setup_first_id(unsigned position)
 {
@@ -42,6 +49,9 @@ static inline uint32_t cmd_setup_target_id(const struct cmd_setup *s, unsigned i
  * @ret_address is where others reach the server. Returns an exit code, after a message.
  */
 int cmd_setup_server(const struct cmd_setup *setup, char ret_address[CMD_ADDRESS_BYTES]);
+
+/* The first of the given options that the configuration @c does not have, or NULL. */
+const char *cmd_setup_difference(const struct cmd_setup *s, const struct cfs_config *c);
 
 /* @path need not exist. Returns an exit code, after a message. */
 int cmd_setup_absolute(const char *path, char *ret, size_t size);

@@ -3,6 +3,7 @@
 #include "setup_address.h"
 
 #include "base/addr.h"
+#include "net/socket.h"
 #include "tools/claudefs/cmd.h"
 
 #include <errno.h>
@@ -61,17 +62,78 @@ static const char *remote_peer(const struct cmd_setup *s)
 	return NULL;
 }
 
+int cmd_setup_try_listen(const char *address)
+{
+	uint16_t port;
+	const int fd = cfs_socket_listen(address, false, &port);
+
+	if (fd < 0)
+		return fd;
+	close(fd);
+	return 0;
+}
+
+/* Connecting a datagram socket chooses the route, and sends nothing. */
+static bool find_source(const char *peer, struct cfs_addr *ret_source)
+{
+	struct cfs_addr addr;
+	bool found;
+	int fd;
+
+	if (cfs_addr_parse(peer, false, &addr, 1) <= 0)
+		return false;
+	fd = socket(addr.ss.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	if (fd < 0)
+		return false;
+	found = !connect(fd, (const void *)&addr.ss, addr.len) &&
+		!getsockname(fd, (void *)&addr.ss, &addr.len);
+	close(fd);
+	if (found)
+		*ret_source = addr;
+	return found;
+}
+
+int cmd_setup_choose_listen(struct cmd_setup *s)
+{
+	static char listen[CMD_ADDRESS_BYTES];
+	char host[CFS_ADDR_MAX];
+	struct cfs_addr source;
+
+	if (!find_source(s->join[0], &source))
+		return cmd_fail(CMD_USAGE, VERB,
+				"cannot tell this machine's address: give --listen");
+	cfs_addr_format((const void *)&source.ss, host, sizeof(host));
+	*strrchr(host, ':') = 0;
+	s->listen = listen;
+	return cmd_setup_address("--listen", host, listen);
+}
+
+static int check_listen(const struct cmd_setup *s)
+{
+	const int rc = cmd_setup_try_listen(s->listen);
+
+	if (rc == -EADDRNOTAVAIL)
+		return cmd_fail(s->start ? CMD_FAIL : CMD_OK, VERB,
+				"%s--listen %s is not an address of this machine, so the server "
+				"cannot start here",
+				s->start ? "" : "warning: ", s->listen);
+	if (rc == -EADDRINUSE && s->start)
+		return cmd_fail(
+			CMD_FAIL, VERB,
+			"%s is in use: stop the server that listens there, or give --listen "
+			"another port",
+			s->listen);
+	return CMD_OK;
+}
+
 int cmd_setup_check_reachable(const struct cmd_setup *s)
 {
-	const char *self = s->advertise ? s->advertise : s->listen, *peer;
+	const char *self = cmd_setup_self(s), *peer;
 	char text[CFS_ADDR_MAX];
 	struct cfs_addr addr;
 
-	if (cfs_addr_parse(s->listen, false, &addr, 1) > 0 && !is_local(&addr))
-		cmd_fail(CMD_OK, VERB,
-			 "warning: --listen %s is not an address of this machine, so the server "
-			 "cannot start here",
-			 s->listen);
+	if (check_listen(s))
+		return CMD_FAIL;
 	if (cfs_addr_parse(self, false, &addr, 1) <= 0 || !is_loopback(&addr))
 		return CMD_OK;
 	peer = remote_peer(s);

@@ -2,6 +2,7 @@
 /* setup_start.c - see setup_start.h. */
 #include "setup_start.h"
 
+#include "cluster_verbs.h"
 #include "tools/claudefs/admin_call.h"
 #include "tools/claudefs/cmd.h"
 
@@ -48,10 +49,16 @@ const char *cmd_find_program(const char *name, char path[PATH_MAX])
 	return name;
 }
 
+void cmd_setup_log_file(const char *config, char ret_path[PATH_MAX])
+{
+	snprintf(ret_path, PATH_MAX, "%s.log",
+		 strcmp(config, CMD_DEFAULT_CONFIG) == 0 ? "/var/log/claudefsd" : config);
+}
+
 int cmd_setup_start(const char *config)
 {
 	const bool is_default = strcmp(config, CMD_DEFAULT_CONFIG) == 0;
-	char path[PATH_MAX], log_file[PATH_MAX];
+	char path[PATH_MAX], log_file[PATH_MAX], pid_file[PATH_MAX];
 	const char *const unit[] = { "systemctl", "enable", "--now", "claudefsd", NULL };
 	const char *const by_hand[] = { cmd_find_program("claudefsd", path),
 					"--daemon",
@@ -59,21 +66,32 @@ int cmd_setup_start(const char *config)
 					config,
 					"--log-file",
 					log_file,
+					"--pid-file",
+					pid_file,
 					NULL };
 	const bool managed = is_default && !access("/run/systemd/system", F_OK);
 
 	/* Without a log file, the daemon would hold our standard error open. */
-	snprintf(log_file, sizeof(log_file), "%s.log", is_default ? "/var/log/claudefsd" : config);
+	cmd_setup_log_file(config, log_file);
+	snprintf(pid_file, sizeof(pid_file), "%s.pid", is_default ? "/run/claudefsd" : config);
 	if (run(managed ? unit : by_hand))
 		return cmd_fail(CMD_FAIL, VERB, "the server is set up, but did not start; %s%s",
 				managed ? "see journalctl -u claudefsd" :
 					  "start it with claudefsd --daemon --config ",
 				managed ? "" : config);
-	if (managed)
-		puts("Started and enabled claudefsd.service.");
-	else
-		printf("Started claudefsd, which logs to %s and does not start at boot.\n",
-		       log_file);
+	if (managed) {
+		puts("Started and enabled claudefsd.service; journalctl -u claudefsd shows its log.\n"
+		     "To stop it: systemctl stop claudefsd");
+		return CMD_OK;
+	}
+	printf("Started claudefsd, which logs to %s and does not start at boot.\n"
+	       "To stop it: kill $(cat",
+	       log_file);
+	cmd_print_word(pid_file);
+	fputs(")\nTo start it again:", stdout);
+	for (const char *const *word = by_hand; *word; word++)
+		cmd_print_word(*word);
+	putchar('\n');
 	return CMD_OK;
 }
 

@@ -12,6 +12,8 @@ int cmd_setup_add_node(const char *address, const char *servers);
 /* Creates @dir if it is absent, and runs `claudefs mount`. */
 int cmd_setup_mount(const char *options, const char *source, const char *dir);
 
+/* Where the server logs if cmd_setup_start() has started it without systemd. */
+void cmd_setup_log_file(const char *config, char ret_path[PATH_MAX]);
 /* The program that was built or installed with this one; otherwise a name for $PATH. */
 const char *cmd_find_program(const char *name, char path[PATH_MAX]);
 
