@@ -28,7 +28,7 @@ server/cluster: . map nodes shards vitals health events
 server/node: sharding
 client: cache core data fs lib nfs bpf fuse transport mount
 client/fuse: . snapshot caller entries pages ops
-tools/claudefs: . mount cert cluster s3 nfs volume mirror'
+tools/claudefs: . mount cert cluster doctor s3 nfs volume mirror'
 
 # Files with this prefix, the prefix of what they must not include, and exceptions after a "+".
 bans='

@@ -6,8 +6,8 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 
 # SYNOPSIS
 
-*claudefs* cluster init --listen _HOST:PORT_ [--members _HOST:PORT_,... [--copies _N_] [--cluster _UUID_]] [--advertise _HOST:PORT_] [--config _FILE_] [--state-dir _DIR_] [--size _SIZE_] [--rack _NAME_] [--tls _DIR_ | --no-tls] [--token _TOKEN_] [--start] [--force] _TARGET_...++
-*claudefs* cluster join --listen _HOST:PORT_ [--storage] [--first-id _N_] [_OPTION_]... _SERVER_ _TARGET_...++
+*claudefs* cluster init --listen _HOST:PORT_ [--members _HOST:PORT_,... [--copies _N_] [--cluster _UUID_]] [--advertise _HOST:PORT_] [--config _FILE_] [--state-dir _DIR_] [--journal _DEVICE_] [--size _SIZE_] [--rack _NAME_] [--tls _DIR_ | --no-tls] [--token _TOKEN_] [--start] [--force] _TARGET_...++
+*claudefs* cluster join [--listen _HOST:PORT_] [--storage] [--first-id _N_] [_OPTION_]... _SERVER_ _TARGET_...++
 *claudefs* cluster join --token _TOKEN_ [--tls _DIR_] _SERVER_ [_MOUNTPOINT_]++
 *claudefs* cluster enable erasure [--config _FILE_] [--tls _DIR_] [_SERVER_]++
 *claudefs* cluster finalize [--config _FILE_] [--tls _DIR_] [_SERVER_]++
@@ -83,7 +83,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* cert init [--days _N_] _CA_++
 *claudefs* cert issue [--days _N_] _CA_ server|admin _NAME_ _DIR_++
 *claudefs* cert issue [--days _N_] [--read-only] [--root-squash] [--confine _PATH_] _CA_ client _NAME_ _DIR_++
-*claudefs* cert token [--seconds _N_] [--days _N_] [_RESTRICTION_]... [--config _FILE_] [_CA_] _ROLE_ _NAME_++
+*claudefs* cert token [--uses _N_] [--seconds _N_] [--days _N_] [_RESTRICTION_]... [--config _FILE_] [_CA_] _ROLE_ _NAME_++
 *claudefs* cert revoke [--json] [--config _FILE_] [--tls _DIR_] _NAME_ | _CA_ _NAME_ [_SERVER_]++
 *claudefs* cert publish [--json] [--config _FILE_] [--tls _DIR_] [_CA_|_LISTS_ [_SERVER_]]++
 *claudefs* cert ls [--json] [_CA_]++
@@ -98,7 +98,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* upgrade _MOUNTPOINT_++
 *claudefs* top [--once] [--interval _SECONDS_] [--json] [--config _FILE_] [--tls _DIR_] [_MOUNTPOINT_ | _HOST:PORT_]++
 *claudefs* trace [--count _N_] [--json] _PATH_|_PID_++
-*claudefs* doctor [--config _FILE_] [--json]++
+*claudefs* doctor [--config _FILE_] [--json] [--report _FILE_]++
 *claudefs* bench [--seconds _N_] [--jobs _N_] [--size _SIZE_] [--json] _DIR_++
 *claudefs* fsck [--repair [--accept-rollback]] [--no-s3 | --read-s3] [--json] [--config _FILE_]++
 *claudefs* help [_VERB_]++
@@ -138,9 +138,13 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	Sets up this server for a new cluster: formats up to 64 targets as *format* does, writes the
 	configuration to _FILE_ (default /etc/claudefs/claudefsd.conf), and prints the next commands.
 	*--start* also starts the server: with systemd and the default _FILE_ as the enabled unit
-	claudefsd.service, otherwise as a daemon that logs to /var/log/claudefsd.log or _FILE_.log.
+	claudefsd.service, otherwise as a daemon that logs to /var/log/claudefsd.log or _FILE_.log, and
+	has its process ID in /run/claudefsd.pid or _FILE_.pid.
 	*--listen*, *--advertise*, *--state-dir*, *--rack* and *--tls* set the
 	keys of those names in *claudefsd.conf*(5), so *--tls* takes the server's credentials.
+
+	The first target holds the metadata journal as well as file data. *--journal* names a further
+	target that holds only the journal (*dedicated_journal*).
 
 	Without *--tls*, it creates three directories beside _FILE_: the cluster's certificate
 	authority in ca, this server's credentials in tls, and an admin's in admin. If ca exists,
@@ -153,7 +157,10 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	or *--no-tls*. *--token* obtains the UUID and the credentials from the first server, which
 	must be running, and writes them to the directory of *--tls* (default: tls beside _FILE_).
 	A _TOKEN_ of - is read from standard input. After a failure, the same machine can use the token
-	again.
+	again; options that differ from a configuration that it has already written need *--force*.
+
+	A further founder takes the order of the members and the replica count from one that is
+	running, and refuses other *--members* or *--copies*. *cluster join* needs neither option.
 	Target IDs start at 0 on the first member, 16 on the second, and so on. A member with more
 	than 16 targets continues after the last member's 16.
 
@@ -165,7 +172,11 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	Sets up this server for the running cluster of _SERVER_, and prints the command that admits
 	it. *--storage* makes it a storage node, which is no member of shard 0. The other options
 	are those of *cluster init*, but a TLS cluster needs *--token* or *--tls*. With *--start* the
-	command also admits the server.
+	command also admits the server. The default for *--listen* is the address from which this
+	machine reaches _SERVER_, with port 9510.
+
+	If _SERVER_ still waits for its founding members and this machine is one of them, it becomes
+	that member, with the members and the replica count of _SERVER_.
 
 	With a client's or an admin's token it takes no targets. It writes the credentials, and mounts
 	the file system if _MOUNTPOINT_ is given. *--force* replaces existing credentials.
@@ -482,7 +493,8 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 
 	*token* makes a single-use join token for such a certificate, valid for one hour or *--seconds*
 	(at most 7 days). On a terminal it prints the command for the new machine, and otherwise only
-	the token.
+	the token. With *--uses*, up to _N_ clients (at most 10000) can use it. They are named
+	_NAME_-1, _NAME_-2 and so on, and each can be revoked by itself.
 
 	*revoke* cancels the tokens of _NAME_, and adds all certificates issued to it so far to
 	_CA_/ca.crl. It then publishes that list if _SERVER_, *--config* or *--tls* is given, or if this
@@ -596,6 +608,16 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 
 	If _FILE_ (default /etc/claudefs/claudefsd.conf) has an [s3] section, it also tries the
 	bucket, as *claudefsd --check-config* does.
+
+	It asks up to 16 mounts of this machine which servers they cannot reach. If _FILE_, *cluster
+	join* or a mount names servers, it reports their health and connects to each node that is up.
+	It warns if *updatedb*(8) would walk the mounts. The last line is a verdict on all of this
+	(JSON: _verdict_ is ok, warnings or problems). These checks do not change the exit status.
+
+	*--report* also writes a text file for a bug report: versions, these findings, the effective
+	configuration, the status of the server and the mounts, the events of 30 days, and the last
+	256 KiB of each log. It copies no credentials, and cuts each line where a key, token or
+	password seems to begin.
 
 *bench* _DIR_
 	Measures writes, reads, fsync and metadata operations in a temporary directory below _DIR_,

@@ -75,7 +75,7 @@ _claudefs()
 	--bytes | --inodes | --every | --keep | --since | --address | --bandwidth | --shard) return ;;
 	--config) _claudefs_files "$cur"; return ;;
 	--tls | --state-dir) _claudefs_dirs "$cur"; return ;;
-	--listen | --advertise | --members | --copies | --rack | --first-id | --token) return ;;
+	--listen | --advertise | --members | --copies | --rack | --first-id | --token | --uses) return ;;
 	cluster) [[ $cur = -* ]] || { _claudefs_words "$cur" 'init join enable finalize recover rejoin accept'; return; } ;;
 	--for | --confine | --point | --days | --jobs | --size | --cluster | --target-id | --seconds | --interval | --count) return ;;
 	device) _claudefs_words "$cur" 'ls bench --help'; return ;;
@@ -89,11 +89,11 @@ _claudefs()
 	client) [[ $verb != client || $cur = -* ]] || { _claudefs_words "$cur" 'ls evict'; return; } ;;
 	enable) _claudefs_words "$cur" 'erasure'; return ;;
 	member) _claudefs_words "$cur" 'ls add remove copies --json --tls --config --help'; return ;;
-	cert) _claudefs_words "$cur" 'init issue token revoke publish ls --seconds --config --tls --days --read-only --root-squash --confine --json --help'; return ;;
+	cert) _claudefs_words "$cur" 'init issue token revoke publish ls --uses --seconds --config --tls --days --read-only --root-squash --confine --json --help'; return ;;
 	esac
 	case $verb:$cur in
 	cluster:-*) _claudefs_words "$cur" '--listen --advertise --config --state-dir --size --rack --tls --no-tls --force --members --copies
-		--cluster --storage --first-id --yes --finalize --no-s3 --shard --token --start --help' ;;
+		--cluster --journal --storage --first-id --yes --finalize --no-s3 --shard --token --start --help' ;;
 	format:-*) _claudefs_words "$cur" '--size --force --yes --cluster --target-id --json --help' ;;
 	device:-*)
 		if [ "${COMP_WORDS[2]-}" = bench ]; then
@@ -111,7 +111,7 @@ _claudefs()
 	target:-*) _claudefs_words "$cur" '--json --force --size --abandon --tls --config --help' ;;
 	bench:-*) _claudefs_words "$cur" '--seconds --jobs --size --json --help' ;;
 	member:-* | client:-*) _claudefs_words "$cur" '--json --tls --config --help' ;;
-	cert:-*) _claudefs_words "$cur" '--seconds --config --tls --days --read-only --root-squash --confine --json --help' ;;
+	cert:-*) _claudefs_words "$cur" '--uses --seconds --config --tls --days --read-only --root-squash --confine --json --help' ;;
 	s3:-*)
 		if [ "${COMP_WORDS[2]-}" = restore ]; then
 			_claudefs_words "$cur" '--config --list --point --size --force --take-over --no-owner-check --json --help'
@@ -119,7 +119,7 @@ _claudefs()
 			_claudefs_words "$cur" '--force --json --tls --config --help'
 		fi ;;
 	nfs:-*) _claudefs_words "$cur" '--read-only --no-root-squash --security-label --json --help' ;;
-	doctor:-*) _claudefs_words "$cur" '--config --json --help' ;;
+	doctor:-*) _claudefs_words "$cur" '--report --config --json --help' ;;
 	volume:-*) _claudefs_words "$cur" '--shard --off --yes --force --json --help' ;;
 	mirror:-*) _claudefs_words "$cur" '--replica --address --to --interval --bandwidth --uid-map --gid-map --restart --force
 		--json --help' ;;

@@ -3,8 +3,12 @@
  * cmd_doctor.c - `claudefs doctor`: what this machine offers, what ClaudeFS uses of it, and why
  * not. Each line comes from asking the kernel, never from its version number.
  */
-#include "cmd.h"
+#include "bug_report.h"
 #include "firewall.h"
+#include "site.h"
+#include "tools/claudefs/options.h"
+#include "tools/claudefs/table.h"
+#include "tools/claudefs/terminal.h"
 
 #include "base/escape.h"
 #include "base/load_error.h"
@@ -18,7 +22,6 @@
 
 #include <dirent.h>
 #include <errno.h>
-#include <getopt.h>
 #include <jansson.h>
 #include <liburing.h>
 #include <stdlib.h>
@@ -33,8 +36,10 @@
 
 #define TEXT_MAX 288
 #define LINES_MAX 30
-#define DEFAULT_CONFIG "/etc/claudefs/claudefsd.conf"
-#define FEATURE_COLUMNS 19	/* with USED and the gaps, the three make 100 */
+#define PAGE_COLUMNS 100
+#define PAGE_COLUMNS_MIN 60
+#define LABEL_COLUMNS 9
+#define FEATURE_COLUMNS 19	/* with USED and the gaps, the three make a page */
 #define KERNEL_COLUMNS 26
 #define NOTE_COLUMNS 45
 #define HAS_EXPIRE_ONLY (1ull << 35)	/* FUSE_HAS_EXPIRE_ONLY, which Debian 12's headers lack */
@@ -270,7 +275,7 @@ static unsigned server_port(const char *path)
 	unsigned long port = 0;
 	char why[TEXT_MAX];
 
-	if (!cfs_config_init(&config) && !cfs_config_read(&config, path ?: DEFAULT_CONFIG, why, sizeof(why))) {
+	if (!cfs_config_init(&config) && !cfs_config_read(&config, path ?: CMD_DEFAULT_CONFIG, why, sizeof(why))) {
 		const char *colon = strrchr(config.listen ?: "", ':');
 
 		port = colon && !strchr(colon, ']') ? strtoul(colon + 1, NULL, 10) : 0;
@@ -368,7 +373,7 @@ static void check_s3(struct report *r, const char *path)
 	int rc = cfs_config_init(&config);
 
 	if (!rc)
-		rc = cfs_config_read(&config, path ?: DEFAULT_CONFIG, why, sizeof(why));
+		rc = cfs_config_read(&config, path ?: CMD_DEFAULT_CONFIG, why, sizeof(why));
 	if (cfs_config_uses_s3(&config) || (rc && path)) {
 		struct line *l;
 
@@ -383,7 +388,15 @@ static void check_s3(struct report *r, const char *path)
 	cfs_config_free(&config);
 }
 
-static int print_json(const struct report *r, const char *release)
+static const char *verdict_of(const struct doctor_site *site)
+{
+	if (json_array_size(site->problems))
+		return "problems";
+	return json_array_size(site->warnings) ? "warnings" : "ok";
+}
+
+static json_t *findings_json(const struct report *r, const struct doctor_site *site,
+			     const char *release)
 {
 	json_t *list = json_array(), *root = json_pack("{s:i, s:s, s:o}", "schema", 1, "kernel", release,
 						       "features", list);
@@ -395,10 +408,12 @@ static int print_json(const struct report *r, const char *release)
 						      l->kernel, "used", l->used[0] == 'y', "required", l->required,
 						      "note", l->note));
 	}
-	json_dumpf(root, stdout, JSON_INDENT(2) | JSON_PRESERVE_ORDER);
-	putchar('\n');
-	json_decref(root);
-	return 0;
+	json_object_set_new(root, "servers", json_pack("s?", site->servers));
+	json_object_set_new(root, "health", json_pack("s?", site->health));
+	json_object_set(root, "problems", site->problems);
+	json_object_set(root, "warnings", site->warnings);
+	json_object_set_new(root, "verdict", json_string(verdict_of(site)));
+	return root;
 }
 
 /* how much of a cell's text goes on this line; a command in parentheses starts a new one */
@@ -412,15 +427,26 @@ static int cut(const char *text, size_t width)
 	return blank ? (int)(blank - text) : (int)width;
 }
 
+static int page_columns(void)
+{
+	const int columns = terminal_columns();
+
+	return columns && columns < PAGE_COLUMNS ? cfs_max(columns, PAGE_COLUMNS_MIN) : PAGE_COLUMNS;
+}
+
+/* Two of the cells continue on further rows, also in a pipe. */
 static void print_row(const char *feature, const char *kernel, const char *used, const char *note)
 {
-	do {
-		const int kernel_len = cut(kernel, KERNEL_COLUMNS), note_len = cut(note, NOTE_COLUMNS);
+	const size_t lacking = (size_t)(PAGE_COLUMNS - page_columns());
 
-		printf("%-*s  %-*.*s", FEATURE_COLUMNS, feature, note_len ? KERNEL_COLUMNS : 0, kernel_len, kernel);
-		if (note_len)
-			printf("  %-4s  %.*s", used, note_len, note);
-		putchar('\n');
+	do {
+		const int kernel_len = cut(kernel, KERNEL_COLUMNS - lacking / 3);
+		const int note_len = cut(note, NOTE_COLUMNS - (lacking - lacking / 3));
+		char kernel_part[TEXT_MAX], note_part[TEXT_MAX];
+
+		snprintf(kernel_part, sizeof(kernel_part), "%.*s", kernel_len, kernel);
+		snprintf(note_part, sizeof(note_part), "%.*s", note_len, note);
+		TABLE_ROW(feature, kernel_part, used, note_part);
 		kernel += kernel_len + strspn(kernel + kernel_len, " ");
 		note += note_len + strspn(note + note_len, " ");
 		feature = used = "";
@@ -437,39 +463,103 @@ static const char *table_name(const char *feature)
 
 static void print_table(const struct report *r, const char *release)
 {
+	static const struct table_column columns[] = {
+		{ "FEATURE", FEATURE_COLUMNS, TABLE_LEFT },
+		{ "KERNEL SAYS", KERNEL_COLUMNS, TABLE_GAP },
+		{ "USED", 4, TABLE_GAP },
+		{ "NOTE", 0, TABLE_GAP },
+		{ 0 },
+	};
+
 	printf("kernel %s\n", release);
-	print_row("FEATURE", "KERNEL SAYS", "USED", "NOTE");
+	table_begin(columns);
 	for (const struct line *l = r->lines; l < r->lines + r->n; l++)
 		print_row(table_name(l->feature), l->kernel, l->used, l->note);
+	table_end();
 }
+
+static void print_finding(const char *label, const char *text)
+{
+	char *escaped = cmd_escape(text);
+
+	for (const char *rest = escaped; *rest; label = "") {
+		const size_t len = terminal_words(rest, page_columns() - LABEL_COLUMNS);
+
+		printf("%-*s%.*s\n", LABEL_COLUMNS, label, (int)len, rest);
+		rest += len + strspn(rest + len, " ");
+	}
+	free(escaped);
+}
+
+static void print_findings(const char *label, const json_t *lines)
+{
+	for (size_t i = 0; i < json_array_size(lines); i++)
+		print_finding(label, json_string_value(json_array_get(lines, i)) ?: "");
+}
+
+static void print_verdict(const struct doctor_site *site)
+{
+	const size_t problems = json_array_size(site->problems);
+	const size_t warnings = json_array_size(site->warnings);
+
+	putchar('\n');
+	print_finding("servers", site->servers ?: "none was checked");
+	if (site->health)
+		print_finding("health", site->health);
+	print_findings("warning", site->warnings);
+	print_findings("problem", site->problems);
+	if (problems)
+		printf("verdict  not ready: %zu problem%s\n", problems, problems == 1 ? "" : "s");
+	else if (warnings)
+		printf("verdict  ready, with %zu warning%s\n", warnings, warnings == 1 ? "" : "s");
+	else
+		puts("verdict  ready: nothing that ClaudeFS needs is missing");
+}
+
+/* Returns the exit status, which only these decide. */
+static int add_missing_features(const struct report *r, json_t *problems)
+{
+	int rc = CMD_OK;
+
+	for (const struct line *l = r->lines; l < r->lines + r->n; l++) {
+		if (!l->required || l->used[0] == 'y')
+			continue;
+		json_array_append_new(problems, json_sprintf("%s: %s", l->feature, l->note));
+		rc = CMD_FAIL;
+	}
+	return rc;
+}
+
+static const char usage[] =
+	"Usage: claudefs doctor [--config FILE] [--json] [--report FILE]\n"
+	"Checks this machine's kernel, mounts and servers, and ends with a verdict.\n"
+	"As root it loads the installed ClaudeFS kernel modules, as a mount does.\n"
+	"  --config FILE  the server's configuration, whose [s3] section is tried too\n"
+	"                 (default: " CMD_DEFAULT_CONFIG ")\n"
+	"  --json         print the findings as JSON\n"
+	"  --report FILE  also write versions, configuration, health, events and recent\n"
+	"                 logs for a bug report, without keys, tokens or credentials\n"
+	"Exits 1 if this machine lacks a needed feature. For the cluster's state, scripts\n"
+	"use claudefs health.\n";
 
 int cmd_doctor(int argc, char **argv)
 {
-	static const struct option opts[] = {
-		{ "config", required_argument, NULL, 'c' },
-		{ "json", no_argument, NULL, 'j' }, { "help", no_argument, NULL, 'h' }, { 0 },
-	};
-	struct report r = { .n = 0 };
-	const char *config = NULL;
-	struct utsname un;
+	const char *config = NULL, *report_path = NULL;
 	bool json = false;
-	int c, rc = CMD_OK;
+	const struct cmd_option options[] = {
+		{ "config", .text = &config },
+		{ "json", .flag = &json },
+		{ "report", .text = &report_path },
+		{ 0 },
+	};
+	const struct cmd_syntax syntax = { "doctor", usage, options, .operands_max = CMD_ANY_NUMBER };
+	struct report r = { .n = 0 };
+	struct doctor_site site;
+	struct utsname un;
+	json_t *findings;
+	int rc;
 
-	while ((c = getopt_long(argc, argv, "h", opts, NULL)) != -1) {
-		if (c == 'c') {
-			config = optarg;
-			continue;
-		}
-		if (c == 'j') {
-			json = true;
-			continue;
-		}
-		fputs("Usage: claudefs doctor [--config FILE] [--json]\nChecks this machine's kernel features. "
-		      "Exits 1 if something needed is missing.\n"
-		      "As root it loads the installed ClaudeFS kernel modules, as a mount does.\n"
-		      "  --config FILE  also try its [s3] section (default: " DEFAULT_CONFIG ")\n", c == 'h' ? stdout : stderr);
-		return c == 'h' ? CMD_OK : CMD_USAGE;
-	}
+	cmd_parse(argc, argv, &syntax);
 	uname(&un);
 	check_fuse(&r);
 	check_syncfs(&r);
@@ -483,13 +573,20 @@ int cmd_doctor(int argc, char **argv)
 	check_network(&r);
 	check_firewall(&r, config);
 	check_s3(&r, config);
-	for (unsigned i = 0; i < r.n; i++)
-		if (r.lines[i].required && r.lines[i].used[0] != 'y')
-			rc = CMD_FAIL;
+	doctor_site_check(&site, config);
+	rc = add_missing_features(&r, site.problems);
+	findings = findings_json(&r, &site, un.release);
 	if (json) {
-		print_json(&r, un.release);
-		return rc;
+		json_dumpf(findings, stdout, JSON_INDENT(2) | JSON_PRESERVE_ORDER);
+		putchar('\n');
+	} else {
+		print_table(&r, un.release);
+		print_verdict(&site);
 	}
-	print_table(&r, un.release);
+	fflush(stdout);
+	if (report_path && doctor_write_report(report_path, &site, findings))
+		rc = CMD_FAIL;
+	json_decref(findings);
+	doctor_site_free(&site);
 	return rc;
 }
