@@ -17,7 +17,10 @@
 
 GUIDE_PAGES=(install production)
 backup=/var/lib/claudefs-backup
-drained() { [ "$(on server1 "claudefs target ls" | awk '/drained/ { print $1 }' | xargs)" = "0 16 32" ]; }
+cron() { # MACHINE FILE: runs that job as cron does
+	on "$1" "env -i PATH=/usr/bin sh -c \"\$(cut -d ' ' -f 7- /etc/cron.d/$2 | sed 's/.%/%/')\"" 2>&1
+}
+separate() { on server1 "claudefs target ls" | grep '^0 .* journal '; }
 serves_metrics() { on "$1" "curl -fsS http://127.0.0.1:9511/metrics" | grep -x 'claudefs_health_ok 1'; }
 
 [ "$T_ISOLATED" ] || skip_all "no mount namespace to install into"
@@ -35,15 +38,20 @@ is "$(on server1 "type -P claudefs claudefsd" | xargs)" \
 follow_installation
 
 follow "Separate the journal"
-try "the journal targets take no data" wait_for 120 drained
+on server1 "sed -i '/^.server/a dedicated_journal = on' /etc/claudefs/claudefsd.conf
+	systemctl restart claudefsd"
+try "dedicated_journal empties the first target of a running server" wait_for 120 separate
 follow "Check the fast paths"
 
-on server1 "mkdir -p /etc/cron.d"
 follow "Back up the CA and the metadata"
 like "$(on backup1 "tar -tf $backup/etc.tar.gz")" claudefs/ca/ca.key "the other machine has the CA"
-try "and the metadata" on backup1 "test -s $backup/meta"
-try "the cron job writes a backup, with cron's environment" on server1 "rm $backup/meta
-	env -i PATH=/usr/bin sh -c \"\$(cut -d ' ' -f 7- /etc/cron.d/claudefs)\"; test -s $backup/meta"
+try "and the metadata" on backup1 "test -s $backup/meta-??"
+on server1 "rm $backup/meta-??"
+is "$(cron server1 claudefs)" "" "the cron job sends no mail"
+try "and writes a backup" on server1 "test -s $backup/meta-??"
+is "$(cron backup1 claudefs-age)" "" "a recent copy raises no alarm"
+on backup1 "touch -d '2 hours ago' $backup/meta-??"
+like "$(cron backup1 claudefs-age)" "out of date" "an old one does"
 
 follow "Monitor"
 for i in 1 2 3; do try "server$i reports a healthy cluster" wait_for 30 serves_metrics "server$i"; done

@@ -29,7 +29,9 @@ out=$(readme server1 --state-dir state 2>&1)
 read -r TOKEN2 TOKEN3 TOKEN4 < <(grep -oP -e '--token \K\S+' <<<"$out" | xargs)
 export TOKEN2 TOKEN3 TOKEN4
 try "the first server prints three tokens" test "$TOKEN4" || { diag "$out"; exit 1; }
-for i in 2 3; do try "server $i is set up" readme server$i --state-dir state || exit; done
+for i in 2 3; do
+	try "server $i is set up" readme server$i --state-dir state --listen 127.0.0.1:951$i || exit
+done
 for i in 1 2 3; do
 	pgrep -f "claudefsd --daemon --config $T_DIR/server$i/conf" >"server$i.pid" && SERVERS+=("$i")
 done

@@ -6,10 +6,12 @@
 T_TLS='' NETNS_NET=10.0.0
 unset CLAUDEFS_TLS
 GUIDE_PAGES=() # names in docs/guide, which the case sets
+# With GUIDE_JOURNAL=1, the README's servers get a second disk for their journals.
 declare -A covered=()
 
 on() { # MACHINE COMMAND
 	local command=${2//\/dev\/disk\/by-id/$T_DIR/$1/disks}
+	command=${command//--size 100G \/srv/--size 1G ${GUIDE_JOURNAL:+--journal $T_DIR/$1/disks/DISK1} $T_DIR/$1/disks}
 	MACHINE=$1 timeout -k 5 "$(slow 120)" nsenter -n -m -t "$(<"$T_DIR/$1/holder")" \
 		bash -e "$T_TOP/selftests/lib/guide/shell.sh" "${command//\/mnt\//$T_DIR/$1/mnt/}" </dev/null
 }

@@ -18,7 +18,7 @@ machine_install() {
 	chmod +x "$home/bin/systemctl"
 	rm -rf /etc/claudefs
 	: >/etc/fstab
-	mkdir -p /var/{lib,cache}/claudefs
+	mkdir -p /var/{lib,cache}/claudefs /etc/cron.d
 	mount --bind "$home/state" /var/lib/claudefs
 	mount --bind "$home/cache" /var/cache/claudefs
 	[ "${GUIDE_INSTALLED-}" ] || ln -sf "$T_BIN/mount.claudefs" /sbin/mount.claudefs
@@ -41,6 +41,8 @@ systemctl() {
 	*) echo "systemctl $*: not supported by the stand-in" >&2 && false ;;
 	esac
 }
+
+sudo() { "$@"; }
 
 scp() { # [OPTION] MACHINE:PATTERN DESTINATION
 	local source=${*: -2:1} files
