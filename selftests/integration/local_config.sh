@@ -39,5 +39,6 @@ try "a plaintext server is still asked in plaintext" wait_for 30 claudefs health
 like "$(claudefs node ls)" "127.0.0.1:9510" "a server on the default address stays the default"
 like "$(claudefs node ls --config 1.conf)" "127.0.0.1:9511" "unless --config is given"
 servers_stop
+like "$(claudefs fsck)" ": 0 errors" "fsck finds the default configuration"
 cluster_end
 done_testing

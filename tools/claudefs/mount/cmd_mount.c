@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 
 #define OPTIONS_MAX 16
 #define MOUNT_OK 0
@@ -82,11 +83,15 @@ static void parse(int argc, char **argv, bool helper, struct request *r, struct 
 static bool is_there(const struct cfs_mount_opts *o, struct cfs_mount_entry *ret_entry)
 {
 	char shown[PATH_MAX];
+	struct statfs fs;
 
 	if (cfs_mount_goes_on() || cfs_mount_find(o->mountpoint, ret_entry))
 		return false;
 	cfs_fuseblk_source(o->source, shown);
-	return !strcmp(ret_entry->source, ret_entry->fuseblk ? shown : o->source);
+	if (strcmp(ret_entry->source, ret_entry->fuseblk ? shown : o->source))
+		return false;
+	/* The kernel may answer stat(2) from its cache after the client has died. */
+	return !statfs(o->mountpoint, &fs) || errno != ENOTCONN;
 }
 
 /* A repeated mount succeeds without a second client, unless the first cannot stand in for it. */
