@@ -68,8 +68,8 @@ static void usage(FILE *f)
 		else
 			fprintf(f, "%s:\n", verbs[i].help);
 	}
-	fprintf(f, "\n'claudefs help VERB' lists a verb's options, and 'claudefs version' prints the\n"
-		   "version. The server is claudefsd(8).\n");
+	fprintf(f, "\n'claudefs help VERB' lists a verb's options, and 'claudefs version'\n"
+		   "prints the version. The server is claudefsd(8).\n");
 }
 
 int main(int argc, char **argv)

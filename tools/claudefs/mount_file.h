@@ -8,7 +8,7 @@
  * FUSE mount; -ENXIO for a special file, which is not opened; or another negative errno.
  */
 int mount_file_open(const char *path);
-/* Opens @path for one ioctl. Returns 0 or a negative errno; -ENOTTY if the mount lacks the ioctl. */
+/* Opens @path for one ioctl. Returns 0 or -errno; -ENOTTY if the mount lacks the ioctl. */
 int mount_file_ioctl(const char *path, unsigned long request, void *arg);
 
 #endif

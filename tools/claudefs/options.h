@@ -16,7 +16,7 @@
 #define CMD_ANY_NUMBER INT_MAX
 
 /*
- * An option stores its value through one of `text`, `number`, `size` and `parse`, or takes no value.
+ * An option stores its value through one of `text`, `number`, `size` and `parse`, or has none.
  * For example: { "jobs", .number = &jobs, .min = 1, .max = 64 }. A table ends with { 0 }.
  */
 struct cmd_option {

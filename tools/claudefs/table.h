@@ -2,8 +2,8 @@
 /*
  * table.h - prints every table of the command on stdout, one table at a time.
  *
- * A pipe or a file gets all columns, whole and at their declared widths, because scripts parse them.
- * On a terminal the columns are as wide as their contents. If they do not fit, the optional ones are
+ * A pipe or a file gets all columns, whole and at their declared widths, for scripts.
+ * On a terminal the columns are as wide as their contents. If they do not fit, optional ones are
  * left out, and long cells are shortened. Control characters always appear as \xNN.
  */
 #ifndef CFS_TOOLS_TABLE_H

@@ -43,7 +43,8 @@ static const char usage[] =
 	"  drain      place no new volumes on it; --cancel ends that\n"
 	"  remove     remove a shard that has no volumes\n"
 	"  --force    remove a shard that has no quorum, and destroy its volumes\n"
-	"  abandon    destroy its journals that a recovered shard 0 does not know\n" CMD_ACCESS_HELP;
+	"  abandon    destroy its journals that a recovered shard 0 does not know\n"
+	"" CMD_ACCESS_HELP;
 
 static int fetch(const char *server, json_t **ret_rows)
 {

@@ -61,7 +61,8 @@ static const char usage[] =
 	"  --size     create DEVICE as a sparse file of this size\n"
 	"  --force    overwrite what DEVICE holds; remove: give up the data that only\n"
 	"             this target has, if it is down\n"
-	"  --abandon  do not drain the old disk, and give up the data that only it has\n" CMD_ACCESS_HELP;
+	"  --abandon  do not drain the old disk, and give up the data that only it has\n"
+	"" CMD_ACCESS_HELP;
 
 static int parse_weight(const char *text, struct cfs_member_req *req)
 {

@@ -197,7 +197,8 @@ static int run(int argc, char **argv, bool helper)
 
 	if (namespace && !cmd_enter_namespace("umount", namespace))
 		return UMOUNT_FAIL;
-	if (!realpath(given, dir))	/* a mount without its process cannot be looked at, but can be unmounted */
+	/* a mount without its process cannot be looked at, but can be unmounted */
+	if (!realpath(given, dir))
 		snprintf(dir, sizeof(dir), "%s", given);
 	if (flags & MNT_DETACH)
 		return unmount_lazily(dir, flags);

@@ -18,7 +18,7 @@ struct report {
 	uint64_t rows;
 };
 
-/* Adds a row of cells to the table. Unless @path is NULL, it is escaped and becomes the last one. */
+/* Adds a row of cells. Unless @path is NULL, it is escaped and becomes the last one. */
 #define REPORT_ROW(report, path, ...) \
 	report_row(report, path, (const char *[TABLE_COLUMNS_MAX]){ __VA_ARGS__ })
 void report_row(struct report *report, const char *path, const char *cells[TABLE_COLUMNS_MAX]);
