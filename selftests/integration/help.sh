@@ -26,6 +26,7 @@ helps "claudefs mount" ./mount.claudefs
 helps "claudefs umount" ./umount.fuse.claudefs
 helps claudefsd "$T_BIN/claudefsd"
 
+is "$(for verb in "${verbs[@]}" s3; do claudefs help "$verb"; done | awk 'length > 80')" "" "help fits 80 columns"
 is "$(claudefs help s3 restore)" "$(claudefs s3 restore --help)" "help takes a verb and an action"
 is "$(claudefs version)" "$(claudefs --version)" "version is a verb"
 

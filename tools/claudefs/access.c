@@ -25,15 +25,6 @@ struct local {
 	bool migrating; /* the servers still accept plaintext */
 };
 
-bool cmd_access_option(struct cmd_access *access, int option)
-{
-	if (option == 't')
-		access->tls = optarg;
-	else if (option == 'c')
-		access->config = optarg;
-	return option == 't' || option == 'c';
-}
-
 static void own_address(const char *listen, char ret_address[CFS_ADDR_MAX])
 {
 	static const struct {

@@ -10,7 +10,6 @@
 #ifndef CFS_TOOLS_ACCESS_H
 #define CFS_TOOLS_ACCESS_H
 
-#include <getopt.h>
 #include <stdbool.h>
 
 #define CMD_DEFAULT_SERVER "127.0.0.1:9510"
@@ -32,9 +31,6 @@ struct cmd_access {
 	{                                           \
 		"config", .text = &(access)->config \
 	}
-
-/* Takes `optarg` if @option is 't' (--tls) or 'c' (--config), and says whether it is. */
-bool cmd_access_option(struct cmd_access *access, int option);
 
 /**
  * cmd_find_cluster() - load the credentials, and choose the servers. Once in a process.

@@ -11,8 +11,8 @@ static const char usage[] =
 	"       claudefs trash ls [PATH] [--since TIME]\n"
 	"       claudefs trash restore PATH [--since TIME] [--to NEW_PATH]\n"
 	"       claudefs trash empty PATH\n"
-	"  on       keeps removed files for TIME (30m, 12h, 4w; at first " DEFAULT_KEEP
-	"), space permitting\n"
+	"  on       keeps removed files for TIME (30m, 12h, 4w; at first " DEFAULT_KEEP "),\n"
+	"           space permitting\n"
 	"  off      adds no more; the entries stay until they expire\n"
 	"  ls       lists what was removed at and below PATH, with --since only in the\n"
 	"           last TIME\n"
