@@ -27,7 +27,7 @@ admin() { claudefs "$@" --config m1/conf 2>&1; }
 founding() { grep -E '^(members|copies)' "m$1/conf"; }
 placements() { admin target ls | awk 'NR > 1 { print $1, $4 }' | sort -n | xargs; }
 
-mkdir m1 m2 m3
+mkdir m1 m2 m3 m4
 fails "a journal needs a data disk beside it" "needs a TARGET" \
 	claudefs cluster init --config m1/conf --listen $one --journal m1/journal
 setup 1 init --listen $one --members $one,$two,$three --copies 3 --journal m1/journal >printed
@@ -37,6 +37,8 @@ sed -i '/^.server/a metrics_port = 9521' m1/conf
 start 1
 try "the first server waits for the others" wait_for 30 admin status || exit
 
+like "$(setup 4 init --listen $two --members $one,$two,$three)" "warning: $one already runs a server" \
+	"a founder that forgets its token is warned"
 fails "another replica count is refused" "copies 2 conflicts with the 3" second --members $one,$two,$three --copies 2
 fails "so are other members" "members conflicts .*$three" second --members $one,$two,127.0.0.1:9514
 fails "join does not guess between two local members" "choose one with --listen" third

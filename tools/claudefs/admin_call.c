@@ -144,7 +144,9 @@ int cmd_fetch_map(const char *verb, const char *server, struct cfs_map **ret_map
 		usleep(PAUSE_US);
 	if (rc < 0)
 		return cmd_fail_server(verb, server, rc);
-	return rc ? cmd_fail(CMD_FAIL, verb, "%s has no cluster map yet: see claudefs health",
+	return rc ? cmd_fail(CMD_FAIL, verb,
+			     "%s has no cluster map yet: a new cluster needs all its members "
+			     "running; see claudefs health",
 			     server) :
 		    CMD_OK;
 }

@@ -289,9 +289,9 @@ static int set_up_founder(struct cmd_cluster_args *args)
 
 int cmd_cluster_init(struct cmd_cluster_args *args)
 {
-	const int rc = args->has_cluster ? cmd_founders_agree(&args->setup) : CMD_OK;
-
-	return rc ? rc : set_up_founder(args);
+	if (args->has_cluster)
+		return cmd_founders_agree(&args->setup) ?: set_up_founder(args);
+	return set_up_founder(args) ?: cmd_founders_expect_none(&args->setup);
 }
 
 /* ---- join ---- */

@@ -2,6 +2,7 @@
 /* setup_founders.c - see setup_founders.h. It reads `founding` in a server's status. */
 #include "setup_founders.h"
 
+#include "rpc/conn.h"
 #include "setup_address.h"
 #include "tools/claudefs/cmd.h"
 
@@ -9,6 +10,7 @@
 #include <string.h>
 
 #define VERB "cluster"
+#define PROBE_MS 300u
 
 struct founding {
 	char members[CFS_NODE_MEMBERS_MAX][CMD_ADDRESS_BYTES];
@@ -163,6 +165,24 @@ int cmd_founders_agree(struct cmd_setup *s)
 			return cmd_fail(CMD_USAGE, VERB, "--members conflicts with those of %s: %s",
 					f->source, f->list);
 		return adopt(s, f);
+	}
+	return CMD_OK;
+}
+
+int cmd_founders_expect_none(const struct cmd_setup *s)
+{
+	for (unsigned i = 0; i < s->n_members; i++) {
+		struct cfs_rpc_conn *conn;
+
+		if (strcmp(s->members[i], cmd_setup_self(s)) == 0 ||
+		    cfs_rpc_connect(s->members[i], NULL, PROBE_MS, &conn))
+			continue;
+		cfs_rpc_close(conn);
+		return cmd_fail(CMD_OK, VERB,
+				"warning: %s already runs a server, which is not part of this new "
+				"cluster: to join its cluster instead, stop this server and use "
+				"claudefs cluster join --force",
+				s->members[i]);
 	}
 	return CMD_OK;
 }

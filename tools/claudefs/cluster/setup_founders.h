@@ -20,4 +20,7 @@ int cmd_founders_learn(struct cmd_setup *s, const char *server);
  */
 int cmd_founders_agree(struct cmd_setup *s);
 
+/* For the first server. Warns if another member is running already: the user probably meant to join. */
+int cmd_founders_expect_none(const struct cmd_setup *s);
+
 #endif
