@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* node_probe.h - tries whether this machine can connect to the nodes that a cluster map calls up. */
+/* node_probe.h - tries whether this machine can connect to the nodes that are up. */
 #ifndef CFS_TOOLS_NODE_PROBE_H
 #define CFS_TOOLS_NODE_PROBE_H
 

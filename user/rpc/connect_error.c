@@ -76,11 +76,12 @@ const char *cfs_connect_strerror(int cause)
 	case CFS_CONNECT_E_DENIED:
 		return "a route, firewall rule or security policy prohibits the connection";
 	case CFS_CONNECT_E_SILENT:
-		return "it accepts the connection, but its answer timed out: it is hung, overloaded or "
-		       "no ClaudeFS server, or the path drops large packets (check the MTU)";
+		return "it accepts the connection, but its answer timed out: it is hung, "
+		       "overloaded or no ClaudeFS server, or the path drops large packets "
+		       "(check the MTU)";
 	case CFS_CONNECT_E_CLOSED:
-		return "it closed the connection without an answer: it is stopping, or is no ClaudeFS "
-		       "server";
+		return "it closed the connection without an answer: it is stopping, or is no "
+		       "ClaudeFS server";
 	case CFS_CONNECT_E_PROTOCOL:
 		return "its answer is not the ClaudeFS protocol: check the port";
 	case CFS_CONNECT_E_VERSION:

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * reach.h - the servers that this client cannot connect to, and why: for its log, its status and the
- * output of mount. Any thread may call these.
+ * reach.h - the servers that this client cannot connect to, and why: for its log, its status and
+ * the output of mount. Any thread may call these.
  *
  * A failure counts until the server answers, or until nothing has tried it for a minute. The log
  * gets one line a minute for a lasting failure, and one in 10 s if its cause keeps changing.

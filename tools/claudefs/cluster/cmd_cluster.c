@@ -14,7 +14,7 @@
 
 #define VERB "cluster"
 
-/* The journal goes on the first target. @first is the index of the operand where the others begin. */
+/* The journal goes on the first target. @first is the operand where the others begin. */
 static int take_targets(struct cmd_cluster_args *args, unsigned first)
 {
 	struct cmd_setup *s = &args->setup;

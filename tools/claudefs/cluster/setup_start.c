@@ -80,7 +80,8 @@ int cmd_setup_start(const char *config)
 					  "start it with claudefsd --daemon --config ",
 				managed ? "" : config);
 	if (managed) {
-		puts("Started and enabled claudefsd.service; journalctl -u claudefsd shows its log.\n"
+		puts("Started and enabled claudefsd.service.\n"
+		     "To see its log: journalctl -u claudefsd\n"
 		     "To stop it: systemctl stop claudefsd");
 		return CMD_OK;
 	}

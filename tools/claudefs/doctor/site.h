@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* site.h - doctor's checks beyond the kernel: this machine's mounts, their servers, and updatedb. */
+/* site.h - doctor's checks beyond the kernel: this machine's mounts, the servers and updatedb. */
 #ifndef CFS_TOOLS_DOCTOR_SITE_H
 #define CFS_TOOLS_DOCTOR_SITE_H
 
