@@ -4,6 +4,7 @@
 
 #include <claudefs/wire_conn.h>
 #include <claudefs/wire_map_delta.h>
+#include <claudefs/wire_silence.h>
 #include <errno.h>
 #include <string.h>
 
@@ -73,7 +74,7 @@ bool cfs_node_conn_current(const struct cfs_node_conn *nc, uint64_t session)
 uint32_t cfs_client_hello_flags(const struct cfs_client *c, uint32_t shard)
 {
 	return CFS_HELLO_VOLUMES | CFS_HELLO_SHARDS | shard << CFS_HELLO_SHARD_SHIFT |
-	       CFS_HELLO_LARGE_MAP | (c->o.cache_cto ? CFS_HELLO_COLLECTS : 0);
+	       CFS_HELLO_LARGE_MAP | CFS_HELLO_RESUMES | (c->o.cache_cto ? CFS_HELLO_COLLECTS : 0);
 }
 
 int cfs_node_conn_open(struct cfs_client *c, struct cfs_node_conn *nc,

@@ -30,6 +30,7 @@ struct cfs_mds {
 	enum cfs_session_state state;
 	uint64_t session; /* the latest one; 0: none yet */
 	uint64_t session_gen; /* sessions opened so far */
+	uint32_t lock_losses; /* grows when locks are found revoked, which voids grants on their way */
 	uint64_t deadline_ns; /* boot time; 0: none */
 	uint64_t leader_epoch;
 	uint64_t conn_gen; /* raised to make every thread reconnect */
@@ -66,6 +67,11 @@ static inline uint64_t cfs_mds_session(const struct cfs_mds *m)
 static inline uint64_t cfs_mds_session_gen(const struct cfs_mds *m)
 {
 	return __atomic_load_n(&m->session_gen, __ATOMIC_ACQUIRE);
+}
+
+static inline uint32_t cfs_mds_lock_losses(const struct cfs_mds *m)
+{
+	return __atomic_load_n(&m->lock_losses, __ATOMIC_SEQ_CST);
 }
 
 /* Whether the shard's leases are valid. */

@@ -87,6 +87,8 @@ struct attempt {
 	bool deferred;			/* the same, although it was answered: by a deposed leader, or to be repeated */
 	bool interrupted;
 	bool may_yield_slot;
+	uint32_t lock_losses;		/* of m, when the call began */
+	bool withdrawn;			/* see withdraw() */
 	bool slot_unused;		/* as the last reply said (wire_conn.h) */
 	struct cfs_direct_watch watch;
 	const struct cfs_mux *mux;	/* during an exchange */
@@ -136,6 +138,33 @@ static int exchange(struct attempt *a, struct cfs_mux *mux)
 	a->t->sent_change |= a->call->mutating && r.transfer.tag && !a->t->heeds_signals;
 	a->slot_unused = r.slot_unused;
 	return r.rc;
+}
+
+static bool is_fenced(struct cfs_client *c, const struct cfs_call *call)
+{
+	if (call->fenced_ino)
+		return cfs_call_fenced(c, call->fenced_ino);
+	return call->mutating && c->up->forbids(c, call->opcode, call->body[0].iov_base);
+}
+
+/*
+ * The caller has lost a lock since the mutation began, so it must not be applied any more. An empty
+ * request takes its slot, and gets the stored reply if it has been applied already.
+ */
+static int withdraw(struct attempt *a, struct cfs_mux *mux)
+{
+	struct cfs_call *call = a->call;
+	struct cfs_release_req nothing = { .n = 0 };
+	const struct iovec body = { &nothing, sizeof(nothing) };
+	struct cfs_call empty = { .opcode = CFS_OP_RELEASE, .body = &body, .n_body = 1,
+				  .rep = call->rep, .rep_max = call->rep_max };
+	int rc;
+
+	a->call = &empty;
+	rc = exchange(a, mux);
+	a->call = call;
+	call->rep_len = empty.rep_len;
+	return !rc && !empty.rep_len ? EIO : rc;
 }
 
 /* ---- giving up ------------------------------------------------------------------------------------ */
@@ -346,8 +375,10 @@ static bool try_leader(struct attempt *a, int *ret)
 	int rc = cfs_conn_pool_get(c, &key, cfs_leader_deadline_ns(c, leader, a->give_up_ns), &mux);
 	const bool connected = !rc;
 
+	/* Only after connecting: the leader closes the connections from before a loss was learned. */
+	a->withdrawn |= a->lock_losses != cfs_mds_lock_losses(a->m) && is_fenced(c, a->call);
 	if (connected)
-		rc = exchange(a, mux);
+		rc = a->withdrawn ? withdraw(a, mux) : exchange(a, mux);
 	if (rc == -EINTR || rc == -ETIMEDOUT) {
 		if (rc == -ETIMEDOUT && cfs_boot_ns() < a->give_up_ns)
 			goto unreachable;
@@ -406,6 +437,7 @@ static void attempt_init(struct attempt *a, struct cfs_mds *m, struct cfs_call *
 
 	*a = (struct attempt){ .c = c, .m = m, .t = cfs_thread_self(c), .call = call, .slot.slot = CFS_SLOT_NONE };
 	a->absences = __atomic_load_n(&m->absences, __ATOMIC_SEQ_CST);
+	a->lock_losses = cfs_mds_lock_losses(m);
 	a->start_ns = cfs_boot_ns();
 	a->give_up_ns = limit_ms ? a->start_ns + ms_ns(limit_ms) : CFS_RPC_NO_DEADLINE;
 	call->rep_len = call->rep_payload_len = 0;
@@ -503,10 +535,11 @@ int cfs_call(struct cfs_client *c, struct cfs_call *call)
 	if (call->opcode == CFS_OP_LEASE_RETURN)
 		c->up->returning(c, call);
 	rc = get_session(&a);
+	if (!rc && call->only_session && call->only_session != a.session)
+		rc = CFS_E_UNAPPLIED;
 	if (!rc)
 		rc = c->up->order(c, call);
-	if (!rc && (call->fenced_ino || call->opcode == CFS_OP_FALLOCATE || call->opcode == CFS_OP_COPY) &&
-	    cfs_call_fenced(c, call->fenced_ino))
+	if (!rc && is_fenced(c, call))
 		rc = -EIO;
 	if (!rc && call->mutating)
 		rc = take_slot(&a);

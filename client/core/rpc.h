@@ -34,6 +34,7 @@ struct cfs_call {
 	uint32_t shard;			/* of MAP, OUTCOME, RESERVE and INTENTS; others are routed by their body (route.h) */
 	bool mutating;			/* takes a slot; exactly once */
 	bool outlives_session;		/* of a mutation: instead of CFS_E_BADSESSION, wait for cfs_call_outcome() */
+	uint64_t only_session;		/* not 0: under any other it ends with CFS_E_UNAPPLIED, unsent */
 	bool gives_way;			/* to a target: ends with -ETIME if its node is slow and others can serve */
 	const struct iovec *body;	/* request body in parts */
 	unsigned n_body;

@@ -10,6 +10,7 @@
 #define CFS_CLIENT_UPWARD_H
 
 #include <claudefs/wire.h>
+#include <claudefs/wire_silence.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -58,6 +59,16 @@ struct cfs_upward_ops {
 	bool (*fenced)(struct cfs_client *c, uint64_t ino);
 	/* The same for an fcntl(2) lock of the calling process on any file. It scans all locks. */
 	bool (*lost_locks)(struct cfs_client *c);
+	/* The same for a mutation with this fixed part, if a revoked lock may protect what it changes. */
+	bool (*forbids)(struct cfs_client *c, uint16_t opcode, const void *fixed);
+
+	/* A silent session resumes (wire_silence.h). These may wait, but not for a server. */
+	void (*locks_revoked)(struct cfs_client *c, const uint64_t *inos, unsigned n);
+	void (*orphans_kept)(struct cfs_client *c, const uint64_t *inos, unsigned n);
+	void (*entries_revoked)(struct cfs_mds *m);
+	void (*files_revoked)(struct cfs_client *c, const uint64_t *inos, unsigned n);
+	/* After the chores: up to CFS_CLEAN_REPORT_MAX files that the next heartbeat calls clean. */
+	struct cfs_clean_report (*clean_files)(struct cfs_mds *m, cfs_le64 *ret_inos);
 };
 
 #endif

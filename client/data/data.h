@@ -22,6 +22,7 @@
 #define CFS_CLIENT_DATA_H
 
 #include <claudefs/wire.h>
+#include <claudefs/wire_silence.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -250,6 +251,12 @@ bool cfs_data_break_drained(struct cfs_client *c, uint64_t ino, unsigned to_mode
 void cfs_data_session_lost(struct cfs_client *c, uint32_t mds);
 /* the same for one inode: RECLAIM did not grant its lease again */
 void cfs_data_lease_lost(struct cfs_client *c, uint64_t ino);
+/* The same for files whose leases were revoked while the session was silent. */
+void cfs_data_revoked(struct cfs_client *c, const uint64_t *inos, unsigned n);
+/* Finds up to CFS_CLEAN_REPORT_MAX closed and stored files, which then count as reported. */
+struct cfs_clean_report cfs_data_report_clean(struct cfs_client *c, uint32_t mds, cfs_le64 *ret_inos);
+/* A writer is about to close the file. If it is the last, write-back starts within a second. */
+void cfs_data_hasten_writeback(struct cfs_data *d);
 /* for RECLAIM: calls cb with every lease and open file */
 void cfs_data_leases(struct cfs_client *c, uint32_t mds, void (*cb)(void *arg, const struct cfs_lease_item *item), void *arg);
 /*

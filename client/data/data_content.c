@@ -118,6 +118,7 @@ void cfs_data_unstrand(struct cfs_data *d)
 {
 	cfs_data_uncharge_dirty(d, d->wb.stranded_dirty.bytes);
 	cfs_rangeset_clear(&d->wb.stranded_dirty);
+	cfs_rangeset_clear(&d->wb.stranded_flight);
 	__atomic_sub_fetch(&d->g->n_evicted, d->wb.evicted, __ATOMIC_RELAXED);
 	d->wb.stranded = d->wb.evicted = d->wb.lock_lost = d->wb.refused = false;
 }

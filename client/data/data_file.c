@@ -78,6 +78,8 @@ int cfs_data_open(struct cfs_data *d, int flags)
 		if (rc > 0) /* contended: the server knows that it is open */
 			rc = 0;
 	}
+	if (!rc && (flags & O_ACCMODE) != O_RDONLY)
+		rc = cfs_data_reopen(d);
 	if (!rc)
 		cfs_data_drop_kept_pages(d);
 	if (!rc)
@@ -94,6 +96,7 @@ void cfs_data_release(struct cfs_data *d, int flags)
 	pthread_mutex_lock(&d->lock);
 	count_close(d, flags);
 	d->was_closed = true;
+	cfs_data_note_closed(d);
 	if (!d->n_open) {
 		cfs_readahead_end(d);
 		cfs_ranges_closed(d);

@@ -32,6 +32,7 @@ static void queue_init(struct cfs_data_ctx *g, uint32_t mds)
 
 static void queue_destroy(struct cfs_data_queue *q)
 {
+	free(q->closed);
 	pthread_cond_destroy(&q->flush_cond);
 	pthread_mutex_destroy(&q->commit_lock);
 	pthread_cond_destroy(&q->commit_cond);

@@ -382,6 +382,10 @@ static int try_set_size(struct cfs_data *d, uint64_t size, bool kill_priv, struc
 		rc = -EIO;
 	if (rc)
 		return rc;
+	if (d->lease.cleanness == CFS_DATA_CLEAN) {
+		rc = cfs_data_reopen(d);
+		return rc ? rc : -ERESTART;
+	}
 	cfs_data_gate_shut(d);
 	if (d->lease.mode != CFS_LEASE_EXCL || size < d->extents.srv_size || (trim && size == d->extents.srv_size))
 		return shrink(d, size, kill_priv, ret_attr);

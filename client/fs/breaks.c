@@ -116,7 +116,7 @@ static void list_add(void *arg, uint64_t ino)
 	l->v[l->n++] = ino;
 }
 
-void cfs_breaks_drop_all(struct cfs_mds *m, bool lost)
+static void drop_entries(struct cfs_mds *m, bool lost)
 {
 	struct cfs_client *c = m->c;
 	struct ino_list l = { .shard = m->shard };
@@ -132,6 +132,18 @@ void cfs_breaks_drop_all(struct cfs_mds *m, bool lost)
 	for (size_t i = 0; i < l.n; i++)
 		cfs_front(c)->cache.inval_attr(c, l.v[i]);
 	free(l.v);
+}
+
+void cfs_breaks_entries_revoked(struct cfs_mds *m)
+{
+	drop_entries(m, true);
+}
+
+void cfs_breaks_drop_all(struct cfs_mds *m, bool lost)
+{
+	struct cfs_client *c = m->c;
+
+	drop_entries(m, lost);
 	if (lost)
 		cfs_locallocks_lost(c, m->shard);
 	if (lost && cfs_has_data(c))

@@ -26,6 +26,7 @@ void cfs_breaks_forget_kernel(struct cfs_client *c);
 void cfs_breaks_refused(struct cfs_client *c, uint64_t ino, unsigned mode);
 
 /* as in struct cfs_upward_ops */
+void cfs_breaks_entries_revoked(struct cfs_mds *m);
 void cfs_breaks_returning(struct cfs_client *c, const struct cfs_call *call);
 void cfs_breaks_returned(struct cfs_client *c, const struct cfs_call *call);
 void cfs_breaks_committed(struct cfs_client *c, const struct cfs_call *call);

@@ -61,6 +61,7 @@ static int fh_new(struct cfs_op *op, const struct cfs_attr *attr, int flags, str
 	if (!fh)
 		return ENOMEM;
 	fh->flags = flags;
+	fh->parent = cfs_le64_to_cpu(attr->parent);
 	fh->i = cfs_inode_get(op->c, cfs_attr_ino(attr));
 	if (!fh->i) {
 		free(fh);
@@ -545,7 +546,11 @@ void cfs_fs_release(struct cfs_op *op, struct cfs_fh *fh, const uint64_t *flock_
 		unlock_owner(op, fh->i, owner);
 	if (locks)
 		locks_released(fh);
-	if (!op->c->fs->has_syncfs && !op->c->o.delay_given && wrote_named_file(fh))
+	if (op->c->o.delay_given || !wrote_named_file(fh))
+		return;
+	if (op->c->fs->has_syncfs)
+		cfs_data_hasten_writeback(fh->i->data);
+	else
 		cfs_data_start_writeback(fh->i->data);
 }
 

@@ -44,6 +44,7 @@ struct cfs_lockfile {
 	unsigned asked; /* LOCKs without a lease on their way */
 	unsigned waits; /* at the server */
 	uint64_t gen; /* HELD: of the session */
+	uint32_t losses; /* ASKING: cfs_mds.lock_losses at that time */
 	uint64_t held_ns, used_ns;
 	uint64_t quiet_ns; /* until then no lease is asked for */
 	uint32_t quiet_ms;
@@ -76,6 +77,11 @@ struct cfs_locallocks {
 static uint64_t session_gen(struct cfs_client *c, const struct cfs_lockfile *f)
 {
 	return cfs_mds_session_gen(cfs_mds_of(c, f->ino));
+}
+
+static uint32_t lock_losses(struct cfs_client *c, const struct cfs_lockfile *f)
+{
+	return cfs_mds_lock_losses(cfs_mds_of(c, f->ino));
 }
 
 static bool whole(const struct cfs_held_lock *l)
@@ -186,8 +192,11 @@ static void told_clear_shard(struct cfs_locallocks *l, uint32_t shard)
 {
 	for (unsigned i = 0; i < BUCKETS; i++)
 		for (struct told *t = l->told[i], *next; t; t = next) {
+			const struct cfs_lockfile *f = file_find(l, t->ino);
+
 			next = t->next;
-			if (cfs_shard_of(t->ino) == shard)
+			/* Requests and waits at the server go on under the next session. */
+			if (cfs_shard_of(t->ino) == shard && !(f && f->refs))
 				told_del(l, t->owner, t->ino);
 		}
 	l->told_lost &= cfs_client_sharded(l->c);
@@ -266,6 +275,7 @@ static void end_all(struct cfs_client *c, struct cfs_list *done, int err)
 /* locks of the file have changed: who can have his now? */
 static void grant(struct cfs_locallocks *l, struct cfs_lockfile *f, struct cfs_list *done)
 {
+	const uint32_t losses = lock_losses(l->c, f);
 	struct cfs_list *pos, *tmp;
 
 	cfs_list_for_each_safe(pos, tmp, &l->waiters) {
@@ -280,6 +290,7 @@ static void grant(struct cfs_locallocks *l, struct cfs_lockfile *f, struct cfs_l
 		}
 		/* too many, or no memory: he waits at the server then */
 		if (!cfs_locktab_set(&f->tab, &want)) {
+			w->lock_losses = losses;
 			waiter_done(w, done);
 			continue;
 		}
@@ -488,6 +499,7 @@ static int claim(struct cfs_locallocks *l, struct cfs_lockfile *f, bool *ret_ask
 	*ret_asks = !f->waits && start_ns >= f->quiet_ns && !cfs_locktab_room(&f->tab);
 	if (!*ret_asks)
 		return 0;
+	f->losses = lock_losses(l->c, f);
 	set_who(l, f, ASKING);
 	while (f->asked && !rc)
 		rc = pause_for(l, start_ns);
@@ -537,7 +549,8 @@ static void asked(struct cfs_locallocks *l, struct cfs_lockfile *f,
 
 	if (!rc && call->rep_len == sizeof(rep))
 		memcpy(&rep, call->rep, sizeof(rep));
-	if (rep.leased && call->session_gen == session_gen(l->c, f)) {
+	if (rep.leased && call->session_gen == session_gen(l->c, f) &&
+	    f->losses == lock_losses(l->c, f)) {
 		f->gen = call->session_gen;
 		f->held_ns = f->used_ns = cfs_boot_ns();
 		CFS_ASSERT(!f->tab.n &&
@@ -706,7 +719,7 @@ bool cfs_locallocks_wait(struct cfs_client *c, struct cfs_request *req, uint64_t
 		return false;
 	rc = wait_here(l, f, req, fh_id, body, &done, &here, &listed);
 	if (here && !rc)
-		cfs_lockstate_granted(c, fh_id, body, f->gen);
+		cfs_lockstate_granted(c, fh_id, body, f->gen, lock_losses(c, f));
 	if (here && !listed) {
 		f->refs--;
 	} else if (!here) {
@@ -864,6 +877,28 @@ void cfs_locallocks_lost(struct cfs_client *c, uint32_t shard)
 		if (cfs_shard_of(w->file->ino) == shard)
 			waiter_done(w, &done);
 	}
+	pthread_mutex_unlock(&l->lock);
+	end_all(c, &done, EIO);
+}
+
+void cfs_locallocks_revoked(struct cfs_client *c, uint64_t ino)
+{
+	struct cfs_list done = CFS_LIST_INIT(done), *pos, *tmp;
+	struct cfs_locallocks *l = c->fs->locallocks;
+	struct cfs_lockfile *f;
+
+	pthread_mutex_lock(&l->lock);
+	cfs_lockstate_revoke(
+		c, ino); /* under the lock, like the record of a grant that is made here */
+	f = file_find(l, ino);
+	if (f && f->who == HELD) {
+		cfs_locktab_free(&f->tab);
+		be_quiet(f);
+		set_who(l, f, SERVER);
+	}
+	cfs_list_for_each_safe(pos, tmp, &l->waiters)
+		if (cfs_list_entry(pos, struct cfs_lock_waiter, link)->file == f)
+			waiter_done(cfs_list_entry(pos, struct cfs_lock_waiter, link), &done);
 	pthread_mutex_unlock(&l->lock);
 	end_all(c, &done, EIO);
 }

@@ -70,22 +70,25 @@ void cfs_locks_await_releases(struct cfs_client *c, uint64_t ino)
 	cfs_inode_put(c, i);
 }
 
-/* cfs_op_lock() that records the result. Repeated if the session changed meanwhile, since either one may have granted the lock */
+/* cfs_op_lock() that records the result. Repeated if its grant may have been revoked already. */
 static int try_lock(struct cfs_op *op, const struct cfs_fh *fh, const struct cfs_lock_req *body)
 {
+	const struct cfs_mds *m = cfs_mds_of(op->c, fh->i->ino);
+	uint32_t losses;
 	uint64_t gen;
 	int rc;
 
 	if (cfs_lockstate_refuses(op->c, fh->id, body))
 		return EIO;
 	do {
-		gen = cfs_mds_session_gen(cfs_mds_of(op->c, fh->i->ino));
+		gen = cfs_mds_session_gen(m);
+		losses = cfs_mds_lock_losses(m);
 		rc = cfs_op_lock(op, body);
-	} while (!rc && gen != cfs_mds_session_gen(cfs_mds_of(op->c, fh->i->ino)));
+	} while (!rc && (gen != cfs_mds_session_gen(m) || losses != cfs_mds_lock_losses(m)));
 	if (!rc && body->kind == CFS_LOCK_UNLOCK)
 		cfs_lockstate_unlocked(op->c, fh->id, body);
 	else if (!rc)
-		cfs_lockstate_granted(op->c, fh->id, body, gen);
+		cfs_lockstate_granted(op->c, fh->id, body, gen, losses);
 	return rc >= 0 && cfs_lockstate_refuses(op->c, fh->id, body) ? EIO : rc;
 }
 

@@ -23,7 +23,7 @@ static bool same_request(const struct cfs_lock_req *a, const struct cfs_lock_req
 static bool needs_turn(struct cfs_client *c, const struct cfs_lock_window *window,
 		       const struct cfs_lock_waiter *w)
 {
-	if (w->slot.slot != CFS_SLOT_NONE || holds_locks(c, w))
+	if (w->slot.slot != CFS_SLOT_NONE || w->may_hold || holds_locks(c, w))
 		return true;
 	for (unsigned i = 0; i < window->n; i++)
 		if (same_request(&window->v[i]->body, &w->body))

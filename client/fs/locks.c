@@ -160,6 +160,7 @@ struct cfs_lock_waiter *cfs_lock_waiter_new(struct cfs_client *c, struct cfs_req
 	w->pid = t->pid;
 	w->slot.slot = CFS_SLOT_NONE;
 	w->session_gen = __atomic_load_n(&cfs_mds_of(c, cfs_le64_to_cpu(body->ino))->session_gen, __ATOMIC_ACQUIRE);
+	w->lock_losses = cfs_mds_lock_losses(cfs_mds_of(c, cfs_le64_to_cpu(body->ino)));
 	return w;
 }
 
@@ -179,7 +180,7 @@ static void record_grant(struct cfs_client *c, const struct cfs_lock_waiter *w)
 	    cfs_inode_owner_add(i, cfs_le64_to_cpu(w->body.owner), cfs_fhtab_get(c->fs->fhtab, w->fh_id), c->persist, w->fh_id))
 		cfs_warn("inode %llu: too many lock owners: a lock will not be released at close", (unsigned long long)i->ino);
 	cfs_inode_put(c, i);
-	cfs_lockstate_granted(c, w->fh_id, &w->body, w->session_gen);
+	cfs_lockstate_granted(c, w->fh_id, &w->body, w->session_gen, w->lock_losses);
 }
 
 /* the open file outlives its lock request */
@@ -334,6 +335,8 @@ static bool has_slot(struct lane *l, struct cfs_lock_waiter *w)
 {
 	struct cfs_slot_use use = slot_use(w);
 
+	if (w->slot.slot == CFS_SLOT_NONE)
+		w->lock_losses = cfs_mds_lock_losses(l->m);
 	return w->slot.slot != CFS_SLOT_NONE || !cfs_slots_get(&l->m->slots, 0, &use, &w->slot);
 }
 
@@ -408,9 +411,11 @@ static void fail_stale(struct lane *l)
 
 		if (stale)
 			leave_window(l, w, false);
+		w->may_hold &= !stale;
 		w->session_gen = gen;
-		if (stop || state == CFS_SESS_UNUSED || (w->cancel && w->slot.slot == CFS_SLOT_NONE) ||
-		    (stale && cfs_lockstate_refuses(l->c, w->fh_id, &w->body))) {
+		if (stop || state == CFS_SESS_UNUSED ||
+		    (w->cancel && w->slot.slot == CFS_SLOT_NONE && !w->may_hold) ||
+		    (w->slot.slot == CFS_SLOT_NONE && cfs_lockstate_refuses(l->c, w->fh_id, &w->body))) {
 			cfs_list_del(pos);
 			cfs_list_add_tail(&failed, pos);
 		}
@@ -451,6 +456,11 @@ static void take_reply(struct lane *l, uint64_t session, const struct cfs_lock_w
 		w->cancel_tag = 0;
 		return;
 	}
+	if (!status && w->lock_losses != cfs_mds_lock_losses(l->m)) {
+		w->may_hold = true;
+		requeue(l, w);
+		return;
+	}
 	switch (status) {
 	case CFS_E_GRACE:
 	case CFS_E_NOTLEADER:
@@ -462,6 +472,7 @@ static void take_reply(struct lane *l, uint64_t session, const struct cfs_lock_w
 		break;
 	case EINTR:		/* fail_stale() ends it if its caller was interrupted */
 		w->retry_ns = 0;
+		w->may_hold = false;
 		requeue(l, w);
 		break;
 	case CFS_E_BADSESSION:

@@ -46,6 +46,8 @@ struct cfs_lock_waiter {
 	/* the lock thread's */
 	struct cfs_slot slot;
 	uint64_t session_gen;
+	uint32_t lock_losses;		/* of its shard, before it was sent or granted */
+	bool may_hold;			/* it asks again for a grant that may have been revoked */
 	uint64_t tag, cancel_tag;	/* of the LOCK, and of what cancels it, on the present connection; 0: to be sent */
 	enum cfs_lock_turn turn;
 	uint64_t admitted_ns;

@@ -7,6 +7,8 @@
 
 #include "base/hash.h"
 #include "base/log.h"
+#include "base/proc.h"
+#include "client/cache/paths.h"
 #include "client/core/persist.h"
 #include "client/data/rangeset.h"
 #include "client/fs/op.h"
@@ -31,6 +33,8 @@ struct holder {
 	enum cfs_lock_space space;
 	bool logged;
 	struct cfs_rangeset ranges;
+	struct cfs_rangeset write_ranges; /* those of its fcntl(2) write locks */
+	uint64_t dir; /* of the file, once it has such a lock; 0 if unknown */
 };
 
 /* The holders on one shard. */
@@ -126,6 +130,7 @@ static void holder_remove(struct cfs_lockstate *s, struct holder **link)
 	*link = h->next;
 	account(s, h, -1);
 	cfs_rangeset_clear(&h->ranges);
+	cfs_rangeset_clear(&h->write_ranges);
 	free(h);
 }
 
@@ -148,9 +153,31 @@ static struct holder *find_holder(struct cfs_lockstate *s, uint64_t fh_id,
 	return h;
 }
 
-void cfs_lockstate_granted(struct cfs_client *c, uint64_t fh_id, const struct cfs_lock_req *lock,
-			   uint64_t session_gen)
+/* The counters are read without the lock, so they must not pass through "no holder". */
+static void holder_revoke(struct cfs_client *c, struct holder *h)
 {
+	const struct holder before = *h;
+
+	h->session_gen = GEN_REVOKED;
+	account(cfs_inodes_lockstate(c), h, 1);
+	account(cfs_inodes_lockstate(c), &before, -1);
+	save(c, h->ino, h->fh_id);
+}
+
+/* 0 if it is unknown. @fh may be NULL. */
+static uint64_t directory_of(struct cfs_client *c, uint64_t ino, const struct cfs_fh *fh)
+{
+	struct cfs_path_entry entry;
+
+	if (cfs_paths_get(cfs_dcache_paths(c->dcache), ino, &entry))
+		return entry.parent;
+	return fh && fh->i->ino == ino ? fh->parent : 0;
+}
+
+void cfs_lockstate_granted(struct cfs_client *c, uint64_t fh_id, const struct cfs_lock_req *lock,
+			   uint64_t session_gen, uint32_t lock_losses)
+{
+	const uint64_t start = cfs_le64_to_cpu(lock->start), end = cfs_le64_to_cpu(lock->end) + 1;
 	struct cfs_lockstate *s = cfs_inodes_lockstate(c);
 	const struct holder init = {
 		.ino = cfs_le64_to_cpu(lock->ino),
@@ -169,7 +196,27 @@ void cfs_lockstate_granted(struct cfs_client *c, uint64_t fh_id, const struct cf
 		h = holder_add(s, &init);
 		save(c, init.ino, fh_id);
 	}
-	cfs_rangeset_add(&h->ranges, cfs_le64_to_cpu(lock->start), cfs_le64_to_cpu(lock->end) + 1);
+	cfs_rangeset_add(&h->ranges, start, end);
+	if (lock_losses != cfs_mds_lock_losses(cfs_mds_of(c, h->ino)))
+		holder_revoke(c, h);
+	if (h->pid && lock->kind == CFS_LOCK_WRITE) {
+		cfs_rangeset_add(&h->write_ranges, start, end);
+		if (!h->dir)
+			h->dir = directory_of(c, h->ino, cfs_fhtab_get(c->fs->fhtab, fh_id));
+	} else if (is_current(c, h->ino, h->session_gen)) {
+		cfs_rangeset_del(&h->write_ranges, start, end);
+	}
+	pthread_mutex_unlock(&s->lock);
+}
+
+void cfs_lockstate_revoke(struct cfs_client *c, uint64_t ino)
+{
+	struct cfs_lockstate *s = cfs_inodes_lockstate(c);
+
+	pthread_mutex_lock(&s->lock);
+	for (struct holder *h = *bucket(s, ino); h; h = h->next)
+		if (h->ino == ino)
+			holder_revoke(c, h);
 	pthread_mutex_unlock(&s->lock);
 }
 
@@ -177,15 +224,18 @@ void cfs_lockstate_unlocked(struct cfs_client *c, uint64_t fh_id, const struct c
 {
 	struct cfs_lockstate *s = cfs_inodes_lockstate(c);
 	uint64_t ino = cfs_le64_to_cpu(unlock->ino);
+	const uint64_t start = cfs_le64_to_cpu(unlock->start),
+		       end = cfs_le64_to_cpu(unlock->end) + 1;
 
 	pthread_mutex_lock(&s->lock);
 	for (struct holder **link = bucket(s, ino); *link;) {
 		struct holder *h = *link;
 		uint64_t holder_fh_id = h->fh_id;
 
-		if (same_owner(h, fh_id, unlock))
-			cfs_rangeset_del(&h->ranges, cfs_le64_to_cpu(unlock->start),
-					 cfs_le64_to_cpu(unlock->end) + 1);
+		if (same_owner(h, fh_id, unlock)) {
+			cfs_rangeset_del(&h->ranges, start, end);
+			cfs_rangeset_del(&h->write_ranges, start, end);
+		}
 		if (h->ranges.n) {
 			link = &h->next;
 		} else {
@@ -279,7 +329,7 @@ static bool find_revoked(struct cfs_client *c, uint64_t ino, uint64_t fh_id)
 	if (first)
 		cfs_warn(
 			"inode %" PRIu64
-			": a lock was revoked with the session: its holder gets EIO until it unlocks or closes the file",
+			": a lock was revoked: its holder gets EIO until it unlocks or closes the file",
 			ino);
 	return found != NULL;
 }
@@ -305,6 +355,44 @@ bool cfs_lockstate_refuses(struct cfs_client *c, uint64_t fh_id, const struct cf
 	return revoked;
 }
 
+/* A kernel thread, which has no address space, serves the many clients of a gateway. */
+static bool is_user_process(pid_t tid)
+{
+	char size[32];
+
+	return cfs_proc_status((uint32_t)tid, "VmSize:", size, sizeof(size));
+}
+
+/* True if the caller has lost an fcntl(2) write lock on a file in @dir other than @except. */
+static bool is_barred_from(struct cfs_client *c, uint64_t dir, uint64_t except)
+{
+	struct cfs_lockstate *s = cfs_inodes_lockstate(c);
+	const struct cfs_thread *t;
+	bool found = false;
+
+	if (!dir || none_revoked(c, dir))
+		return false;
+	t = cfs_thread_self(c);
+	if (!t->serves)
+		return false;
+	pthread_mutex_lock(&s->lock);
+	for (unsigned i = 0; i < BUCKETS; i++)
+		for (const struct holder *h = s->by_ino[i]; h && !found; h = h->next)
+			found = h->dir == dir && h->write_ranges.n && h->ino != except &&
+				!is_current(c, h->ino, h->session_gen) &&
+				is_thread_of((pid_t)t->pid, h->pid);
+	pthread_mutex_unlock(&s->lock);
+	return found && is_user_process((pid_t)t->pid);
+}
+
+static bool is_beside_lost_lock(struct cfs_client *c, uint64_t ino)
+{
+	const struct cfs_thread *t = cfs_thread_self(c);
+
+	return !none_revoked(c, ino) &&
+	       is_barred_from(c, directory_of(c, ino, t->n_fhs ? t->fhs[t->n_fhs - 1] : NULL), ino);
+}
+
 bool cfs_lockstate_fenced(struct cfs_client *c, uint64_t ino)
 {
 	const struct cfs_thread *t = cfs_thread_self(c);
@@ -312,7 +400,35 @@ bool cfs_lockstate_fenced(struct cfs_client *c, uint64_t ino)
 	for (unsigned i = 0; i < t->n_fhs; i++)
 		if (cfs_lockstate_revoked(c, t->fhs[i]))
 			return true;
-	return !t->n_fhs && !none_revoked(c, ino) && find_revoked(c, ino, 0);
+	if (!t->n_fhs && !none_revoked(c, ino) && find_revoked(c, ino, 0))
+		return true;
+	return is_beside_lost_lock(c, ino);
+}
+
+#define FIELD(type, member) cfs_get_le64((const char *)fixed + offsetof(struct type, member))
+
+bool cfs_lockstate_forbids(struct cfs_client *c, uint16_t opcode, const void *fixed)
+{
+	switch (opcode) {
+	case CFS_OP_MKNODE:
+		return is_barred_from(c, FIELD(cfs_mknode_req, dir), 0);
+	case CFS_OP_LINK:
+		return is_barred_from(c, FIELD(cfs_link_req, dir), 0);
+	case CFS_OP_UNLINK:
+		return is_barred_from(c, FIELD(cfs_unlink_req, dir), 0);
+	case CFS_OP_RENAME:
+		return is_barred_from(c, FIELD(cfs_rename_req, old_dir), 0) ||
+		       is_barred_from(c, FIELD(cfs_rename_req, new_dir), 0);
+	case CFS_OP_SETATTR:
+	case CFS_OP_SETXATTR:
+		return is_beside_lost_lock(c, cfs_get_le64(fixed));
+	case CFS_OP_FALLOCATE:
+		return cfs_lockstate_fenced(c, FIELD(cfs_fallocate_req, ino));
+	case CFS_OP_COPY:
+		return cfs_lockstate_fenced(c, FIELD(cfs_copy_req, dst));
+	default:
+		return false;
+	}
 }
 
 bool cfs_lockstate_any_revoked(struct cfs_client *c)

@@ -171,6 +171,8 @@ int cfs_op_mutate(struct cfs_op *op, struct cfs_op_req *r, size_t want, const ui
 	int rc;
 
 	r->mutating = true;
+	if (cfs_lockstate_forbids(op->c, r->opcode, r->fixed))
+		return EIO;
 	if (cfs_async_call(op, r))
 		return 0;
 	for (unsigned i = 0; i < n_busy; i++)

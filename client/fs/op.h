@@ -24,6 +24,7 @@ struct cfs_fh {
 	struct cfs_list link; /* all open files */
 	uint64_t id; /* fhtab.h; 0: the front end does not have it */
 	struct cfs_inode *i;
+	uint64_t parent; /* its directory when it was opened; 0 if unknown */
 	int flags;
 	bool opened; /* cfs_data_open() succeeded */
 	unsigned users; /* atomic: the front end, and cfs_op_use(); the last one closes */

@@ -20,7 +20,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define WATCH_LEASES	8u	/* lease times after which an unlink that was announced is over in any case */
+#define WATCH_LEASES	16u	/* lease times after which an unlink that was announced is over in any case */
 #define LOOK_MIN_MS	5
 #define LOOK_MAX_MS	500
 #define HELD_MAX	4096u

@@ -69,6 +69,36 @@ static void list_leases(struct cfs_mds *m, void (*fn)(void *arg, const struct cf
 		cfs_data_leases(c, m->shard, fn, arg);
 }
 
+static void files_revoked(struct cfs_client *c, const uint64_t *inos, unsigned n)
+{
+	if (!cfs_has_data(c))
+		return;
+	cfs_data_revoked(c, inos, n);
+	for (unsigned i = 0; i < n; i++) /* the leader has assumed that they are open */
+		cfs_data_claimed(c, inos[i]);
+}
+
+static void locks_revoked(struct cfs_client *c, const uint64_t *inos, unsigned n)
+{
+	__atomic_add_fetch(&cfs_mds_of(c, inos[0])->lock_losses, 1, __ATOMIC_SEQ_CST);
+	for (unsigned i = 0; i < n; i++)
+		cfs_locallocks_revoked(c, inos[i]);
+	files_revoked(c, inos, n);
+}
+
+/* The leader has kept each removed file that might be open here. */
+static void orphans_kept(struct cfs_client *c, const uint64_t *inos, unsigned n)
+{
+	for (unsigned i = 0; i < n; i++)
+		cfs_orphan_hold(c, inos[i]);
+}
+
+static struct cfs_clean_report clean_files(struct cfs_mds *m, cfs_le64 *ret_inos)
+{
+	return cfs_has_data(m->c) ? cfs_data_report_clean(m->c, m->shard, ret_inos) :
+				    (struct cfs_clean_report){ .n = 0 };
+}
+
 static int create_modules(struct cfs_client *c)
 {
 	struct cfs_fs *fs = c->fs;
@@ -112,6 +142,12 @@ int cfs_fs_assemble(const struct cfs_client_opts *opts, const struct cfs_fs_para
 		.committed = cfs_breaks_committed,
 		.fenced = cfs_lockstate_fenced,
 		.lost_locks = cfs_lockstate_any_revoked,
+		.forbids = cfs_lockstate_forbids,
+		.locks_revoked = locks_revoked,
+		.orphans_kept = orphans_kept,
+		.entries_revoked = cfs_breaks_entries_revoked,
+		.files_revoked = files_revoked,
+		.clean_files = clean_files,
 	};
 	c->fs = fs;
 	c->up = &fs->upward;

@@ -130,8 +130,8 @@ Quote the whole name, or rename the file.
 
 *lease_ms* = _NUMBER_
 	The lease time in milliseconds, from 1000 to 300000: how long a client may use its cache
-	without hearing from the server. A client that is silent for longer is evicted if it blocks
-	another client. Default: 10000.
+	without hearing from the server. A client that is silent for longer loses what other clients
+	need: dirty files after 7 lease times, and its whole session after 93. Default: 10000.
 
 	Give all servers the same value. Clients adopt a new one when they reconnect; those of
 	0.1 (ccd0fd7) must be remounted. When you lower it, a client that is stopped or cut off at

@@ -62,8 +62,8 @@ docs/guide/tuning.md says which options suit which workload.
 	*cache=none*. Default: *wsync*.
 
 *writeback_delay=*_SECONDS_
-	How long data may stay dirty before write-back starts, from 1 to 3600. Default: 5. If it is
-	given, closing a file does not start write-back, even without *syncfs*.
+	How long data may stay dirty before write-back starts, from 1 to 3600. Default: 5. Unless it
+	is given, write-back also starts within a second of a file's last close.
 
 *umount_timeo=*_SECONDS_
 	How long an unmount or *remount,ro* waits for write-back that makes no progress.

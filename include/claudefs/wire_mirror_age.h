@@ -10,5 +10,7 @@
 #define CLAUDEFS_WIRE_MIRROR_AGE_H
 
 #define CFS_MIRROR_STATUS_AGE 1u
+/* Likewise asks for a le64 after that: 1 if the last complete round may lack a client's data. */
+#define CFS_MIRROR_STATUS_MARK 2u
 
 #endif

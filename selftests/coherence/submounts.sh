@@ -66,8 +66,12 @@ client=$(cluster_pid a)
 try "the client stops" suspend_pid "$client"
 (cd / && touch "$b/fence/file")
 kill -CONT "$client"
-try "a stopped client loses its session" wait_for 30 grep -q 'closed session' "$T_DIR/client-a.log"
+try "a stopped client resumes its session" wait_for 30 grep -q 'resumes after' "$T_DIR/client-a.log"
 try "and then sees what changed" test -e "$a/fence/file"
+intact "an outage"
+
+cluster_evict a
+try "an evicted client loses its session" wait_for 30 grep -q 'closed session' "$T_DIR/client-a.log"
 intact "the loss of the session"
 
 mkdir -p "$b/never/seen"

@@ -27,7 +27,8 @@ files = {}
 
 
 def path(name, mount=HERE):
-    return f"{mount}/{HERE} {name}"
+    directory = "fcntl/" if name in ("posix", "ofd", "journal") else ""
+    return f"{mount}/{directory}{HERE} {name}"
 
 
 def prepare(name):
@@ -63,6 +64,7 @@ def daemon():
     raise ProcessLookupError("the holder has no daemon")
 
 
+os.makedirs(f"{HERE}/fcntl", exist_ok=True)
 prepare("never locked")
 for kind in KINDS:
     lock(kind, prepare(kind))
@@ -89,11 +91,13 @@ try:
         os.write(fd, NEW)
         os.fsync(fd)
         os.close(fd)
+    os.close(lock("flock", create(path("waited", THERE))))
+    os.close(lock("posix", create(path("partly released", THERE))))
 finally:
     os.kill(stopped, signal.SIGCONT)
 for name, result in pending.items():
     check(result(), "EIO", f"{HERE}: a pending {name} fails")
-wait_for(lambda: outcome(os.mkdir, path("new session")) in ("ok", "EEXIST"))
+os.mkdir(path("resumed"))
 if TAKEOVER:
     upgrade()
 
@@ -104,6 +108,7 @@ if not TAKEOVER:
     check([outcome(write, create(path("posix"))), outcome(os.truncate, path("posix"), 0),
            outcome(create, path("posix"), os.O_TRUNC)], ["EIO"] * 3,
           f"{HERE}: a POSIX lock fences the whole process")
+    check(outcome(create, path("journal")), "EIO", f"{HERE}: it creates no file beside the locked one")
 check({os.pread(create(path(name, THERE)), 9999, 0) for name in (*KINDS, *WRITES)}, {NEW},
       f"{HERE}: the new holder's data is intact")
 for name in ("waited", "partly released"):
@@ -114,6 +119,8 @@ for name in ("never locked", *(f"released {kind}" for kind in KINDS)):
     check(outcome(write, files[name]), "ok", f"{HERE}: {name}: the write succeeds")
 for kind in KINDS:
     check(reap(spawn(lambda: write(create(path(kind))))), "ok", f"{HERE}: {kind}: other processes write")
-    check(outcome(write, lock(kind, lock(kind, files[kind], UNLOCK))), "ok",
+    lock(kind, files[kind], UNLOCK)
+for kind in KINDS:
+    check(outcome(write, lock(kind, files[kind])), "ok",
           f"{HERE}: {kind}: unlocking and locking again recovers")
 done()

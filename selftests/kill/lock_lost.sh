@@ -1,7 +1,7 @@
 #!/bin/bash
-# After a client is evicted, processes that held locks get EIO and cannot overwrite the next
-# holder's data. Others are unaffected. Covers locks granted under a lock lease, locks granted by
-# the server, and locks inherited from an earlier daemon.
+# After a client has lost locks, the processes that held them get EIO and cannot overwrite the
+# next holder's data. Others are unaffected. Covers locks granted under a lock lease, locks
+# granted by the server, and locks inherited from an earlier daemon.
 # lane: gate
 # parallel: idle
 # shellcheck source=selftests/lib/tap.sh

@@ -224,6 +224,12 @@ cluster_sync() { # NAME
 	find "$T_DIR/$1" -type f -exec sync {} + || cluster_problem "fsync failed on mount $1"
 }
 
+cluster_session() { # NAME: the ID of that mount's session
+	"$T_BIN/claudefs" client ls --json "$CLUSTER_ADDR" |
+		python3 -c 'import json, sys; print(max(c["id"] for c in json.load(sys.stdin) if c["name"].endswith(sys.argv[1])))' "/$1"
+}
+cluster_evict() { "$T_BIN/claudefs" client evict "$(cluster_session "$1")" "$CLUSTER_ADDR"; } # NAME
+
 cluster_status() { # EXPRESSION
 	"$T_BIN/claudefs" status --json "$CLUSTER_ADDR" | python3 -c "import json, sys; s = json.load(sys.stdin); print($1)"
 }

@@ -105,6 +105,11 @@ netns_fault() {
 		;;
 	esac
 }
+netns_outage_on_request() { # KIND HOST: begins when the file `cut` appears, and ends with `heal`
+	wait_for 120 test -e cut && netns_fault "$1" "$2" && rm cut
+	wait_for 120 test -e heal
+	netns_heal && rm heal
+}
 netns_recover() {
 	case $1 in
 	stop | kill) server_start "$2" ;;

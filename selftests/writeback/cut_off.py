@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""cut_off.py MOUNT OTHER: see cut_off.sh, which cuts MOUNT off between the files `cut` and `heal`."""
+"""cut_off.py MOUNT OTHER [SESSION SERVER]: see cut_off.sh, which cuts MOUNT off from `cut` to `heal`."""
 import concurrent.futures
 import contextlib
 import ctypes
@@ -7,11 +7,12 @@ import mmap
 import os
 import pathlib
 import sqlite3
+import subprocess
 import sys
 
 from locking import EXCLUSIVE, SHARED, UNLOCK, check, create, done, lock, outcome, reap, spawn, wait_for
 
-HERE, THERE = sys.argv[1:]
+HERE, THERE, *EVICTED = sys.argv[1:]
 FILES = 200
 PAGE = os.sysconf("SC_PAGESIZE")
 
@@ -51,6 +52,8 @@ def is_cached(mapping):
     return bool(resident.raw[0] & 1)
 
 
+# It starts now, so that it inherits no descriptor of the mount.
+evict = subprocess.Popen(["sh", "-c", 'read -r who && claudefs client evict $who'], stdin=subprocess.PIPE, text=True)
 cached, dirty, flocked = prepare("cached"), prepare("dirty"), prepare("flocked")
 mapping = mmap.mmap(cached, PAGE, access=mmap.ACCESS_COPY)
 check((mapping[:3], is_cached(mapping)), (b"old", True), "the kernel caches an open file")
@@ -70,13 +73,16 @@ os.fstat(shrunk)
 
 ask_for("cut")
 shrinking = spawn(os.ftruncate, shrunk, 3)
-os.write(create(f"{THERE}/cached", os.O_SYNC), b"new")  # waits for the eviction
+if EVICTED:
+    evict.communicate(" ".join(EVICTED) + "\n")
+os.write(create(f"{THERE}/cached", os.O_SYNC), b"new")  # waits until the lease is revoked
 with contextlib.suppress(TimeoutError):
     wait_for(lambda: not is_cached(mapping))
 check(is_cached(mapping), False, "its pages go while the client is still cut off")
 snapshotting = spawn(os.mkdir, f"{HERE}/tree/.snap/s")
 reading = concurrent.futures.ThreadPoolExecutor().submit(os.pread, cached, 3, 0)
 guarded = lock("flock", create(f"{THERE}/dirty"))
+os.close(lock("flock", create(f"{THERE}/flocked")))
 writer = connect(THERE)
 insert(writer, 400)
 ask_for("heal")
@@ -94,4 +100,6 @@ check(fails(insert, reader, 1) or fails(reader.execute, "commit"), True, "SQLite
 reader.close()
 check((os.path.exists(f"{THERE}/db-journal"), writer.execute("select count(*) from t").fetchone()),
       (False, (410,)), "and leaves no journal that would undo the other mount's transaction")
+evict.kill()
+evict.wait()
 done()

@@ -1,7 +1,8 @@
 #!/bin/bash
-# A client that receives nothing is evicted, and another mount takes over its files and locks. It
-# serves no stale page meanwhile, and its revoked locks let nothing through afterwards.
-# lane: gate
+# A client that receives nothing loses its files and locks to another mount. It serves no stale
+# page meanwhile, and its revoked locks let nothing through afterwards. In the gate the client is
+# evicted, and in the long lane it stays silent.
+# lane: gate,long
 # parallel: yes
 . "$T_TOP/selftests/lib/tap.sh"
 . "$T_TOP/selftests/lib/cluster.sh"
@@ -15,13 +16,11 @@ LEASE_MS=4000 netns_three
 MOUNT_NETNS=${netns_holders[host]} cluster_mount a writeback_delay=3600
 cluster_mount b
 
-{
-	wait_for 120 test -e cut && netns_fault deaf $host && rm cut
-	wait_for 120 test -e heal
-	netns_heal && rm heal
-} &
+evicted=()
+[ "$T_LANE" = long ] || evicted=("$(cluster_session a)" "$CLUSTER_ADDR")
+netns_outage_on_request deaf $host &
 network=$!
-PYTHONPATH=$T_TOP/selftests/lib tap_from python3 -B "$T_TOP/selftests/writeback/cut_off.py" a b
+PYTHONPATH=$T_TOP/selftests/lib tap_from python3 -B "$T_TOP/selftests/writeback/cut_off.py" a b "${evicted[@]}"
 wait $network
 is "$(cat cache-a/recovered/*/path)" dirty "the refused data is in the recovery directory"
 for name in a b; do cluster_umount $name; done

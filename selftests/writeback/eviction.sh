@@ -22,7 +22,8 @@ sync a/patched
 printf xx | dd of=a/patched bs=1 seek=3 conv=notrunc status=none
 for name in fsynced untouched renamed 'dir/in conflict' deleted; do cp payload "a/$name"; done
 suspend_pid "$(cluster_pid a)"
-echo theirs >'b/dir/in conflict' # waits for the eviction
+cluster_evict a
+echo theirs >'b/dir/in conflict'
 mv b/renamed b/moved
 rm b/deleted
 is "$(wc -c <b/untouched)" 0 "the data was dirty at the eviction"
@@ -46,8 +47,11 @@ for name in 'dir/in conflict' deleted; do
 	is "$(cat "$entry/ranges")" "0 1000000" "and their range"
 done
 
-try "open files: a writer continues, and mapped pages overwrite no newer data" python3 - "$(cluster_pid a)" <<'END'
-import errno, mmap, os, signal, sys
+try "open files: a writer continues, and mapped pages overwrite no newer data" python3 - "$(cluster_pid a)" \
+	"$(cluster_session a)" "$CLUSTER_ADDR" <<'END'
+import errno, mmap, os, signal, subprocess, sys
+# It starts now, because a child's close of an inherited descriptor would wait for the stopped client.
+evict = subprocess.Popen(["xargs", "claudefs", "client", "evict"], stdin=subprocess.PIPE, text=True)
 def mapped(name):
     fd = os.open("a/" + name, os.O_RDWR | os.O_CREAT)
     os.write(fd, b"....")
@@ -62,6 +66,7 @@ os.kill(int(sys.argv[1]), signal.SIGSTOP)
 while "stopped" not in open(f"/proc/{sys.argv[1]}/status").read():
     pass
 try:
+    evict.communicate(" ".join(sys.argv[2:]))
     with open("b/refused", "r+b") as f:
         f.write(b"your")
 finally:

@@ -25,16 +25,18 @@ try "the programs run" wait_for 120 test -e ready
 partition() { # KIND LOG-LINE
 	echo dirty >"a/$1"
 	netns_fault "$1" $host
-	cat "b/$1" >/dev/null # waits for the eviction
+	[[ $2 != *eviction ]] || cluster_evict a
+	cat "b/$1" >/dev/null # waits until the lease is revoked
 	[ "$T_LANE" = gate ] || sleep "$(long 70 330)"
 	rm ready
 	netns_heal
 	try "$1: the programs go on" wait_for 180 test -e ready
 	is "$(sync "a/$1" && cat "b/$1")" dirty "$1: the recalled data is written back"
-	try "$1: a request $2" grep -q "$2" client-a.log
+	try "$1: the log says '$2'" grep -q "$2" client-a.log
 }
 partition mute "is repeated after the eviction"
 partition deaf "was applied before the eviction"
+[ "$T_LANE" != long ] || partition deaf "resumes after an outage"
 
 kill -TERM $programs
 wait $programs

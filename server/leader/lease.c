@@ -132,6 +132,7 @@ static void set_mode(struct cfs_leases *t, struct cfs_lease *l, unsigned mode)
 	} else if (l->obj->excl == l) {
 		l->obj->excl = NULL;
 		l->told = false;
+		l->clean = false;
 		l->obj->collected |= !l->obj->dir && l->owner->collects;
 		if (!l->obj->collected)
 			cfs_list_del(&l->obj->kind_link);

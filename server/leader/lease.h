@@ -81,7 +81,9 @@ struct cfs_lease {
 	struct cfs_list obj_link, owner_link;
 	struct cfs_lease_obj *obj;
 	struct cfs_lease_owner *owner;
-	uint32_t breaking; /* recalls sent and not answered */
+	uint32_t breaking : 22; /* recalls sent and not answered */
+	uint32_t clean : 1; /* exclusive, but reported to have no dirty data (wire_silence.h) */
+	uint32_t reopened : 1, reopened_beat : 8; /* by OPEN, after that heartbeat of its session */
 	uint8_t mode;	   /* enum cfs_lease_mode; as the holder may still believe */
 	uint8_t keep;	   /* while breaking: the least that these recalls leave */
 	uint8_t open : 1;

@@ -77,6 +77,10 @@ static bool await_lease(struct cfs_shard *s, struct shard_op *op)
 	}
 	keys_release(s, op);
 	want_no_lease(op);
+	if (revoke_locks(s, &(struct cfs_lock_holder){ .session = id }, 1, op->ino)) {
+		queue_up(s, op);
+		return true;
+	}
 	holder = sess_find(s, id);
 	rc = !holder ? -ESRCH : cfs_list_empty(&op->brks) ? break_locks(s, op, holder, op->ino) : 0;
 	if (rc)
@@ -169,12 +173,13 @@ void lock_start(struct cfs_shard *s, struct shard_op *op)
 		return;
 	if (inoq_find(&s->lockqs, op->ino))
 		want_no_lease(op);
-	if (req.kind == CFS_LOCK_UNLOCK || !req.wait) {
-		op_log(s, op);
+	n = cfs_meta_lock_blockers(s->p.meta, op->sess->id, &req, in_the_way, SHARD_LOCK_BLOCKERS);
+	if (n > 0 && revoke_locks(s, in_the_way, (unsigned)n, op->ino)) {
+		keys_release(s, op);
+		queue_up(s, op);
 		return;
 	}
-	n = cfs_meta_lock_blockers(s->p.meta, op->sess->id, &req, in_the_way, SHARD_LOCK_BLOCKERS);
-	if (n <= 0) {
+	if (n <= 0 || !req.wait) {
 		op_log(s, op); /* granted, or refused by the state */
 		return;
 	}

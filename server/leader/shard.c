@@ -57,6 +57,7 @@ struct shard_op *op_new(struct cfs_shard *s, struct shard_conn *c, const struct 
 	cfs_list_init(&op->q_link);
 	cfs_list_init(&op->brks);
 	cfs_list_init(&op->move_link);
+	cfs_list_init(&op->presume_link);
 	op->keys = op->ikeys;
 	op->hdr = *hdr;
 	op->opcode = cfs_le16_to_cpu(hdr->opcode);
@@ -176,6 +177,7 @@ void op_free(struct cfs_shard *s, struct shard_op *op)
 	}
 	cfs_list_del(&op->sess_link);
 	cfs_list_del(&op->conn_link);
+	cfs_list_del(&op->presume_link);
 	op_drop_body(s, op);
 	free(op->holders);
 	cfs_slab_put(&s->op_pool, op);
@@ -239,6 +241,7 @@ void inoq_leave(struct cfs_htable *t, struct shard_op *op)
 /* at the end of every event: let everybody go on who can, then send what is ready to the log */
 void shard_run(struct cfs_shard *s)
 {
+	revoke_due(s);
 	while (!cfs_list_empty(&s->run)) {
 		struct shard_op *op = cfs_list_first(&s->run, struct shard_op, wait_link);
 		uint64_t ino = op->wait_ino, hash = op->wait_hash;
@@ -257,6 +260,7 @@ void shard_run(struct cfs_shard *s)
 			op_start(s, op);
 		if (ino)
 			keys_kick(s, ino, hash);
+		revoke_due(s);
 	}
 	batch_kick(s);
 }
@@ -598,12 +602,22 @@ void cfs_shard_conn_hello(struct cfs_shard *s, struct cfs_conn *conn, uint32_t f
 	c->collects = flags & CFS_HELLO_COLLECTS;
 	c->short_lease = flags & CFS_HELLO_SHORT_LEASE;
 	c->answers = flags & CFS_HELLO_ANSWERS;
+	c->resumes = flags & CFS_HELLO_RESUMES;
 	if (c->sess) {
 		c->sess->knows_volumes |= c->knows_volumes;
 		c->sess->follows_junctions |= c->follows_junctions;
 		c->sess->follows_large_map |= c->follows_large_map;
 		c->sess->leases.collects |= c->collects;
 	}
+}
+
+void cfs_shard_conn_hung_up(struct cfs_shard *s, struct cfs_conn *conn)
+{
+	const struct shard_conn *c = conn_find(s, conn);
+
+	s->now_ns = cfs_clock_boot_ns(s->p.clock);
+	if (c)
+		silence_hung_up(s, c);
 }
 
 void cfs_shard_conn_close(struct cfs_shard *s, struct cfs_conn *conn)
@@ -656,7 +670,11 @@ static void request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_
 	uint16_t opcode = cfs_le16_to_cpu(msg->hdr.opcode);
 	uint32_t status = 0;
 
-	if (sess_idle_report(s, c, msg))
+	if (c->outdated) {
+		cfs_conn_close(c->conn);
+		return;
+	}
+	if (sess_idle_report(s, c, msg) || silence_leaving(s, c, msg))
 		return;
 	if (!s->leader)
 		status = CFS_E_NOTLEADER;
@@ -668,6 +686,8 @@ static void request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_
 		status = CFS_E_GRACE;
 	else if (opcode == CFS_OP_MKNODE && share_delays_open(s, c->sess))
 		status = CFS_E_GRACE;
+	else if (opcode != CFS_OP_SESSION_OPEN)
+		status = silence_admit(s, c, opcode);
 	if (status) {
 		shard_reply_hdr(s, c, &msg->hdr, status, NULL, 0);
 		return;
@@ -686,6 +706,9 @@ static void request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_
 		return;
 	case CFS_OP_RECLAIM:
 		sess_reclaim(s, c, msg);
+		return;
+	case CFS_OP_RESUME:
+		silence_resume(s, c, msg);
 		return;
 	case CFS_OP_LEASE_RETURN:
 		sess_lease_return(s, c, msg);
@@ -757,6 +780,9 @@ int cfs_shard_create(const struct cfs_shard_params *p, struct cfs_shard **ret_sh
 	cfs_list_init(&s->barriers);
 	cfs_list_init(&s->moves);
 	cfs_list_init(&s->paused);
+	cfs_list_init(&s->silent_due);
+	cfs_list_init(&s->doubted);
+	cfs_list_init(&s->presuming);
 	cfs_list_init(&s->range_list);
 	s->seek.fn = seek_next;
 	cfs_slab_init(&s->op_pool, sizeof(struct shard_op));

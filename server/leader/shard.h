@@ -53,7 +53,7 @@ struct cfs_shard_params {
 	void (*delete_objects)(void *arg, const struct cfs_dead *dead, unsigned n);
 	/* what cfs_shard_propose() took is applied, with this result. May be NULL; calls nothing here */
 	void (*proposed)(void *arg, uint16_t opcode, uint32_t status);
-	/* A session is fenced; @why completes "it ...". May be NULL; calls nothing here */
+	/* A session is fenced, or loses a file; @why completes "it ...". May be NULL; calls nothing here */
 	void (*evicted)(void *arg, uint64_t session, const char *name, const char *why);
 	/* somebody finds no room: will there be dead objects soon? May be NULL; calls nothing here */
 	bool (*making_room)(void *arg);
@@ -106,6 +106,8 @@ int cfs_shard_apply(struct cfs_shard *s, uint64_t index, const void *entry, size
 void cfs_shard_conn_open(struct cfs_shard *s, struct cfs_conn *conn, uint64_t session, uint32_t role);
 /* the flags of its HELLO: its version (base/version.h), and CFS_HELLO_VOLUMES */
 void cfs_shard_conn_hello(struct cfs_shard *s, struct cfs_conn *conn, uint32_t flags);
+/* Before the close, if the peer has closed or reset the connection. */
+void cfs_shard_conn_hung_up(struct cfs_shard *s, struct cfs_conn *conn);
 void cfs_shard_conn_close(struct cfs_shard *s, struct cfs_conn *conn);
 /* any message of opcodes SESSION_OPEN .. RELEASE, and replies to callbacks */
 void cfs_shard_msg(struct cfs_shard *s, struct cfs_conn *conn, struct cfs_msg *msg);

@@ -36,7 +36,7 @@ static uint32_t read_only_admit(const struct access_request *r)
 {
 	switch (r->opcode) {
 	case CFS_OP_HEARTBEAT: /* it needs no space grant */
-		memset(r->body, 0, r->len);
+		memset(r->body, 0, cfs_min((size_t)r->len, sizeof(struct cfs_grant_req)));
 		return 0;
 	case CFS_OP_OPEN:
 		if (r->len < sizeof(struct cfs_open_req))

@@ -223,7 +223,7 @@ static int recall(struct cfs_shard *s, struct shard_op *op, unsigned item,
 		if (obj->dir)
 			what = (struct cfs_fp_break){ .dir = obj->ino, .flags = CFS_BRK_DIR };
 	} else if (!(to_collectors ? cfs_lease_may_hide_writes(obj) : obj->excl != NULL) ||
-		   !barrier_includes(b, obj->ino)) {
+		   !barrier_includes(b, obj->ino) || revoke_spares_lease(op, obj->excl)) {
 		return 0;
 	} else if (b->kind != CFS_BARRIER_POLICY) {
 		what.flags |= CFS_BRK_DRAIN;
@@ -373,9 +373,13 @@ static bool advance(struct cfs_shard *s, struct shard_op *op)
 
 /* ---- requests ---- */
 
-bool barrier_misses_session(const struct cfs_shard *s)
+bool barrier_misses_session(const struct shard_barrier *b)
 {
-	return s->n_absent && s->now_ns <= s->grace_end_ns + (SHARD_LEASE_LIVES + 1) * s->lease_ns;
+	struct cfs_shard *s = b->shard;
+
+	return revoke_has_doubt(s, b->top) ||
+	       (s->n_absent &&
+		s->now_ns <= s->grace_end_ns + (SHARD_LEASE_LIVES + 1) * s->lease_ns);
 }
 
 bool barrier_pass(struct cfs_shard *s, struct shard_op *op, const struct cfs_footprint *fp)
@@ -398,7 +402,7 @@ bool barrier_pass(struct cfs_shard *s, struct shard_op *op, const struct cfs_foo
 	if ((op->barrier && range_recall_below(s, op, op->barrier)) || advance(s, op))
 		return true;
 	if (!op->barrier->lossless ||
-	    !(op->has_writer || op->unstored || barrier_misses_session(s)))
+	    !(op->has_writer || op->unstored || barrier_misses_session(op->barrier)))
 		return false;
 	op_fail(s, op, op->has_writer ? ETXTBSY : ENOLCK);
 	return true;
@@ -420,10 +424,11 @@ bool barrier_follows_eviction(struct shard_barrier *b)
 	       s->now_ns - evicted_ns < COVER_LEASES * s->lease_ns;
 }
 
-static void note_evicted_writer(struct cfs_shard *s, uint64_t ino)
+static void note_evicted_writer(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino)
 {
 	struct cfs_list *pos;
 
+	(void)sess;
 	*evicted_writer_ns(s, ino) = s->now_ns;
 	cfs_list_for_each(pos, &s->barriers) {
 		const struct shard_barrier *b = cfs_list_entry(pos, struct shard_barrier, link);
@@ -440,8 +445,8 @@ void barrier_note_eviction(struct cfs_shard *s, struct shard_sess *sess)
 	cfs_list_for_each(held, &sess->leases.leases) {
 		const struct cfs_lease *l = cfs_list_entry(held, struct cfs_lease, owner_link);
 
-		if (l->mode == CFS_LEASE_EXCL)
-			note_evicted_writer(s, l->obj->ino);
+		if (l->mode == CFS_LEASE_EXCL && !l->clean)
+			note_evicted_writer(s, sess, l->obj->ino);
 	}
 	range_files_of(s, sess, note_evicted_writer);
 }

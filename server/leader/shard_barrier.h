@@ -51,7 +51,7 @@ void barrier_next_lap(struct shard_barrier *b);
 bool barrier_advance(struct shard_barrier *b, bool holds_keys);
 bool barrier_includes(const struct shard_barrier *b, uint64_t ino);
 /* Whether a session has not told this leader which leases it held. */
-bool barrier_misses_session(const struct cfs_shard *s);
+bool barrier_misses_session(const struct shard_barrier *b);
 /* Whether this is a cover's cut of a volume in which a writer has just been evicted. */
 bool barrier_follows_eviction(struct shard_barrier *b);
 

@@ -24,6 +24,7 @@ static struct shard_brk *brk_new(struct cfs_shard *s, struct shard_op *op, struc
 	b->stale_ns = s->now_ns + s->lease_ns / 2;
 	cfs_htable_add(&s->brks, &b->node, cfs_hash_u64(b->tag));
 	cfs_list_add_tail(&to->brks, &b->sess_link);
+	revoke_schedule(s, to);
 	cfs_list_init(&b->op_link);
 	if (op) {
 		cfs_list_add_tail(&op->brks, &b->op_link);
@@ -580,22 +581,57 @@ refuse:
 		 cur.err ? cur.err : "does not fit it");
 }
 
+/* Frees a recall that will not be answered. Its request goes on. */
+static void brk_cancel(struct cfs_shard *s, struct shard_brk *b)
+{
+	struct shard_op *op = b->op;
+	bool ask = b->ask_ino != 0;
+
+	brk_free(s, b);
+	if (op && ask) {
+		op->pending--;
+		ask_answered(s, op, NULL);
+	} else if (op) {
+		op_one_answer(s, op);
+	}
+}
+
+void break_presume(struct cfs_shard *s, struct shard_brk *b)
+{
+	if (b->trim)
+		quota_trimmed(s, b, &(struct cfs_ask_rep){ .known = 0 });
+	for (unsigned i = 0; !b->ranges && i < b->n; i++) {
+		const struct cfs_lease *l =
+			cfs_lease_get(&s->leases, &b->sess->leases, cfs_le64_to_cpu(b->items[i].ino));
+		const bool open = l && !l->obj->dir && (l->open || !b->shed);
+
+		item_done(s, b, &b->items[i], open ? CFS_BRKR_OPEN : 0);
+	}
+	if (b->op && b->op->n_holders && cfs_list_empty(&b->op->presume_link))
+		cfs_list_add_tail(&s->presuming, &b->op->presume_link);
+	brk_cancel(s, b);
+}
+
+bool break_is_awaited(const struct cfs_shard *s, const struct shard_brk *b)
+{
+	return b->op || b->trim ||
+	       (b->ranges && range_is_awaited(s, cfs_le64_to_cpu(b->items[0].ino)));
+}
+
+void break_release_op(struct cfs_shard *s, struct shard_brk *b)
+{
+	struct shard_op *op = b->op;
+
+	b->op = NULL;
+	cfs_list_del(&b->op_link);
+	op_one_answer(s, op);
+}
+
 /* a session has ended: it holds nothing any more, and nobody waits for it */
 void break_drop_session(struct cfs_shard *s, struct shard_sess *sess)
 {
-	while (!cfs_list_empty(&sess->brks)) {
-		struct shard_brk *b = cfs_list_first(&sess->brks, struct shard_brk, sess_link);
-		struct shard_op *op = b->op;
-		bool ask = b->ask_ino != 0;
-
-		brk_free(s, b);
-		if (op && ask) {
-			op->pending--;
-			ask_answered(s, op, NULL);
-		} else if (op) {
-			op_one_answer(s, op);
-		}
-	}
+	while (!cfs_list_empty(&sess->brks))
+		brk_cancel(s, cfs_list_first(&sess->brks, struct shard_brk, sess_link));
 }
 
 /* a request goes away: its recalls stay, because their holders act on them */

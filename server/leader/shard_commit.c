@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* shard_commit.c - the items of a COMMIT as the leader sees them before the log does. */
 #include "server/leader/shard_i.h"
+#include "server/leader/shard_range.h"
 
 void commit_first(struct shard_commit *c, const struct shard_op *op)
 {
@@ -35,7 +36,8 @@ bool commit_is_stale(struct cfs_shard *s, const struct shard_op *op)
 {
 	struct shard_commit c;
 
-	if (op->opcode != CFS_OP_COMMIT || op->sess->leases_known)
+	if (op->opcode != CFS_OP_COMMIT ||
+	    (op->sess->leases_known && op->sess->silence.standing == CFS_STANDING_PLAIN))
 		return false;
 	for (commit_first(&c, op); commit_next(&c);) {
 		uint64_t ino = cfs_le64_to_cpu(c.item.ino);
@@ -43,10 +45,10 @@ bool commit_is_stale(struct cfs_shard *s, const struct shard_op *op)
 		struct cfs_attr attr;
 
 		if (!(cfs_le32_to_cpu(c.item.flags) & CFS_CI_WRITEBACK) ||
-		    lease_held(s, op->sess, ino) == CFS_LEASE_EXCL ||
-		    cfs_meta_getattr(s->p.meta, ino, &attr))
+		    (obj && obj->excl && obj->excl->owner == &op->sess->leases) ||
+		    range_is_held_by(op->sess, ino) || cfs_meta_getattr(s->p.meta, ino, &attr))
 			continue;
-		if ((obj && obj->excl) ||
+		if (op->sess->silence.was_silent || (obj && obj->excl) ||
 		    cfs_data_version(cfs_le64_to_cpu(attr.change)) !=
 			    cfs_data_version(cfs_le64_to_cpu(c.writeback.change)))
 			return true;

@@ -70,7 +70,7 @@ bool cut_pass(struct cfs_shard *s, struct shard_op *op)
 	if (b->closed && barrier_advance(b, true))
 		return true;
 	cut_resume(b);
-	op->unstored |= barrier_misses_session(s) || barrier_follows_eviction(b);
+	op->unstored |= barrier_misses_session(b) || barrier_follows_eviction(b);
 	if (!op->unstored)
 		return false;
 	cfs_warn("inode %" PRIu64 ": its snapshot may lack writes of a stalled client", b->top);

@@ -174,7 +174,7 @@ bool delegate_recall(struct cfs_shard *s, struct shard_op *op, uint64_t ino)
 {
 	struct cfs_lease *l = foreign_delegation(s, spared(op), ino);
 
-	if (!l)
+	if (!l || revoke_spares_lease(op, l))
 		return false;
 	op->state = OP_BREAK;
 	op->restarts = true;

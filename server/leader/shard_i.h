@@ -5,6 +5,7 @@
  *
  *   shard.c          events in (messages, connections, log, timer); decides who handles them
  *   shard_session.c  sessions, slots, deadlines, fencing, reclaim
+ *   shard_silence.h  sessions that outlast an outage
  *   shard_keys.c     keys of the requests in progress: who waits for whom
  *   shard_break.c    recalls: which session must forget what, its answer, ASK
  *   shard_op.c       a mutating request from footprint to log
@@ -32,6 +33,7 @@
 #include "server/leader/budget.h"
 #include "server/leader/lease.h"
 #include "server/meta/level.h"
+#include "server/leader/shard_silence.h"
 #include "server/meta/ops.h"
 #include "server/leader/shard.h"
 #include "server/leader/shard_trash.h"
@@ -93,6 +95,10 @@ struct shard_conn {
 	bool short_lease;	   /* CFS_HELLO_SHORT_LEASE */
 	bool busy;		   /* its last cfs_idle_req */
 	bool answers;		   /* CFS_HELLO_ANSWERS */
+	bool resumes;		   /* CFS_HELLO_RESUMES */
+	bool renewed;		   /* a heartbeat has been answered here */
+	bool leaving;		   /* CFS_RESUME_LATER */
+	bool outdated;		   /* from before its session resumed: its next request closes it */
 };
 
 struct shard_shortage {	   /* of a quota, for which a session's requests are repeated */
@@ -140,6 +146,7 @@ struct shard_sess {
 	bool lock_refused;	/* since its last heartbeat: somebody was, because of one of its locks */
 	bool evicting;		/* by the administrator: its heartbeats are not answered */
 	bool fencing;		/* the entry that closes it is on its way: nothing is renewed any more */
+	struct shard_silence silence;
 	char *name;
 	struct cfs_rights rights; /* known once a connection is bound */
 	struct shard_slot slots[];
@@ -204,6 +211,7 @@ struct shard_op {
 	/* recalls */
 	uint32_t pending;
 	struct cfs_list brks; /* brk.op_link */
+	struct cfs_list presume_link; /* in shard.presuming */
 	uint64_t victim;
 	uint64_t *holders;    /* sessions that keep the victim open */
 	uint16_t n_holders, cap_holders;
@@ -314,6 +322,8 @@ struct cfs_shard {
 	struct cfs_list barriers;
 	struct cfs_list moves;	 /* op.move_link: admitted renames and links between directories */
 	struct cfs_list paused;	 /* op.wait_link */
+	struct cfs_list silent_due, doubted; /* sessions: see struct shard_silence */
+	struct cfs_list presuming; /* removals that keep their victim for a silent session */
 	struct shard_quota *quota;
 	struct shard_jobs *jobs;
 	struct shard_trash trash;
@@ -429,6 +439,7 @@ void sess_drop_all(struct cfs_shard *s);
 void sess_bind(struct cfs_shard *s, struct shard_sess *sess, struct shard_conn *c);
 void sess_unbind(struct shard_conn *c);
 void sess_note_reclaimed(struct cfs_shard *s, struct shard_sess *sess);
+bool sess_overdue(const struct cfs_shard *s, const struct shard_conn *c);
 void sess_sweep(struct cfs_shard *s);
 void sess_held_up(struct cfs_shard *s, uint64_t ns);
 void sess_end_grace_if_complete(struct cfs_shard *s);
@@ -465,6 +476,11 @@ int break_shed(struct cfs_shard *s, struct shard_sess *to, struct cfs_lease *con
 int ask_send(struct cfs_shard *s, struct shard_op *op, struct shard_sess *to, uint64_t ino);
 uint64_t trim_send(struct cfs_shard *s, struct shard_sess *to, uint64_t ino); /* its tag, or 0 */
 void break_answer(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg);
+/* Ends a recall as if its silent session had answered that the files are open. */
+void break_presume(struct cfs_shard *s, struct shard_brk *b);
+/* Its request goes on without the answer. */
+void break_release_op(struct cfs_shard *s, struct shard_brk *b);
+bool break_is_awaited(const struct cfs_shard *s, const struct shard_brk *b);
 void break_resend(struct cfs_shard *s, struct shard_sess *sess, bool all);
 void break_drop_session(struct cfs_shard *s, struct shard_sess *sess);
 void break_drop_op(struct cfs_shard *s, struct shard_op *op);

@@ -224,7 +224,8 @@ static bool has_slow_holder(struct cfs_shard *s, const struct shard_op *op, uint
 		const struct shard_sess *holder =
 			cfs_container_of(cfs_list_entry(pos, struct cfs_lease, obj_link)->owner, struct shard_sess, leases);
 
-		if (holder != op->sess && !cfs_list_empty(&holder->brks))
+		if (holder != op->sess && !cfs_list_empty(&holder->brks) &&
+		    silence_yield(s, holder) != YIELDS_ALL)
 			return true;
 	}
 	return false;
@@ -485,6 +486,8 @@ int op_applied(struct cfs_shard *s, struct shard_op *op, uint32_t status, const 
 	if (opcode == CFS_OP_CONTROL && !status && op->unstored &&
 	    cfs_get_le32((const uint8_t *)op->body + offsetof(struct cfs_volume_req, action)) == CFS_CONTROL_CLONE)
 		jobs_clone_incomplete(s, cfs_get_le64(body));
+	if (opcode == CFS_LOG_STANDING || opcode == CFS_LOG_REVOKE)
+		silence_applied(s, op);
 	if (opcode == CFS_OP_SESSION_OPEN && !status)
 		rc = session_opened(s, op, body, len);
 	if (opcode == CFS_OP_LOCK && !status) {

@@ -86,6 +86,12 @@ static struct range_holder *holder_new(struct cfs_shard *s, struct shard_sess *s
 	return h;
 }
 
+static void wake_waiters(struct cfs_shard *s, struct range_file *f)
+{
+	while (!cfs_list_empty(&f->waiters))
+		op_wake(s, cfs_list_first(&f->waiters, struct shard_op, wait_link));
+}
+
 static void holder_free(struct cfs_shard *s, struct range_holder *h)
 {
 	struct range_file *f = h->file;
@@ -97,8 +103,8 @@ static void holder_free(struct cfs_shard *s, struct range_holder *h)
 	cfs_list_del(&h->sess_link);
 	free(h->ranges);
 	free(h);
-	while (!f->n_recalled && !cfs_list_empty(&f->waiters))
-		op_wake(s, cfs_list_first(&f->waiters, struct shard_op, wait_link));
+	if (!f->n_recalled)
+		wake_waiters(s, f);
 	if (!cfs_list_empty(&f->holders))
 		return;
 	cfs_list_del(&f->link);
@@ -146,6 +152,34 @@ void range_returned(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino)
 		holder_free(s, h);
 }
 
+bool range_is_held_by(const struct shard_sess *sess, uint64_t ino)
+{
+	return holder_find(sess, ino);
+}
+
+bool range_is_awaited(const struct cfs_shard *s, uint64_t ino)
+{
+	const struct range_file *f = file_find(s, ino);
+
+	return f && !cfs_list_empty(&f->waiters);
+}
+
+void range_revoke(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino)
+{
+	struct range_holder *h = holder_find(sess, ino);
+
+	if (h)
+		holder_free(s, h);
+}
+
+void range_wake_waiters(struct cfs_shard *s, const struct shard_sess *sess)
+{
+	struct cfs_list *pos;
+
+	cfs_list_for_each(pos, &sess->ranges)
+		wake_waiters(s, cfs_list_entry(pos, struct range_holder, sess_link)->file);
+}
+
 void range_drop_session(struct cfs_shard *s, struct shard_sess *sess)
 {
 	struct cfs_list *pos, *next;
@@ -154,13 +188,13 @@ void range_drop_session(struct cfs_shard *s, struct shard_sess *sess)
 		holder_free(s, cfs_list_entry(pos, struct range_holder, sess_link));
 }
 
-void range_files_of(struct cfs_shard *s, const struct shard_sess *sess,
-		    void (*fn)(struct cfs_shard *s, uint64_t ino))
+void range_files_of(struct cfs_shard *s, struct shard_sess *sess,
+		    void (*fn)(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino))
 {
 	struct cfs_list *pos;
 
 	cfs_list_for_each(pos, &sess->ranges)
-		fn(s, cfs_list_entry(pos, struct range_holder, sess_link)->file->ino);
+		fn(s, sess, cfs_list_entry(pos, struct range_holder, sess_link)->file->ino);
 }
 
 /* ---- grants ---- */
@@ -272,8 +306,8 @@ bool range_reclaim(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino)
 	struct cfs_attr attr;
 
 	return holder_find(sess, ino) ||
-	       (s->grace && s->n_ranges < SHARD_RANGES_MAX && may_write(s, sess, ino, &attr) &&
-		add_range(s, sess, ino, &whole_file));
+	       (s->grace && !silence_is_on(&sess->silence) && s->n_ranges < SHARD_RANGES_MAX &&
+		may_write(s, sess, ino, &attr) && add_range(s, sess, ino, &whole_file));
 }
 
 /* ---- recalls ---- */
@@ -372,6 +406,16 @@ bool range_recall_footprint(struct cfs_shard *s, struct shard_op *op,
 	return false;
 }
 
+static bool is_spared(struct shard_op *op, const struct range_file *f)
+{
+	const struct cfs_list *pos;
+
+	cfs_list_for_each(pos, &f->holders)
+		if (revoke_spares(op, cfs_list_entry(pos, struct range_holder, file_link)->sess))
+			return true;
+	return false;
+}
+
 bool range_recall_below(struct cfs_shard *s, struct shard_op *op, const struct shard_barrier *b)
 {
 	struct range_file *last = NULL;
@@ -381,7 +425,7 @@ bool range_recall_below(struct cfs_shard *s, struct shard_op *op, const struct s
 	     pos = pos->next) {
 		struct range_file *f = cfs_list_entry(pos, struct range_file, link);
 
-		if (barrier_includes(b, f->ino)) {
+		if (barrier_includes(b, f->ino) && !is_spared(op, f)) {
 			rc = recall_file(s, f);
 			last = f;
 		}

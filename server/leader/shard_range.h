@@ -32,7 +32,15 @@ void range_answered(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino);
 void range_returned(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino);
 void range_drop_session(struct cfs_shard *s, struct shard_sess *sess);
 /* Calls @fn for each file in which the session holds any. */
-void range_files_of(struct cfs_shard *s, const struct shard_sess *sess,
-		    void (*fn)(struct cfs_shard *s, uint64_t ino));
+void range_files_of(struct cfs_shard *s, struct shard_sess *sess,
+		    void (*fn)(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino));
+
+bool range_is_held_by(const struct shard_sess *sess, uint64_t ino);
+/* True if a request waits for a recall of the file's range leases. */
+bool range_is_awaited(const struct cfs_shard *s, uint64_t ino);
+/* Ends a silent session's range leases on the file. The caller ends a recall of them. */
+void range_revoke(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino);
+/* The requests that wait for the session's files begin again. */
+void range_wake_waiters(struct cfs_shard *s, const struct shard_sess *sess);
 
 #endif

@@ -263,6 +263,11 @@ static void open_finish(struct cfs_shard *s, struct shard_op *op)
 	if (!status) {
 		struct cfs_lease_obj *obj = cfs_lease_obj(&s->leases, ino);
 
+		if (obj && obj->excl && op->want == CFS_LEASE_EXCL) {
+			obj->excl->clean = false;
+			obj->excl->reopened = true;
+			obj->excl->reopened_beat = op->sess->silence.beats;
+		}
 		if (obj && (op->want == CFS_LEASE_EXCL || op->contended))
 			cfs_lease_note_writer(&s->leases, obj, op->sess->id, s->now_ns - op->since_ns, s->now_ns);
 		patch_open(s, op->sess);

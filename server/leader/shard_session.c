@@ -4,7 +4,7 @@
  *
  * The table mirrors the sessions of the state; it exists on a leader only, from its first applied entry on.
  * Deadlines: a heartbeat that is answered renews every lease of its session. It is not answered while the
- * session owes an answer to a recall for too long (see overdue()): so the deadline of a session that lives but does not
+ * session owes an answer to a recall for too long (see sess_overdue()): so the deadline of a session that lives but does not
  * let go comes too. Nothing else ends a lease: a session is fenced only after its deadline, when its
  * client has dropped everything by itself.
  */
@@ -55,6 +55,8 @@ int sess_add(struct cfs_shard *s, uint64_t id, uint32_t slots, const char *name,
 	cfs_list_init(&sess->ops);
 	cfs_list_init(&sess->brks);
 	cfs_list_init(&sess->ranges);
+	cfs_list_init(&sess->silence.due_link);
+	cfs_list_init(&sess->silence.doubt_link);
 	cfs_lease_owner_init(&sess->leases);
 	cfs_htable_add(&s->sessions, &sess->node, cfs_hash_u64(id));
 	cfs_list_add_tail(&s->sess_list, &sess->link);
@@ -92,6 +94,8 @@ void sess_unbind(struct shard_conn *c)
 		return;
 	if (c->sess->cb == c)
 		c->sess->cb = NULL;
+	if (c->sess->silence.resuming == c)
+		c->sess->silence.resuming = NULL;
 	cfs_list_del(&c->sess_link);
 	c->sess->n_conns--;
 	c->sess = NULL;
@@ -123,6 +127,8 @@ static void sess_free(struct cfs_shard *s, struct shard_sess *sess)
 	cfs_lease_drop_owner(&s->leases, &sess->leases);
 	cfs_htable_del(&s->sessions, &sess->node);
 	cfs_list_del(&sess->link);
+	cfs_list_del(&sess->silence.due_link);
+	cfs_list_del(&sess->silence.doubt_link);
 	free(sess->name);
 	free(sess);
 }
@@ -133,8 +139,10 @@ void sess_drop(struct cfs_shard *s, struct shard_sess *sess)
 	struct cfs_list *pos;
 
 	sess_drop_ops(s, sess, CFS_E_BADSESSION);
-	if (sess->fencing)
+	if (sess->fencing) {
 		barrier_note_eviction(s, sess);
+		revoke_report_eviction(s, sess);
+	}
 	break_drop_session(s, sess);
 	cfs_list_for_each(pos, &sess->leases.leases)
 		open_kick(s, cfs_list_entry(pos, struct cfs_lease, owner_link)->obj->ino);
@@ -147,8 +155,9 @@ static int load_one(void *arg, uint64_t id, uint32_t slots, const char *name)
 {
 	struct shard_sess *sess;
 	struct cfs_shard *s = arg;
+	const int rc = sess_add(s, id, slots, name, strlen(name), &sess);
 
-	return sess_add(s, id, slots, name, strlen(name), &sess);
+	return rc ? rc : silence_load(s, sess);
 }
 
 /* all sessions of the state, each with a full lease time from now on */
@@ -191,14 +200,14 @@ void sess_drop_all(struct cfs_shard *s)
  * Does it owe an answer that somebody has been waiting for too long? A client that is at work on it gets far more time: dropping
  * a terabyte of mapped pages takes minutes, and delays only the requests for that file.
  */
-static bool overdue(const struct cfs_shard *s, const struct shard_conn *c)
+bool sess_overdue(const struct cfs_shard *s, const struct shard_conn *c)
 {
 	struct cfs_list *pos;
 
 	cfs_list_for_each(pos, &c->sess->brks) {
 		struct shard_brk *b = cfs_list_entry(pos, struct shard_brk, sess_link);
 
-		if (!(b->op || b->trim || b->ranges) || s->now_ns <= b->stale_ns)
+		if (!break_is_awaited(s, b) || s->now_ns <= b->stale_ns)
 			continue;
 		if (!c->answers || c != c->sess->cb || s->now_ns > b->sent_ns + SHARD_RECALL_LIVES * s->lease_ns)
 			return true;
@@ -226,11 +235,12 @@ static bool waited_for(const struct shard_sess *sess)
 
 /*
  * A later leader would take its word for its delegations, although others may have changed those directories by then.
- * So the grace period ends only after its session has.
+ * So the grace period ends only after its session has ended, or is logged as silent.
  */
 static bool holds_up_grace(struct cfs_shard *s, const struct shard_sess *sess)
 {
-	return s->grace && s->now_ns >= s->grace_end_ns && !sess->reclaimed && cfs_meta_session_defers(s->p.meta, sess->id);
+	return s->grace && s->now_ns >= s->grace_end_ns && !sess->reclaimed &&
+	       (silence_protects(sess) || cfs_meta_session_defers(s->p.meta, sess->id));
 }
 
 /* A heartbeat that was delayed on a replaced connection must not shorten the lease again. */
@@ -252,7 +262,7 @@ bool sess_idle_report(struct cfs_shard *s, struct shard_conn *c, const struct cf
 		return false;
 	c->busy = cfs_get_le32(msg->body);
 	/* A later connection may have been promised the full lease time. */
-	if (sess && sess->cb == c && c->short_lease && !sess->evicting && !sess->fencing && !overdue(s, c) &&
+	if (sess && sess->cb == c && c->short_lease && !sess->evicting && !sess->fencing && !sess_overdue(s, c) &&
 	    !holds_up_grace(s, sess)) {
 		sess->lease_ns = 0;
 		renew(s, c);
@@ -269,11 +279,13 @@ void sess_heartbeat(struct cfs_shard *s, struct shard_conn *c, const struct cfs_
 	} rep = { .beat = { .leader_epoch = cfs_cpu_to_le64(s->epoch), .map_epoch = cfs_cpu_to_le64(s->map_epoch) } };
 	struct cfs_grant_req req;
 	/* a heartbeat that was delayed on a replaced connection reports an old grant */
-	bool grant = cfs_le32_to_cpu(msg->hdr.body_len) == sizeof(req) && (c == c->sess->cb || !c->sess->cb);
+	bool grant = cfs_le32_to_cpu(msg->hdr.body_len) >= sizeof(req) && (c == c->sess->cb || !c->sess->cb);
 
-	if (c->sess->evicting || overdue(s, c) || holds_up_grace(s, c->sess))
+	c->sess->silence.stalling = c == c->sess->cb && sess_overdue(s, c);
+	if (c->sess->evicting || sess_overdue(s, c) || holds_up_grace(s, c->sess))
 		return; /* silence: its deadline stands */
 	renew(s, c);
+	silence_heartbeat(s, c, msg);
 	c->sess->lock_refused = false;
 	if (grant) {
 		c->sess->follows_moves = true;
@@ -331,6 +343,7 @@ void sess_held_up(struct cfs_shard *s, uint64_t ns)
 		struct shard_sess *sess = cfs_list_entry(pos, struct shard_sess, link);
 
 		sess->deadline_ns += ns;
+		sess->silence.expiry_ns += ns;
 		cfs_list_for_each(b, &sess->brks) {
 			cfs_list_entry(b, struct shard_brk, sess_link)->sent_ns += ns;
 			cfs_list_entry(b, struct shard_brk, sess_link)->stale_ns += ns;
@@ -352,7 +365,7 @@ static void prolong_grace(struct cfs_shard *s)
 
 void sess_sweep(struct cfs_shard *s)
 {
-	bool held_up = false;
+	bool held_up = false, locks_yielded = false;
 	struct cfs_list *pos;
 
 	prolong_grace(s);
@@ -368,6 +381,15 @@ void sess_sweep(struct cfs_shard *s)
 			continue;
 		break_resend(s, sess, false);
 		share_enforce(s, sess);
+		if (silence_protects(sess)) {
+			if (s->grace ? holds_up_grace(s, sess) : s->now_ns >= sess->deadline_ns + drift_ns)
+				silence_begin(s, sess);
+			if (sess->silence.standing == CFS_STANDING_SILENT)
+				locks_yielded |= silence_sweep(s, sess);
+			if (silence_yield(s, sess) && s->now_ns >= sess->silence.expiry_ns)
+				fence(s, sess, "has not been heard of");
+			continue;
+		}
 		if (s->now_ns < sess->deadline_ns + drift_ns)
 			continue;
 		if (sess->evicting)
@@ -383,6 +405,8 @@ void sess_sweep(struct cfs_shard *s)
 		if (why)
 			fence(s, sess, why);
 	}
+	if (locks_yielded)
+		lock_recheck(s, 0);
 	if (s->grace && s->now_ns >= s->grace_end_ns && !held_up) {
 		cfs_info("shard %u: grace ends: not every session has come back", s->p.shard);
 		s->grace = false;
@@ -415,11 +439,13 @@ bool cfs_shard_retire(struct cfs_shard *s)
 		return true; /* the next tick extends the deadlines */
 	cfs_list_for_each(pos, &s->sess_list) {
 		struct shard_sess *sess = cfs_list_entry(pos, struct shard_sess, link);
+		const bool lapsed = !sess->fencing && s->now_ns >= sess->deadline_ns + s->lease_ns / 50;
 
-		if (!sess->fencing && s->now_ns >= sess->deadline_ns + s->lease_ns / 50 &&
-		    !cfs_meta_session_holds(s->p.meta, sess->id))
+		if (lapsed && silence_protects(sess))
+			silence_begin(s, sess);
+		else if (lapsed && !cfs_meta_session_holds(s->p.meta, sess->id))
 			fence(s, sess, "would hold up the next leader");
-		closing |= sess->fencing;
+		closing |= sess->fencing || sess->silence.standing != sess->silence.next;
 	}
 	shard_run(s);
 	return closing;
@@ -451,7 +477,9 @@ static unsigned reclaim(struct cfs_shard *s, struct shard_sess *sess, uint64_t i
 	dir = S_ISDIR(cfs_le32_to_cpu(attr.mode));
 	if (dir && mode > CFS_LEASE_SHARED)
 		mode = CFS_LEASE_SHARED;
-	if (!s->grace)
+	if (silence_is_on(&sess->silence)) /* a recall that waits for it still needs its write-back */
+		mode = cfs_min(mode, l ? (unsigned)l->mode : 0u);
+	else if (!s->grace)
 		mode = cfs_min(mode, cfs_lease_mode(l));
 	if (obj && obj->excl && obj->excl != l)
 		mode = CFS_LEASE_NONE;
@@ -522,7 +550,7 @@ void sess_reclaim(struct cfs_shard *s, struct shard_conn *c, const struct cfs_ms
 	if (cfs_le32_to_cpu(list.flags) & CFS_RECLAIM_LAST) {
 		s->n_returned += !c->sess->reclaimed;
 		sess_note_reclaimed(s, c->sess);
-		c->sess->leases_known |= s->grace;
+		c->sess->leases_known |= s->grace && !silence_is_on(&c->sess->silence);
 	}
 	shard_reply_hdr(s, c, &msg->hdr, 0, s->cb_out, (uint32_t)body.len);
 	sess_end_grace_if_complete(s);

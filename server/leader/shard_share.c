@@ -69,8 +69,8 @@ void share_enforce(struct cfs_shard *s, struct shard_sess *sess)
 	struct cfs_list *const list = &sess->leases.leases;
 	uint64_t looks = cfs_min(sess->leases.n, (uint64_t)LOOKS_MAX);
 
-	while (looks && !s->grace && sess->cb && sess->shedding < SHED_MAX &&
-	       s->now_ns >= sess->shed_after_ns &&
+	while (looks && !s->grace && (sess->cb || silence_is_on(&sess->silence)) &&
+	       sess->shedding < SHED_MAX && s->now_ns >= sess->shed_after_ns &&
 	       has_excess(s, sess, sess->shedding ? CFS_BREAK_MAX - 1 : 0)) {
 		struct cfs_lease *chosen[CFS_BREAK_MAX];
 		unsigned n = 0;
@@ -81,7 +81,8 @@ void share_enforce(struct cfs_shard *s, struct shard_sess *sess)
 
 			cfs_list_del(&l->owner_link);
 			cfs_list_add_tail(list, &l->owner_link);
-			if (may_shed(s, l))
+			if (may_shed(s, l) &&
+			    !(l->mode == CFS_LEASE_EXCL && silence_is_on(&sess->silence)))
 				chosen[n++] = l;
 		}
 		if (!n || break_shed(s, sess, chosen, n))

@@ -84,7 +84,8 @@ static void put_session(struct cfs_builder *b, const struct cfs_shard *s, const 
 	put(b, ",\"version\":");
 	put_string(b, conn ? cfs_version_text(conn->version, version) : "");
 	put(b, ",\"client\":%u", cfs_meta_session_client(s->p.meta, sess->id));
-	put(b, ",\"state\":\"%s\"", sess->evicting || sess->fencing ? "evicting" : left_ns < 0 ? "expired" : "live");
+	put(b, ",\"state\":\"%s\"", sess->evicting || sess->fencing ? "evicting" :
+	    silence_is_on(&sess->silence) ? "silent" : left_ns < 0 ? "expired" : "live");
 	put(b, ",\"connections\":%u,\"callback\":%s,\"requests\":%u,\"leases\":%" PRIu64 ",\"recalls\":%u,\"deadline_ms\":%"
 	       PRId64 ",\"fencing\":%s}",
 	    sess->n_conns, sess->cb ? "true" : "false", sess->n_ops, sess->leases.n, recalls,

@@ -5,6 +5,7 @@
 #include "tls/creds.h"
 
 #include <claudefs/wire_idle.h>
+#include <claudefs/wire_silence.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -64,8 +65,9 @@ struct cfs_hello_rep cfs_port_hello_reply(const struct cfs_port *port)
 	struct cfs_hello_rep rep = {
 		.version = cfs_cpu_to_le32(CFS_WIRE_VERSION),
 		.lease_ms = cfs_cpu_to_le32(r->host->p.lease_ms),
-		.features = cfs_cpu_to_le64((CFS_FEAT_ALL & ~withheld) | CFS_FEAT_IDLE |
-					    (r->host->p.bucket ? CFS_FEAT_S3 : 0)),
+		.features =
+			cfs_cpu_to_le64((CFS_FEAT_ALL & ~withheld) | CFS_FEAT_IDLE |
+					CFS_FEAT_RESUME | (r->host->p.bucket ? CFS_FEAT_S3 : 0)),
 		.leader_epoch = cfs_cpu_to_le64(r->shard ? cfs_shard_leader_epoch(r->shard) : 0),
 		.body_max = cfs_cpu_to_le32(CFS_BODY_MAX),
 		.payload_max = cfs_cpu_to_le32(CFS_PAYLOAD_MAX),
@@ -166,12 +168,12 @@ static void deliver(struct cfs_port *port, struct cfs_msg *msg)
 		cfs_shard_msg(port->replica->shard, &port->shim, msg);
 }
 
-/* The log decides on a mutation, and a shard that does not lead says so itself. */
+/* The log decides on a mutation and on a resumption, and a shard that does not lead says so itself. */
 void cfs_port_to_shard(struct cfs_port *port, struct cfs_msg *msg)
 {
 	if (port->replica->shard &&
-	    (msg->hdr.flags & CFS_MSG_REPLY || cfs_op_mutates(cfs_le16_to_cpu(msg->hdr.opcode)) ||
-	     !cfs_replica_leads(port->replica)))
+	    (msg->hdr.flags & CFS_MSG_REPLY || cfs_le16_to_cpu(msg->hdr.opcode) == CFS_OP_RESUME ||
+	     cfs_op_mutates(cfs_le16_to_cpu(msg->hdr.opcode)) || !cfs_replica_leads(port->replica)))
 		deliver(port, msg);
 	else
 		cfs_port_as_leader(port, msg, deliver);
@@ -196,6 +198,9 @@ void cfs_port_ended(struct cfs_port *port, int err)
 	if (err == -CFS_TLS_E_REVOKED && port->in_shard && port->session && cfs_replica_leads(r) &&
 	    cfs_meta_session_principal(r->meta, port->session) == cfs_port_rights(port)->principal)
 		cfs_shard_evict(r->shard, port->session);
+	if ((!err || err == -ECONNRESET || err == -EPIPE) && !port->caller->closing &&
+	    port->in_shard && r->shard)
+		cfs_shard_conn_hung_up(r->shard, &port->shim);
 	cfs_caller_ended(port->caller, err);
 	cfs_list_for_each_safe(pos, next, &port->waiting) {
 		struct waiting *w = cfs_list_entry(pos, struct waiting, link);

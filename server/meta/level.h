@@ -17,14 +17,13 @@ enum cfs_level {
 	CFS_LEVEL_1 = 1, /* log 8, state 9 */
 	CFS_LEVEL_2, /* log 9, state 10 */
 	CFS_LEVEL_3, /* log 10, state 11 */
-	CFS_LEVEL_MAX = CFS_LEVEL_3,
+	CFS_LEVEL_4, /* log 11, state 12 */
+	CFS_LEVEL_MAX = CFS_LEVEL_4,
 };
 
 static inline uint16_t cfs_level_log_version(enum cfs_level level)
 {
-	return level == CFS_LEVEL_1 ? CFS_LOG_VERSION_LEVEL_1 :
-	       level == CFS_LEVEL_2 ? CFS_LOG_VERSION_LEVEL_2 :
-				      CFS_LOG_VERSION_LEVEL_3;
+	return (uint16_t)(CFS_LOG_VERSION_LEVEL_1 + level - CFS_LEVEL_1);
 }
 
 enum cfs_level cfs_meta_level(const struct cfs_meta *m);

@@ -16,8 +16,7 @@ static void state_encode(const struct cfs_meta *m, struct cfs_state_rec *r)
 
 	memset(r, 0, sizeof(*r));
 	r->magic = cfs_cpu_to_le32(CFS_STATE_MAGIC);
-	r->version = cfs_cpu_to_le32(s->level == CFS_LEVEL_1 ? CFS_STATE_VERSION_LEVEL_1 :
-				     s->level == CFS_LEVEL_2 ? CFS_STATE_VERSION_LEVEL_2 : CFS_STATE_VERSION);
+	r->version = cfs_cpu_to_le32(CFS_STATE_VERSION_LEVEL_1 + s->level - CFS_LEVEL_1);
 	memcpy(r->cluster, m->cluster, sizeof(r->cluster));
 	r->shard = cfs_cpu_to_le32(m->shard);
 	r->applied = cfs_cpu_to_le64(s->applied);
@@ -38,8 +37,8 @@ static void state_encode(const struct cfs_meta *m, struct cfs_state_rec *r)
 
 static void state_decode(struct cfs_state *s, const struct cfs_state_rec *r)
 {
-	s->level = cfs_le32_to_cpu(r->version) > CFS_STATE_VERSION_LEVEL_2 ? CFS_LEVEL_3 :
-		   cfs_le32_to_cpu(r->version) > CFS_STATE_VERSION_LEVEL_1 ? CFS_LEVEL_2 : CFS_LEVEL_1;
+	s->level = CFS_LEVEL_1 + cfs_max(cfs_le32_to_cpu(r->version), CFS_STATE_VERSION_LEVEL_1) -
+		   CFS_STATE_VERSION_LEVEL_1;
 	s->applied = cfs_le64_to_cpu(r->applied);
 	s->time = cfs_ts_get(&r->time);
 	s->next_ino = cfs_le64_to_cpu(r->next_ino);

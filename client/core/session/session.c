@@ -28,6 +28,7 @@
 #define ANSWERS_MAX	4096u
 #define LOCATE_MS	500u	/* between requests for the members of a shard without a leader */
 #define DRAIN_POLL_MS	5
+#define RESUME_RETRY_MS	20
 #define WATCH_PING_MS	1000u	/* between heartbeats at most, if another server could take over */
 #define WATCH_SLICE_MS	100u
 #define REPORT_WAIT_MS	1000u
@@ -235,6 +236,9 @@ static void drop_conn(struct cfs_session *s)
 	__atomic_store_n(&s->m->connected, false, __ATOMIC_RELAXED);
 	if (s->entry)
 		cfs_count(s->c, connections_lost);
+	if (s->conn && !cfs_client_stopping(s->c))
+		cfs_session_announce_close(s);
+	s->takes_resume = false;
 	cfs_link_entry_free(s->entry);
 	s->entry = NULL;
 	cfs_rpc_close(s->conn);
@@ -318,6 +322,7 @@ static int connect_callback(struct cfs_session *s)
 		cfs_node_answered(c, leader);
 		adopt_lease(s, &rep);
 		s->takes_reports = cfs_le64_to_cpu(rep.features) & CFS_FEAT_IDLE;
+		s->takes_resume = cfs_le64_to_cpu(rep.features) & CFS_FEAT_RESUME;
 		set_reported(s, CFS_REPORTED_NOTHING);
 		if (!s->m->shard || !__atomic_load_n(&c->features, __ATOMIC_RELAXED))
 			__atomic_store_n(&c->features, cfs_le64_to_cpu(rep.features), __ATOMIC_RELAXED);
@@ -347,10 +352,26 @@ static void pick_rx(struct cfs_rpc_reply *r)
 	r->body_max = CFS_BODY_MAX;
 }
 
+static void prepare_clean_report(struct cfs_session *s)
+{
+	cfs_le64 inos[CFS_CLEAN_REPORT_MAX];
+	const struct cfs_clean_report report = s->c->up->clean_files(s->m, inos);
+	const size_t bytes = cfs_le32_to_cpu(report.n) * sizeof(inos[0]);
+	struct cfs_clean_files *clean = malloc(sizeof(*clean) + bytes);
+
+	if (!clean)
+		return;
+	*clean = (struct cfs_clean_files){ .tag = s->chores_tag, .report = report };
+	memcpy(clean->inos, inos, bytes);
+	free(__atomic_exchange_n(&s->clean, clean, __ATOMIC_ACQ_REL));
+}
+
 static void chores(struct cfs_client *c, void *arg)
 {
 	struct cfs_session *s = arg;
 
+	if (cfs_client_features(c) & CFS_FEAT_RESUME)
+		prepare_clean_report(s);
 	c->up->chores(s->m);
 	if (c->o.link.creds && cert_expires(c) < time(NULL) + CFS_CERT_RENEW_S)
 		cfs_client_link(c);	/* looks for a renewed certificate */
@@ -390,6 +411,11 @@ static void pong(struct cfs_session *s, const struct cfs_rpc_reply *r)
 		cfs_session_report_lost(s->m, cfs_mds_session(s->m));
 		return;
 	}
+	if (status == CFS_E_SILENT) {
+		s->silent = true;
+		s->next_ping_ns = cfs_boot_ns() + ms_ns(50); /* while its intents are being sent */
+		return;
+	}
 	if (status == CFS_E_GRACE) {
 		s->next_ping_ns = cfs_boot_ns() + ms_ns(50);
 		return;
@@ -417,7 +443,10 @@ static void pong(struct cfs_session *s, const struct cfs_rpc_reply *r)
 		cfs_jobs_submit(s->m->jobs, refresh_map, s->m);
 	if (s->ping_early)
 		return;
-	if (!__atomic_exchange_n(&s->chores_running, true, __ATOMIC_ACQ_REL) && cfs_jobs_submit(s->m->jobs, chores, s))
+	if (__atomic_exchange_n(&s->chores_running, true, __ATOMIC_ACQ_REL))
+		return;
+	s->chores_tag = s->reclaim_epoch ? 0 : s->tag;
+	if (cfs_jobs_submit(s->m->jobs, chores, s))
 		__atomic_store_n(&s->chores_running, false, __ATOMIC_RELEASE);
 }
 
@@ -518,16 +547,23 @@ static int report_vitals(struct cfs_session *s)
 static int ping(struct cfs_session *s)
 {
 	struct cfs_grant_req grant = cfs_grant_request(&s->grant);
-	struct iovec body = { &grant, sizeof(grant) };
+	struct cfs_clean_files *clean = __atomic_exchange_n(&s->clean, NULL, __ATOMIC_ACQ_REL);
+	struct iovec body[2] = { { &grant, sizeof(grant) } };
 	unsigned n_body = cfs_client_features(s->c) & CFS_FEAT_WRITEBACK ? 1 : 0;
 	struct cfs_msg_hdr hdr;
 	int rc;
 
+	if (clean && clean->tag == s->tag && s->takes_resume)
+		body[n_body++] = (struct iovec){
+			&clean->report,
+			sizeof(clean->report) + cfs_le32_to_cpu(clean->report.n) * sizeof(cfs_le64),
+		};
 	cfs_hdr_init(&hdr, CFS_OP_HEARTBEAT);
 	hdr.tag = cfs_cpu_to_le64(++s->tag);
 	hdr.session = cfs_cpu_to_le64(cfs_mds_session(s->m));
 	s->ping_sent_ns = cfs_boot_ns();
-	rc = cfs_rpc_send(s->conn, &hdr, &body, n_body, NULL, 0, s->ping_sent_ns + ms_ns(IO_MS));
+	rc = cfs_rpc_send(s->conn, &hdr, body, n_body, NULL, 0, s->ping_sent_ns + ms_ns(IO_MS));
+	free(clean);
 	s->ping_tag = rc ? 0 : s->tag;
 	s->ping_early = s->ping_sent_ns < s->next_ping_ns;
 	if (!s->ping_early)
@@ -672,10 +708,17 @@ static bool ready(struct cfs_session *s)
 			pause_longer(s);
 		return false;
 	}
-	if (s->reclaim_epoch && !c->up->drained(s->m)) {
+	if (s->silent)
+		__atomic_store_n(&s->searching, false, __ATOMIC_RELAXED);
+	if ((s->reclaim_epoch || s->silent) && !c->up->drained(s->m)) {
 		nap(s, DRAIN_POLL_MS);	/* heartbeats go on: they find a leader that has gone */
-	} else if (s->reclaim_epoch) {
-		rc = cfs_session_reclaim(s);
+	} else if (s->reclaim_epoch || s->silent) {
+		rc = s->silent ? cfs_session_resume(s) : cfs_session_reclaim(s);
+		if (rc == CFS_E_SILENT) {
+			s->silent = true;
+			poll(NULL, 0, RESUME_RETRY_MS);
+			return false;
+		}
 		if (rc == CFS_E_BADSESSION)
 			cfs_session_report_lost(s->m, cfs_mds_session(s->m));
 		else if (rc == CFS_E_NOTLEADER)	/* it did once. Maybe no thread asks anything, so nobody else goes on to the next */

@@ -7,6 +7,7 @@
  *	session_open.c		opening one: at mount, after a loss, or the one of the process before
  *	session_crowd.c		pacing the return to a new leader
  *	session_reclaim.c	telling a new leader what is held
+ *	session_resume.c	learning what an outage has cost
  *
  * All of it runs in the session thread, but for opening at the start.
  */
@@ -36,6 +37,12 @@ struct cfs_grant {
 
 enum cfs_idle_report { CFS_REPORTED_NOTHING, CFS_REPORTED_IDLE, CFS_REPORTED_BUSY };
 
+struct cfs_clean_files {
+	uint64_t tag;			/* it is void once a later request has been sent */
+	struct cfs_clean_report report;
+	cfs_le64 inos[];
+};
+
 struct cfs_session {
 	struct cfs_grant grant;
 	struct cfs_client *c;
@@ -54,6 +61,10 @@ struct cfs_session {
 	uint32_t node;			/* whose it is */
 	bool short_lease;		/* it was opened with CFS_HELLO_SHORT_LEASE */
 	bool takes_reports;		/* its server has CFS_FEAT_IDLE */
+	bool takes_resume;		/* its server has CFS_FEAT_RESUME */
+	bool silent;			/* the leader waits for cfs_session_resume() */
+	uint64_t chores_tag;		/* `tag` when the chores were submitted */
+	struct cfs_clean_files *clean;	/* atomic: from the chores, for the next heartbeat; or NULL */
 	enum cfs_idle_report reported;	/* on it; written under cfs_client.lock */
 	uint32_t full_lease_ms;		/* of its server; bounds the wait for a heartbeat's reply */
 	uint64_t conn_gen;		/* counts callback connections */
@@ -127,6 +138,12 @@ int cfs_session_open_first(struct cfs_client *c, char *err, size_t errlen);
 void cfs_session_inherit(struct cfs_mds *m);
 /* in words; rc as of cfs_session_open_at() */
 const char *cfs_session_why(int rc);
+
+/* ---- session_resume.c ---- */
+/* Return: 0, CFS_E_* or -errno. After CFS_E_SILENT it is to be called again. */
+int cfs_session_resume(struct cfs_session *s);
+/* Tells the leader, if that is possible at once, that the client outlives this connection. */
+void cfs_session_announce_close(struct cfs_session *s);
 
 /* ---- session_reclaim.c ---- */
 /* 0, CFS_E_* or -errno; when the leader knows all, s->reclaim_epoch is 0 unless there is yet another */

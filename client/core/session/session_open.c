@@ -97,6 +97,7 @@ int cfs_session_open_at(struct cfs_mds *m, uint32_t node)
 	__atomic_store_n(&m->leader, node, __ATOMIC_SEQ_CST);
 	m->sess->nonce_set = false;
 	m->sess->reclaim_epoch = 0;
+	m->sess->silent = false;
 	cfs_persist_session(m, 0);
 	cfs_slots_reset(&m->slots, cfs_le32_to_cpu(rep.slots));
 	__atomic_store_n(&m->no_keeping, false, __ATOMIC_SEQ_CST);

@@ -50,6 +50,17 @@ static void give_up_leases(struct cfs_client *c, void *arg)
 	free(arg);
 }
 
+/* The same before a silent session resumes. Such a lease is revoked whole. */
+static void give_up_revoked(struct cfs_client *c, const struct cfs_lease_item *lost, uint32_t n)
+{
+	uint64_t inos[CFS_LEASE_LIST_MAX];
+
+	for (uint32_t i = 0; i < n; i++)
+		inos[i] = cfs_le64_to_cpu(lost[i].ino);
+	if (n)
+		c->up->files_revoked(c, inos, n);
+}
+
 static int reclaim_batch(struct cfs_session *s, const struct cfs_lease_item *v, uint32_t n, bool last)
 {
 	struct cfs_client *c = s->c;
@@ -94,6 +105,10 @@ static int reclaim_batch(struct cfs_session *s, const struct cfs_lease_item *v, 
 			continue;
 		lost[n_lost++] = item;
 	}
+	if (s->silent) {
+		give_up_revoked(c, lost, n_lost);
+		n_lost = 0;
+	}
 	if (n_lost && !cfs_jobs_submit(s->m->jobs, give_up_leases, lost))
 		return 0;
 	if (n_lost)
@@ -126,7 +141,7 @@ int cfs_session_reclaim(struct cfs_session *s)
 		if (last)
 			break;
 	}
-	if (!rc) {
+	if (!rc && epoch) {
 		cfs_info("%zu leases told to the new leader (epoch %llu)", h.n, (unsigned long long)epoch);
 		__atomic_store_n(&s->m->leader_epoch, epoch, __ATOMIC_SEQ_CST);
 		cfs_persist_leader_epoch(s->m);

@@ -24,6 +24,7 @@ static void session_free(struct cfs_session *s)
 		close(s->wake_fd);
 	pthread_mutex_destroy(&s->answers_lock);
 	cfs_grant_destroy(&s->grant);
+	free(s->clean);
 	free(s->rx);
 	free(s);
 }

@@ -806,19 +806,26 @@ static void wait_lost(struct cfs_data *d, struct cfs_data_inval *iv, uint64_t un
 		cfs_cond_wait_ms(&d->cond, &d->lock, (uint32_t)(until - now));
 	if (iv)
 		cfs_data_inval_put(iv);
-	/* a COMMIT of what we had must not go out under the next session: calls fail at once until we return */
-	while (((d->cache.drop_later && d->wb.flushing) || d->wb.range_bytes) && (now = cfs_data_now_ms()) < until + LOST_WAIT_MS)
-		cfs_cond_wait_ms(&d->cond, &d->lock, (uint32_t)(until + LOST_WAIT_MS - now));
-	if (d->cache.drop_later && d->wb.flushing)
-		cfs_warn("inode %" PRIu64 ": its write-back does not end with the session", d->ino);
 	pthread_mutex_unlock(&d->lock);
+}
+
+/* Consumes the references of up to BATCH files. */
+static void lose_many(struct cfs_data **v, unsigned n, uint64_t until)
+{
+	struct cfs_data_inval *iv[BATCH];
+
+	for (unsigned i = 0; i < n; i++)
+		iv[i] = lose_one(v[i], true);
+	for (unsigned i = 0; i < n; i++) {
+		wait_lost(v[i], iv[i], until);
+		cfs_data_put(v[i]);
+	}
 }
 
 void cfs_data_session_lost(struct cfs_client *c, uint32_t mds)
 {
 	struct cfs_data_ctx *g = cfs_data_ctx_of(c);
 	uint64_t until = cfs_data_now_ms() + LOST_WAIT_MS;
-	struct cfs_data_inval *iv[BATCH];
 	struct cfs_data *v[BATCH];
 
 	/*
@@ -829,14 +836,23 @@ void cfs_data_session_lost(struct cfs_client *c, uint32_t mds)
 		uint32_t pos = 0;
 		unsigned n;
 
-		while ((n = cfs_data_walk_mds(&g->queues[mds], s, &pos, v, BATCH))) {
-			for (unsigned i = 0; i < n; i++)
-				iv[i] = lose_one(v[i], true);
-			for (unsigned i = 0; i < n; i++) {
-				wait_lost(v[i], iv[i], until);
-				cfs_data_put(v[i]);
-			}
-		}
+		while ((n = cfs_data_walk_mds(&g->queues[mds], s, &pos, v, BATCH)))
+			lose_many(v, n, until);
+	}
+}
+
+void cfs_data_revoked(struct cfs_client *c, const uint64_t *inos, unsigned n)
+{
+	const uint64_t until = cfs_data_now_ms() + LOST_WAIT_MS;
+	struct cfs_data *v[BATCH];
+
+	for (unsigned i = 0; i < n;) {
+		unsigned found = 0;
+
+		for (; i < n && found < BATCH; i++)
+			if ((v[found] = cfs_data_find(c, inos[i])))
+				found++;
+		lose_many(v, found, until);
 	}
 }
 
@@ -881,6 +897,8 @@ void cfs_data_leases(struct cfs_client *c, uint32_t mds, void (*cb)(void *arg, c
 				cfs_le64 blocks;
 
 				pthread_mutex_lock(&v[i]->lock);
+				/* A grant that is still on its way would be missing from the list. */
+				v[i]->lease.break_seq += v[i]->lease.opening;
 				/* the record of a split append proves that the previous daemon held it */
 				item.mode = v[i]->lease.resumable && v[i]->lease.split_recorded ? CFS_LEASE_EXCL : v[i]->lease.mode;
 				item.open = cfs_ranges_end(v[i]) ? 1 | CFS_RECLAIM_RANGES : v[i]->n_open > 0 ||

@@ -220,6 +220,21 @@ static int open_request(struct cfs_data *d, unsigned mode, uint64_t off, unsigne
 	return d->lease.mode >= mode ? 0 : CFS_DATA_UNLEASED;
 }
 
+int cfs_data_reopen(struct cfs_data *d)
+{
+	struct cfs_data_open_buf *b;
+	int rc;
+
+	if (d->lease.cleanness != CFS_DATA_CLEAN)
+		return 0;
+	b = malloc(sizeof(*b));
+	rc = b ? ask(d, true, CFS_LEASE_EXCL, 0, 0, b) : -ENOMEM;
+	free(b);
+	if (!rc && d->lease.cleanness == CFS_DATA_CLEAN)
+		d->lease.cleanness = CFS_DATA_WRITABLE;
+	return rc;
+}
+
 void cfs_data_take_shared(struct cfs_data *d, const void *reply, uint32_t len)
 {
 	struct cfs_data_open_buf b;
@@ -338,7 +353,7 @@ int cfs_data_want(struct cfs_data *d, unsigned mode, uint64_t off, uint64_t end,
 		  struct cfs_data_open_buf *rep)
 {
 	bool data_io = how & CFS_WANT_IO;
-	uint64_t give_up = 0, since = 0;
+	uint64_t give_up = 0, since = 0, asked_ms;
 	struct cfs_data_open_buf *own = NULL;
 	uint32_t pause_ms = 1;
 	bool blocked = false;
@@ -380,10 +395,12 @@ int cfs_data_want(struct cfs_data *d, unsigned mode, uint64_t off, uint64_t end,
 				break;
 			}
 		}
+		asked_ms = cfs_data_now_ms();
 		rc = open_request(d, mode, off, how, rep ? rep : own);
 		if (rc <= 0 || rc == CFS_DATA_CONTENDED)
 			break;
-		if (!give_up)
+		/* A wait for a server or for a silent client is no sign of starvation. */
+		if (!give_up || cfs_data_now_ms() - asked_ms >= CFS_SILENT_MS)
 			give_up = cfs_data_now_ms() + GIVE_UP_MS;
 		if (rep && !d->wb.stranded && (!data_io || cfs_data_now_ms() > give_up - GIVE_UP_MS + UNLEASED_MS))
 			break;

@@ -40,6 +40,12 @@ struct cfs_data_turn { /* data_turns.c */
 	bool deferred; /* the writer has used its turn while a recall waited */
 };
 
+enum cfs_data_cleanness { /* data_clean.c */
+			  CFS_DATA_WRITABLE,
+			  CFS_DATA_CLOSED, /* it is in the queue's `closed` list */
+			  CFS_DATA_CLEAN, /* the leader may believe so: cfs_data_reopen() precedes the next change */
+};
+
 struct cfs_data_lease {
 	uint8_t mode; /* enum cfs_lease_mode */
 	bool inherited; /* the kernel may cache it under a lease of the previous daemon */
@@ -48,6 +54,7 @@ struct cfs_data_lease {
 	bool split_recorded; /* a successor would resume it */
 	bool kept; /* closed without a lease: the server is still to be told */
 	bool asked; /* another client wants the size: return EXCL soon after the close */
+	enum cfs_data_cleanness cleanness : 8; /* of the exclusive lease */
 	uint32_t break_seq; /* counts breaks, which void the grants that are on their way */
 	uint32_t lost_seq; /* counts cfs_data_lose(), which voids a write-back or a recall */
 	unsigned n_replying; /* replies with attributes, which a recall waits for */
@@ -149,6 +156,13 @@ int cfs_data_install_inline(struct cfs_data *d, const void *inl, uint32_t len);
 void cfs_data_resume(struct cfs_data *d);
 /* Reinstates or abandons stranded data. Drops the lock. 0 or -errno. */
 int cfs_data_resolve(struct cfs_data *d);
+
+/* Tells the leader that a file which was reported clean will be changed. Drops the lock. */
+int cfs_data_reopen(struct cfs_data *d);
+
+/* ---- data_clean.c ---- */
+/* After a close: the file is to be reported once it is clean. */
+void cfs_data_note_closed(struct cfs_data *d);
 
 /* ---- data_offer.c ---- */
 /* Ends the offer, and has the program's descriptors counted in @n_open. May drop the lock. */

@@ -21,6 +21,7 @@ void cfs_data_set_lease(struct cfs_data *d, unsigned mode)
 	if (mode < d->lease.mode) {
 		cfs_open_table_withdraw(cfs_data_opens(d->g), d->ino);
 		d->lease.asked = false;
+		d->lease.cleanness = CFS_DATA_WRITABLE;
 		cfs_data_unrecord_split(d);
 		CFS_ASSERT(!cfs_data_is_dirty(d));
 		CFS_ASSERT(mode != CFS_LEASE_NONE || (!d->cache.valid.n && !d->extents.map.n));

@@ -63,7 +63,7 @@ static void send(struct cfs_data_ctx *g, struct cfs_data_commit **v, unsigned n,
 	struct cfs_call call = {
 		.opcode = CFS_OP_COMMIT, .mutating = true, .body = &iov, .n_body = 1, .rep = rep, .rep_max = rep_len,
 		.fenced_ino = v[0]->may_refuse ? v[0]->ino : 0,	/* write-through, on the writer's thread */
-		.outlives_session = v[0]->may_refuse,
+		.outlives_session = true, .only_session = v[0]->session,
 	};
 	struct cfs_commit_cover covers[CFS_COMMIT_MAX];
 	struct cfs_commit_rep head;
@@ -94,7 +94,7 @@ static void send(struct cfs_data_ctx *g, struct cfs_data_commit **v, unsigned n,
 		cfs_err("malformed reply of %u bytes to a COMMIT of %u files", call.rep_len, n);
 		rc = -EPROTO;
 	}
-	rc = cfs_data_errno(rc);
+	rc = rc == CFS_E_UNAPPLIED && !v[0]->may_refuse ? -EIO : cfs_data_errno(rc);
 	stat_add(g, commits, 1);
 	stat_add(g, commit_items, n);
 out:
@@ -127,7 +127,7 @@ static unsigned take(struct cfs_data_queue *q, struct cfs_data_commit **v, uint3
 	while (!cfs_list_empty(&q->commit_list) && n < CFS_COMMIT_MAX) {
 		struct cfs_data_commit *ci = cfs_list_first(&q->commit_list, struct cfs_data_commit, link);
 
-		if (len + item_len(ci) > CFS_BODY_MAX)
+		if (len + item_len(ci) > CFS_BODY_MAX || (n && ci->session != v[0]->session))
 			break;
 		len += item_len(ci);
 		cfs_list_del(&ci->link);
@@ -161,9 +161,9 @@ static void turn(struct cfs_data_queue *q)
 	q->n_commits++;
 	pthread_mutex_unlock(&q->commit_lock);
 	send(q->g, batch, k, len);
-	/* a quota refuses the whole request for one file that has no allowance */
+	/* The leader refuses the whole request for one file that has no allowance, or no lease. */
 	for (unsigned i = 0; k > 1 && i < k; i++)
-		if (batch[i]->rc == -EDQUOT)
+		if (batch[i]->rc == -EDQUOT || batch[i]->rc == -EBUSY)
 			cfs_data_commit_alone(q->g, batch[i]);
 	pthread_mutex_lock(&q->commit_lock);
 	q->n_commits--;

@@ -6,6 +6,7 @@
 
 #define STUCK_MS 10000u /* writers fail when write-back fails, and nothing moved for that long */
 #define BUSY_MS 50u /* being recalled or truncated: that will flush it, or soon be over */
+#define AFTER_CLOSE_MS 1000u /* long enough to collect a batch, and to spare temporary files */
 #define PACE_WAIT_MS 50u
 #define PACE_LINGER_MS 1000u /* for the snapshot's other recalls */
 
@@ -93,6 +94,17 @@ void cfs_data_due_now(struct cfs_data *d)
 		pthread_cond_signal(&q->flush_cond);
 	}
 	pthread_mutex_unlock(&g->list_lock);
+}
+
+void cfs_data_hasten_writeback(struct cfs_data *d)
+{
+	pthread_mutex_lock(&d->lock);
+	pthread_mutex_lock(&d->g->list_lock);
+	if (d->n_writers <= 1 && d->wb.queue.listed && !d->wb.queue.backing_off)
+		d->wb.queue.due_ms =
+			cfs_min(d->wb.queue.due_ms, cfs_data_now_ms() + AFTER_CLOSE_MS);
+	pthread_mutex_unlock(&d->g->list_lock);
+	pthread_mutex_unlock(&d->lock);
 }
 
 /* lock held: to the head of the dirty list. Scattered writes better wait for more of their kind */

@@ -89,6 +89,7 @@ bool cfs_data_job_take(struct cfs_data *d, bool stream, struct cfs_data_job *j, 
 		return false;
 	CFS_ASSERT(d->lease.mode == CFS_LEASE_EXCL && d->meta.size >= d->extents.srv_size);
 	*j = (struct cfs_data_job){ .d = d, .lost_seq = lost_seq, .stream = stream };
+	j->session = cfs_client_session(d->g->c, d->ino);
 	d->wb.flushing = true;
 	for (unsigned tries = 0; d->extents.inline_srv && !cfs_rangeset_covers(&d->cache.valid, 0, cfs_min(d->extents.srv_size, CFS_INLINE_MAX));
 	     tries++) {
@@ -185,6 +186,7 @@ static void mark_writeback(const struct cfs_data_job *j, struct cfs_data_commit 
 {
 	struct cfs_data *d = j->d;
 
+	ci->session = j->session;
 	if (!(cfs_client_features(d->g->c) & CFS_FEAT_WRITEBACK))
 		return;
 	pthread_mutex_lock(&d->lock);
@@ -303,6 +305,8 @@ static void arrived(struct cfs_data_job *j, const struct cfs_data_commit *ci, ui
 		install(d, ci);
 		if (j->stream)
 			drop_long(d, ci);
+	} else if (d->wb.stranded) {
+		cfs_data_stranded_stored(d, &ci->attr, end);
 	}
 	if (d->wb.drain_flushes)
 		__atomic_add_fetch(&g->drain_progress, 1, __ATOMIC_RELAXED);

@@ -40,6 +40,7 @@ struct cfs_data_ranges {
 };
 
 struct flush {
+	uint64_t session;
 	struct cfs_data *d;
 	struct batch *batch;
 	uint32_t len;
@@ -188,6 +189,7 @@ static int commit(const struct flush *f, const struct cfs_oid *oid, bool staged)
 	struct batch *b = f->batch;
 	const struct cfs_time now = cfs_data_time();
 	struct cfs_data_commit ci = {
+		.session = f->session,
 		.ino = f->d->ino,
 		.mtime = now,
 		.flags = CFS_CI_WRITEBACK | CFS_CI_COVERED | CFS_CI_MTIME |
@@ -280,6 +282,7 @@ static int flush(struct cfs_data *d, bool keep_memory)
 		return f.rc;
 	f.batch = d->wb.ranges->batch;
 	f.len = d->wb.range_bytes;
+	f.session = cfs_client_session(d->g->c, d->ino);
 	f.pool = d->meta.pool;
 	f.keep_memory = keep_memory;
 	d->wb.ranges->flushing = true;

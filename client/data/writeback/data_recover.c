@@ -41,10 +41,27 @@ void cfs_data_strand(struct cfs_data *d)
 		d->wb.stranded_kill = d->meta.kill_priv;
 		cfs_rangeset_add_set(&d->wb.stranded_dirty, &d->wb.dirty);
 		if (d->wb.flight)
-			cfs_rangeset_add_set(&d->wb.stranded_dirty, d->wb.flight);
+			cfs_rangeset_add_set(&d->wb.stranded_flight, d->wb.flight);
+		cfs_rangeset_del_set(&d->wb.stranded_flight, &d->wb.dirty);
+		cfs_rangeset_add_set(&d->wb.stranded_dirty, &d->wb.stranded_flight);
+		d->wb.stranded_more = cfs_data_is_dirty(d);
 		cfs_data_charge_dirty(d, d->wb.stranded_dirty.bytes);
 	}
 	cfs_data_lose(d, 0);
+}
+
+void cfs_data_stranded_stored(struct cfs_data *d, const struct cfs_attr *attr, uint64_t end)
+{
+	const struct cfs_rangeset *flight = &d->wb.stranded_flight;
+	const uint64_t before = d->wb.stranded_dirty.bytes;
+
+	d->meta.change = cfs_max(d->meta.change, cfs_le64_to_cpu(attr->change));
+	for (uint32_t i = 0; i < flight->n && flight->v[i].off < end; i++)
+		cfs_rangeset_del(&d->wb.stranded_dirty, flight->v[i].off,
+				 cfs_min(flight->v[i].end, end));
+	cfs_data_uncharge_dirty(d, before - d->wb.stranded_dirty.bytes);
+	if (end == UINT64_MAX && !d->wb.stranded_more)
+		cfs_data_unstrand(d);
 }
 
 void cfs_data_set_aside(struct cfs_data *d, int err)

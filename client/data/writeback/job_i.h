@@ -12,6 +12,7 @@
 
 /* data_commit.c: COMMIT requests, those of several threads together */
 struct cfs_data_commit {
+	uint64_t session; /* of the lease that covered cached data; 0 for a write-through */
 	uint64_t ino, size;
 	struct cfs_time mtime;
 	uint32_t flags;
@@ -53,6 +54,7 @@ void cfs_data_commit_alone(struct cfs_data_ctx *g, struct cfs_data_commit *ci);
 struct cfs_data_job {
 	struct cfs_data *d;
 	uint32_t lost_seq;
+	uint64_t session;
 	struct cfs_rangeset flight; /* taken from d->wb.dirty, not yet committed */
 	uint64_t size; /* at the time of the snapshot, as the times and */
 	struct cfs_time mtime, ctime;

@@ -58,9 +58,11 @@ struct cfs_data_writeback {
 	bool stranded;
 	bool stranded_kill; /* meta.kill_priv at that time */
 	bool refused; /* by a quota, when a reader or a barrier recalled the lease */
-	bool evicted; /* by the end of the session, not by a new leader's refusal of the lease */
+	bool evicted; /* by an eviction or an outage, not by a new leader's refusal of the lease */
 	bool lock_lost; /* with that session: another client may now rely on the stored data */
 	struct cfs_rangeset stranded_dirty;
+	struct cfs_rangeset stranded_flight; /* the part of it that the job's COMMIT would store */
+	bool stranded_more; /* something had changed again since that job began */
 	struct cfs_time sent_ctime; /* of the last COMMIT */
 
 	struct { /* data_dirty.c, data_flusher.c */
@@ -117,6 +119,8 @@ struct cfs_data_queue {
 	/* under list_lock */
 	struct cfs_list dirty_list; /* by the time they became dirty */
 	unsigned n_dirty;
+	uint64_t *closed; /* inodes: lease/data_clean.c */
+	uint32_t n_closed;
 	bool kick;
 	pthread_cond_t flush_cond; /* the flushers wait */
 	pthread_t flushers[CFS_FLUSHERS_MAX];
@@ -219,6 +223,8 @@ int cfs_data_through(struct cfs_data *d, const struct cfs_payload *payload, uint
 /* ---- data_recover.c; cfs_data_note_loss() is in ../cachefile/data_drop.c ---- */
 /* The lease is lost: sets dirty data aside. */
 void cfs_data_strand(struct cfs_data *d);
+/* A COMMIT from before the loss has stored the job's ranges below @end; all with UINT64_MAX. */
+void cfs_data_stranded_stored(struct cfs_data *d, const struct cfs_attr *attr, uint64_t end);
 /* The same for data that write-back refuses with @err, for a recall that changes no data. */
 void cfs_data_set_aside(struct cfs_data *d, int err);
 /* Has no other client changed the data since this one last held the lease? */

@@ -70,7 +70,7 @@
  * no lock leases, version 4 no RESERVED, CFS_EXT_RESERVED, CFS_IF_BLOCKS or CFS_IF_PREALLOC, version 5 no
  * RANGE, STAGED or CFS_IF_IMMUTABLE, version 6 no OBJECTS, OBJECT or CFS_IF_LAYOUT_MASK, version 7 no LINK,
  * version 8 nothing of the S3 tier. They are read as they are. Version 9 has no GAP and nothing of
- * volumes, and is written at format level 1 (level.h). Version 10 is written at level 2.
+ * volumes, and is written at format level 1 (level.h). Each further level writes the next version.
  */
 #ifndef CFS_SERVER_META_KEYS_H
 #define CFS_SERVER_META_KEYS_H
@@ -80,9 +80,8 @@
 #include <string.h>
 
 #define CFS_STATE_MAGIC		0x54454d43u	/* "CMET" */
-#define CFS_STATE_VERSION	11u
+#define CFS_STATE_VERSION	12u
 #define CFS_STATE_VERSION_LEVEL_1 9u
-#define CFS_STATE_VERSION_LEVEL_2 10u
 
 enum cfs_key_type {
 	CFS_KEY_STATE = 0x00,
@@ -113,6 +112,8 @@ enum cfs_key_type {
 	CFS_KEY_RANGE = 0x33,
 	CFS_KEY_EVICTED = 0x34, /* these two: replies.h */
 	CFS_KEY_EVICTION = 0x35,
+	CFS_KEY_STANDING = 0x36, /* these two: standing.h */
+	CFS_KEY_REVOKED = 0x37,
 	CFS_KEY_ORPHAN = 0x40,
 	CFS_KEY_HELD = 0x41,
 	CFS_KEY_LOCK = 0x50,

@@ -86,6 +86,16 @@ static int describe(struct cfs_tx *t, const struct cfs_meta_end *end, struct cfs
 	return 0;
 }
 
+static int add_mark(struct cfs_tx *t, const struct cfs_meta_end *end, struct cfs_ms_out *o)
+{
+	struct cfs_snapshot snap;
+	const int rc = cfs_ms_snapshot_get(t, end->m.base.epoch, &snap, NULL);
+	const cfs_le64 mark = cfs_cpu_to_le64(!rc && snap.uid & CFS_SNAP_INCOMPLETE);
+
+	cfs_ms_out_add(o, &mark, sizeof(mark));
+	return cfs_ms_optional(rc);
+}
+
 static int status(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t flags,
 		  struct cfs_ms_out *o)
 {
@@ -98,7 +108,7 @@ static int status(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t fla
 	cfs_ms_out_add(o, &rep, sizeof(rep));
 	if (flags & CFS_MIRROR_STATUS_AGE)
 		cfs_ms_out_add(o, &age_ns, sizeof(age_ns));
-	return rc;
+	return !rc && flags & CFS_MIRROR_STATUS_MARK ? add_mark(t, end, o) : rc;
 }
 
 static int diff(struct cfs_tx *t, const struct cfs_meta_end *end,

@@ -10,6 +10,7 @@
  * lock there then, and what the session itself has, it knows; it tells its locks before it returns the lease.
  */
 #include "server/meta/meta_i.h"
+#include "server/meta/standing.h"
 #include "server/meta/volume/volume_i.h"
 
 #define FEW_LOCKS	64u
@@ -466,11 +467,23 @@ int cfs_ms_lock_drop_ino(struct cfs_tx *t, uint64_t ino)
 	return drop(t, &k, CFS_KEY_LOCK_INO_LEN);
 }
 
+int cfs_ms_lock_drop_file(struct cfs_tx *t, uint64_t session, uint64_t ino)
+{
+	struct cfs_key k;
+	int rc = 0;
+
+	for (uint8_t space = CFS_LOCK_POSIX; !rc && space <= CFS_LOCK_SPACE_LEASE; space++) {
+		cfs_key_lock(&k, ino, space, session, 0, 0);
+		rc = drop(t, &k, CFS_KEY_LOCK_SESSION_LEN);
+	}
+	/* The LOCKED key goes even if it had no lock behind it. */
+	return rc ? rc : index_session(t, ino, session);
+}
+
 int cfs_ms_lock_drop_session(struct cfs_tx *t, uint64_t session)
 {
 	struct cfs_key k;
 	MDB_val key, v;
-	uint64_t ino;
 	int rc;
 
 	/* ends: the last lock of an inode takes its LOCKED key along */
@@ -481,13 +494,7 @@ int cfs_ms_lock_drop_session(struct cfs_tx *t, uint64_t session)
 			return rc == ENOENT ? 0 : rc;
 		if (key.mv_size != 17)
 			return -EUCLEAN;
-		ino = cfs_key_get_u64(key.mv_data, 9);
-		for (uint8_t space = CFS_LOCK_POSIX; !rc && space <= CFS_LOCK_SPACE_LEASE; space++) {
-			cfs_key_lock(&k, ino, space, session, 0, 0);
-			rc = drop(t, &k, CFS_KEY_LOCK_SESSION_LEN);
-		}
-		if (!rc)	/* progress even if the key had no lock behind it */
-			rc = index_session(t, ino, session);
+		rc = cfs_ms_lock_drop_file(t, session, cfs_key_get_u64(key.mv_data, 9));
 		if (rc)
 			return rc;
 	}

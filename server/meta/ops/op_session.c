@@ -7,6 +7,7 @@
 
 #include "placement/map_delta.h"
 #include "server/meta/replies.h"
+#include "server/meta/standing.h"
 
 int cfs_ms_session_get(struct cfs_tx *t, uint64_t session, struct cfs_session_rec *ret_rec)
 {
@@ -66,6 +67,9 @@ int cfs_ms_op_session_open(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	if (t->m->st.sessions >= CFS_META_SESSIONS_MAX)
 		return ENFILE;
 
+	rc = cfs_ms_replies_trim(t);
+	if (rc)
+		return rc;
 	session = t->m->st.next_session++;
 	t->m->st.sessions++;
 	le = cfs_cpu_to_le64(session);
@@ -137,6 +141,8 @@ int cfs_ms_op_session_close(struct cfs_tx *t, bool keep_replies)
 		rc = keep_replies ? cfs_ms_replies_keep(t, t->session, &r) : cfs_ms_replies_drop(t, t->session);
 	if (!rc)
 		rc = cfs_ms_range_drop(t, t->session);
+	if (!rc)
+		rc = cfs_ms_standing_drop(t, t->session);
 	if (rc)
 		return rc;
 	cfs_key_nonce(&k, r.nonce);

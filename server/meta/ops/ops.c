@@ -6,6 +6,7 @@
 #include "server/meta/rollback/rollback_i.h"
 #include "server/meta/shards.h"
 #include "server/meta/tier/tier_i.h"
+#include "server/meta/standing.h"
 #include "server/meta/cover/cover.h"
 #include "server/meta/volume/volume_i.h"
 
@@ -72,6 +73,7 @@ static const struct cfs_meta_op requests[] = {
 	/* see access_lease_max() */
 	[CFS_OP_RECLAIM] = { .kind = CFS_OP_KIND_LEASE, .scope = CFS_OP_SCOPE_ANY, .in_grace = true, .read_only = true, .no_permission = true },
 	[CFS_OP_LEASE_RETURN] = { .kind = CFS_OP_KIND_LEASE, .scope = CFS_OP_SCOPE_ANY, .in_grace = true, .read_only = true, .no_permission = true },
+	[CFS_OP_RESUME] = { .kind = CFS_OP_KIND_LEASE, .scope = CFS_OP_SCOPE_ANY, .in_grace = true, .read_only = true, .no_permission = true },
 	[CFS_OP_DELEGATE] = { .kind = CFS_OP_KIND_LEASE, .scope = CFS_OP_SCOPE_INODE,  },
 	[CFS_OP_RANGE] = { .kind = CFS_OP_KIND_LEASE, .scope = CFS_OP_SCOPE_INODE, .no_permission = true },
 	[CFS_OP_OUTCOME] = { .kind = CFS_OP_KIND_LEASE, .scope = CFS_OP_SCOPE_ANY, .read_only = true, .no_permission = true },
@@ -180,6 +182,12 @@ static const struct cfs_meta_op records[] = {
 					       .slotless = true,
 					       .footprint = cfs_ms_fp_rollback,
 					       .apply = cfs_ms_op_rollback },
+	[CFS_LOG_STANDING - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
+					       .slotless = true,
+					       .apply = cfs_ms_op_standing },
+	[CFS_LOG_REVOKE - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
+					     .slotless = true,
+					     .apply = cfs_ms_op_revoke },
 };
 
 const struct cfs_meta_op *cfs_op_of(uint16_t opcode)

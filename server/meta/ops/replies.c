@@ -4,7 +4,7 @@
 
 #include "server/meta/meta_i.h"
 
-enum { TYPE_LEN = 1, TYPE_AND_ID_LEN = 9 };
+enum { TYPE_LEN = 1, TYPE_AND_ID_LEN = 9, TRIM_MAX = 64 };
 
 int cfs_ms_replies_drop(struct cfs_tx *t, uint64_t session)
 {
@@ -24,42 +24,105 @@ int cfs_ms_replies_drop(struct cfs_tx *t, uint64_t session)
 	return rc == ENOENT ? 0 : rc;
 }
 
-static int forget_eviction(struct cfs_tx *t, uint64_t number)
+struct eviction {
+	uint64_t number, session, elapsed_ns, total_bytes;
+};
+
+enum eviction_end { OLDEST, NEWEST };
+
+/* ENOENT if none is kept. */
+static int find_eviction(struct cfs_tx *t, enum eviction_end end, struct eviction *ret)
 {
+	struct cfs_eviction_rec rec = { .session = 0 };
 	struct cfs_key k;
-	cfs_le64 session;
+	MDB_val key, v;
 	int rc;
 
-	cfs_key_u64(&k, CFS_KEY_EVICTION, number);
-	rc = cfs_ms_db_get_fixed(t, &k, &session, sizeof(session));
+	cfs_key_u64(&k, CFS_KEY_EVICTION, end == NEWEST ? UINT64_MAX : 0);
+	rc = end == NEWEST ? cfs_ms_db_seek_le(t, &k, TYPE_LEN, &key, &v) :
+			     cfs_ms_db_seek(t, &k, TYPE_LEN, &key, &v);
+	if (rc)
+		return rc;
+	if (key.mv_size != TYPE_AND_ID_LEN ||
+	    (v.mv_size != sizeof(rec) && v.mv_size != sizeof(rec.session)))
+		return -EUCLEAN;
+	memcpy(&rec, v.mv_data, v.mv_size);
+	*ret = (struct eviction){ .number = cfs_key_get_u64(key.mv_data, TYPE_LEN),
+				  .session = cfs_le64_to_cpu(rec.session),
+				  .elapsed_ns = cfs_le64_to_cpu(rec.elapsed_ns),
+				  .total_bytes = cfs_le64_to_cpu(rec.total_bytes) };
+	return 0;
+}
+
+static int forget_eviction(struct cfs_tx *t, const struct eviction *e)
+{
+	struct cfs_key k;
+	int rc;
+
+	cfs_key_u64(&k, CFS_KEY_EVICTION, e->number);
+	rc = cfs_ms_db_del(t, &k);
+	cfs_key_u64(&k, CFS_KEY_EVICTED, e->session);
 	if (!rc)
 		rc = cfs_ms_db_del(t, &k);
-	if (rc)
-		return rc == ENOENT ? -EUCLEAN : rc;
-	cfs_key_u64(&k, CFS_KEY_EVICTED, cfs_le64_to_cpu(session));
-	rc = cfs_ms_db_del(t, &k);
-	return rc ? rc : cfs_ms_replies_drop(t, cfs_le64_to_cpu(session));
+	return rc ? rc : cfs_ms_replies_drop(t, e->session);
+}
+
+static bool exceeds_bounds(const struct cfs_tx *t, const struct eviction *oldest,
+			   const struct eviction *newest)
+{
+	if (newest->number - oldest->number >= CFS_EVICTIONS_KEPT)
+		return true;
+	return t->version >= CFS_LOG_VERSION_LEVEL_4 &&
+	       (newest->total_bytes - oldest->total_bytes > CFS_EVICTIONS_KEPT_BYTES ||
+		cfs_ms_elapsed_ns(t) > oldest->elapsed_ns + CFS_EVICTIONS_KEPT_NS);
+}
+
+int cfs_ms_replies_trim(struct cfs_tx *t)
+{
+	struct eviction oldest, newest;
+	int rc = find_eviction(t, NEWEST, &newest);
+
+	for (unsigned i = 0; !rc && i < TRIM_MAX; i++) {
+		rc = find_eviction(t, OLDEST, &oldest);
+		if (rc || !exceeds_bounds(t, &oldest, &newest))
+			break;
+		rc = forget_eviction(t, &oldest);
+	}
+	return rc == ENOENT ? 0 : rc;
+}
+
+static int add_reply_bytes(struct cfs_tx *t, uint64_t session, uint64_t *bytes)
+{
+	struct cfs_key k;
+	MDB_val key, v;
+	int rc;
+
+	cfs_key_slot(&k, session, 0);
+	rc = cfs_ms_db_seek(t, &k, TYPE_AND_ID_LEN, &key, &v);
+	for (; !rc; rc = cfs_ms_db_next(t, &k, TYPE_AND_ID_LEN, &key, &v))
+		*bytes += v.mv_size;
+	return rc == ENOENT ? 0 : rc;
 }
 
 int cfs_ms_replies_keep(struct cfs_tx *t, uint64_t session, const struct cfs_session_rec *rec)
 {
-	const cfs_le64 value = cfs_cpu_to_le64(session);
+	struct cfs_eviction_rec value = { .session = cfs_cpu_to_le64(session),
+					  .elapsed_ns = cfs_cpu_to_le64(cfs_ms_elapsed_ns(t)) };
+	const size_t len =
+		t->version >= CFS_LOG_VERSION_LEVEL_4 ? sizeof(value) : sizeof(value.session);
+	struct eviction newest = { .total_bytes = 0 };
 	struct cfs_key k;
-	uint64_t number;
-	MDB_val key, v;
-	int rc;
+	int rc = find_eviction(t, NEWEST, &newest);
 
-	cfs_key_u64(&k, CFS_KEY_EVICTION, UINT64_MAX);
-	rc = cfs_ms_db_seek_le(t, &k, TYPE_LEN, &key, &v);
 	if (rc < 0)
 		return rc;
-	if (!rc && key.mv_size != TYPE_AND_ID_LEN)
-		return -EUCLEAN;
-	number = rc ? 0 : cfs_key_get_u64(key.mv_data, TYPE_LEN) + 1;
-	cfs_key_u64(&k, CFS_KEY_EVICTION, number);
-	rc = cfs_ms_db_put(t, &k, &value, sizeof(value));
-	if (!rc && number >= CFS_EVICTIONS_KEPT)
-		rc = forget_eviction(t, number - CFS_EVICTIONS_KEPT);
+	cfs_key_u64(&k, CFS_KEY_EVICTION, rc ? 0 : newest.number + 1);
+	rc = add_reply_bytes(t, session, &newest.total_bytes);
+	value.total_bytes = cfs_cpu_to_le64(newest.total_bytes);
+	if (!rc)
+		rc = cfs_ms_db_put(t, &k, &value, len);
+	if (!rc)
+		rc = cfs_ms_replies_trim(t);
 	cfs_key_u64(&k, CFS_KEY_EVICTED, session);
 	return rc ? rc : cfs_ms_db_put(t, &k, rec, sizeof(*rec));
 }

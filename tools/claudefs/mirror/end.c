@@ -63,17 +63,20 @@ int end_query(struct end *end)
 void end_query_status(struct end *end)
 {
 	const struct volume_request request = { .action = CFS_QUERY_MIRROR_STATUS,
-						.count = CFS_MIRROR_STATUS_AGE };
+						.count = CFS_MIRROR_STATUS_AGE |
+							 CFS_MIRROR_STATUS_MARK };
+	struct {
+		struct cfs_mirror_status status;
+		uint64_t age_ns;
+		uint64_t mark;
+	} reply = { .status.data_ns = end->state.base.serial };
 	struct cfs_ioc_volume io;
 
-	end->status = (struct cfs_mirror_status){ .data_ns = end->state.base.serial };
-	end->round_age_ns = 0;
-	if (volume_call(end->dir, &request, &io) || io.len < sizeof(end->status))
-		return;
-	cfs_words_convert(&end->status, io.bytes, sizeof(end->status));
-	if (io.len >= sizeof(end->status) + sizeof(end->round_age_ns))
-		cfs_words_convert(&end->round_age_ns, io.bytes + sizeof(end->status),
-				  sizeof(end->round_age_ns));
+	if (!volume_call(end->dir, &request, &io) && io.len % sizeof(uint64_t) == 0)
+		cfs_words_convert(&reply, io.bytes, cfs_min((size_t)io.len, sizeof(reply)));
+	end->status = reply.status;
+	end->round_age_ns = reply.age_ns;
+	end->incomplete = reply.mark;
 }
 
 static int control(struct end *end, enum cfs_mirror_verb verb, struct volume_request request)

@@ -19,6 +19,7 @@ struct end {
 	struct cfs_mirror_config config;
 	struct cfs_mirror_status status; /* from end_query_status() */
 	uint64_t round_age_ns; /* likewise; 0: unknown */
+	bool incomplete; /* likewise: the last complete round may lack a client's data */
 	uint64_t now_ns;
 	char error[CFS_MIRROR_ERROR_MAX + 1];
 };

@@ -141,6 +141,7 @@ json_t *mirror_describe(struct end *end)
 
 	report_set_name(object, "error", end->error);
 	end_query_status(end);
+	json_object_set_new(object, "incomplete", json_boolean(end->incomplete));
 	add_numbers(object, end);
 	add_progress(object, end);
 	add_settings(object, end);
@@ -229,7 +230,8 @@ int mirror_status(const struct args *args)
 		printf("last error:   %s\n", cfs_escape_message(end.error, text, sizeof(text)));
 	}
 	printf("lag:          %s\n", mirror_lag(&end).text);
-	printf("data as of:   %s\n", report_time(end.status.data_ns).text);
+	printf("data as of:   %s%s\n", report_time(end.status.data_ns).text,
+	       end.incomplete ? " (incomplete: it may lack a client's data)" : "");
 	printf("last contact: %s\n", report_time(m->contact_ns).text);
 	printf("rounds:       %" PRIu64 "\n", m->rounds);
 	printf("%s round:   %s of file data\n", m->next.serial ? "this" : "last",

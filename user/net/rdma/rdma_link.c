@@ -293,7 +293,7 @@ static void complete(struct cfs_rdma_link *link, const struct ibv_wc *wc)
 				 cfs_verbs.ibv_wc_status_str(wc->status));
 		if (wc->status != IBV_WC_WR_FLUSH_ERR && kind >= RDMA_WR_BIND)
 			rdma_windows_give_up();
-		rdma_fail(link, -ECONNRESET);
+		rdma_fail(link, wc->status == IBV_WC_RETRY_EXC_ERR ? -ECONNABORTED : -ECONNRESET);
 	} else if (kind == RDMA_WR_INVALIDATE) {
 		rdma_window_closed(link);
 	} else if (kind == RDMA_WR_RECV) {

@@ -4,7 +4,8 @@
  *
  * A link never waits. It has two drivers, as a channel has: the reactor (rdma_net.c) and the
  * calling thread (rdma_direct.c). One thread at a time. Errors are final: -EPROTO for a peer that
- * breaks the protocol, otherwise -ECONNRESET. The driver then destroys the link.
+ * breaks the protocol, -ECONNABORTED if it has stopped acknowledging, otherwise -ECONNRESET.
+ * The driver then destroys the link.
  */
 #ifndef CFS_NET_RDMA_LINK_H
 #define CFS_NET_RDMA_LINK_H

@@ -9,6 +9,8 @@
 #include "selftests/unit/server/meta/state_test.h"
 
 #include "server/meta/meta_i.h"
+#include "server/meta/replies.h"
+#include "server/meta/standing.h"
 
 static void hex(const void *p, size_t len, char *out)
 {
@@ -88,9 +90,9 @@ static void test_log_entry(void **arg)
 	memcpy(e.buf + offsetof(struct cfs_log_hdr, time) + offsetof(struct cfs_time, nsec), &seven.nsec, 4);
 	entry_add(&e, CFS_OP_SESSION_OPEN, 0, CFS_SLOT_NONE, 0, &so, sizeof(so.req) + 3, NULL, 0);
 	entry_add(&e, CFS_OP_UNLINK, 1000, 2, 5, &ul, sizeof(ul.req) + 2, (uint64_t[]){ 1001 }, 1);
-	expect(e.buf, e.len, ENTRY("0a00"));
+	expect(e.buf, e.len, ENTRY("0b00"));
 	for (unsigned version = 1; version <= CFS_LOG_VERSION; version++) {
-		static const char *const golden[CFS_LOG_VERSION] = { ENTRY("0100"), ENTRY("0200"), ENTRY("0300"), ENTRY("0400"), ENTRY("0500"), ENTRY("0600"), ENTRY("0700"), ENTRY("0800"), ENTRY("0900"), ENTRY("0a00") };
+		static const char *const golden[CFS_LOG_VERSION] = { ENTRY("0100"), ENTRY("0200"), ENTRY("0300"), ENTRY("0400"), ENTRY("0500"), ENTRY("0600"), ENTRY("0700"), ENTRY("0800"), ENTRY("0900"), ENTRY("0a00"), ENTRY("0b00") };
 
 		from_hex(golden[version - 1], buf, &len);
 		state_start(&s);
@@ -100,10 +102,12 @@ static void test_log_entry(void **arg)
 		n_sink = 0;
 		assert_int_equal(cfs_meta_apply(s.m, 1, buf, len, sink, NULL), 0);
 		assert_int_equal(n_sink, 2);
-		assert_int_equal(cfs_meta_level(s.m), version < 9 ? CFS_LEVEL_1 : version < 10 ? CFS_LEVEL_2 : CFS_LEVEL_3);
+		assert_int_equal(cfs_meta_level(s.m), version < 9 ? CFS_LEVEL_1 : version < 10 ? CFS_LEVEL_2 :
+						      version < 11 ? CFS_LEVEL_3 : CFS_LEVEL_4);
 		cfs_meta_close(s.m);
 		s.m = state_open_at(s.dir, 1 << 20);
-		assert_int_equal(cfs_meta_level(s.m), version < 9 ? CFS_LEVEL_1 : version < 10 ? CFS_LEVEL_2 : CFS_LEVEL_3);
+		assert_int_equal(cfs_meta_level(s.m), version < 9 ? CFS_LEVEL_1 : version < 10 ? CFS_LEVEL_2 :
+						      version < 11 ? CFS_LEVEL_3 : CFS_LEVEL_4);
 		state_stop(&s);
 	}
 }
@@ -204,6 +208,14 @@ static void test_records(void **arg)
 	expect(&(struct cfs_object_rec){ .len = 1 }, 4, "01000000");
 	expect(&(struct cfs_objects_rec){ .phase = CFS_OBJECTS_READY, .live = 1, .next = 2, .next_off = 3, .end = 4 }, 40,
 	       "03000000" "00000000" "0100000000000000" "0200000000000000" "0300000000000000" "0400000000000000");
+	expect(&(struct cfs_standing_rec){ .since_ns = 1, .standing = CFS_STANDING_SILENT }, 16,
+	       "0100000000000000" "02000000" "00000000");
+	expect(&(struct cfs_standing_change){ .session = 2, .standing = CFS_STANDING_RESUMABLE }, 16,
+	       "0200000000000000" "01000000" "00000000");
+	expect(&(struct cfs_lock_revocation){ .session = 1, .ino = 2 }, 16,
+	       "0100000000000000" "0200000000000000");
+	expect(&(struct cfs_eviction_rec){ .session = 1, .elapsed_ns = 2, .total_bytes = 3 }, 24,
+	       "0100000000000000" "0200000000000000" "0300000000000000");
 	expect(&(struct cfs_worn){ .ino = 1, .index = 2 }, 16, "0100000000000000" "0200000000000000");
 	expect(&(struct cfs_purge_rec){ .ino = 1, .from = 2, .to = 3 }, 24, "0100000000000000" "0200000000000000" "0300000000000000");
 	expect(&(struct cfs_state_rec){ .magic = CFS_STATE_MAGIC, .version = 1, .shard = 2, .applied = 3, .time = { 4, 5, 0 },
@@ -278,7 +290,7 @@ static void test_versions(void **arg)
 		cfs_meta_close(s.m);
 		if (version > CFS_STATE_VERSION) {
 			assert_int_equal(cfs_meta_open(&p, &s.m, err, sizeof(err)), -EPROTONOSUPPORT);
-			assert_non_null(strstr(err, "format version 12, this program knows 11"));
+			assert_non_null(strstr(err, "format version 13, this program knows 12"));
 			break;
 		}
 		s.m = state_open_at(s.dir, 1 << 20);

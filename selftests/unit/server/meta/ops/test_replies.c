@@ -105,12 +105,31 @@ static void test_bound(void **arg)
 	state_stop(&s);
 }
 
+/* The next session that opens or is evicted drops them. */
+static void test_age(void **arg)
+{
+	struct state s;
+
+	(void)arg;
+	state_start(&s);
+	assert_int_equal(create(&s, s.session, 0), 0);
+	end(&s, CFS_LOG_FENCE, s.session);
+	s.now += 23 * 3600L;
+	state_session(&s, "the same day");
+	assert_int_equal(outcome(&s, s.session, 0, 1, NULL), 0);
+	s.now += 3600;
+	state_session(&s, "the next day");
+	assert_int_equal(outcome(&s, s.session, 0, 1, NULL), EIO);
+	state_stop(&s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_outcomes),
 		cmocka_unit_test(test_only_evictions_at_level_3),
 		cmocka_unit_test(test_bound),
+		cmocka_unit_test(test_age),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,303 @@
+// SPDX-License-Identifier: MIT
+/* lane: gate */
+/*
+ * A silent session loses only what another one needs, after the stated waits, and must learn that
+ * before it is served again (docs/internals/silence.md). Client a is cut off, and b goes on.
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "selftests/lib/c/shard_world.h"
+#include "server/leader/shard_i.h"
+
+#include <sys/stat.h>
+
+#define ROOT CFS_INO_ROOT
+#define REG (S_IFREG | 0644)
+
+static void connect_resumable(struct client *c)
+{
+	client_connect(c, CFS_ROLE_CALLBACK);
+	cfs_shard_conn_hello(c->w->shard, &c->cb->conn, CFS_HELLO_RESUMES | CFS_HELLO_ANSWERS);
+}
+
+static int setup(void **state)
+{
+	const int rc = shard_test_setup(state);
+	struct shard_test *t = *state;
+
+	cfs_shard_raise_level(t->w->shard, CFS_LEVEL_4);
+	assert_int_equal(client_call(t->c, CFS_OP_SESSION_CLOSE, -1, NULL, 0, NULL, 0), 0);
+	connect_resumable(t->a);
+	client_heartbeat(t->a);
+	return rc;
+}
+
+static void run_s(struct shard_test *t, unsigned seconds)
+{
+	for (unsigned i = 0; i < 4 * seconds; i++) {
+		fake_clock_advance_ms(&t->w->clock, 250);
+		world_settle(t->w);
+		client_heartbeat(t->b);
+	}
+}
+
+/* Skips recalls. @ret_tail gets the last 8 bytes of the reply's body, or 0. */
+static uint32_t call_cb(struct client *c, uint16_t opcode, const void *body, size_t len,
+			uint64_t *ret_tail)
+{
+	struct fake_sent *m;
+	uint32_t status;
+
+	client_send_cb(c, opcode, body, len);
+	for (m = fake_conn_take(c->cb); m && !(m->hdr.flags & CFS_MSG_REPLY);
+	     m = fake_conn_take(c->cb))
+		fake_sent_free(m);
+	CFS_ASSERT(m);
+	status = cfs_le32_to_cpu(m->hdr.status);
+	if (ret_tail)
+		*ret_tail = m->body_len ? cfs_get_le64((const char *)m->body + m->body_len - 8) : 0;
+	fake_sent_free(m);
+	return status;
+}
+
+static uint32_t step(struct client *c, enum cfs_resume_step which, uint64_t *ret_last)
+{
+	const struct cfs_resume_req req = { .step = cfs_cpu_to_le32(which) };
+
+	return call_cb(c, CFS_OP_RESUME, &req, sizeof(req), ret_last);
+}
+
+struct losses {
+	uint64_t lock, orphan; /* the last of each list */
+	enum cfs_lease_mode mode; /* that is left of the file's lease */
+};
+
+static struct losses resume(struct shard_test *t, uint64_t file)
+{
+	const size_t len = body_lease(t->buf, file, CFS_LEASE_EXCL, 1, CFS_RECLAIM_LAST);
+	struct losses losses;
+	uint64_t item;
+
+	connect_resumable(t->a);
+	assert_int_equal(call_cb(t->a, CFS_OP_HEARTBEAT, NULL, 0, NULL), CFS_E_SILENT);
+	assert_int_equal(call_cb(t->a, CFS_OP_RECLAIM, t->buf, len, NULL), CFS_E_SILENT);
+	assert_int_equal(step(t->a, CFS_RESUME_LOCKS, &losses.lock), 0);
+	assert_int_equal(step(t->a, CFS_RESUME_ORPHANS, &losses.orphan), 0);
+	assert_int_equal(call_cb(t->a, CFS_OP_RECLAIM, t->buf, len, &item), 0);
+	assert_int_equal(step(t->a, CFS_RESUME_DONE, NULL), 0);
+	client_heartbeat(t->a);
+	losses.mode = (uint8_t)item;
+	return losses;
+}
+
+static uint64_t send_open(struct shard_test *t, uint64_t file)
+{
+	return client_send(t->b, CFS_OP_OPEN, -1, t->buf,
+			   body_open(t->buf, file, CFS_LEASE_SHARED, 0));
+}
+
+static uint32_t try_lock(struct shard_test *t, struct client *c, uint64_t file)
+{
+	return client_call(c, CFS_OP_LOCK, 0, t->buf,
+			   body_lock(t->buf, file, 1, 0, 9, CFS_LOCK_WRITE, false), NULL, 0);
+}
+
+static uint64_t locked_file(struct shard_test *t, const char *name, uint32_t flags)
+{
+	const uint64_t file = client_create(t->a, ROOT, name, REG, flags, NULL);
+
+	assert_int_equal(try_lock(t, t->a, file), 0);
+	return file;
+}
+
+static void expect_wait_s(struct shard_test *t, uint64_t tag, unsigned seconds)
+{
+	run_s(t, seconds - 1);
+	client_no_reply(t->b);
+	run_s(t, 2);
+	assert_int_equal(client_reply(t->b, tag, NULL), 0);
+}
+
+static void report_clean(struct client *c, uint64_t file)
+{
+	const struct {
+		struct cfs_grant_req grant;
+		struct cfs_clean_report report;
+		cfs_le64 ino;
+	} beat = { .report.n = cfs_cpu_to_le32(1), .ino = cfs_cpu_to_le64(file) };
+
+	assert_int_equal(call_cb(c, CFS_OP_HEARTBEAT, &beat, sizeof(beat), NULL), 0);
+}
+
+static void unwanted_state_is_kept_for_15_minutes(void **state)
+{
+	struct shard_test *t = *state;
+	const uint64_t file = locked_file(t, "f", CFS_MK_LEASE);
+	struct losses losses;
+
+	expect_wait_s(t,
+		      client_send(t->b, CFS_OP_MKNODE, 0, t->buf,
+				  body_mknode(t->buf, ROOT, "other", REG, 0)),
+		      10);
+	assert_int_equal(client_call(t->b, CFS_OP_UNLINK, 0, t->buf,
+				     body_unlink(t->buf, ROOT, "f", false, file, false), NULL, 0),
+			 0);
+	run_s(t, 900);
+	assert_int_equal(client_getattr(t->a, file, NULL), CFS_E_GRACE);
+	losses = resume(t, file);
+	assert_int_equal(losses.lock, 0);
+	assert_int_equal(losses.orphan, file);
+	assert_int_equal(losses.mode, CFS_LEASE_EXCL);
+	assert_int_equal(try_lock(t, t->b, file), EAGAIN);
+	run_s(t, 935);
+	assert_true(cfs_shard_session_gone(t->w->shard, t->a->id));
+}
+
+static void dirty_data_is_awaited_for_a_minute(void **state)
+{
+	struct shard_test *t = *state;
+	const uint64_t file = locked_file(t, "f", CFS_MK_LEASE);
+
+	run_s(t, 20);
+	assert_int_equal(try_lock(t, t->b, file), EAGAIN);
+	assert_false(revoke_has_doubt(t->w->shard, ROOT));
+	expect_wait_s(t, send_open(t, file), 50);
+	assert_true(revoke_has_doubt(t->w->shard, ROOT));
+	assert_int_equal(resume(t, file).mode, CFS_LEASE_NONE);
+	assert_true(revoke_has_doubt(t->w->shard, ROOT));
+	report_clean(t->a, 0);
+	assert_false(revoke_has_doubt(t->w->shard, ROOT));
+}
+
+static void a_recall_waits_for_the_returning_writer(void **state)
+{
+	struct shard_test *t = *state;
+	const uint64_t file = client_create(t->a, ROOT, "f", REG, CFS_MK_LEASE, NULL);
+	const uint64_t tag = send_open(t, file);
+
+	run_s(t, 60);
+	assert_int_equal(resume(t, file).mode, CFS_LEASE_EXCL);
+	client_no_reply(t->b);
+	connect_resumable(t->a);
+	shard_test_yield(t->a, CFS_BRK_DATA, 0);
+	assert_int_equal(client_reply(t->b, tag, NULL), 0);
+}
+
+static void only_a_current_clean_report_shortens_the_wait(void **state)
+{
+	struct shard_test *t = *state;
+	const uint64_t clean = client_create(t->a, ROOT, "clean", REG, CFS_MK_LEASE, NULL);
+	const uint64_t again = client_create(t->a, ROOT, "again", REG, CFS_MK_LEASE, NULL);
+
+	report_clean(t->a, clean);
+	report_clean(t->a, again);
+	assert_int_equal(client_open(t->a, again, CFS_LEASE_EXCL, 0, NULL), 0);
+	report_clean(t->a, again); /* that OPEN has overtaken it */
+	expect_wait_s(t, send_open(t, clean), 10);
+	expect_wait_s(t, send_open(t, again), 59);
+}
+
+static void a_failover_keeps_the_silence_and_its_losses(void **state)
+{
+	struct shard_test *t = *state;
+	const uint64_t wanted = locked_file(t, "wanted", 0), kept = locked_file(t, "kept", 0);
+	struct losses losses;
+
+	run_s(t, 11);
+	assert_int_equal(try_lock(t, t->b, wanted), 0);
+	assert_false(cfs_shard_retire(t->w->shard));
+	world_new_leader(t->w);
+	assert_int_equal(t->w->shard->n_absent, 1);
+	losses = resume(t, kept); /* in the grace period */
+	assert_int_equal(losses.lock, wanted);
+	assert_int_equal(losses.mode, CFS_LEASE_NONE);
+	run_s(t, 5);
+	client_heartbeat(t->a);
+	run_s(t, 7);
+	assert_int_equal(try_lock(t, t->b, kept), EAGAIN);
+	/* It may have sent this before it knew of the loss. */
+	client_send(t->a, CFS_OP_UNLINK, 1, t->buf,
+		    body_unlink(t->buf, ROOT, "kept", false, 0, false));
+	assert_true(t->a->worker->closed);
+	assert_int_equal(client_lookup(t->b, ROOT, "kept", NULL), 0);
+}
+
+static void failovers_do_not_prolong_a_silence(void **state)
+{
+	struct shard_test *t = *state;
+
+	run_s(t, 600);
+	world_new_leader(t->w);
+	run_s(t, 310);
+	assert_false(cfs_shard_session_gone(t->w->shard, t->a->id));
+	run_s(t, 25);
+	assert_true(cfs_shard_session_gone(t->w->shard, t->a->id));
+}
+
+static void a_loss_during_the_resumption_restarts_it(void **state)
+{
+	struct shard_test *t = *state;
+	const uint64_t file = locked_file(t, "f", 0);
+
+	run_s(t, 11);
+	assert_int_equal(step(t->a, CFS_RESUME_LOCKS, NULL), 0);
+	assert_int_equal(try_lock(t, t->b, file), EAGAIN);
+	run_s(t, 11);
+	assert_int_equal(try_lock(t, t->b, file), 0);
+	assert_int_equal(step(t->a, CFS_RESUME_DONE, NULL), CFS_E_SILENT);
+	assert_int_equal(resume(t, file).lock, file);
+}
+
+static void hang_up(struct client *c)
+{
+	cfs_shard_conn_hung_up(c->w->shard, &c->cb->conn);
+	client_disconnect(c, CFS_ROLE_CALLBACK);
+}
+
+static void an_ended_process_is_evicted(void **state)
+{
+	struct shard_test *t = *state;
+	const uint64_t file = client_create(t->a, ROOT, "f", REG, CFS_MK_LEASE, NULL);
+
+	hang_up(t->a);
+	expect_wait_s(t, send_open(t, file), 10);
+	assert_true(cfs_shard_session_gone(t->w->shard, t->a->id));
+}
+
+static void an_announced_close_is_awaited_until_an_eviction(void **state)
+{
+	struct shard_test *t = *state;
+	const uint64_t file = client_create(t->a, ROOT, "f", REG, CFS_MK_LEASE, NULL);
+	uint64_t tag;
+
+	assert_int_equal(step(t->a, CFS_RESUME_LATER, NULL), 0);
+	hang_up(t->a);
+	tag = send_open(t, file);
+	run_s(t, 30);
+	cfs_shard_evict(t->w->shard, t->a->id);
+	expect_wait_s(t, tag, 1);
+}
+
+#define STORY(test) cmocka_unit_test_setup_teardown(test, setup, shard_test_teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		STORY(unwanted_state_is_kept_for_15_minutes),
+		STORY(dirty_data_is_awaited_for_a_minute),
+		STORY(a_recall_waits_for_the_returning_writer),
+		STORY(only_a_current_clean_report_shortens_the_wait),
+		STORY(a_failover_keeps_the_silence_and_its_losses),
+		STORY(failovers_do_not_prolong_a_silence),
+		STORY(a_loss_during_the_resumption_restarts_it),
+		STORY(an_ended_process_is_evicted),
+		STORY(an_announced_close_is_awaited_until_an_eviction),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
