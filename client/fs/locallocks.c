@@ -888,8 +888,8 @@ void cfs_locallocks_revoked(struct cfs_client *c, uint64_t ino)
 	struct cfs_lockfile *f;
 
 	pthread_mutex_lock(&l->lock);
-	cfs_lockstate_revoke(
-		c, ino); /* under the lock, like the record of a grant that is made here */
+	/* This needs the lock, like the record of a grant that is made here. */
+	cfs_lockstate_revoke(c, ino);
 	f = file_find(l, ino);
 	if (f && f->who == HELD) {
 		cfs_locktab_free(&f->tab);

@@ -35,6 +35,7 @@ try "a file that nobody opens is written back" wait_for 60 cmp -s payload b/unto
 try "a rename is no conflict" wait_for 60 cmp -s payload b/moved
 is "$(cat a/patched b/patched | xargs)" "012xx56789 012xx56789" "dirty bytes merge with inline data"
 
+like "$(claudefs events "$CLUSTER_ADDR")" "unstored changes of inode [0-9]+: /dir/in conflict" "events names the file"
 is "$(cat 'a/dir/in conflict' 2>/dev/null)" theirs "after a conflict the other mount's data stays"
 try "only the first close reports the loss" cat 'a/dir/in conflict'
 like "$(sync 'a/dir/in conflict' 2>&1)" "Input/output error" "the next fsync reports it"
