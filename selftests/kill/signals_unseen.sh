@@ -12,7 +12,7 @@ interrupted() { # PERL_CALL: prints its error
 	perl -e '$SIG{ALRM} = sub {}; alarm 1; eval $ARGV[0] or print $!' "$1"
 }
 
-LEASE_MS=600000 cluster_start
+LEASE_MS=300000 cluster_start
 cluster_mount b
 mkdir b/unknown
 cluster_mount_unobserved a
