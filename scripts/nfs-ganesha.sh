@@ -98,7 +98,9 @@ failure() {
 start() { # SERVERS PORT
 	local plugins=${NFS_PLUGINS-} end why build=${B:-build}
 	if [ -z "$plugins" ]; then
-		env -u MAKEFLAGS -u MAKELEVEL make -s -C "$top" VARIANT=release B="$build" fsal >&2 || die "cannot build the FSAL"
+		env -u MAKEFLAGS -u MAKELEVEL -C "$top" scripts/build-phase.sh \
+			'building the NFS-Ganesha module' make VARIANT=release B="$build" fsal >&2 ||
+			die "cannot build the FSAL"
 		plugins=$(cd "$top" && realpath "$build/release/lib/ganesha")
 	fi
 	configure "$1" "$2" "$plugins"

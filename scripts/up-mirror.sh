@@ -58,7 +58,7 @@ mirror_up() { # SERVERS of the first site
 
 mirror_report() {
 	echo "mirror:     between ${MNT#"$PWD/"}/mirrored and ${MIRROR_MNT#"$PWD/"}/mirrored" \
-		"at a second site ($(typed "$BIN/claudefs") mirror ls $(typed "$MNT"))"
+		"at a second site ($(as_admin) mirror ls $(typed "$MNT"))"
 }
 
 mirror_down() { # prints something if anything was up

@@ -17,7 +17,7 @@ become_root() { # REASON: starts this script again as root
 
 follow_owner() {
 	if [[ -e $ROOT_MARK || (-e $UP/state && ! -O $UP/state) ]]; then
-		become_root "the servers in ${UP_TOP#"$PWD/"} are not yours"
+		become_root "the servers in ${UP_TOP#"$PWD/"} run as another user"
 	fi
 }
 
@@ -35,6 +35,11 @@ take_over() { # Root cannot enter the mount of an ordinary user, so it replaces 
 	[[ ! -e $UP/state || -O $UP/state ]] || stop_everything
 	mkdir -p "$UP_TOP"
 	touch "$ROOT_MARK"
+}
+
+as_admin() { # prints the claudefs command for what only root may do
+	[[ $EUID != 0 || ${SUDO_UID:-0} = 0 ]] || printf 'sudo '
+	typed "$BIN/claudefs"
 }
 
 give_to_user() { # DIRECTORY in the mount

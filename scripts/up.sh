@@ -147,7 +147,7 @@ echo "${already}mounted at ${MNT#"$PWD/"}"
 if [ "$TLS" = 1 ]; then
 	tls_report
 	address=" --tls $(typed "$UP/tls/admin")$address"
-	[[ $EUID != 0 || ${SUDO_UID:-0} = 0 ]] || admin="sudo $claudefs" # only root reads the key
+	admin=$(as_admin) # only its owner can read the key
 fi
 [ "$SHARDS" = 1 ] || shards_report
 [ "$S3" = 0 ] || s3_report
