@@ -18,14 +18,15 @@ upgrade_begin
 servers_begin
 CLUSTER_ADDR=127.0.0.1:9511,127.0.0.1:9512,127.0.0.1:9513
 
-# Tables by operation list only the operations that were used.
+# Tables by operation list only the operations that were used. The peers depend on the leader.
 json_keys() { # LABEL ARGUMENT...: of claudefs
 	"$T_BIN/claudefs" "${@:2}" --json | python3 -c 'import json, sys
 def walk(path, value):
     print(path)
     if isinstance(value, dict):
         for key, item in value.items():
-            walk(path + "." + ("*" if path.endswith(("ops", "mount.fuse", "mount.requests")) else key), item)
+            is_table = path.endswith(("ops", "mount.fuse", "mount.requests", "server.peers"))
+            walk(path + "." + ("*" if is_table else key), item)
     elif isinstance(value, list):
         for item in value:
             walk(path + "[]", item)
