@@ -584,6 +584,20 @@ static void real_begin(struct cfs_crashdev *cd)
 	realdev_begin(cd->real, &m, &cd->dev.info);
 }
 
+/* Fills a new image. Most of a device is zeros, and copying them would dominate a store's tests. */
+static void load_sparse(struct cfs_image *im, const uint8_t *bytes)
+{
+	static const uint8_t zeros[CFS_IMAGE_PAGE];
+	const uint64_t id = cfs_image_id();
+
+	for (uint64_t at = 0; at < im->size; at += CFS_IMAGE_PAGE) {
+		const uint64_t len = cfs_min(CFS_IMAGE_PAGE, im->size - at);
+
+		if (memcmp(bytes + at, zeros, len))
+			memcpy(cfs_image_change(im, at, len, id), bytes + at, len);
+	}
+}
+
 static struct cfs_crashdev *create(uint64_t size_bytes, const uint8_t *image, uint64_t seed)
 {
 	struct cfs_crashdev *cd = calloc(1, sizeof(*cd));
@@ -592,7 +606,7 @@ static struct cfs_crashdev *create(uint64_t size_bytes, const uint8_t *image, ui
 	cfs_image_init(&cd->bytes, size_bytes);
 	cfs_image_init(&cd->initial, size_bytes);
 	if (image) {
-		cfs_image_set(&cd->bytes, image);
+		load_sparse(&cd->bytes, image);
 		cfs_image_copy(&cd->initial, &cd->bytes);
 	}
 	cd->dev.ops = &cd_ops;

@@ -4,8 +4,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <unistd.h>
 
 #include "base/base.h"
 #include "base/hash.h"
@@ -57,10 +55,6 @@ void cfs_image_copy(struct cfs_image *to, const struct cfs_image *from)
 
 void cfs_image_set(struct cfs_image *im, const uint8_t *bytes)
 {
-	const size_t into_page = (uintptr_t)im->bytes % (size_t)getpagesize();
-
-	/* Faults on small pages would take most of the time of a store's tests. */
-	madvise(im->bytes - into_page, im->size, MADV_HUGEPAGE);
 	memcpy(cfs_image_change(im, 0, im->size, 0), bytes, im->size);
 }
 

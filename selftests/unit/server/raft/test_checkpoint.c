@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* lane: gate */
+/* lane: ci */
 /*
  * Proves of checkpoints (server/raft/checkpoint.h), on the simulator's disk and a real store and
  * state: a copy of the state comes back key by key; taking goes on while entries are applied; old

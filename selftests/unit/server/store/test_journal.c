@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* lane: gate */
+/* lane: ci */
 /*
  * Proves: entries come back in order, with their bytes, after kills and clean closes, across
  * segments, with truncations and snapshots applied; appends pipeline and complete in order;
