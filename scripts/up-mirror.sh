@@ -11,7 +11,7 @@ mirror_prepare() { # MIRROR defaults to whether there is a second site
 
 mirror_site() { # SCRIPT: runs it for the second site
 	env UP="$MIRROR_UP" MNT="$MIRROR_MNT" BIN="$BIN" PORT=$((PORT + 30)) TLS="${TLS-}" \
-		MIRROR=0 NODES=1 SHARDS=1 S3=0 NFS=0 ACCEL=0 "scripts/$1"
+		SECOND_SITE=1 MIRROR=0 NODES=1 SHARDS=1 S3=0 NFS=0 ACCEL=0 "scripts/$1"
 }
 
 mirror_agent_pid() { # DIR

@@ -136,7 +136,7 @@ give_to_user "$MNT"
 [ "$SHARDS" = 1 ] || shards_up
 [ "$MIRROR" = 0 ] || mirror_up "${servers:-127.0.0.1:$PORT}"
 [ "$NFS" = 0 ] || nfs_up "${servers:-127.0.0.1:$PORT}"
-await_health
+[ "${SECOND_SITE-}" ] || await_health # the agent of that site starts later
 claudefs=$(typed "$BIN/claudefs") mnt=$(typed "$MNT")
 admin=$claudefs address=
 [ "$PORT" = 9510 ] || address=" 127.0.0.1:$PORT"
