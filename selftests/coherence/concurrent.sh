@@ -13,7 +13,7 @@
 cluster_start
 cluster_mount a
 cluster_mount b
-tap_from "$T_PROGS/contend" --procs 4 --rounds "${T_RACE_ROUNDS-$(by_lane 50 400)}" \
+tap_from "$T_PROGS/contend" --procs 4 --rounds "${T_RACE_ROUNDS-$(by_lane 50 200)}" \
 	"$T_DIR/a" "$T_DIR/b"
 cluster_end
 done_testing

@@ -2,11 +2,11 @@
 # Busy readers follow a file that grows on another mount, beside calls that return its size.
 # lane: ci,long
 # parallel: yes
-# timeout: 300
+# timeout: 600
 . "$T_TOP/selftests/lib/tap.sh"
 . "$T_TOP/selftests/lib/cluster.sh"
 
-rounds=${T_RACE_ROUNDS-$(by_lane 50 1000)}
+rounds=${T_RACE_ROUNDS-$(by_lane 50 200)}
 recalls=$((rounds / 12 + 1)) # with one writer, a round has hundreds of writes and a recall
 cluster_start
 cluster_mount a

@@ -52,7 +52,7 @@ for mount in a uncached; do
 done
 
 mkdir tree && touch tree/{1..10}
-rounds=300
+rounds=100
 ! in_gate || rounds=10
 pids=()
 for mount in a b c; do

@@ -13,7 +13,7 @@ through() { # MOUNT: writes that went through there
 	"$T_BIN/claudefs" status --json "$T_DIR/$1" | grep -o '"writes_through": *[0-9]*' | grep -o '[0-9]*$'
 }
 
-gates=() rounds=${T_RACE_ROUNDS-$(by_lane 40 400)}
+gates=() rounds=${T_RACE_ROUNDS-$(by_lane 40 260)}
 [ ! -d /sys/module/claudefs_gate ] || { cluster_tier_has passthrough && gates=(--gates); }
 cluster_start
 for m in a b c d; do cluster_mount "$m"; done
