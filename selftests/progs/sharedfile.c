@@ -486,7 +486,7 @@ static void mapped(unsigned id, const char *path)
 		map = mmap(NULL, MAPPED, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
 		EXPECT(map != MAP_FAILED);
 	}
-	for (uint64_t n = 1; n <= n_rounds || shared->acked[0] < n_rounds; n++) {
+	for (uint64_t n = 1; step(id) < n_rounds; n++) {
 		off_t off = mapped_at(n, id);
 
 		if (map) {

@@ -24,6 +24,8 @@
 #include <sys/stat.h>
 
 #define SERVE_AFTER_MS	2u	/* see wait_recall() */
+#define SAVE_WAIT_MS	10000u	/* see await_save() */
+#define SAVE_WAIT_ROUND	2u
 #define LIVE_PAUSE_MS	10u
 #define GIVE_UP_MS	60000u
 #define SESSION_TRIES	3u
@@ -303,6 +305,31 @@ bool cfs_data_is_swept(const struct cfs_data *d, uint32_t sweep_seq, uint64_t of
 }
 
 /*
+ * True for the write-back of mapped pages that the recall is dropping. It brings no page into the
+ * kernel: those that come back after the drop do so with a READ.
+ */
+static bool is_laundered(const struct cfs_data *d, unsigned mode, uint64_t off, uint64_t end,
+			 unsigned how)
+{
+	return mode == CFS_LEASE_EXCL && !(how & CFS_WANT_PART) && off >= d->lease.sweep_off &&
+	       end <= d->lease.sweep_end;
+}
+
+/*
+ * A READ that is served during the recall's flush lets a mapping dirty its page again, which needs
+ * another flush. The flush waits for no page, so after a few such rounds the READ waits for it.
+ */
+static void await_save(struct cfs_data *d)
+{
+	const uint64_t until_ms = cfs_data_now_ms() + SAVE_WAIT_MS;
+	uint64_t now_ms;
+
+	while (d->lease.saving && d->lease.recall_round >= SAVE_WAIT_ROUND &&
+	       d->lease.mode == CFS_LEASE_EXCL && (now_ms = cfs_data_now_ms()) < until_ms)
+		cfs_cond_wait_ms(&d->cond, &d->lock, (uint32_t)(until_ms - now_ms));
+}
+
+/*
  * A recall is under way. It invalidates kernel pages, and that waits for the locks of pages that are being
  * read or written by requests such as this one: waiting here without end would be a deadlock. So who still has
  * the lease that is being recalled is served after a short while, and the recall does those bytes again.
@@ -315,10 +342,12 @@ static bool wait_recall(struct cfs_data *d, unsigned mode, uint64_t off, uint64_
 {
 	uint64_t until = cfs_data_now_ms() + (SERVE_AFTER_MS << cfs_min(d->lease.recall_round / 2, 6u)), now;
 	const uint32_t sweep_seq = d->lease.sweep_seq;
-	bool swept = how & CFS_WANT_SWEPT;
+	bool swept = how & CFS_WANT_SWEPT || is_laundered(d, mode, off, end, how);
 
 	while (!swept && in_the_way(d, mode) && (now = cfs_data_now_ms()) < until) {
 		cfs_cond_wait_ms(&d->cond, &d->lock, (uint32_t)(until - now));
+		if (mode == CFS_LEASE_SHARED)
+			await_save(d);
 		swept = mode == CFS_LEASE_SHARED && cfs_data_is_swept(d, sweep_seq, off, end);
 	}
 	if (!in_the_way(d, mode) || d->lease.mode < mode)
