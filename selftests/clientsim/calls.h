@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * calls.h - the system calls of a simulated process. They return 0 or an errno.
+ *
+ * Each takes the kernel's locks and uses its caches (kernel.h). For a request, the process's task
+ * then acts as the FUSE worker.
+ */
+#ifndef CFS_CLIENTSIM_CALLS_H
+#define CFS_CLIENTSIM_CALLS_H
+
+#include <claudefs/wire_volume.h>
+
+#include "selftests/clientsim/kernel.h"
+#include "selftests/clientsim/mount.h"
+#include "selftests/clientsim/task.h"
+
+struct process {
+	struct mount *mount;
+	struct task *task; /* its id is the process id */
+	bool signalled; /* during its latest request */
+	bool dying; /* it got a fatal signal, and only closes its files */
+
+	/* Its latest request. */
+	struct cfs_op op;
+	const char *call;
+	uint64_t request; /* 0 once it is answered */
+	uint64_t asked_ns;
+	int lock_result;
+};
+
+struct open_file {
+	struct process *process;
+	struct kernel_inode *inode;
+	struct cfs_fh *fh;
+	int flags;
+	bool flocked;
+};
+
+enum lock_call { BY_FCNTL, BY_FLOCK };
+
+/* An absent name succeeds with inode number 0. */
+int sys_lookup(struct process *p, uint64_t dir, const char *name, uint64_t *ret_ino);
+int sys_mkdir(struct process *p, uint64_t dir, const char *name, uint64_t *ret_ino);
+int sys_remove(struct process *p, uint64_t dir, const char *name, bool is_dir);
+int sys_rename(struct process *p, uint64_t dir, const char *from, const char *to);
+/* With O_RDWR and O_EXCL. */
+int sys_create(struct process *p, uint64_t dir, const char *name, struct open_file *ret_file);
+int sys_open(struct process *p, uint64_t ino, int flags, struct open_file *ret_file);
+int sys_close(const struct open_file *file);
+int sys_syncfs(struct process *p);
+/* The reply is valid until the next call. */
+int sys_volume(struct process *p, struct cfs_volume_req req, const char *name,
+	       struct iovec *ret_reply);
+
+int sys_fstat(const struct open_file *file, uint64_t *ret_size);
+/* What lies beyond the end of the file reads as zeros. */
+int sys_read(const struct open_file *file, void *bytes, size_t size, uint64_t off);
+int sys_write(const struct open_file *file, const void *bytes, size_t size, uint64_t off);
+int sys_truncate(const struct open_file *file, uint64_t size);
+int sys_fallocate(const struct open_file *file, int mode, uint64_t off, uint64_t size);
+int sys_fsync(const struct open_file *file);
+/* Locks the whole file. @type is F_RDLCK, F_WRLCK or F_UNLCK. */
+int sys_lock(struct open_file *file, enum lock_call call, short type, bool wait);
+
+/* Interrupts the request that @p is waiting for, if there is one. */
+void process_signal(struct process *p, bool fatal);
+
+#endif

@@ -1,0 +1,280 @@
+// SPDX-License-Identifier: MIT
+/* faults.c - see faults.h. */
+#include "selftests/clientsim/faults.h"
+
+#include "selftests/clientsim/cluster.h"
+#include "selftests/clientsim/programs.h"
+
+#define FAULTS_MAX 12u
+#define AIM_NS (5 * SECOND) /* a fault waits so long for a request to hit */
+#define RECOVERY_NS (15 * SECOND) /* from the end of a fault until all have reconnected */
+#define DORMANT_NS (90 * SECOND)
+#define TCP_TIMEOUT_NS (30 * SECOND)
+
+/* The shortest outage for each exposure. A lease of 10 s is renewed every 2.5 s. */
+static const uint64_t outage_limits_ns[EXPOSURES] = { 5 * SECOND, 60 * SECOND, 900 * SECOND };
+
+static unsigned n_left;
+static unsigned requests_to_skip; /* plus one; 0: no fault is aimed */
+static uint64_t aimed_ns, latest_ns, all_over_ns, failover_end_ns;
+
+static uint64_t lasting(uint64_t duration_ns)
+{
+	all_over_ns = cfs_max(all_over_ns, now() + duration_ns);
+	return duration_ns;
+}
+
+/* Whether something that ends at @end_ns can still be felt at @at_ns. */
+static bool lingers(uint64_t end_ns, uint64_t at_ns)
+{
+	return end_ns && at_ns < end_ns + RECOVERY_NS;
+}
+
+static void update_exposure(struct mount *mount)
+{
+	const uint64_t length_ns = mount->outage_end_ns - mount->outage_begin_ns;
+	const bool failover = lingers(failover_end_ns, mount->outage_begin_ns);
+	unsigned n = 0;
+
+	if (!lingers(mount->outage_end_ns, now()))
+		return;
+	while (n < EXPOSURES && length_ns >= outage_limits_ns[n])
+		n++;
+	if (failover) /* leases that are not reclaimed in time end */
+		n = cfs_max(n, EXPOSED_DIRTY + 1u);
+	if (n && uses(USE_LEVEL_3) && !world.options.strict)
+		n = EXPOSURES;
+	/* A reset that is followed by silence looks like the end of the client's process. */
+	if (n && mount->reset_ns && mount->outage_begin_ns < mount->reset_ns + 3 * SECOND)
+		n = EXPOSURES;
+	for (unsigned i = 0; i < n; i++)
+		mount->exposed_until_ns[i] =
+			cfs_max(mount->outage_end_ns, failover_end_ns) + RECOVERY_NS;
+}
+
+/* ---- the network ---- */
+
+static void set_link(struct mount *mount, enum link_state link)
+{
+	if (mount->crashed)
+		return;
+	mount->link = link;
+	cfs_sim_net_isolate(mount->machine, link == LINK_DOWN);
+	descriptors_link_changed(mount);
+}
+
+static void end_outage(void *arg)
+{
+	struct mount *mount = arg;
+
+	note("m%u is connected again", mount->id);
+	set_link(mount, LINK_UP);
+}
+
+/* Without acknowledgements, TCP soon stops in the other direction too. */
+static void end_one_way(void *mount)
+{
+	set_link(mount, LINK_DOWN);
+}
+
+static uint64_t outage_length(void)
+{
+	const unsigned percentile = pick(100);
+
+	if (percentile < 30)
+		return between(MS, 5 * SECOND);
+	if (percentile < 80)
+		return between(5 * SECOND, percentile < 60 ? 20 * SECOND : 60 * SECOND);
+	if (percentile < 97)
+		return between(60 * SECOND, 130 * SECOND);
+	return between(700 * SECOND, 1100 * SECOND);
+}
+
+static void start_outage(struct mount *mount, uint64_t length_ns)
+{
+	static const char *const verbs[] = { [LINK_DOWN] = "is cut off",
+					     [LINK_SENDS_ONLY] = "receives nothing",
+					     [LINK_RECEIVES_ONLY] = "cannot send" };
+	const enum link_state link = one_in(2) ? LINK_DOWN : LINK_SENDS_ONLY + pick(2);
+
+	if (mount->link != LINK_UP || !mount->ready)
+		return;
+	note("m%u %s for %.3f s", mount->id, verbs[link], in_seconds(length_ns));
+	if (!lingers(mount->outage_end_ns, now()))
+		mount->outage_begin_ns = now();
+	mount->outage_end_ns = now() + length_ns;
+	update_exposure(mount);
+	set_link(mount, link);
+	if (length_ns > TCP_TIMEOUT_NS)
+		after(between(0, TCP_TIMEOUT_NS), end_one_way, mount);
+	after(lasting(length_ns), end_outage, mount);
+}
+
+static void inject_outage(struct mount *mount)
+{
+	const uint64_t length_ns = outage_length();
+	const bool whole_rack = one_in(8);
+
+	for (unsigned seat = 0; seat < n_seats; seat++)
+		if (whole_rack || seat == mount->seat)
+			start_outage(mounts[seat], length_ns);
+}
+
+static void inject_lost_replies(struct mount *mount)
+{
+	note("m%u loses replies", mount->id);
+	mount->lossy_until_ns = now() + lasting(between(MS, 500 * MS));
+}
+
+bool faults_lose_message(struct mount *mount)
+{
+	if (now() >= mount->lossy_until_ns || mount->link != LINK_UP || !one_in(4))
+		return false;
+	reach(SAW_LOST_REPLY);
+	mount->reset_ns = now();
+	return true;
+}
+
+/* ---- machines and processes ---- */
+
+static void inject_failover(struct mount *mount)
+{
+	const uint64_t length_ns = between(10 * MS, one_in(4) ? 40 * SECOND : 4 * SECOND);
+
+	(void)mount;
+	if (lingers(failover_end_ns, now()))
+		return;
+	failover_end_ns = now() + lasting(length_ns);
+	cluster_disturb(length_ns);
+	for (unsigned seat = 0; seat < n_seats; seat++)
+		update_exposure(mounts[seat]);
+}
+
+static void inject_crash(struct mount *mount)
+{
+	const enum cfs_sim_crash how =
+		mount->link != LINK_UP || one_in(3) ? CFS_SIM_POWER : CFS_SIM_KILL;
+
+	note("m%u %s", mount->id, how == CFS_SIM_POWER ? "loses power" : "is killed");
+	cfs_sim_node_crash(mount->machine, how);
+	mount->crashed = true;
+	for (unsigned i = 0; i < EXPOSURES; i++)
+		mount->exposed_until_ns[i] = NEVER;
+	mount_start(mount->seat);
+	programs_start(mounts[mount->seat]);
+}
+
+static void inject_full_cache(struct mount *mount)
+{
+	note("m%u has a full cache disk", mount->id);
+	mount->cache_full_until_ns = now() + lasting(between(MS, 20 * SECOND));
+}
+
+/* Signals matter while calls wait, so they come in addition to the other faults. */
+static void send_signals(void *arg)
+{
+	if (world.ending)
+		return;
+	if (uses(USE_SIGNALS) && !faults_are_dormant())
+		process_signal(programs_pick(), false);
+	if (uses(USE_KILLS) && one_in(3))
+		process_signal(programs_pick(), true);
+	after(between(0, 4 * SECOND), send_signals, arg);
+}
+
+static void inject_signals(struct mount *mount)
+{
+	(void)mount;
+	for (unsigned i = 0; i < n_seats; i++)
+		process_signal(programs_pick(), false);
+}
+
+/* ---- the schedule ---- */
+
+static const struct fault {
+	enum feature feature;
+	unsigned weight;
+	void (*inject)(struct mount *mount);
+} faults[] = {
+	{ USE_OUTAGES, 6, inject_outage },	  { USE_LOST_REPLIES, 3, inject_lost_replies },
+	{ USE_FAILOVERS, 3, inject_failover },	  { USE_CRASHES, 1, inject_crash },
+	{ USE_FULL_CACHE, 2, inject_full_cache }, { USE_SIGNALS, 1, inject_signals },
+};
+
+static void schedule_next(void);
+
+static void inject(void *arg)
+{
+	const struct mount *target = arg;
+	const struct fault *chosen = NULL;
+	unsigned total = 0;
+
+	for (const struct fault *fault = faults; fault < faults + CFS_ARRAY_SIZE(faults); fault++) {
+		if (!uses(fault->feature))
+			continue;
+		total += fault->weight;
+		if (pick(total) < fault->weight)
+			chosen = fault;
+	}
+	if (chosen)
+		chosen->inject(mounts[target->seat]);
+	latest_ns = now();
+	n_left--;
+	schedule_next();
+}
+
+void faults_request_begins(struct process *p)
+{
+	if (!requests_to_skip)
+		return;
+	requests_to_skip--;
+	if (!requests_to_skip)
+		after(between(0, 2 * MS), inject, p->mount);
+}
+
+static void stop_aiming(void *arg)
+{
+	(void)arg;
+	if (!requests_to_skip || now() < aimed_ns + AIM_NS)
+		return;
+	requests_to_skip = 0;
+	inject(mounts[pick(n_seats)]);
+}
+
+static void aim(void *arg)
+{
+	aimed_ns = now();
+	requests_to_skip = 1 + pick(60);
+	after(AIM_NS, stop_aiming, arg);
+}
+
+static void end_faults(void *arg)
+{
+	(void)arg;
+	note("the faults are over");
+	world.ending = true;
+}
+
+static void schedule_next(void)
+{
+	const uint64_t rest_ns = cfs_max(all_over_ns, now()) - now();
+
+	if (!n_left)
+		after(rest_ns + between(0, 10 * SECOND), end_faults, NULL);
+	else if (one_in(4)) /* during the recovery from the earlier ones */
+		after(rest_ns + between(0, 300 * MS), inject, mounts[pick(n_seats)]);
+	else
+		after(between(0, one_in(3) ? 25 * SECOND : 4 * SECOND), aim, NULL);
+}
+
+void faults_start(void)
+{
+	n_left = 1 + pick(FAULTS_MAX);
+	schedule_next();
+	send_signals(NULL);
+}
+
+bool faults_are_dormant(void)
+{
+	return now() > latest_ns + DORMANT_NS && now() + DORMANT_NS < all_over_ns;
+}

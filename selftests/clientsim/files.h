@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * files.h - calls on files, with every result checked.
+ *
+ * A file consists of cells. Each write fills its cells with a pattern that no other write has, and
+ * each cell has a history. The functions return false after an error that the faults allow, and
+ * fail the seed after any other.
+ */
+#ifndef CFS_CLIENTSIM_FILES_H
+#define CFS_CLIENTSIM_FILES_H
+
+#include "selftests/clientsim/calls.h"
+#include "selftests/clientsim/history.h"
+
+#define CELL_BYTES 1024u
+#define CELLS_MAX (FILE_PAGES * PAGE_BYTES / CELL_BYTES)
+
+enum file_kind {
+	FILE_OWNED, /* one mount writes it */
+	FILE_SHARED,
+	FILE_LOG, /* it is only appended to, and `cells` says whether each record is present */
+	FILE_LOCKED,
+	FILE_TEMPORARY,
+};
+
+struct file {
+	char name[NAME_BYTES];
+	enum file_kind kind;
+	uint64_t dir, ino;
+	unsigned n_cells, n_records;
+	uint32_t users; /* a bit for each mount that has tried to change or lock it */
+	struct history cells[CELLS_MAX];
+};
+
+struct handle {
+	struct file *file;
+	struct open_file open;
+	uint64_t opened_ns;
+	uint64_t locked_ns; /* when it asked for the lock that it holds; 0: none */
+};
+
+/* Creates a file with a new name, and leaves it open. */
+bool file_create(struct process *p, uint64_t dir, enum file_kind kind, unsigned n_cells,
+		 struct handle *ret_handle);
+bool file_open(struct process *p, struct file *file, int flags, struct handle *ret_handle);
+bool file_close(const struct handle *h);
+/* Judges the result of any call that depends on @h. */
+bool file_succeeded(const struct handle *h, int err);
+
+/* @ret_values has room for @n values, or is NULL. A log must be read whole. */
+bool file_read(const struct handle *h, unsigned first, unsigned n, uint64_t *ret_values);
+bool file_write(const struct handle *h, unsigned first, unsigned n);
+bool file_append(const struct handle *h);
+bool file_sync(const struct handle *h);
+/* One random call that the handle's access mode allows. */
+bool file_use(const struct handle *h);
+/* Reads all of @file as the directory @dir shows it. */
+void file_check_copy(struct process *p, const struct file *file, uint64_t dir,
+		     const struct observation *seen);
+
+/* Whether the faults allow the current mount to have lost dirty data of @file. */
+bool file_may_be_lost(const struct file *file);
+/* The current mount's changes between these times are durable. */
+void file_stored(const struct file *file, uint64_t from_ns, uint64_t to_ns);
+
+#endif

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: MIT
+/* history.c - see history.h. */
+#include "selftests/clientsim/history.h"
+
+#include "selftests/clientsim/faults.h"
+
+#define CHANGES_SHOWN 6u
+
+struct change *history_add(struct history *history, uint64_t value, bool contested)
+{
+	struct change *change = zeroed(sizeof(*change));
+
+	*change = (struct change){
+		.older = history->newest,
+		.value = value,
+		.mount = current->mount,
+		.begin_ns = now(),
+		.end_ns = NEVER,
+		.stored_ns = NEVER,
+		.accepted = true,
+		.contested = contested,
+	};
+	history->newest = change;
+	return change;
+}
+
+void change_end(struct change *change, int err, bool dying)
+{
+	change->accepted &= !err;
+	if (!err || !dying)
+		change->end_ns = now();
+}
+
+void history_stored(const struct history *history, uint64_t from_ns, uint64_t to_ns)
+{
+	for (struct change *c = history->newest; c && c->begin_ns >= from_ns; c = c->older)
+		if (c->mount == current->mount && c->end_ns <= to_ns)
+			c->stored_ns = cfs_min(c->stored_ns, now());
+}
+
+void history_lost(const struct history *history)
+{
+	for (struct change *c = history->newest; c; c = c->older)
+		if (c->mount == current->mount && c->stored_ns == NEVER)
+			c->accepted = false;
+}
+
+/* Whether the observation must show this change or a later one. */
+static bool is_binding(const struct change *change, const struct observation *seen)
+{
+	if (!change->accepted || change->end_ns > seen->begin_ns)
+		return false;
+	if (change->stored_ns <= seen->begin_ns)
+		return true;
+	if (seen->where == SEEN_IN_MARKED_SNAPSHOT)
+		return false;
+	if (!was_exposed(change->mount, EXPOSED_DIRTY, change->begin_ns))
+		return true;
+	if (change->contested || change->mount->crashed)
+		return false;
+	/* The data is safe on its mount, but the cluster may have stopped waiting for it. */
+	if (seen->where == SEEN_IN_SNAPSHOT)
+		return !was_exposed(change->mount, EXPOSED_SESSION, change->begin_ns);
+	return change->mount == current->mount;
+}
+
+static void note_changes(const struct history *history, uint64_t value)
+{
+	unsigned n = 0;
+
+	for (const struct change *c = history->newest; c; c = c->older, n++)
+		if (n < CHANGES_SHOWN || (value && c->value == value))
+			note("history: m%u set %" PRIu64 " from %.6f to %.6f, stored at %.6f%s",
+			     c->mount->id, c->value, in_seconds(c->begin_ns), in_seconds(c->end_ns),
+			     in_seconds(c->stored_ns), c->accepted ? "" : ", with an error");
+}
+
+void history_check(const struct history *history, const struct observation *seen, uint64_t value,
+		   const char *what, unsigned index)
+{
+	const struct change *binding = history->newest;
+
+	cfs_sim_trace_add(world.sim, value);
+	while (binding && !is_binding(binding, seen))
+		binding = binding->older;
+	if (!binding && !value)
+		return;
+	for (const struct change *c = history->newest; c; c = c->older) {
+		const bool matches = c->value == value || (value && c->value == ANY_VALUE);
+		const bool replaced = binding && c != binding && c->end_ns <= binding->begin_ns;
+
+		if (matches && !replaced && c->begin_ns <= seen->end_ns)
+			return;
+	}
+	note_changes(history, value);
+	fail("%s at %.6f shows %" PRIu64 " in %s[%u], and not %" PRIu64,
+	     seen->where == SEEN_LIVE ? "a read" : "a snapshot", in_seconds(seen->begin_ns), value,
+	     what, index, binding ? binding->value : 0);
+}

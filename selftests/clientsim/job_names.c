@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: MIT
+/*
+ * job_names.c - creates, renames and removes entries. One process changes each group of names, so
+ * every call must succeed, and one that is applied twice fails. All mounts look the names up.
+ */
+#include "selftests/clientsim/faults.h"
+#include "selftests/clientsim/programs.h"
+
+#define GROUPS_MAX 1024u
+#define RECENT_GROUPS 6u
+#define NAMES 3u
+#define CALLS_MAX 24u
+
+static struct group {
+	const struct mount *mount;
+	uint64_t parent; /* of a directory that is named like the first entry; 0: a common one */
+	uint64_t dir, begin_ns;
+	bool of_dirs;
+	char names[NAMES][NAME_BYTES];
+	uint64_t inos[NAMES];
+	struct history histories[NAMES];
+} groups[GROUPS_MAX];
+static unsigned n_groups;
+
+static bool group_succeeded(const struct process *p, const struct group *group, int err)
+{
+	const bool may_be_lost =
+		group->mount->nowsync && was_exposed(group->mount, EXPOSED_DIRTY, group->begin_ns);
+
+	if (may_be_lost && (err == ENOENT || err == ESTALE || err == EEXIST || err == EIO))
+		return false;
+	return succeeded(p, err, group->names[0]);
+}
+
+static bool look_up(struct process *p, const struct group *group, unsigned i)
+{
+	struct observation seen = { .begin_ns = now() };
+	uint64_t ino;
+
+	if (group->parent) {
+		const int err = sys_lookup(p, group->parent, group->names[0], &ino);
+
+		if (!group_succeeded(p, group, !err && ino != group->dir ? ENOENT : err))
+			return false;
+	}
+	if (!group_succeeded(p, group, sys_lookup(p, group->dir, group->names[i], &ino)))
+		return false;
+	seen.end_ns = now();
+	history_check(&group->histories[i], &seen, ino, group->names[i], i);
+	return ino == group->inos[i];
+}
+
+static void begin_change(struct group *group, unsigned i, uint64_t ino)
+{
+	trace("sets %s to inode %" PRId64, group->names[i], (int64_t)ino);
+	history_add(&group->histories[i], ino, true);
+	group->inos[i] = ino;
+}
+
+static bool end_change(const struct process *p, const struct group *group, unsigned i, int err)
+{
+	struct change *change = group->histories[i].newest;
+
+	change->value = group->inos[i];
+	change_end(change, err, p->dying);
+	if (!p->mount->nowsync)
+		change->stored_ns = now();
+	return group_succeeded(p, group, err);
+}
+
+static bool create_entry(struct process *p, struct group *group, unsigned i)
+{
+	struct open_file file;
+	int err;
+
+	begin_change(group, i, ANY_VALUE);
+	if (group->of_dirs)
+		return end_change(p, group, i,
+				  sys_mkdir(p, group->dir, group->names[i], &group->inos[i]));
+	err = sys_create(p, group->dir, group->names[i], &file);
+	if (!err)
+		group->inos[i] = file.inode->ino;
+	return end_change(p, group, i, err) && group_succeeded(p, group, sys_close(&file));
+}
+
+static bool change_entry(struct process *p, struct group *group)
+{
+	const unsigned from = pick(NAMES), to = pick(NAMES);
+	int err;
+
+	if (!look_up(p, group, from) || !look_up(p, group, to))
+		return false;
+	if (!group->inos[from])
+		return create_entry(p, group, from);
+	if (from == to) {
+		begin_change(group, from, 0);
+		return end_change(p, group, from,
+				  sys_remove(p, group->dir, group->names[from], group->of_dirs));
+	}
+	begin_change(group, to, group->inos[from]);
+	begin_change(group, from, 0);
+	err = sys_rename(p, group->dir, group->names[from], group->names[to]);
+	end_change(p, group, to, err);
+	return end_change(p, group, from, err);
+}
+
+/* A new directory is likely to be delegated to a `nowsync` mount. NULL after an error. */
+static struct group *add_group(struct process *p)
+{
+	static unsigned last_number;
+	struct group group = { .mount = p->mount, .dir = tree.dirs[pick(DIRS)], .begin_ns = now() };
+
+	last_number++;
+	group.of_dirs = one_in(4);
+	for (unsigned i = 0; i < NAMES; i++)
+		snprintf(group.names[i], NAME_BYTES, "name%u.%u", last_number, i);
+	group.parent = one_in(2) ? group.dir : 0;
+	if (group.parent &&
+	    !succeeded(p, sys_mkdir(p, group.dir, group.names[0], &group.dir), group.names[0]))
+		return NULL;
+	if (n_groups == GROUPS_MAX)
+		return NULL;
+	groups[n_groups] = group;
+	return &groups[n_groups++];
+}
+
+static void look_up_recent(struct process *p)
+{
+	const struct group *group = &groups[n_groups - 1 - pick(cfs_min(n_groups, RECENT_GROUPS))];
+
+	look_up(p, group, pick(NAMES));
+}
+
+void job_names(struct process *p)
+{
+	struct group *group = add_group(p);
+
+	for (unsigned n = 1 + pick(CALLS_MAX); group && n && think(p); n--) {
+		if (one_in(3))
+			look_up_recent(p);
+		else if (!change_entry(p, group))
+			return;
+	}
+}
+
+void check_names(struct process *p)
+{
+	for (unsigned i = 0; i < n_groups * NAMES; i++)
+		look_up(p, &groups[i / NAMES], i % NAMES);
+}

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: MIT */
+/* programs.h - the processes of each mount, which run random jobs until the faults are over. */
+#ifndef CFS_CLIENTSIM_PROGRAMS_H
+#define CFS_CLIENTSIM_PROGRAMS_H
+
+#include "selftests/clientsim/files.h"
+
+#define DIRS 2u
+#define FILES_MAX 32u
+
+typedef void job_fn(struct process *p);
+
+/* What exists before the faults begin. With shards, the second directory is on shard 1. */
+struct tree {
+	uint64_t dirs[DIRS];
+	struct file *files[FILES_MAX];
+	unsigned n_files;
+};
+
+extern struct tree tree;
+
+void process_start(struct mount *mount, job_fn *job);
+void programs_start(struct mount *mount);
+/* Any process, which may have ended. */
+struct process *programs_pick(void);
+/* A process that has not ended, or NULL. */
+const struct process *programs_running(void);
+
+/* Pauses between two calls. Returns false if the process should finish its job. */
+bool think(const struct process *p);
+/* Whether @err is 0. Fails the seed unless a fatal signal or a lack of space explains an error. */
+bool succeeded(const struct process *p, int err, const char *name);
+/* Whether the current mount may have lost `nowsync` operations since then. */
+bool may_lose_intents(uint64_t since_ns);
+
+/* job_files.c */
+struct file *add_file(struct process *p, uint64_t dir, enum file_kind kind, unsigned n_cells);
+job_fn set_up_files, job_file, job_strides, job_append, job_temporary, sync_files, check_files;
+/* job_locks.c */
+job_fn set_up_locks, job_transaction;
+/* job_names.c */
+job_fn job_names, check_names;
+/* job_volumes.c */
+job_fn set_up_dirs, job_snapshot, job_quota, job_fill;
+/* Whether a job has provoked this error, ENOSPC or EDQUOT, since then. */
+bool was_short_of_space(int err, uint64_t since_ns);
+
+#endif

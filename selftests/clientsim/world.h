@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * world.h - one seed of the client simulator (docs/internals/client-simulation.md).
+ *
+ * Each seed has a process of its own with one real thread, so nothing is locked or freed.
+ */
+#ifndef CFS_CLIENTSIM_WORLD_H
+#define CFS_CLIENTSIM_WORLD_H
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/base.h"
+#include "sim/sim.h"
+
+#define US 1000ull
+#define MS CFS_NSEC_PER_MSEC
+#define SECOND CFS_NSEC_PER_SEC
+#define NEVER UINT64_MAX
+
+/* Defines the function that the linker calls in place of @name, which remains as __real_NAME. */
+#define WRAP(type, name, ...)            \
+	type __real_##name(__VA_ARGS__); \
+	type __wrap_##name(__VA_ARGS__); \
+	type __wrap_##name(__VA_ARGS__)
+
+/* Each seed enables a random subset of these. */
+enum feature {
+	USE_FILES,
+	USE_STRIDES,
+	USE_APPENDS,
+	USE_LOCKS,
+	USE_TEMPORARY,
+	USE_NAMES,
+	USE_SNAPSHOTS,
+	USE_TRUNCATION,
+	USE_NOWSYNC,
+	USE_SHARDS,
+	USE_LEVEL_3,
+	USE_OUTAGES,
+	USE_LOST_REPLIES,
+	USE_FAILOVERS,
+	USE_STALLS,
+	USE_SIGNALS,
+	USE_KILLS,
+	USE_CRASHES,
+	USE_FULL_CLUSTER,
+	USE_QUOTA,
+	USE_FULL_CACHE,
+	FEATURES,
+};
+
+/* A long search must reach each of these. */
+enum state {
+	SAW_CALL,
+	SAW_CACHED_PAGE,
+	SAW_CACHED_ENTRY,
+	SAW_BLOCKED_DROP,
+	SAW_WRITE_THROUGH,
+	SAW_RANGE_WRITE,
+	SAW_INTENT,
+	SAW_SECOND_SHARD,
+	SAW_LOST_REPLY,
+	SAW_RECLAIM,
+	SAW_SILENCE,
+	SAW_EVICTION,
+	SAW_RECOVERED_FILE,
+	SAW_LOST_FILE,
+	SAW_LOCK_WAIT,
+	SAW_INTERRUPTED_LOCK,
+	SAW_REVOKED_LOCK,
+	SAW_KILLED_CALL,
+	SAW_REMOTE_REMOVAL,
+	SAW_COMPLETE_SNAPSHOT,
+	SAW_MARKED_SNAPSHOT,
+	SAW_ENOSPC,
+	SAW_EDQUOT,
+	SAW_FULL_CACHE,
+	STATES,
+};
+
+struct options {
+	uint32_t with, without; /* a bit for each feature that is forced on or off */
+	bool strict; /* format level 3 is held to the rules of level 4 */
+	bool trace;
+};
+
+/* In memory that the parent process shares. */
+struct results {
+	uint64_t hash; /* of all events of the latest seed */
+	uint64_t virtual_ns;
+	uint64_t reached[STATES];
+};
+
+struct world {
+	uint64_t seed;
+	struct options options;
+	struct results *results;
+	struct cfs_sim *sim;
+	uint32_t features;
+	bool ending; /* the faults are over, and programs finish */
+};
+
+extern struct world world;
+extern const char *const state_names[STATES];
+
+const char *feature_name(enum feature feature);
+/* Runs world.seed in the current directory, which must be empty. */
+void world_run(void);
+
+/* Prints the notes and the message, and ends the seed's process. */
+CFS_PRINTF(1, 2) CFS_NORETURN void fail(const char *format, ...);
+/* An event for the short trace that precedes a failure. */
+CFS_PRINTF(1, 2) void note(const char *format, ...);
+/* An event that only --trace shows. */
+CFS_PRINTF(1, 2) void trace(const char *format, ...);
+
+static inline bool uses(enum feature feature)
+{
+	return world.features >> feature & 1;
+}
+
+static inline void reach(enum state state)
+{
+	world.results->reached[state]++;
+}
+
+static inline uint64_t now(void)
+{
+	return cfs_sim_now(world.sim);
+}
+
+/* For messages, in which NEVER is -1. */
+static inline double in_seconds(uint64_t ns)
+{
+	return ns == NEVER ? -1 : (double)ns / SECOND;
+}
+
+static inline unsigned pick(unsigned n)
+{
+	return (unsigned)cfs_sim_below(world.sim, n);
+}
+
+static inline bool one_in(unsigned n)
+{
+	return !pick(n);
+}
+
+static inline uint64_t between(uint64_t min, uint64_t max)
+{
+	return cfs_sim_between(world.sim, min, max);
+}
+
+static inline void after(uint64_t delay_ns, void (*fn)(void *arg), void *arg)
+{
+	cfs_sim_at(world.sim, now() + delay_ns, fn, arg);
+}
+
+static inline void *zeroed(size_t bytes)
+{
+	void *memory = calloc(1, bytes);
+
+	CFS_ASSERT(memory);
+	return memory;
+}
+
+#endif
