@@ -171,6 +171,18 @@ static void confirm_slowness(struct check *check, struct cfs_path *path)
 	}
 }
 
+/* An outage of this machine may have ended between a probe that failed and the first good one. */
+static void repeat_early_failures(struct check *check, const struct cfs_path_findings *last)
+{
+	unsigned good = 0;
+
+	while (good < check->n_paths && check->paths[good].fault)
+		good++;
+	for (unsigned i = 0; good < check->n_paths && i < good; i++)
+		if (!was_faulty(last, check->paths[i].node) && !cfs_client_stopping(check->c))
+			probe(check, &check->paths[i]);
+}
+
 /* ---- the result ---- */
 
 static const struct cfs_path *best_path(const struct check *check)
@@ -226,6 +238,7 @@ void cfs_paths_check(struct cfs_client *c, struct cfs_path_findings *findings)
 		    !cfs_client_stopping(c))
 			probe(check, p);
 	}
+	repeat_early_failures(check, findings);
 	*findings = conclude(check);
 	free(check);
 }
