@@ -382,6 +382,8 @@ static int try_set_size(struct cfs_data *d, uint64_t size, bool kill_priv, struc
 		rc = -EIO;
 	if (rc)
 		return rc;
+	if (d->wb.stranded) /* during one of these waits */
+		return -ERESTART;
 	if (d->lease.cleanness == CFS_DATA_CLEAN) {
 		rc = cfs_data_reopen(d);
 		return rc ? rc : -ERESTART;

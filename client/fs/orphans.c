@@ -220,11 +220,12 @@ void cfs_op_release_orphan(struct cfs_client *c, uint64_t ino, bool discard)
 	cfs_debug("inode %llu: the last close of an orphan", (unsigned long long)ino);
 	if (d && (!discard || cfs_data_goes_to_trash(d)) && cfs_data_flush(d))
 		cfs_debug("inode %llu: could not be saved at its last close", (unsigned long long)ino);
-	rc = cfs_call(c, &call);
+	/* First, or a write-back during the wait for the reply would report the file as lost. */
 	if (d) {
 		cfs_data_forget(d);
 		cfs_data_put(d);
 	}
+	rc = cfs_call(c, &call);
 	/* a lost session has lost its orphans, and one that ends gives them up */
 	if (rc < 0 && rc != -ESHUTDOWN)
 		cfs_orphan_watch(c, ino);
