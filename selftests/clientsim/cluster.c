@@ -4,6 +4,7 @@
 
 #include <sys/stat.h>
 
+#include "selftests/clientsim/mount.h"
 #include "server/node/node_i.h"
 
 const char *const server_addresses[SERVERS_MAX] = { "127.0.0.1:1", "127.0.0.2:1", "127.0.0.3:1" };
@@ -103,6 +104,10 @@ static void restart(void *arg)
 
 	note("%s restarts", server->name);
 	cfs_sim_node_restart(server->machine);
+	/* The machine resets the old connections when their peers retransmit. */
+	for (unsigned seat = 0; seat < n_seats; seat++)
+		if (mounts[seat]->link == LINK_UP)
+			cfs_sim_net_cut(mounts[seat]->machine, server->machine);
 	start_server(server);
 }
 

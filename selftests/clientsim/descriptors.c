@@ -92,8 +92,9 @@ static void trace_message(const struct descriptor *d, const char *verb,
 	char name[16];
 
 	trace("m%u %s %s: %s%s, tag %" PRIu64 ", status %u", d->mount->id, verb, d->address,
-	      cfs_op_name(cfs_le16_to_cpu(hdr->opcode), name), hdr->flags & CFS_MSG_REPLY ? " reply" : "",
-	      cfs_le64_to_cpu(hdr->tag), cfs_le32_to_cpu(hdr->status));
+	      cfs_op_name(cfs_le16_to_cpu(hdr->opcode), name),
+	      hdr->flags & CFS_MSG_REPLY ? " reply" : "", cfs_le64_to_cpu(hdr->tag),
+	      cfs_le32_to_cpu(hdr->status));
 }
 
 static void on_close(struct cfs_conn *conn, int err)

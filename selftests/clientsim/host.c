@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* host.c - replaces what the client would learn from the real machine, so that a seed replays. */
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
@@ -93,11 +94,18 @@ WRAP(ssize_t, readlink, const char *path, char *target, size_t size)
 
 /* ---- the cache's disk: real files, which no simulated crash reads again ---- */
 
+static bool is_memfd(int fd)
+{
+	struct stat stat;
+
+	return !fstat(fd, &stat) && !stat.st_nlink;
+}
+
 WRAP(ssize_t, pwrite64, int fd, const void *bytes, size_t size, off_t off)
 {
 	if (current)
 		task_preempt();
-	if (!current || now() >= current->mount->cache_full_until_ns)
+	if (!current || now() >= current->mount->cache_full_until_ns || is_memfd(fd))
 		return __real_pwrite64(fd, bytes, size, off);
 	reach(SAW_FULL_CACHE);
 	errno = ENOSPC;
