@@ -376,23 +376,11 @@ static int tell(struct cfs_client *c, const struct cfs_lockfile *f)
 	return rc;
 }
 
-/* HELD -> SERVER. The lock is held, but not in between */
-static void give_back(struct cfs_locallocks *l, struct cfs_lockfile *f)
+/* The lease was returned or lost, so those who wait here go on waiting at the server. */
+static void end_lease(struct cfs_locallocks *l, struct cfs_lockfile *f)
 {
 	struct cfs_list *pos, *tmp;
-	bool ours;
 
-	CFS_ASSERT(f->who == HELD);
-	be_quiet(f);
-	set_who(l, f, RETURNING);
-	pthread_mutex_unlock(&l->lock);
-	ours = !tell(l->c, f);
-	pthread_mutex_lock(&l->lock);
-	/* if the session was lost meanwhile, nobody waits here any more */
-	ours = ours && f->gen == session_gen(l->c, f);
-	for (unsigned i = 0; ours && i < f->tab.n; i++)
-		if (f->tab.v[i].space == CFS_LOCK_POSIX)
-			told_add(l, f->tab.v[i].owner, f->ino);
 	cfs_list_for_each_safe(pos, tmp, &l->waiters) {
 		struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
 
@@ -408,6 +396,24 @@ static void give_back(struct cfs_locallocks *l, struct cfs_lockfile *f)
 	}
 	cfs_locktab_free(&f->tab);
 	set_who(l, f, SERVER);
+}
+
+/* HELD -> SERVER. The lock is held, but not in between */
+static void give_back(struct cfs_locallocks *l, struct cfs_lockfile *f)
+{
+	bool ours;
+
+	CFS_ASSERT(f->who == HELD);
+	be_quiet(f);
+	set_who(l, f, RETURNING);
+	pthread_mutex_unlock(&l->lock);
+	ours = !tell(l->c, f);
+	pthread_mutex_lock(&l->lock);
+	ours = ours && f->gen == session_gen(l->c, f);
+	for (unsigned i = 0; ours && i < f->tab.n; i++)
+		if (f->tab.v[i].space == CFS_LOCK_POSIX)
+			told_add(l, f->tab.v[i].owner, f->ino);
+	end_lease(l, f);
 }
 
 /* ---- deciding ------------------------------------------------------------------------------------- */
@@ -459,8 +465,7 @@ static int await_decider(struct cfs_locallocks *l, struct cfs_lockfile *f, bool 
 		if (f->who != HELD) {
 			rc = pause_for(l, start_ns);
 		} else if (f->gen != session_gen(l->c, f)) {
-			cfs_locktab_free(&f->tab);
-			set_who(l, f, SERVER);
+			end_lease(l, f);
 		} else if (ahead || !live) {
 			break;
 		} else {
@@ -859,31 +864,20 @@ void cfs_locallocks_idle(struct cfs_client *c, uint32_t shard)
 
 void cfs_locallocks_lost(struct cfs_client *c, uint32_t shard)
 {
-	struct cfs_list done = CFS_LIST_INIT(done), *pos, *tmp;
 	struct cfs_locallocks *l = c->fs->locallocks;
 
 	pthread_mutex_lock(&l->lock);
 	for (unsigned i = 0; i < BUCKETS; i++)
 		for (struct cfs_lockfile *f = l->files[i]; f; f = f->next)
 			/* who asks or returns finds out by himself */
-			if (f->who == HELD && cfs_shard_of(f->ino) == shard) {
-				cfs_locktab_free(&f->tab);
-				set_who(l, f, SERVER);
-			}
+			if (f->who == HELD && cfs_shard_of(f->ino) == shard)
+				end_lease(l, f);
 	told_clear_shard(l, shard);
-	cfs_list_for_each_safe(pos, tmp, &l->waiters) {
-		struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
-
-		if (cfs_shard_of(w->file->ino) == shard)
-			waiter_done(w, &done);
-	}
 	pthread_mutex_unlock(&l->lock);
-	end_all(c, &done, EIO);
 }
 
 void cfs_locallocks_revoked(struct cfs_client *c, uint64_t ino)
 {
-	struct cfs_list done = CFS_LIST_INIT(done), *pos, *tmp;
 	struct cfs_locallocks *l = c->fs->locallocks;
 	struct cfs_lockfile *f;
 
@@ -892,15 +886,10 @@ void cfs_locallocks_revoked(struct cfs_client *c, uint64_t ino)
 	cfs_lockstate_revoke(c, ino);
 	f = file_find(l, ino);
 	if (f && f->who == HELD) {
-		cfs_locktab_free(&f->tab);
 		be_quiet(f);
-		set_who(l, f, SERVER);
+		end_lease(l, f);
 	}
-	cfs_list_for_each_safe(pos, tmp, &l->waiters)
-		if (cfs_list_entry(pos, struct cfs_lock_waiter, link)->file == f)
-			waiter_done(cfs_list_entry(pos, struct cfs_lock_waiter, link), &done);
 	pthread_mutex_unlock(&l->lock);
-	end_all(c, &done, EIO);
 }
 
 /* ---- life --------------------------------------------------------------------------------------------------- */
