@@ -46,9 +46,15 @@ bool file_may_be_lost(const struct file *file)
 	return has_rivals(file) && was_exposed(current->mount, EXPOSED_DIRTY, 0);
 }
 
+static bool writes_back(const char *call)
+{
+	if (!strcmp(call, "write"))
+		return current->mount->cache_full_until_ns;
+	return !strcmp(call, "fsync") || !strcmp(call, "close") || !strcmp(call, "fallocate");
+}
+
 static bool may_fail(const struct handle *h, int err)
 {
-	const char *call = h->open.process->call;
 	const struct mount *mount = current->mount;
 
 	if (h->file->kind == FILE_TEMPORARY)
@@ -59,7 +65,7 @@ static bool may_fail(const struct handle *h, int err)
 	if (h->locked_ns &&
 	    was_exposed(mount, has_rivals(h->file) ? EXPOSED_LOCKS : EXPOSED_SESSION, h->locked_ns))
 		return true;
-	return (!strcmp(call, "fsync") || !strcmp(call, "close")) && file_may_be_lost(h->file);
+	return writes_back(h->open.process->call) && file_may_be_lost(h->file);
 }
 
 bool file_succeeded(const struct handle *h, int err)

@@ -1,0 +1,14 @@
+#!/bin/bash
+# Real clients keep the contract under faults, and a seed replays exactly.
+# lane: gate,long
+# timeout: 900
+# needs: nothing
+# parallel: background
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+
+simulate() { TMPDIR=$T_DIR tap_from "$T_PROGS/../clientsim/clientsim" "$@"; }
+
+simulate --seeds "$(by_lane 2 20)" --replay
+simulate --start 21 --seeds "$(by_lane 10 500)"
+done_testing
