@@ -122,6 +122,12 @@ WRAP(int, fstatvfs64, int fd, struct statvfs *ret_stat)
 	return 0;
 }
 
+/* A server's reservation for its metadata would take a tenth of a seed's time. */
+WRAP(int, fallocate64, int fd, int mode, off_t off, off_t size)
+{
+	return current ? __real_fallocate64(fd, mode, off, size) : 0;
+}
+
 WRAP(int, fsync, int fd)
 {
 	(void)fd;
