@@ -4,7 +4,7 @@
 
 #include <sys/stat.h>
 
-#include "selftests/clientsim/mount.h"
+#include "selftests/clientsim/faults.h"
 #include "server/node/node_i.h"
 
 const char *const server_addresses[SERVERS_MAX] = { "127.0.0.1:1", "127.0.0.2:1", "127.0.0.3:1" };
@@ -28,6 +28,14 @@ WRAP(int, cfs_cluster_propose_map, void *node, struct cfs_map *map, enum cfs_lev
 {
 	return __real_cfs_cluster_propose_map(node, map, uses(USE_LEVEL_3) ? CFS_LEVEL_3 : level,
 					      ret_index);
+}
+
+/* The cluster moves a leader by itself to balance its shards. */
+WRAP(void, cfs_raft_log_yield, struct cfs_raft_log *log, uint64_t successor)
+{
+	note("a shard's leader is moved");
+	faults_leader_changes(0);
+	__real_cfs_raft_log_yield(log, successor);
 }
 
 static void on_state(void *arg, int err, const char *why)

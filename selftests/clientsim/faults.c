@@ -137,6 +137,13 @@ bool faults_lose_message(struct mount *mount)
 
 /* ---- machines and processes ---- */
 
+void faults_leader_changes(uint64_t length_ns)
+{
+	failover_end_ns = cfs_max(failover_end_ns, now() + length_ns);
+	for (unsigned seat = 0; seat < n_seats; seat++)
+		update_exposure(mounts[seat]);
+}
+
 static void inject_failover(struct mount *mount)
 {
 	const uint64_t length_ns = between(10 * MS, one_in(4) ? 40 * SECOND : 4 * SECOND);
@@ -144,10 +151,8 @@ static void inject_failover(struct mount *mount)
 	(void)mount;
 	if (lingers(failover_end_ns, now()))
 		return;
-	failover_end_ns = now() + lasting(length_ns);
-	cluster_disturb(length_ns);
-	for (unsigned seat = 0; seat < n_seats; seat++)
-		update_exposure(mounts[seat]);
+	faults_leader_changes(length_ns);
+	cluster_disturb(lasting(length_ns));
 }
 
 static void inject_crash(struct mount *mount)

@@ -15,6 +15,8 @@ void faults_start(void);
 void faults_request_begins(struct process *p);
 /* Whether the message that is arriving is lost, together with its connection. */
 bool faults_lose_message(struct mount *mount);
+/* A leader may change within @length_ns, which makes an outage cost more. */
+void faults_leader_changes(uint64_t length_ns);
 /* Whether only a long outage is going on, during which programs may slow down. */
 bool faults_are_dormant(void);
 

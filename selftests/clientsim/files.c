@@ -57,6 +57,9 @@ static bool may_fail(const struct handle *h, int err)
 {
 	const struct mount *mount = current->mount;
 
+	/* Lost `nowsync` operations are reported by the next fsync of any file. */
+	if (err == EIO && !strcmp(h->open.process->call, "fsync") && may_lose_intents(0))
+		return true;
 	if (h->file->kind == FILE_TEMPORARY)
 		return was_exposed(mount, EXPOSED_SESSION, h->opened_ns) ||
 		       may_lose_intents(h->opened_ns);

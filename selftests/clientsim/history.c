@@ -61,7 +61,8 @@ static bool is_binding(const struct change *change, const struct observation *se
 	/* The data is safe on its mount, but the cluster may have stopped waiting for it. */
 	if (change->mount == current->mount)
 		return true;
-	return seen->where == SEEN_IN_SNAPSHOT && !was_exposed(change->mount, EXPOSED_SESSION, change->begin_ns);
+	return seen->where == SEEN_IN_SNAPSHOT &&
+	       !was_exposed(change->mount, EXPOSED_SESSION, change->begin_ns);
 }
 
 static void note_changes(const struct history *history, uint64_t value)
