@@ -8,9 +8,9 @@
  * to servers) unless said. Thread-safe: any thread may call; a lock per inode.
  *
  * Lease states of a cfs_data: NONE, SHARED, EXCL; transitions are asserted. Reads need SHARED or more, writes
- * need EXCL, or NONE when they go through (data_through.c): the calls take what they need by OPEN requests. The fuse layer holds cfs_data_reply_begin()
- * .. _end() around cfs_data_attr() and the reply that carries those attributes to the kernel with a timeout, so that
- * a break cannot slip between. Bytes need no such bracket: the kernel keeps a page locked until its READ is
+ * need EXCL, or NONE when they go through (data_through.c): the calls take what they need by OPEN requests.
+ * A guard (fs/fs.h) keeps a break from slipping between cfs_data_attr() and the reply that carries
+ * those attributes. Bytes need no guard: the kernel keeps a page locked until its READ is
  * answered, and the invalidation of a break waits for that lock.
  *
  * What the callers promise:
@@ -72,7 +72,8 @@ struct cfs_data_params {
 	/* NOTIFY_INVAL_INODE of pages [off, off+len) (len 0: to the end; off -1: of the attributes alone); called from
 	 * threads that serve no request */
 	void (*inval_pages)(void *arg, uint64_t ino, int64_t off, int64_t len);
-	bool (*is_blocked)(uint32_t tid);	/* a thread in inval_pages waits for a page; may be NULL */
+	/* Whether a thread in inval_pages waits for a page. Not called if all writes are direct. */
+	bool (*is_blocked)(uint32_t tid);
 	/* for who keeps attributes beside us; both may be NULL, take no lock, and are called with locks held: */
 	/* the file is held exclusively from now on (cfs_data_excl() says so already): the server's attributes may be old */
 	void (*ahead)(void *arg, uint64_t ino);
@@ -216,8 +217,6 @@ bool cfs_data_goes_to_trash(struct cfs_data *d);
 bool cfs_data_unsaved(struct cfs_data *d);
 /* is the file held exclusively, so that the server's attributes may be old? Takes no lock but that of the table */
 bool cfs_data_excl(struct cfs_client *c, uint64_t ino);
-void cfs_data_reply_begin(struct cfs_data *d);
-void cfs_data_reply_end(struct cfs_data *d);
 /* set the size: local under EXCL where the server need not know, else SETATTR. No other call is needed */
 int cfs_data_truncate(struct cfs_data *d, uint64_t size);
 /* the same with kill_priv; *attr, if given, gets the server's reply (attr->ino 0: nothing was asked), then overlaid with

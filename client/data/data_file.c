@@ -169,22 +169,6 @@ bool cfs_data_is_open(struct cfs_data *d)
 	return open;
 }
 
-void cfs_data_reply_begin(struct cfs_data *d)
-{
-	pthread_mutex_lock(&d->lock);
-	d->lease.n_replying++;
-	pthread_mutex_unlock(&d->lock);
-}
-
-void cfs_data_reply_end(struct cfs_data *d)
-{
-	pthread_mutex_lock(&d->lock);
-	CFS_ASSERT(d->lease.n_replying > 0);
-	if (!--d->lease.n_replying)
-		pthread_cond_broadcast(&d->cond);
-	pthread_mutex_unlock(&d->lock);
-}
-
 bool cfs_data_attr(struct cfs_data *d, struct cfs_attr *attr)
 {
 	bool changed = d->pt.pass;

@@ -152,7 +152,7 @@ static bool recall_shared(struct cfs_data *d)
 {
 	uint64_t off = 0, end = UINT64_MAX;
 	uint32_t lost_seq = d->lease.lost_seq;
-	bool exact = d->g->p.is_blocked;
+	bool exact = true;
 
 	for (;; d->lease.recall_round++) {
 		bool done;
@@ -282,8 +282,6 @@ static void lower(struct cfs_data *d, unsigned to, bool drained)
 		cfs_data_keep_content(d, !d->pt.backing && d->lease.retiring);
 	cfs_rangeset_clear(&d->lease.served);
 	cfs_data_set_lease(d, to);
-	while (d->lease.n_replying)	/* attributes that went out under the lease */
-		pthread_cond_wait(&d->cond, &d->lock);
 	if (from == CFS_LEASE_EXCL && d->g->p.inval_pages) {
 		pthread_mutex_unlock(&d->lock);
 		d->g->p.inval_pages(d->g->p.arg, d->ino, -1, 0);
@@ -301,8 +299,6 @@ static void retire(struct cfs_data *d)
 		cfs_data_keep_pages(d);
 		cfs_data_keep_content(d, true);
 		cfs_data_set_lease(d, CFS_LEASE_NONE);
-		while (d->lease.n_replying)
-			pthread_cond_wait(&d->cond, &d->lock);
 	} else if (d->lease.mode != CFS_LEASE_NONE) {
 		lower(d, CFS_LEASE_NONE, false);
 	}
@@ -333,8 +329,6 @@ static void lower_inherited(struct cfs_data *d)
 		return;
 	d->lease.inherited = false;
 	cfs_rangeset_clear(&d->lease.served);
-	while (d->lease.n_replying)
-		pthread_cond_wait(&d->cond, &d->lock);
 	if (d->g->p.inval_pages) {
 		pthread_mutex_unlock(&d->lock);
 		d->g->p.inval_pages(d->g->p.arg, d->ino, -1, 0);

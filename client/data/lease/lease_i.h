@@ -9,7 +9,6 @@
  * Writers: this folder. Only cfs_data_set_lease() changes @mode. The exceptions are:
  *   @opening                data_ahead.c, for a batch of OPENs
  *   @kept, @inherited       data_ahead.c, data_file.c and data.c, as files are opened and closed
- *   @n_replying             data_file.c
  *   @saving, @served        pages/, for requests that pass a recall; new content clears @served
  *   @filling                passthrough/
  *   @n_through, @through_ms writeback/data_through.c and data_ranges.c
@@ -57,7 +56,6 @@ struct cfs_data_lease {
 	enum cfs_data_cleanness cleanness : 8; /* of the exclusive lease */
 	uint32_t break_seq; /* counts breaks, which void the grants that are on their way */
 	uint32_t lost_seq; /* counts cfs_data_lose(), which voids a write-back or a recall */
-	unsigned n_replying; /* replies with attributes, which a recall waits for */
 
 	/* Acquisition. A break waits longer for each attempt that it has spoiled. */
 	bool opening; /* an OPEN is on its way */

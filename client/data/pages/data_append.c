@@ -50,7 +50,7 @@ static void drop_misplaced(struct cfs_data *d, uint64_t off, uint64_t end, unsig
 		end = cfs_align_down(end - 1, d->g->page_bytes);
 	if (first < end)
 		cfs_data_inval_wait(d, first, end, drop_timeout_ms, &deadline_ms);
-	if (holds && d->g->p.is_blocked && (d->pages.ever_read || d->g->p.inherited))
+	if (holds && (d->pages.ever_read || d->g->p.inherited))
 		cfs_data_drop_held_page(d, end, drop_timeout_ms, &deadline_ms);
 }
 

@@ -136,7 +136,7 @@ static uint32_t drop_patience(const struct cfs_data *d, const void *arg)
 static void drop(struct cfs_data *d, uint64_t off, uint64_t end, bool by_write)
 {
 	uint64_t until = cfs_data_now_ms() + DROP_MS;
-	const bool held = by_write && d->g->p.is_blocked && cfs_data_page_end(d, end) == d->pages.held_end;
+	const bool held = by_write && cfs_data_page_end(d, end) == d->pages.held_end;
 	const uint64_t split = held ? d->pages.held_end - d->g->page_bytes : end;
 
 	d->pages.write_drops_begun++;

@@ -953,6 +953,13 @@ static inline void fake_reset(void)
 		fake.clients[i] = (struct cfs_client){ .id = i };
 }
 
+/* For tests whose invalidations wait for no page. */
+static inline bool fake_never_blocked(uint32_t tid)
+{
+	(void)tid;
+	return false;
+}
+
 /* start client `id` with a cache directory of its own below the test's */
 static inline void fake_start(unsigned id, const struct cfs_data_params *with)
 {
@@ -962,6 +969,8 @@ static inline void fake_start(unsigned id, const struct cfs_data_params *with)
 
 	test_dir(dir, sizeof(dir), "data", id);
 	p.cachedir = dir;
+	if (!p.is_blocked)
+		p.is_blocked = fake_never_blocked;
 	rc = cfs_data_start(&fake.clients[id], &p);
 	if (rc)
 		FAKE_FATAL("cfs_data_start: %d", rc);

@@ -43,8 +43,20 @@ static void inval(void *arg, uint64_t ino, int64_t off, int64_t len)
 	pthread_mutex_unlock(&hold_lock);
 }
 
+static bool is_blocked(uint32_t tid)
+{
+	bool held;
+
+	(void)tid;
+	pthread_mutex_lock(&hold_lock);
+	held = inval_held;
+	pthread_mutex_unlock(&hold_lock);
+	return held;
+}
+
 static const struct cfs_data_params params = {
 	.cache_bytes = 64 * CFS_MIB, .dirty_bytes = 16 * CFS_MIB, .flush_ms = 60000, .inval_pages = inval,
+	.is_blocked = is_blocked,
 };
 
 static int setup(void **state)

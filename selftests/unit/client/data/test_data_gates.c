@@ -329,9 +329,7 @@ static void *other(void *arg)
 			break;
 		default:
 			memset(&attr, 0, sizeof(attr));
-			cfs_data_reply_begin(d);
 			cfs_data_attr(d, &attr);
-			cfs_data_reply_end(d);
 		}
 		usleep(fake_rand() % 5000);
 	}

@@ -5,7 +5,7 @@
  * model of the kernel's page cache above cfs_data: pages are locked while a READ or WRITE is under way, hits ask
  * nobody, and an invalidation waits for page locks, as NOTIFY_INVAL_INODE does. Writers of a page take turns and write
  * growing stamps; whoever reads must see at least the last stamp that was complete when he began. In one run the files are
- * contended now and then, so that writes go through, pages of the kernel's and all. Run under TSan, too.
+ * contended now and then, so that writes go through, pages of the kernel's and all. coherence/client_units runs it under TSan.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -15,6 +15,7 @@
 #include "selftests/unit/client/data/fake_server.h"
 
 #include "base/log.h"
+#include "client/data/data_coherence.h"
 #include "client/data/data_i.h"
 
 #define CLIENTS		2
@@ -22,11 +23,18 @@
 #define PAGES		8
 #define PAGE		4096u
 
+/* A thread that sleeps until a page is unlocked. */
+struct waiter {
+	struct waiter *next;
+	pid_t tid;
+};
+
 struct page {
 	pthread_mutex_t bytes_lock;	/* of this struct; not to be held across anything */
 	pthread_cond_t cond;
 	bool locked;			/* the page lock: a bit, as in the kernel */
 	bool uptodate;
+	struct waiter *waiters;
 	uint64_t bytes[PAGE / 8];
 };
 
@@ -51,8 +59,14 @@ static uint64_t page_off(unsigned f, unsigned p)
 static void page_lock(struct page *pg)
 {
 	pthread_mutex_lock(&pg->bytes_lock);
-	while (pg->locked)
+	while (pg->locked) {
+		struct waiter *waiter = malloc(sizeof(*waiter));
+
+		CFS_ASSERT(waiter);
+		*waiter = (struct waiter){ pg->waiters, gettid() };
+		pg->waiters = waiter;
 		pthread_cond_wait(&pg->cond, &pg->bytes_lock);
+	}
 	pg->locked = true;
 	pthread_mutex_unlock(&pg->bytes_lock);
 }
@@ -61,8 +75,31 @@ static void page_unlock(struct page *pg)
 {
 	pthread_mutex_lock(&pg->bytes_lock);
 	pg->locked = false;
+	while (pg->waiters) {
+		struct waiter *woken = pg->waiters;
+
+		pg->waiters = woken->next;
+		free(woken);
+	}
 	pthread_cond_broadcast(&pg->cond);
 	pthread_mutex_unlock(&pg->bytes_lock);
+}
+
+static bool is_blocked(uint32_t tid)
+{
+	bool found = false;
+
+	for (struct kernel *k = kernels; k < kernels + CLIENTS; k++) {
+		for (unsigned i = 0; i < FILES * PAGES; i++) {
+			struct page *pg = &k->pages[i / PAGES][i % PAGES];
+
+			pthread_mutex_lock(&pg->bytes_lock);
+			for (const struct waiter *w = pg->waiters; w; w = w->next)
+				found |= w->tid == (pid_t)tid;
+			pthread_mutex_unlock(&pg->bytes_lock);
+		}
+	}
+	return found;
 }
 
 static void inval(void *arg, uint64_t ino, int64_t off, int64_t len)
@@ -122,7 +159,9 @@ static uint64_t kernel_read(struct kernel *k, unsigned f, unsigned p)
 	page_lock(pg);
 	if (!page_hit(pg, buf)) {
 		memset(buf, 0, sizeof(buf));
+		cfs_data_pages_locked(k->d[f], page_off(f, p), page_off(f, p + 1), true);
 		rc = cfs_data_read(k->d[f], buf, PAGE, page_off(f, p));
+		cfs_data_pages_locked(k->d[f], page_off(f, p), page_off(f, p + 1), false);
 		if (rc < 0)
 			FAKE_FATAL("read: %lld", (long long)rc);
 		page_fill(pg, buf, false);
@@ -188,9 +227,7 @@ static void *other(void *arg)
 			break;
 		default:
 			memset(&attr, 0, sizeof(attr));
-			cfs_data_reply_begin(d);
 			cfs_data_attr(d, &attr);
-			cfs_data_reply_end(d);
 		}
 		if (fake.may_through && fake_rand() % 8 == 0) {
 			pthread_mutex_lock(&fake.lock);
@@ -215,6 +252,7 @@ static void run(unsigned refuse_pct, unsigned delay_us, bool through)
 	pthread_t t[CLIENTS][CFS_ARRAY_SIZE(fn)];
 	struct cfs_data_params params = {
 		.cache_bytes = 32 * CFS_MIB, .dirty_bytes = 8 * CFS_MIB, .flush_ms = 20, .inval_pages = inval,
+		.is_blocked = is_blocked,
 	};
 
 	fake_reset();
