@@ -356,6 +356,18 @@ static int shrink(struct cfs_data *d, uint64_t size, bool kill_priv, struct cfs_
 	return t.rc;
 }
 
+/*
+ * A truncation discards dirty bytes at once. Until the server has applied it, a recall would show
+ * other clients and snapshots the bytes that those had replaced.
+ */
+static bool uncovers_old_bytes(const struct cfs_data *d, uint64_t size)
+{
+	struct cfs_range dirty;
+
+	return cfs_rangeset_next(&d->wb.dirty, size, &dirty) &&
+	       cfs_max(dirty.off, size) < d->extents.srv_size;
+}
+
 /* lock held, dropped meanwhile */
 static int try_set_size(struct cfs_data *d, uint64_t size, bool kill_priv, struct cfs_attr *ret_attr)
 {
@@ -370,6 +382,11 @@ static int try_set_size(struct cfs_data *d, uint64_t size, bool kill_priv, struc
 	if (!rc && trim && size > d->extents.srv_size) {
 		pthread_mutex_unlock(&d->lock);
 		rc = cfs_data_flush_inode(d, false);
+		pthread_mutex_lock(&d->lock);
+	} else if (!rc && !d->pt.backing && uncovers_old_bytes(d, size)) {
+		pthread_mutex_unlock(&d->lock);
+		rc = cfs_data_flush_inode(d, false);
+		rc = cfs_given_up(rc) ? rc : 0; /* a full cluster must not prevent a truncation */
 		pthread_mutex_lock(&d->lock);
 	}
 	while (!rc && (d->lease.recalling || d->lease.opening || d->meta.truncating || cfs_data_cache_busy(d) || d->cache.drop_later))

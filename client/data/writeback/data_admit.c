@@ -41,7 +41,7 @@ static uint64_t unused_reservation(const struct cfs_data *d, uint64_t off, uint6
 	return bytes;
 }
 
-/* Grants come with heartbeats, which the leader does not answer while a recall is overdue. */
+/* Grants come with heartbeats, which an older leader does not answer while a recall is overdue. */
 static bool is_recalled(void *arg)
 {
 	struct cfs_data *d = arg;
@@ -51,6 +51,15 @@ static bool is_recalled(void *arg)
 	recalled = d->lease.recalling;
 	pthread_mutex_unlock(&d->lock);
 	return recalled;
+}
+
+/*
+ * A recall may be waiting for the write's pages. write(2) still waits for the verdict if the leader
+ * answers meanwhile: on a full cluster the recall could not store its bytes, and would discard them.
+ */
+static bool may_await_grant(const struct cfs_data *d, bool mapped)
+{
+	return !d->lease.recalling || (!mapped && cfs_client_features(d->g->c) & CFS_FEAT_RESUME);
 }
 
 /* One round trip to the leader, without the lock. */
@@ -92,8 +101,7 @@ int cfs_data_space_admit(struct cfs_data *d, uint64_t off, uint64_t end, bool ma
 	}
 	if (a->refused && !mapped)
 		return -ENOSPC;
-	/* A recall may be waiting for this write's pages, so the write must not wait for space. */
-	if (!a->refused && !d->lease.recalling)
+	if (!a->refused && may_await_grant(d, mapped))
 		return ask_for_grant(d, need - reserved, a);
 	d->wb.space.uncovered = true;
 	return 0;

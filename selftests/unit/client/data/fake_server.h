@@ -820,7 +820,8 @@ void cfs_client_changed(struct cfs_client *c, uint64_t ino)
 uint64_t cfs_client_features(struct cfs_client *c)
 {
 	(void)c;
-	return CFS_FEAT_THROUGH | (fake.exact_not_offered ? 0 : CFS_FEAT_EXACT_READ);
+	return CFS_FEAT_THROUGH | CFS_FEAT_RESUME |
+	       (fake.exact_not_offered ? 0 : CFS_FEAT_EXACT_READ);
 }
 
 bool cfs_client_broken_since(struct cfs_client *c, uint64_t ino, uint64_t break_gen)

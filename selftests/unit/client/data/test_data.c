@@ -22,6 +22,7 @@
 static unsigned invals;
 static bool hold_inval;		/* the next one finds its page locked */
 static bool inval_held;
+static pid_t held_tid;
 static pthread_mutex_t hold_lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t hold_cond = PTHREAD_COND_INITIALIZER;
 
@@ -36,6 +37,7 @@ static void inval(void *arg, uint64_t ino, int64_t off, int64_t len)
 	if (hold_inval) {
 		hold_inval = false;
 		inval_held = true;
+		held_tid = gettid();
 		pthread_cond_broadcast(&hold_cond);
 		while (inval_held)
 			pthread_cond_wait(&hold_cond, &hold_lock);
@@ -47,9 +49,8 @@ static bool is_blocked(uint32_t tid)
 {
 	bool held;
 
-	(void)tid;
 	pthread_mutex_lock(&hold_lock);
-	held = inval_held;
+	held = inval_held && held_tid == (pid_t)tid;
 	pthread_mutex_unlock(&hold_lock);
 	return held;
 }
@@ -1373,6 +1374,89 @@ static void evict_now(void)
 	cfs_data_put(d);
 }
 
+/* A recall is no reason to accept a write that the cluster has no space for. */
+static void test_no_grant_in_recall(void **state)
+{
+	struct cfs_data *d = fake_get(0, 1);
+	pthread_t recaller;
+	int64_t written;
+
+	(void)state;
+	must_write(d, "granted", 7, 0);
+	recaller = held_begin(recall, d);
+	fake.no_grant = true;
+	written = cfs_data_write(d, "refused", 7, 7, 0);
+	held_end(recaller);
+	cfs_data_put(d);
+	assert_int_equal(written, -ENOSPC);
+	assert_int_equal(fake_file(1)->size, 7);
+}
+
+static void *truncate_to_one(void *d)
+{
+	if (cfs_data_truncate(d, 1))
+		FAKE_FATAL("truncate");
+	return NULL;
+}
+
+/* Returns once the truncation waits, and with @for_server once it waits for its reply. */
+static pthread_t start_truncation(struct cfs_data *d, bool for_server)
+{
+	pthread_t thread;
+
+	assert_int_equal(pthread_create(&thread, NULL, truncate_to_one, d), 0);
+	pthread_mutex_lock(&d->lock);
+	while (!d->meta.n_resizing || (for_server && !d->meta.truncating))
+		cfs_cond_wait_ms(&d->cond, &d->lock, 1);
+	pthread_mutex_unlock(&d->lock);
+	return thread;
+}
+
+/* Until a truncation is applied, other clients see the last write, and not the one before it. */
+static void test_recalled_in_truncation(void **state)
+{
+	struct cfs_data *d = fake_get(0, 1);
+	pthread_t truncator;
+	char seen[3];
+
+	(void)state;
+	must_write(d, "old", 3, 0);
+	assert_int_equal(cfs_data_fsync(d), 0);
+	must_write(d, "new", 3, 0);
+	silence(CFS_OP_SETATTR);
+	truncator = start_truncation(d, true);
+	recall(d);
+	memcpy(seen, fake_file(1)->bytes, sizeof(seen));
+	silence(0);
+	pthread_join(truncator, NULL);
+	cfs_data_put(d);
+	assert_memory_equal(seen, "new", 3);
+}
+
+/* The lease is lost while a truncation waits for a read. That truncation is no foreign change. */
+static void test_evicted_before_truncation(void **state)
+{
+	struct cfs_data *d = fake_get(0, 1);
+	pthread_t truncator;
+
+	(void)state;
+	must_write(d, "kept", 4, 0);
+	pthread_mutex_lock(&d->lock);
+	d->cache.n_io++;
+	pthread_mutex_unlock(&d->lock);
+	truncator = start_truncation(d, false);
+	evict_now();
+	pthread_mutex_lock(&d->lock);
+	d->cache.n_io--;
+	cfs_data_io_end(d);
+	pthread_mutex_unlock(&d->lock);
+	pthread_join(truncator, NULL);
+	assert_int_equal(cfs_data_fsync(d), 0);
+	assert_int_equal(fake_file(1)->size, 1);
+	assert_memory_equal(fake_file(1)->bytes, "k", 1);
+	cfs_data_put(d);
+}
+
 /* an eviction in the middle of a write-back loses nothing, and fsync succeeds */
 static void test_evicted_in_flight(void **state)
 {
@@ -1717,6 +1801,9 @@ int main(void)
 		T(test_idle_and_reclaim), T(test_asked), T(test_idle_by_mode), T(test_crowded), T(test_truncate_local), T(test_begun_in_vain),
 		T(test_killed_waiting), T(test_killed), T(test_times), T(test_nospace), T(test_no_grant),
 		T(test_evicted_in_flight),
+		T(test_no_grant_in_recall),
+		T(test_recalled_in_truncation),
+		T(test_evicted_before_truncation),
 		T(test_session_lost),
 		T(test_lost_reports),
 		T(test_deleted), T(test_limits), T(test_stream), T(test_stream_extended), T(test_long), T(test_part_refused), T(test_background), T(test_random), T(test_random_far),
