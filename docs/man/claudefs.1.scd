@@ -217,7 +217,7 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	returns when the mount responds, and the client continues in the background. *-f* keeps it
 	in the foreground, and *-s* ignores unknown options. See *mount.claudefs*(8) for _OPTIONS_.
 	If _SERVER_ is already mounted at _DIR_, the command says so and changes nothing. It then
-	exits 0, or 32 with *-f* or if only one of the two is read-only.
+	exits 0, or 32 with *-f* or if that mount has other options than those given.
 
 *umount* [*-f* | *-l*] _DIR_
 	Stores all dirty data, unmounts, and waits for the client to exit. If write-back makes no

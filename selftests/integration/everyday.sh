@@ -38,6 +38,8 @@ like "$(as 1001 claudefs warmup b/set/secret b/set/file 2>&1; echo "exit $?")" \
 	"secret: Permission denied.1 file, 2.0 MiB cached; fetched 2.0 MiB.*exit 1$" "a user warms up what they may read"
 is "$(info b/set/file cached_bytes)" 2097152 "it is then cached"
 try "with the right content" cmp b/set/file c/set/file
+is "$(claudefs warmup --json b/set $'b/\xe9' 2>/dev/null | json 'j["errors"][0]["path"]')" \
+	'b/\xe9' "the JSON names a failed path that is not UTF-8"
 claudefs snapshot create b/set first >/dev/null
 rm b/set/file
 is "$(info b/set/.snap/first/file replicated_bytes)" 2097152 "info works in a snapshot"
@@ -46,7 +48,11 @@ cluster_umount c
 source=$(findmnt -no SOURCE "$T_DIR/b")
 like "$(claudefs mount "$source" b 2>&1; echo "exit $?")" "already mounted.*exit 0$" "a repeated mount succeeds"
 refused "already mounted" "unless it asks for a read-only one" claudefs mount -o ro "$source" b
-is "$(findmnt -n "$T_DIR/b" | wc -l)" 1 "neither stacks"
+for option in noexec cache=none; do
+	refused "with other options" "or for $option" claudefs mount -o $option "$source" b
+done
+try "the source may be written differently" claudefs mount 127.0.0.2,127.0.0.1:/ b
+is "$(findmnt -n "$T_DIR/b" | wc -l)" 1 "none of them stacks"
 
 claudefs meta lost
 claudefs meta backup image >/dev/null

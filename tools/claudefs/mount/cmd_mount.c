@@ -80,15 +80,35 @@ static void parse(int argc, char **argv, bool helper, struct request *r, struct 
 	r->dir = line.operands[1];
 }
 
+static bool share_a_server(const struct cfs_mount_opts *a, const struct cfs_mount_opts *b)
+{
+	for (unsigned i = 0; i < a->n_servers; i++)
+		for (unsigned k = 0; k < b->n_servers; k++)
+			if (!strcmp(a->servers[i], b->servers[k]))
+				return true;
+	return false;
+}
+
+/* A source can be written with or without ports, and with any of the servers in any order. */
+static bool has_source(const struct cfs_mount_opts *o, const struct cfs_mount_entry *entry)
+{
+	struct cfs_mount_opts existing;
+	char shown[PATH_MAX];
+
+	cfs_fuseblk_source(o->source, shown);
+	if (!strcmp(entry->source, entry->fuseblk ? shown : o->source))
+		return true;
+	cfs_mount_opts_init(&existing);
+	return !cfs_mount_parse_source(&existing, entry->source, NULL, 0) &&
+	       !strcmp(existing.subdir, o->subdir) && share_a_server(&existing, o);
+}
+
 static bool is_there(const struct cfs_mount_opts *o, struct cfs_mount_entry *ret_entry)
 {
-	char shown[PATH_MAX];
 	struct statfs fs;
 
-	if (cfs_mount_goes_on() || cfs_mount_find(o->mountpoint, ret_entry))
-		return false;
-	cfs_fuseblk_source(o->source, shown);
-	if (strcmp(ret_entry->source, ret_entry->fuseblk ? shown : o->source))
+	if (cfs_mount_goes_on() || cfs_mount_find(o->mountpoint, ret_entry) ||
+	    !has_source(o, ret_entry))
 		return false;
 	/* The kernel may answer stat(2) from its cache after the client has died. */
 	return !statfs(o->mountpoint, &fs) || errno != ENOTCONN;
@@ -98,13 +118,17 @@ static bool is_there(const struct cfs_mount_opts *o, struct cfs_mount_entry *ret
 static int keep_existing(const struct cfs_mount_opts *o, const struct cfs_mount_entry *entry,
 			 bool helper)
 {
-	const bool read_only = !strncmp(entry->options, "ro,", strlen("ro,"));
-
 	/* `mount -a` does not recognize a subdirectory, or a source that the table abbreviates. */
-	if (helper && (o->subdir[0] || strlen(o->source) > NAME_MAX))
+	const bool maybe_mount_all = helper && (o->subdir[0] || strlen(o->source) > NAME_MAX);
+
+	if (!cmd_mount_has_options(o, entry))
+		return cmd_fail(maybe_mount_all ? MOUNT_OK : MOUNT_FAIL, "mount",
+				"%s is already mounted with other options: unmount it first",
+				o->mountpoint);
+	if (maybe_mount_all)
 		return MOUNT_OK;
-	return cmd_fail(o->foreground || o->ro != read_only ? MOUNT_FAIL : MOUNT_OK, "mount",
-			"%s is already mounted, and keeps its options", o->mountpoint);
+	return cmd_fail(o->foreground ? MOUNT_FAIL : MOUNT_OK, "mount", "%s is already mounted",
+			o->mountpoint);
 }
 
 /* how this program is called to go on with a mount that outlives it: all that was said, with the mount point spelled out. To be freed */
@@ -184,7 +208,8 @@ static int run(int argc, char **argv, bool helper)
 	if (cfs_mount_goes_on()) {	/* looking there would wait for us */
 		snprintf(dir, sizeof(dir), "%s", r.dir);
 	} else if (!realpath(r.dir, dir) || stat(dir, &st)) {
-		rc = cmd_fail(MOUNT_FAIL, "mount", "%s: %s", r.dir, strerror(errno));
+		rc = cmd_fail(MOUNT_FAIL, "mount", "%s: %s%s", r.dir, strerror(errno),
+			      errno == ENOTCONN ? ": its client has died; run umount -l first" : "");
 		goto out;
 	} else if (!S_ISDIR(st.st_mode)) {
 		rc = cmd_fail(MOUNT_FAIL, "mount", "%s: is not a directory", dir);

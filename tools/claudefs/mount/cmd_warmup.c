@@ -89,7 +89,8 @@ static void report_error(struct warmup *w, const char *path, const char *why)
 		progress_erase();
 	cmd_fail(CMD_FAIL, VERB, "%s: %s", cfs_escape(path, name, sizeof(name)), why);
 	json_array_append_new(w->errors,
-			      json_pack("{s:o?, s:s}", "path", json_string(path), "error", why));
+			      json_pack("{s:o?, s:s}", "path",
+					json_string(path) ?: json_string(name), "error", why));
 }
 
 /* Asks through the first path that the user can open. Returns 0, or the first path's -errno. */

@@ -12,28 +12,35 @@
 #include <string.h>
 #include <sys/mount.h>
 
-/* mount(8) repeats the options of fstab, so only a different value is an error. */
+/*
+ * Returns the name, which @status owns, of a given option that has another value in the running
+ * client; or NULL. mount(8) repeats the options of fstab, so naming an option is no change.
+ */
+static const char *changed_option(const struct cfs_mount_opts *o, const json_t *status)
+{
+	json_auto_t *wanted = cfs_mount_client_options(o, true);
+	json_t *running = json_object_get(status, "options"), *current;
+	const char *name;
+
+	json_object_foreach(running, name, current)
+	{
+		const json_t *value = json_object_get(wanted, name);
+
+		if (value && !json_equal(value, current))
+			return name;
+	}
+	return NULL;
+}
+
 static bool keeps_client_options(const char *verb, const struct cfs_mount_opts *o,
 				 const json_t *status)
 {
-	const json_t *running = json_object_get(status, "options");
-	json_t *wanted = cfs_mount_client_options(o, true), *value;
-	const char *name;
-	bool same = true;
+	const char *name = changed_option(o, status);
 
-	json_object_foreach(wanted, name, value)
-	{
-		const json_t *current = json_object_get(running, name);
-
-		if (same && current && !json_equal(value, current)) {
-			cmd_fail(CMD_FAIL, verb,
-				 "%s: a remount cannot change option '%s': unmount first",
-				 o->mountpoint, name);
-			same = false;
-		}
-	}
-	json_decref(wanted);
-	return same;
+	if (name)
+		cmd_fail(CMD_FAIL, verb, "%s: a remount cannot change option '%s': unmount first",
+			 o->mountpoint, name);
+	return !name;
 }
 
 static unsigned long merged_flags(const struct cfs_mount_opts *o,
@@ -53,6 +60,22 @@ static unsigned long forced_flags(const json_t *status)
 	const json_t *snapshot = json_object_get(status, "snapshot");
 
 	return json_is_true(json_object_get(snapshot, "opens_declined")) ? MS_RDONLY : 0;
+}
+
+bool cmd_mount_has_options(const struct cfs_mount_opts *o, const struct cfs_mount_entry *entry)
+{
+	json_auto_t *status = NULL;
+	struct cfs_mount_opts existing;
+	unsigned long wanted;
+
+	/* If the client cannot be asked, the kernel's flags decide. */
+	(void)cmd_query_mount(o->mountpoint, "status", &status);
+	wanted = cfs_mount_flags(o) | forced_flags(status);
+	cfs_mount_opts_init(&existing);
+	cfs_mount_parse_options(&existing, entry->options, true, NULL, 0);
+	if (existing.ro && !(wanted & MS_RDONLY))
+		return false;
+	return !(wanted & ~cfs_mount_flags(&existing)) && !changed_option(o, status);
 }
 
 bool cmd_remount(const char *verb, const struct cfs_mount_opts *o, bool merge)

@@ -5,6 +5,7 @@
 
 #include <stdbool.h>
 
+struct cfs_mount_entry;
 struct cfs_mount_opts;
 
 /**
@@ -12,5 +13,8 @@ struct cfs_mount_opts;
  * @merge: keep the flags that @o does not name. mount(8) passes the complete set instead.
  */
 bool cmd_remount(const char *verb, const struct cfs_mount_opts *o, bool merge);
+
+/* Whether the existing mount @entry already has the options that @o asks for. */
+bool cmd_mount_has_options(const struct cfs_mount_opts *o, const struct cfs_mount_entry *entry);
 
 #endif
