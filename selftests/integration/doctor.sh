@@ -64,6 +64,7 @@ sed -i "/^.server/a log_file = $T_DIR/site/conf.log" /etc/claudefs/claudefsd.con
 printf '%s\n' "join $token" "$(<site/ca/ca.key)" "GET https://me:hunter2@store/" "aws_secret_access_key = hunter2" \
 	'"SessionToken": "hunter2"' "id AKIAEXAMPLEEXAMPLE00" $'last \e[31m line' >>site/conf.log
 wait_for 30 claudefs health >/dev/null
+install -m 644 /dev/null report
 out=$(AWS_SECRET_ACCESS_KEY=hunter2 claudefs doctor --report report 2>stderr)
 like "$out" "servers +127.0.0.1:9510.health +healthy" "doctor checks the server"
 like "${out##*$'\n'}" "^verdict +ready" "and ends with a verdict"
@@ -76,6 +77,19 @@ is "$(grep -cFf secrets report) $(stat -c %a report)" "0 600" "it has no secret,
 fails "a report that cannot be written is an error" "cannot write /dev/full" claudefs doctor --report /dev/full
 
 try "unmount" claudefs umount mnt
+fails "an ordinary user is told how to get credentials" "Permission denied: run this as root" \
+	setpriv --reuid 1001 --regid 1001 --clear-groups claudefs health
+
+claudefs mount -f -o "cachedir=$T_DIR/cache,cache=none" 127.0.0.1 mnt 2>client.log &
+client=$!
+wait_for 30 claudefs status mnt >/dev/null
+kill -KILL $client
+wait $client
+try "a killed client leaves a dead mount" wait_for 30 sh -c 'stat mnt 2>&1 | grep "not connected"'
+like "$(claudefs doctor --json)" 'mnt has died: run umount -l.*"verdict": "problems"' "doctor reports that"
+fails "and so does a mount over it" "has died; run umount -l" claudefs mount 127.0.0.1 mnt
+try "the advice works" umount -l mnt
+
 bash -c "$(sed -n 's/^To stop it: //p' printed)"
 try "the printed command stops the server" wait_for 30 is_absent site/conf.pid
 like "$(claudefs doctor)" "problem +cannot reach 127.0.0.1:9510: Connection refused.*verdict +not ready" \

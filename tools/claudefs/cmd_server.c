@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #define TIMEOUT_MS 5000u
 
@@ -29,13 +30,16 @@ static void close_creds(void)
 int cmd_use_tls(const char *verb, const char *dir)
 {
 	char why[CFS_CREDS_WHY_MAX];
+	int rc;
 
 	dir = dir ?: getenv("CLAUDEFS_TLS");
 	if (!dir || !*dir)
 		return CMD_OK;
 	close_creds();
-	if (cfs_creds_open(dir, CFS_CERT_CLIENT, why, &creds))
-		return cmd_fail(CMD_FAIL, verb, "%s", why);
+	rc = cfs_creds_open(dir, CFS_CERT_CLIENT, why, &creds);
+	if (rc)
+		return cmd_fail(CMD_FAIL, verb, "%s%s", why,
+				rc == -EACCES && geteuid() ? ": run this as root" : "");
 	atexit(close_creds);
 	return CMD_OK;
 }

@@ -193,13 +193,24 @@ static void add_sections(const struct report *r, const json_t *findings)
 		add_output(r, "systemd journal", journal);
 }
 
-int doctor_write_report(const char *path, const struct doctor_site *site, const json_t *findings)
+/* A file that already exists becomes private, too, if its owner and file system allow that. */
+static FILE *create_private(const char *path)
 {
 	const mode_t mask = umask(077);
-	const struct report r = { fopen(path, "we"), site };
-	bool failed = !r.out;
+	FILE *file = fopen(path, "we");
+	struct stat st;
 
 	umask(mask);
+	if (file && !fstat(fileno(file), &st) && S_ISREG(st.st_mode))
+		(void)fchmod(fileno(file), 0600);
+	return file;
+}
+
+int doctor_write_report(const char *path, const struct doctor_site *site, const json_t *findings)
+{
+	const struct report r = { create_private(path), site };
+	bool failed = !r.out;
+
 	if (r.out) {
 		add_sections(&r, findings);
 		failed = ferror(r.out);

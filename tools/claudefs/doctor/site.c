@@ -3,6 +3,7 @@
 #include "site.h"
 
 #include "base/mount_table.h"
+#include "client/mount/mount.h"
 #include "placement/map.h"
 #include "server/config/config.h"
 #include "tools/claudefs/admin_call.h"
@@ -13,6 +14,7 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #define MOUNTS_MAX 16u
@@ -57,6 +59,16 @@ static void check_updatedb(struct doctor_site *site)
 
 /* ---- mounts ---- */
 
+/* statfs(2) could wait for a live client, so it only confirms what an abandoned socket suggests. */
+static bool client_has_died(const char *dir)
+{
+	char socket_path[PATH_MAX];
+	struct statfs fs;
+
+	return !cfs_mount_control_path(dir, socket_path, sizeof(socket_path)) &&
+	       !access(socket_path, F_OK) && statfs(dir, &fs) && errno == ENOTCONN;
+}
+
 static void check_mount(struct doctor_site *site, const char *dir)
 {
 	json_t *status = NULL;
@@ -66,9 +78,12 @@ static void check_mount(struct doctor_site *site, const char *dir)
 
 	if (rc == -ETIMEDOUT)
 		ADD_LINE(site->problems, "the client of %s does not answer", name);
+	else if (rc == -ENOTCONN && client_has_died(dir))
+		ADD_LINE(site->problems,
+			 "the client of %s has died: run umount -l, and mount again", name);
 	else if (rc)
 		ADD_LINE(site->warnings, "the client of %s cannot be asked: %s", name,
-			 strerror(-rc));
+			 rc == -ENOTCONN ? "its control socket was not found" : strerror(-rc));
 	for (size_t i = 0; i < json_array_size(unreachable); i++) {
 		const char *address, *reason;
 
