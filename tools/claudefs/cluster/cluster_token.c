@@ -24,7 +24,7 @@
 #define LIST_BYTES (CFS_NODE_MEMBERS_MAX * CMD_ADDRESS_BYTES)
 
 /* Afterwards `tls` is an absolute path whose parent exists. */
-static int choose_directory(struct cmd_setup *s)
+static int choose_directory(struct cmd_setup *s, bool for_server)
 {
 	static char dir[PATH_MAX];
 	char parent[PATH_MAX];
@@ -34,11 +34,14 @@ static int choose_directory(struct cmd_setup *s)
 	if (!s->tls)
 		memcpy(strrchr(dir, '/') + 1, "tls", sizeof("tls"));
 	s->tls = dir;
-	if (cfs_join_state(dir) == CFS_JOIN_OCCUPIED && !s->force)
+	if (cfs_join_state(dir) == CFS_JOIN_OCCUPIED && !s->force) {
+		if (for_server && !access(s->config, F_OK))
+			return cmd_setup_refuse_repeat(s);
 		return cmd_fail(
 			CMD_FAIL, VERB,
 			"%s has credentials: give another --tls DIR, or --force to replace them",
 			dir);
+	}
 	memcpy(parent, dir, sizeof(parent));
 	if (mkdir(dirname(parent), 0755) && errno != EEXIST)
 		return cmd_fail(CMD_FAIL, VERB, "%s: %s", parent, strerror(errno));
@@ -98,7 +101,7 @@ static int set_up_server(struct cmd_cluster_args *args, const char *servers,
 {
 	struct cmd_setup *s = &args->setup;
 	struct cfs_config config;
-	int rc = choose_directory(s);
+	int rc = choose_directory(s, true);
 
 	if (rc)
 		return rc;
@@ -107,7 +110,7 @@ static int set_up_server(struct cmd_cluster_args *args, const char *servers,
 	} else if (was_configured(s, &config)) {
 		rc = resume(s, &config, servers);
 	} else if (!s->force && !access(s->config, F_OK)) {
-		rc = cmd_fail(CMD_FAIL, VERB, "%s exists: --force overwrites it", s->config);
+		rc = cmd_setup_refuse_repeat(s);
 	} else {
 		rc = cmd_token_redeem(args->token, servers, s->tls, s->cluster);
 		args->has_cluster = true;
@@ -188,7 +191,7 @@ static int set_up_client(struct cmd_cluster_args *args)
 
 	if (s->listen || s->storage || s->journal || s->size || s->start || args->n_operands > 2)
 		return wrong_role(args->token);
-	if (choose_directory(s))
+	if (choose_directory(s, false))
 		return CMD_FAIL;
 	if (strchr(s->tls, ','))
 		return cmd_fail(CMD_USAGE, VERB, "%s: a mount option cannot have a comma", s->tls);

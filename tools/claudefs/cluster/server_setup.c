@@ -245,6 +245,13 @@ static int open_target(const struct cmd_setup *s, struct cfs_new_target *targets
 	return rc;
 }
 
+int cmd_setup_refuse_repeat(const struct cmd_setup *s)
+{
+	return cmd_fail(CMD_FAIL, VERB,
+			"%s exists: --force overwrites it, and erases all data on the targets",
+			s->config);
+}
+
 static int check_files(const struct cmd_setup *s)
 {
 	char why[CFS_CREDS_WHY_MAX];
@@ -255,8 +262,7 @@ static int check_files(const struct cmd_setup *s)
 		if (!S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode))
 			return cmd_fail(CMD_FAIL, VERB, "%s: not a regular file", s->config);
 		if (!s->force)
-			return cmd_fail(CMD_FAIL, VERB, "%s exists: --force overwrites it",
-					s->config);
+			return cmd_setup_refuse_repeat(s);
 	}
 	if (s->tls && !s->new_tls && cfs_creds_open(s->tls, CFS_CERT_SERVER, why, &creds))
 		return cmd_fail(CMD_FAIL, VERB, "%s", why);

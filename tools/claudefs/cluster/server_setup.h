@@ -56,4 +56,7 @@ const char *cmd_setup_difference(const struct cmd_setup *s, const struct cfs_con
 /* @path need not exist. Returns an exit code, after a message. */
 int cmd_setup_absolute(const char *path, char *ret, size_t size);
 
+/* Says that the configuration exists, and what --force would destroy. Returns CMD_FAIL. */
+int cmd_setup_refuse_repeat(const struct cmd_setup *s);
+
 #endif
