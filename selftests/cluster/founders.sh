@@ -54,6 +54,7 @@ fails "a start fails" "did not start" third --start --state-dir m3/absent/state
 fails "the corrected command names the difference" "differs in --state-dir: --force" third --start
 try "a founder needs only the address, a token and its disk" third --force
 is "$(founding 3)" "$(founding 1)" "and learns the rest"
+fails "a repeated join says what --force would destroy" "m3/conf exists.*erases all data" third
 start 3
 try "the cluster forms" wait_for 60 admin health || exit
 is "$(placements)" "0 journal 1 in 16 in 32 in" "the journal's disk takes no data"
@@ -75,6 +76,14 @@ like "$(enrol c3)" "client gpu-3 " "a later token reuses no name"
 try "that token is cancelled" admin cert revoke gpu
 fails "and enrols nobody else" "was revoked" enrol c4
 try "the other clients stay" claudefs status --tls c2 $one
+
+mkdir mnt
+claudefs mount -o "tls=$T_DIR/c2,cachedir=$T_DIR/cache" $one mnt
+claudefs volume create mnt/private-name
+claudefs umount mnt
+recorded() { admin events | grep private-name; }
+try "the history names a user's directory" wait_for 30 recorded
+lacks "the status page does not" private-name curl -sf http://127.0.0.1:9521/status.json
 
 draws() { page 9521 >drawn && grep -q bytes_per_second status.json; }
 if command -v node >/dev/null; then

@@ -246,7 +246,8 @@ unsigned cfs_event_log_read(struct cfs_event_log *log, uint64_t *position,
 	return count;
 }
 
-unsigned cfs_event_log_newest(struct cfs_event_log *log, unsigned max, struct cfs_event *ret_events)
+unsigned cfs_event_log_newest(struct cfs_event_log *log, enum cfs_event_kind omitted, unsigned max,
+			      struct cfs_event *ret_events)
 {
 	unsigned taken[CFS_EVENT_KINDS] = { 0 }, count = 0;
 
@@ -256,7 +257,7 @@ unsigned cfs_event_log_newest(struct cfs_event_log *log, unsigned max, struct cf
 
 		for (unsigned i = 0; i < CFS_EVENT_KINDS; i++) {
 			const struct kind *kind = &log->kinds[i];
-			const unsigned left = kind->count - taken[i];
+			const unsigned left = i == omitted ? 0 : kind->count - taken[i];
 
 			if (left &&
 			    (!newest || compare(&kind->entries[left - 1]->event, newest) > 0))

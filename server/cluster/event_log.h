@@ -42,8 +42,8 @@ uint64_t cfs_event_log_witness(struct cfs_event_log *log, uint64_t order);
 /* Copies up to CFS_EVENTS_PAGE_MAX events that came after @position, and advances that. */
 unsigned cfs_event_log_read(struct cfs_event_log *log, uint64_t *position,
 			    struct cfs_event ret_events[CFS_EVENTS_PAGE_MAX]);
-/* Copies the newest events, at most @max, the newest first. Return: how many. */
-unsigned cfs_event_log_newest(struct cfs_event_log *log, unsigned max,
+/* Copies at most @max events of all kinds but @omitted, the newest first. Return: how many. */
+unsigned cfs_event_log_newest(struct cfs_event_log *log, enum cfs_event_kind omitted, unsigned max,
 			      struct cfs_event *ret_events);
 
 #endif

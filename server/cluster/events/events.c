@@ -225,8 +225,8 @@ static json_t *page_json(struct cfs_events *e, const void *body)
 
 json_t *cfs_events_newest_json(struct cfs_events *e)
 {
-	const unsigned count =
-		cfs_event_log_newest(e->node->event_log, CFS_EVENTS_PAGE_MAX, e->page);
+	const unsigned count = cfs_event_log_newest(e->node->event_log, CFS_EVENT_VOLUME,
+						    CFS_EVENTS_PAGE_MAX, e->page);
 	json_t *rows = json_array();
 
 	for (unsigned i = 0; i < count; i++)

@@ -25,7 +25,10 @@ void cfs_events_close(struct cfs_events *e);
 void cfs_events_free(struct cfs_events *e);
 /* Answers CFS_OP_EVENTS_ADD or CFS_OP_EVENTS_LIST. @e may be NULL. */
 void cfs_events_serve(struct cfs_events *e, struct cfs_caller *caller, const struct cfs_msg *msg);
-/* A new array of the newest CFS_EVENTS_PAGE_MAX events, the newest first. */
+/*
+ * A new array of the newest CFS_EVENTS_PAGE_MAX events, the newest first. It is for readers without
+ * credentials, so it omits volume commands, which name users' files.
+ */
 struct json_t *cfs_events_newest_json(struct cfs_events *e);
 /* Whether the command @id, which is not 0, is among the latest that were passed here. */
 bool cfs_events_is_repeat(struct cfs_events *e, uint64_t id);
