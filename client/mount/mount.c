@@ -719,9 +719,11 @@ static int set_up(struct mounted *m)
 		for (unsigned i = 0; rc == -EADDRINUSE && await_previous(m, "metrics port", i); i++)
 			rc = cfs_metrics_start(m->c, m->o, &m->c->mount->metrics);
 		if (rc && m->c->takeover)
-			cfs_warn("option 'metrics=%u': %s", m->o->metrics_port, strerror(-rc));
+			cfs_warn("option 'metrics=%u': %s (on %s)", m->o->metrics_port,
+				 strerror(-rc), m->o->metrics_address);
 		else if (rc)
-			return fail(m, rc, "option 'metrics=%u': %s", m->o->metrics_port, strerror(-rc));
+			return fail(m, rc, "option 'metrics=%u': %s (on %s)", m->o->metrics_port,
+				    strerror(-rc), m->o->metrics_address);
 	}
 	rc = cfs_control_start(m->c, m->o, m->connection, &m->drain, &m->warmup, &m->c->mount->control);
 	if (rc)

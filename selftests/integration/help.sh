@@ -38,6 +38,7 @@ misuse 2 "missing action" node
 misuse 2 "missing operand" layout set file
 misuse 2 "extra operand 'b'" sync a b
 misuse 2 "unrecognized option '--bytes'" du --bytes 1
+misuse 2 "option '--j' is ambiguous" warmup --j .
 misuse 2 "requires an argument" events --since
 misuse 2 "takes no argument" health --json=1
 misuse 2 "does not apply" node ls --force

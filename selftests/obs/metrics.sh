@@ -103,7 +103,8 @@ for port in "$sport" "$cport"; do
 done
 mkdir -p "$T_DIR/taken" "$T_DIR/cache-taken"
 out=$("$T_BIN/claudefs" mount -o "metrics=$cport,cachedir=$T_DIR/cache-taken" "$CLUSTER_ADDR" "$T_DIR/taken" 2>&1)
-is "$? $out" "32 claudefs: option 'metrics=$cport': Address already in use" "a port that is taken fails the mount"
+is "$? $out" "32 claudefs: option 'metrics=$cport': Address already in use (on 127.0.0.1)" \
+	"a port that is taken fails the mount"
 if cluster_mounted "$T_DIR/taken"; then not_ok "and leaves none"; else ok "and leaves none"; fi
 out=$("$T_BIN/claudefs" mount -o "metrics=0" "$CLUSTER_ADDR" "$T_DIR/taken" 2>&1)
 like "$out" "metrics=0" "port 0 is refused"

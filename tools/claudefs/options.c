@@ -122,14 +122,29 @@ static void build_getopt_tables(struct parser *p)
 	}
 }
 
-static int refuse_option(const struct cmd_syntax *syntax, int code, const char *word)
+/* getopt_long() refuses the start of a name only if several names have it. */
+static bool is_ambiguous(const struct parser *p, const char *word)
 {
+	const char *start = word + strlen("--");
+
+	for (const struct option *o = p->names; o->name; o++)
+		if (!strncmp(o->name, start, strcspn(start, "=")))
+			return true;
+	return false;
+}
+
+static int refuse_option(const struct parser *p, int code, const char *word)
+{
+	const struct cmd_syntax *syntax = p->syntax;
+
 	if (code == ':')
 		return cmd_misuse(syntax, "option '%.80s' requires an argument", word);
 	if (optopt >= FIRST_LONG || optopt == 'h')
 		return cmd_misuse(syntax, "option '%.80s' takes no argument", word);
 	if (optopt)
 		return cmd_misuse(syntax, "invalid option '-%c'", optopt);
+	if (is_ambiguous(p, word))
+		return cmd_misuse(syntax, "option '%.80s' is ambiguous", word);
 	return cmd_misuse(syntax, "unrecognized option '%.80s'", word);
 }
 
@@ -148,7 +163,7 @@ static void read_options(struct parser *p, int argc, char **argv)
 		while (i < p->count && code != FIRST_LONG + i && code != syntax->options[i].letter)
 			i++;
 		if (i == p->count)
-			exit(refuse_option(syntax, code, argv[optind - 1]));
+			exit(refuse_option(p, code, argv[optind - 1]));
 		if (!store(syntax->verb, &syntax->options[i], optarg))
 			exit(usage_status(syntax));
 		p->given[i] = true;

@@ -23,7 +23,8 @@ static const char *error_text(int err)
 	case CFS_TLS_E_REQUIRED:
 		return "it speaks only TLS, and we were given no certificate (option tls)";
 	case CFS_TLS_E_ABSENT:
-		return "it takes no part in a TLS handshake: it lacks the option tls, or is going down";
+		return "it takes no part in a TLS handshake: it lacks the option tls, is going "
+		       "down, or is no ClaudeFS server";
 	case CFS_TLS_E_REFUSED:
 		return "it does not accept our certificate, and says why in its log";
 	case CFS_TLS_E_OWN_UNTRUSTED:
