@@ -27,7 +27,7 @@ return_to_owner() {
 	[[ $EUID = 0 && ${SUDO_UID:-0} != 0 && $SUDO_UID = "$(stat -c %u .)" ]] || return 0
 	PATH=/usr/bin:/bin
 	find build build/dl build/dl/* -maxdepth 0 "${give[@]}"
-	find build/{deps,bpf,man,proto,release,asan,tsan,fuzz} -xdev "${give[@]}"
+	find build/{deps,dl/ganesha,bpf,man,proto,release,asan,tsan,fuzz} -xdev "${give[@]}"
 } 2>/dev/null
 trap return_to_owner EXIT
 

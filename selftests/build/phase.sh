@@ -27,6 +27,7 @@ fails "an error is shown, and fails the phase" "error: the reason" phase broken
 is "$(V=1 phase build/release/d)" "touch build/release/d" "V=1 shows the commands"
 if [ $EUID = 0 ]; then
 	chown 4711 .
+	mkdir -p build/dl/ganesha/source
 	SUDO_UID=4711 SUDO_GID=4711 phase build/release/e >/dev/null
 	is "$(find build ! -uid 4711)" "" "nothing stays root's after sudo"
 fi
