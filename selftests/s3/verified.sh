@@ -43,6 +43,7 @@ s3_get "$blob" >blob.good
 s3_rm "$blob"
 like "$(tier where a/lost 2>&1)" " 0 B only in S3.*1.0 MiB are only in missing or corrupt blobs" \
 	"where notices a missing blob"
+like "$(claudefs info a/lost)" "lost +1.0 MiB in missing.*in S3 +0 B" "info then shows the loss"
 fails "evict does not report success" "missing or corrupt" tier evict a/lost
 like "$(tier flush a 2>&1)" "1 blobs are missing or corrupt" "nor does flush"
 s3_put "$blob" blob.good

@@ -41,6 +41,8 @@ cluster_mount new
 for i in {1..5}; do try "set $i is written" write_both "new/$i"; done
 tier_reads write new/crowd 96 $((4 * MIB))
 tier_evict new
+like "$(claudefs info "$(find new/crowd -type f -print -quit)")" "in S3 +unknown" \
+	"info does not guess what the released servers cannot tell"
 cluster_umount new
 
 leader=$(servers_leader)
