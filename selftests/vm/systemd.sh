@@ -24,7 +24,8 @@ command -v systemctl >/dev/null || install_without_services systemd || exit
 build=${T_BIN%/release/bin}
 try "make deb" env -u MAKEFLAGS -u MAKELEVEL make -C "$T_TOP" B="$build" deb || exit
 touch -d @0 "$release_tree/scripts/deps.sh" # so that it does not rebuild our libraries
-try "make deb in the release" env -u MAKEFLAGS -u MAKELEVEL B=build "$release_tree/scripts/deb.sh" || exit
+try "make deb in the release" env -u MAKEFLAGS -u MAKELEVEL B=build \
+	LIBRARY_PATH="$T_TOP/build/deps/lib" "$release_tree/scripts/deb.sh" || exit
 mkdir -p debs/{old,new}
 cp "$release_tree"/build/deb/*.deb debs/old
 cp "$build"/deb/{claudefs,claudefs-client,claudefs-server,libclaudefs1}_*.deb debs/new
