@@ -110,6 +110,22 @@ static int refuse_rollback(struct cfs_cluster_node *n, const char *witness, uint
 		      index);
 }
 
+/* The only journal has used the index of @mark again, at a later time. */
+static bool is_abandoned(const struct cfs_cluster_node *n, const struct cfs_mark *mark)
+{
+	return cfs_raft_log_only_voter(n->root->raft) &&
+	       mark->time_ns < time_up_to_ns(n, mark->index);
+}
+
+static int refuse_abandoned(struct cfs_cluster_node *n, const char *path)
+{
+	return REFUSE(n,
+		      "%s has seen metadata that the journal of %s lacks: put the current "
+		      "disk back, or give that up with 'claudefs fsck --repair "
+		      "--accept-rollback'",
+		      path, n->root->journal_target.path);
+}
+
 int cfs_lineage_check_log(struct cfs_cluster_node *n)
 {
 	const struct cfs_mark stored = cfs_mark_file_read(n->host->state_fd, n->host->cluster);
@@ -122,15 +138,12 @@ int cfs_lineage_check_log(struct cfs_cluster_node *n)
 		l->mark.index = l->mark.time_ns = 0;
 		l->oldest = (struct cfs_mark){ 0 };
 	}
-	if (cfs_raft_log_only_voter(n->root->raft) &&
-	    l->oldest.time_ns < time_up_to_ns(n, l->oldest.index))
-		return REFUSE(n,
-			      "%s has seen metadata that the journal of %s lacks: put the current "
-			      "disk back, or give that up with 'claudefs fsck --repair "
-			      "--accept-rollback'",
-			      l->oldest_path, n->root->journal_target.path);
+	if (is_abandoned(n, &l->oldest))
+		return refuse_abandoned(n, l->oldest_path);
 	if (l->mark.index > l->start_last && cfs_raft_log_only_voter(n->root->raft))
 		return refuse_rollback(n, l->mark_path, l->mark.index);
+	if (is_abandoned(n, &l->mark))
+		return refuse_abandoned(n, l->mark_path);
 	l->floor = l->mark.index;
 	cfs_raft_log_set_floor(n->root->raft, l->floor);
 	if (l->mark.index && entry_time_ns(n, l->mark.index) == l->mark.time_ns)
