@@ -76,6 +76,17 @@ done
 is "$(grep -cFf secrets report) $(stat -c %a report)" "0 600" "it has no secret, and is private"
 fails "a report that cannot be written is an error" "cannot write /dev/full" claudefs doctor --report /dev/full
 
+is_asked() { [ "$(grep -c ' /run/claudefs/' /proc/net/unix)" -gt "$sockets" ]; }
+suspend_pid "$client"
+sockets=$(grep -c ' /run/claudefs/' /proc/net/unix)
+claudefs doctor >resumed &
+doctor=$!
+try "doctor waits for a stopped client" wait_for 10 is_asked
+kill -STOP $doctor
+kill -CONT "$client" $doctor
+wait $doctor
+lacks "an interrupted read does not blame the client" "does not answer" cat resumed
+
 try "unmount" claudefs umount mnt
 fails "an ordinary user is told how to get credentials" "Permission denied: run this as root" \
 	setpriv --reuid 1001 --regid 1001 --clear-groups claudefs health
@@ -86,7 +97,8 @@ wait_for 30 claudefs status mnt >/dev/null
 kill -KILL $client
 wait $client
 try "a killed client leaves a dead mount" wait_for 30 sh -c 'stat mnt 2>&1 | grep "not connected"'
-like "$(claudefs doctor --json)" 'mnt has died: run umount -l.*"verdict": "problems"' "doctor reports that"
+like "$(claudefs doctor --json)" 'mnt has died: run umount -l.*"verdict": "problems"' \
+	"doctor reports that"
 fails "and so does a mount over it" "has died; run umount -l" claudefs mount 127.0.0.1 mnt
 try "the advice works" umount -l mnt
 

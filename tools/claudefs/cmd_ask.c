@@ -118,7 +118,7 @@ int cmd_ask_mount(const char *dir, const char *line, char *buf, uint32_t max, ui
 	if (rc)
 		return rc;
 	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
-	while (got < max && (n = recv(fd, buf + got, max - got, 0)) > 0)
+	while (got < max && (n = TEMP_FAILURE_RETRY(recv(fd, buf + got, max - got, 0))) > 0)
 		got += (uint32_t)n;
 	close(fd);
 	if (got == max || !got)
@@ -127,10 +127,20 @@ int cmd_ask_mount(const char *dir, const char *line, char *buf, uint32_t max, ui
 	return 0;
 }
 
+/*
+ * Takes one byte, so that the next reply stays in the socket. A read with a timeout is interrupted
+ * even without a signal handler: by SIGCONT, or when the kernel frees an io_uring of this process.
+ */
+static size_t read_byte(void *buffer, size_t size, void *fd)
+{
+	(void)size;
+	return (size_t)TEMP_FAILURE_RETRY(read(*(const int *)fd, buffer, 1));
+}
+
 json_t *cmd_read_reply(int fd)
 {
 	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
-	return json_loadfd(fd, JSON_DISABLE_EOF_CHECK, NULL);
+	return json_load_callback(read_byte, &fd, JSON_DISABLE_EOF_CHECK, NULL);
 }
 
 int cmd_query_mount(const char *dir, const char *line, json_t **ret_reply)

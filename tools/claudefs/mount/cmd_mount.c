@@ -209,7 +209,7 @@ static int run(int argc, char **argv, bool helper)
 		snprintf(dir, sizeof(dir), "%s", r.dir);
 	} else if (!realpath(r.dir, dir) || stat(dir, &st)) {
 		rc = cmd_fail(MOUNT_FAIL, "mount", "%s: %s%s", r.dir, strerror(errno),
-			      errno == ENOTCONN ? ": its client has died; run umount -l first" : "");
+			      errno == ENOTCONN ? ": its client has died; run umount -l" : "");
 		goto out;
 	} else if (!S_ISDIR(st.st_mode)) {
 		rc = cmd_fail(MOUNT_FAIL, "mount", "%s: is not a directory", dir);
