@@ -74,6 +74,7 @@ cat >expected <<-END
 	heartbeat             ok      ok      ok      ok      ok      ok      ok      ok
 	reclaim               ok      ok      ok      ok      ok      ok      ok      ok
 	lease_return          ok      ok      ok      ok      ok      ok      ok      ok
+	resume                ok      ok      ok      ok      ok      ok      ok      ok
 	outcome:other         EIO     EIO     EIO     EIO     EIO     EIO     EIO     EIO
 	session_close         ok      ok      ok      ok      ok      ok      ok      ok
 	session_close:other   session session session session session session session session

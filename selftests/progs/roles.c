@@ -10,6 +10,7 @@
 #include <claudefs/wire_intent.h>
 #include <claudefs/wire_range.h>
 #include <claudefs/wire_outcome.h>
+#include <claudefs/wire_silence.h>
 #include <claudefs/wire_s3.h>
 
 #include "base/crc32c.h"
@@ -352,6 +353,8 @@ static void sessions(struct peer *p, const struct peer *admin)
 	show(p, "heartbeat", bare(CFS_OP_HEARTBEAT));
 	show(p, "reclaim", REQUEST(CFS_OP_RECLAIM, struct cfs_lease_list, "", 0));
 	show(p, "lease_return", REQUEST(CFS_OP_LEASE_RETURN, struct cfs_lease_list, "", 0));
+	show(p, "resume",
+	     REQUEST(CFS_OP_RESUME, struct cfs_resume_req, "", .step = LE32(CFS_RESUME_LATER)));
 	show(p, "outcome:other",
 	     REQUEST(CFS_OP_OUTCOME, struct cfs_outcome_req, "", .session = LE64(admin->session)));
 	show(p, "session_close", bare(CFS_OP_SESSION_CLOSE));
