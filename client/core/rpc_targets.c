@@ -47,6 +47,8 @@ static int flight_quiet(struct cfs_direct_watch *watch, uint64_t quiet_ns)
 	const struct cfs_flight *f = w->f;
 	bool has_peers = false;
 
+	if (cfs_call_interrupted(f->c, quiet_ns / CFS_NSEC_PER_MSEC))
+		return -EINTR;
 	for (unsigned i = 0; i < f->n; i++) {
 		struct cfs_route route;
 
@@ -206,6 +208,7 @@ static bool transient(struct cfs_client *c, const struct cfs_call *call, int rc)
 	switch (rc) {
 	case -ETIME:
 		return !call->gives_way;
+	case -EINTR:
 	case CFS_E_BADSESSION:
 		return false;
 	case CFS_E_MAPEPOCH:

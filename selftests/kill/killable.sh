@@ -51,6 +51,24 @@ try "... and writes what comes after what was left" timeout "$(slow 60)" sync a/
 is "$(xargs <b/synced.1)" "dirty new" "... so that others see it"
 diag "after a truncation that was under way: $(stat -c %s a/cut b/cut | xargs) bytes"
 try "... and all see the same of a file that was being truncated" cmp a/cut b/cut
+
+head -c 64M /dev/zero >b/large
+sync b/large
+mkfifo reading
+python3 - <<'END' &
+import mmap, os
+fd, page = os.open("a/large", os.O_RDONLY | os.O_DIRECT), mmap.mmap(-1, 4096)
+os.preadv(fd, [page], 1 << 20)
+open("reading").read()
+os.preadv(fd, [page], 50 << 20)
+END
+reader=$!
+suspend_pid "$(cluster_pid server)" 3>reading
+sleep 1
+kill -KILL $reader
+try "a killed reader does not wait for its target's timeout" wait_for 8 tap_gone $reader
+kill -CONT "$(cluster_pid server)"
+try "... and the file can be read" cmp a/large b/large
 for n in "${fd[@]}"; do exec {n}>&-; done
 cluster_end
 done_testing
