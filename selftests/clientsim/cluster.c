@@ -106,6 +106,14 @@ void cluster_start(void)
 		start_server(&servers[i]);
 }
 
+uint64_t cluster_term(void)
+{
+	struct cfs_raft_stat stat;
+
+	cfs_raft_log_stat(servers[0].node->root->raft, &stat);
+	return stat.term;
+}
+
 static void restart(void *arg)
 {
 	struct server *server = arg;

@@ -12,6 +12,8 @@ extern const char *const server_addresses[SERVERS_MAX];
 extern unsigned n_servers;
 
 void cluster_start(void);
+/* The Raft term of shard 0. */
+uint64_t cluster_term(void);
 /* Kills a server, mostly the leader, cuts its power or parts it from its peers for a while. */
 void cluster_disturb(uint64_t duration_ns);
 

@@ -182,7 +182,7 @@ bool file_read(const struct handle *h, unsigned first, unsigned n, uint64_t *ret
 	struct observation seen = { .begin_ns = now() };
 	struct cell cells[CELLS_MAX];
 
-	/* A waiting call keeps the pages of a mount that is cut off readable. fstat is the remedy. */
+	/* In an outage, a waiting call keeps old pages readable. fstat is the remedy. */
 	if (h->open.inode->n_dropping && was_exposed(current->mount, EXPOSED_LOCKS, now()) &&
 	    !check_size(h))
 		return false;

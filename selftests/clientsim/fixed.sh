@@ -9,6 +9,6 @@
 
 simulate() { TMPDIR=$T_DIR tap_from "$T_PROGS/../clientsim/clientsim" "$@"; }
 
-simulate --seeds "$(by_lane 2 20)" --replay
-simulate --start 21 --seeds "$(by_lane 10 500)"
+simulate --seeds "$(by_lane 1 20)" --replay
+simulate --start 21 --seeds "$(by_lane 6 500)"
 done_testing

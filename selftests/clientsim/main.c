@@ -32,6 +32,7 @@ CFS_NORETURN static void usage(int status)
 	      "  --minutes N        run seeds for N minutes of CPU time\n"
 	      "  --with FEATURE     enable it in every seed\n"
 	      "  --without FEATURE  disable it in every seed\n"
+	      "  --only             disable all features that no --with names\n"
 	      "  --strict           hold format level 3 to the rules of level 4\n"
 	      "  --replay           run each seed twice, and compare the events\n"
 	      "  --trace            print every call, message and log line\n"
@@ -70,6 +71,7 @@ static void parse_options(int argc, char **argv)
 		{ "minutes", required_argument, NULL, 'm' },
 		{ "with", required_argument, NULL, '+' },
 		{ "without", required_argument, NULL, '-' },
+		{ "only", no_argument, NULL, 'o' },
 		{ "strict", no_argument, NULL, 'S' },
 		{ "replay", no_argument, NULL, 'r' },
 		{ "trace", no_argument, NULL, 't' },
@@ -97,6 +99,9 @@ static void parse_options(int argc, char **argv)
 			break;
 		case '-':
 			world.options.without |= parse_feature(optarg);
+			break;
+		case 'o':
+			world.options.without = UINT32_MAX;
 			break;
 		case 'S':
 			world.options.strict = true;

@@ -74,7 +74,7 @@ static void choose_features(void)
 	for (enum feature feature = 0; feature < FEATURES; feature++)
 		if (pick(100) < features[feature].percent)
 			world.features |= 1u << feature;
-	world.features = (world.features | world.options.with) & ~world.options.without;
+	world.features = (world.features & ~world.options.without) | world.options.with;
 	if (!(world.features & ((1u << USE_SNAPSHOTS) - 1))) /* no job would change anything */
 		world.features |= 1u << USE_FILES;
 }
@@ -117,6 +117,20 @@ static void check_all(struct process *p)
 	mount_count_states();
 }
 
+static void run_under_faults(void)
+{
+	const uint64_t term = cluster_term();
+
+	for (unsigned seat = 0; seat < n_seats; seat++)
+		programs_start(mounts[seat]);
+	faults_start();
+	while (!world.ending)
+		cfs_sim_step(world.sim);
+	await_processes();
+	if (!uses(USE_FAILOVERS) && cluster_term() != term)
+		fail("the faults of clients have cost shard 0 its leader");
+}
+
 void world_run(void)
 {
 	CFS_ASSERT(!cfs_sim_create(world.seed, NULL, &world.sim));
@@ -127,14 +141,7 @@ void world_run(void)
 	for (unsigned seat = 0; seat < n_seats; seat++)
 		mount_start(seat);
 	run_on_all_mounts(set_up);
-
-	for (unsigned seat = 0; seat < n_seats; seat++)
-		programs_start(mounts[seat]);
-	faults_start();
-	while (!world.ending)
-		cfs_sim_step(world.sim);
-	await_processes();
-
+	run_under_faults();
 	run_on_all_mounts(sync_files);
 	run_on_all_mounts(check_all);
 	world.results->hash = cfs_sim_trace(world.sim);

@@ -1,0 +1,19 @@
+#!/bin/bash
+# Features and seeds with which the client simulator once failed. Any change can alter a seed's
+# events, so each line runs enough seeds to be likely to reach its fault again.
+# lane: long
+# needs: nothing
+# timeout: 900
+# parallel: background
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+
+simulate() { TMPDIR=$T_DIR tap_from "$T_PROGS/../clientsim/clientsim" --only "$@"; }
+
+# A wait for a lock under a lock lease outlasts an eviction.
+simulate --seeds 10 --with outages --with locks --with level3
+# A removed file whose RELEASE waits for its reply is not reported as lost.
+simulate --seeds 30 --with outages --with temporary
+# An outage that ends during a path check is not blamed on the leader.
+simulate --seeds 20 --with outages --with files --with shards
+done_testing
