@@ -10,7 +10,7 @@
 # shellcheck source=selftests/lib/shard_client.sh
 . "$T_TOP/selftests/lib/shard_client.sh"
 
-LEASE_MS=$(slow 2000)
+LEASE_MS=$(slow 4000)
 cluster_start
 add_shards 1
 cluster_mount a writeback_delay=3600
@@ -27,7 +27,8 @@ evict() { # SHARD OTHER
 	flock "$kept"
 	echo before >&"$kept"
 	session=$(mount_value a "s[$1]['session']")
-	suspend_pid "$client"
+	# `claudefs client evict` would end the sessions on both shards.
+	read -r _ < <(PYTHONPATH=$T_TOP/selftests/lib python3 -B "$T_TOP/selftests/shards/hang_up.py" "$client")
 	echo taken >"b/v$1/lost"
 	kill -CONT "$client"
 	try "shard $1 has evicted the mount" wait_for 60 mount_shows a "s[$1]['session'] > $session" True
