@@ -2,6 +2,7 @@
 /* lane: gate */
 /* The replies of evicted sessions: what their clients learn, who may ask, and how many are kept. */
 #include "selftests/unit/server/meta/state_test.h"
+#include "server/meta/meta_i.h"
 #include "server/meta/replies.h"
 
 static uint8_t reply[CFS_REPLY_MAX];
@@ -123,13 +124,48 @@ static void test_age(void **arg)
 	state_stop(&s);
 }
 
+/* Raises the running total of an eviction, as if its session had had larger replies. */
+static void inflate(struct state *s, uint64_t number, uint64_t bytes)
+{
+	struct cfs_eviction_rec rec;
+	struct cfs_key k;
+	struct cfs_tx t;
+
+	cfs_key_u64(&k, CFS_KEY_EVICTION, number);
+	assert_int_equal(cfs_ms_state_begin(s->m, &t), 0);
+	assert_int_equal(cfs_ms_db_get_fixed(&t, &k, &rec, sizeof(rec)), 0);
+	rec.total_bytes = cfs_cpu_to_le64(cfs_le64_to_cpu(rec.total_bytes) + bytes);
+	assert_int_equal(cfs_ms_db_put(&t, &k, &rec, sizeof(rec)), 0);
+	assert_int_equal(cfs_ms_state_commit(s->m, &t), 0);
+}
+
+static void test_bytes(void **arg)
+{
+	struct state s;
+	uint64_t last;
+
+	(void)arg;
+	state_start(&s);
+	assert_int_equal(create(&s, s.session, 0), 0);
+	end(&s, CFS_LOG_FENCE, s.session);
+	end(&s, CFS_LOG_FENCE, state_session(&s, "large"));
+	inflate(&s, 1, CFS_EVICTIONS_KEPT_BYTES);
+	end(&s, CFS_LOG_FENCE, state_session(&s, "without replies"));
+	last = state_session(&s, "one too many");
+	assert_int_equal(outcome(&s, s.session, 0, 1, NULL), 0);
+	assert_int_equal(create(&s, last, 0), EEXIST);
+	end(&s, CFS_LOG_FENCE, last);
+	assert_int_equal(outcome(&s, s.session, 0, 1, NULL), EIO);
+	assert_int_equal(outcome(&s, last, 0, 1, NULL), EEXIST);
+	state_stop(&s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(test_outcomes),
-		cmocka_unit_test(test_only_evictions_at_level_3),
-		cmocka_unit_test(test_bound),
-		cmocka_unit_test(test_age),
+		cmocka_unit_test(test_outcomes), cmocka_unit_test(test_only_evictions_at_level_3),
+		cmocka_unit_test(test_bound),	 cmocka_unit_test(test_age),
+		cmocka_unit_test(test_bytes),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
