@@ -2,6 +2,7 @@
 /* check_data.c - the check of what hangs on inodes and on sessions. See check_i.h. */
 #include "server/meta/check/check_i.h"
 #include "server/meta/replies.h"
+#include "server/meta/standing.h"
 #include "server/meta/volume/kept.h"
 
 #include "base/hash.h"
@@ -465,6 +466,54 @@ static int walk_locks(struct cfs_ck *c)
 	return rc == ENOENT ? 0 : rc;
 }
 
+/* ENOENT unless this STANDING key is well formed, and its session exists. */
+static int check_standing(struct cfs_ck *c, uint64_t session, const MDB_val *v)
+{
+	struct cfs_standing_rec rec;
+
+	if (v->mv_size != sizeof(rec))
+		return ENOENT;
+	memcpy(&rec, v->mv_data, sizeof(rec));
+	if (cfs_le32_to_cpu(rec.standing) != CFS_STANDING_RESUMABLE &&
+	    cfs_le32_to_cpu(rec.standing) != CFS_STANDING_SILENT)
+		return ENOENT;
+	return session_there(c, session);
+}
+
+/* ENOENT unless the session is silent. The file of a REVOKED key may have been removed. */
+static int check_revoked(struct cfs_ck *c, uint64_t session)
+{
+	struct cfs_standing_rec rec;
+	const int rc = cfs_ms_standing_get(c->t, session, &rec);
+
+	if (rc)
+		return rc == -EUCLEAN ? ENOENT : rc;
+	return cfs_le32_to_cpu(rec.standing) == CFS_STANDING_SILENT ? 0 : ENOENT;
+}
+
+static int walk_silence(struct cfs_ck *c, enum cfs_key_type type, const char *finding)
+{
+	const bool standing = type == CFS_KEY_STANDING;
+	struct cfs_ck_iter it;
+	uint64_t session;
+	int rc;
+
+	cfs_ck_iter_init(&it, type);
+	while (!(rc = cfs_ck_iter_next(c, &it))) {
+		if (it.key.mv_size != (standing ? 9 : 17))
+			return -EUCLEAN;
+		session = cfs_key_get_u64(it.key.mv_data, 1);
+		rc = standing ? check_standing(c, session, &it.v) : check_revoked(c, session);
+		if (rc == ENOENT) {
+			cfs_ck_say(c, "session %lu: %s", (unsigned long)session, finding);
+			rc = cfs_ck_iter_del(c, &it);
+		}
+		if (rc)
+			return rc;
+	}
+	return rc == ENOENT ? 0 : rc;
+}
+
 int cfs_ck_sessions(struct cfs_ck *c)
 {
 	struct cfs_session_rec s;
@@ -523,6 +572,10 @@ int cfs_ck_sessions(struct cfs_ck *c)
 		rc = walk_locks(c);
 	if (!rc)
 		rc = walk_pairs(c, CFS_KEY_LOCKED, CFS_KEY_LOCK, 1, "lock index");
+	if (!rc)
+		rc = walk_silence(c, CFS_KEY_STANDING, "its standing is invalid, or outlives it");
+	if (!rc)
+		rc = walk_silence(c, CFS_KEY_REVOKED, "it has revoked locks, but is not silent");
 	return rc;
 }
 

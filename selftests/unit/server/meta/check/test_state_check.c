@@ -8,6 +8,7 @@
 #include "selftests/unit/server/meta/state_test.h"
 
 #include "server/meta/meta_i.h"
+#include "server/meta/standing.h"
 
 #define ROOT CFS_INO_ROOT
 
@@ -385,12 +386,34 @@ static void test_collisions(void **arg)
 	state_rmdir(s.dir);
 }
 
+static void test_silence(void **arg)
+{
+	const struct cfs_standing_rec silent = { .standing = cfs_cpu_to_le32(CFS_STANDING_SILENT) };
+	struct cfs_key k;
+	struct world w;
+
+	(void)arg;
+	world_start(&w);
+	cfs_key_u64(&k, CFS_KEY_STANDING, w.other + 1);
+	damage(&w.s, &k, &silent, sizeof(silent));
+	world_stop(&w, "its standing");
+
+	world_start(&w);
+	cfs_key_u64x2(&k, CFS_KEY_REVOKED, w.other, w.f);
+	damage(&w.s, &k, "", 0);
+	cfs_key_u64(&k, CFS_KEY_STANDING, w.other);
+	damage(&w.s, &k, &silent, sizeof(silent));
+	state_check(&w.s);
+	damage(&w.s, &k, &silent, sizeof(silent) - 1);
+	world_stop(&w, "is not silent");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_inodes),	   cmocka_unit_test(test_names),
 		cmocka_unit_test(test_data),	   cmocka_unit_test(test_holders),
-		cmocka_unit_test(test_collisions),
+		cmocka_unit_test(test_collisions), cmocka_unit_test(test_silence),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
