@@ -29,6 +29,7 @@
 #define FILES_MAX 65536u /* more are the server's */
 #define IDLE_MS \
 	5000u /* without a lock, then the lease goes back: when we die others wait for its end */
+#define IDLE_BATCH (CFS_LOCK_TELL_MAX / 2) /* each file needs a RETURN, and may have a lock */
 #define QUIET_MIN_MS 1000u /* after a recall or refusal no lease is asked for, doubled each time */
 #define QUIET_MAX_MS 16000u
 #define LOOK_MS 20u /* how often a waiting thread looks whether it may give up */
@@ -45,6 +46,7 @@ struct cfs_lockfile {
 	unsigned waits; /* at the server */
 	uint64_t gen; /* HELD: of the session */
 	uint32_t losses; /* ASKING: cfs_mds.lock_losses at that time */
+	bool reused; /* HELD: a lock has changed since the one that came with the lease */
 	uint64_t held_ns, used_ns;
 	uint64_t quiet_ns; /* until then no lease is asked for */
 	uint32_t quiet_ms;
@@ -314,6 +316,7 @@ static int decide(struct cfs_locallocks *l, struct cfs_lockfile *f,
 	if (rc)
 		return rc;
 	f->used_ns = cfs_boot_ns();
+	f->reused = true;
 	if (want->kind == CFS_LOCK_UNLOCK && whole(want) && want->space == CFS_LOCK_POSIX)
 		told_del(l, want->owner, f->ino);
 	if (!cfs_list_empty(&l->waiters) && want->kind != CFS_LOCK_WRITE)
@@ -398,22 +401,29 @@ static void end_lease(struct cfs_locallocks *l, struct cfs_lockfile *f)
 	set_who(l, f, SERVER);
 }
 
+/* RETURNING -> SERVER. @rc is the result of sending the file's locks. */
+static void returned(struct cfs_locallocks *l, struct cfs_lockfile *f, int rc)
+{
+	const bool ours = !rc && f->gen == session_gen(l->c, f);
+
+	for (unsigned i = 0; ours && i < f->tab.n; i++)
+		if (f->tab.v[i].space == CFS_LOCK_POSIX)
+			told_add(l, f->tab.v[i].owner, f->ino);
+	end_lease(l, f);
+}
+
 /* HELD -> SERVER. The lock is held, but not in between */
 static void give_back(struct cfs_locallocks *l, struct cfs_lockfile *f)
 {
-	bool ours;
+	int rc;
 
 	CFS_ASSERT(f->who == HELD);
 	be_quiet(f);
 	set_who(l, f, RETURNING);
 	pthread_mutex_unlock(&l->lock);
-	ours = !tell(l->c, f);
+	rc = tell(l->c, f);
 	pthread_mutex_lock(&l->lock);
-	ours = ours && f->gen == session_gen(l->c, f);
-	for (unsigned i = 0; ours && i < f->tab.n; i++)
-		if (f->tab.v[i].space == CFS_LOCK_POSIX)
-			told_add(l, f->tab.v[i].owner, f->ino);
-	end_lease(l, f);
+	returned(l, f, rc);
 }
 
 /* ---- deciding ------------------------------------------------------------------------------------- */
@@ -557,6 +567,7 @@ static void asked(struct cfs_locallocks *l, struct cfs_lockfile *f,
 	if (rep.leased && call->session_gen == session_gen(l->c, f) &&
 	    f->losses == lock_losses(l->c, f)) {
 		f->gen = call->session_gen;
+		f->reused = false;
 		f->held_ns = f->used_ns = cfs_boot_ns();
 		CFS_ASSERT(!f->tab.n &&
 			   !cfs_locktab_set(&f->tab, lock)); /* claim() has made room */
@@ -808,35 +819,47 @@ void cfs_locallocks_recall(struct cfs_client *c, uint64_t ino)
 	pthread_mutex_unlock(&l->lock);
 }
 
+/*
+ * A single lock that is merely held gains nothing from its lease. Once the leader knows that lock,
+ * only a conflicting request can take it during an outage.
+ */
+static bool is_idle(const struct cfs_lockfile *f, uint64_t now_ns)
+{
+	return f->who == HELD && !f->refs && f->tab.n <= (f->reused ? 0 : 1) &&
+	       now_ns >= f->used_ns + ms_ns(IDLE_MS);
+}
+
 /* leases that nobody needed for a while, as many as go into one request; false: there are no more */
 static bool return_idle(struct cfs_locallocks *l, uint32_t shard, uint64_t now_ns)
 {
-	struct cfs_lockfile *files[CFS_LOCK_TELL_MAX];
+	struct cfs_lockfile *files[IDLE_BATCH];
 	struct cfs_lock_req items[CFS_LOCK_TELL_MAX];
-	unsigned n = 0;
+	unsigned n = 0, n_items = 0;
+	int rc;
 
 	pthread_mutex_lock(&l->lock);
 	for (unsigned i = 0; i < BUCKETS; i++)
-		for (struct cfs_lockfile *f = l->files[i]; f && n < CFS_LOCK_TELL_MAX;
-		     f = f->next) {
-			if (cfs_shard_of(f->ino) != shard || f->who != HELD || f->refs ||
-			    f->tab.n || now_ns < f->used_ns + ms_ns(IDLE_MS))
+		for (struct cfs_lockfile *f = l->files[i]; f && n < IDLE_BATCH; f = f->next) {
+			if (cfs_shard_of(f->ino) != shard || !is_idle(f, now_ns))
 				continue;
 			f->refs++;
 			f->who = RETURNING;
-			items[n] = return_of(f->ino);
+			if (f->tab.n) {
+				items[n_items] = cfs_held_lock_req(f->ino, &f->tab.v[0]);
+				items[n_items++].flags = CFS_LF_TELL;
+			}
+			items[n_items++] = return_of(f->ino);
 			files[n++] = f;
 		}
 	pthread_mutex_unlock(&l->lock);
-	if (n)
-		send_list(l->c, items, n);
+	rc = n ? send_list(l->c, items, n_items) : 0;
 	pthread_mutex_lock(&l->lock);
 	for (unsigned i = 0; i < n; i++) {
 		files[i]->refs--;
-		set_who(l, files[i], SERVER);
+		returned(l, files[i], rc);
 	}
 	pthread_mutex_unlock(&l->lock);
-	return n == CFS_LOCK_TELL_MAX;
+	return n == IDLE_BATCH;
 }
 
 void cfs_locallocks_idle(struct cfs_client *c, uint32_t shard)

@@ -191,28 +191,56 @@ void lock_start(struct cfs_shard *s, struct shard_op *op)
 	queue_up(s, op);
 }
 
+/*
+ * A test takes a silent session's locks as a request would. Otherwise a program that tests before
+ * it locks would wait 15 minutes for a dead client. True if @op waits for that revocation.
+ */
+static bool await_revocation(struct cfs_shard *s, struct shard_op *op)
+{
+	struct cfs_lock_holder in_the_way[SHARD_LOCK_BLOCKERS];
+	struct cfs_lock_req req;
+	int n;
+
+	if (!lock_req(op, &req))
+		return false;
+	n = cfs_meta_lock_blockers(s->p.meta, op->sess->id, &req, in_the_way, SHARD_LOCK_BLOCKERS);
+	if (n <= 0 || !revoke_locks(s, in_the_way, (unsigned)n, op->ino))
+		return false;
+	queue_up(s, op);
+	return true;
+}
+
 /* GETLK: asked of the state, which knows all locks once nobody else has the lease */
 void getlk_try(struct cfs_shard *s, struct shard_op *op)
 {
 	uint32_t status, len = 0;
 
-	if (await_lease(s, op))
+	if (await_lease(s, op) || await_revocation(s, op))
 		return;
 	status = cfs_meta_read(s->p.meta, op->opcode, op->sess->id, op->body, op->len, s->out, &len);
 	op_reply(s, op, status, s->out, len);
 	op_free(s, op);
 }
 
+static bool test_may_wait(struct cfs_shard *s, const struct shard_sess *sess,
+			  const struct cfs_lock_req *req)
+{
+	struct cfs_lock_holder holder;
+
+	if (!cfs_meta_lock_lease(s->p.meta, cfs_le64_to_cpu(req->ino), &holder.session))
+		return holder.session != sess->id;
+	return cfs_meta_lock_blockers(s->p.meta, sess->id, req, &holder, 1) > 0;
+}
+
 bool getlk_start(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
 {
 	struct cfs_lock_req req;
 	struct shard_op *op;
-	uint64_t id;
 
 	if (cfs_le32_to_cpu(msg->hdr.body_len) != sizeof(req))
 		return false;
 	memcpy(&req, msg->body, sizeof(req));
-	if (cfs_meta_lock_lease(s->p.meta, cfs_le64_to_cpu(req.ino), &id) || id == c->sess->id)
+	if (!test_may_wait(s, c->sess, &req))
 		return false;
 	op = op_new(s, c, &msg->hdr, msg->body);
 	if (op) {
