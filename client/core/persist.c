@@ -14,6 +14,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define ANNEX_DISTANCE (CFS_FHS_MAX / 2)
+
 static void layout(struct cfs_pst_head *h)
 {
 	uint64_t at = cfs_align_up(sizeof(*h), 4096);
@@ -166,6 +168,7 @@ void cfs_persist_fh_offer(struct cfs_persist *p, uint64_t id, const struct cfs_p
 	if (!p)
 		return;
 	r = &p->fhs[cfs_fhtab_place(id)];
+	pthread_mutex_lock(&p->owners_lock); /* the place may hold an annex */
 	*r = *fh;
 	r->gen = (uint32_t)(id >> 32);
 	top = __atomic_load_n(&p->head->fhs_top, __ATOMIC_RELAXED);
@@ -173,6 +176,37 @@ void cfs_persist_fh_offer(struct cfs_persist *p, uint64_t id, const struct cfs_p
 									  false, __ATOMIC_SEQ_CST, __ATOMIC_RELAXED))
 		;
 	__atomic_store_n(&r->state, CFS_PST_FH_OFFERED, __ATOMIC_RELEASE);
+	pthread_mutex_unlock(&p->owners_lock);
+}
+
+void cfs_persist_annex_put(struct cfs_persist *p, uint64_t id, struct cfs_pst_annex annex)
+{
+	struct cfs_pst_fh *r;
+
+	if (!p || cfs_fhtab_place(id) >= ANNEX_DISTANCE)
+		return;
+	r = &p->fhs[cfs_fhtab_place(id)];
+	annex.ino = r->ino;
+	annex.gen = r->gen;
+	annex.state = CFS_PST_FH_FREE;
+	annex.kind = CFS_PST_ANNEX;
+	pthread_mutex_lock(&p->owners_lock);
+	if (!annex.dir)
+		annex.dir = cfs_persist_annex(p, id).dir;
+	if (__atomic_load_n(&r[ANNEX_DISTANCE].state, __ATOMIC_ACQUIRE) == CFS_PST_FH_FREE)
+		memcpy(&r[ANNEX_DISTANCE], &annex, sizeof(annex));
+	pthread_mutex_unlock(&p->owners_lock);
+}
+
+struct cfs_pst_annex cfs_persist_annex(const struct cfs_persist *p, uint64_t id)
+{
+	const struct cfs_pst_fh *r = &p->fhs[cfs_fhtab_place(id)];
+	const struct cfs_pst_annex none = { .dir = 0 };
+	struct cfs_pst_annex annex = none;
+
+	if (cfs_fhtab_place(id) < ANNEX_DISTANCE)
+		memcpy(&annex, &r[ANNEX_DISTANCE], sizeof(annex));
+	return annex.kind == CFS_PST_ANNEX && annex.ino == r->ino && annex.gen == r->gen ? annex : none;
 }
 
 void cfs_persist_fh_opened(struct cfs_persist *p, uint64_t id)

@@ -68,6 +68,10 @@ void cfs_persist_fh_opened(struct cfs_persist *p, uint64_t id);
 void cfs_persist_fh_writer(struct cfs_persist *p, uint64_t id, uint32_t tid);
 void cfs_persist_fh_del(struct cfs_persist *p, uint64_t id);
 uint64_t cfs_persist_fh_id(const struct cfs_persist *p, uint32_t place);
+/* Saves `pid`, `writes`, `owner` and, unless it is 0, `dir` for an offered or open file. */
+void cfs_persist_annex_put(struct cfs_persist *p, uint64_t id, struct cfs_pst_annex annex);
+/* At a takeover. All zeros if the previous daemon has saved none. */
+struct cfs_pst_annex cfs_persist_annex(const struct cfs_persist *p, uint64_t id);
 
 /* a POSIX lock's owner: its record, to be deleted by; 0: no room */
 uint32_t cfs_persist_owner_add(struct cfs_persist *p, uint64_t owner, uint64_t fh_id);

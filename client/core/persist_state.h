@@ -44,7 +44,7 @@ enum cfs_pst_fh_state {
 	CFS_PST_FH_OFFERED,		/* in an answer that the kernel may not have got */
 	CFS_PST_FH_OPEN,
 };
-enum cfs_pst_fh_kind { CFS_PST_FILE = 0, CFS_PST_DIR };
+enum cfs_pst_fh_kind { CFS_PST_FILE = 0, CFS_PST_DIR, CFS_PST_ANNEX };
 
 /* an open file or directory, at its place (fhtab.h) */
 struct cfs_pst_fh {
@@ -60,6 +60,23 @@ struct cfs_pst_fh {
 };
 _Static_assert(sizeof(struct cfs_pst_fh) == 32, "cfs_pst_fh");
 #define CFS_PST_FH_WRITER (1ull << 62)	/* in unique: the low half is the thread that last wrote the file */
+
+/*
+ * What fences a lost lock of an open file (fs/lockstate.h). It lies half the table above that file's
+ * record, unless a file is open there too. Earlier releases see a free place.
+ */
+struct cfs_pst_annex {
+	uint64_t ino;			/* this and `gen` equal those of the file's record */
+	uint64_t dir;			/* the file's directory; 0: unknown */
+	uint32_t gen;
+	uint32_t pid;			/* a process with POSIX locks through this file, or 0 */
+	uint8_t state;			/* CFS_PST_FH_FREE */
+	uint8_t kind;			/* CFS_PST_ANNEX */
+	uint8_t writes;			/* one of them is a write lock */
+	uint8_t pad;
+	uint32_t owner;			/* the low half of their owner */
+};
+_Static_assert(sizeof(struct cfs_pst_annex) == sizeof(struct cfs_pst_fh), "cfs_pst_annex");
 
 /* who may hold POSIX locks, and by which open file he got them */
 struct cfs_pst_owner {

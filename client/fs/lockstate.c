@@ -88,15 +88,34 @@ static void account(struct cfs_lockstate *s, const struct holder *h, int delta)
 	__atomic_add_fetch(owner_counter(s, h->owner), delta, __ATOMIC_RELAXED);
 }
 
+/* There is room for one process of each open file, so one with a write lock comes first. */
+static void save_process(struct cfs_client *c, uint64_t ino, uint64_t fh_id)
+{
+	const struct holder *best = NULL;
+	struct cfs_pst_annex annex = { .dir = 0 };
+
+	for (const struct holder *h = *bucket(cfs_inodes_lockstate(c), ino); h; h = h->next)
+		if (h->fh_id == fh_id && h->pid && (!best || h->write_ranges.n))
+			best = h;
+	if (best)
+		annex = (struct cfs_pst_annex){ .dir = best->dir,
+						.pid = (uint32_t)best->pid,
+						.writes = best->write_ranges.n != 0,
+						.owner = (uint32_t)best->owner };
+	cfs_persist_annex_put(c->persist, fh_id, annex);
+}
+
 /* Summarises the holders of an open file for the daemon that takes over. */
 static void save(struct cfs_client *c, uint64_t ino, uint64_t fh_id)
 {
-	uint32_t session = (uint32_t)cfs_client_session(c, ino);
 	struct cfs_pst_fh *record;
 	uint8_t spaces = 0;
+	uint32_t session;
 
 	if (!c->persist)
 		return;
+	session = (uint32_t)cfs_client_session(c, ino);
+	save_process(c, ino, fh_id);
 	for (const struct holder *h = *bucket(cfs_inodes_lockstate(c), ino); h; h = h->next) {
 		if (h->fh_id != fh_id)
 			continue;
@@ -192,10 +211,10 @@ void cfs_lockstate_granted(struct cfs_client *c, uint64_t fh_id, const struct cf
 	pthread_mutex_lock(&s->lock);
 	h = find_holder(s, fh_id, lock);
 	/* A revoked holder stays revoked: upgrading a lost read lock must not allow the write. */
-	if (!h) {
+	if (!h)
 		h = holder_add(s, &init);
-		save(c, init.ino, fh_id);
-	}
+	if (!h->pid) /* an inherited holder may lack it */
+		h->pid = init.pid;
 	cfs_rangeset_add(&h->ranges, start, end);
 	if (lock_losses != cfs_mds_lock_losses(cfs_mds_of(c, h->ino)))
 		holder_revoke(c, h);
@@ -206,6 +225,7 @@ void cfs_lockstate_granted(struct cfs_client *c, uint64_t fh_id, const struct cf
 	} else if (is_current(c, h->ino, h->session_gen)) {
 		cfs_rangeset_del(&h->write_ranges, start, end);
 	}
+	save(c, init.ino, fh_id);
 	pthread_mutex_unlock(&s->lock);
 }
 
@@ -235,6 +255,7 @@ void cfs_lockstate_unlocked(struct cfs_client *c, uint64_t fh_id, const struct c
 		if (same_owner(h, fh_id, unlock)) {
 			cfs_rangeset_del(&h->ranges, start, end);
 			cfs_rangeset_del(&h->write_ranges, start, end);
+			save(c, ino, holder_fh_id);
 		}
 		if (h->ranges.n) {
 			link = &h->next;
@@ -454,6 +475,7 @@ static void restore_holder(struct cfs_client *c, uint64_t fh_id, enum cfs_lock_s
 {
 	struct holder init = { .fh_id = fh_id, .owner = owner, .space = space };
 	const struct cfs_pst_fh *record;
+	struct cfs_pst_annex annex;
 
 	if (!fh_id || !cfs_fhtab_get(c->fs->fhtab, fh_id))
 		return;
@@ -466,6 +488,13 @@ static void restore_holder(struct cfs_client *c, uint64_t fh_id, enum cfs_lock_s
 		    (uint32_t)cfs_persist_saved(c->persist, cfs_shard_of(init.ino)).session)
 		init.session_gen = GEN_INHERITED;
 	cfs_rangeset_add(&init.ranges, 0, (uint64_t)INT64_MAX + 1);
+	annex = cfs_persist_annex(c->persist, fh_id);
+	if (space == CFS_LOCK_POSIX && annex.owner == (uint32_t)owner) {
+		init.pid = (pid_t)annex.pid;
+		init.dir = annex.dir;
+		if (annex.writes)
+			cfs_rangeset_add_set(&init.write_ranges, &init.ranges);
+	}
 	holder_add(cfs_inodes_lockstate(c), &init);
 }
 

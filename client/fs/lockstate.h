@@ -8,8 +8,9 @@
  * A process that has lost an fcntl(2) write lock cannot change that file's directory or the other
  * files in it either, because the lock may protect a journal there.
  *
- * Thread-safe. The mutex is a leaf, so callers may hold any lock. There is at most one record per
- * open file and lock owner, and no more ranges than were granted.
+ * Thread-safe. Only the leaf mutex of persist.h is taken under this one, so callers may hold any
+ * other lock. There is at most one record per open file and lock owner, and no more ranges than were
+ * granted.
  */
 #ifndef CFS_CLIENT_LOCKSTATE_H
 #define CFS_CLIENT_LOCKSTATE_H

@@ -27,7 +27,7 @@ files = {}
 
 
 def path(name, mount=HERE):
-    directory = "fcntl/" if name in ("posix", "ofd", "journal") else ""
+    directory = "fcntl/" if name in ("posix", "ofd", "journal", "neighbour") else ""
     return f"{mount}/{directory}{HERE} {name}"
 
 
@@ -66,6 +66,7 @@ def daemon():
 
 os.makedirs(f"{HERE}/fcntl", exist_ok=True)
 prepare("never locked")
+prepare("neighbour")
 for kind in KINDS:
     lock(kind, prepare(kind))
     lock(kind, lock(kind, prepare(f"released {kind}"), EXCLUSIVE, 5, 5), UNLOCK, 5, 5)
@@ -104,11 +105,11 @@ if TAKEOVER:
 for kind in KINDS:
     check({name: outcome(function, files[kind]) for name, function in OPERATIONS.items()},
           dict.fromkeys(OPERATIONS, "EIO"), f"{HERE}: I/O under a revoked {kind} lock fails")
-if not TAKEOVER:
-    check([outcome(write, create(path("posix"))), outcome(os.truncate, path("posix"), 0),
-           outcome(create, path("posix"), os.O_TRUNC)], ["EIO"] * 3,
-          f"{HERE}: a POSIX lock fences the whole process")
-    check(outcome(create, path("journal")), "EIO", f"{HERE}: it creates no file beside the locked one")
+check([outcome(write, create(path("posix"))), outcome(os.truncate, path("posix"), 0),
+       outcome(create, path("posix"), os.O_TRUNC)], ["EIO"] * 3,
+      f"{HERE}: a POSIX lock fences the whole process")
+check(outcome(create, path("journal")), "EIO", f"{HERE}: it creates no file beside the locked one")
+check(outcome(write, files["neighbour"]), "EIO", f"{HERE}: nor does it write an open one there")
 check({os.pread(create(path(name, THERE)), 9999, 0) for name in (*KINDS, *WRITES)}, {NEW},
       f"{HERE}: the new holder's data is intact")
 for name in ("waited", "partly released"):

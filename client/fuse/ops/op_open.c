@@ -88,6 +88,7 @@ static void choose_path(struct cfs_op *op, const struct cfs_open *open, struct f
 	record.io = (uint8_t)mode;
 	record.unique = cfs_thread_unique(op->t);
 	cfs_persist_fh_offer(c->persist, fh->id, &record);
+	cfs_persist_annex_put(c->persist, fh->id, (struct cfs_pst_annex){ .dir = fh->parent });
 }
 
 /* @rc: of the reply. If the caller was interrupted, no RELEASE will come. */

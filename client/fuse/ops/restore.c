@@ -17,6 +17,7 @@ static int restore_fh(struct cfs_client *c, const struct cfs_pst_fh *r, uint64_t
 	if (!fh)
 		return -ENOMEM;
 	fh->id = id;
+	fh->parent = cfs_persist_annex(c->persist, id).dir;
 	fh->flags = (int)r->flags;
 	fh->flocked = r->kind == CFS_PST_FILE; /* not known; costs a request if not */
 	fh->i = cfs_inode_get(c, r->ino);
