@@ -10,7 +10,13 @@
 #define CLAUDEFS_WIRE_MIRROR_AGE_H
 
 #define CFS_MIRROR_STATUS_AGE 1u
-/* Likewise asks for a le64 after that: 1 if the last complete round may lack a client's data. */
+/* Likewise asks for a le64 after that, with a flag for each round that may lack a client's data. */
 #define CFS_MIRROR_STATUS_MARK 2u
+
+/* From format level 4 on, a nonzero `count` of CFS_MIRROR_COMMIT marks the replica's new base. */
+enum cfs_mirror_mark {
+	CFS_MIRROR_MARK_BASE = 1, /* the last complete round */
+	CFS_MIRROR_MARK_NEXT = 2, /* the primary's round in progress */
+};
 
 #endif

@@ -16,10 +16,12 @@ suspend_pid "$(cluster_pid writer)"
 try "a round goes on without a silent client" claudefs mirror sync a/v
 is "$(mirror_get a/v incomplete) $(wc -c <b/v/file)" "True 0" "it lacks that client's data, and is marked"
 like "$(claudefs mirror status a/v)" "data as of: .*incomplete" "also in the text"
+is "$(mirror_get b/v incomplete)" True "also on the replica"
 kill -CONT "$(cluster_pid writer)"
 try "the client returns" sync writer/v/file
 try "the next round" claudefs mirror sync a/v
 is "$(mirror_get a/v incomplete) $(cat b/v/file)" "False dirty" "is complete"
+is "$(mirror_get b/v incomplete)" False "and the replica's mark is gone"
 cluster_umount writer
 
 suspend_pid "$(cluster_pid agent-a)"

@@ -160,6 +160,7 @@ int cfs_round_receive(struct cfs_end *end, bool resume)
 			    .deliver = apply_page },
 	};
 	struct cfs_mirror_status status;
+	uint64_t mark = 0;
 
 	r.drops_settings =
 		end->config.local && !cfs_site_status(&end->site, &status) && !status.move;
@@ -170,9 +171,12 @@ int cfs_round_receive(struct cfs_end *end, bool resume)
 		r.stages.cursor = end->own.mirror.cursor;
 	else if (begin(end))
 		return -ECANCELED;
+	if (end->peer.mirror.agent & CFS_AGENT_MARKS &&
+	    cfs_tunnel_receive_words(&end->tunnel, CFS_TUNNEL_MARK, &mark, sizeof(mark)))
+		return -ECANCELED;
 	cfs_stages_start(&r.stages);
 	if (cfs_stages_finish(&r.stages) ||
-	    cfs_end_control(end, CFS_MIRROR_COMMIT, (struct cfs_site_args){ 0 }, NULL))
+	    cfs_end_control(end, CFS_MIRROR_COMMIT, (struct cfs_site_args){ .count = mark }, NULL))
 		return -ECANCELED;
 	return send_progress(&r, true);
 }

@@ -6,6 +6,7 @@
 #include <claudefs/wire_mirror.h>
 
 #define CFS_AGENT_REPAIRS 1u
+#define CFS_AGENT_MARKS 2u
 
 /* What the agents exchange, as words. */
 struct cfs_end_state {

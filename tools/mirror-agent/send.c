@@ -141,6 +141,16 @@ static int begin(struct sender *s)
 				     sizeof(s->mirror.next));
 }
 
+static int send_mark(struct cfs_end *end)
+{
+	const int rc = cfs_site_round_is_marked(&end->site);
+	const uint64_t mark = rc > 0;
+
+	if (cfs_end_check(end, rc, "read the mirror's status"))
+		return -ECANCELED;
+	return cfs_tunnel_send_words(&end->tunnel, CFS_TUNNEL_MARK, &mark, sizeof(mark));
+}
+
 static void await_commit(struct cfs_end *end)
 {
 	struct cfs_round_progress progress = { .committed = false };
@@ -167,6 +177,8 @@ int cfs_round_send(struct cfs_end *end, bool resume)
 
 	if (resume)
 		s.stages.cursor = end->peer.mirror.cursor;
+	if (!rc && end->peer.mirror.agent & CFS_AGENT_MARKS)
+		rc = send_mark(end);
 	if (!rc) {
 		cfs_stages_start(&s.stages);
 		await_commit(end);

@@ -5,6 +5,7 @@
 #include "client/fs/volume.h"
 #include "client/lib/call.h"
 
+#include <claudefs/wire_mirror_age.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <xxhash.h>
@@ -150,6 +151,21 @@ int cfs_site_status(const struct cfs_site *site, struct cfs_mirror_status *ret_s
 		return len < 0 ? len : -EPROTO;
 	cfs_words_convert(ret_status, ret_status, sizeof(*ret_status));
 	return 0;
+}
+
+int cfs_site_round_is_marked(const struct cfs_site *site)
+{
+	struct {
+		struct cfs_mirror_status status;
+		cfs_le64 marks;
+	} reply = { .marks = 0 };
+	const int len = ask(site, CFS_QUERY_MIRROR_STATUS,
+			    &(struct cfs_site_args){ .count = CFS_MIRROR_STATUS_MARK }, &reply,
+			    sizeof(reply));
+
+	if (len < 0)
+		return len == -EINVAL ? 0 : len;
+	return (cfs_le64_to_cpu(reply.marks) & CFS_MIRROR_MARK_NEXT) != 0;
 }
 
 int cfs_site_control(const struct cfs_site *site, enum cfs_mirror_verb verb,

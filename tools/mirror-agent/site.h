@@ -43,6 +43,8 @@ bool cfs_site_is_agent(const struct cfs_site *site, const struct cfs_mirror *mir
 int cfs_site_read(const struct cfs_site *site, struct cfs_site_record *ret_record);
 /* -EINVAL: the leader is too old. */
 int cfs_site_status(const struct cfs_site *site, struct cfs_mirror_status *ret_status);
+/* Returns 1 if the round in progress may lack a client's data, 0 if not, or -errno. */
+int cfs_site_round_is_marked(const struct cfs_site *site);
 /* @ret_result may be NULL. A failure that concerns one inode is returned too, and sets it. */
 int cfs_site_control(const struct cfs_site *site, enum cfs_mirror_verb verb,
 		     struct cfs_site_args args, struct cfs_site_result *ret_result);

@@ -28,6 +28,7 @@ enum cfs_tunnel_type {
 	CFS_TUNNEL_PARCEL_ZSTD,
 	CFS_TUNNEL_PROGRESS, /* cfs_round_progress */
 	CFS_TUNNEL_REPAIR, /* repair.h; only between agents with CFS_AGENT_REPAIRS */
+	CFS_TUNNEL_MARK, /* before the parcels, with CFS_AGENT_MARKS: 1 if the round is incomplete */
 	CFS_TUNNEL_TYPES,
 };
 

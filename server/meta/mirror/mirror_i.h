@@ -107,6 +107,8 @@ int cfs_ms_points_fit(struct cfs_tx *t, unsigned count);
 int cfs_ms_point_take(struct cfs_mirror_call *c, uint64_t serial, struct cfs_mirror_point *ret);
 /* Deletes its snapshot unless clients see that, and clears it. */
 int cfs_ms_point_drop(struct cfs_mirror_call *c, struct cfs_mirror_point *point);
+/* Whether the point may lack a client's data. One without a snapshot is not marked. */
+int cfs_ms_point_is_marked(struct cfs_tx *t, const struct cfs_mirror_point *point, bool *ret);
 /* EAGAIN while a clone or removal runs in the volume. */
 int cfs_ms_without_jobs(const struct cfs_mirror_call *c);
 cfs_mirror_fn cfs_ms_revert_begin;

@@ -88,12 +88,16 @@ static int describe(struct cfs_tx *t, const struct cfs_meta_end *end, struct cfs
 
 static int add_mark(struct cfs_tx *t, const struct cfs_meta_end *end, struct cfs_ms_out *o)
 {
-	struct cfs_snapshot snap;
-	const int rc = cfs_ms_snapshot_get(t, end->m.base.epoch, &snap, NULL);
-	const cfs_le64 mark = cfs_cpu_to_le64(!rc && snap.uid & CFS_SNAP_INCOMPLETE);
+	bool base, next = false;
+	cfs_le64 marks;
+	int rc = cfs_ms_point_is_marked(t, &end->m.base, &base);
 
-	cfs_ms_out_add(o, &mark, sizeof(mark));
-	return cfs_ms_optional(rc);
+	if (!rc)
+		rc = cfs_ms_point_is_marked(t, &end->m.next, &next);
+	marks = cfs_cpu_to_le64((base ? CFS_MIRROR_MARK_BASE : 0) |
+				(next ? CFS_MIRROR_MARK_NEXT : 0));
+	cfs_ms_out_add(o, &marks, sizeof(marks));
+	return rc;
 }
 
 static int status(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t flags,

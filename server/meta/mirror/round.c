@@ -39,6 +39,27 @@ int cfs_ms_point_drop(struct cfs_mirror_call *c, struct cfs_mirror_point *point)
 	return epoch && epoch != c->end.m.shown ? cfs_ms_snapshot_delete(c->t, epoch) : 0;
 }
 
+int cfs_ms_point_is_marked(struct cfs_tx *t, const struct cfs_mirror_point *point, bool *ret)
+{
+	struct cfs_snapshot snap;
+	const int rc = cfs_ms_snapshot_get(t, point->epoch, &snap, NULL);
+
+	*ret = !rc && snap.uid & CFS_SNAP_INCOMPLETE;
+	return cfs_ms_optional(rc);
+}
+
+static int point_mark(struct cfs_tx *t, const struct cfs_mirror_point *point)
+{
+	struct cfs_snapshot snap;
+	struct cfs_tail name;
+	const int rc = cfs_ms_snapshot_get(t, point->epoch, &snap, &name);
+
+	if (rc)
+		return cfs_ms_required(rc);
+	snap.uid |= CFS_SNAP_INCOMPLETE;
+	return cfs_ms_snapshot_put(t, point->epoch, &snap, &name);
+}
+
 static int point_replace(struct cfs_mirror_call *c, uint64_t serial, struct cfs_mirror_point *point)
 {
 	int rc = cfs_ms_points_fit(c->t, 1);
@@ -186,11 +207,13 @@ int cfs_ms_mirror_receive(struct cfs_mirror_call *c)
 }
 
 /* The live tree becomes the base. Clients see it again, unless a resync has emptied it. */
-static int finish(struct cfs_mirror_call *c, uint64_t serial)
+static int finish(struct cfs_mirror_call *c, uint64_t serial, bool marked)
 {
 	struct cfs_mirror *m = &c->end.m;
 	int rc = point_replace(c, serial, &m->base);
 
+	if (!rc && marked && c->t->version >= CFS_LOG_VERSION_LEVEL_4)
+		rc = point_mark(c->t, &m->base);
 	if (!rc)
 		rc = cfs_ms_point_drop(c, &m->next);
 	m->work = CFS_MIRROR_IDLE;
@@ -210,7 +233,7 @@ int cfs_ms_mirror_commit(struct cfs_mirror_call *c)
 	if (m->work != CFS_MIRROR_RECEIVING || m->cursor.phase != CFS_DIFF_END)
 		return EINVAL;
 	count_round(c);
-	return finish(c, m->next.serial);
+	return finish(c, m->next.serial, c->args->count != 0);
 }
 
 /* ---- reverting: `next` is the state to undo, and has no serial ---- */
@@ -268,6 +291,14 @@ static int revert_page(struct cfs_mirror_call *c)
 	return rc;
 }
 
+static int finish_revert(struct cfs_mirror_call *c)
+{
+	bool marked;
+	const int rc = cfs_ms_point_is_marked(c->t, &c->end.m.base, &marked);
+
+	return rc ? rc : finish(c, c->end.m.base.serial, marked);
+}
+
 /* Only a request with CFS_UNDO_LAST has recalled the leases. */
 int cfs_ms_mirror_revert(struct cfs_mirror_call *c)
 {
@@ -282,7 +313,7 @@ int cfs_ms_mirror_revert(struct cfs_mirror_call *c)
 	else if (m->cursor.phase != CFS_DIFF_END)
 		rc = revert_page(c);
 	else if (c->args->count == CFS_UNDO_LAST)
-		return finish(c, m->base.serial);
+		return finish_revert(c);
 	c->rep->id =
 		cfs_cpu_to_le64(m->cursor.phase == CFS_DIFF_END ? CFS_UNDO_LAST : CFS_UNDO_MORE);
 	return rc;

@@ -76,7 +76,7 @@ void end_query_status(struct end *end)
 		cfs_words_convert(&reply, io.bytes, cfs_min((size_t)io.len, sizeof(reply)));
 	end->status = reply.status;
 	end->round_age_ns = reply.age_ns;
-	end->incomplete = reply.mark;
+	end->incomplete = reply.mark & CFS_MIRROR_MARK_BASE;
 }
 
 static int control(struct end *end, enum cfs_mirror_verb verb, struct volume_request request)
