@@ -9,8 +9,22 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from locking import (KINDS, SHARED, TIMEOUT_S, check, create, done, is_blocked_on, is_locked, lock,
-                     outcome, reap, spawn, state_of, wait_for)
+from locking import (
+    KINDS,
+    SHARED,
+    TIMEOUT_S,
+    check,
+    create,
+    done,
+    is_blocked_on,
+    is_locked,
+    lock,
+    outcome,
+    reap,
+    spawn,
+    state_of,
+    wait_for,
+)
 
 PID, SESSION, ADDRESS = int(sys.argv[1]), *sys.argv[2:]
 IDLE_S = 5  # after which a lock lease is returned
@@ -26,7 +40,7 @@ shared = {kind: read_lock(kind, f"a/{kind}") for kind in KINDS}
 tested, wanted = read_lock("posix", "a/tested"), read_lock("flock", "a/wanted")
 probe = os.open("b/tested", os.O_RDONLY)
 check(is_locked(probe), True, "a test finds a live client's lock")
-time.sleep(IDLE_S + 3 * int(os.environ.get("T_SLOW", 1)))
+time.sleep(IDLE_S + 3 * int(os.environ.get("T_SLOW", "1")))
 
 os.listdir("a")
 os.kill(PID, signal.SIGSTOP)
