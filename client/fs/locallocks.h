@@ -60,7 +60,7 @@ void cfs_locallocks_lost(struct cfs_client *c, uint32_t shard);
 /* its deadline lies ahead again: who could not be granted a lock meanwhile, may */
 void cfs_locallocks_live(struct cfs_client *c);
 
-/* The leader has revoked the file's locks. Fences their holders; local waiters get EIO. */
+/* The leader has revoked the file's locks. Fences their holders; local waiters move to the leader. */
 void cfs_locallocks_revoked(struct cfs_client *c, uint64_t ino);
 
 #endif

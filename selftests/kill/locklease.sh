@@ -66,7 +66,7 @@ await a stopped
 suspend_pid "$(cluster_pid a)"
 try "a client that is stopped: others get its locks after its lease" timeout "$(slow 20)" flock b/stopped true
 kill -CONT "$(cluster_pid a)"
-try "who waited there is told" wait_for 15 [ -e stopped.refused ]
+try "who waited there has lost nothing, and gets the lock" wait_for 15 [ -e stopped.had ]
 touch stopped.go
 wait "$holder"
 try "and can lock again" timeout "$(slow 10)" flock a/stopped true
