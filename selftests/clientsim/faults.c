@@ -33,6 +33,7 @@ static bool lingers(uint64_t end_ns, uint64_t at_ns)
 static void update_exposure(struct mount *mount)
 {
 	const uint64_t length_ns = mount->outage_end_ns - mount->outage_begin_ns;
+	const uint64_t until_ns = cfs_max(mount->outage_end_ns, failover_end_ns) + RECOVERY_NS;
 	const bool failover = lingers(failover_end_ns, mount->outage_begin_ns);
 	unsigned n = 0;
 
@@ -40,16 +41,17 @@ static void update_exposure(struct mount *mount)
 		return;
 	while (n < EXPOSURES && length_ns >= outage_limits_ns[n])
 		n++;
-	if (failover) /* leases that are not reclaimed in time end */
+	if (failover) { /* leases that are not reclaimed in time end */
 		n = cfs_max(n, EXPOSED_DIRTY + 1u);
+		mount->unknown_until_ns = until_ns;
+	}
 	if (n && uses(USE_LEVEL_3) && !world.options.strict)
 		n = EXPOSURES;
 	/* A reset that is followed by silence looks like the end of the client's process. */
 	if (n && mount->reset_ns && mount->outage_begin_ns < mount->reset_ns + 3 * SECOND)
 		n = EXPOSURES;
 	for (unsigned i = 0; i < n; i++)
-		mount->exposed_until_ns[i] =
-			cfs_max(mount->outage_end_ns, failover_end_ns) + RECOVERY_NS;
+		mount->exposed_until_ns[i] = until_ns;
 }
 
 /* ---- the network ---- */

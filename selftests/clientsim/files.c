@@ -60,6 +60,8 @@ static bool may_fail(const struct handle *h, int err)
 	/* Lost `nowsync` operations are reported by the next fsync of any file. */
 	if (err == EIO && !strcmp(h->open.process->call, "fsync") && may_lose_intents(0))
 		return true;
+	if (h->file->removed_ns && h->file->removed_ns < mount->unknown_until_ns)
+		return true;
 	if (h->file->kind == FILE_TEMPORARY)
 		return was_exposed(mount, EXPOSED_SESSION, h->opened_ns) ||
 		       may_lose_intents(h->opened_ns);
@@ -96,6 +98,7 @@ bool file_create(struct process *p, uint64_t dir, enum file_kind kind, unsigned 
 
 	snprintf(file->name, sizeof(file->name), "%s%u", kinds[kind], n_files++);
 	file->kind = kind;
+	file->creator = p->mount;
 	file->dir = dir;
 	file->n_cells = n_cells;
 	*ret_handle = (struct handle){ .file = file, .open.process = p, .opened_ns = now() };

@@ -26,9 +26,11 @@ enum file_kind {
 struct file {
 	char name[NAME_BYTES];
 	enum file_kind kind;
+	const struct mount *creator;
 	uint64_t dir, ino;
 	unsigned n_cells, n_records;
 	uint32_t users; /* a bit for each mount that has tried to change or lock it */
+	uint64_t removed_ns; /* when another mount began to remove it; 0: none has */
 	struct history cells[CELLS_MAX];
 };
 

@@ -8,7 +8,7 @@
 #define CALLS_MAX 16u
 
 static struct file *owned[SEATS_MAX], *shared[SHARED_FILES], *logs[LOGS], *strided;
-static const struct file *to_remove; /* an open temporary file that any mount may unlink */
+static struct file *to_remove; /* an open temporary file that any mount may unlink */
 
 struct file *add_file(struct process *p, uint64_t dir, enum file_kind kind, unsigned n_cells)
 {
@@ -99,9 +99,11 @@ void job_strides(struct process *p)
 
 static void remove_for_another(struct process *p)
 {
-	const struct file *file = to_remove;
+	struct file *file = to_remove;
 
 	to_remove = NULL;
+	if (file->creator != p->mount)
+		file->removed_ns = now();
 	if (succeeded(p, sys_remove(p, file->dir, file->name, false), file->name))
 		reach(SAW_REMOTE_REMOVAL);
 }
