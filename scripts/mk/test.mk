@@ -1,6 +1,6 @@
 # test.mk: the test lanes and the linters; see docs/internals/testing.md.
 .PHONY: test test-ci test-vm test-long test-portable test-tiers tests-build
-.PHONY: gate-programs lane-programs objects check-clang lint lint-changed
+.PHONY: gate-programs lane-programs threaded-units objects check-clang lint lint-changed
 
 TEST_VARIANTS := release asan fuzz tsan
 GATE_OPTIONS := --lane gate $(if $(V),,--quiet)
@@ -39,7 +39,7 @@ build_gate := VARIANT=release CC=gcc gate-programs
 build_release := VARIANT=release CC=gcc everything
 build_asan := VARIANT=asan CC=gcc everything
 build_fuzz := VARIANT=fuzz everything
-build_tsan := VARIANT=tsan all
+build_tsan := VARIANT=tsan all threaded-units
 build_asan_gate := VARIANT=asan CC=gcc LANES=gate lane-programs
 build_asan_ci := VARIANT=asan CC=gcc LANES='gate|ci' lane-programs
 build_fsal := VARIANT=release CC=gcc fsal
@@ -53,6 +53,9 @@ tests-build:
 
 # The gate runs the unit tests of the asan variant only.
 gate-programs: all $(LIBS) $(filter-out $(UNITS),$(TEST_PROGRAMS))
+
+# The client's unit tests that start threads, for coherence/client_units.
+threaded-units: $(patsubst %.c,$(O)/%,$(shell grep -rls --include='*.c' pthread_create selftests/unit/client))
 
 # What the cases of LANES run in the asan variant: their own programs, and the helper programs that
 # a script with "variant: asan" or a shared library of scripts names.

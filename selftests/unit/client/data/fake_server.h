@@ -71,6 +71,7 @@ struct fake_object {
 };
 
 struct cfs_client {
+	uint8_t options[256];		/* zeros, where the data path reads those of a real client */
 	unsigned id;
 	struct cfs_data_ctx *data;
 	bool dead;			/* session lost: requests fail */
@@ -321,7 +322,7 @@ static inline void fake_take(struct cfs_client *c, uint64_t ino, unsigned keep)
 		if (i == c->id || f->lease[i] <= keep)
 			continue;
 		__atomic_store_n(&f->broken_gen[i], ++fake.gen, __ATOMIC_SEQ_CST);
-		fake.n_break++;
+		__atomic_add_fetch(&fake.n_break, 1, __ATOMIC_RELAXED);
 		pthread_mutex_unlock(&fake.lock);
 		fake_delay();
 		cfs_data_break(&fake.clients[i], ino, keep);
@@ -384,7 +385,7 @@ static inline int fake_commit_through(struct cfs_client *c, const struct cfs_com
 	struct cfs_extent e;
 	int rc = 0;
 
-	fake.n_through++;
+	__atomic_add_fetch(&fake.n_through, 1, __ATOMIC_RELAXED);
 	fake_take(c, it->ino, CFS_LEASE_NONE);
 	*ret_off = it->flags & CFS_CI_APPEND ? f->size : it->n_extents ? ext->file_off : it->size;
 	if (it->flags & ~(CFS_CI_APPEND | CFS_CI_PATCH | CFS_CI_KILLPRIV) || it->n_extents > 1)

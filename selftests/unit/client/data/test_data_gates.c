@@ -57,7 +57,7 @@ static struct kernel {
 
 static const uint64_t base_of[FILES] = { 0, 3 * PAGE, 1 << 20 };
 static uint64_t n_opens, n_shuts, n_attr_drops, synced;
-static bool serves;		/* the module lets who has waited in before it shuts */
+static _Atomic bool serves;	/* the module lets who has waited in before it shuts */
 
 static uint64_t page_off(unsigned f, unsigned p)
 {
@@ -419,10 +419,13 @@ static void run(unsigned refuse_pct, unsigned delay_us)
 	for (unsigned c = 0; c < CLIENTS; c++)
 		for (unsigned i = 0; i < CFS_ARRAY_SIZE(fn) - 2; i++)
 			pthread_join(t[c][i], NULL);
+	pthread_mutex_lock(&fake.lock);
 	print_message("%llu reads, %llu writes, %llu breaks, %llu OPENs, %llu COMMITs; gates opened %llu times, shut %llu times\n",
 		      (unsigned long long)n_reads, (unsigned long long)n_writes, (unsigned long long)fake.n_break,
-		      (unsigned long long)fake.n_open, (unsigned long long)fake.n_commit, (unsigned long long)n_opens,
-		      (unsigned long long)n_shuts);
+		      (unsigned long long)fake.n_open, (unsigned long long)fake.n_commit,
+		      (unsigned long long)__atomic_load_n(&n_opens, __ATOMIC_RELAXED),
+		      (unsigned long long)__atomic_load_n(&n_shuts, __ATOMIC_RELAXED));
+	pthread_mutex_unlock(&fake.lock);
 	assert_true(enough());
 	check_stamps(CLIENTS);
 	for (unsigned c = 0; c < CLIENTS; c++)

@@ -282,10 +282,12 @@ static void run(unsigned refuse_pct, unsigned delay_us, bool through)
 	for (unsigned c = 0; c < CLIENTS; c++)
 		for (unsigned i = 0; i < CFS_ARRAY_SIZE(fn); i++)
 			pthread_join(t[c][i], NULL);
+	pthread_mutex_lock(&fake.lock);
 	print_message("%llu reads (%llu in the page cache), %llu writes, %llu breaks, %llu OPENs, %llu COMMITs, %llu through\n",
 		      (unsigned long long)n_reads, (unsigned long long)n_hits, (unsigned long long)n_writes,
 		      (unsigned long long)fake.n_break, (unsigned long long)fake.n_open, (unsigned long long)fake.n_commit,
 		      (unsigned long long)fake.n_through);
+	pthread_mutex_unlock(&fake.lock);
 	assert_true(n_hits > 50 && enough());
 	assert_true(contended || !fake.n_through);
 	check_stamps(CLIENTS);
