@@ -477,10 +477,9 @@ static unsigned reclaim(struct cfs_shard *s, struct shard_sess *sess, uint64_t i
 	dir = S_ISDIR(cfs_le32_to_cpu(attr.mode));
 	if (dir && mode > CFS_LEASE_SHARED)
 		mode = CFS_LEASE_SHARED;
-	if (silence_is_on(&sess->silence)) /* a recall that waits for it still needs its write-back */
+	/* A lease that is being recalled is confirmed, because that recall needs its write-back. */
+	if (!s->grace || silence_is_on(&sess->silence))
 		mode = cfs_min(mode, l ? (unsigned)l->mode : 0u);
-	else if (!s->grace)
-		mode = cfs_min(mode, cfs_lease_mode(l));
 	if (obj && obj->excl && obj->excl != l)
 		mode = CFS_LEASE_NONE;
 	if (obj && mode == CFS_LEASE_EXCL) {

@@ -188,6 +188,21 @@ static void a_recall_waits_for_the_returning_writer(void **state)
 	assert_int_equal(client_reply(t->b, tag, NULL), 0);
 }
 
+/* A refusal would make the writer answer the recall without storing its data. */
+static void a_late_reclaim_keeps_a_recalled_lease(void **state)
+{
+	struct shard_test *t = *state;
+	const uint64_t file = client_create(t->a, ROOT, "f", REG, CFS_MK_LEASE, NULL);
+	uint64_t item;
+	size_t len;
+
+	send_open(t, file);
+	len = body_lease(t->buf, file, CFS_LEASE_EXCL, 1, CFS_RECLAIM_LAST);
+	assert_int_equal(call_cb(t->a, CFS_OP_RECLAIM, t->buf, len, &item), 0);
+	assert_int_equal((uint8_t)item, CFS_LEASE_EXCL);
+	client_no_reply(t->b);
+}
+
 static void only_a_current_clean_report_shortens_the_wait(void **state)
 {
 	struct shard_test *t = *state;
@@ -291,6 +306,7 @@ int main(void)
 		STORY(unwanted_state_is_kept_for_15_minutes),
 		STORY(dirty_data_is_awaited_for_a_minute),
 		STORY(a_recall_waits_for_the_returning_writer),
+		STORY(a_late_reclaim_keeps_a_recalled_lease),
 		STORY(only_a_current_clean_report_shortens_the_wait),
 		STORY(a_failover_keeps_the_silence_and_its_losses),
 		STORY(failovers_do_not_prolong_a_silence),
