@@ -2,6 +2,7 @@
 /* files.c - see files.h. */
 #include "selftests/clientsim/files.h"
 
+#include "client/data/data.h"
 #include "selftests/clientsim/faults.h"
 #include "selftests/clientsim/programs.h"
 
@@ -46,11 +47,19 @@ bool file_may_be_lost(const struct file *file)
 	return has_rivals(file) && was_exposed(current->mount, EXPOSED_DIRTY, 0);
 }
 
+/* A write does so when the cache is full, or to replace bytes under a range lease. */
 static bool writes_back(const char *call)
 {
-	if (!strcmp(call, "write"))
-		return current->mount->cache_full_until_ns;
-	return !strcmp(call, "fsync") || !strcmp(call, "close") || !strcmp(call, "fallocate");
+	return !strcmp(call, "write") || !strcmp(call, "fsync") || !strcmp(call, "close") ||
+	       !strcmp(call, "fallocate");
+}
+
+static bool has_lost_files(void)
+{
+	struct cfs_data_stat stat;
+
+	cfs_data_stat(current->mount->client, &stat);
+	return stat.files_lost;
 }
 
 static bool may_fail(const struct handle *h, int err)
@@ -70,6 +79,8 @@ static bool may_fail(const struct handle *h, int err)
 	if (h->locked_ns &&
 	    was_exposed(mount, has_rivals(h->file) ? EXPOSED_LOCKS : EXPOSED_SESSION, h->locked_ns))
 		return true;
+	if (!strcmp(h->open.process->call, "write") && !has_lost_files())
+		return false;
 	return writes_back(h->open.process->call) && file_may_be_lost(h->file);
 }
 
