@@ -34,7 +34,8 @@ done
 create_files() {
 	local n=0
 	until [ -e control/stop ]; do
-		echo other >"b/home/other$((n++))" || return
+		echo other >"b/home/other$n" || return
+		n=$((n + 1))
 		sleep 0.5
 	done
 }
