@@ -16,4 +16,6 @@ simulate --seeds 10 --with outages --with locks --with level3
 simulate --seeds 30 --with outages --with temporary
 # An outage that ends during a path check is not blamed on the leader.
 simulate --seeds 20 --with outages --with files --with shards
+# A session that has missed a grace period uses no outdated cache.
+simulate --seeds 120 --with outages --with failovers --with files --with locks --with level3
 done_testing

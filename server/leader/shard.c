@@ -664,6 +664,15 @@ static struct shard_sess *msg_session(struct cfs_shard *s, struct shard_conn *c,
 	return c->sess && c->sess->id == id && !c->sess->fencing ? c->sess : NULL;
 }
 
+/*
+ * A session that has missed the grace period still trusts leases that have ended. A new grant would
+ * make its RECLAIM confirm them, and with them its outdated cache.
+ */
+static bool must_reclaim(const struct shard_conn *c)
+{
+	return c->resumes && c->sess && !c->sess->reclaimed;
+}
+
 static void request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *received)
 {
 	struct cfs_msg admitted = *received, *msg = &admitted;
@@ -682,7 +691,7 @@ static void request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_
 		status = CFS_E_GRACE;
 	else if (opcode != CFS_OP_SESSION_OPEN && !msg_session(s, c, msg))
 		status = CFS_E_BADSESSION;
-	else if (s->grace && !cfs_op_of(opcode)->in_grace)
+	else if (!cfs_op_of(opcode)->in_grace && (s->grace || must_reclaim(c)))
 		status = CFS_E_GRACE;
 	else if (opcode == CFS_OP_MKNODE && share_delays_open(s, c->sess))
 		status = CFS_E_GRACE;

@@ -437,6 +437,8 @@ static void pong(struct cfs_session *s, const struct cfs_rpc_reply *r)
 	s->n_pauses = 0;
 	if (s->reclaim_epoch) /* another leader: it renews nothing before it knows what we hold */
 		s->next_ping_ns = 0;
+	else if (__atomic_load_n(&s->n_giving_up, __ATOMIC_ACQUIRE))
+		s->next_ping_ns = cfs_boot_ns() + ms_ns(RESUME_RETRY_MS);
 	else
 		cfs_session_renew(s->m, s->ping_sent_ns);
 	if (rep.map_epoch && cfs_client_map_epoch(c) < cfs_le64_to_cpu(rep.map_epoch))

@@ -81,6 +81,7 @@ struct cfs_session {
 	unsigned n_pauses;		/* since that heartbeat */
 	uint64_t backoff_since_ns;
 	bool chores_running;		/* atomic */
+	uint32_t n_giving_up; /* atomic: jobs that drop refused leases, and delay the renewal */
 	void *rx;			/* CFS_BODY_MAX */
 	pthread_mutex_t answers_lock;
 	struct cfs_list answers;

@@ -45,8 +45,17 @@ static void held_shared(void *arg, uint64_t ino)
 /* what a new leader did not grant again; the items, then a terminator with ino 0 */
 static void give_up_leases(struct cfs_client *c, void *arg)
 {
-	for (struct cfs_lease_item *i = arg; i->ino; i++)
-		c->up->refused(c, cfs_le64_to_cpu(i->ino), i->mode);
+	const struct cfs_lease_item *items = arg;
+	struct cfs_session *s = cfs_mds_of(c, cfs_le64_to_cpu(items->ino))->sess;
+
+	for (const struct cfs_lease_item *i = items; i->ino; i++)
+		if (i->mode == CFS_LEASE_NONE)
+			c->up->refused(c, cfs_le64_to_cpu(i->ino), i->mode);
+	__atomic_sub_fetch(&s->n_giving_up, 1, __ATOMIC_RELEASE);
+	/* Lowering a lease can wait for reads, which wait for the renewal. */
+	for (const struct cfs_lease_item *i = items; i->ino; i++)
+		if (i->mode != CFS_LEASE_NONE)
+			c->up->refused(c, cfs_le64_to_cpu(i->ino), i->mode);
 	free(arg);
 }
 
@@ -109,6 +118,8 @@ static int reclaim_batch(struct cfs_session *s, const struct cfs_lease_item *v, 
 		give_up_revoked(c, lost, n_lost);
 		n_lost = 0;
 	}
+	if (n_lost)
+		__atomic_add_fetch(&s->n_giving_up, 1, __ATOMIC_RELAXED);
 	if (n_lost && !cfs_jobs_submit(s->m->jobs, give_up_leases, lost))
 		return 0;
 	if (n_lost)

@@ -853,10 +853,13 @@ void cfs_data_revoked(struct cfs_client *c, const uint64_t *inos, unsigned n)
 void cfs_data_lease_lost(struct cfs_client *c, uint64_t ino)
 {
 	struct cfs_data *d = cfs_data_find(c, ino);
+	bool expired;
 
 	if (!d)
 		return;
-	wait_lost(d, lose_one(d, false), cfs_data_now_ms() + LOST_WAIT_MS);
+	/* Its pages went at the deadline, and its READs hold theirs until the session is renewed. */
+	expired = cfs_data_is_open(d) && !cfs_client_live(c, ino);
+	wait_lost(d, lose_one(d, false), cfs_data_now_ms() + (expired ? 0 : LOST_WAIT_MS));
 	cfs_data_put(d);
 }
 
