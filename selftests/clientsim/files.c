@@ -54,12 +54,12 @@ static bool writes_back(const char *call)
 	       !strcmp(call, "fallocate");
 }
 
-static bool has_lost_files(void)
+static bool may_fail_writes(void)
 {
 	struct cfs_data_stat stat;
 
 	cfs_data_stat(current->mount->client, &stat);
-	return stat.files_lost;
+	return stat.files_lost || stat.writes_in_ranges;
 }
 
 static bool may_fail(const struct handle *h, int err)
@@ -79,7 +79,7 @@ static bool may_fail(const struct handle *h, int err)
 	if (h->locked_ns &&
 	    was_exposed(mount, has_rivals(h->file) ? EXPOSED_LOCKS : EXPOSED_SESSION, h->locked_ns))
 		return true;
-	if (!strcmp(h->open.process->call, "write") && !has_lost_files())
+	if (!strcmp(h->open.process->call, "write") && !may_fail_writes())
 		return false;
 	return writes_back(h->open.process->call) && file_may_be_lost(h->file);
 }

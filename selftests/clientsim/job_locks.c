@@ -11,6 +11,7 @@ struct database {
 	struct file *file;
 	enum lock_call call;
 	struct cfs_list holders;
+	uint64_t released_ns[MOUNTS_MAX]; /* the last unlock of a lock that was not revoked */
 };
 
 struct holder {
@@ -81,6 +82,19 @@ static bool acquire(struct holder *holder)
 	return true;
 }
 
+/* A transaction that ended without fsync is stored late if its lease was revoked. */
+static bool may_arrive_late(const struct database *database, unsigned cell, uint64_t value)
+{
+	const struct change *change = database->file->cells[cell].newest;
+
+	while (change && change->value != value)
+		change = change->older;
+	if (!change || change->end_ns == NEVER) /* its writer was killed */
+		return change;
+	return change->end_ns <= database->released_ns[change->mount->id] &&
+	       was_exposed(change->mount, EXPOSED_DIRTY, change->begin_ns);
+}
+
 /* Nobody else changes the file while the lock is held. */
 static bool read_again(struct holder *holder)
 {
@@ -88,9 +102,10 @@ static bool read_again(struct holder *holder)
 
 	if (!file_read(&holder->handle, 0, DATABASE_CELLS, values))
 		return false;
-	if (holder->has_read && !may_be_revoked(holder) && !uses(USE_KILLS) &&
-	    memcmp(values, holder->values, sizeof(values)))
-		fail("%s has changed under a lock", holder->handle.file->name);
+	for (unsigned i = 0; holder->has_read && !may_be_revoked(holder) && i < DATABASE_CELLS; i++)
+		if (values[i] != holder->values[i] &&
+		    !may_arrive_late(holder->database, i, values[i]))
+			fail("%s has changed under a lock", holder->handle.file->name);
 	memcpy(holder->values, values, sizeof(values));
 	holder->has_read = true;
 	return true;
@@ -139,7 +154,7 @@ static bool step(struct holder *holder)
 	if (one_in(4))
 		return use_journal(holder);
 	if (one_in(4))
-		return check_fenced(holder, revoked, file_sync(h));
+		return file_sync(h); /* on a clean file it needs no server, and cannot know */
 	holder->has_read = false;
 	return check_fenced(holder, revoked,
 			    file_write(h, first, 1 + pick(DATABASE_CELLS - first)));
@@ -158,6 +173,8 @@ static bool transact(struct holder *holder)
 	for (unsigned n = 1 + pick(STEPS_MAX); ok && n && think(h->open.process); n--)
 		ok = step(holder);
 	cfs_list_del(&holder->link);
+	if (!holder->revoked)
+		holder->database->released_ns[current->mount->id] = now();
 	if (!ok || one_in(4) ||
 	    !file_succeeded(h, sys_lock(&h->open, holder->database->call, F_UNLCK, false)))
 		return false;

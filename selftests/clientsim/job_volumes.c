@@ -137,6 +137,7 @@ void job_fill(struct process *p)
 {
 	struct open_file file;
 	uint64_t size = 0;
+	bool freed;
 
 	if (now() < full_until_ns)
 		return;
@@ -151,7 +152,9 @@ void job_fill(struct process *p)
 	}
 	note("has filled the cluster with %" PRIu64 " bytes", size);
 	task_sleep(between(0, 30 * SECOND));
+	/* A removal frees nothing before the RELEASE, which an outage can delay. */
+	freed = !sys_truncate(&file, 0);
 	sys_close(&file);
-	if (!sys_remove(p, CFS_INO_ROOT, "filler", false) && !sys_syncfs(p))
+	if (!sys_remove(p, CFS_INO_ROOT, "filler", false) && !sys_syncfs(p) && freed)
 		full_until_ns = now() + FREEING_NS;
 }
