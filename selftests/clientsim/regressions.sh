@@ -18,4 +18,6 @@ simulate --seeds 30 --with outages --with temporary
 simulate --seeds 20 --with outages --with files --with shards
 # A session that has missed a grace period uses no outdated cache.
 simulate --seeds 120 --with outages --with failovers --with files --with locks --with level3
+# A delayed copy of a request does not take the reply from its retransmission.
+TMPDIR=$T_DIR tap_from "$T_PROGS/../clientsim/clientsim" --seed 6231
 done_testing

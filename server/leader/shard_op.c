@@ -69,7 +69,9 @@ static bool slot_begin(struct cfs_shard *s, struct shard_conn *c, const struct c
 	}
 	slot = &c->sess->slots[i];
 	if (slot->op && slot->op->hdr.seq == msg->hdr.seq) {
-		/* the connection it came on first is gone, or will be: answer here */
+		/* The answer goes here. If this is a delayed copy, the client waits on the other. */
+		if (slot->op->conn && slot->op->conn != c)
+			shard_reply_hdr(s, slot->op->conn, &slot->op->hdr, CFS_E_GRACE, NULL, 0);
 		cfs_list_del(&slot->op->conn_link);
 		cfs_list_add_tail(&c->ops, &slot->op->conn_link);
 		slot->op->conn = c;
