@@ -20,4 +20,6 @@ simulate --seeds 20 --with outages --with files --with shards
 simulate --seeds 120 --with outages --with failovers --with files --with locks --with level3
 # A delayed copy of a request does not take the reply from its retransmission.
 TMPDIR=$T_DIR tap_from "$T_PROGS/../clientsim/clientsim" --seed 6231
+# A write that waits for attributes through an outage leaves no old page behind.
+TMPDIR=$T_DIR tap_from "$T_PROGS/../clientsim/clientsim" --seed 6045
 done_testing
