@@ -20,6 +20,8 @@ if in_gate; then
 	# A node of a small rack is down, while coded data fills the large one.
 	# A new leader has heard only of the fuller of two targets.
 	for seed in 660017 661194; do search --start $seed; done
+	# A node moves to a rack of its own while added replicas are still empty.
+	search --start 661077
 	search --start 16 --replay
 else
 	search --start "$T_SEED" --seeds "$(long 1000 2000)"

@@ -84,6 +84,29 @@ static void count_slots(struct outlook_space *s, const struct cfs_map *map)
 			s->slots[pool->rows[i]]++;
 }
 
+/* Added replicas start empty, without a move. They count as stored, since recovery fills them. */
+static void count_added_slots(struct outlook_space *s, const struct cfs_map *map)
+{
+	const struct cfs_map_pool *pool = &map->pools[CFS_POOL_REPLICATED];
+	bool filling = false;
+
+	if (!s->replicas)
+		s->filled_replicas = pool->width;
+	else if (pool->width > s->replicas)
+		s->stored_raw_bytes = s->stored_raw_bytes / s->replicas * pool->width;
+	s->replicas = pool->width;
+	memset(s->added_slots, 0, map->n_targets * sizeof(s->added_slots[0]));
+	for (uint32_t slot = s->filled_replicas; slot < pool->width; slot++) {
+		for (uint32_t group = 0; group < pool->n_pgs; group++) {
+			s->added_slots[pool->rows[group * pool->width + slot]] +=
+				pool->dirty[group];
+			filling |= pool->dirty[group];
+		}
+	}
+	if (!filling)
+		s->filled_replicas = pool->width;
+}
+
 /* A target that is down cannot delete the data that has moved off it. */
 static bool is_sample(const struct cfs_map *map, const struct cfs_survey *survey, uint32_t index)
 {
@@ -113,6 +136,7 @@ static void estimate_stored(struct outlook_space *s, const struct cfs_map *map,
 		if (!is_sample(map, survey, i) || (!s->slots[i] && !is_source[i]))
 			continue;
 		sampled += s->slots[i];
+		backfilled += s->added_slots[i];
 		used += (double)used_bytes(survey->targets[i]);
 	}
 	if (sampled <= backfilled)
@@ -156,8 +180,10 @@ static void compute(struct outlook_space *s, const struct cfs_map *map,
 	const uint64_t old_capacity = s->capacity_bytes;
 	int rc = 0;
 
-	if (s->epoch != map->epoch)
+	if (s->epoch != map->epoch) {
 		count_slots(s, map);
+		count_added_slots(s, map);
+	}
 	for (uint32_t i = 0; i < map->n_targets; i++) {
 		const uint64_t size = size_bytes(&map->targets[i], survey->targets[i]);
 		const uint64_t left = free_bytes(&map->targets[i], survey->targets[i]);
@@ -477,6 +503,10 @@ static void find_headroom(struct cfs_cluster_node *n, const struct cfs_map *next
 
 		*headroom = minus(*headroom, plan->slot_bytes[cfs_pg_pool(m->pg)]);
 	}
+	for (uint32_t i = 0; i < n->host->map->n_targets; i++)
+		plan->headroom[i] =
+			minus(plan->headroom[i],
+			      s->added_slots[i] * plan->slot_bytes[CFS_POOL_REPLICATED]);
 }
 
 struct cfs_plan_space *cfs_outlook_plan_space(struct cfs_cluster_node *n,
