@@ -17,6 +17,7 @@
 #include "client/core/interrupt.h"
 #include "client/core/persist.h"
 #include "client/core/route.h"
+#include "user/tls/creds.h"
 
 #include <claudefs/wire_idle.h>
 #include <errno.h>
@@ -385,7 +386,8 @@ static void refresh_map(struct cfs_client *c, void *arg)
 
 	(void)c;
 	if (rc)
-		cfs_warn("cannot fetch the cluster map: %s", strerror(rc < 0 ? -rc : rc < 512 ? rc : EPROTO));
+		cfs_warn("cannot fetch the cluster map: %s",
+			 rc < 0 ? cfs_tls_strerror(rc) : strerror(rc < 512 ? rc : EPROTO));
 }
 
 static void pause_longer(struct cfs_session *s)

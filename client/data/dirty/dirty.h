@@ -32,7 +32,7 @@ void cfs_dirty_launch(struct cfs_data *d, uint64_t off, uint64_t end);
 void cfs_dirty_landed(struct cfs_data *d, const struct cfs_attr *attr, uint64_t end);
 /* Counts the writes that are cached under range leases, and their end. */
 void cfs_dirty_add_batched(struct cfs_data *d, uint32_t bytes);
-void cfs_dirty_drop_batched(struct cfs_data *d);
+void cfs_dirty_drop_batched(struct cfs_data *d, uint32_t bytes);
 /* Records the result of a write-back, and so the pause before the next attempt. */
 void cfs_dirty_note_result(struct cfs_data *d, int rc);
 /* These two need no lock. The first tells whether @size more bytes fit under @limit. */

@@ -129,10 +129,10 @@ void cfs_dirty_add_batched(struct cfs_data *d, uint32_t bytes)
 	cfs_dirty_charge(d, bytes);
 }
 
-void cfs_dirty_drop_batched(struct cfs_data *d)
+void cfs_dirty_drop_batched(struct cfs_data *d, uint32_t bytes)
 {
-	cfs_dirty_uncharge(d, d->dirty.batched_bytes);
-	d->dirty.batched_bytes = 0;
+	cfs_dirty_uncharge(d, bytes);
+	d->dirty.batched_bytes -= bytes;
 	cfs_dirty_note_result(d, 0);
 	wake_writers(d->g);
 }

@@ -3,6 +3,7 @@
  * data_ranges.c - writes to a contended file that are cached under range leases
  * (docs/internals/leases.md). They wait in one future object. Nothing reads them there: the leader
  * recalls the leases for any request that would see the data, also for one of this client.
+ * A flush takes what the batch holds when it starts, and writers go on behind that part.
  */
 #include "client/core/grant.h"
 #include "client/data/writeback/job_i.h"
@@ -10,6 +11,7 @@
 
 #define EXTENTS_MAX 1024u
 #define STAGED_EXTENTS_MAX 16u
+#define WRITE_BEHIND_BYTES (CFS_OBJECT_MAX / 2) /* a flusher starts, while writers fill the rest */
 #define ASK_PAUSE_MIN_MS 2u /* after a refusal or a recall; doubled each time */
 #define ASK_PAUSE_MAX_MS 1000u
 #define WORTHWHILE_WRITES 32u /* under one lease: the pause starts anew */
@@ -32,7 +34,7 @@ struct cfs_data_ranges {
 	uint32_t writes; /* since the last one */
 	uint32_t pause_ms;
 	uint64_t ask_after_ms;
-	bool flushing; /* a thread has the batch */
+	uint32_t flushing; /* a thread is storing this many extents of the batch */
 	const char *doomed; /* why that thread must give it up if it fails; or NULL */
 	struct batch *batch; /* NULL unless something is cached, or a writer is about to */
 };
@@ -41,8 +43,9 @@ struct flush {
 	uint64_t session;
 	struct cfs_data *d;
 	struct batch *batch;
-	uint32_t len;
+	uint32_t len, n_extents;
 	enum cfs_pool_id pool;
+	bool kill_priv;
 	bool keep_memory; /* for the next batch */
 	int rc;
 };
@@ -118,13 +121,37 @@ static void drop_batch(struct cfs_data *d, bool keep_memory)
 	struct batch *b = d->wb.ranges->batch;
 
 	cfs_grant_release(d->g->c, d->ino, b->granted_bytes);
-	cfs_dirty_drop_batched(d);
+	cfs_dirty_drop_batched(d, cfs_dirty_batched(d));
 	b->granted_bytes = b->n_extents = 0;
 	b->kill_priv = false;
 	if (!keep_memory) {
 		free(b);
 		d->wb.ranges->batch = NULL;
 	}
+}
+
+/* Moves what was written during @f to the start of the batch. */
+static void drop_stored(const struct flush *f)
+{
+	struct cfs_data *d = f->d;
+	struct batch *b = f->batch;
+	const uint32_t left = cfs_dirty_batched(d) - f->len;
+	uint64_t kept;
+
+	if (!left) {
+		drop_batch(d, f->keep_memory);
+		return;
+	}
+	b->n_extents -= f->n_extents;
+	memmove(b->bytes, b->bytes + f->len, left);
+	memmove(b->extents, b->extents + f->n_extents, b->n_extents * sizeof(b->extents[0]));
+	for (struct cfs_extent *e = b->extents; e < b->extents + b->n_extents; e++)
+		e->obj_off = cfs_cpu_to_le32(cfs_le32_to_cpu(e->obj_off) - f->len);
+	kept = cfs_min(b->granted_bytes, cfs_dirty_space_cost(left, b->n_extents));
+	cfs_grant_release(d->g->c, d->ino, b->granted_bytes - kept);
+	b->granted_bytes = kept;
+	cfs_dirty_drop_batched(d, f->len);
+	cfs_dirty_enqueue(d);
 }
 
 /* The recovery directory takes its bytes from a cache file. That of the inode may be in use. */
@@ -182,15 +209,15 @@ static int commit(const struct flush *f, const struct cfs_oid *oid, bool staged)
 		.ino = f->d->ino,
 		.mtime = now,
 		.flags = CFS_CI_WRITEBACK | CFS_CI_COVERED | CFS_CI_MTIME |
-			 (b->kill_priv ? CFS_CI_KILLPRIV : 0) | (staged ? CFS_CI_STAGE : 0),
+			 (f->kill_priv ? CFS_CI_KILLPRIV : 0) | (staged ? CFS_CI_STAGE : 0),
 		.writeback = { .ctime = now },
 		.inl = b->bytes,
 		.inline_len = staged ? f->len : 0,
 		.ext = b->extents,
-		.n_ext = b->n_extents,
+		.n_ext = f->n_extents,
 	};
 
-	for (uint32_t i = 0; i < b->n_extents; i++) {
+	for (uint32_t i = 0; i < f->n_extents; i++) {
 		b->extents[i].oid = *oid;
 		b->extents[i].obj_len = cfs_cpu_to_le32(f->len);
 	}
@@ -206,7 +233,7 @@ static void store(struct flush *f)
 
 	f->rc = -EMSGSIZE;
 	if (!cfs_layout_exceeds_replicas(f->pool) && f->len <= CFS_STAGE_LARGE_MAX &&
-	    f->batch->n_extents <= STAGED_EXTENTS_MAX) {
+	    f->n_extents <= STAGED_EXTENTS_MAX) {
 		object.oid = cfs_client_new_oid(d->g->c, d->ino);
 		f->rc = commit(f, &object.oid, true);
 	}
@@ -238,8 +265,10 @@ static void run_flush(void *arg)
 	store(f);
 	CFS_DATA_LOCKED(d);
 	if (!f->rc) {
-		drop_batch(d, f->keep_memory);
+		drop_stored(f);
 		d->wb.drain_flushes = 0;
+		if (r->doomed && cfs_dirty_batched(d))
+			lose_batch(d, -EIO, r->doomed);
 	} else if (r->doomed || is_refusal(f->rc)) {
 		f->rc = -EIO;
 		lose_batch(d, f->rc, r->doomed ? r->doomed : "the server has refused them");
@@ -247,7 +276,7 @@ static void run_flush(void *arg)
 		cfs_dirty_note_result(d, f->rc);
 		cfs_dirty_enqueue(d);
 	}
-	r->flushing = false;
+	r->flushing = 0;
 	r->doomed = NULL;
 	cfs_attrs_forget_extents(d);
 	if (!d->n_open)
@@ -255,21 +284,30 @@ static void run_flush(void *arg)
 	cfs_data_wake(d);
 }
 
+static int await_flush(struct cfs_data *d)
+{
+	uint64_t since = 0;
+	int rc = 0;
+
+	while (!rc && cfs_dirty_batched(d) && d->wb.ranges->flushing)
+		rc = cfs_data_wait(d, &since);
+	return rc;
+}
+
 static int flush(struct cfs_data *d, bool keep_memory)
 {
-	struct flush f = { .d = d };
-	uint64_t since = 0;
+	struct flush f = { .d = d, .rc = await_flush(d) };
 
-	while (!f.rc && cfs_dirty_batched(d) && d->wb.ranges->flushing)
-		f.rc = cfs_data_wait(d, &since);
 	if (f.rc || !cfs_dirty_batched(d))
 		return f.rc;
 	f.batch = d->wb.ranges->batch;
 	f.len = cfs_dirty_batched(d);
+	f.n_extents = f.batch->n_extents;
+	f.kill_priv = f.batch->kill_priv;
 	f.session = cfs_client_session(d->g->c, d->ino);
 	f.pool = cfs_stored(d)->pool;
 	f.keep_memory = keep_memory;
-	d->wb.ranges->flushing = true;
+	d->wb.ranges->flushing = f.n_extents;
 	stat_add(d->g, flushes, 1);
 	cfs_data_unlock(d);
 	if (cfs_call_steadily(d->g->c, run_flush, &f))
@@ -335,7 +373,8 @@ static bool prepare_batch(struct cfs_data *d, uint32_t len)
 static void add_to_batch(struct cfs_data *d, const struct cfs_range_write *w)
 {
 	struct batch *b = d->wb.ranges->batch;
-	struct cfs_extent *last = b->n_extents ? &b->extents[b->n_extents - 1] : NULL;
+	struct cfs_extent *last =
+		b->n_extents > d->wb.ranges->flushing ? &b->extents[b->n_extents - 1] : NULL;
 
 	if (!last || cfs_le64_to_cpu(last->file_off) + cfs_le32_to_cpu(last->len) != w->off) {
 		last = &b->extents[b->n_extents++];
@@ -348,6 +387,8 @@ static void add_to_batch(struct cfs_data *d, const struct cfs_range_write *w)
 	if (!cfs_dirty_batched(d))
 		cfs_dirty_enqueue(d);
 	cfs_dirty_add_batched(d, w->len);
+	if (cfs_dirty_batched(d) >= WRITE_BEHIND_BYTES && !d->wb.ranges->flushing)
+		cfs_dirty_due_now(d);
 	d->wb.ranges->writes += d->wb.ranges->writes < WORTHWHILE_WRITES;
 	stat_add(d->g, writes_in_ranges, 1);
 }
@@ -370,8 +411,8 @@ int cfs_ranges_write(struct cfs_data *d, const struct cfs_range_write *w, bool f
 		return CFS_RANGES_AGAIN;
 	}
 	if (cfs_dirty_batched(d) && (overlaps_batch(r->batch, w->off, end) ||
-				     (leased && (r->flushing || !batch_fits(d, w->len))))) {
-		const int rc = flush(d, true);
+				     (leased && (r->doomed || !batch_fits(d, w->len))))) {
+		const int rc = r->flushing ? await_flush(d) : flush(d, true);
 
 		return rc ? rc : CFS_RANGES_AGAIN;
 	}
