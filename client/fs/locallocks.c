@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "client/core/client.h"
 #include "client/core/interrupt.h"
+#include "client/fs/lock_callers.h"
 #include "client/fs/op.h"
 #include "client/fs/locks.h"
 #include "client/fs/lockstate.h"
@@ -764,7 +765,18 @@ void cfs_locallocks_waited(struct cfs_client *c, struct cfs_lockfile *f)
 	pthread_mutex_unlock(&l->lock);
 }
 
-void cfs_locallocks_cancel(struct cfs_client *c, uint64_t unique, cfs_gives_up_fn *was_killed)
+void cfs_locallocks_list_callers(struct cfs_client *c, struct cfs_lock_callers *callers)
+{
+	struct cfs_locallocks *l = c->fs->locallocks;
+	struct cfs_list *pos;
+
+	pthread_mutex_lock(&l->lock);
+	cfs_list_for_each(pos, &l->waiters)
+		cfs_lock_callers_add(callers, cfs_list_entry(pos, struct cfs_lock_waiter, link));
+	pthread_mutex_unlock(&l->lock);
+}
+
+void cfs_locallocks_cancel(struct cfs_client *c, const struct cfs_lock_callers *callers)
 {
 	struct cfs_list done = CFS_LIST_INIT(done), *pos, *tmp;
 	struct cfs_locallocks *l = c->fs->locallocks;
@@ -773,7 +785,7 @@ void cfs_locallocks_cancel(struct cfs_client *c, uint64_t unique, cfs_gives_up_f
 	cfs_list_for_each_safe(pos, tmp, &l->waiters) {
 		struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
 
-		if (was_killed ? was_killed(w->pid, 0) : w->unique == unique)
+		if (cfs_lock_callers_have(callers, w->unique))
 			waiter_done(w, &done);
 	}
 	pthread_mutex_unlock(&l->lock);

@@ -45,8 +45,11 @@ bool cfs_locallocks_test(struct cfs_client *c, struct cfs_lock_req *body, int *r
 bool cfs_locallocks_wait(struct cfs_client *c, struct cfs_request *req, uint64_t fh_id,
 			 const struct cfs_lock_req *body, struct cfs_lockfile **ret_f);
 void cfs_locallocks_waited(struct cfs_client *c, struct cfs_lockfile *f);
-/* the waits of a request, or (was_killed) of those whose callers are being killed, end with EINTR */
-void cfs_locallocks_cancel(struct cfs_client *c, uint64_t unique, cfs_gives_up_fn *was_killed);
+struct cfs_lock_callers;
+/* Adds every local waiter. */
+void cfs_locallocks_list_callers(struct cfs_client *c, struct cfs_lock_callers *callers);
+/* Their waits end with EINTR. */
+void cfs_locallocks_cancel(struct cfs_client *c, const struct cfs_lock_callers *callers);
 
 /* the server wants the lease back: when this returns it has it, with all locks. Waits */
 void cfs_locallocks_recall(struct cfs_client *c, uint64_t ino);

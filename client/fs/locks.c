@@ -21,6 +21,7 @@
 #include "client/fs/fs.h"
 #include "client/fs/inode.h"
 #include "client/fs/locallocks.h"
+#include "client/fs/lock_callers.h"
 #include "client/fs/lockqueue.h"
 #include "client/fs/lockstate.h"
 #include "client/fs/parts.h"
@@ -82,8 +83,7 @@ static void wake(struct lane *l)
 		cfs_warn("cannot wake the lock thread: %s", strerror(errno));
 }
 
-/* end the waits of a request, or (was_killed) of those whose callers are being killed */
-static void cancel_waits(struct lane *l, uint64_t unique, cfs_gives_up_fn *was_killed)
+static void cancel_waits(struct lane *l, const struct cfs_lock_callers *callers)
 {
 	struct cfs_list *pos;
 	bool found = false;
@@ -92,11 +92,9 @@ static void cancel_waits(struct lane *l, uint64_t unique, cfs_gives_up_fn *was_k
 	cfs_list_for_each(pos, &l->waiters) {
 		struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
 
-		if (w->dying || (was_killed && !w->cancel_ns && !l->c->fs->waits_hold_threads))
+		if (w->dying || !cfs_lock_callers_have(callers, w->unique))
 			continue;
-		if (!(was_killed ? was_killed(w->pid, w->cancel_ns) : w->unique == unique))
-			continue;
-		w->dying = was_killed;
+		w->dying = callers->dying;
 		__atomic_store_n(&w->cancel, true, __ATOMIC_RELEASE);
 		found = true;
 	}
@@ -106,26 +104,54 @@ static void cancel_waits(struct lane *l, uint64_t unique, cfs_gives_up_fn *was_k
 }
 
 /* Local waiters first: a recall moves them here, so the other order could miss one in both lists. */
-static void cancel_everywhere(struct cfs_locks *locks, uint64_t unique, cfs_gives_up_fn *was_killed)
+static void cancel_everywhere(struct cfs_locks *locks, const struct cfs_lock_callers *callers)
 {
-	if (!was_killed || locks->c->fs->waits_hold_threads) /* only rings can lose an INTERRUPT */
-		cfs_locallocks_cancel(locks->c, unique, was_killed);
+	cfs_locallocks_cancel(locks->c, callers);
 	for (uint32_t shard = 0; shard < CFS_SHARDS_MAX; shard++) {
 		struct lane *l = __atomic_load_n(&locks->lanes[shard], __ATOMIC_SEQ_CST);
 
 		if (l)
-			cancel_waits(l, unique, was_killed);
+			cancel_waits(l, callers);
 	}
 }
 
 void cfs_locks_interrupt(struct cfs_locks *locks, uint64_t unique)
 {
-	cancel_everywhere(locks, unique, NULL);
+	struct cfs_lock_caller caller = { .unique = unique };
+
+	cancel_everywhere(locks, &(struct cfs_lock_callers){ .items = &caller, .count = 1 });
+}
+
+static void list_callers(struct lane *l, struct cfs_lock_callers *callers)
+{
+	struct cfs_list *pos;
+
+	pthread_mutex_lock(&l->lock);
+	cfs_list_for_each(pos, &l->waiters) {
+		const struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
+
+		if (!w->dying && (w->cancel_ns || l->c->fs->waits_hold_threads))
+			cfs_lock_callers_add(callers, w);
+	}
+	pthread_mutex_unlock(&l->lock);
 }
 
 void cfs_locks_look(struct cfs_locks *locks, cfs_gives_up_fn *was_killed)
 {
-	cancel_everywhere(locks, 0, was_killed);
+	struct cfs_lock_callers callers = { 0 };
+
+	if (locks->c->fs->waits_hold_threads) /* only rings can lose an INTERRUPT */
+		cfs_locallocks_list_callers(locks->c, &callers);
+	for (uint32_t shard = 0; shard < CFS_SHARDS_MAX; shard++) {
+		struct lane *l = __atomic_load_n(&locks->lanes[shard], __ATOMIC_SEQ_CST);
+
+		if (l)
+			list_callers(l, &callers);
+	}
+	cfs_lock_callers_keep_dying(&callers, was_killed);
+	if (callers.count)
+		cancel_everywhere(locks, &callers);
+	free(callers.items);
 }
 
 static unsigned waiters_max(const struct cfs_client *c)

@@ -18,7 +18,7 @@ seaweedfs_start() {
 
 seaweedfs_mount() {
 	new_cache_dir && start_client weed mount -filer="$seaweedfs_filer" -dir="$mnt" \
-		-cacheDir="$cache_dir" -localSocket="$cache_dir.socket"
+		-cacheDir="$cache_dir" -localSocket="$cache_dir.socket" -umask=000
 }
 
 # A large file fails if its parallel uploads are a new mount's first.
