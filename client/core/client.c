@@ -6,6 +6,7 @@
 #include "base/cond.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "client/core/usage/accounts.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -60,7 +61,9 @@ int cfs_client_new(const struct cfs_client_opts *o, struct cfs_bpf_gate *gate, s
 	CFS_ASSERT(c->nodes.n_servers > 0);
 	c->lease_ms = 10000;
 	c->gate = gate;
-	if (init_shards(c) || cfs_dcache_create(o->cache_entries, &c->breaks, &c->dcache)) {
+	c->accounts = cfs_accounts_new(o->job);
+	if (init_shards(c) || !c->accounts ||
+	    cfs_dcache_create(o->cache_entries, &c->breaks, &c->dcache)) {
 		cfs_client_free(c);
 		return -ENOMEM;
 	}
@@ -79,6 +82,7 @@ void cfs_client_free(struct cfs_client *c)
 	cfs_conn_pools_close(c);
 	CFS_ASSERT(cfs_list_empty(&c->threads.all));
 	cfs_dcache_destroy(c->dcache);
+	cfs_accounts_free(c->accounts);
 	cfs_client_map_free(c);
 	pthread_key_delete(c->threads.key);
 	pthread_cond_destroy(&c->cond);

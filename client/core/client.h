@@ -53,6 +53,7 @@ struct cfs_client_opts {
 	const char *const *servers;	/* host:port */
 	unsigned n_servers;
 	const char *name;		/* of the session, for people */
+	const char *job;		/* of all callers, in usage reports; NULL: by their cgroups */
 	struct cfs_link_opts link;
 	bool softerr;
 	uint32_t timeo_ms;
@@ -149,6 +150,7 @@ struct cfs_client {
 	struct cfs_breaks breaks;
 	pthread_mutex_t breaks_lock;	/* serialises notes */
 	struct cfs_dcache *dcache;
+	struct cfs_accounts *accounts;
 	struct cfs_bpf_gate *gate;	/* atomic members: mutations under way, and until when the kernel may keep what */
 	struct {
 		uint64_t key, ino;

@@ -13,6 +13,7 @@
 #include "base/list.h"
 #include "client/core/spawn.h"
 #include "client/core/thread.h"
+#include "client/core/usage/payer.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -27,6 +28,7 @@ struct job {
 	struct cfs_list link;
 	void (*fn)(struct cfs_client *c, void *arg);
 	void *arg;
+	struct cfs_payer payer;
 };
 
 struct sleeper {
@@ -97,6 +99,7 @@ static void *job_main(void *arg)
 		cfs_list_del(&job->link);
 		j->n_queued--;
 		pthread_mutex_unlock(&j->lock);
+		cfs_payer_set(job->payer);
 		job->fn(j->c, job->arg);
 		free(job);
 		pthread_mutex_lock(&j->lock);
@@ -135,6 +138,7 @@ int cfs_jobs_submit(struct cfs_jobs *j, void (*fn)(struct cfs_client *c, void *a
 		return -ENOMEM;
 	job->fn = fn;
 	job->arg = arg;
+	job->payer = cfs_payer_current();
 	pthread_mutex_lock(&j->lock);
 	if (j->n_queued >= JOBS_QUEUED_MAX || j->stop) {
 		rc = -EBUSY;

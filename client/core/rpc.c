@@ -16,6 +16,7 @@
 
 #include "base/hash.h"
 #include "base/log.h"
+#include "client/core/usage/accounts.h"
 #include "net/direct.h"
 
 #include <errno.h>
@@ -447,6 +448,8 @@ static void attempt_init(struct attempt *a, struct cfs_mds *m, struct cfs_call *
 	call->break_gen = cfs_client_break_gen(c);
 	if (call->opcode < CFS_RPC_OPS_MAX)
 		cfs_count(c, rpc[call->opcode]);
+	if (call->opcode < CFS_OP_OBJ_WRITE)
+		cfs_payer_charge(cfs_payer_current(), CFS_USAGE_REQUESTS, 1);
 }
 
 /*

@@ -36,6 +36,9 @@ int cfs_data_open(struct cfs_data *d, int flags)
 	if (cfs_ino_is_view(d->ino) && !d->n_open && cfs_lease_mode(d) == CFS_LEASE_NONE &&
 	    cfs_medium_is_plain(d))
 		cfs_attrs_forget_identity(d);
+	if ((flags & O_ACCMODE) != O_RDONLY ||
+	    (!d->n_open && !cfs_dirty_any(d) && !cfs_dirty_is_flushing(d)))
+		d->opener = cfs_payer_current();
 	count_open(d, flags);
 	cfs_data_use(d);
 	if (!(flags & O_TRUNC))

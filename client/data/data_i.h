@@ -20,6 +20,7 @@
 #include "base/log.h"
 #include "client/core/persist_ops.h"
 #include "client/core/rpc.h"
+#include "client/core/usage/payer.h"
 #include "client/data/acquire/state.h"
 #include "client/data/attrs/state.h"
 #include "client/data/content/state.h"
@@ -96,6 +97,7 @@ struct cfs_data {
 
 	pthread_mutex_t lock;
 	pthread_cond_t cond;		/* anything under that lock changed */
+	struct cfs_payer opener;	/* data_file.c: the last one for writing, or else the first */
 	/* data_file.c. A packed inode stores the members from here on. */
 	unsigned n_open;
 	bool was_closed;		/* at least once */

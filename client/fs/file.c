@@ -61,6 +61,7 @@ static int fh_new(struct cfs_op *op, const struct cfs_attr *attr, int flags, str
 	if (!fh)
 		return ENOMEM;
 	fh->flags = flags;
+	fh->opener = cfs_payer_current();
 	fh->parent = cfs_le64_to_cpu(attr->parent);
 	fh->i = cfs_inode_get(op->c, cfs_attr_ino(attr));
 	if (!fh->i) {

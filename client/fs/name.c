@@ -17,6 +17,7 @@
 #include "client/fs/snapdir.h"
 
 #include "base/log.h"
+#include "client/core/usage/accounts.h"
 
 #include <stdlib.h>
 
@@ -221,6 +222,7 @@ int cfs_op_mknode(struct cfs_op *op, struct cfs_mk *mk)
 	mk->break_gen = r.break_gen;
 	if (!rc) {
 		memcpy(&rep, cfs_thread_buf(op->t), sizeof(rep));
+		cfs_payer_charge(cfs_payer_current(), CFS_USAGE_CREATES, 1);
 		mk->rep = rep.entry;
 		mk->dirattr = rep.dirattr;
 	} else if (mk->name) /* whatever we believed about the name may be wrong */

@@ -81,12 +81,15 @@ void cfs_op_end(struct cfs_op *op)
 				       strlen(after->mirror_name));
 	if (after->mirror_ino)
 		cfs_dcache_mirror_attr(c->dcache, after->mirror_ino);
+	cfs_payer_set((struct cfs_payer){ 0 });
 }
 
 int cfs_op_use(struct cfs_op *op, struct cfs_fh *fh)
 {
 	if (cfs_unlikely(cfs_lockstate_revoked(op->c, fh)))
 		return EIO;
+	if (fh->opener.account)
+		cfs_payer_set(fh->opener);
 	CFS_ASSERT(op->t->n_fhs < CFS_ARRAY_SIZE(op->t->fhs));
 	__atomic_add_fetch(&fh->users, 1, __ATOMIC_RELAXED);
 	op->t->fhs[op->t->n_fhs++] = fh;

@@ -9,6 +9,7 @@
 
 #include "client/core/client.h"
 #include "client/core/fhtab.h"
+#include "client/core/usage/payer.h"
 #include "client/data/data.h"
 #include "client/fs/inode.h"
 #include "client/fs/parts.h"
@@ -33,6 +34,7 @@ struct cfs_fh {
 	uint64_t privs_due_ns; /* atomic: when privs.c may next fetch the attributes */
 	bool flocked; /* atomic: it may hold a flock(2) lock */
 	bool closing; /* counted in cfs_inode.closing, under its lock */
+	struct cfs_payer opener;
 	struct cfs_dirbuf *dir; /* of directories */
 };
 

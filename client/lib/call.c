@@ -4,6 +4,7 @@
 
 #include "base/cond.h"
 #include "client/core/interrupt.h"
+#include "client/core/usage/accounts.h"
 #include "client/lib/abi.h"
 #include "client/lib/cancel.h"
 #include "client/lib/process.h"
@@ -68,6 +69,9 @@ static void begin_op(struct cfs_lib_call *call)
 	call->op.umask = call->caller.umask;
 	call->op.tid = call->caller.pid ? call->caller.pid : call->fs->pid;
 	call->op_start_ns = call->fs->upcalls.store ? cfs_boot_ns() : 0;
+	cfs_payer_set(cfs_accounts_identify(call->fs->c->accounts,
+					    (struct cfs_usage_caller){ call->fs->pid,
+								       call->caller.uid }));
 }
 
 static void end_op(struct cfs_lib_call *call)

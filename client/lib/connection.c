@@ -150,6 +150,7 @@ static int create_client(struct claudefs *fs, const struct claudefs_config *conf
 		.servers = fs->servers,
 		.n_servers = (unsigned)n_servers,
 		.name = config->name ? config->name : name,
+		.job = config->job,
 		.softerr = config->timeout_ms,
 		.timeo_ms = config->timeout_ms,
 		.delay_given = config->writeback_ms,

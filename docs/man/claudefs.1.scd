@@ -97,7 +97,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* nfs ls [--json]++
 *claudefs* fastpath [--json] _MOUNTPOINT_ [_NAME_ on|off]++
 *claudefs* upgrade _MOUNTPOINT_++
-*claudefs* top [--once] [--interval _SECONDS_] [--json] [--config _FILE_] [--tls _DIR_] [_MOUNTPOINT_ | _HOST:PORT_]++
+*claudefs* top [--cluster] [--once] [--interval _SECONDS_] [--json] [--config _FILE_] [--tls _DIR_] [_MOUNTPOINT_ | _HOST:PORT_]++
 *claudefs* trace [--count _N_] [--json] _PATH_|_PID_++
 *claudefs* doctor [--config _FILE_] [--json] [--report _FILE_]++
 *claudefs* bench [--seconds _N_] [--jobs _N_] [--size _SIZE_] [--json] _DIR_++
@@ -603,6 +603,9 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	mount it also shows which path served them, leases and the busiest files; for a server, the
 	log, leases and data. Press q to quit. *--once* exits after one interval, and *--json*
 	prints one object per line.
+
+	With *--cluster* it shows the cluster's throughput, and the 20 busiest clients, users and
+	jobs (docs/guide/monitoring.md). With TLS, that takes an admin's certificate.
 
 	While *top* watches a mount, BPF programs count in the kernel. Without BPF it shows the
 	client's own counters and gives the reason. Watching a mount is restricted to root and the

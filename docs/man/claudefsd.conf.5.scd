@@ -106,6 +106,9 @@ Quote the whole name, or rename the file.
 *metrics_address* = _ADDRESS_
 	The IP address for *metrics_port*, which has no authentication. Default: 127.0.0.1.
 
+*metrics_jobs* = on | off
+	Whether *metrics_port* shows the busiest users and jobs. Default: off.
+
 *sched* = auto | ext | off
 	ext schedules the whole machine, metadata first; see *claudefsd*(8). Default: auto, which
 	means off.

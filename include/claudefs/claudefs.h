@@ -164,6 +164,8 @@ struct claudefs_config {
 	struct claudefs_cancel *cancel; /* for claudefs_connect() itself. May be NULL */
 	/* Who needs search permission on the path of root. Its token is not used. NULL: user 0 */
 	const struct claudefs_caller *root_caller;
+	/* A label for `claudefs top --cluster`, cut at 91 bytes. NULL: by the process's cgroup */
+	const char *job;
 };
 
 /*

@@ -82,6 +82,7 @@ class Config(Structure):
         ("root", c_char_p),
         ("cancel", c_void_p),
         ("root_caller", POINTER(Caller)),
+        ("job", c_char_p),
     )
 
 

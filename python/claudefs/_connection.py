@@ -67,6 +67,7 @@ class Options(TypedDict, total=False):
     timeout: float | None
     cache_bytes: int | None
     local_reads: bool
+    job: str | None
 
 
 @dataclass(frozen=True)
@@ -80,6 +81,7 @@ class Settings:
     timeout: float | None
     cache_bytes: int | None
     local_reads: bool
+    job: str | None = None
 
     def __post_init__(self) -> None:
         if not self.servers or not isinstance(self.servers, str):
@@ -100,6 +102,7 @@ class Settings:
             root=encode(self.root),
             root_caller=pointer(caller),
             cancel=token,
+            job=encode(self.job) if self.job else None,
             tls_dir=encode(self.tls_dir) if self.tls_dir else None,
             timeout_ms=round((self.timeout or 0) * 1000),
             cache_bytes=self.cache_bytes or 0,

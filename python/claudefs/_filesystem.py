@@ -122,6 +122,7 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
         timeout: Seconds without an answer after which a call raises TimeoutError. None waits.
         cache_bytes: The size of the cache in $TMPDIR. Default: half the free space, up to 16 GiB.
         local_reads: As root on a server's machine, read its disks directly.
+        job: A label for `claudefs top --cluster`. Default: the Slurm job, pod or systemd unit.
         auto_mkdir: Create the parent directories of new files.
         glob_urls: See glob(). Set for a file system that fsspec makes from a URL.
     """
@@ -146,6 +147,7 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
         timeout: float | None = 120,
         cache_bytes: int | None = None,
         local_reads: bool = True,
+        job: str | None = None,
         auto_mkdir: bool = True,
         glob_urls: bool = False,
         **kwargs: object,
@@ -163,6 +165,7 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
             timeout=timeout,
             cache_bytes=cache_bytes,
             local_reads=local_reads,
+            job=job,
         )
         self.__dict__["_strip_protocol"] = self._strip_own  # so that inherited methods check the servers too
 

@@ -45,7 +45,7 @@ def writing_shows():
 def large_cluster() -> dict[str, object]:
     """The server's own document, with the tables and the health of 200 servers."""
     with urlopen(f"{follower}/status.json") as reply:
-        status: dict[str, object] = json.load(reply)
+        status: dict[str, object] = {**json.load(reply), "load": None}
     space = {"placement": "in", "total_bytes": 61 << 40, "free_bytes": 12 << 40}
     nodes = [{"id": 24 * i, "name": f"store{i + 1}", "address": f"10.0.0.{i + 1}:9510", "role": "storage",
               "up": i != 149, **space} for i in reversed(range(200))]
@@ -76,6 +76,11 @@ with webdriver.Chrome(service=Service("/usr/bin/chromedriver"), options=options)
     check("a client's name is text", lambda: not texts("img") and
           [name.endswith(mount) for name in texts("#clients td:nth-child(2)")] == [True])
     check("a write shows in the throughput", writing_shows)
+    check("the load names its client, as text", lambda: not texts("img") and
+          [name.endswith(mount) for name in texts("#load-clients td:first-child")] == [True])
+    check("and its user and job", lambda: "0" in texts("#load-users td:first-child") and
+          "1" in texts("#load-jobs td:last-child"))
+    check("and the total throughput", lambda: writing_shows() and "MiB/s written" in texts("#load-total")[0])
     check("and in the latency", lambda: texts("#latency .scale")[0] != "peak 0.00 ms")
     check("the plots have lines", lambda: browser.execute_script(
         "return [...document.querySelectorAll('polyline')].every((p) => p.points.length > 2)"))

@@ -14,7 +14,8 @@ servers_begin
 s3_start fake
 for i in 1 2 3; do
 	server_make $i "members = 1@127.0.0.1:9511 2@127.0.0.1:9512 3@127.0.0.1:9513
-$(tier_section)" "metrics_port = 952$i"
+$(tier_section)" "metrics_port = 952$i
+metrics_jobs = on"
 done
 CLUSTER_ADDR=127.0.0.1:9511,127.0.0.1:9512,127.0.0.1:9513
 try "three servers elect a leader" wait_for 60 servers_led

@@ -254,6 +254,13 @@ static const char *set(struct cfs_config *c, const char *key, const char *value)
 		return set_level(&c->log_level, value);
 	if (!strcmp(key, "metrics_address"))
 		return cfs_config_ip(value) ?: set_text(&c->metrics_address, value);
+	if (!strcmp(key, "metrics_jobs")) {
+		bool off = true;
+
+		why = cfs_config_switch(&off, value);
+		c->metrics_jobs = !why && !off;
+		return why;
+	}
 	if (!strcmp(key, "metrics_port")) {
 		why = cfs_config_number(&v, value, 1, 65535, false);
 		if (!why)

@@ -31,6 +31,7 @@ struct cfs_config {
 	char *log_file;		/* NULL: stderr */
 	enum cfs_log_level log_level;
 	uint16_t metrics_port;	/* 0: none */
+	bool metrics_jobs;	/* that port shows users and jobs */
 	char *metrics_address;	/* numeric; NULL: loopback */
 	enum cfs_sched_mode sched;
 	uint32_t lease_ms;

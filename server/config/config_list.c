@@ -58,6 +58,7 @@ static json_t *server_section(const struct cfs_config *c)
 	put_text(s, "log_level", levels[c->log_level]);
 	put_number_if(s, "metrics_port", c->metrics_port, c->metrics_port);
 	put_text(s, "metrics_address", c->metrics_address ?: "127.0.0.1");
+	put_switch(s, "metrics_jobs", c->metrics_jobs);
 	put_text(s, "sched", modes[c->sched]);
 	put_number(s, "lease_ms", c->lease_ms);
 	put_number_if(s, "checkpoint_bytes", c->checkpoint_bytes, c->checkpoint_bytes);

@@ -175,6 +175,8 @@ bool cfs_shard_knows_sessions(const struct cfs_shard *s);
 bool cfs_shard_has_legacy_writer(const struct cfs_shard *s);
 /* Whether a session is not known to have CFS_HELLO_LARGE_MAP. */
 bool cfs_shard_has_small_map_client(const struct cfs_shard *s);
+/* NULL if there is no such session. */
+const char *cfs_shard_session_name(struct cfs_shard *s, uint64_t session);
 /* Stops renewing a session's leases, and closes it when they have expired. False: there is no such session. */
 bool cfs_shard_evict(struct cfs_shard *s, uint64_t session);
 /* Before a planned stop: closes the expired sessions that hold nothing. True while that is under way. Accepts NULL. */

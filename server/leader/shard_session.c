@@ -410,6 +410,13 @@ bool cfs_shard_knows_sessions(const struct cfs_shard *s)
 	return s->leader && s->ready;
 }
 
+const char *cfs_shard_session_name(struct cfs_shard *s, uint64_t session)
+{
+	const struct shard_sess *sess = sess_find(s, session);
+
+	return sess ? sess->name : NULL;
+}
+
 bool cfs_shard_evict(struct cfs_shard *s, uint64_t session)
 {
 	struct shard_sess *sess = sess_find(s, session);

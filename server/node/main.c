@@ -476,7 +476,7 @@ static int serve(struct server *s)
 			return cfs_process_complain(&s->process, "io_uring failed: %s", strerror(-rc));
 		if (want_reopen)
 			on_hangup(s);
-		cfs_server_metrics_serve(s->metrics, s->node);
+		cfs_server_metrics_serve(s->metrics, s->node, s->config.metrics_jobs);
 	}
 	if (s->failed)
 		return cfs_process_complain(&s->process, "%s", s->why);

@@ -10,6 +10,7 @@
 #include "server/node/node.h"
 #include "server/node/overview.h"
 #include "server/web/assets.h"
+#include "server/node/usage.h"
 #include "base/cond.h"
 
 #include <errno.h>
@@ -27,7 +28,7 @@ struct cfs_server_metrics {
 	struct cfs_http *http;
 	pthread_mutex_t lock;
 	pthread_cond_t done;
-	char *(*wanted)(struct cfs_node *node);	/* makes the document that is waited for */
+	char *(*wanted)(struct cfs_node *node, bool with_jobs);	/* makes the document that is waited for */
 	bool stopping;
 	char *status;			/* what the loop's thread made; taken by the page's */
 };
@@ -347,13 +348,14 @@ char *cfs_server_metrics_page(const char *status, size_t *ret_len)
 	put_quotas(&p, json_object_get(json_object_get(doc, "health"), "volumes"));
 	put_mirrors(&p, json_object_get(json_object_get(doc, "health"), "mirrors"));
 	put_shards(&p, json_object_get(json_object_get(doc, "health"), "shards"));
+	cfs_usage_put_metrics(&p, json_object_get(doc, "load"));
 	json_decref(doc);
 	*ret_len = p.len;
 	return p.text;
 }
 
 /* on the page's thread */
-static char *fetch(struct cfs_server_metrics *m, char *(*make)(struct cfs_node *node))
+static char *fetch(struct cfs_server_metrics *m, char *(*make)(struct cfs_node *node, bool with_jobs))
 {
 	char *status;
 	struct timespec until = cfs_cond_after(WAIT_S * 1000);
@@ -374,7 +376,7 @@ static char *fetch(struct cfs_server_metrics *m, char *(*make)(struct cfs_node *
 
 static char *page(void *arg, size_t *ret_len)
 {
-	char *status = fetch(arg, cfs_node_status);
+	char *status = fetch(arg, cfs_node_measurements);
 	char *text = status ? cfs_server_metrics_page(status, ret_len) : NULL;
 
 	free(status);
@@ -399,13 +401,13 @@ static const struct cfs_http_route routes[] = {
 	{ 0 },
 };
 
-void cfs_server_metrics_serve(struct cfs_server_metrics *m, struct cfs_node *node)
+void cfs_server_metrics_serve(struct cfs_server_metrics *m, struct cfs_node *node, bool with_jobs)
 {
 	if (!m)
 		return;
 	pthread_mutex_lock(&m->lock);
 	if (m->wanted && !m->status) {
-		m->status = m->wanted(node);
+		m->status = m->wanted(node, with_jobs);
 		pthread_cond_signal(&m->done);
 	}
 	pthread_mutex_unlock(&m->lock);

@@ -9,6 +9,7 @@
 #ifndef CFS_SERVER_METRICS_H
 #define CFS_SERVER_METRICS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -19,7 +20,7 @@ struct cfs_server_metrics;
 /* 0, or -errno of the port. The loop must be running, or about to */
 int cfs_server_metrics_start(const char *address, uint16_t port, struct cfs_loop *loop, struct cfs_server_metrics **ret_m);
 /* on the loop's thread: hand out the document if it was asked for */
-void cfs_server_metrics_serve(struct cfs_server_metrics *m, struct cfs_node *node);
+void cfs_server_metrics_serve(struct cfs_server_metrics *m, struct cfs_node *node, bool with_jobs);
 /* before the node is stopped; NULL is fine */
 void cfs_server_metrics_stop(struct cfs_server_metrics *m);
 /* the page of a STATUS document; malloc()ed, NULL when it is not one */

@@ -4,6 +4,7 @@
 
 #include "server/cluster/health/health_connections.h"
 #include "server/node/access_check.h"
+#include "server/cluster/usage/ledger.h"
 #include "server/node/drive_health.h"
 #include "server/node/disks.h"
 #include "server/cluster/s3.h"
@@ -344,6 +345,7 @@ void cfs_node_destroy(struct cfs_node *n)
 	cfs_directory_free(n->host.directory);
 	cfs_peers_destroy(n->host.peers);
 	cfs_overview_free(&n->overview);
+	cfs_ledger_free(n->ledger);
 	cfs_service_free(n->host.service);
 	cfs_recall_free(n->cluster.recall);
 	cfs_s3_budget_free(n->host.p.s3.budget);

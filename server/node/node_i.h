@@ -43,6 +43,8 @@ struct cfs_node {
 	bool stores_stopped;
 	uint64_t born_ns, open_ns;
 	struct cfs_overview overview;
+	struct cfs_ledger *ledger; /* usage.c; or NULL */
+	uint64_t ledger_epoch;
 	struct cfs_revocations *revocations;	/* NULL: no TLS */
 	time_t client_expiry;		/* no client's certificate expires earlier; 0: none has one */
 	bool enrolling;			/* see enrol.h */

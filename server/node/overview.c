@@ -9,6 +9,7 @@
 #include "server/cluster/nodes/members_i.h"
 #include "server/node/node_i.h"
 #include "server/member/clients.h"
+#include "server/node/usage.h"
 
 #include <jansson.h>
 #include <stdlib.h>
@@ -95,7 +96,26 @@ static json_t *tables(struct cfs_node *n)
 			 from_leader(n, &o->shards, CFS_OP_MEMBER, CFS_MEMBER_SHARD_LIST));
 }
 
-char *cfs_node_overview(struct cfs_node *n)
+static json_t *usage(struct cfs_node *n)
+{
+	return cfs_node_usage_json(n) ?:
+		       from_leader(n, &n->overview.usage, CFS_OP_USAGE_LIST, CFS_MEMBER_LIST);
+}
+
+char *cfs_node_measurements(struct cfs_node *n, bool with_jobs)
+{
+	json_auto_t *load = cfs_usage_publish(cfs_node_usage_json(n), with_jobs);
+	char *text = cfs_node_status(n);
+	json_auto_t *root = text && load ? json_loads(text, 0, NULL) : NULL;
+
+	if (!root)
+		return text;
+	free(text);
+	json_object_set(root, "load", load);
+	return json_dumps(root, JSON_COMPACT);
+}
+
+char *cfs_node_overview(struct cfs_node *n, bool with_jobs)
 {
 	char *text = cfs_node_status(n);
 	json_t *root = text ? json_loads(text, 0, NULL) : NULL;
@@ -106,6 +126,7 @@ char *cfs_node_overview(struct cfs_node *n)
 	json_object_del(root, "links");
 	/* A NULL value sets nothing. */
 	json_object_set_new(root, "cluster", tables(n));
+	json_object_set_new(root, "load", cfs_usage_publish(usage(n), with_jobs));
 	if (n->host.p.storage)
 		json_object_set_new(root, "health",
 				    from_leader(n, &n->overview.health, CFS_OP_HEALTH_REPORT,
@@ -125,4 +146,5 @@ void cfs_overview_free(struct cfs_overview *o)
 	json_decref(o->clients.value);
 	json_decref(o->shards.value);
 	json_decref(o->health.value);
+	json_decref(o->usage.value);
 }

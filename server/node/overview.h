@@ -19,13 +19,15 @@ struct cfs_overview_copy {
 };
 
 struct cfs_overview {
-	struct cfs_overview_copy nodes, targets, clients, shards, health;
+	struct cfs_overview_copy nodes, targets, clients, shards, health, usage;
 };
 
 /* After the peer connections have ended. */
 void cfs_overview_free(struct cfs_overview *o);
 
 /* On the node's thread. Return: JSON text that the caller frees, or NULL if out of memory. */
-char *cfs_node_overview(struct cfs_node *n);
+char *cfs_node_overview(struct cfs_node *n, bool with_jobs);
+/* The same for the metrics: the status document, and on the leader the load. */
+char *cfs_node_measurements(struct cfs_node *n, bool with_jobs);
 
 #endif

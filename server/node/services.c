@@ -12,6 +12,7 @@
 #include "server/node/node_i.h"
 #include "server/node/online_disks.h"
 #include "server/node/revocations.h"
+#include "server/node/usage.h"
 #include "tls/creds.h"
 
 #include <claudefs/wire_preview.h>
@@ -156,6 +157,20 @@ static void on_events(struct cfs_port *port, struct cfs_msg *msg)
 		reply(port, msg, EPERM, "");
 }
 
+static void on_usage_list(struct cfs_port *port, struct cfs_msg *msg)
+{
+	char leader[CFS_ADDR_BYTES] = "";
+
+	if (!is_admin(port)) {
+		reply(port, msg, EACCES, "that takes the certificate of an admin or a server");
+	} else if (cfs_replica_leads(port->replica)) {
+		cfs_host_reply_json(port->caller, &msg->hdr, cfs_node_usage_json(node_of(port)));
+	} else {
+		cfs_cluster_leader_addr(&node_of(port)->cluster, leader);
+		reply(port, msg, CFS_E_NOTLEADER, leader);
+	}
+}
+
 static void on_s3(struct cfs_port *port, struct cfs_msg *msg)
 {
 	if (is_admin(port))
@@ -267,6 +282,9 @@ const struct cfs_handler cfs_node_services[] = {
 	CFS_HANDLER(CFS_OP_CLIENT_VITALS, CFS_FROM_CALLBACK | CFS_NEEDS_LOG, on_client_vitals),
 	CFS_HANDLER(CFS_OP_CLIENT_VITALS, CFS_FROM_WORKER, on_vitals_to_relay),
 	CFS_HANDLER(CFS_OP_CLIENT_VITALS, PEER_TO_MEMBER, on_relayed_vitals),
+	CFS_HANDLER(CFS_OP_USAGE_REPORT, CFS_FROM_CALLBACK | CFS_NEEDS_LOG, cfs_node_take_usage),
+	CFS_HANDLER(CFS_OP_USAGE_LIST, CFS_FROM_ADMIN | CFS_FROM_PEER | CFS_NOT_CONFINED,
+		    on_usage_list),
 	CFS_HANDLER(CFS_OP_HEALTH_REPORT, PEER_TO_MEMBER, on_health),
 	CFS_HANDLER(CFS_OP_SHARD_LOCATE, PEER_TO_MEMBER | CFS_NEEDS_LEADER, on_locate),
 	CFS_HANDLER(CFS_OP_SHARD_REPORT, PEER_TO_MEMBER | CFS_NEEDS_LEADER, on_shard_report),

@@ -119,6 +119,26 @@ function showLatency(status) {
     ["Large", "large_us", micros], state], links, severity);
 }
 
+function showLoad({ load }) {
+  const rate = (n) => `${bytes(n)}/s`;
+  const rates = [["Requests/s", "requests_per_s", count], ["Creates/s", "creates_per_s", count],
+    ["Read", "read_bytes_per_s", rate], ["Written", "written_bytes_per_s", rate], ["Created in all", "creates", count]];
+  const subjects = {
+    clients: [["Client", "name"], ["ID", "id"]], users: [["User ID", "uid"]], jobs: [["Job", "job"], ["User ID", "uid"]],
+  };
+
+  byId("load").hidden = !load;
+  if (!load) return;
+  setText("load-total", `${rate(load.total.read_bytes_per_s)} read, ${rate(load.total.written_bytes_per_s)} written, ` +
+    `${count(load.total.requests_per_s)} requests/s`);
+  for (const [key, columns] of Object.entries(subjects)) {
+    byId(`load-${key}`).parentElement.hidden = !load[key]?.length;
+    showTable(`load-${key}`, [...columns, ...rates], load[key] ?? [], () => "");
+  }
+  setText("load-note", "Cache hits in the kernel or the client are not counted." +
+    (load.jobs ? "" : " For users and jobs, run claudefs top --cluster, or set metrics_jobs = on."));
+}
+
 function showShards({ cluster }) {
   const isCurrent = (member) => ["leader", "follower"].includes(member.state);
   const nameOf = (member) => member.name || member.address || "a removed node";
@@ -323,7 +343,7 @@ async function refresh() {
     if (!reply.ok) throw new Error(`HTTP ${reply.status}`);
     const status = await reply.json();
     for (const show of [showHealth, showSummary, showTolerance, showFiles, showVolumes, showMirrors, showShards,
-      showLatency, showLists, showEvents, showPlots]) {
+      showLatency, showLoad, showLists, showEvents, showPlots]) {
       show(status);
     }
   } catch (error) {

@@ -22,10 +22,10 @@
 
 static const char usage[] =
 	"Usage: claudefs top [--once] [--interval SECONDS] [--json] [--tls DIR]\n"
-	"           [MOUNTPOINT | HOST:PORT]\n"
+	"           [--cluster] [MOUNTPOINT | HOST:PORT]\n"
 	"Shows request rates and latencies every second, or every SECONDS. For a mount,\n"
 	"it adds hit ratios, leases and the busiest files; for a server, the log, leases\n"
-	"and data.\n"
+	"and data. --cluster shows the busiest clients, users and jobs of the cluster.\n"
 	"q quits, and --once exits after one interval. --json prints one object per line.\n"
 	"Only root and the mount's owner may observe a mount.\n"
 	"The columns are requests per second, failed requests, and their latency: the\n"
@@ -211,7 +211,9 @@ int cmd_top(int argc, char **argv)
 {
 	struct top t = { .fd = -1 };
 	const char *interval = "1";
+	bool cluster = false;
 	const struct cmd_option options[] = {
+		{ "cluster", .flag = &cluster },
 		{ "json", .flag = &t.json },
 		{ "once", .letter = '1', .flag = &t.once },
 		{ "interval", .letter = 'i', .text = &interval },
@@ -232,6 +234,8 @@ int cmd_top(int argc, char **argv)
 				interval);
 	t.interval_ms = (unsigned)(seconds * 1000);
 	t.view = t.target && cmd_names_mount(t.target) ? &top_mount : &top_server;
+	if (cluster)
+		t.view = &top_cluster;
 	t.screen = !t.json && !t.once && isatty(0) && isatty(1);
 	rc = t.view->open(&t);
 	if (rc)

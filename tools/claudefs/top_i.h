@@ -36,7 +36,7 @@ struct top_view {
 	/* the same for people */
 	void (*print)(struct top *t, struct json_t *interval);
 };
-extern const struct top_view top_mount, top_server;
+extern const struct top_view top_mount, top_server, top_cluster;
 
 /* numbers out of samples: o.key, o.a.b; what is not there is 0 */
 uint64_t top_num(struct json_t *o, const char *key);

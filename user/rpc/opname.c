@@ -10,6 +10,7 @@
 #include <claudefs/wire_names.h>
 #include <claudefs/wire_shard.h>
 #include <claudefs/wire_silence.h>
+#include <claudefs/wire_usage.h>
 #include <stdio.h>
 
 static const char *const names[] = {
@@ -28,6 +29,7 @@ static const char *const names[] = {
 	[CFS_OP_REVOCATIONS] = "revocations", [CFS_OP_ENROL] = "enrol",
 	[CFS_OP_DELEGATE] = "delegate", [CFS_OP_RESERVE] = "reserve", [CFS_OP_INTENTS] = "intents",
 	[CFS_OP_QUERY] = "query", [CFS_OP_ALLOWANCE] = "allowance", [CFS_OP_CONTROL] = "control",
+	[CFS_OP_USAGE_REPORT] = "usage_report", [CFS_OP_USAGE_LIST] = "usage_list",
 	[CFS_OP_RANGE] = "range", [CFS_OP_OUTCOME] = "outcome", [CFS_OP_NODE_NAME] = "node_name",
 	[CFS_OP_RESUME] = "resume",
 	[CFS_OP_EVENTS_ADD] = "events_add", [CFS_OP_EVENTS_LIST] = "events_list",

@@ -17,6 +17,7 @@
 #include "client/core/interrupt.h"
 #include "client/core/persist.h"
 #include "client/core/route.h"
+#include "client/core/usage/accounts.h"
 #include "user/tls/creds.h"
 
 #include <claudefs/wire_idle.h>
@@ -31,6 +32,7 @@
 #define LOCATE_MS	500u	/* between requests for the members of a shard without a leader */
 #define DRAIN_POLL_MS	5
 #define RESUME_RETRY_MS	20
+#define USAGE_PAUSE_MS	500u	/* between usage reports, however short the lease */
 #define WATCH_PING_MS	1000u	/* between heartbeats at most, if another server could take over */
 #define WATCH_SLICE_MS	100u
 #define REPORT_WAIT_MS	1000u
@@ -551,6 +553,23 @@ static int report_vitals(struct cfs_session *s)
 	return cfs_rpc_send(s->conn, &hdr, &body, 1, NULL, 0, cfs_boot_ns() + ms_ns(IO_MS));
 }
 
+/* The reply is ignored. */
+static int report_usage(struct cfs_session *s)
+{
+	struct cfs_usage_report report;
+	const struct iovec body = { &report,
+				    s->m->shard ? 0 : cfs_accounts_report(s->c->accounts, &report) };
+	struct cfs_msg_hdr hdr;
+
+	s->usage_due_ns = cfs_boot_ns() + ms_ns(USAGE_PAUSE_MS);
+	if (!body.iov_len)
+		return 0;
+	cfs_hdr_init(&hdr, CFS_OP_USAGE_REPORT);
+	hdr.tag = cfs_cpu_to_le64(++s->tag);
+	hdr.session = cfs_cpu_to_le64(cfs_mds_session(s->m));
+	return cfs_rpc_send(s->conn, &hdr, &body, 1, NULL, 0, cfs_boot_ns() + ms_ns(IO_MS));
+}
+
 static int ping(struct cfs_session *s)
 {
 	struct cfs_grant_req grant = cfs_grant_request(&s->grant);
@@ -575,6 +594,8 @@ static int ping(struct cfs_session *s)
 	s->ping_early = s->ping_sent_ns < s->next_ping_ns;
 	if (!s->ping_early)
 		s->next_ping_ns = s->ping_sent_ns + ms_ns(s->m->lease_ms / CFS_PING_DIV);
+	if (!rc && !s->ping_early && s->ping_sent_ns >= s->usage_due_ns)
+		rc = report_usage(s);
 	return rc ? rc : report_vitals(s);
 }
 
@@ -798,6 +819,7 @@ static void say_goodbye(struct cfs_session *s)
 	/* A brief session can end before its callback connection is open, or while that is replaced. */
 	if (!s->conn && (s->backoff_ms || !cfs_mds_live(s->m) || connect_callback(s)))
 		return;
+	(void)report_usage(s);
 	cfs_hdr_init(&hdr, CFS_OP_SESSION_CLOSE);
 	hdr.tag = cfs_cpu_to_le64(++s->tag);
 	hdr.session = cfs_cpu_to_le64(cfs_mds_session(s->m));

@@ -57,6 +57,7 @@ struct cfs_session {
 	struct cfs_rpc_conn *conn;
 	struct cfs_path_report paths;	/* of shard 0 */
 	uint64_t vitals_tag;
+	uint64_t usage_due_ns;
 	struct cfs_link_entry *entry;
 	time_t cert_expires;		/* of the certificate that it was opened with */
 	uint32_t node;			/* whose it is */

@@ -12,6 +12,7 @@
 #include "client/data/objects/target_wait.h"
 
 #include "client/core/placement.h"
+#include "client/core/usage/accounts.h"
 
 struct try {
 	uint32_t targets[CFS_DATA_REPLICAS_MAX + 1];
@@ -250,6 +251,9 @@ static void fetch_by_blocks(struct cfs_data_ctx *g, uint64_t ino, struct cfs_dat
 void cfs_data_fetch(struct cfs_data_ctx *g, uint64_t ino, struct cfs_data_fetch *f, unsigned n)
 {
 	fetch_ranges(g, ino, f, n);
+	for (unsigned i = 0; i < n; i++)
+		if (!f[i].rc)
+			cfs_payer_charge(cfs_payer_current(), CFS_USAGE_READ_BYTES, cfs_max(f[i].len, f[i].blk_len));
 	for (unsigned i = 0; i < n; i++)
 		if (f[i].rc == -EIO && f[i].met_damage && f[i].obj_off % CFS_CRC_BLOCK + f[i].len > CFS_CRC_BLOCK)
 			fetch_by_blocks(g, ino, &f[i]);

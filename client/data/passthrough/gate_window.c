@@ -51,6 +51,7 @@ int cfs_gate_make_space(struct cfs_data *d, const struct cfs_gate_ranges *wanted
 
 int cfs_gate_fetch(struct cfs_data *d, const struct cfs_gate_ranges *wanted)
 {
+	const struct cfs_payer own = cfs_payer_set(d->opener);
 	uint64_t fetched = 0;
 	int rc = 0;
 
@@ -62,6 +63,7 @@ int cfs_gate_fetch(struct cfs_data *d, const struct cfs_gate_ranges *wanted)
 			cfs_readahead_note(d, r.off, r.end);
 		rc = cfs_read_fill(d, r.off, r.end, &fetched);
 	}
+	cfs_payer_set(own);
 	d->pt.fetching = false;
 	cfs_data_wake(d);
 	return rc;

@@ -7,6 +7,7 @@
  * Items of one inode never meet here: one write-back has an inode.
  */
 #include "base/errname.h"
+#include "client/core/usage/accounts.h"
 #include "client/data/writeback/job_i.h"
 #include "client/data/writeback/senders.h"
 
@@ -45,6 +46,20 @@ static void encode(unsigned char *p, struct cfs_data_commit **v, unsigned n)
 	}
 }
 
+static struct cfs_payer payer_of(const struct cfs_data_commit *ci)
+{
+	return ci->session ? ci->payer : cfs_payer_current();
+}
+
+static void charge_bytes(const struct cfs_data_commit *ci)
+{
+	uint64_t bytes = ci->n_ext ? 0 : ci->inline_len;
+
+	for (uint32_t i = 0; i < ci->n_ext; i++)
+		bytes += cfs_le32_to_cpu(ci->ext[i].len);
+	cfs_payer_charge(payer_of(ci), CFS_USAGE_WRITTEN_BYTES, bytes);
+}
+
 /* one request; every item gets its rc */
 static void send(struct cfs_data_ctx *g, struct cfs_data_commit **v, unsigned n, uint32_t body_len)
 {
@@ -58,6 +73,7 @@ static void send(struct cfs_data_ctx *g, struct cfs_data_commit **v, unsigned n,
 	};
 	struct cfs_commit_cover covers[CFS_COMMIT_MAX];
 	struct cfs_commit_rep head;
+	struct cfs_payer own;
 	uint64_t sent_ns;
 	int rc = -ENOMEM;
 
@@ -73,7 +89,9 @@ static void send(struct cfs_data_ctx *g, struct cfs_data_commit **v, unsigned n,
 			g->p.changing(g->p.arg, v[i]->ino, true);
 	}
 	sent_ns = cfs_boot_ns();
+	own = cfs_payer_set(payer_of(v[0]));
 	rc = cfs_call(g->c, &call);
+	cfs_payer_set(own);
 	if (!rc)
 		cfs_write_window_round_trip(&g->wb.write_window, cfs_boot_ns() - sent_ns);
 	for (unsigned i = 0; i < n; i++)
@@ -100,6 +118,8 @@ out:
 		v[i]->attr = res.attr;
 		v[i]->off = cfs_le64_to_cpu(res.off);
 		v[i]->contended = cfs_le32_to_cpu(res.flags) & CFS_CR_CONTENDED;
+		if (!v[i]->rc)
+			charge_bytes(v[i]);
 		if (v[i]->rc == -EMSGSIZE && v[i]->flags & CFS_CI_STAGE)
 			continue;
 		if (v[i]->rc && !(v[i]->may_refuse && (v[i]->rc == -EINVAL || v[i]->rc == -EMSGSIZE)))

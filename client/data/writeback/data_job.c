@@ -120,6 +120,7 @@ bool cfs_data_job_take(struct cfs_data *d, bool stream, struct cfs_data_job *j)
 	cfs_dirty_begin_flush(d);
 	*j = (struct cfs_data_job){ .d = d, .lost_seq = cfs_lease_losses(d), .stream = stream, .flight = cfs_dirty_flight(d) };
 	j->session = cfs_client_session(d->g->c, d->ino);
+	j->payer = d->opener;
 	j->rc = prepare_inline(j);
 	if (j->rc) {
 		give_back(j);
@@ -171,6 +172,7 @@ static void describe(const struct cfs_data_job *j, struct cfs_data_commit *ci, u
 
 	*ci = (struct cfs_data_commit){
 		.session = j->session,
+		.payer = j->payer,
 		.ino = d->ino,
 		/* not more than has its bytes: who looks in between sees a shorter file, never zeros */
 		.size = cfs_min(end, j->own.size),

@@ -41,6 +41,7 @@ struct cfs_data_ranges {
 
 struct flush {
 	uint64_t session;
+	struct cfs_payer payer;
 	struct cfs_data *d;
 	struct batch *batch;
 	uint32_t len, n_extents;
@@ -206,6 +207,7 @@ static int commit(const struct flush *f, const struct cfs_oid *oid, bool staged)
 	const struct cfs_time now = cfs_data_time();
 	struct cfs_data_commit ci = {
 		.session = f->session,
+		.payer = f->payer,
 		.ino = f->d->ino,
 		.mtime = now,
 		.flags = CFS_CI_WRITEBACK | CFS_CI_COVERED | CFS_CI_MTIME |
@@ -305,6 +307,7 @@ static int flush(struct cfs_data *d, bool keep_memory)
 	f.n_extents = f.batch->n_extents;
 	f.kill_priv = f.batch->kill_priv;
 	f.session = cfs_client_session(d->g->c, d->ino);
+	f.payer = d->opener;
 	f.pool = cfs_stored(d)->pool;
 	f.keep_memory = keep_memory;
 	d->wb.ranges->flushing = f.n_extents;

@@ -13,6 +13,7 @@
 /* data_commit.c: COMMIT requests, those of several threads together */
 struct cfs_data_commit {
 	uint64_t session; /* of the lease that covered cached data; 0 for a write-through */
+	struct cfs_payer payer; /* of cached data */
 	uint64_t ino, size;
 	struct cfs_time mtime;
 	uint32_t flags;
@@ -52,6 +53,7 @@ struct cfs_data_job {
 	struct cfs_data *d;
 	uint32_t lost_seq;
 	uint64_t session;
+	struct cfs_payer payer;
 	const struct cfs_rangeset *flight; /* taken from the dirty ranges, and not yet committed */
 	struct cfs_own_attrs own; /* at that time */
 	enum cfs_pool_id pool;
