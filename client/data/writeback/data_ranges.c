@@ -108,6 +108,8 @@ static void ask(struct cfs_data *d, struct cfs_stride range)
 	cfs_acquire_end_unleased(d);
 	if (rc || call.rep_len != sizeof(rep) || r->ends != ends || r->n_leases == CFS_RANGES_MAX) {
 		back_off(r);
+		/* This write recalls the holder, which must not be the first to ask again. */
+		r->ask_after_ms -= r->pause_ms / 2;
 		return;
 	}
 	range.end = cfs_min(range.end, cfs_le64_to_cpu(rep.end));
