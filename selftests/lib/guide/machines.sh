@@ -39,7 +39,8 @@ machines_begin() { # MACHINE...: at 10.0.0.1 and following
 # Prints "HEADING<tab>LINE" for each line of a code block, with continuation lines joined.
 commands() {
 	local pages=("${GUIDE_PAGES[@]/#/$T_TOP/docs/guide/}")
-	awk '/^#+ / { sub(/^#+ /, ""); heading = $0 }
+	awk '/^```console$/, /^```$/ { next } # a sample of output
+	     /^#+ / { sub(/^#+ /, ""); heading = $0 }
 	     /^```/ { print heading "\tfenced blocks are not supported" }
 	     /^    / { sub(/^ +/, ""); line = line $0
 		       if (!sub(/\\$/, "", line)) { print heading "\t" line; line = "" } }' \
