@@ -47,12 +47,22 @@ static void on_map(struct cfs_port *port, struct cfs_msg *msg)
 	cfs_host_reply_map(port->replica->host, port->caller, msg);
 }
 
+/* A new leader has no view, or an old one, until its coordinator publishes the table. */
+static bool has_current_table(const struct cfs_replica *r)
+{
+	struct cfs_shard_table table;
+
+	return !cfs_shard_table_read(r->meta, &table) &&
+	       table.version == cfs_directory_view(r->host->directory)->table.version;
+}
+
 static void on_route(struct cfs_port *port, struct cfs_msg *msg)
 {
 	const struct cfs_replica *r = port->replica;
 	const bool coordinates = !r->id && cfs_replica_leads(r) && cfs_raft_log_lease(r->raft);
 
-	cfs_directory_route(r->host->directory, port->caller, msg, coordinates);
+	cfs_directory_route(r->host->directory, port->caller, msg,
+			    coordinates && has_current_table(r));
 }
 
 /* ---- the confirmed leader, to other servers ---- */
