@@ -2,6 +2,7 @@
 /* lane: gate,long */
 /* Fuzzes the decoders of what a bucket holds. The input is tried as it is and with right checksums. */
 #include "base/base.h"
+#include "crypt/envelope.h"
 #include "server/s3/blob.h"
 #include "server/s3/manifest.h"
 #include "server/s3/names.h"
@@ -40,6 +41,20 @@ static void try_manifest(const struct cfs_manifest *m, size_t size)
 	CFS_ASSERT(sum == cfs_le64_to_cpu(m->image_bytes));
 }
 
+static void try_ciphertext(const uint8_t *data, size_t size, uint8_t *plain)
+{
+	static const struct cfs_keyring ring = { .count = 1, .keys[0].id = "0000000000000000" };
+	const size_t len = cfs_frames_plain_bytes(size);
+	const struct cfs_frames range = { ring.keys, "blob", len, .len = len };
+	struct cfs_envelope envelope = { 0 };
+	char why[CFS_KEY_WHY_MAX];
+	struct cfs_cipher_key key;
+
+	memcpy(&envelope, data, cfs_min(size, sizeof(envelope)));
+	CFS_ASSERT(cfs_envelope_unwrap(&envelope, &ring, "it", why, &key));
+	CFS_ASSERT(!len || cfs_frames_decrypt(&range, data, plain) > 0);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	char key[CFS_BUCKET_KEY_MAX] = "", why[CFS_BUCKET_WHY_MAX];
@@ -66,6 +81,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		cfs_blob_put_head((uint8_t *)copy, 1, head.cluster, cfs_le32_to_cpu(head.count));
 		try_blob((const uint8_t *)copy, size, 1);
 	}
+	try_ciphertext(data, size, (uint8_t *)copy);
 	free(copy);
 	return 0;
 }
