@@ -25,6 +25,7 @@ PRODUCERS = (
     ("server/cluster/health/*.c", rf"cfs_health_bare_report\({ARGUMENT}"),
     ("server/cluster/health/health.c", rf"snprintf\({ARGUMENT}{ARGUMENT}"),
     ("server/cluster/map/maintenance.c", r"json_sprintf\("),
+    ("server/cluster/nodes/encryption.c", r"json_sprintf\("),
     ("server/cluster/outlook/advice.c", rf"WARN\({ARGUMENT}"),
     ("server/s3/report.c", rf"describe\({ARGUMENT}{ARGUMENT}"),
     ("server/s3/*.c", rf"snprintf\(\s*\w+->text,{ARGUMENT}"),

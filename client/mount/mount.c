@@ -25,6 +25,7 @@
 #include "client/core/path.h"
 #include "client/core/persist.h"
 #include "client/data/cachefile/cache_dir.h"
+#include "crypt/luks.h"
 #include "client/data/data.h"
 #include "client/data/data_sync.h"
 #include "client/data/cachefile/file_crcs.h"
@@ -264,6 +265,17 @@ static int make_cachedir(struct mounted *m, int *ret_fd)
 	return 0;
 }
 
+/* A directory without a name is a private tmpfs. A takeover keeps the directory that was checked. */
+static int check_cache_encryption(struct mounted *m, int unnamed_fd)
+{
+	if (m->o->encryption != CFS_ENCRYPTION_REQUIRED || m->c->takeover || unnamed_fd ||
+	    cfs_medium_of(m->cachedir) != CFS_MEDIUM_PLAIN)
+		return 0;
+	return fail(m, -EPERM,
+		    "cache directory %s " CFS_TEXT_NOT_ON_LUKS
+		    "; name one on LUKS2 or tmpfs with -o cachedir", m->cachedir);
+}
+
 /*
  * umount(2) returns before the client has exited, so the next mount can find a resource still taken. Pauses before
  * retry number @attempt; false when the time is up.
@@ -296,7 +308,7 @@ static int start_data(struct mounted *m)
 				     .local_reads = !geteuid() && !m->o->no_local_reads,
 				     .pass_min = m->o->pass_min, .pass_max = m->o->pass_max,
 				     .takeover = m->persist ? &cfs_persist_data_ops : NULL };
-	int rc = make_cachedir(m, &p.cache_fd);
+	int rc = make_cachedir(m, &p.cache_fd) ?: check_cache_encryption(m, p.cache_fd);
 
 	if (rc)
 		return rc;

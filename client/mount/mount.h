@@ -51,6 +51,7 @@ struct cfs_mount_opts {
 	bool no_through;		/* nothrough: leases of contended files are passed on instead */
 	bool no_locklease;		/* nolocklease: each lock is the server's */
 	enum cfs_mount_cache cache;
+	enum { CFS_ENCRYPTION_OPTIONAL, CFS_ENCRYPTION_REQUIRED } encryption;	/* of the cache */
 	unsigned local_lock;		/* CFS_LOCAL_ */
 	enum cfs_tier_want uring, passthrough, bpf, persist;
 	uint64_t pass_min, pass_max;	/* bytes of a named file that may be passed through; pass_min 0: all of them, at once */

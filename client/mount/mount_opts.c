@@ -25,7 +25,7 @@
 #define ESCAPED_MAX	80u	/* longer mount points are known by a hash */
 
 enum opt_kind { O_FLAG, O_FLAG_OFF, O_TIER_FLAG, O_SIZE, O_COUNT, O_METRICS, O_PATH, O_CACHE,
-		O_LOCAL_LOCK, O_TRANSPORT, O_TIER };
+		O_LOCAL_LOCK, O_ENCRYPTION, O_TRANSPORT, O_TIER };
 
 static const char *const tier_wants[] = { [CFS_TIER_WANT_AUTO] = "auto", [CFS_TIER_WANT_ON] = "on",
 					  [CFS_TIER_WANT_OFF] = "off", NULL };
@@ -36,6 +36,7 @@ static const char *const *const words[] = {
 					   [CFS_CACHE_CTO] = "cto", NULL },
 	[O_LOCAL_LOCK] = (const char *const[]){ "none", [CFS_LOCAL_FLOCK] = "flock", [CFS_LOCAL_POSIX] = "posix",
 						[CFS_LOCAL_FLOCK | CFS_LOCAL_POSIX] = "all", NULL },
+	[O_ENCRYPTION] = (const char *const[]){ "optional", "required", NULL },
 	[O_TRANSPORT] = cfs_transport_names,
 	[O_TIER] = tier_wants, [O_TIER_FLAG] = tier_wants,
 };
@@ -75,6 +76,7 @@ static const struct opt {
 	{ "cachedir", O_PATH, AT(cachedir), 0, 0 },
 	{ "keep_cache", O_FLAG_OFF, AT(no_keep_cache), 0, 0 },
 	{ "nokeep_cache", O_FLAG, AT(no_keep_cache), 0, 0 },
+	{ "encryption", O_ENCRYPTION, AT(encryption), 0, 0 },
 	{ "tls", O_PATH, AT(tls), 0, 0 },
 	{ "transport", O_TRANSPORT, AT(link.transport), 0, 0 },
 	{ "ktls", O_FLAG_OFF, AT(link.no_ktls), 0, 0 },
@@ -243,6 +245,7 @@ static int set_opt(struct cfs_mount_opts *o, const struct opt *opt, const char *
 		break;
 	case O_CACHE:
 	case O_LOCAL_LOCK:
+	case O_ENCRYPTION:
 	case O_TRANSPORT:
 	case O_TIER:
 	case O_TIER_FLAG:

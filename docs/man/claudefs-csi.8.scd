@@ -95,7 +95,7 @@ mountOptions is one of these options of *mount.claudefs*(8):
 ro, rw, nosuid, nodev, [no]exec, [a]sync, dirsync, nosymfollow, noatime, relatime, context,
 syncfs, [no]flush_on_close, [no]wsync, writeback_delay, cache, cachesize, dirtysize, cache_entries,
 local_lock, hard, softerr, timeo, transport, [no]ktls, [no]mptcp, persist, persist_deaths, uring,
-passthrough, pass_min, pass_max, bpf, bpf_mem, workers_max, [no]local_reads, debug.
+passthrough, pass_min, pass_max, bpf, bpf_mem, workers_max, [no]local_reads, encryption, debug.
 
 # SIGNALS
 

@@ -14,6 +14,8 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* cluster recover [--config _FILE_] [--shard _N_] [--yes] [--finalize] [--no-s3]++
 *claudefs* cluster rejoin [--config _FILE_] [--yes] [--force]++
 *claudefs* cluster accept [--config _FILE_] [--tls _DIR_] [--yes] [--force] [_SERVER_]++
+*claudefs* key create _FILE_++
+*claudefs* key change [--config _FILE_] _NEW_FILE_++
 *claudefs* meta backup [--config _FILE_] [--tls _DIR_] _FILE_ [_SERVER_]++
 *claudefs* meta restore [--config _FILE_] [--yes] [--finalize] [--no-s3] _FILE_++
 *claudefs* meta lost [--config _FILE_] [--tls _DIR_] [--json | --null] [_SERVER_]++
@@ -485,12 +487,21 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	upgrade, and then needs *--finalize*. *--no-s3* does not compare the metadata with the
 	bucket. See docs/guide/recovery.md.
 
+*key* *create* | *change*
+	*create* writes a new key for *key_file* in *claudefsd.conf*(5), and never overwrites a file.
+	Back it up. *change* makes the key in _NEW_FILE_ the current one of this server and of its
+	bucket, without uploading the data again. Run it on every server; they can keep running. Old
+	keys stay in the key file, for earlier backups. See docs/guide/encryption.md.
+
 *meta* *backup* | *restore* | *lost*
 	*backup* saves a consistent, checksummed image of a running cluster's metadata, without file
 	data. It replaces no other file than an earlier backup. *restore* puts an image onto this
 	server's targets, while all metadata servers are stopped, and refuses a damaged or foreign
 	one. Its options and the next steps are those of *cluster recover*. Under TLS, *backup* and
 	*lost* need the certificate of an admin or a server.
+
+	With *key_file*, the server encrypts the image. *lost* must then run on a server, and
+	decrypts the image in its state directory.
 
 	The latest backup restores every file that has not changed since, until *health* warns that
 	it has aged out: after 8 days, or when the cluster is short of space.

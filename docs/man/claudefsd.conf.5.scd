@@ -90,6 +90,14 @@ Quote the whole name, or rename the file.
 	The directory for the working copy of the metadata, and for the addresses of the cluster's
 	metadata servers, which a storage node keeps too. Default: /var/lib/claudefs.
 
+*key_file* = _FILE_
+	Encrypt the S3 bucket and metadata backups with this key from *claudefs key create*. All
+	servers need the same one. It needs format level 4, and is refused for a prefix that has been
+	used without it. See docs/guide/encryption.md. Default: none.
+
+*encryption* = optional | required
+	With *required*, refuse a target or state directory that is not on LUKS2. Default: optional.
+
 *pid_file* = _FILE_
 	Default: none.
 

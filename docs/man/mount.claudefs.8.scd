@@ -89,6 +89,10 @@ docs/guide/tuning.md says which options suit which workload.
 	_DIR_/recovered/TIME-INODE-N/{path,ranges,data}. The client never deletes that, so a default
 	cache directory then remains after the unmount.
 
+*encryption=*_optional_|_required_
+	With _required_, the mount fails unless its cache directory is on LUKS2 or in memory. Default:
+	_optional_.
+
 *keep_cache*, *nokeep_cache*
 	With *keep_cache* (default), clean data stays in a named *cachedir* after an unmount or a
 	crash, and the next mount uses it if the files have not changed. *nokeep_cache* empties the

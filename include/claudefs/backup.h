@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * backup.h - the format of a metadata backup: a struct cfs_backup_head, the state's LMDB file, and
- * the XXH3-128 of both, big-endian.
+ * the XXH3-128 of both, big-endian. With a key file, an encrypted image (user/crypt/image.h), which
+ * has a magic number and a version of its own, takes the place of the LMDB file.
  */
 #ifndef CLAUDEFS_BACKUP_H
 #define CLAUDEFS_BACKUP_H

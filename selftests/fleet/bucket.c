@@ -14,6 +14,8 @@ struct request {
 	unsigned n_names;
 };
 
+bool bucket_stays_plain;
+
 static unsigned lower_bound(const char *key)
 {
 	const struct bucket *b = world->bucket;
@@ -72,6 +74,7 @@ static int put(struct request *r)
 	if (r->exclusive && find(r->body.key))
 		return -EEXIST;
 	r->body.confirmed_ns = now();
+	bucket_decrypt(&r->body);
 	bucket_insert(&r->body);
 	return 0;
 }
@@ -80,14 +83,14 @@ static int get(struct cfs_bucket_req *req)
 {
 	struct stored *s = find(req->key);
 
-	if (!s || req->get.offset >= s->len)
+	if (!s || req->get.offset >= bucket_stored_bytes(s))
 		return s ? -ERANGE : -ENOENT;
 	if (!req->get.offset)
 		s->confirmed_ns = now();
 	world->bucket->gets++;
-	req->get.size = s->len;
-	req->get.got = cfs_min(req->get.len, s->len - req->get.offset);
-	memcpy(req->get.buf, s->bytes + req->get.offset, req->get.got);
+	req->get.size = bucket_stored_bytes(s);
+	req->get.got = cfs_min(req->get.len, req->get.size - req->get.offset);
+	bucket_read(s, req->get.offset, req->get.got, req->get.buf);
 	return 0;
 }
 
@@ -107,7 +110,7 @@ static int list(struct cfs_bucket_req *req)
 		req->list.more = req->list.count == max;
 		if (req->list.more)
 			break;
-		*entry = (struct cfs_bucket_entry){ .size = s->len };
+		*entry = (struct cfs_bucket_entry){ .size = bucket_stored_bytes(s) };
 		memcpy(entry->key, s->key, sizeof(entry->key));
 		req->list.count++;
 	}
@@ -208,6 +211,9 @@ static void submit(struct cfs_bucket *bucket, struct cfs_bucket_req *req)
 
 	if (!cfs_sim_node_alive(s->machine))
 		return;
+	if (access->key != KEY_RIGHT && strncmp(req->key, "probe/", 6) != 0 &&
+	    (req->verb == CFS_BUCKET_PUT || req->verb == CFS_BUCKET_DELETE))
+		fail("node %u changes the bucket without the key", s->index);
 	r = calloc(1, sizeof(*r));
 	CFS_ASSERT(r);
 	*r = (struct request){ .server = s,
@@ -251,15 +257,37 @@ static void read_stat(const struct cfs_bucket *bucket, struct cfs_bucket_stat *r
 	*ret_stat = (struct cfs_bucket_stat){ .requests[CFS_BUCKET_GET] = world->bucket->gets };
 }
 
+static struct access *access_of(const struct server *s)
+{
+	return &(is_clone(s) ? world->bucket->clone_access : world->bucket->access)[s->index];
+}
+
 struct cfs_bucket *bucket_for(struct server *s)
 {
 	static const struct cfs_bucket_ops ops = { submit, shut_down, read_stat };
-	struct access *access =
-		&(is_clone(s) ? world->bucket->clone_access : world->bucket->access)[s->index];
+	struct access *access = access_of(s);
+	struct cfs_crypt_params params = { .store = &access->bucket,
+					   .clock = cfs_sim_node_clock(s->machine),
+					   .is_server = true };
 
 	access->bucket.ops = &ops;
 	access->server = s;
-	return &access->bucket;
+	if (!world->bucket->encrypted)
+		return &access->bucket;
+	if (access->key != KEY_NOT_SET)
+		params.key_file = world->bucket->key_files[access->key];
+	access->cipher = cfs_crypt_bucket_new(&params);
+	CFS_ASSERT(access->cipher);
+	return access->cipher;
+}
+
+void bucket_release(const struct server *s)
+{
+	if (!world->bucket || !access_of(s)->cipher)
+		return;
+	shut_down(&access_of(s)->bucket);
+	cfs_crypt_bucket_free(access_of(s)->cipher);
+	access_of(s)->cipher = NULL;
 }
 
 struct bucket *bucket_new(const struct cfs_s3_policy *policy)
@@ -269,6 +297,8 @@ struct bucket *bucket_new(const struct cfs_s3_policy *policy)
 	CFS_ASSERT(b);
 	b->policy = *policy;
 	cfs_list_init(&b->requests);
+	if (world->seed / 16 % 2 && !bucket_stays_plain)
+		bucket_create_keys(b);
 	return b;
 }
 
@@ -284,5 +314,7 @@ void bucket_free(struct bucket *b)
 		free(b->keys[i].bytes);
 	key_set_clear(&b->snapshot);
 	key_set_clear(&b->removed);
+	if (b->encrypted)
+		bucket_remove_keys(b);
 	free(b);
 }

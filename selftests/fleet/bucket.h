@@ -3,6 +3,7 @@
  * bucket.h - the S3 tier in the fleet simulator.
  *
  *   bucket.c       an object store that is slow, fails, and outlives the requests' senders
+ *   bucket_crypt.c the key files of a seed with encryption, and the ciphertext in its store
  *   bucket_check.c the state and its recovery points agree with what the store has
  *   bucket_storm.c the course of a seed, with a crash at each step of upload and eviction
  *   bucket_operator.c the course of a seed with an operator's mistakes; bucket_tamper.c makes
@@ -13,7 +14,7 @@
 
 #include "fleet.h"
 
-#include "server/s3/names.h"
+#include "server/s3/crypt/data_key.h"
 
 #include <claudefs/wire_s3.h>
 
@@ -33,8 +34,14 @@ struct key_set {
 
 enum request_stage { REQUEST_SENT, REQUEST_DONE, REQUEST_ANSWERED, REQUEST_STAGES };
 
+enum key_setting { KEY_RIGHT, KEY_WRONG, KEY_FILE_MISSING, KEY_NOT_SET, KEY_SETTINGS };
+
 struct bucket {
 	struct cfs_s3_policy policy;
+	bool encrypted;
+	struct cfs_keyring ring;
+	struct cfs_cipher_key data_key;
+	char key_dir[40], key_files[KEY_NOT_SET][48];
 	struct stored keys[KEYS_MAX]; /* sorted */
 	unsigned n_keys;
 	uint64_t outage_until_ns;
@@ -43,6 +50,8 @@ struct bucket {
 		struct cfs_bucket bucket;
 		struct server *server;
 		bool denied;
+		enum key_setting key; /* at its next start */
+		struct cfs_bucket *cipher; /* while it runs */
 	} access[SERVERS_MAX], clone_access[METADATA_MAX];
 	struct clone {
 		struct cfs_sim *sim; /* NULL: there is none */
@@ -75,14 +84,26 @@ struct bucket {
 };
 
 /* bucket.c */
+extern bool bucket_stays_plain;
 struct bucket *bucket_new(const struct cfs_s3_policy *policy);
 void bucket_free(struct bucket *b);
 struct cfs_bucket *bucket_for(struct server *s);
+/* After a crash. */
+void bucket_release(const struct server *s);
 /* NULL if there is none. */
 const struct stored *bucket_find(enum cfs_s3_kind kind, uint64_t id, uint32_t part);
 /* Takes the bytes. */
 void bucket_insert(struct stored *body);
 void bucket_erase(const char *key);
+
+/* bucket_crypt.c */
+void bucket_create_keys(struct bucket *b);
+void bucket_remove_keys(const struct bucket *b);
+bool bucket_is_data_key(const char *key);
+uint64_t bucket_stored_bytes(const struct stored *s);
+/* Replaces an upload by its plaintext, and fails the seed unless it is authentic. */
+void bucket_decrypt(struct stored *s);
+void bucket_read(const struct stored *s, uint64_t offset, size_t len, uint8_t *ret_bytes);
 
 /* bucket_check.c */
 /* Updates `blob` and `evicted` of all objects from the leader's state. */

@@ -244,7 +244,7 @@ static const char *unfitness(const struct cfs_s3_state *state)
 	const struct bucket *b = world->bucket;
 
 	for (unsigned i = 0; i < world->shape.metadata; i++)
-		if (b->access[i].denied)
+		if (b->access[i].denied || b->access[i].key != KEY_RIGHT)
 			return FAULT("node %u cannot use the bucket", i);
 	if (b->full && now() < b->refused_ns + 10 * SECOND)
 		return "the bucket refuses uploads";
@@ -322,6 +322,7 @@ const char *bucket_obstacle(void)
 	/* A follower that is elected during its probe leaves that key until its next one. */
 	for (unsigned i = 0; i < world->bucket->n_keys; i++)
 		keys += strncmp(world->bucket->keys[i].key, "probe/", 6) == 0 ||
+			bucket_is_data_key(world->bucket->keys[i].key) ||
 			is_of_point(world->bucket->keys[i].key, s);
 	return world->bucket->n_keys == keys ? NULL : "the bucket has orphans";
 }

@@ -1,6 +1,6 @@
 #!/bin/bash
 # The fleet simulator's operator makes mistakes with the bucket. The gate has seeds that begin with
-# an old clone and with a wipe; the long lane has new ones.
+# an old clone, a wipe and a misplaced encryption key; the long lane has new ones.
 # lane: ci,long
 # needs: nothing
 # timeout: 900
@@ -12,6 +12,7 @@ simulate() { tap_from "$T_PROGS/../fleet/fleet" --s3 --operator "$@"; }
 if in_gate; then
 	simulate --start 3
 	simulate --start 14
+	simulate --start 20
 else
 	# An election follows after a full bucket has cost the newest point its deleted files.
 	simulate --start 852033033 --nodes 4

@@ -202,10 +202,40 @@ static void fill(void)
 	world->bucket->full = false;
 }
 
+static void restart_with_key(unsigned index, enum key_setting key)
+{
+	trace("node %u gets key setting %u", index, key);
+	server_crash(&world->servers[index], CFS_SIM_KILL);
+	world->bucket->access[index].key = key;
+	server_start(&world->servers[index]);
+}
+
+/* First one server lacks the encryption key, and then perhaps all, so that one of them leads. */
+static void misplace_encryption_key(void)
+{
+	const unsigned servers = world->shape.metadata, first = pick(servers);
+	const unsigned count = pick(2) ? servers : 1;
+
+	for (unsigned i = 0; i < count; i++) {
+		restart_with_key((first + i) % servers, KEY_WRONG + pick(KEY_SETTINGS - KEY_WRONG));
+		work_for(15, false);
+		pause_clients();
+	}
+	run_for(50 * SECOND);
+	for (unsigned i = 0; i < count; i++) {
+		restart_with_key((first + i) % servers, KEY_RIGHT);
+		run_for(10 * SECOND);
+	}
+}
+
 static void outdate_key(void)
 {
 	struct access *access = &world->bucket->access[pick(world->shape.metadata)];
 
+	if (world->bucket->encrypted) {
+		misplace_encryption_key();
+		return;
+	}
 	trace("node %u has an outdated key", access->server->index);
 	access->denied = true;
 	work_for(15, false);

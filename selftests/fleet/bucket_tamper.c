@@ -38,11 +38,23 @@ bool bucket_was_removed(uint64_t blob)
 	return key_set_find(&world->bucket->removed, key);
 }
 
+/* Its loss is final once every server has restarted. */
+static bool is_last_data_key(const struct stored *s)
+{
+	unsigned copies = 0;
+
+	for (unsigned i = 0; i < world->bucket->n_keys; i++)
+		copies += bucket_is_data_key(world->bucket->keys[i].key);
+	return copies == 1 && bucket_is_data_key(s->key);
+}
+
 static void remove_key(const struct stored *s)
 {
 	const uint64_t blob = cfs_s3_key_id(s->key, CFS_S3_BLOB);
 	struct bucket *b = world->bucket;
 
+	if (is_last_data_key(s))
+		return;
 	for_each_object(o)
 	{
 		if (blob && (o->blob == blob || !o->blob) &&

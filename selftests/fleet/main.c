@@ -21,6 +21,7 @@ static const char usage[] =
 	"  --split      split the placement groups meanwhile\n"
 	"  --search     the operations search, on 1 to 24 nodes; from 1000 seeds, it must reach\n"
 	"               every rare state\n"
+	"  --plain      never encrypt the bucket, as half of the seeds do\n"
 	"  --replay     run each seed twice, and compare the events\n"
 	"  --trace      print every event, and the servers' logs\n"
 	"  --directed   run the directed tests of recovery\n"
@@ -148,6 +149,7 @@ static bool parse_options(int argc, char **argv, struct options *o)
 						 { "split", no_argument, NULL, 'S' },
 						 { "gray", no_argument, NULL, 'g' },
 						 { "search", no_argument, NULL, 'O' },
+						 { "plain", no_argument, NULL, 'P' },
 						 { "replay", no_argument, NULL, 'p' },
 						 { "trace", no_argument, NULL, 't' },
 						 { "directed", no_argument, NULL, 'd' },
@@ -176,6 +178,7 @@ static bool parse_options(int argc, char **argv, struct options *o)
 		o->directed |= c == 'd';
 		o->costs |= c == 'c' || c == 'r';
 		o->report |= c == 'r';
+		bucket_stays_plain |= c == 'P';
 		tracing |= c == 't';
 	}
 	if (optind < argc)

@@ -220,6 +220,7 @@ void server_crash(struct server *s, enum cfs_sim_crash how)
 		cfs_node_stop(s->node, on_stopped);
 		cfs_sim_node_unwind(s->machine);
 		cfs_node_abandon(s->node);
+		bucket_release(s);
 		for (unsigned i = 0; i < s->n_targets; i++)
 			cfs_dev_close(s->targets[i].dev);
 	}

@@ -16,6 +16,7 @@
 #include <sys/stat.h>
 
 #include "base/base.h"
+#include "crypt/key_file.h"
 #include "dev/nvme.h"
 #include "server/config/config_file.h"
 #include "server/config/config_link.h"
@@ -57,6 +58,7 @@ void cfs_config_free(struct cfs_config *c)
 	free(c->advertise);
 	free(c->state_dir);
 	free(c->tls);
+	free(c->key_file);
 	free(c->rack);
 	free(c->pid_file);
 	free(c->metrics_address);
@@ -100,6 +102,12 @@ static const char *set_path(char **dst, const char *value)
 	if (strlen(value) > PATH_MAX - 64)
 		return "the path is too long";
 	return set_text(dst, value);
+}
+
+static bool is_a_key(const char *value)
+{
+	return !strncmp(value, CFS_KEY_PREFIX, strlen(CFS_KEY_PREFIX)) &&
+	       strlen(value) > 2 * CFS_KEY_BYTES;
 }
 
 /* host:port or [v6]:port; the resolver has the last word on the host */
@@ -246,6 +254,15 @@ static const char *set(struct cfs_config *c, const char *key, const char *value)
 		return set_path(&c->state_dir, value);
 	if (!strcmp(key, "tls"))
 		return set_path(&c->tls, value);
+	if (!strcmp(key, "key_file"))
+		return is_a_key(value) ? "give the path of the file, and not the key" :
+					 set_path(&c->key_file, value);
+	if (!strcmp(key, "encryption")) {
+		c->luks_required = !strcasecmp(value, "required");
+		if (!c->luks_required && strcasecmp(value, "optional"))
+			return "it must be optional or required";
+		return NULL;
+	}
 	if (!strcmp(key, "pid_file"))
 		return set_path(&c->pid_file, value);
 	if (!strcmp(key, "log_file"))

@@ -27,6 +27,8 @@ struct cfs_config {
 	char *state_dir;
 	char *tls;		/* directory of credentials (tls/creds.h); NULL: in the clear */
 	struct cfs_link_opts link;	/* the caller opens `tls` and sets the credentials */
+	char *key_file;		/* of the bucket and of metadata backups; NULL: none */
+	bool luks_required;	/* encryption = required */
 	char *pid_file;		/* NULL: none */
 	char *log_file;		/* NULL: stderr */
 	enum cfs_log_level log_level;
@@ -76,6 +78,8 @@ int cfs_config_read(struct cfs_config *c, const char *path, char *errbuf, size_t
 int cfs_config_set(struct cfs_config *c, const char *key, const char *value, const char **ret_why);
 /* is it complete? And fills in `advertise` and `copies`. 0, or -EINVAL with one line in errbuf */
 int cfs_config_check(struct cfs_config *c, char *errbuf, size_t errlen);
+/* Whether its drives are as encrypted as it requires. Return: 0, or -EPERM with a line in @errbuf. */
+int cfs_config_check_luks(const struct cfs_config *c, char *errbuf, size_t errlen);
 /* does it listen beyond loopback without TLS? Names are not resolved: only "localhost" is loopback */
 bool cfs_config_is_exposed(const struct cfs_config *c);
 

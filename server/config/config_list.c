@@ -53,6 +53,8 @@ static json_t *server_section(const struct cfs_config *c)
 	put_text(s, "state_dir", c->state_dir);
 	put_text(s, "tls", c->tls);
 	put_text(s, "tls_migration", cfs_tls_migration_names[c->link.migration]);
+	put_text(s, "key_file", c->key_file);
+	put_text(s, "encryption", c->luks_required ? "required" : "optional");
 	put_text(s, "pid_file", c->pid_file);
 	put_text(s, "log_file", c->log_file);
 	put_text(s, "log_level", levels[c->log_level]);

@@ -45,6 +45,8 @@ const char *cfs_config_s3_set(struct cfs_config_s3 *s3, const char *key, const c
 	s3->enabled = true;
 	if (strcmp(key, "mode") == 0)
 		return set_mode(p, value);
+	if (strcmp(key, "key_file") == 0)
+		return "it belongs in [server], because it also encrypts metadata backups";
 	if (strcmp(key, "versioned") == 0)
 		return cfs_config_switch(&p->warn_of_versions, value);
 	for (size_t i = 0; i < CFS_ARRAY_SIZE(numbers); i++)

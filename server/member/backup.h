@@ -6,6 +6,7 @@
 #ifndef CFS_SERVER_REPLICA_BACKUP_H
 #define CFS_SERVER_REPLICA_BACKUP_H
 
+#include "crypt/image.h"
 #include "server/member/replica.h"
 
 #include <claudefs/wire_recover.h>
@@ -17,6 +18,8 @@ struct cfs_backup {
 	uint64_t index; /* of the image, if its objects are retained; else 0 */
 	bool sent; /* its last byte has been read */
 	struct cfs_timer idle;
+	struct cfs_image_cipher cipher;
+	struct cfs_backup_piece *piece; /* that a helper thread is encrypting, or NULL */
 };
 
 /* Answers BACKUP_READ or, on a confirmed leader, BACKUP_OPEN. Their addr[0] is the shard. */

@@ -52,6 +52,8 @@ struct cfs_node_params {
 	uint64_t drive_rate; /* the same for each drive; see cfs_tasks_set_rates() */
 	struct cfs_bucket *bucket; /* or NULL. Borrowed until destroy; a stop shuts it down */
 	struct cfs_s3_policy s3;
+	const char *key_file; /* encrypts metadata backups; NULL: none. Borrowed until destroy */
+	bool luks_required, state_on_luks;
 	bool offline; /* it serves nobody, so it needs no bucket even if it has data in S3 */
 	bool accept_rollback; /* offline: the journal counts, even if other disks or the state are ahead of it */
 	uint32_t lease_ms; /* 0: CFS_NODE_LEASE_MS */

@@ -3,6 +3,7 @@
 #include "server/node/backup.h"
 
 #include "server/cluster/shards/coordinator.h"
+#include "server/cluster/nodes/encryption.h"
 #include "server/cluster/nodes/outsiders.h"
 #include "server/meta/generation.h"
 #include "server/node/node_i.h"
@@ -58,6 +59,25 @@ static void list_outsiders(const struct request *r)
 	cfs_host_reply_json(r->caller, r->hdr, addrs);
 }
 
+static void serve_backup(const struct request *r, const struct cfs_msg *msg)
+{
+	struct cfs_node *n = r->node;
+	const bool opens = cfs_le32_to_cpu(r->body->action) == CFS_MEMBER_BACKUP_OPEN;
+	const char *holder =
+		opens && !n->host.p.key_file ? cfs_encryption_key_holder(&n->cluster) : NULL;
+	char why[CFS_MEMBER_WHY_MAX];
+
+	if (holder) {
+		snprintf(why, sizeof(why),
+			 "the leader has no key_file to encrypt the metadata, although %s has one",
+			 holder);
+		reply(r, ENOKEY, why);
+		return;
+	}
+	cfs_events_command(&n->cluster, r->caller, r->body, 0, "requested");
+	cfs_backup_serve(&n->member.backup, n->root, r->caller, msg);
+}
+
 bool cfs_node_recover_request(struct cfs_node *n, struct cfs_caller *caller,
 			      const struct cfs_msg *msg, const struct cfs_member_req *req)
 {
@@ -79,8 +99,7 @@ bool cfs_node_recover_request(struct cfs_node *n, struct cfs_caller *caller,
 	} else if (needs_leader && !cfs_raft_log_lease(n->root->raft)) {
 		reply(&r, EAGAIN, "");
 	} else if (action <= CFS_MEMBER_BACKUP_READ) {
-		cfs_events_command(&n->cluster, caller, req, 0, "requested");
-		cfs_backup_serve(&n->member.backup, n->root, caller, msg);
+		serve_backup(&r, msg);
 	} else if (action == CFS_MEMBER_OUTSIDERS) {
 		list_outsiders(&r);
 	} else {

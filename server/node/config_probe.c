@@ -3,9 +3,9 @@
 #include "server/node/config_probe.h"
 
 #include "s3/blocking.h"
-#include "s3/client.h"
 #include "server/node/disks.h"
 #include "server/node/twins.h"
+#include "server/s3/crypt/bucket.h"
 #include "server/s3/names.h"
 #include "server/store/store.h"
 
@@ -105,7 +105,7 @@ static int probe_owner(const struct cfs_config *c, struct cfs_bucket *bucket, ch
 		return 0;
 	if (rc && rc != -ERANGE) {
 		snprintf(why, len, "cannot read the owner of the prefix: %s", get.why);
-		return rc;
+		return -EIO; /* the credentials have just worked */
 	}
 	rc = find_cluster(c, cluster, why, len);
 	if (rc || cfs_s3_owner_is(text, get.rc ? 0 : get.get.size, cluster, whose))
@@ -140,7 +140,7 @@ int cfs_config_probe_s3(const struct cfs_config *c, char *source, char *why, siz
 	int rc;
 
 	options.keys_policy = CFS_S3_KEYS_UNEXPIRED;
-	rc = cfs_s3_client_open(&options, &bucket, why, len);
+	rc = cfs_crypt_bucket_open(&options, c->key_file, false, why, len, &bucket);
 	if (!rc)
 		rc = cfs_s3_probe(bucket, why, len);
 	if (!rc)
@@ -149,6 +149,6 @@ int cfs_config_probe_s3(const struct cfs_config *c, char *source, char *why, siz
 		rc = probe_owner(c, bucket, why, len);
 	if (bucket)
 		describe_bucket(c, bucket, rc, source, why, len);
-	cfs_s3_client_close(bucket);
+	cfs_crypt_bucket_close(bucket);
 	return rc;
 }

@@ -3,6 +3,7 @@
 #include "server/node/drive_probe.h"
 
 #include "base/hash.h"
+#include "crypt/luks.h"
 #include "dev/bind.h"
 #include "ring/loop.h"
 
@@ -121,6 +122,8 @@ static void *run(void *arg)
 		probe->result.peek_error = cfs_store_peek_at(probe->path, &probe->result.peek);
 		break;
 	}
+	if (probe->result.kind != CFS_PROBE_SERIAL)
+		probe->result.facts.on_luks = cfs_is_on_luks(probe->path);
 	cfs_drive_probe_put(probe);
 	return NULL;
 }
@@ -196,6 +199,7 @@ int cfs_drive_probe_take(struct cfs_drive_probe *probe, struct cfs_service *serv
 	if (!probe->open.bind_error)
 		target->dev = probe->open.dev;
 	probe->open.dev = NULL;
+	target->facts.on_luks = probe->result.facts.on_luks;
 	return probe->open.bind_error;
 }
 

@@ -17,8 +17,10 @@
 #include "base/machine.h"
 #include "base/manager.h"
 #include "base/obstacle.h"
+#include "crypt/key_file.h"
+#include "crypt/luks.h"
 #include "ring/loop.h"
-#include "s3/client.h"
+#include "server/s3/crypt/bucket.h"
 #include "server/node/config_probe.h"
 #include "sched/sched.h"
 #include "server/config/config_list.h"
@@ -216,7 +218,7 @@ static int open_targets(struct server *s)
 	for (unsigned i = 0; i < CFS_NODE_TARGETS_MAX; i++) {
 		const char *path = s->config.targets[i];
 		struct cfs_dev *dev = NULL;
-		bool failed;
+		bool failed, on_luks;
 		int rc;
 
 		if (!path)
@@ -236,7 +238,13 @@ static int open_targets(struct server *s)
 			cfs_warn("target %s: its device is not there: %s", path, strerror(-rc));
 		there += !rc;
 		s->dev_flags[s->n_targets] = s->config.poll[i];
-		s->targets[s->n_targets++] = (struct cfs_node_target){ .dev = dev, .path = path, .failed = failed };
+		on_luks = dev && cfs_is_on_luks(path);
+		s->targets[s->n_targets++] = (struct cfs_node_target){
+			.dev = dev, .path = path, .failed = failed, .facts.on_luks = on_luks
+		};
+		if (dev && s->config.luks_required && !on_luks)
+			return cfs_process_complain(&s->process, "target %s " CFS_TEXT_NOT_ON_LUKS,
+						    path);
 	}
 	if (!there)
 		return cfs_process_complain(&s->process, "not one of the %u targets is there", s->config.n_targets);
@@ -247,6 +255,9 @@ static int open_state_dir(struct server *s)
 {
 	const char *dir = s->config.state_dir;
 
+	if (s->config.luks_required && !cfs_is_on_luks(dir))
+		return cfs_process_complain(&s->process, "state directory %s " CFS_TEXT_NOT_ON_LUKS,
+					    dir);
 	if (s->config.storage) {	/* without a shard it can do without, and warns */
 		(void)mkdir(dir, 0700);
 		return 0;
@@ -293,7 +304,8 @@ static int open_bucket(struct server *s)
 		return 0;
 	if (s->has_served && cfs_config_uses_s3(&s->config))
 		options.keys_policy = CFS_S3_KEYS_MAY_BE_LATE;
-	if (cfs_s3_client_open(&options, &s->bucket, s->why, sizeof(s->why))) {
+	if (cfs_crypt_bucket_open(&options, s->config.key_file, true, s->why, sizeof(s->why),
+				  &s->bucket)) {
 		if (cfs_config_uses_s3(&s->config))
 			return cfs_process_complain(&s->process, "[s3] %s", s->why);
 		cfs_warn("this storage node cannot run shards: [s3] %s", s->why);
@@ -333,6 +345,9 @@ static int start(struct server *s)
 		.down_out_ms = s->config.down_out_seconds * 1000ull, .background_rate = s->config.background_rate,
 		.drive_rate = s->config.drive_rate,
 		.dedicated_journal = s->config.dedicated_journal,
+		.key_file = s->config.key_file,
+		.luks_required = s->config.luks_required,
+		.state_on_luks = cfs_is_on_luks(s->config.state_dir),
 		.started = on_started,
 		.failed = on_failed,
 		.reload_targets = on_reload_targets,
@@ -550,7 +565,7 @@ static void stop(struct server *s)
 	if (s->local_net)
 		s->local_net->ops->close(s->local_net);
 	cfs_node_destroy(s->node);
-	cfs_s3_client_close(s->bucket);
+	cfs_crypt_bucket_close(s->bucket);
 	s->bucket = NULL;
 	cfs_data_threads_stop(s->threads);
 	s->threads = NULL;
@@ -594,8 +609,10 @@ static int run(struct server *s)
 static int check(struct server *s)
 {
 	const int rc = cfs_config_probe_targets(&s->config, s->why, sizeof(s->why));
+	struct cfs_keyring ring CFS_KEYRING_WIPED = { 0 };
 
-	if (rc < 0)
+	if (rc < 0 || cfs_config_check_luks(&s->config, s->why, sizeof(s->why)) ||
+	    (s->config.key_file && cfs_key_file_read(s->config.key_file, &ring, s->why)))
 		return cfs_process_complain(&s->process, "%s", s->why);
 	if (rc)
 		fprintf(stderr, "claudefsd: warning: %s\n", s->why);

@@ -160,6 +160,8 @@ static int absolute_paths(struct cfs_config *c)
 	if (!rc)
 		rc = make_absolute(&c->tls);
 	if (!rc)
+		rc = make_absolute(&c->key_file);
+	if (!rc)
 		rc = make_absolute(&c->pid_file);
 	if (!rc)
 		rc = make_absolute(&c->log_file);

@@ -3,6 +3,7 @@
 #include "server/node/reload.h"
 
 #include "base/escape.h"
+#include "crypt/luks.h"
 #include "server/config/config_list.h"
 #include "server/node/drive_probe.h"
 #include "server/node/node_i.h"
@@ -249,6 +250,8 @@ static enum slot_phase begin_loading(struct cfs_reload *r, struct slot *s)
 
 	if (!found || found->peek_error)
 		return fail_slot(s, found ? found->why : "it does not answer");
+	if (r->config->luks_required && !found->facts.on_luks)
+		return fail_slot(s, "it " CFS_TEXT_NOT_ON_LUKS);
 	for (unsigned i = 0; i < *r->n_targets; i++)
 		if ((int)i == same_path || !lists(&r->pass->file, r->targets[i].path))
 			spare[i] = r->targets[i].path;

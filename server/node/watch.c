@@ -12,6 +12,7 @@
 #include "base/backoff.h"
 #include "base/base.h"
 #include "base/log.h"
+#include "crypt/luks.h"
 #include "dev/nvme.h"
 #include "server/node/node_i.h"
 #include "server/node/online_disks.h"
@@ -117,8 +118,13 @@ static void note_label_error(struct cfs_watch *w, unsigned i, int err)
 static void take_result(struct cfs_watch *w, unsigned i, const struct cfs_probed_drive *result)
 {
 	struct cfs_node_target *t = &w->targets[i];
+	const bool forbidden = w->node->host.p.luks_required && !result->facts.on_luks;
 
-	if (result->kind == CFS_PROBE_LABEL) {
+	if (result->kind == CFS_PROBE_LABEL && !result->peek_error && forbidden) {
+		if (w->drives[i].label_error != -ENOKEY)
+			cfs_err("target %s " CFS_TEXT_NOT_ON_LUKS, t->path);
+		w->drives[i].label_error = -ENOKEY;
+	} else if (result->kind == CFS_PROBE_LABEL) {
 		note_label_error(w, i, result->peek_error);
 		if (result->peek_error) /* a label that appears later is news */
 			t->failed = false;

@@ -2,10 +2,12 @@
 /* backup_file.c - see backup_file.h. */
 #include "server/offline/backup_file.h"
 
+#include "crypt/image.h"
 #include "server/offline/console.h"
 #include "server/cluster/nodes/lineage.h"
 #include "server/meta/history.h"
 #include "server/meta/file.h"
+#include "server/meta/level.h"
 
 #include <claudefs/wire_shard.h>
 #include <errno.h>
@@ -48,7 +50,6 @@ static XXH128_canonical_t checksum(const XXH3_state_t *hash)
 	return sum;
 }
 
-/* @hash may be NULL. */
 static int copy_image(struct cfs_backup_source *source, FILE *out, const char *path,
 		      XXH3_state_t *hash)
 {
@@ -60,8 +61,7 @@ static int copy_image(struct cfs_backup_source *source, FILE *out, const char *p
 
 		if (source->read(source, offset, buf, len))
 			return CFS_OFFLINE_FAILED;
-		if (hash)
-			XXH3_128bits_update(hash, buf, len);
+		XXH3_128bits_update(hash, buf, len);
 		if (fwrite(buf, len, 1, out) != 1)
 			return fail_file(source->console, path);
 	}
@@ -150,6 +150,7 @@ int cfs_backup_save(struct cfs_backup_source *source, const char *path)
 struct state_source {
 	struct cfs_backup_source source;
 	struct cfs_meta_image *image;
+	struct cfs_image_cipher cipher;
 };
 
 static int fail_state(const struct cfs_backup_source *source, int rc)
@@ -165,16 +166,39 @@ static int read_state(struct cfs_backup_source *source, uint64_t offset, uint8_t
 	return rc ? fail_state(source, rc) : 0;
 }
 
+static int encrypt_state(struct cfs_backup_source *source, uint64_t offset, uint8_t *buf,
+			 uint32_t len)
+{
+	const struct state_source *s = cfs_container_of(source, struct state_source, source);
+	const struct cfs_frames range = cfs_image_range(&s->cipher, offset, len);
+	static uint8_t plain[CFS_BODY_MAX];
+	int rc = cfs_meta_image_read(s->image, range.offset, plain, range.len);
+
+	rc = rc ?: cfs_image_encrypt(&s->cipher, offset, len, plain, buf);
+	return rc ? fail_state(source, rc) : 0;
+}
+
+static int begin_encryption(struct state_source *s, const char *key_file)
+{
+	char why[CFS_KEY_WHY_MAX];
+
+	if (cfs_image_cipher_create(key_file, cfs_meta_image_bytes(s->image), why, &s->cipher))
+		return cfs_console_fail(s->source.console, "%s", why);
+	s->source.head.bytes = cfs_cpu_to_le64(s->cipher.stored_bytes);
+	s->source.read = encrypt_state;
+	return 0;
+}
+
 static struct cfs_mark_rec mark_of(struct cfs_meta *meta)
 {
 	return cfs_mark_encode(&(struct cfs_mark){
 		cfs_meta_founded_ns(meta), cfs_meta_applied(meta), cfs_meta_time_ns(meta) });
 }
 
-int cfs_backup_save_state(const struct cfs_console *console, struct cfs_meta *meta,
+int cfs_backup_save_state(const struct cfs_recover_params *params, struct cfs_meta *meta,
 			  const uint8_t cluster[16], uint32_t shard, const char *path)
 {
-	struct state_source s = { .source = { .console = console, .read = read_state } };
+	struct state_source s = { .source = { .console = params->console, .read = read_state } };
 	int rc = cfs_meta_image_open(meta, &s.image);
 
 	if (rc)
@@ -183,12 +207,52 @@ int cfs_backup_save_state(const struct cfs_console *console, struct cfs_meta *me
 	s.source.head.shard = cfs_cpu_to_le32(shard);
 	s.source.head.mark = mark_of(meta);
 	s.source.head.bytes = cfs_cpu_to_le64(cfs_meta_image_bytes(s.image));
-	rc = cfs_backup_save(&s.source, path);
+	if (params->config->key_file && cfs_meta_level(meta) >= CFS_LEVEL_4)
+		rc = begin_encryption(&s, params->config->key_file);
+	rc = rc ?: cfs_backup_save(&s.source, path);
 	cfs_meta_image_close(s.image);
 	return rc;
 }
 
 /* ---- reading ---- */
+
+static int open_cipher(const struct cfs_backup_source *source, const uint8_t *first_piece,
+		       struct cfs_image_cipher *cipher)
+{
+	const char *key_file = source->config ? source->config->key_file : NULL;
+	char why[CFS_KEY_WHY_MAX];
+
+	if (cfs_image_cipher_open(cipher, key_file, first_piece,
+				  cfs_le64_to_cpu(source->head.bytes), why))
+		return cfs_console_fail(source->console, "%s", why);
+	if (key_file && !cipher->stored_bytes)
+		cfs_console_warn(source->console,
+				 "this backup is not encrypted, so the key cannot authenticate it");
+	return 0;
+}
+
+static int extract_image(struct cfs_backup_source *source, FILE *out, const char *path)
+{
+	const uint64_t bytes = cfs_le64_to_cpu(source->head.bytes);
+	static uint8_t piece[CFS_BODY_MAX], plain[CFS_BODY_MAX];
+	struct cfs_image_cipher cipher = { 0 };
+
+	for (uint64_t offset = 0; offset < bytes; offset += sizeof(piece)) {
+		ssize_t len = (ssize_t)cfs_min(bytes - offset, (uint64_t)sizeof(piece));
+
+		if (source->read(source, offset, piece, (uint32_t)len) ||
+		    (!offset && open_cipher(source, piece, &cipher)))
+			return CFS_OFFLINE_FAILED;
+		if (cipher.stored_bytes)
+			len = cfs_image_decrypt(&cipher, offset, (size_t)len, piece, plain);
+		if (len <= 0)
+			return cfs_console_fail(source->console,
+						"the backup is damaged: it fails authentication");
+		if (fwrite(cipher.stored_bytes ? plain : piece, (size_t)len, 1, out) != 1)
+			return fail_file(source->console, path);
+	}
+	return 0;
+}
 
 /* Opens the image as a state in the empty directory @dir. */
 static int unpack(struct cfs_backup_source *source, const char *dir, struct cfs_meta **ret_meta)
@@ -205,7 +269,7 @@ static int unpack(struct cfs_backup_source *source, const char *dir, struct cfs_
 	out = fopen(path, "wxe");
 	if (!out)
 		return fail_file(source->console, path);
-	rc = copy_image(source, out, path, NULL);
+	rc = extract_image(source, out, path);
 	if (fclose(out) && !rc)
 		rc = fail_file(source->console, path);
 	if (rc)
@@ -223,7 +287,7 @@ static int unpack(struct cfs_backup_source *source, const char *dir, struct cfs_
 
 int cfs_backup_open(struct cfs_backup_source *source, struct cfs_meta **ret_meta)
 {
-	const char *parent = getenv("TMPDIR");
+	const char *parent = source->config ? source->config->state_dir : getenv("TMPDIR");
 	char dir[PATH_MAX];
 	int rc;
 
@@ -306,16 +370,18 @@ uint32_t cfs_backup_peek_shard(const char *path)
 	return added ? cfs_le32_to_cpu(head.shard) : 0;
 }
 
-int cfs_backup_load(const struct cfs_console *console, const char *path, const char *dir,
+int cfs_backup_load(const struct cfs_recover_params *params, const char *path, const char *dir,
 		    struct cfs_backup_head *ret_head, struct cfs_meta **ret_meta)
 {
-	struct file_source f = { .source = { .console = console, .read = read_file },
+	struct file_source f = { .source = { .console = params->console,
+					     .config = params->config,
+					     .read = read_file },
 				 .path = path,
 				 .in = fopen(path, "re") };
 	int rc;
 
 	if (!f.in)
-		return fail_file(console, path);
+		return fail_file(params->console, path);
 	rc = read_head(&f);
 	if (!rc)
 		rc = unpack(&f.source, dir, ret_meta);

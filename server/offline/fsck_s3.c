@@ -204,7 +204,7 @@ static int check_bucket(struct cfs_fsck_shard *s, char *err, size_t errlen)
 	}
 	c->shard = s;
 	c->fsck = s->fsck;
-	rc = cfs_s3_bucket_open(&c->bucket, &s->fsck->config->s3.store);
+	rc = cfs_s3_bucket_open(&c->bucket, s->fsck->config);
 	scoped = cfs_s3_shard_bucket(c->bucket.client,
 				     (struct cfs_shard_ref){ s->id, cfs_meta_shard_life(s->meta) });
 	if (s->id)

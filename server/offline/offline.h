@@ -113,11 +113,18 @@ struct cfs_fsck_totals {
 /* Sets @totals in any case. -EUCLEAN: damage that it has reported has ended the check early. */
 int cfs_offline_fsck(const struct cfs_fsck_params *params, struct cfs_fsck_totals *totals);
 
+/* ---- encryption ---- */
+
+/* Makes the first key of @new_file the current one in the key file of @config, and in its bucket. */
+int cfs_offline_change_key(const struct cfs_console *console, const struct cfs_config *config,
+			   const char *new_file);
+
 /* ---- metadata images ---- */
 
 /* An image that is read once, in order. */
 struct cfs_backup_source {
 	const struct cfs_console *console;
+	const struct cfs_config *config; /* whose key file opens an encrypted image; or NULL */
 	struct cfs_backup_head head; /* magic and version need not be set */
 	/* Fills @buf with all @len bytes, which is CFS_BODY_MAX except at the end. */
 	int (*read)(struct cfs_backup_source *source, uint64_t offset, uint8_t *buf, uint32_t len);
@@ -127,7 +134,10 @@ struct cfs_meta;
 
 /* Replaces @path atomically, and only if it is absent, empty or a backup. */
 int cfs_backup_save(struct cfs_backup_source *source, const char *path);
-/* Opens the image as a state whose files, in $TMPDIR or /var/tmp, are already unlinked. */
+/*
+ * Opens the image as a state whose files are already unlinked. They are in the state directory of
+ * the source's configuration, or without one in $TMPDIR or /var/tmp.
+ */
 int cfs_backup_open(struct cfs_backup_source *source, struct cfs_meta **ret_meta);
 void cfs_backup_close(struct cfs_meta *meta);
 /* The shard that the file claims to have; 0 if it cannot be read. No message. */

@@ -233,7 +233,7 @@ int cfs_recover_begin_generation(struct cfs_recover *r, struct cfs_meta *meta)
 	if (!cfs_meta_tier(meta)->epoch || !r->config->s3.enabled || r->params->no_s3)
 		return begin(r, &match);
 	match.bucket = &bucket;
-	rc = cfs_s3_bucket_open(&bucket, &r->config->s3.store);
+	rc = cfs_s3_bucket_open(&bucket, r->config);
 	if (!rc && r->shard) {
 		scope = cfs_s3_shard_bucket(bucket.client,
 					    (struct cfs_shard_ref){ r->shard,

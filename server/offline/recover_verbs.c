@@ -208,7 +208,7 @@ static int save_discarded(const struct cfs_recover *r)
 		return 0;
 	snprintf(path, sizeof(path), "%s/discarded-%" PRIu64 ".meta", r->config->state_dir,
 		 log_stat(r).last);
-	if (cfs_backup_save_state(r->params->console, r->stored.meta, r->journal_disk->peek.cluster,
+	if (cfs_backup_save_state(r->params, r->stored.meta, r->journal_disk->peek.cluster,
 				  r->shard, path))
 		return r->params->force ? 0 : CFS_OFFLINE_FAILED;
 	recover_say(r, "The discarded metadata is saved as %s, for 'claudefs meta restore'.", path);
@@ -265,7 +265,7 @@ static int load_image(struct cfs_recover *r, const char *path)
 	struct cfs_backup_head head;
 
 	if (cfs_recover_make_dir(r, &r->image, "recover-image") ||
-	    cfs_backup_load(r->params->console, path, r->image.dir, &head, &r->image.meta))
+	    cfs_backup_load(r->params, path, r->image.dir, &head, &r->image.meta))
 		return CFS_OFFLINE_FAILED;
 	cfs_uuid_text(theirs, head.cluster);
 	cfs_uuid_text(ours, r->journal_disk->peek.cluster);
@@ -313,7 +313,7 @@ static int save_replaced(const struct cfs_recover *r)
 	if (r->shard)
 		snprintf(path + strlen(path), sizeof(path) - strlen(path), ".shard%" PRIu32,
 			 r->shard);
-	if (cfs_backup_save_state(r->params->console, r->stored.meta, r->journal_disk->peek.cluster,
+	if (cfs_backup_save_state(r->params, r->stored.meta, r->journal_disk->peek.cluster,
 				  r->shard, path))
 		return CFS_OFFLINE_FAILED;
 	recover_say(r, "The replaced metadata is saved as %s", path);

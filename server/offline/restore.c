@@ -47,7 +47,7 @@ static int take_over(struct cfs_restore *r)
 
 static int open_prefix(struct cfs_restore *r)
 {
-	if (cfs_s3_bucket_open(&r->bucket, &r->params->config->s3.store))
+	if (cfs_s3_bucket_open(&r->bucket, r->params->config))
 		return restore_fail(r, "%s", r->bucket.why);
 	if (cfs_restore_find_points(r))
 		return CFS_OFFLINE_FAILED;

@@ -4,7 +4,7 @@
 
 #include "base/base.h"
 #include "s3/blocking.h"
-#include "s3/client.h"
+#include "server/s3/crypt/bucket.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,15 +12,16 @@
 
 #define RETRY_MS 10000u
 
-int cfs_s3_bucket_open(struct cfs_s3_bucket *b, const struct cfs_s3_options *options)
+int cfs_s3_bucket_open(struct cfs_s3_bucket *b, const struct cfs_config *config)
 {
 	b->client = NULL;
-	return cfs_s3_client_open(options, &b->client, b->why, sizeof(b->why));
+	return cfs_crypt_bucket_open(&config->s3.store, config->key_file, false, b->why,
+				     sizeof(b->why), &b->client);
 }
 
 void cfs_s3_bucket_close(struct cfs_s3_bucket *b)
 {
-	cfs_s3_client_close(b->client);
+	cfs_crypt_bucket_close(b->client);
 	b->client = NULL;
 }
 

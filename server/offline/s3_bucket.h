@@ -6,7 +6,7 @@
 #ifndef CFS_SERVER_OFFLINE_S3_BUCKET_H
 #define CFS_SERVER_OFFLINE_S3_BUCKET_H
 
-#include "s3/options.h"
+#include "server/config/config.h"
 #include "server/s3/blob.h"
 #include "server/s3/names.h"
 
@@ -17,7 +17,7 @@ struct cfs_s3_bucket {
 	char why[CFS_BUCKET_KEY_MAX + CFS_BUCKET_WHY_MAX + 8];
 };
 
-int cfs_s3_bucket_open(struct cfs_s3_bucket *b, const struct cfs_s3_options *options);
+int cfs_s3_bucket_open(struct cfs_s3_bucket *b, const struct cfs_config *config);
 /* Also after a failure to open it. */
 void cfs_s3_bucket_close(struct cfs_s3_bucket *b);
 /* Retries for up to 10 s. */

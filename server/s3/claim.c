@@ -9,6 +9,8 @@
  */
 #include "server/s3/tier_i.h"
 
+#include "crypt/key_file.h"
+
 #include <stdio.h>
 
 #define FRESH_NS (2 * TIER_SECOND)
@@ -83,6 +85,24 @@ static void refuse(struct cfs_s3_tier *t, bool final, const char *why)
 	t->term.claimed = t->term.owner = t->term.holds_token = t->taking_over = false;
 }
 
+static bool is_encrypted(const struct cfs_s3_tier *t)
+{
+	struct cfs_bucket_stat stat;
+
+	t->p.bucket->ops->stat(t->p.bucket, &stat);
+	return stat.encrypted;
+}
+
+/* A released server would take ciphertext for corruption. The first map sets a new cluster's level. */
+static bool awaits_level(struct cfs_s3_tier *t)
+{
+	if (cfs_meta_level(t->meta) >= CFS_LEVEL_4 || !is_encrypted(t))
+		return false;
+	if (cfs_tier_space(t).total)
+		refuse(t, true, CFS_TEXT_KEY_NEEDS_LEVEL);
+	return true;
+}
+
 /* Only a cluster that has used a prefix can have lost it to a restore. */
 static void refuse_other_owner(struct cfs_s3_tier *t, const char *whose)
 {
@@ -93,8 +113,8 @@ static void refuse_other_owner(struct cfs_s3_tier *t, const char *whose)
 		snprintf(
 			why, sizeof(why),
 			"%s: check bucket and prefix; to undo a restore, stop the restored servers "
-			"at once, and store the line %.36s in the key '" CFS_S3_OWNER_KEY "'",
-			whose, uuid);
+			"at once, and store the line %.36s in the key '" CFS_S3_OWNER_KEY "'%s",
+			whose, uuid, is_encrypted(t) ? ", in place of its first line" : "");
 	else
 		snprintf(why, sizeof(why), "%s: use another prefix, or claudefs s3 restore", whose);
 	refuse(t, true, why);
@@ -126,7 +146,7 @@ static void judge(struct claim *c)
 			       "the prefix has no owner, so this cluster's blobs are elsewhere: "
 			       "check endpoint, bucket and prefix; if the bucket was emptied or "
 			       "replaced, see claudefs s3 take-over");
-		else if (!look_for_data(c))
+		else if (!awaits_level(t) && !look_for_data(c))
 			write_owner(c);
 	} else if (req->rc && req->rc != -ERANGE) {
 		return;

@@ -48,6 +48,7 @@ struct cfs_drive_facts {
 	char serial[CFS_SERIAL_BYTES];
 	uint64_t size_bytes;
 	struct cfs_nvme_health smart;
+	bool on_luks;
 };
 
 struct cfs_node_target {

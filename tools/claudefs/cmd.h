@@ -48,6 +48,7 @@ int cmd_rm(int argc, char **argv);
 int cmd_trash(int argc, char **argv);
 int cmd_mirror(int argc, char **argv);
 int cmd_cert(int argc, char **argv);
+int cmd_key(int argc, char **argv);
 int cmd_s3(int argc, char **argv);
 int cmd_nfs(int argc, char **argv);
 int cmd_client(int argc, char **argv);

@@ -132,7 +132,7 @@ int cmd_fsck(int argc, char **argv)
 	config = config ?: CMD_DEFAULT_CONFIG;
 	cfs_log_init("claudefs fsck", NULL, CFS_LOG_ERR);
 	out.findings = json ? json_array() : NULL;
-	rc = cmd_load_config("fsck", config, &cfg) ? FSCK_OPERATIONAL : run(&f, out.findings);
+	rc = cmd_load_config_to_write("fsck", config, &cfg) ? FSCK_OPERATIONAL : run(&f, out.findings);
 	json_decref(out.findings);
 	cfs_config_free(&cfg);
 	return rc;

@@ -5,6 +5,7 @@
 
 #include "admin_call.h"
 #include "cmd_offline.h"
+#include "crypt/frames.h"
 #include "recover.h"
 #include "rpc/codec.h"
 #include "rpc/conn.h"
@@ -17,6 +18,7 @@
 #include <limits.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #define VERB "meta"
 
@@ -28,6 +30,7 @@ struct download {
 	struct cmd_link link;
 	char addr[CFS_ADDR_BYTES];
 	uint32_t token;
+	char key[CFS_KEY_ID_CHARS + 1]; /* the id of the one that encrypts the image, or empty */
 };
 
 static int request_bytes(struct download *d, uint64_t offset, uint8_t *buf, uint32_t *len)
@@ -83,6 +86,7 @@ static int download_open(struct download *d, bool for_lost, const char *server, 
 	addr = shard ? server : json_string_value(json_object_get(reply, "address"));
 	snprintf(d->addr, sizeof(d->addr), "%s", addr ? addr : "");
 	d->token = (uint32_t)cfs_le64_to_cpu(field(reply, "token"));
+	sscanf(json_string_value(json_object_get(reply, "key")) ?: "", "%16[0-9a-f]", d->key);
 	head->bytes = field(reply, "bytes");
 	head->mark = (struct cfs_mark_rec){ field(reply, "founded_ns"), field(reply, "index"),
 					    field(reply, "time_ns") };
@@ -107,7 +111,21 @@ static void download_close(struct download *d, bool saved)
 struct shard_set {
 	uint64_t all, up;
 	char leader[CFS_ADDR_BYTES]; /* of shard 0 */
+	bool encrypted; /* the image of shard 0 is */
+	const char *config; /* the file that names the key, for `lost` */
 };
+
+/* A shard whose leader lacks the key must not send its metadata. */
+static int check_encryption(const struct download *d, struct shard_set *set)
+{
+	if (!d->source.head.shard)
+		set->encrypted = d->key[0];
+	if (set->encrypted && !d->key[0])
+		return cmd_fail(CMD_FAIL, d->verb,
+				"the leader of shard %" PRIu32 " has no key_file",
+				cfs_le32_to_cpu(d->source.head.shard));
+	return CMD_OK;
+}
 
 /* Older servers have no list, and their map has one shard. */
 static int find_shards(const char *verb, struct shard_set *set)
@@ -147,17 +165,18 @@ static int save_shard(const char *server, uint32_t shard, const char *path, stru
 	if (download_open(&d, false, server, shard))
 		return CMD_FAIL;
 	memcpy(set->leader, d.addr, sizeof(d.addr));
-	rc = cmd_exit_code(cfs_backup_save(&d.source, path));
+	rc = check_encryption(&d, set) ?: cmd_exit_code(cfs_backup_save(&d.source, path));
 	download_close(&d, !rc);
 	if (!rc && shard) {
 		cmd_print_text(path);
 		fputs(": ", stdout);
 	}
 	if (!rc)
-		printf("saved %s of metadata, up to log entry %" PRIu64 " of %s\n",
+		printf("saved %s of metadata, up to log entry %" PRIu64 " of %s%s%s\n",
 		       cmd_human(cfs_le64_to_cpu(d.source.head.bytes), size, sizeof(size)),
 		       cfs_le64_to_cpu(d.source.head.mark.index),
-		       cfs_offline_time_text(cfs_le64_to_cpu(d.source.head.mark.time_ns), when));
+		       cfs_offline_time_text(cfs_le64_to_cpu(d.source.head.mark.time_ns), when),
+		       d.key[0] ? ", encrypted with key " : "", d.key);
 	return rc;
 }
 
@@ -261,6 +280,25 @@ static int ask_for_outsiders(const char *server, struct cfs_lost_files *files)
 	return CMD_OK;
 }
 
+static int open_state(struct download *d, const char *config_path, struct cfs_meta **ret_meta)
+{
+	struct cfs_config config;
+	int rc;
+
+	if (!d->key[0])
+		return cmd_exit_code(cfs_backup_open(&d->source, ret_meta));
+	if (access(config_path, R_OK))
+		return cmd_fail(
+			CMD_FAIL, d->verb,
+			"the metadata is encrypted: run this on a server, with its --config");
+	d->source.config = &config;
+	rc = cmd_load_config(d->verb, config_path, &config);
+	rc = rc ?: cmd_exit_code(cfs_backup_open(&d->source, ret_meta));
+	d->source.config = NULL;
+	cfs_config_free(&config);
+	return rc;
+}
+
 static int fetch_state(const char *server, uint32_t shard, struct shard_set *set,
 		       struct cfs_meta **ret_meta)
 {
@@ -269,10 +307,10 @@ static int fetch_state(const char *server, uint32_t shard, struct shard_set *set
 
 	if (download_open(&d, true, server, shard))
 		return CMD_FAIL;
-	rc = cfs_backup_open(&d.source, ret_meta);
+	rc = check_encryption(&d, set) ?: open_state(&d, set->config, ret_meta);
 	memcpy(set->leader, d.addr, sizeof(d.addr));
 	download_close(&d, false);
-	return cmd_exit_code(rc);
+	return rc;
 }
 
 /* The targets are listed after the state was fetched, so that no new object seems lost. */
@@ -342,13 +380,13 @@ static void print_for_rsync(void *arg, const struct cfs_lost_file *file)
 		fprintf(stderr, "%s: %s\n", file->state, file->name);
 }
 
-static int lost(const char *server, bool json, bool null)
+static int lost(const char *server, const char *config, bool json, bool null)
 {
 	struct rows rows = { .begun = false };
 	struct cfs_lost_files files = { .console = cmd_console(VERB " lost"),
 					.found = json ? print_row : NULL,
 					.arg = &rows };
-	struct shard_set set = { 0 };
+	struct shard_set set = { .config = config ?: CMD_DEFAULT_CONFIG };
 	struct cfs_map *map = NULL;
 	int rc = CMD_FAIL;
 
@@ -432,5 +470,6 @@ int cmd_meta(int argc, char **argv)
 	server = cmd_find_cluster(VERB, &access, line.optional);
 	if (!server)
 		return CMD_FAIL;
-	return line.action == BACKUP ? backup(server, line.operands[0]) : lost(server, json, null);
+	return line.action == BACKUP ? backup(server, line.operands[0]) :
+				       lost(server, access.config, json, null);
 }

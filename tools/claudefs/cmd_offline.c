@@ -58,6 +58,17 @@ int cmd_load_config(const char *verb, const char *path, struct cfs_config *confi
 	return CMD_OK;
 }
 
+int cmd_load_config_to_write(const char *verb, const char *path, struct cfs_config *config)
+{
+	char why[512];
+
+	if (cmd_load_config(verb, path, config))
+		return CMD_FAIL;
+	if (cfs_config_check_luks(config, why, sizeof(why)))
+		return cmd_fail(CMD_FAIL, verb, "%s", why);
+	return CMD_OK;
+}
+
 void cmd_target_print(const struct cfs_new_target *t, const uint8_t cluster[16], uint32_t id)
 {
 	char uuid[37], human[32];

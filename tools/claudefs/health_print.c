@@ -199,6 +199,20 @@ void health_print_recovery_point(const char *prefix, const json_t *s3)
 		printf("%sthere is no recovery point yet\n", prefix);
 }
 
+/* Prints nothing if nothing is encrypted. */
+static void print_encryption(const json_t *all)
+{
+	const long long targets = number(all, "encrypted_targets");
+	const long long state_dirs = number(all, "encrypted_state_dirs");
+	const bool backups = json_is_true(json_object_get(all, "backups"));
+
+	if (targets || state_dirs || backups)
+		printf("encrypted %lld of %lld targets, %lld of %lld state directories%s%s\n",
+		       targets, number(all, "targets"), state_dirs, number(all, "state_dirs"),
+		       backups ? ", backups" : "",
+		       json_is_true(json_object_get(all, "bucket")) ? ", the bucket" : "");
+}
+
 void health_print(json_t *report)
 {
 	const json_t *problems = json_object_get(report, "problems");
@@ -211,6 +225,7 @@ void health_print(json_t *report)
 	health_print_tolerance(json_object_get(report, "tolerance"));
 	print_recovery(json_object_get(report, "recovery"));
 	health_print_recovery_point("s3        ", json_object_get(report, "s3"));
+	print_encryption(json_object_get(report, "encryption"));
 	print_volumes(json_object_get(report, "volumes"));
 	print_mirrors(json_object_get(report, "mirrors"));
 	for (size_t i = 0; i < json_array_size(problems); i++)

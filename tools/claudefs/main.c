@@ -21,6 +21,7 @@ static const struct verb {
 	{ "format", cmd_format, "make a file, block device or NVMe namespace a ClaudeFS target" },
 	{ "device", cmd_device, "list NVMe namespaces, or benchmark a device" },
 	{ "cert", cmd_cert, "issue, list and revoke certificates and join tokens" },
+	{ "key", cmd_key, "create or change the key that encrypts the bucket and backups" },
 	{ "doctor", cmd_doctor, "check this machine's kernel features" },
 	{ .help = "Mounts" },
 	{ "mount", cmd_mount, "mount a file system" },

@@ -81,7 +81,7 @@ static int prepare(struct invocation *call, const char *verb, const struct recov
 	umask(077);
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	cfs_log_init("claudefs", NULL, CFS_LOG_ERR);
-	if (cmd_load_config(verb, path, &call->config))
+	if (cmd_load_config_to_write(verb, path, &call->config))
 		return CMD_FAIL;
 	if (call->config.storage && !shard)
 		return cmd_fail(CMD_FAIL, verb,

@@ -30,9 +30,10 @@ _claudefs_mount_options()
 	transport) _claudefs_words "$cur" 'auto tcp rdma' ;;
 	local_lock) _claudefs_words "$cur" 'none flock posix all' ;;
 	uring | passthrough | bpf | persist | syncfs) _claudefs_words "$cur" 'auto on off' ;;
+	encryption) _claudefs_words "$cur" 'optional required' ;;
 	cachedir | log | tls) _claudefs_files "$cur" ;;
 	'') mapfile -t COMPREPLY < <(compgen -P "$done" -W 'ro rw nosuid suid nodev dev noexec exec sync async dirsync allow_other
-		own_root nosymfollow symfollow remount syncfs= flush_on_close noflush_on_close wsync nowsync
+		own_root nosymfollow symfollow remount encryption= syncfs= flush_on_close noflush_on_close wsync nowsync
 		local_reads nolocal_reads umount_timeo= writeback_delay=
 		cachedir= keep_cache nokeep_cache cachesize= dirtysize= cache_entries= hard softerr timeo= cache= local_lock= through nothrough locklease nolocklease uring= passthrough= pass_min=
 		pass_max= bpf= bpf_mem= metrics= persist persist_deaths= workers_max= tls= log= debug
@@ -46,7 +47,7 @@ _claudefs()
 
 	COMPREPLY=()
 	if [[ $COMP_CWORD = 1 || $verb:$COMP_CWORD = help:2 ]]; then
-		_claudefs_words "$cur" 'cluster format device mount umount sync warmup layout info volume du quota snapshot clone rm trash mirror status health events member node target shard client cert s3 nfs fastpath upgrade top trace doctor bench meta fsck --help --version'
+		_claudefs_words "$cur" 'cluster format device mount umount sync warmup layout info volume du quota snapshot clone rm trash mirror status health events member node target shard client cert key s3 nfs fastpath upgrade top trace doctor bench meta fsck --help --version'
 		return
 	fi
 	if [ "$verb" = mount ] && _claudefs_after_o; then _claudefs_mount_options "$cur"; return; fi
@@ -84,6 +85,7 @@ _claudefs()
 	node) [[ $cur = -* ]] || { _claudefs_words "$cur" 'ls add drain remove ok-to-stop maintenance'; return; } ;;
 	target) [[ $cur = -* ]] || { _claudefs_words "$cur" 'ls add replace drain remove weight'; return; } ;;
 	s3) [[ $cur = -* ]] || { _claudefs_words "$cur" 'status flush where evict pin unpin take-over restore'; return; } ;;
+	key) [[ $cur = -* ]] || { _claudefs_words "$cur" 'create change'; return; } ;;
 	meta) [[ $cur = -* ]] || { _claudefs_words "$cur" 'backup restore lost'; return; } ;;
 	nfs) [[ $cur = -* ]] || { _claudefs_words "$cur" 'export unexport ls'; return; } ;;
 	client) [[ $verb != client || $cur = -* ]] || { _claudefs_words "$cur" 'ls evict'; return; } ;;
@@ -134,12 +136,13 @@ _claudefs()
 	warmup:-*) _claudefs_words "$cur" '--jobs --json --help' ;;
 	top:-*) _claudefs_words "$cur" '--once --interval --json --tls --config --help' ;;
 	trace:-*) _claudefs_words "$cur" '--count --json --help' ;;
+	key:-*) _claudefs_words "$cur" '--config --help' ;;
 	meta:-*) _claudefs_words "$cur" '--config --tls --yes --finalize --no-s3 --json --null --help' ;;
 	fsck:-*) _claudefs_words "$cur" '--config --repair --accept-rollback --no-s3 --read-s3 --json --help' ;;
 	bench:* | status:* | mount:* | umount:* | sync:* | fastpath:* | tier:* | upgrade:* | top:* | cert:* | nfs:*) _claudefs_dirs "$cur" ;;
 	volume:* | du:* | quota:*) _claudefs_dirs "$cur" ;;
 	snapshot:* | clone:* | rm:* | trash:* | mirror:*) _claudefs_files "$cur" ;;
-	info:* | warmup:* | meta:* | s3:* | layout:* | trace:* | cluster:* | format:* | device:*) _claudefs_files "$cur" ;;
+	info:* | warmup:* | key:* | meta:* | s3:* | layout:* | trace:* | cluster:* | format:* | device:*) _claudefs_files "$cur" ;;
 	esac
 }
 

@@ -20,7 +20,7 @@ static const char allowed_options[] =
 	" flush_on_close noflush_on_close wsync nowsync writeback_delay cachesize dirtysize"
 	" cache_entries cache local_lock hard softerr timeo transport ktls noktls mptcp nomptcp"
 	" persist persist_deaths uring passthrough bpf pass_min pass_max bpf_mem workers_max"
-	" local_reads nolocal_reads debug ";
+	" local_reads nolocal_reads encryption debug ";
 
 static bool consists_of(const char *text, const char *characters, size_t max)
 {

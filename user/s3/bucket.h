@@ -134,8 +134,9 @@ struct cfs_bucket_stat {
 	uint64_t bytes_sent, bytes_received; /* of objects */
 	struct cfs_bucket_usage purposes[CFS_BUCKET_PURPOSES]; /* the parts of these totals */
 	bool versioned; /* at the last PUT: the bucket keeps what is deleted */
+	bool encrypted; /* by this program, with a key file */
 	const char *credentials; /* their source, for messages; owned by the bucket */
-	char warning[256]; /* about the credentials, or empty */
+	char warning[256]; /* about the credentials or the key, or empty */
 };
 
 struct cfs_bucket;

@@ -848,3 +848,8 @@ pid_t cfs_s3_client_tid(const struct cfs_bucket *bucket)
 {
 	return client_of(bucket)->tid;
 }
+
+struct cfs_clock *cfs_s3_client_clock(const struct cfs_bucket *bucket)
+{
+	return client_of(bucket)->clock;
+}

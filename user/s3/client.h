@@ -22,5 +22,7 @@ int cfs_s3_client_open(const struct cfs_s3_options *options, struct cfs_bucket *
 void cfs_s3_client_close(struct cfs_bucket *bucket);
 
 pid_t cfs_s3_client_tid(const struct cfs_bucket *bucket);
+/* Of its thread. It ends in cfs_s3_client_close(). */
+struct cfs_clock *cfs_s3_client_clock(const struct cfs_bucket *bucket);
 
 #endif

@@ -5,6 +5,7 @@
 #   guest       tools that the host need not have: a static busybox, kmod, zstd, mke2fs
 #   nfs         what the kernel's NFS server and client need; installed, it would be a service of this machine
 #   autofs      the automounter, for the same reason
+#   luks        udev and cryptsetup, for the same reason
 #   7 6.1 ...   the newest kernel of that series in Debian's suites, with modules and an initial ramdisk
 #   qemu-cross  the same QEMU for the other architectures, arm64 and ppc64el (ARCH)
 #   cc-ARCH     the cross compiler
@@ -30,7 +31,7 @@ have_all() {
 	local part
 	for part in "$@"; do have "$part" || return 1; done
 }
-[ $# -gt 0 ] || { sed -n 2,11p "$0" >&2; exit 2; }
+[ $# -gt 0 ] || { sed -n 2,12p "$0" >&2; exit 2; }
 [ "$(uname -m)" = x86_64 ] || die "the test machine is an x86_64 one, this is $(uname -m)"
 have_all "$@" && exit 0
 
@@ -226,6 +227,7 @@ for part in "$@"; do
 	root-*) make_root "$part" "${arch_packages[@]}" ;;
 	guest) make_tools guest busybox-static kmod libkmod2 zstd e2fsprogs libext2fs2 libcom-err2 libss2 ;;
 	autofs) make_tools autofs autofs libnsl2 libtirpc3 libxml2 ;;
+	luks) make_tools luks udev dmsetup cryptsetup-bin libpopt0 ;;
 	nfs) make_tools nfs nfs-common nfs-kernel-server libnfsidmap1 libevent-core-2.1-7 libwrap0 keyutils ;;
 	[5-9] | [5-9][.-]*) make_kernel "$part" ;;
 	*) die "no part of the test machine is called '$part'" ;;

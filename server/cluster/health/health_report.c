@@ -4,6 +4,7 @@
 #include "base/escape.h"
 #include "server/cluster/health/health_slow.h"
 #include "server/cluster/health/warning_list.h"
+#include "server/cluster/nodes/encryption.h"
 #include "server/cluster/nodes/members_i.h"
 #include "server/cluster/nodes/outsiders.h"
 #include "server/cluster/s3.h"
@@ -483,6 +484,7 @@ json_t *cfs_health_leader_report(struct cfs_health *h)
 	add_notes(h, &verdict, json_object_get(report, "warnings"));
 	add_space(h->node, &verdict, report);
 	add_s3(h->node, &verdict, report);
+	cfs_encryption_report(h->node, report);
 	cfs_health_add_volumes(&h->scans, report);
 	cfs_health_add_trash(&h->scans, report);
 	cfs_health_add_backup(h->scans.replica, report);

@@ -7,6 +7,7 @@
 #include "server/cluster/nodes/crowding.h"
 #include "server/cluster/nodes/fence.h"
 #include "server/cluster/nodes/members_i.h"
+#include "server/cluster/nodes/encryption.h"
 #include "server/cluster/s3.h"
 #include "tls/creds.h"
 
@@ -34,6 +35,7 @@ struct cfs_heartbeat {
 	bool stopping, closed;
 	struct cfs_notes notes;
 	struct cfs_crowding crowding;
+	struct cfs_key_watch key;
 	struct receiver receivers[RECEIVERS_MAX];
 	char leader[CFS_ADDR_BYTES];
 	uint64_t leader_ns;
@@ -60,6 +62,7 @@ static struct cfs_target_report target_report(const struct cfs_target_status *t)
 		.flags = cfs_cpu_to_le32((t->dev_stat.gone ? 0 : CFS_TARGET_REPORT_UP) |
 					 (t->store.zone_bytes ? CFS_TARGET_REPORT_ZONED : 0) |
 					 (t->untracked ? CFS_TARGET_REPORT_UNTRACKED : 0) |
+					 (t->facts.on_luks ? CFS_TARGET_REPORT_ON_LUKS : 0) |
 					 (fails ? CFS_TARGET_REPORT_FAILING : 0) |
 					 (t->verifying ? CFS_TARGET_REPORT_VERIFYING : 0) |
 					 cfs_unused_space_flags(unused_bytes)),
@@ -94,6 +97,7 @@ static uint32_t configured_flags(const struct cfs_node_params *p)
 	return (p->storage ? CFS_REPORT_STORAGE : 0) |
 	       (p->tls_migration ? CFS_REPORT_TLS_MIGRATION : 0) |
 	       (p->dedicated_journal ? CFS_REPORT_DEDICATED_JOURNAL : 0) |
+	       (p->state_on_luks ? CFS_REPORT_STATE_ON_LUKS : 0) |
 	       p->copies << CFS_REPORT_COPIES_SHIFT;
 }
 
@@ -107,7 +111,7 @@ bool cfs_heartbeat_report(struct cfs_heartbeat *h, struct cfs_report *ret)
 		cfs_raft_log_stat(n->root->raft, &raft);
 	ret->head = (struct cfs_node_report){
 		.applied = cfs_cpu_to_le64(raft.applied),
-		.flags = cfs_cpu_to_le32(configured_flags(&n->host->p) |
+		.flags = cfs_cpu_to_le32(configured_flags(&n->host->p) | h->key.flags |
 					 (raft.rejoining ? CFS_REPORT_REJOINING : 0) |
 					 (h->stopping ? CFS_REPORT_STOPPING : 0)),
 		.n_targets = cfs_cpu_to_le32(cfs_service_n_targets(n->host->service)),
@@ -159,6 +163,7 @@ const struct cfs_notes *cfs_heartbeat_notes(struct cfs_heartbeat *h)
 {
 	h->notes.count = 0;
 	h->node->hooks->notes(h->node->arg, &h->notes);
+	cfs_key_watch_update(&h->key, &h->node->host->p, &h->notes);
 	return &h->notes;
 }
 

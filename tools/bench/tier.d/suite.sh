@@ -5,3 +5,4 @@ part random "the bytes fetched for 1,000 random reads of 4 KiB from an evicted f
 part readers "256 readers of evicted files on six servers: errors, bytes, and each one's share"
 part upload "the connections of one volume's upload, with 8 MiB/s for each"
 part point "the bytes of a recovery point after 1,000 changes, with up to a million files"
+part encryption "uploads and cold reads with a key file, beside a plain bucket, without latency"

@@ -17,6 +17,7 @@ static const char pattern[] =
 	"(secret|passw|token|authorization|signature|(access|private|api)[_-]?key)"
 	"[a-z_-]*[\"' ]*[=:]"
 	"|(server|client|admin)-[0-9a-f]{32}"
+	"|claudefs-key-[0-9a-f]{16}"
 	"|\\<(AKIA|ASIA)[A-Z0-9]{12}"
 	"|://[^ ]*[@?]";
 

@@ -207,7 +207,7 @@ int s3_restore(int argc, char **argv)
 	if (list && r.take_over)
 		return cmd_misuse(&syntax, "give either --list or --take-over");
 	cfs_log_init("claudefs " VERB, NULL, CFS_LOG_ERR);
-	rc = cmd_load_config(VERB, path, &config) ? CMD_FAIL : run(&r, path, list, json);
+	rc = cmd_load_config_to_write(VERB, path, &config) ? CMD_FAIL : run(&r, path, list, json);
 	cfs_config_free(&config);
 	return rc;
 }

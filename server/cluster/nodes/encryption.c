@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: MIT
+/* encryption.c - see encryption.h. */
+#include "server/cluster/nodes/encryption.h"
+
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define WATCH_NS (5 * CFS_NSEC_PER_SEC)
+#define KEY_FLAGS (CFS_REPORT_KEY_FILE | UINT32_MAX << CFS_REPORT_KEY_SHIFT)
+
+static void read_key_file(struct cfs_key_watch *watch, const char *path)
+{
+	struct cfs_keyring ring CFS_KEYRING_WIPED = { 0 };
+
+	watch->flags = CFS_REPORT_KEY_FILE;
+	if (cfs_key_file_read(path, &ring, watch->warning))
+		return;
+	watch->flags |= (uint32_t)(strtoull(ring.keys->id, NULL, 16) >> 32) & KEY_FLAGS;
+	snprintf(watch->warning, sizeof(watch->warning), "%s",
+		 ring.exposed ? "every user has access to its key file: run chmod 600 on it" : "");
+}
+
+void cfs_key_watch_update(struct cfs_key_watch *watch, const struct cfs_node_params *p,
+			  struct cfs_notes *notes)
+{
+	if (p->key_file && cfs_clock_boot_ns(p->clock) >= watch->due_ns) {
+		watch->due_ns = cfs_clock_boot_ns(p->clock) + WATCH_NS;
+		read_key_file(watch, p->key_file);
+	}
+	for (uint32_t i = 0; i < notes->count; i++)
+		if (!strcmp(notes->items[i].text, watch->warning))
+			return; /* the S3 tier has reported it */
+	if (watch->warning[0])
+		cfs_notes_add(notes, CFS_NOTE_WARNING, "%s", watch->warning);
+}
+
+const char *cfs_encryption_key_holder(const struct cfs_cluster_node *n)
+{
+	for (uint32_t i = 0; n->host->map && i < n->host->map->n_nodes; i++) {
+		const char *addr = n->host->map->nodes[i].addr;
+		const struct cfs_roster_entry *entry =
+			cfs_roster_find(&n->membership->roster, addr);
+
+		if (entry && cfs_report_has(&entry->report, CFS_REPORT_KEY_FILE))
+			return cfs_node_name(n, addr);
+	}
+	return NULL;
+}
+
+static uint32_t key_flags(const struct cfs_roster_entry *entry)
+{
+	return cfs_le32_to_cpu(entry->report.head.flags) & KEY_FLAGS;
+}
+
+static void compare_keys(const struct cfs_cluster_node *n, json_t *warnings)
+{
+	const struct cfs_membership *ms = n->membership;
+	const struct cfs_roster_entry *own = cfs_roster_find(&ms->roster, n->host->advertise);
+	const char *example = NULL;
+	unsigned others = 0;
+
+	for (uint32_t i = 0; own && i < n->host->map->n_nodes; i++) {
+		const struct cfs_roster_entry *entry = ms->survey.nodes[i];
+
+		if (entry && key_flags(entry) != key_flags(own)) {
+			example = n->host->map->nodes[i].addr;
+			others++;
+		}
+	}
+	if (others)
+		json_array_append_new(
+			warnings,
+			json_sprintf("servers whose encryption key differs from the leader's: %u, "
+				     "such as %s; give all servers the same key_file",
+				     others, cfs_node_name(n, example)));
+}
+
+void cfs_encryption_report(const struct cfs_cluster_node *n, json_t *report)
+{
+	const struct cfs_survey *survey = &n->membership->survey;
+	const bool keyed = n->host->p.key_file;
+	int targets = 0, luks_targets = 0, nodes = 0, luks_nodes = 0;
+	json_t *bucket = json_null();
+
+	for (uint32_t i = 0; i < n->host->map->n_targets; i++) {
+		const struct cfs_target_report *said = survey->targets[i];
+
+		targets += said != NULL;
+		luks_targets += said && cfs_le32_to_cpu(said->flags) & CFS_TARGET_REPORT_ON_LUKS;
+	}
+	for (uint32_t i = 0; i < n->host->map->n_nodes; i++) {
+		const struct cfs_roster_entry *entry = survey->nodes[i];
+
+		nodes += entry != NULL;
+		luks_nodes += entry && cfs_report_has(&entry->report, CFS_REPORT_STATE_ON_LUKS);
+	}
+	if (n->tier && cfs_tier_has_access(n->tier))
+		bucket = json_boolean(keyed);
+	json_object_set_new(report, "encryption",
+			    json_pack("{s:i, s:i, s:i, s:i, s:b, s:o}", "targets", targets,
+				      "encrypted_targets", luks_targets, "state_dirs", nodes,
+				      "encrypted_state_dirs", luks_nodes, "backups", keyed,
+				      "bucket", bucket));
+	compare_keys(n, json_object_get(report, "warnings"));
+}

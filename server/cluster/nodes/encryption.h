@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: MIT */
+/* encryption.h - what nodes report about encryption at rest, and what the leader makes of it. */
+#ifndef CFS_SERVER_CLUSTER_ENCRYPTION_H
+#define CFS_SERVER_CLUSTER_ENCRYPTION_H
+
+#include "crypt/key_file.h"
+#include "server/cluster/cluster.h"
+
+/* Further flags of a node's report. */
+#define CFS_REPORT_KEY_FILE 0x10u /* one is configured */
+#define CFS_REPORT_STATE_ON_LUKS 0x20u
+#define CFS_REPORT_KEY_SHIFT 16 /* the upper half is the start of its current key's id */
+/* A further flag of a target's report. */
+#define CFS_TARGET_REPORT_ON_LUKS 64u
+
+/* Starts zeroed. */
+struct cfs_key_watch {
+	uint64_t due_ns;
+	uint32_t flags; /* for the report */
+	char warning[CFS_KEY_WHY_MAX];
+};
+/* Reads the key file again every few seconds, and adds a note if it has a fault. */
+void cfs_key_watch_update(struct cfs_key_watch *watch, const struct cfs_node_params *p,
+			  struct cfs_notes *notes);
+
+/* On the leader: the name of another node that has reported a key file, or NULL. */
+const char *cfs_encryption_key_holder(const struct cfs_cluster_node *n);
+/* On the leader: adds `encryption` to the health report, and appends to its warnings. */
+void cfs_encryption_report(const struct cfs_cluster_node *n, struct json_t *report);
+
+#endif
