@@ -16,7 +16,7 @@ measure() { # encrypted|plain
 	cluster_mount a
 	tier_write a/large "$mib" && record "$1.upload" tier flush a || return
 	evict_all
-	record "$1.read" as_user dd if="$T_DIR/a/large" of=/dev/null bs=1M status=none || return
+	record "$1.read" read_whole a/large || return
 	cluster_umount a
 	cluster_stop
 	rm -r s3/objects/* state store.img

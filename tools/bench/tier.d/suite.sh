@@ -6,3 +6,4 @@ part readers "256 readers of evicted files on six servers: errors, bytes, and ea
 part upload "the connections of one volume's upload, with 8 MiB/s for each"
 part point "the bytes of a recovery point after 1,000 changes, with up to a million files"
 part encryption "uploads and cold reads with a key file, beside a plain bucket, without latency"
+size ROUNDS 3 1

@@ -34,7 +34,7 @@ first() {
 	guide 2 "creates the cluster"
 	guide 3 "creates the key"
 	printf '%s\n' '[s3]' "endpoint = $S3_ENDPOINT" "bucket = $S3_BUCKET" >>$config
-	env | grep ^AWS_.*KEY >/etc/claudefs/claudefsd.env
+	env | grep '^AWS_.*KEY' >/etc/claudefs/claudefsd.env
 	truncate -s 256M plain.img
 	fails "the server refuses a plain target" 'target .*plain.img is not on LUKS2' \
 		claudefsd --config $config --target plain.img
@@ -58,6 +58,7 @@ second() {
 	must "the target is erased" cryptsetup luksFormat --pbkdf pbkdf2 --pbkdf-force-iterations 1000 \
 		--uuid "${device#UUID=}" "$(findfs "$device")" "$key"
 	systemctl start systemd-cryptsetup@data0.service
+	grep ^dd /share/block1 | bash 2>/dev/null
 	guide 8 "restores from the bucket and the new key"
 	read_back "after the restore"
 }
