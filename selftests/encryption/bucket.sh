@@ -42,6 +42,8 @@ cluster_mount a
 write_markers a
 tier_write a/victim 8
 tier_write a/neighbour 1
+s3_fault error verb=PUT key=blobs/ status=400 code=Refused count=1 # its buffer is used again
+try "the data is uploaded" wait_for 60 tier flush a
 tier_evict a
 try "a recovery point is made" tier flush a
 tier_expect_health "health shows what is encrypted" 'encrypted [01] of 1 targets.*backups, the bucket'

@@ -12,8 +12,8 @@ restart_with_key() { cluster_stop && set_key "$1" && cluster_restart; }
 write_markers() { # DIRECTORY: in a name, an extended attribute, a small file and a large one
 	echo "$MARKER" >"$1/$MARKER"
 	python3 -Sc 'import os, sys; os.setxattr(sys.argv[1], "user.note", sys.argv[2].encode())' "$1/$MARKER" "$MARKER"
-	head -c 1M <(yes "$MARKER") >"$1/large"
+	head -c 1M <(yes "$MARKER" 2>&-) >"$1/large"
 	sync "$1/$MARKER" "$1/large"
 }
-has_markers() { grep -q "$MARKER" "$1/$MARKER" && cmp "$1/large" <(yes "$MARKER" | head -c 1M); }
+has_markers() { grep -q "$MARKER" "$1/$MARKER" && cmp "$1/large" <(yes "$MARKER" 2>&- | head -c 1M); }
 shows_marker() { grep -rlF "$MARKER" "$@"; } # PATH...

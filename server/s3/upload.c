@@ -337,7 +337,8 @@ static void start_packing(struct slot *s)
 	if (!s->pack.count)
 		return;
 	if (!s->pack.bytes)
-		s->pack.bytes = malloc(cfs_blob_bytes_max((uint32_t)t->p.policy.blob_bytes));
+		s->pack.bytes = malloc(
+			cfs_bucket_padded(cfs_blob_bytes_max((uint32_t)t->p.policy.blob_bytes)));
 	if (!s->pack.bytes)
 		return;
 	qsort(s->tickets, s->pack.count, sizeof(s->tickets[0]), compare_tickets);
@@ -382,6 +383,7 @@ static bool review(struct slot *s)
 static void store(struct slot *s)
 {
 	cfs_tier_prepare_put(&s->call, s->pack.bytes, s->pack.size);
+	s->call.req.padded = true;
 	s->call.req.purpose = s->repacks ? CFS_BUCKET_FOR_REPACK : CFS_BUCKET_FOR_UPLOAD;
 	s->call.req.put.lasting = true;
 	cfs_s3_key(s->call.req.key, CFS_S3_BLOB, s->pack.id, 0);

@@ -86,23 +86,28 @@ static struct frame frame_at(const struct cfs_frames *range, uint64_t offset)
 
 int cfs_frames_encrypt(const struct cfs_frames *range, const uint8_t *plain, uint8_t *ret_stored)
 {
+	size_t count = (range->len + CFS_FRAME_PAYLOAD - 1) / CFS_FRAME_PAYLOAD;
+	uint8_t payload[CFS_FRAME_PAYLOAD];
 	gnutls_aead_cipher_hd_t cipher;
 	int code = 0;
 
 	CFS_ASSERT(range->offset % CFS_FRAME_PAYLOAD == 0);
 	if (open_cipher(range, &cipher))
 		return -EIO;
-	for (size_t done = 0; !code && done < range->len; done += CFS_FRAME_PAYLOAD) {
-		const struct frame frame = frame_at(range, range->offset + done);
-		uint8_t *nonce = ret_stored + cfs_frames_stored_bytes(done);
+	/* From the end, so that a frame overwrites only plaintext that has been used. */
+	while (!code && count-- > 0) {
+		const size_t start = count * CFS_FRAME_PAYLOAD;
+		const struct frame frame = frame_at(range, range->offset + start);
+		uint8_t *nonce = ret_stored + count * CFS_FRAME_BYTES;
 		size_t len = frame.payload + TAG_BYTES;
 
-		CFS_ASSERT(done + frame.payload <= range->len);
+		CFS_ASSERT(start + frame.payload <= range->len);
+		memcpy(payload, plain + start, frame.payload);
 		code = gnutls_rnd(GNUTLS_RND_NONCE, nonce, NONCE_BYTES);
 		if (!code)
 			code = gnutls_aead_cipher_encrypt(cipher, nonce, NONCE_BYTES,
 							  &frame.position, sizeof(frame.position),
-							  TAG_BYTES, plain + done, frame.payload,
+							  TAG_BYTES, payload, frame.payload,
 							  nonce + NONCE_BYTES, &len);
 	}
 	gnutls_aead_cipher_deinit(cipher);
@@ -111,7 +116,7 @@ int cfs_frames_encrypt(const struct cfs_frames *range, const uint8_t *plain, uin
 
 int cfs_frames_decrypt(const struct cfs_frames *range, const uint8_t *stored, uint8_t *ret_plain)
 {
-	uint8_t partial[CFS_FRAME_PAYLOAD];
+	uint8_t payload[CFS_FRAME_PAYLOAD];
 	gnutls_aead_cipher_hd_t cipher;
 	int code = 0, rejected = 0;
 
@@ -121,18 +126,17 @@ int cfs_frames_decrypt(const struct cfs_frames *range, const uint8_t *stored, ui
 		const struct frame frame = frame_at(range, range->offset + done);
 		const size_t skip = (range->offset + done) % CFS_FRAME_PAYLOAD;
 		const size_t wanted = cfs_min(frame.payload - skip, range->len - done);
-		uint8_t *to = wanted == frame.payload ? ret_plain + done : partial;
 		size_t len = frame.payload;
 
 		code = gnutls_aead_cipher_decrypt(cipher, stored, NONCE_BYTES, &frame.position,
 						  sizeof(frame.position), TAG_BYTES,
 						  stored + NONCE_BYTES, frame.payload + TAG_BYTES,
-						  to, &len);
+						  payload, &len);
 		if (code == GNUTLS_E_DECRYPTION_FAILED) {
 			rejected++;
 			code = gnutls_rnd(GNUTLS_RND_NONCE, ret_plain + done, wanted);
-		} else if (!code && to == partial) {
-			memcpy(ret_plain + done, partial + skip, wanted);
+		} else if (!code) {
+			memcpy(ret_plain + done, payload + skip, wanted);
 		}
 		stored += frame.payload + CFS_FRAME_OVERHEAD;
 		done += wanted;

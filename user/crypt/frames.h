@@ -37,11 +37,11 @@ struct cfs_frames {
 	size_t len;
 };
 
-/* The range must consist of whole frames. Return: 0 or -EIO. */
+/* The range must consist of whole frames. Both buffers may be the same. Return: 0 or -EIO. */
 int cfs_frames_encrypt(const struct cfs_frames *range, const uint8_t *plain, uint8_t *ret_stored);
 /**
  * cfs_frames_decrypt() - authenticate and decrypt any range within the object.
- * @stored: all frames that overlap the range
+ * @stored: all frames that overlap the range; it may be the same buffer as @ret_plain
  * Return: the number of frames that are not authentic, or -EIO. Nothing of such a frame is
  * released: its part of @ret_plain is filled with random bytes.
  */

@@ -8,6 +8,7 @@
 #define CFS_S3_BUCKET_H
 
 #include "base/clock.h"
+#include "crypt/frames.h"
 
 #include <stddef.h>
 #include <sys/uio.h>
@@ -99,6 +100,11 @@ struct cfs_bucket_req {
 	 * throttling do not count, except for a DELETE, and for a PUT of CFS_BUCKET_FOR_CONTROL.
 	 */
 	uint32_t retry_ms;
+	/*
+	 * The buffer has cfs_bucket_padded() bytes, so that encryption needs no second one. The body of
+	 * such a PUT is undefined while it runs, and after its success.
+	 */
+	bool padded;
 	/* An application waits for it: it is not queued behind other requests. */
 	bool urgent;
 	struct cfs_clock *reply_to;
@@ -122,6 +128,12 @@ struct cfs_bucket_req {
 		void (*done)(struct cfs_bucket_req *req);
 	} scoped; /* scoped.h */
 };
+
+/* Has space for the frames that hold any range of @len bytes. */
+static inline size_t cfs_bucket_padded(size_t len)
+{
+	return (len / CFS_FRAME_PAYLOAD + 2) * CFS_FRAME_BYTES;
+}
 
 struct cfs_bucket_usage {
 	uint64_t requests[CFS_BUCKET_VERBS], bytes_sent, bytes_received;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 /*
  * bucket.c - see bucket.h. Each request becomes an operation on the clock's thread, with a second
- * request to the store and a buffer for the ciphertext. Callers bound the number of requests.
+ * request to the store. Callers bound the number of requests.
  */
 #include "server/s3/crypt/bucket.h"
 
@@ -16,14 +16,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 
 #define CHECK_NS (60 * CFS_NSEC_PER_SEC)
 #define RECHECK_NS (5 * CFS_NSEC_PER_SEC) /* while something is wrong */
 #define CHECK_RETRY_MS 3000u
 #define INLINE_BYTES (256 * CFS_KIB) /* about 0.1 ms; more goes to a helper thread */
 #define OFFLOADS_MAX 32u /* half of the clock's queue, which the S3 client needs too */
-#define HUGE_PAGE_BYTES (2 * CFS_MIB)
 
 struct crypt_bucket {
 	struct cfs_bucket bucket;
@@ -45,7 +43,8 @@ struct operation {
 	struct crypt_bucket *bucket;
 	struct cfs_bucket_req *outer, inner;
 	struct cfs_cipher_key key;
-	struct iovec stored;
+	struct iovec stored; /* the ciphertext */
+	void *allocated; /* its buffer, unless the caller's is padded */
 	bool rechecked, offloaded;
 	int result; /* of the cipher */
 };
@@ -70,7 +69,7 @@ static void free_operation(struct operation *op)
 {
 	cfs_list_del(&op->link);
 	explicit_bzero(&op->key, sizeof(op->key));
-	free(op->stored.iov_base);
+	free(op->allocated);
 	free(op);
 }
 
@@ -153,6 +152,7 @@ static void run_cipher(void *arg)
 		range.object_bytes = range.len = req->put.iov->iov_len;
 		op->result =
 			cfs_frames_encrypt(&range, req->put.iov->iov_base, op->stored.iov_base);
+		CFS_ASSERT(!op->result || !req->padded); /* a retry would store a mangled body */
 	} else {
 		range.object_bytes = req->get.size;
 		range.offset = req->get.offset;
@@ -216,6 +216,17 @@ static void take_frames(struct operation *op)
 	start_cipher(op);
 }
 
+/* The caller repeats a failed PUT with the same buffer. It takes about 20 ms for a full blob. */
+static void restore_body(const struct operation *op)
+{
+	const struct iovec *body = op->outer->put.iov;
+	const struct cfs_frames range = { &op->key, op->inner.key, body->iov_len,
+					  .len = body->iov_len };
+	const int rejected = cfs_frames_decrypt(&range, body->iov_base, body->iov_base);
+
+	CFS_ASSERT(!rejected);
+}
+
 static void store_replied(struct cfs_bucket_req *inner)
 {
 	struct operation *op = cfs_container_of(inner, struct operation, inner);
@@ -231,26 +242,22 @@ static void store_replied(struct cfs_bucket_req *inner)
 		for (unsigned i = 0; i < inner->list.count; i++)
 			entries[i].size = cfs_frames_plain_bytes(entries[i].size);
 	}
+	if (inner->rc && inner->verb == CFS_BUCKET_PUT && inner->padded)
+		restore_body(op);
 	complete(op, inner);
 }
 
 /* ---- requests ---- */
 
-/* Faulting in a blob's buffer in small pages would cost more than encrypting it. */
-static bool allocate(struct operation *op, size_t len)
+static bool choose_buffer(struct operation *op, void *callers, size_t len)
 {
-	uint8_t *bytes = malloc(len + 1);
-
-	free(op->stored.iov_base);
-	op->stored = (struct iovec){ bytes, len };
-	if (!bytes) {
-		fail(op, -EIO, "out of memory");
-	} else if (len >= 4 * HUGE_PAGE_BYTES) {
-		const size_t skip = -(uintptr_t)bytes % HUGE_PAGE_BYTES;
-
-		madvise(bytes + skip, cfs_align_down(len - skip, HUGE_PAGE_BYTES), MADV_HUGEPAGE);
-	}
-	return bytes;
+	if (!op->outer->padded && !op->allocated)
+		op->allocated = malloc(len + 1);
+	op->stored = (struct iovec){ op->outer->padded ? callers : op->allocated, len };
+	if (op->stored.iov_base)
+		return true;
+	fail(op, -EIO, "out of memory");
+	return false;
 }
 
 static void start_put(struct operation *op)
@@ -262,9 +269,9 @@ static void start_put(struct operation *op)
 	if (op->bucket->key.state != CFS_PREFIX_UNLOCKED) {
 		fail(op, -EACCES, "the prefix has no data key yet");
 	} else if (!is_owner(op->outer)) {
-		if (allocate(op, cfs_frames_stored_bytes(body->iov_len)))
+		if (choose_buffer(op, body->iov_base, cfs_frames_stored_bytes(body->iov_len)))
 			start_cipher(op);
-	} else if (allocate(op, CFS_MARKED_OWNER_BYTES)) {
+	} else if (choose_buffer(op, body->iov_base, CFS_MARKED_OWNER_BYTES)) {
 		snprintf(op->stored.iov_base, CFS_MARKED_OWNER_BYTES + 1,
 			 "%.*s" CFS_OWNER_MARK "%s\n", (int)CFS_S3_OWNER_BYTES,
 			 (const char *)body->iov_base, op->key.id);
@@ -278,7 +285,7 @@ static void start_get(struct operation *op)
 	const uint64_t first = inner->get.offset / CFS_FRAME_PAYLOAD;
 	const uint64_t last = (inner->get.offset + inner->get.len - 1) / CFS_FRAME_PAYLOAD;
 
-	if (!allocate(op, (last + 1 - first) * CFS_FRAME_BYTES))
+	if (!choose_buffer(op, inner->get.buf, (last + 1 - first) * CFS_FRAME_BYTES))
 		return;
 	inner->get.buf = op->stored.iov_base;
 	inner->get.offset = first * CFS_FRAME_BYTES;

@@ -2,6 +2,8 @@
 /* cache.c - see cache.h. */
 #include "server/s3/read/cache.h"
 
+#include "s3/bucket.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -87,7 +89,9 @@ struct cfs_chunk *cfs_cache_add(struct cfs_cache *cache, const struct cfs_blob_n
 
 	CFS_ASSERT(start < end && end - start <= CFS_CHUNK_BYTES_MAX);
 	CFS_ASSERT(cache->count < CFS_CHUNKS_MAX);
-	c = malloc(sizeof(*c) + end - start);
+	c = malloc(sizeof(*c) + (end - start < CFS_CHUNK_PADDED_BYTES ?
+					 end - start :
+					 cfs_bucket_padded(end - start)));
 	if (!c)
 		return NULL;
 	*c = (struct cfs_chunk){

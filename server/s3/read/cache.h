@@ -15,6 +15,8 @@
 #include <claudefs/wire.h>
 
 #define CFS_CHUNKS_MAX 8192u
+#define CFS_CHUNK_PADDED_BYTES \
+	(1u << 20) /* from this size, a chunk has cfs_bucket_padded() bytes */
 #define CFS_CHUNK_BYTES_MAX (CFS_OBJECT_MAX + CFS_OBJECT_CRCS * (uint32_t)sizeof(cfs_le32))
 #define CFS_CHUNK_PAGE 4096u
 /* An object up to this size is fetched whole, and with its neighbours if they are read too. */

@@ -108,6 +108,7 @@ static struct cfs_chunk *start_load(struct cfs_chunks *chunks, const struct cfs_
 		.purpose = background ? CFS_BUCKET_FOR_PROMOTION : CFS_BUCKET_FOR_READ,
 		.get = { .buf = c->bytes, .offset = w->start, .len = w->end - w->start },
 		.retry_ms = RETRY_MS,
+		.padded = w->end - w->start >= CFS_CHUNK_PADDED_BYTES,
 		.urgent = !background,
 		.reply_to = cfs_reactor_clock(chunks->reactor),
 		.done = loaded

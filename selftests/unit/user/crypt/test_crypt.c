@@ -25,7 +25,7 @@
 static struct cfs_keyring ring;
 static struct cfs_cipher_key key;
 static char why[CFS_KEY_WHY_MAX];
-static uint8_t plain[OBJECT_BYTES], got[OBJECT_BYTES], stored[3 * CFS_FRAME_BYTES];
+static uint8_t plain[OBJECT_BYTES], got[3 * CFS_FRAME_BYTES], stored[3 * CFS_FRAME_BYTES];
 
 static void write_file(const char *path, const char *text)
 {
@@ -55,7 +55,8 @@ static struct cfs_frames encrypt_object(size_t len)
 
 	for (size_t i = 0; i < len; i++)
 		plain[i] = (uint8_t)(i % 251);
-	assert_int_equal(cfs_frames_encrypt(&range, plain, stored), 0);
+	memcpy(stored, plain, len);
+	assert_int_equal(cfs_frames_encrypt(&range, stored, stored), 0);
 	return range;
 }
 
@@ -78,7 +79,8 @@ static void test_ranges(void **unused)
 			for (size_t to = from + 1; to <= size; to++) {
 				range.offset = edges[from];
 				range.len = edges[to] - edges[from];
-				assert_int_equal(cfs_frames_decrypt(&range, frame, got), 0);
+				memcpy(got, frame, (size_t)(stored + sizeof(stored) - frame));
+				assert_int_equal(cfs_frames_decrypt(&range, got, got), 0);
 				assert_memory_equal(got, plain + range.offset, range.len);
 			}
 		}
