@@ -18,6 +18,7 @@
  */
 #include "client/cache/dcache.h"
 
+#include <claudefs/wire_atime.h>
 #include <claudefs/wire_shard.h>
 #include <claudefs/wire_volume.h>
 #include <errno.h>
@@ -34,7 +35,7 @@
 #include "client/cache/paths.h"
 #include "rpc/conn.h"
 
-#define SHARDS		64u
+#define SHARDS		CFS_DCACHE_PARTS
 #define SETTLE_NS	(100 * CFS_NSEC_PER_MSEC)	/* from looking at a directory here to telling the kernel, and noting it */
 #define LOST		4096u	/* words about names that are not here any more, by directory */
 #define UNDER		64u	/* lists of a shard and kind, by directory */
@@ -113,6 +114,7 @@ struct cfs_dcache {
 	const struct cfs_bpf_gate *gate;	/* NULL: nobody but the daemon tells the kernel anything */
 	struct cfs_paths *paths;
 	uint64_t next_epoch;
+	unsigned next_expiry;		/* atomic: counts the shards that have expired */
 	uint64_t lost[LOST];
 	uint64_t gone_until[LOST];	/* kernel_until of evicted directories */
 	uint32_t refused_attrs[LOST];	/* atomic; by inode */
@@ -1000,6 +1002,45 @@ static void drop_attr(struct cfs_dcache *dc, uint64_t ino, bool leased)
 	cfs_accel_drop_attr(s->maps, ino);
 	pthread_mutex_unlock(&s->lock);
 	free(n);
+}
+
+bool cfs_dcache_update_atime(struct cfs_dcache *dc, const struct cfs_atime_item *stored)
+{
+	const uint64_t ino = cfs_le64_to_cpu(stored->ino);
+	const uint32_t hash = key_hash(K_ATTR, ino, NULL, 0);
+	struct shard *s = shard_of(dc, hash);
+	struct attr_node *a;
+	bool advances;
+
+	pthread_mutex_lock(&s->lock);
+	a = (struct attr_node *)find(s, K_ATTR, ino, NULL, 0, hash);
+	advances = a && a->attr.change == stored->change &&
+		   (int64_t)cfs_le64_to_cpu(a->attr.atime.sec) <
+			   (int64_t)cfs_le64_to_cpu(stored->atime.sec);
+	if (advances) {
+		a->attr.atime = stored->atime;
+		cfs_accel_put_attr(s->maps, &a->attr, a->n.epoch);
+	}
+	pthread_mutex_unlock(&s->lock);
+	return advances;
+}
+
+void cfs_dcache_expire_files(struct cfs_dcache *dc)
+{
+	struct shard *s = shard_of(dc, __atomic_fetch_add(&dc->next_expiry, 1, __ATOMIC_RELAXED));
+	struct cfs_list *pos, *next;
+
+	pthread_mutex_lock(&s->lock);
+	cfs_list_for_each_safe(pos, next, &s->lru) {
+		struct node *n = cfs_list_entry(pos, struct node, lru);
+
+		if (n->kind != K_ATTR || cfs_ino_is_view(n->key) ||
+		    !S_ISREG(cfs_le32_to_cpu(((struct attr_node *)n)->attr.mode)))
+			continue;
+		note_evicted(dc, n);
+		evict_attr(dc, s, (struct attr_node *)n);
+	}
+	pthread_mutex_unlock(&s->lock);
 }
 
 void cfs_dcache_drop_attr(struct cfs_dcache *dc, uint64_t ino)

@@ -16,7 +16,10 @@
 
 #include "client/cache/leasecheck.h"
 
+#define CFS_DCACHE_PARTS 64u
+
 struct cfs_accel_maps;
+struct cfs_atime_item;
 struct cfs_bpf_gate;
 struct cfs_dcache;
 struct cfs_paths;
@@ -90,6 +93,10 @@ bool cfs_dcache_put_whole(struct cfs_dcache *dc, uint64_t dir, uint64_t since, u
 bool cfs_dcache_put_name(struct cfs_dcache *dc, uint64_t dir, const char *name, size_t len, uint64_t ino,
 			 uint64_t since, uint64_t kernel_until);
 bool cfs_dcache_put_attr(struct cfs_dcache *dc, const struct cfs_attr *attr, uint64_t since);
+/* Advances the cached access time, if the attributes are of that version. Their stamp stays. */
+bool cfs_dcache_update_atime(struct cfs_dcache *dc, const struct cfs_atime_item *stored);
+/* Evicts the attributes of live regular files from the next of CFS_DCACHE_PARTS parts. */
+void cfs_dcache_expire_files(struct cfs_dcache *dc);
 /* Begin or end a period in which attributes of ino, and of inodes with the same hash, are not put. Calls nest. */
 void cfs_dcache_refuse_attr(struct cfs_dcache *dc, uint64_t ino, bool refuse);
 

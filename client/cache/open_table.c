@@ -78,6 +78,13 @@ uint64_t cfs_open_table_state(struct cfs_open_table *t, uint64_t ino)
 	return f.state;
 }
 
+void cfs_open_table_walk(struct cfs_open_table *t, void (*fn)(void *arg, uint64_t ino), void *arg)
+{
+	for (size_t i = 0; t && i < (size_t)t->n_sets * CFS_BPF_OPEN_WAYS; i++)
+		if (cfs_open_is_live(__atomic_load_n(&t->elements[i].state, __ATOMIC_SEQ_CST)))
+			fn(arg, __atomic_load_n(&t->elements[i].ino, __ATOMIC_SEQ_CST));
+}
+
 /* ---- offers ---- */
 
 /* Nobody else changes a free element. */

@@ -18,6 +18,8 @@ void cfs_open_table_free(struct cfs_open_table *t);
 
 /* The state of the inode's element, or 0. */
 uint64_t cfs_open_table_state(struct cfs_open_table *t, uint64_t ino);
+/* Calls @fn for each file that is offered or has descriptors. */
+void cfs_open_table_walk(struct cfs_open_table *t, void (*fn)(void *arg, uint64_t ino), void *arg);
 /* Lets the program open the file. False if its set is full. */
 bool cfs_open_table_offer(struct cfs_open_table *t, const struct cfs_attr *attr);
 /* The program opens no more. Return: the descriptors that remain. */

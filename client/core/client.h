@@ -62,6 +62,7 @@ struct cfs_client_opts {
 	bool cache_none, cache_cto;
 	bool local_flock, local_posix;	/* locks that the kernel keeps: other mounts do not know of them */
 	bool flush_on_close;
+	bool noatime;			/* atomic: also set once a mount turns out to show a snapshot */
 	bool nowsync;			/* directory operations may complete before they are durable */
 	bool delay_given;		/* writeback_delay=: closing a file never starts its write-back */
 	uint32_t umount_timeo_ms;	/* an unmount gives up when write-back has stalled for so long */
@@ -202,6 +203,11 @@ static inline unsigned cfs_client_thread_limit(const struct cfs_client *c, unsig
 static inline unsigned cfs_client_workers_max(const struct cfs_client *c)
 {
 	return cfs_min(cfs_client_thread_limit(c, c->sizing.workers), CFS_WORKERS_MAX);
+}
+
+static inline bool cfs_client_reports_atimes(const struct cfs_client *c)
+{
+	return !__atomic_load_n(&c->o.noatime, __ATOMIC_RELAXED);
 }
 
 /* is the data path there? Not yet while the first session is being opened, and not any more at the end */

@@ -74,7 +74,8 @@ bool cfs_node_conn_current(const struct cfs_node_conn *nc, uint64_t session)
 uint32_t cfs_client_hello_flags(const struct cfs_client *c, uint32_t shard)
 {
 	return CFS_HELLO_VOLUMES | CFS_HELLO_SHARDS | shard << CFS_HELLO_SHARD_SHIFT |
-	       CFS_HELLO_LARGE_MAP | CFS_HELLO_RESUMES | (c->o.cache_cto ? CFS_HELLO_COLLECTS : 0);
+	       CFS_HELLO_LARGE_MAP | CFS_HELLO_RESUMES | (c->o.cache_cto ? CFS_HELLO_COLLECTS : 0) |
+	       (cfs_client_reports_atimes(c) ? CFS_HELLO_ATIMES : 0);
 }
 
 int cfs_node_conn_open(struct cfs_client *c, struct cfs_node_conn *nc,

@@ -8,8 +8,10 @@
 #ifndef CFS_CLIENT_CORE_MDS_H
 #define CFS_CLIENT_CORE_MDS_H
 
+#include <claudefs/wire_atime.h>
 #include <claudefs/wire_shard.h>
 
+#include "base/base.h"
 #include "base/boottime.h"
 #include "client/core/slots.h"
 
@@ -37,6 +39,8 @@ struct cfs_mds {
 	uint32_t lease_ms;
 	bool connected; /* the leader answers heartbeats */
 	uint64_t connected_ns; /* when that last became true */
+	int64_t wall_offset_s; /* the leader's wall time less this machine's boot time */
+	uint64_t atimes_since_s; /* of the last cfs_atime_clock; 0: there is none */
 
 	uint32_t leader; /* index in cfs_client.nodes of the presumed leader */
 	uint32_t n_members, members[CFS_SHARD_MEMBERS_MAX]; /* not of shard 0; under nodes.lock */
@@ -84,6 +88,24 @@ static inline bool cfs_mds_live(const struct cfs_mds *m)
 static inline bool cfs_mds_responsive(const struct cfs_mds *m)
 {
 	return __atomic_load_n(&m->connected, __ATOMIC_ACQUIRE) && cfs_mds_live(m);
+}
+
+static inline uint64_t cfs_mds_atimes_since_s(const struct cfs_mds *m)
+{
+	return __atomic_load_n(&m->atimes_since_s, __ATOMIC_ACQUIRE);
+}
+
+/* The leader's wall time, or the boot time until a cfs_atime_clock has arrived. */
+static inline int64_t cfs_mds_wall_s(const struct cfs_mds *m)
+{
+	return (int64_t)(cfs_boot_ns() / CFS_NSEC_PER_SEC) +
+	       __atomic_load_n(&m->wall_offset_s, __ATOMIC_RELAXED);
+}
+
+/* Whether it is known that an access would not move @atime. */
+static inline bool cfs_mds_atime_is_recent(const struct cfs_mds *m, struct cfs_time atime)
+{
+	return cfs_mds_atimes_since_s(m) && !cfs_atime_is_stale(atime, cfs_mds_wall_s(m));
 }
 
 #endif

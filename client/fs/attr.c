@@ -6,6 +6,7 @@
 #include "client/core/placement.h"
 #include "client/data/data_coherence.h"
 #include "client/fs/ahead/prefetch.h"
+#include "client/fs/atime/queue.h"
 #include "client/fs/fs.h"
 #include "client/fs/privs.h"
 #include "client/fs/removed.h"
@@ -234,6 +235,8 @@ static int set_rest(struct cfs_op *op, uint64_t ino, const struct cfs_setattr *s
 				.rep_max = sizeof(rep) };
 	int rc;
 
+	if (valid & CFS_SA_ATIME)
+		cfs_atime_cancel(op->c, ino);
 	rc = cfs_op_mutate(op, &r, sizeof(rep), &ino, 1);
 	if (rc)
 		return cfs_op_errno_stale(rc);

@@ -9,6 +9,7 @@
 #include "client/data/data_sync.h"
 #include "client/data/passthrough/pass.h"
 #include "client/fs/ahead/prefetch.h"
+#include "client/fs/atime/atime.h"
 #include "client/fs/fs.h"
 #include "client/fs/intents.h"
 #include "client/fs/lockstate.h"
@@ -21,6 +22,7 @@
 struct cfs_open_files {
 	pthread_mutex_t lock;
 	struct cfs_list all;
+	size_t n;
 };
 
 int cfs_open_files_create(struct cfs_open_files **ret_files)
@@ -142,6 +144,7 @@ void cfs_fh_list(struct cfs_client *c, struct cfs_fh *fh)
 {
 	pthread_mutex_lock(&c->fs->files->lock);
 	cfs_list_add_tail(&c->fs->files->all, &fh->link);
+	c->fs->files->n++;
 	pthread_mutex_unlock(&c->fs->files->lock);
 }
 
@@ -149,6 +152,7 @@ void cfs_fh_unlist(struct cfs_client *c, struct cfs_fh *fh)
 {
 	pthread_mutex_lock(&c->fs->files->lock);
 	cfs_list_del(&fh->link);
+	c->fs->files->n--;
 	pthread_mutex_unlock(&c->fs->files->lock);
 }
 
@@ -160,6 +164,28 @@ bool cfs_fh_any(struct cfs_client *c)
 	any = !cfs_list_empty(&c->fs->files->all);
 	pthread_mutex_unlock(&c->fs->files->lock);
 	return any;
+}
+
+void cfs_fh_walk(struct cfs_client *c, bool (*matches)(int flags),
+		 void (*fn)(void *arg, uint64_t ino), void *arg)
+{
+	struct cfs_open_files *files = c->fs->files;
+	struct cfs_list *pos;
+	uint64_t *inos;
+	size_t n = 0;
+
+	pthread_mutex_lock(&files->lock);
+	inos = calloc(files->n + 1, sizeof(*inos));
+	cfs_list_for_each(pos, &files->all) {
+		const struct cfs_fh *fh = cfs_list_entry(pos, struct cfs_fh, link);
+
+		if (inos && !fh->dir && matches(fh->flags))
+			inos[n++] = fh->i->ino;
+	}
+	pthread_mutex_unlock(&files->lock);
+	for (size_t i = 0; i < n; i++)
+		fn(arg, inos[i]);
+	free(inos);
 }
 
 static void drop_fh(struct cfs_client *c, struct cfs_fh *fh)
@@ -235,7 +261,7 @@ static int open_data(struct cfs_op *op, struct cfs_fh *fh, const struct cfs_open
 int cfs_op_open_for(struct cfs_op *op, const struct cfs_attr *attr, struct cfs_fh **ret_fh)
 {
 	struct cfs_fh *fh = NULL;
-	int err = fh_new(op, attr, O_RDONLY, &fh);
+	int err = fh_new(op, attr, O_RDONLY | O_NOATIME, &fh);
 
 	if (err)
 		return err;
@@ -305,6 +331,7 @@ int cfs_fs_open(struct cfs_op *op, uint64_t ino, struct cfs_open *open)
 			fh_free(op->c, fh);
 		return err;
 	}
+	cfs_atime_opened(op->c, &open->attr, open->flags);
 	cfs_debug("opened inode %llu", (unsigned long long)ino);
 	fh->opened = true;
 	return publish(op->c, fh, open);
@@ -376,6 +403,7 @@ static int open_owned(struct cfs_op *op, struct cfs_mk *mk, const struct cfs_ope
 		fh_free(op->c, fh);
 		return err;
 	}
+	cfs_atime_opened(op->c, attr, open->flags);
 	mk->rep.valid = 0;
 	*ret_fh = fh;
 	return 0;
@@ -584,13 +612,23 @@ int cfs_fs_fsync(struct cfs_op *op, struct cfs_fh *fh)
 
 int cfs_fs_sync(struct cfs_client *c, uint32_t *seen)
 {
-	const int rc = cfs_intents_wait(c);
+	int rc = cfs_intents_wait(c);
 
-	return cfs_op_errno(rc ? rc : cfs_data_sync_all(c, seen));
+	if (!rc)
+		rc = cfs_data_sync_all(c, seen);
+	if (!rc)
+		cfs_atime_flush(c);
+	return cfs_op_errno(rc);
 }
 
 bool cfs_fs_drain(struct cfs_client *c)
 {
-	return cfs_intents_drain(c, c->o.umount_timeo_ms) &&
-	       (!cfs_has_data(c) || cfs_data_drain(c, c->o.umount_timeo_ms));
+	const bool stored = cfs_intents_drain(c, c->o.umount_timeo_ms) &&
+			    (!cfs_has_data(c) || cfs_data_drain(c, c->o.umount_timeo_ms));
+
+	if (stored)
+		cfs_atime_drain(c);
+	else
+		cfs_atime_flush(c);
+	return stored;
 }

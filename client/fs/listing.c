@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "client/cache/memo.h"
+#include "client/fs/atime/atime.h"
 #include "client/fs/junction.h"
 
 _Static_assert(CFS_PAGE_BYTES <= CFS_BODY_MAX, "a page fits the thread's buffer");
@@ -100,6 +101,7 @@ static void cache_entry(struct cfs_client *c, struct cfs_dir_page *page, const c
 	if (cfs_attr_ino(attr) != ino || cfs_is_junction(attr))
 		return;
 	cfs_dcache_seen(c->dcache, page->dir, name, len, attr);
+	cfs_atime_check_offer(c, attr);
 	if ((de->valid & CFS_V_ATTR) && !cfs_dcache_stamp(c->dcache, ino))
 		page->n_new += cfs_dcache_put_attr(c->dcache, attr, page->since);
 }

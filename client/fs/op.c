@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "client/cache/memo.h"
 #include "client/fs/async.h"
+#include "client/fs/atime/atime.h"
 #include "client/fs/busy_dirs.h"
 #include "client/fs/intents.h"
 #include "client/fs/lockstate.h"
@@ -222,6 +223,7 @@ uint64_t cfs_op_stamp(struct cfs_client *c, uint64_t ino)
 double cfs_op_keep_attr(struct cfs_client *c, const struct cfs_attr *attr, uint32_t valid,
 			uint64_t since, const struct cfs_ttl *ttl)
 {
+	cfs_atime_check_offer(c, attr);
 	if (!(valid & CFS_V_ATTR) || !ttl->until_ns || !cfs_dcache_put_attr(c->dcache, attr, since))
 		return 0;
 	cfs_front(c)->cache.given_attr(c, attr, ttl->until_ns);

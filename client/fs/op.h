@@ -51,6 +51,9 @@ void cfs_fh_put(struct cfs_client *c, struct cfs_fh *fh);
 void cfs_fh_done(struct cfs_thread *t);
 /* is any file or directory open? */
 bool cfs_fh_any(struct cfs_client *c);
+/* Calls @fn, without a lock, for each open regular file whose flags @matches accepts. */
+void cfs_fh_walk(struct cfs_client *c, bool (*matches)(int flags),
+		 void (*fn)(void *arg, uint64_t ino), void *arg);
 /* no operation runs any more: close what is open */
 void cfs_fh_close_all(struct cfs_client *c);
 void cfs_fh_list(struct cfs_client *c, struct cfs_fh *fh);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* parts.c - see parts.h. */
 #include "client/fs/ahead/prefetch.h"
+#include "client/fs/atime/atime.h"
 #include "client/fs/busy_dirs.h"
 #include "client/fs/parts.h"
 
@@ -99,6 +100,12 @@ static struct cfs_clean_report clean_files(struct cfs_mds *m, cfs_le64 *ret_inos
 				    (struct cfs_clean_report){ .n = 0 };
 }
 
+static void maintain(struct cfs_mds *m)
+{
+	cfs_atime_maintain(m);
+	cfs_give_back(m);
+}
+
 static int create_modules(struct cfs_client *c)
 {
 	struct cfs_fs *fs = c->fs;
@@ -107,7 +114,7 @@ static int create_modules(struct cfs_client *c)
 	    cfs_fhtab_create(&fs->fhtab) || cfs_orphans_create(c, &fs->orphans) ||
 	    cfs_locallocks_create(c, &fs->locallocks) || cfs_owed_locks_create(&fs->owed) ||
 	    cfs_statfs_cache_create(&fs->statfs) || cfs_prefetch_create(&fs->prefetch) ||
-	    cfs_busy_dirs_create(&fs->busy_dirs) ||
+	    cfs_busy_dirs_create(&fs->busy_dirs) || cfs_atime_queues_create(&fs->atimes) ||
 	    cfs_memo_create(c->o.cache_entries * MEMO_BYTES_PER_ENTRY, &fs->memo))
 		return -ENOMEM;
 	return c->o.nowsync ? cfs_intents_create(c, &fs->intents) : 0;
@@ -132,7 +139,7 @@ int cfs_fs_assemble(const struct cfs_client_opts *opts, const struct cfs_fs_para
 		.changed = params->session_changed ? params->session_changed : ignore_session,
 		.deadline = deadline_changed,
 		.forget = cfs_breaks_drop_all,
-		.chores = cfs_give_back,
+		.chores = maintain,
 		.order = order,
 		.drained = cfs_intents_drained,
 		.leases = list_leases,
@@ -197,6 +204,7 @@ void cfs_fs_destroy(struct cfs_client *c)
 	cfs_inodes_destroy(fs->inodes);
 	cfs_prefetch_destroy(fs->prefetch);
 	cfs_busy_dirs_destroy(fs->busy_dirs);
+	cfs_atime_queues_destroy(fs->atimes);
 	cfs_memo_destroy(fs->memo);
 	cfs_client_free(c);
 	free(fs);

@@ -21,6 +21,8 @@ struct cfs_fs {
 	struct cfs_prefetch *prefetch;
 	struct cfs_busy_dirs *busy_dirs;
 	struct cfs_memo *memo;
+	struct cfs_atime_queues *atimes;
+	int64_t atime_sweep_s; /* atime.c: when it last swept */
 	struct cfs_fhtab *fhtab; /* the open files that the front end has */
 	bool has_syncfs; /* the front end passes on syncfs(2) and waits for the unmount */
 	bool waits_hold_threads; /* each wait for a lock keeps a thread of the front end */

@@ -8,8 +8,8 @@
 #include <claudefs/wire_idle.h>
 
 enum {
-	KEPT_FLAGS = O_ACCMODE | O_APPEND | O_TRUNC | O_SYNC | O_EXCL,
-	IGNORED_FLAGS = O_CLOEXEC | O_DIRECT | O_NOATIME | O_NOCTTY | O_NOFOLLOW | O_NONBLOCK,
+	KEPT_FLAGS = O_ACCMODE | O_APPEND | O_TRUNC | O_SYNC | O_EXCL | O_NOATIME,
+	IGNORED_FLAGS = O_CLOEXEC | O_DIRECT | O_NOCTTY | O_NOFOLLOW | O_NONBLOCK,
 	CREATE_TRIES = 64, /* while other clients keep creating and removing the name */
 };
 

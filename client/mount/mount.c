@@ -8,7 +8,9 @@
 #define FUSE_USE_VERSION FUSE_MAKE_VERSION(3, 18)
 #include "client/cache/numbering.h"
 #include "client/fs/ahead/prefetch.h"
+#include "client/fs/atime/queue.h"
 #include "client/fs/fs.h"
+#include "client/mount/atime_state.h"
 #include "client/mount/mount_i.h"
 
 #include "base/cond.h"
@@ -170,6 +172,7 @@ static int make_client(struct mounted *m)
 		.no_through = o->no_through, .no_locklease = o->no_locklease,
 		.flush_on_close = o->flush_on_close, .umount_timeo_ms = o->umount_timeo_s * 1000,
 		.delay_given = o->writeback_delay_s, .nowsync = o->nowsync,
+		.noatime = o->atime == CFS_MOUNT_NOATIME,
 		.cache_entries = o->cache_entries, .bpf = o->bpf != CFS_TIER_WANT_OFF,
 	};
 	const enum cfs_tier_want want[CFS_TIERS] = {
@@ -706,6 +709,8 @@ static void set_numbering(struct mounted *m, enum cfs_numbering numbering)
 		*saved = (uint8_t)numbering;
 	cfs_numbering_set(numbering);
 	m->c->mount->shows_snapshot = numbering == CFS_NUMBERING_SNAPSHOT;
+	if (m->c->mount->shows_snapshot)
+		__atomic_store_n(&m->c->o.noatime, true, __ATOMIC_RELAXED);
 }
 
 /* The kernel's walk decides whether a path leads into a snapshot. It has one such inode by now, whose number it fetches again. */
@@ -883,6 +888,7 @@ static void leave(struct mounted *m)
 	/* Spares NFS clients' writes from depending on the next program (client/fuse/caller/knfsd.h) */
 	if (!cfs_data_drain(c, LEAVE_MS))
 		cfs_warn("NFS clients have to resend data that could not be stored");
+	cfs_atime_flush(c);
 	cfs_tiers_stop(c);
 	cfs_observe_stop(c);
 	cfs_info("left to the next process");
@@ -1010,6 +1016,8 @@ int cfs_mount_run(const struct cfs_mount_opts *o, int report, struct cfs_persist
 		else
 			fprintf(stderr, "claudefs: %s\n", m.err);
 	} else {
+		if (!quiet)
+			cfs_mount_atime_warn(m.c, o);
 		if (!quiet)
 			cfs_info("%s is mounted at %s", o->servers[0], o->mountpoint);
 		if (persist && !quiet)

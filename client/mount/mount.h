@@ -20,6 +20,13 @@ enum cfs_mount_cache { CFS_CACHE_STRICT = 0, CFS_CACHE_NONE, CFS_CACHE_CTO };	/*
 
 enum { CFS_LOCAL_FLOCK = 1, CFS_LOCAL_POSIX = 2 };	/* locks of which other mounts do not know */
 
+enum cfs_mount_atime {
+	CFS_MOUNT_ATIME_DEFAULT,
+	CFS_MOUNT_NOATIME,
+	CFS_MOUNT_RELATIME,
+	CFS_MOUNT_STRICTATIME,
+};
+
 struct cfs_mount_opts {
 	char servers[CFS_MOUNT_SERVERS_MAX][256];	/* HOST:PORT */
 	unsigned n_servers;
@@ -52,6 +59,7 @@ struct cfs_mount_opts {
 	bool no_locklease;		/* nolocklease: each lock is the server's */
 	enum cfs_mount_cache cache;
 	enum { CFS_ENCRYPTION_OPTIONAL, CFS_ENCRYPTION_REQUIRED } encryption;	/* of the cache */
+	enum cfs_mount_atime atime;
 	unsigned local_lock;		/* CFS_LOCAL_ */
 	enum cfs_tier_want uring, passthrough, bpf, persist;
 	uint64_t pass_min, pass_max;	/* bytes of a named file that may be passed through; pass_min 0: all of them, at once */

@@ -115,7 +115,7 @@ _Static_assert(CFS_ARRAY_SIZE(opts) <= 64, "cfs_mount_opts.given has a bit for e
 
 static const char *const ignored[] = {
 	/* generic options without an effect here */
-	"atime", "noatime", "diratime", "nodiratime", "relatime", "norelatime", "strictatime", "nostrictatime",
+	"diratime", "nodiratime", "norelatime", "nostrictatime",
 	"lazytime", "nolazytime", "iversion", "noiversion", "mand", "nomand", "silent", "loud",
 	/* for mount(8) itself */
 	"defaults", "auto", "noauto", "user", "nouser", "users", "nousers", "owner", "noowner", "group", "nogroup",
@@ -274,6 +274,20 @@ static int add_context(struct cfs_mount_opts *o, const char *name, const char *v
 	return -EINVAL;
 }
 
+/* These are not in the table, because a remount must not compare them. */
+static bool parse_atime(struct cfs_mount_opts *o, const char *word)
+{
+	if (!strcmp(word, "noatime"))
+		o->atime = CFS_MOUNT_NOATIME;
+	else if (!strcmp(word, "relatime") || !strcmp(word, "atime"))
+		o->atime = CFS_MOUNT_RELATIME;
+	else if (!strcmp(word, "strictatime"))
+		o->atime = CFS_MOUNT_STRICTATIME;
+	else
+		return false;
+	return true;
+}
+
 static int parse_option(struct cfs_mount_opts *o, char *word, bool sloppy, char *err, size_t errlen)
 {
 	char *value = strchr(word, '=');
@@ -289,7 +303,7 @@ static int parse_option(struct cfs_mount_opts *o, char *word, bool sloppy, char 
 	if (!parse_word(word, contexts, &index))
 		return add_context(o, word, value, err, errlen);
 	o->netdev |= !strcmp(word, "_netdev");
-	if (sloppy || !parse_word(word, ignored, &index))
+	if (parse_atime(o, word) || sloppy || !parse_word(word, ignored, &index))
 		return 0;
 	snprintf(err, errlen, "unknown option '%s' (see mount.claudefs(8))", word);
 	return -EINVAL;

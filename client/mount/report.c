@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* report.c - see report.h. */
 #include "client/bpf/accel.h"
+#include "client/mount/atime_state.h"
 #include "client/mount/report.h"
 
 #include "base/escape.h"
@@ -330,6 +331,7 @@ json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 	json_object_set_new(o, "opens", opens_state(c));
 	json_object_set_new(o, "passthrough_opens", passthrough_opens(c));
 	json_object_set_new(o, "nowsync", nowsync_state(c));
+	json_object_set_new(o, "atime", cfs_mount_atime_json(c));
 	json_object_set_new(o, "tiers", cfs_report_tiers(c));
 	json_object_set_new(o, "syncfs", syncfs_state(c, mo));
 	if (c->mount->shows_snapshot)

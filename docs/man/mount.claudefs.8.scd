@@ -210,10 +210,16 @@ docs/guide/tuning.md says which options suit which workload.
 	replaced by -; in the foreground, standard error. An ordinary user's log and control socket
 	are in $XDG_RUNTIME_DIR/claudefs, or else in claudefs-_UID_ in /tmp, $TMPDIR or /dev/shm.
 
+*relatime*, *noatime*
+	Whether opening a file for reading moves its access time, about once a day. Default:
+	*relatime*, which needs format level 4 and a certificate that may write. *atime* and
+	*strictatime* mean the same. A remount does not change this, and the mount table always
+	shows noatime. See docs/guide/purge.md.
+
 A _SIZE_ is a number with an optional unit in powers of 1024, such as 16M, 16MiB or 1.5T.
 
 The SELinux options *context*, *fscontext*, *defcontext* and *rootcontext* go to the kernel. The
-other generic options of *mount*(8), such as relatime, lazytime, \_netdev, nofail and those that
+other generic options of *mount*(8), such as nodiratime, lazytime, \_netdev, nofail and those that
 begin with x- or X-, are accepted and have no effect on the client. An unknown option is an error,
 or ignored with *-s*. The helper also takes *-f*, *-n*, *-v* and *-N*.
 

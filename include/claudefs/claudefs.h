@@ -353,8 +353,8 @@ int claudefs_closedir(struct claudefs_dir *dir);
 /* ---- files ---- */
 
 /*
- * @flags: O_RDONLY, O_WRONLY or O_RDWR, with O_APPEND, O_TRUNC, O_SYNC and O_DSYNC. O_CLOEXEC,
- * O_DIRECT, O_LARGEFILE, O_NOATIME, O_NOCTTY, O_NOFOLLOW and O_NONBLOCK are ignored.
+ * @flags: O_RDONLY, O_WRONLY or O_RDWR, with O_APPEND, O_TRUNC, O_SYNC, O_DSYNC and O_NOATIME.
+ * O_CLOEXEC, O_DIRECT, O_LARGEFILE, O_NOCTTY, O_NOFOLLOW and O_NONBLOCK are ignored.
  *
  * Permissions are checked here; I/O through the file depends only on @flags. A directory gives
  * -EISDIR, a symbolic link -ELOOP and a special file -ENXIO.

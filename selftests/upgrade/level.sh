@@ -19,11 +19,15 @@ older() { T_BIN=$T_PROGS/../level_1 "$@"; }
 finalize() { claudefs cluster finalize "$NODES_ADDR"; }
 level_is() { [ "$(server_status "$1" 's["node"]["format_level"]')" = "$2" ]; } # SERVER LEVEL
 says() { [[ $("${@:2}" 2>&1) =~ $1 ]]; } # REGEX COMMAND...
+read_moves_atime() {
+	cat a/dir/one >/dev/null && claudefs sync a && [ "$(stat -c %X a/dir/one)" != 1000 ]
+}
 
 SERVER_SIZE=256M SERVER_LINES="lease_ms = 3000"
 older nodes_three 'copies = 2'
 try "a cluster of older servers has level 1" level_is 1 1
-cluster_mount a
+cluster_mount a relatime
+like "$(<client-a.log)" "not recorded: .* below format level 4" "relatime warns"
 mkdir a/dir
 for name in one two three; do head -c 100000 /dev/urandom >a/dir/$name; done
 cluster_sync a
@@ -36,12 +40,15 @@ try "then health asks for it" wait_for 60 says "run 'claudefs cluster finalize'"
 try "the level has not risen by itself" level_is 1 1
 fails "snapshots are refused" "cluster finalize" claudefs snapshot create a/dir one
 fails "and so are shards" "cluster finalize" claudefs shard add "$NODES_ADDR"
+touch -a -d @1000 a/dir/one
+fails "reads move no access time" "" read_moves_atime
 
 try "the cluster is finalized" wait_for 60 finalize
 for i in 1 2 3; do
 	try "server $i has the newest level" wait_for 30 level_is $i "$(newest_level)"
 done
 try "the earlier files are counted" wait_for 60 says '"files": ?3,' claudefs du --json a/dir
+try "the mount begins to report accesses" wait_for 30 read_moves_atime
 try "the mount takes a snapshot" claudefs snapshot create a/dir one
 rm a/dir/*
 is "$(nodes_sums a/dir/.snap/one)" "$(<expected)" "which has them"

@@ -13,7 +13,7 @@
 . "$T_TOP/selftests/lib/vm.sh"
 vm_need "${T_KERNEL:-7}"
 vm_kmod "${T_KERNEL:-7}"
-read -ra parts <<<"${T_PARTS:-epoch races backlog ends variants}"
+read -ra parts <<<"${T_PARTS:-epoch atime races backlog ends variants}"
 vm_tap --kernel "${T_KERNEL:-7}" --timeout 1600 --mem 3G --disk "$T_DIR/scratch,size=8G,cache=unsafe" --append fuse.enable_uring=1 \
 	-- "$T_TOP/selftests/vm/guest/bpf_opens.sh" "$vm_module" "${parts[@]}"
 done_testing

@@ -12,6 +12,7 @@
 #include "server/leader/shard_volume.h"
 
 #include "placement/map.h"
+#include "server/meta/atime.h"
 #include "server/meta/objects.h"
 #include "server/meta/retention.h"
 #include "server/meta/shards.h"
@@ -161,6 +162,8 @@ void op_free(struct cfs_shard *s, struct shard_op *op)
 		inoq_leave(&s->openqs, op);
 		open_kick(s, q_ino);
 	}
+	if (op->opcode == CFS_LOG_ATIMES)
+		s->atime_bytes -= op->len;
 	space_op_done(s, op);
 	quota_op_done(s, op);
 	barrier_end(op);
@@ -590,6 +593,7 @@ void cfs_shard_conn_hello(struct cfs_shard *s, struct cfs_conn *conn, uint32_t f
 	c->short_lease = flags & CFS_HELLO_SHORT_LEASE;
 	c->answers = flags & CFS_HELLO_ANSWERS;
 	c->resumes = flags & CFS_HELLO_RESUMES;
+	c->reports_atimes = flags & CFS_HELLO_ATIMES;
 	if (c->sess) {
 		c->sess->knows_volumes |= c->knows_volumes;
 		c->sess->follows_junctions |= c->follows_junctions;
@@ -717,6 +721,9 @@ static void request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_
 		return;
 	case CFS_OP_OUTCOME:
 		op_outcome(s, c, msg);
+		return;
+	case CFS_OP_ATIMES:
+		atime_request(s, c, msg);
 		return;
 	case CFS_OP_ALLOWANCE:
 		quota_request(s, c, msg);

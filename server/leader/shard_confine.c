@@ -10,6 +10,7 @@
 #include "server/meta/subtree.h"
 
 #include "server/meta/volume/volume.h"
+#include <claudefs/wire_atime.h>
 #include <sys/stat.h>
 
 struct scope {
@@ -110,11 +111,12 @@ static uint32_t admit_link(struct scope *scope)
 	return admit_inode(scope, offsetof(struct cfs_link_req, dir));
 }
 
-static void admit_locks(struct scope *scope)
+/* The body is an array whose items begin with an inode number. */
+static void admit_items(struct scope *scope, size_t item_bytes)
 {
 	const struct access_request *r = scope->r;
 
-	for (size_t at = 0; at + sizeof(cfs_le64) <= r->len; at += sizeof(struct cfs_lock_req))
+	for (size_t at = 0; at + sizeof(cfs_le64) <= r->len; at += item_bytes)
 		if (!covers(scope, cfs_get_le64(r->body + at)))
 			access_hide(r, at);
 }
@@ -181,7 +183,7 @@ uint32_t confine_admit(const struct access_request *r)
 	case CFS_OP_SCOPE_SPECIAL:
 		break;
 	}
-	switch (r->opcode) {
+	switch ((unsigned)r->opcode) {
 	case CFS_OP_LINK:
 		return admit_link(&scope);
 	case CFS_OP_RENAME:
@@ -192,7 +194,10 @@ uint32_t confine_admit(const struct access_request *r)
 	case CFS_OP_CONTROL:
 		return admit_volume(&scope);
 	case CFS_OP_LOCK:
-		admit_locks(&scope);
+		admit_items(&scope, sizeof(struct cfs_lock_req));
+		return 0;
+	case CFS_OP_ATIMES:
+		admit_items(&scope, sizeof(struct cfs_atime_item));
 		return 0;
 	case CFS_OP_COMMIT:
 		return admit_commit(&scope);

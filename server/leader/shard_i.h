@@ -15,6 +15,7 @@
  *   shard_space.c    space grants, and which requests are refused for lack of space
  *   shard_commit.c   the items of a COMMIT
  *   shard_delegate.c directory delegations
+ *   shard_atime.c    access times
  *   shard_range.h    range leases
  *   shard_access.h   authorisation
  *   shard_volume.h   barriers, quotas and background work
@@ -96,6 +97,7 @@ struct shard_conn {
 	bool busy;		   /* its last cfs_idle_req */
 	bool answers;		   /* CFS_HELLO_ANSWERS */
 	bool resumes;		   /* CFS_HELLO_RESUMES */
+	bool reports_atimes;	   /* CFS_HELLO_ATIMES */
 	bool renewed;		   /* a heartbeat has been answered here */
 	bool leaving;		   /* CFS_RESUME_LATER */
 	bool outdated;		   /* from before its session resumed: its next request closes it */
@@ -317,6 +319,7 @@ struct cfs_shard {
 	uint64_t n_ranges;
 	uint64_t next_order, next_tag;
 	uint64_t op_bytes;
+	uint64_t atime_bytes;	 /* the bodies of CFS_LOG_ATIMES in progress */
 	struct cfs_list run;	 /* op.wait_link */
 	struct cfs_list ready_q; /* op.wait_link */
 	struct cfs_list seeks;	 /* op.wait_link */
@@ -416,6 +419,10 @@ struct cfs_grant_rep space_grant(struct cfs_shard *s, struct shard_sess *sess, c
 uint32_t space_admit(struct cfs_shard *s, struct shard_op *op); /* 0, ENOSPC, or CFS_E_GRACE: repeat it */
 void space_committed(struct cfs_shard *s, const struct shard_op *op);
 void space_op_done(struct cfs_shard *s, struct shard_op *op);
+
+/* shard_atime.c */
+bool atime_is_recorded(const struct cfs_shard *s, const struct shard_conn *c);
+void atime_request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg);
 
 /* shard_commit.c */
 struct shard_commit {

@@ -12,7 +12,9 @@
 #include "server/leader/shard_range.h"
 #include "server/leader/shard_share.h"
 #include "server/leader/shard_volume.h"
+#include "server/meta/elapsed.h"
 
+#include <claudefs/wire_atime.h>
 #include <claudefs/wire_idle.h>
 #include <sys/stat.h>
 
@@ -268,7 +270,9 @@ void sess_heartbeat(struct cfs_shard *s, struct shard_conn *c, const struct cfs_
 	struct {
 		struct cfs_heartbeat_rep beat;
 		struct cfs_grant_rep grant;
+		struct cfs_atime_clock atimes;
 	} rep = { .beat = { .leader_epoch = cfs_cpu_to_le64(s->epoch), .map_epoch = cfs_cpu_to_le64(s->map_epoch) } };
+	uint32_t len = sizeof(rep.beat);
 	struct cfs_grant_req req;
 	/* a heartbeat that was delayed on a replaced connection reports an old grant */
 	bool grant = cfs_le32_to_cpu(msg->hdr.body_len) >= sizeof(req) && (c == c->sess->cb || !c->sess->cb);
@@ -284,8 +288,14 @@ void sess_heartbeat(struct cfs_shard *s, struct shard_conn *c, const struct cfs_
 		memcpy(&req, msg->body, sizeof(req));
 		rep.grant = space_grant(s, c->sess, &req);
 		rep.grant.sessions = cfs_cpu_to_le32((uint32_t)s->sessions.n);
+		len += sizeof(rep.grant);
 	}
-	shard_reply_hdr(s, c, &msg->hdr, 0, &rep, grant ? sizeof(rep) : sizeof(rep.beat));
+	if (grant && atime_is_recorded(s, c)) {
+		rep.atimes.now_s = cfs_cpu_to_le64(cfs_clock_real_ns(s->p.clock) / CFS_NSEC_PER_SEC);
+		rep.atimes.since_s = cfs_cpu_to_le64(cfs_meta_clocks(s->p.meta)->atimes_since_s);
+		len += sizeof(rep.atimes);
+	}
+	shard_reply_hdr(s, c, &msg->hdr, 0, &rep, len);
 }
 
 bool cfs_shard_has_legacy_writer(const struct cfs_shard *s)

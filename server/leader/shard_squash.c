@@ -8,6 +8,7 @@
  */
 #include "server/leader/shard_access.h"
 
+#include <claudefs/wire_atime.h>
 #include <claudefs/wire_volume.h>
 #include <linux/fs.h>
 #include <linux/posix_acl.h>
@@ -360,6 +361,14 @@ static uint32_t admit_lock(const struct access_request *r)
 	return need_read(r, 0);
 }
 
+static uint32_t admit_atimes(const struct access_request *r)
+{
+	for (size_t at = 0; at + sizeof(cfs_le64) <= r->len; at += sizeof(struct cfs_atime_item))
+		if (need_read(r, at))
+			access_hide(r, at);
+	return 0;
+}
+
 uint32_t squash_admit(const struct access_request *r)
 {
 	static const struct {
@@ -382,6 +391,7 @@ uint32_t squash_admit(const struct access_request *r)
 		[CFS_OP_FALLOCATE] = { sizeof(struct cfs_fallocate_req), admit_fallocate },
 		[CFS_OP_COPY] = { sizeof(struct cfs_copy_req), admit_copy },
 		[CFS_OP_LOCK] = { sizeof(struct cfs_lock_req), admit_lock },
+		[CFS_OP_ATIMES] = { sizeof(struct cfs_atime_item), admit_atimes },
 		[CFS_OP_QUERY] = { sizeof(struct cfs_volume_req), admit_volume },
 		[CFS_OP_CONTROL] = { sizeof(struct cfs_volume_req), admit_volume },
 	};

@@ -83,6 +83,8 @@ static void put_session(struct cfs_builder *b, const struct cfs_shard *s, const 
 	put_string(b, conn ? conn->conn->peer : "");
 	put(b, ",\"version\":");
 	put_string(b, conn ? cfs_version_text(conn->version, version) : "");
+	put(b, ",\"atime\":");
+	put_string(b, !conn ? "" : atime_is_recorded(s, sess->cb ?: conn) ? "yes" : "no");
 	put(b, ",\"client\":%u", cfs_meta_session_client(s->p.meta, sess->id));
 	put(b, ",\"state\":\"%s\"", sess->evicting || sess->fencing ? "evicting" :
 	    silence_is_on(&sess->silence) ? "silent" : left_ns < 0 ? "expired" : "live");

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: MIT
 /* port.c - see port.h. */
 #include "server/member/port.h"
+#include "server/meta/level.h"
 
 #include "tls/creds.h"
 
+#include <claudefs/wire_atime.h>
 #include <claudefs/wire_idle.h>
 #include <claudefs/wire_silence.h>
 #include <errno.h>
@@ -62,12 +64,14 @@ struct cfs_hello_rep cfs_port_hello_reply(const struct cfs_port *port)
 	const struct cfs_rights *rights = cfs_port_rights(port);
 	const uint64_t withheld = rights->read_only || rights->root_squash ? CFS_FEAT_DELEGATE : 0;
 	const struct cfs_replica *r = port->replica;
+	const bool has_atimes =
+		!rights->read_only && r->meta && cfs_meta_level(r->meta) >= CFS_LEVEL_4;
 	struct cfs_hello_rep rep = {
 		.version = cfs_cpu_to_le32(CFS_WIRE_VERSION),
 		.lease_ms = cfs_cpu_to_le32(r->host->p.lease_ms),
-		.features =
-			cfs_cpu_to_le64((CFS_FEAT_ALL & ~withheld) | CFS_FEAT_IDLE |
-					CFS_FEAT_RESUME | (r->host->p.bucket ? CFS_FEAT_S3 : 0)),
+		.features = cfs_cpu_to_le64((CFS_FEAT_ALL & ~withheld) | CFS_FEAT_IDLE |
+					    CFS_FEAT_RESUME | (has_atimes ? CFS_FEAT_ATIMES : 0) |
+					    (r->host->p.bucket ? CFS_FEAT_S3 : 0)),
 		.leader_epoch = cfs_cpu_to_le64(r->shard ? cfs_shard_leader_epoch(r->shard) : 0),
 		.body_max = cfs_cpu_to_le32(CFS_BODY_MAX),
 		.payload_max = cfs_cpu_to_le32(CFS_PAYLOAD_MAX),

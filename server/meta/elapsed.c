@@ -62,6 +62,8 @@ void cfs_ms_clocks_advance(struct cfs_tx *t, const struct cfs_log_hdr *hdr)
 		s->clocks.elapsed_ns =
 			cfs_max(s->clocks.elapsed_ns, cfs_le64_to_cpu(hdr->elapsed_ns));
 	t->now = cfs_meta_wall(t->m);
+	if (s->level >= CFS_LEVEL_4 && !s->clocks.atimes_since_s)
+		s->clocks.atimes_since_s = (uint64_t)t->now.sec;
 }
 
 int cfs_ms_shortage_set(struct cfs_tx *t, struct cfs_shortage_ages ages)
@@ -72,10 +74,10 @@ int cfs_ms_shortage_set(struct cfs_tx *t, struct cfs_shortage_ages ages)
 	return 0;
 }
 
-static size_t record_bytes(bool has_shortage)
+static size_t record_bytes(enum cfs_level level)
 {
-	return has_shortage ? sizeof(struct cfs_clocks_state) :
-			      offsetof(struct cfs_clocks_state, shortage);
+	return level >= CFS_LEVEL_4 ? sizeof(struct cfs_clocks_state) :
+				      offsetof(struct cfs_clocks_state, shortage);
 }
 
 int cfs_ms_clocks_load(struct cfs_tx *t)
@@ -90,7 +92,9 @@ int cfs_ms_clocks_load(struct cfs_tx *t)
 	rc = cfs_ms_db_get(t, &k, &v);
 	if (rc)
 		return cfs_ms_optional(rc);
-	return cfs_ms_words_decode(&v, s, record_bytes(v.mv_size >= sizeof(*s)), NULL);
+	if (v.mv_size < record_bytes(CFS_LEVEL_3) || v.mv_size % sizeof(uint64_t))
+		return -EUCLEAN;
+	return cfs_ms_words_decode(&v, s, cfs_min(v.mv_size, sizeof(*s)), NULL);
 }
 
 int cfs_ms_clocks_store(struct cfs_tx *t)
@@ -101,6 +105,5 @@ int cfs_ms_clocks_store(struct cfs_tx *t)
 	if (t->m->st.level < CFS_LEVEL_3)
 		return 0;
 	cfs_key_init(&k, CFS_KEY_CLOCKS);
-	return cfs_ms_words_put(t, &k, s, record_bytes(s->shortage.data_ns || s->shortage.state_ns),
-				NULL);
+	return cfs_ms_words_put(t, &k, s, record_bytes(t->m->st.level), NULL);
 }

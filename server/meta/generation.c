@@ -104,6 +104,7 @@ void cfs_ms_advance_counters(struct cfs_meta *m, uint32_t generation)
 	s->next_session =
 		cfs_max(s->next_session, (uint64_t)m->shard << CFS_INO_SHARD_SHIFT | first);
 	s->next_ino = cfs_max(s->next_ino, first / INO_SCALE);
+	s->clocks.atimes_since_s = 0; /* the accesses after this state are lost */
 }
 
 /* Caches identify a file's content by its version, and may hold later ones than the state. */

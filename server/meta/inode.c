@@ -133,6 +133,12 @@ int cfs_ms_inode_put(struct cfs_tx *t, const struct cfs_inode *in)
 	return rc ? rc : store(t, &counted, exists ? old.volume : counted.volume);
 }
 
+int cfs_ms_inode_accessed(struct cfs_tx *t, struct cfs_inode *in)
+{
+	in->atime = t->now;
+	return store(t, in, 0);
+}
+
 int cfs_ms_inode_new_ino(struct cfs_tx *t, uint64_t *ret_ino)
 {
 	struct cfs_meta *m = t->m;

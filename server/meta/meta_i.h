@@ -194,6 +194,8 @@ void cfs_ms_state_abort(struct cfs_meta *m, struct cfs_tx *t);	/* the caller put
 int cfs_ms_inode_get(struct cfs_tx *t, uint64_t ino, struct cfs_inode *ret_in);
 int cfs_ms_inode_get_any(struct cfs_tx *t, uint64_t ino, struct cfs_inode *ret_in);	/* also from the trash */
 int cfs_ms_inode_put(struct cfs_tx *t, const struct cfs_inode *in);
+/* Stores it with a new access time. Snapshots preserve nothing, so mirrors see no change. */
+int cfs_ms_inode_accessed(struct cfs_tx *t, struct cfs_inode *in);
 int cfs_ms_inode_new_ino(struct cfs_tx *t, uint64_t *ret_ino);
 void cfs_ms_inode_attr(const struct cfs_inode *in, struct cfs_attr *ret_attr);
 uint64_t cfs_ms_inode_governor(const struct cfs_inode *in); /* whose lease covers its attributes */

@@ -13,7 +13,7 @@ struct cfs_tx;
 
 enum cfs_op_kind {
 	CFS_OP_KIND_UNKNOWN,
-	CFS_OP_KIND_LEASE, /* changes at most the leader's memory */
+	CFS_OP_KIND_LEASE, /* handled by the leader, and not logged as such */
 	CFS_OP_KIND_READ, /* answered from the applied state */
 	CFS_OP_KIND_MUTATION, /* logged */
 	CFS_OP_KIND_INTERNAL, /* logged, and never a request */

@@ -4,6 +4,7 @@
  * say.
  */
 #include "server/target/backfill.h"
+#include "server/meta/elapsed.h"
 #include "server/node/node_i.h"
 #include "server/cluster/nodes/fence.h"
 #include "server/node/links.h"
@@ -316,6 +317,9 @@ char *cfs_node_status(struct cfs_node *n)
 	json_object_set_new(node, "role", json_string(n->host.p.storage ? "storage" : "metadata"));
 	json_object_set_new(node, "format_level", n->root->meta ? json_integer(cfs_meta_level(n->root->meta)) : json_null());
 	json_object_set_new(node, "format_level_max", json_integer(CFS_LEVEL_MAX));
+	if (n->root->meta)
+		json_object_set_new(node, "atimes_since",
+				    json_integer(I(cfs_meta_clocks(n->root->meta)->atimes_since_s)));
 	json_object_set_new(node, "generation", json_integer(cfs_fence_generation(&n->cluster)));
 	json_object_set_new(node, "mark_index", json_integer(I(n->cluster.lineage.mark.index)));
 	json_object_set_new(node, "mark_time_ns", json_integer(I(n->cluster.lineage.mark.time_ns)));

@@ -126,6 +126,25 @@ static void print_scheduler(json_t *root)
 		printf("! scheduler: %s\n", warning);
 }
 
+static void print_atimes_since(json_int_t since)
+{
+	char date[16];
+
+	printf("atime     accesses are recorded since %s\n", cmd_date(since, date));
+}
+
+static void print_server_atimes(json_t *root)
+{
+	json_int_t since;
+
+	if (json_unpack(root, "{s:{s:I}}", "node", "atimes_since", &since))
+		return;
+	if (since)
+		print_atimes_since(since);
+	else
+		puts("atime     accesses are not recorded below format level 4");
+}
+
 void status_print_server(const char *addr, json_t *root)
 {
 	json_int_t uptime = 0, total = 0, free_bytes = 0, sessions = 0, inodes = 0, data = 0;
@@ -147,6 +166,7 @@ void status_print_server(const char *addr, json_t *root)
 	printf("space     %s free of %s\n", size(free_bytes, a), size(total, b));
 	printf("contents  %lld files and directories, %s of data\n", (long long)inodes, size(data, a));
 	printf("mounts    %lld\n", (long long)sessions);
+	print_server_atimes(root);
 	print_scheduler(root);
 	print_tls(root);
 	status_print_link_counts(root);
@@ -235,6 +255,22 @@ static void print_mount_shards(json_t *shards)
 	}
 }
 
+static void print_mount_atimes(json_t *root)
+{
+	json_int_t since = 0, dropped = 0;
+	const char *why = NULL;
+
+	json_unpack(root, "{s:{s?s, s?I, s?I}}", "atime", "why", &why, "since", &since, "dropped",
+		    &dropped);
+	if (why)
+		printf("atime     accesses are not recorded: %s\n", why);
+	else if (since)
+		print_atimes_since(since);
+	if (dropped)
+		printf("! %lld accesses were not recorded, because their queue was full\n",
+		       (long long)dropped);
+}
+
 void status_print_mount(json_t *root)
 {
 	json_int_t left = 0, names = 0, attrs = 0, dirs = 0, cached = 0, dirty = 0, lost = 0, fetched, local;
@@ -263,6 +299,7 @@ void status_print_mount(json_t *root)
 		puts("snapshot  the kernel opens files by itself, and caches without timeouts");
 	else if (opens_why)
 		printf("snapshot  opens go to the client: %s\n", opens_why);
+	print_mount_atimes(root);
 	if (!json_unpack(root, "{s:{s:s}}", "callers", "why", &unseen))
 		printf("callers   the client %s: " CFS_UNSEEN_CALLERS_COST "\n", unseen);
 	if (json_is_true(json_object_get(json_object_get(root, "nowsync"), "enabled")))

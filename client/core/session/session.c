@@ -311,6 +311,7 @@ static int connect_callback(struct cfs_session *s)
 	s->node = leader;
 	s->short_lease = cfs_session_wants_short_lease(c);
 	flags = cfs_client_hello_flags(c, s->m->shard) | CFS_HELLO_ANSWERS | (s->short_lease ? CFS_HELLO_SHORT_LEASE : 0);
+	s->reports_atimes = flags & CFS_HELLO_ATIMES;
 	s->cert_expires = cert_expires(c);
 	rc = cfs_rpc_connect(c->nodes.addr[leader], link,
 			     cfs_node_patience_ms(c, leader, CONNECT_MS), &s->conn);
@@ -402,11 +403,21 @@ static void pause_longer(struct cfs_session *s)
 	poll(NULL, 0, (int)s->backoff_ms); /* kicks of waiting threads do not shorten it */
 }
 
+static void adopt_atime_clock(struct cfs_mds *m, const struct cfs_atime_clock *clock)
+{
+	const uint64_t offset_s = cfs_le64_to_cpu(clock->now_s) - cfs_boot_ns() / CFS_NSEC_PER_SEC;
+
+	if (clock->now_s)
+		__atomic_store_n(&m->wall_offset_s, (int64_t)offset_s, __ATOMIC_RELAXED);
+	__atomic_store_n(&m->atimes_since_s, cfs_le64_to_cpu(clock->since_s), __ATOMIC_RELEASE);
+}
+
 static void pong(struct cfs_session *s, const struct cfs_rpc_reply *r)
 {
 	struct cfs_client *c = s->c;
 	uint32_t status = cfs_le32_to_cpu(r->hdr.status);
 	struct cfs_grant_rep grant = { .more = 0 };
+	struct cfs_atime_clock atimes = { 0 };
 	struct cfs_heartbeat_rep rep;
 	struct cfs_cursor cur;
 
@@ -430,6 +441,8 @@ static void pong(struct cfs_session *s, const struct cfs_rpc_reply *r)
 	cfs_take_struct(&cur, &rep);
 	if (r->body_len > sizeof(rep))
 		cfs_take_struct(&cur, &grant);
+	if (r->body_len > sizeof(rep) + sizeof(grant))
+		cfs_take_struct(&cur, &atimes);
 	if (status || cfs_cursor_end(&cur)) {
 		if (status == CFS_E_NOTLEADER)
 			go_on(s);
@@ -439,6 +452,7 @@ static void pong(struct cfs_session *s, const struct cfs_rpc_reply *r)
 	}
 	see_epoch(s, cfs_le64_to_cpu(rep.leader_epoch));
 	cfs_grant_reply(&s->grant, &grant);
+	adopt_atime_clock(s->m, &atimes);
 	__atomic_store_n(&s->crowd, cfs_le32_to_cpu(grant.sessions), __ATOMIC_RELAXED);
 	s->n_pauses = 0;
 	if (s->reclaim_epoch) /* another leader: it renews nothing before it knows what we hold */
@@ -780,6 +794,8 @@ static void turn(struct cfs_session *s)
 	if (!rc && !s->ping_tag && s->cert_expires != cert_expires(c) && !c->up->callbacks_pending(s->m))
 		rc = -ECONNRESET;
 	if (!rc && !s->ping_tag && s->short_lease != cfs_session_wants_short_lease(c))
+		rc = -ECONNRESET;
+	if (!rc && !s->ping_tag && s->reports_atimes != cfs_client_reports_atimes(c))
 		rc = -ECONNRESET;
 	if (!rc && !s->ping_tag && now >= ping_due_ns(s))
 		rc = ping(s);

@@ -58,7 +58,7 @@ static uint32_t greeting_flags(const struct cfs_mds *m)
 	uint32_t flags = cfs_client_hello_flags(m->c, m->shard);
 
 	if (!m->shard)
-		flags = CFS_HELLO_LARGE_MAP | (flags & CFS_HELLO_RESUMES);
+		flags = CFS_HELLO_LARGE_MAP | (flags & (CFS_HELLO_RESUMES | CFS_HELLO_ATIMES));
 	return cfs_session_wants_short_lease(m->c) ? flags & ~CFS_HELLO_RESUMES : flags;
 }
 

@@ -5,6 +5,7 @@
 #include "client/core/batch.h"
 #include "client/data/data_warm.h"
 #include "client/fs/ahead/scans_i.h"
+#include "client/fs/atime/atime.h"
 #include "client/fs/intents.h"
 
 #include <claudefs/wire_listing.h>
@@ -185,6 +186,7 @@ static void cache_small_file(struct cfs_client *c, struct cfs_dir_page *page, co
 	    !cfs_client_caching(c, page->dir) ||
 	    cfs_intents_changed_since(c, files->intents_mark, ino))
 		return;
+	cfs_atime_check_offer(c, attr);
 	if (cfs_dcache_put_name(c->dcache, page->dir, name, cfs_le16_to_cpu(de->name_len), ino,
 				page->since, 0) &&
 	    cfs_dcache_put_attr(c->dcache, attr, page->since))

@@ -5,6 +5,7 @@
 #include "client/bpf/accel.h"
 #include "client/cache/open_table.h"
 #include "client/data/data.h"
+#include "client/fs/atime/atime.h"
 #include "client/fuse/adapter.h"
 
 _Static_assert(CFS_FHS_MAX < CFS_OPEN_HANDLE_TAG, "the client's own handles lack the tag");
@@ -22,6 +23,7 @@ void cfs_kernel_opens_offer(struct cfs_client *c, const struct cfs_open *open)
 	if (base->n_open == inode->io.n[CFS_IO_CACHED] && !base->orphan && !inode->opens.locked)
 		cfs_data_offer(base->data, &open->attr);
 	pthread_mutex_unlock(&base->lock);
+	cfs_atime_check_offer(c, &open->attr);
 }
 
 /* ---- with the inode's lock held ---- */

@@ -37,6 +37,36 @@ races() { # MOUNT [CHECK...]
 	try "$1: no descriptor is left" wait_for 20 has_no_descriptor "$1"
 }
 
+is_read_today() { "$T_BIN/claudefs" sync a && [ "$(find "$1" -atime -1)" ]; } # FILE
+is_offered() { table a | grep -q "^$(stat -c %i "$1") .* yes "; } # FILE
+
+part_atime() {
+	local before
+	touch -a -d '90 days ago' b/d/1
+	dd if=a/d/1 of=/dev/null iflag=noatime status=none
+	fails "O_NOATIME moves no access time" "" is_read_today a/d/1
+	cat a/d/1 >/dev/null
+	try "a read of a file that was offered before does" is_read_today a/d/1
+
+	cat a/d/{2,3} >/dev/null
+	before=$(answered a open)
+	exec 3<a/d/2
+	is "$(answered a open)" $((before + 1)) "the program opens a file"
+	date -s '2 days' >/dev/null
+	try "... which stays in use for days" wait_for 60 is_read_today a/d/2
+	exec 3<&-
+	fails "the other offers have expired" "" is_offered a/d/3
+	fails "... without an access" "" is_read_today a/d/3
+	cat a/d/3 >/dev/null
+	try "... so the next read is recorded" is_read_today a/d/3
+	try "... and renews the offer" is_offered a/d/3
+	epoch a
+	"$T_BIN/claudefs" sync a
+	before=$(requests a open)
+	try "an epoch after the report" epoch a
+	is "$(requests a open)" "$before" "... sends the client no OPEN"
+}
+
 part_epoch() {
 	local before pid
 	before=$(requests a)

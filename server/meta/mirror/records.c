@@ -83,6 +83,13 @@ void cfs_mirrors_count(struct cfs_mirrors_state *s, const struct cfs_mirror *m, 
 	s->working += m->work == CFS_MIRROR_IDLE && !m->shown ? 0 : one;
 }
 
+/* Rounds carry no accesses, so a replica's access times may be as old as its mirror. */
+static bool exposes_old_atimes(const struct cfs_mirror *old, const struct cfs_meta_end *end)
+{
+	return old->role == CFS_MIRROR_REPLICA && end->m.role != CFS_MIRROR_REPLICA &&
+	       !end->extra.move;
+}
+
 int cfs_ms_end_put(struct cfs_tx *t, const struct cfs_meta_end *end)
 {
 	struct cfs_mirror old;
@@ -91,6 +98,8 @@ int cfs_ms_end_put(struct cfs_tx *t, const struct cfs_meta_end *end)
 
 	if (rc)
 		return rc;
+	if (t->version >= CFS_LOG_VERSION_LEVEL_4 && exposes_old_atimes(&old, end))
+		t->m->st.clocks.atimes_since_s = (uint64_t)t->now.sec;
 	cfs_mirrors_count(&t->m->st.mirrors, &old, -1);
 	cfs_mirrors_count(&t->m->st.mirrors, &end->m, 1);
 	cfs_key_u64(&k, CFS_KEY_MIRROR, end->root);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* ops.c - see ops.h. */
+#include "server/meta/atime.h"
 #include "server/meta/generation.h"
 #include "server/meta/junction/junction_i.h"
 #include "server/meta/ops_i.h"
@@ -78,6 +79,7 @@ static const struct cfs_meta_op requests[] = {
 	[CFS_OP_DELEGATE] = { .kind = CFS_OP_KIND_LEASE, .scope = CFS_OP_SCOPE_INODE,  },
 	[CFS_OP_RANGE] = { .kind = CFS_OP_KIND_LEASE, .scope = CFS_OP_SCOPE_INODE, .no_permission = true },
 	[CFS_OP_OUTCOME] = { .kind = CFS_OP_KIND_LEASE, .scope = CFS_OP_SCOPE_ANY, .read_only = true, .no_permission = true },
+	[CFS_OP_ATIMES] = { .kind = CFS_OP_KIND_LEASE, .scope = CFS_OP_SCOPE_SPECIAL },
 	[CFS_OP_LOOKUP] = { .kind = CFS_OP_KIND_READ, .scope = CFS_OP_SCOPE_INODE, .read_only = true, .in_views = true, .read = cfs_ms_read_lookup },
 	[CFS_OP_GETATTR] = { .kind = CFS_OP_KIND_READ, .scope = CFS_OP_SCOPE_INODE, .read_only = true, .no_permission = true, .in_views = true, .read = cfs_ms_read_getattr },
 	[CFS_OP_READDIR] = { .kind = CFS_OP_KIND_READ, .scope = CFS_OP_SCOPE_INODE, .read_only = true, .in_views = true, .read = cfs_ms_read_readdir },
@@ -192,6 +194,9 @@ static const struct cfs_meta_op records[] = {
 	[CFS_LOG_RETENTION - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
 						.slotless = true,
 						.apply = cfs_ms_op_retention },
+	[CFS_LOG_ATIMES - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
+					     .slotless = true,
+					     .apply = cfs_ms_op_atimes },
 };
 
 const struct cfs_meta_op *cfs_op_of(uint16_t opcode)

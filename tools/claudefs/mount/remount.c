@@ -43,6 +43,16 @@ static bool keeps_client_options(const char *verb, const struct cfs_mount_opts *
 	return !name;
 }
 
+/* The mount table always has `noatime`, which mount(8) repeats, so a remount ignores these. */
+static void warn_of_atimes(const char *verb, const struct cfs_mount_opts *o, const json_t *status)
+{
+	const json_t *why = json_object_get(json_object_get(status, "atime"), "why");
+
+	if (o->atime >= CFS_MOUNT_RELATIME && json_is_string(why))
+		cmd_fail(CMD_OK, verb, "warning: accesses are still not recorded: %s",
+			 json_string_value(why));
+}
+
 static unsigned long merged_flags(const struct cfs_mount_opts *o,
 				  const struct cfs_mount_entry *entry)
 {
@@ -94,6 +104,7 @@ bool cmd_remount(const char *verb, const struct cfs_mount_opts *o, bool merge)
 		return !cmd_fail(CMD_FAIL, verb, "%s: cannot reach the client: %s", dir,
 				 strerror(-rc));
 	drain = o->ro && cmd_reports_dirty_data(status);
+	warn_of_atimes(verb, o, status);
 	allowed = keeps_client_options(verb, o, status);
 	flags = forced_flags(status) | (merge ? merged_flags(o, &entry) : cfs_mount_flags(o));
 	json_decref(status);

@@ -13,6 +13,7 @@
 #include <cmocka.h>
 
 #include "selftests/unit/server/meta/intent_batch.h"
+#include "server/meta/atime.h"
 #include "server/meta/meta_i.h"
 #include "tls/creds.h"
 
@@ -279,9 +280,58 @@ static void test_fsck_removes_a_false_link(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+static cfs_le64 atime_of(uint64_t ino)
+{
+	struct cfs_attr attr;
+
+	assert_int_equal(cfs_meta_getattr(f.w->meta, ino, &attr), 0);
+	return attr.atime.sec;
+}
+
+static void test_access_times(void **state)
+{
+	static const struct cfs_identity reader = {
+		.role = CFS_CERT_CLIENT, .rights = { .principal = 3, .read_only = true }
+	};
+	const uint64_t inos[] = { f.file, f.secret, f.in };
+	struct cfs_atime_item items[CFS_ARRAY_SIZE(inos)], stored[CFS_ARRAY_SIZE(inos)];
+
+	(void)state;
+	for (size_t i = 0; i < CFS_ARRAY_SIZE(inos); i++) {
+		const struct cfs_setattr_req req = { .ino = cfs_cpu_to_le64(inos[i]),
+						     .valid = cfs_cpu_to_le32(CFS_SA_ATIME) };
+
+		memcpy(f.buf, &req, sizeof(req));
+		assert_int_equal(change(f.admin, CFS_OP_SETATTR, sizeof(req)), 0);
+		items[i] = (struct cfs_atime_item){ .ino = req.ino };
+	}
+	assert_int_equal(client_call(f.tenant, CFS_OP_ATIMES, -1, items, sizeof(items), NULL, 0),
+			 EOPNOTSUPP);
+	cfs_shard_raise_level(f.w->shard, CFS_LEVEL_4);
+	assert_int_equal(client_call(client_new_as(f.w, "reader", &reader), CFS_OP_ATIMES, -1,
+				     items, sizeof(items), NULL, 0),
+			 EROFS);
+	assert_int_equal(client_call(f.tenant, CFS_OP_ATIMES, -1, items, sizeof(items) - 1, NULL,
+				     0),
+			 CFS_E_PROTO);
+	assert_int_equal(atime_of(f.file), 0);
+
+	assert_int_equal(client_call(f.tenant, CFS_OP_ATIMES, -1, items, sizeof(items), NULL, 0),
+			 0);
+	assert_int_not_equal(atime_of(f.file), 0);
+	assert_int_equal(atime_of(f.secret), 0);
+	assert_int_equal(atime_of(f.in), 0);
+	assert_int_equal(client_call(f.tenant, CFS_OP_ATIMES, -1, items, sizeof(items), stored,
+				     sizeof(stored)),
+			 0);
+	assert_int_equal(stored[0].atime.sec, atime_of(f.file));
+	assert_int_equal(stored[1].ino, 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(test_access_times, setup, teardown),
 		TEST(test_session_stays_with_its_principal),
 		TEST(test_no_lease_above),
 		TEST(test_grace_gives_nothing_outside),

@@ -1,0 +1,96 @@
+#!/bin/bash
+# Weeks pass on the server's clock. Open files stay in use, cached access times expire, and the
+# purge of docs/guide/purge.md, as printed, takes only unused files, on two shards.
+# lane: ci
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/lib/atime.sh
+. "$T_TOP/selftests/lib/atime.sh"
+# shellcheck source=selftests/lib/wall_clock.sh
+. "$T_TOP/selftests/lib/wall_clock.sh"
+# shellcheck source=selftests/lib/guide/blocks.sh
+. "$T_TOP/selftests/lib/guide/blocks.sh"
+cluster_real || skip_all "this steps the server's clock"
+wall_begin
+LEASE_MS=3000
+
+purge() { purge-scratch "$CLUSTER_ADDR" "$@"; }
+follow_guide() {
+	guide_block purge "Purge a scratch volume" 2 |
+		sed "s|/mnt/data|$T_DIR/a|; s|server1|$CLUSTER_ADDR|" | wall_with server bash -e
+}
+files() { find seen/scratch -type f -printf '%f\n' | sort | xargs; }
+have_moved() { # MOUNT FILE...: to the server's new time
+	local file
+	claudefs sync a && claudefs sync slow || return
+	for file in "${@:2}"; do
+		[ "$(stat -c %X "$1/scratch/$file")" -ge "$later" ] || return
+	done
+}
+
+cd "$T_DIR" || exit 1
+mkdir bin
+guide_block purge "Purge a scratch volume" >bin/purge-scratch
+chmod +x bin/purge-scratch
+export PATH=$T_DIR/bin:$PATH TMPDIR=$T_DIR
+wall_step server 0
+wall_step slow -30
+wall_with server cluster_start 1G
+claudefs shard add "$CLUSTER_ADDR" >/dev/null
+cluster_mount seen cache=none,noatime
+atime_mount a
+atime_mount cached
+wall_with slow atime_mount slow
+claudefs volume create --shard 0 a/scratch >/dev/null
+claudefs volume create --shard 1 a/scratch/far >/dev/null
+mkdir a/scratch/plain
+for file in unused read open unnoticed slow far/{unused,remote}; do
+	echo data >"seen/scratch/$file"
+done
+cp /bin/sleep seen/scratch/running
+claudefs sync seen
+
+fails "the purge needs a number of days" usage purge /scratch 0
+fails "and the trash" "trash on" purge /scratch 30
+fails "also in nested volumes" "trash on" follow_guide
+claudefs trash on a/scratch/far >/dev/null
+fails "and a volume" "must be a volume" purge /scratch/plain 30
+fails "it refuses an age beyond the record" "too short" follow_guide
+
+a/scratch/running infinity &
+program=$!
+cleanup stop_pid $program
+wait_for 30 grep -qx running /proc/$program/comm
+exec 3<a/scratch/open 4<seen/scratch/unnoticed
+wall_step server 40
+later=$(date -d '39 days' +%s)
+try "open and running files stay in use" wait_for 60 have_moved seen open running
+exec 3<&- 4<&-
+stop_pid $program
+
+wait_for 30 atime_knows_time cached "$later"
+wait_for 30 atime_knows_time slow "$later"
+stat cached/scratch/read >/dev/null
+cat a/scratch/read slow/scratch/{slow,far/remote} >/dev/null
+try "a client's wrong clock does no harm" wait_for 60 have_moved seen read slow far/remote
+wall_step server 41
+try "cached access times expire in a day" wait_for 60 have_moved cached read
+
+wall_with server cluster_mount today
+make_old today/scratch/unpacked
+cluster_umount today
+fails "the purge refuses a cluster whose clock is ahead" "clock is ahead" purge /scratch 30
+like "$(follow_guide 2>&1)" "warning: [^ ]*/seen reports no accesses" "it warns of a noatime client"
+is "$(files)" "open read remote running slow unpacked" "and takes only the unused files"
+try "which are in the trash" claudefs trash restore a/scratch/unused
+is "$(<seen/scratch/unused)" data "with their data"
+
+claudefs shard add "$CLUSTER_ADDR" >/dev/null
+claudefs volume create --shard 2 a/scratch/young >/dev/null
+claudefs trash on a/scratch/young >/dev/null
+fails "the shard with the shortest record decides" "too short" follow_guide
+cluster_end
+done_testing
