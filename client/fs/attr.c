@@ -198,19 +198,22 @@ static int set_size(struct cfs_op *op, uint64_t ino, uint64_t size, struct cfs_f
  * Attributes were changed at the server, which may not know yet of writes here: their mtime stands unless it was set. valid:
  * CFS_SA_* that were.
  */
-void cfs_op_tell_data(struct cfs_client *c, const struct cfs_attr *attr, uint32_t valid)
+bool cfs_op_tell_data(struct cfs_client *c, const struct cfs_attr *attr, uint32_t valid)
 {
 	struct cfs_data *d = cfs_has_data(c) ? cfs_data_find(c, cfs_attr_ino(attr)) : NULL;
 	struct cfs_attr copy = *attr;
+	const bool sets_mtime = valid & (CFS_SA_MTIME | CFS_SA_MTIME_NOW);
+	bool overtaken;
 
 	if (!d)
-		return;
-	if (!(valid & (CFS_SA_MTIME | CFS_SA_MTIME_NOW))) {
+		return false;
+	if (!sets_mtime) {
 		cfs_data_attr(d, &copy);
 		copy.ctime = attr->ctime;
 	}
-	cfs_data_setattr_done(d, &copy, valid & (CFS_SA_MODE | CFS_SA_KILLPRIV));
+	overtaken = cfs_data_setattr_done(d, &copy, valid & (CFS_SA_MODE | CFS_SA_KILLPRIV));
 	cfs_data_put(d);
+	return overtaken && sets_mtime;
 }
 
 static int set_rest(struct cfs_op *op, uint64_t ino, const struct cfs_setattr *set, uint32_t valid,
@@ -238,12 +241,17 @@ static int set_rest(struct cfs_op *op, uint64_t ino, const struct cfs_setattr *s
 	if (valid & CFS_SA_ATIME)
 		cfs_atime_cancel(op->c, ino);
 	rc = cfs_op_mutate(op, &r, sizeof(rep), &ino, 1);
+	/* One repetition suffices, because later write-backs carry the new mtime. */
+	if (!rc && cfs_op_tell_data(op->c, &rep.attr, valid)) {
+		rc = cfs_op_mutate(op, &r, sizeof(rep), &ino, 1);
+		if (!rc)
+			cfs_op_tell_data(op->c, &rep.attr, valid);
+	}
 	if (rc)
 		return cfs_op_errno_stale(rc);
 	f->attr = rep.attr;
 	f->valid = cfs_le32_to_cpu(rep.valid);
 	f->since = r.break_gen;
-	cfs_op_tell_data(op->c, &rep.attr, valid);
 	return 0;
 }
 

@@ -169,8 +169,11 @@ void cfs_op_deliver(struct cfs_client *c, const struct cfs_attr *attr, struct cf
 /* attributes of ino from the cache or the server: 0 or an errno (stale). ret_ttl NULL: not for the kernel */
 int cfs_op_getattr(struct cfs_op *op, uint64_t ino, struct cfs_attr *ret_attr);
 
-/* Passes attributes that this mount changed at the server to the data path. valid: the CFS_SA_* that were set */
-void cfs_op_tell_data(struct cfs_client *c, const struct cfs_attr *attr, uint32_t valid);
+/*
+ * Passes attributes that this mount changed at the server to the data path. valid: the CFS_SA_*
+ * that were set. Returns true if a write-back may have undone a new mtime.
+ */
+bool cfs_op_tell_data(struct cfs_client *c, const struct cfs_attr *attr, uint32_t valid);
 
 /*
  * A change of content, size or times is about to be answered: in a mount that outlives its daemon it must outlive it, too. 0 or

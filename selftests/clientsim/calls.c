@@ -185,6 +185,25 @@ int sys_syncfs(struct process *p)
 	return end(p, cfs_fs_sync(begin(p, "syncfs", CFS_INO_ROOT)->c, &seen));
 }
 
+int sys_utimes(struct process *p, uint64_t ino, uint64_t time_s)
+{
+	const struct cfs_setattr set = { .valid = CFS_SA_ATIME | CFS_SA_MTIME,
+					 .atime.sec = cfs_cpu_to_le64(time_s),
+					 .mtime.sec = cfs_cpu_to_le64(time_s) };
+	struct cfs_entry entry;
+
+	return end_change(p, ino,
+			  cfs_fs_setattr(begin_change(p, "utimes", ino), ino, NULL, &set, &entry));
+}
+
+int sys_stored_attr(struct process *p, uint64_t ino, struct cfs_attr *ret_attr)
+{
+	struct cfs_op *op = begin(p, "stat", ino);
+
+	cfs_dcache_drop_attr(op->c->dcache, ino);
+	return end(p, cfs_op_getattr(op, ino, ret_attr));
+}
+
 int sys_volume(struct process *p, struct cfs_volume_req req, const char *name,
 	       struct iovec *ret_reply)
 {

@@ -55,6 +55,9 @@ int sys_create(struct process *p, uint64_t dir, const char *name, struct open_fi
 int sys_open(struct process *p, uint64_t ino, int flags, struct open_file *ret_file);
 int sys_close(const struct open_file *file);
 int sys_syncfs(struct process *p);
+int sys_utimes(struct process *p, uint64_t ino, uint64_t time_s);
+/* Asks the leader, whatever is cached. */
+int sys_stored_attr(struct process *p, uint64_t ino, struct cfs_attr *ret_attr);
 /* The reply is valid until the next call. */
 int sys_volume(struct process *p, struct cfs_volume_req req, const char *name,
 	       struct iovec *ret_reply);

@@ -25,6 +25,7 @@ static const struct job {
 	{ USE_TEMPORARY, 2, job_temporary }, { USE_NAMES, 1, job_names },
 	{ USE_SNAPSHOTS, 5, job_snapshot },  { USE_QUOTA, 10, job_quota },
 	{ USE_FULL_CLUSTER, 10, job_fill },  { USE_FILES, 5, job_scan },
+	{ USE_TEMPORARY, 4, job_atime },
 };
 
 static void *process_main(void *arg)

@@ -37,6 +37,8 @@ bool may_lose_intents(uint64_t since_ns);
 struct file *add_file(struct process *p, uint64_t dir, enum file_kind kind, unsigned n_cells);
 job_fn set_up_files, job_file, job_scan, job_strides, job_append, job_temporary, sync_files,
 	check_files;
+/* job_atimes.c */
+job_fn job_atime, check_atimes;
 /* job_locks.c */
 job_fn set_up_locks, job_transaction;
 /* job_names.c */

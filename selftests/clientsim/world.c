@@ -62,6 +62,7 @@ const char *const state_names[STATES] = {
 	[SAW_REMOTE_REMOVAL] = "temporary files removed by another process",
 	[SAW_COMPLETE_SNAPSHOT] = "complete snapshots",
 	[SAW_MARKED_SNAPSHOT] = "marked snapshots",
+	[SAW_ACCESS] = "recorded accesses",
 	[SAW_ENOSPC] = "calls on a full cluster",
 	[SAW_EDQUOT] = "calls over a quota",
 	[SAW_FULL_CACHE] = "writes to a full cache disk",
@@ -124,6 +125,7 @@ static void check_all(struct process *p)
 {
 	check_files(p);
 	check_names(p);
+	check_atimes(p);
 	mount_count_states();
 }
 
