@@ -7,8 +7,8 @@
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/atime.sh
-. "$T_TOP/selftests/lib/atime.sh"
+# shellcheck source=selftests/atime/lib.sh
+. "$T_TOP/selftests/atime/lib.sh"
 cluster_real || skip_all "this counts the server's work"
 FILES=$(by_lane 2500 10000)
 READERS=(r1 r2 r3 r4)

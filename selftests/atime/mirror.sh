@@ -6,8 +6,8 @@
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/mirror.sh
 . "$T_TOP/selftests/lib/mirror.sh"
-# shellcheck source=selftests/lib/atime.sh
-. "$T_TOP/selftests/lib/atime.sh"
+# shellcheck source=selftests/atime/lib.sh
+. "$T_TOP/selftests/atime/lib.sh"
 
 has_new_record() { [ "$(atime_state b since)" -gt "$since" ]; }
 

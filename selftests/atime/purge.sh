@@ -7,8 +7,8 @@
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/atime.sh
-. "$T_TOP/selftests/lib/atime.sh"
+# shellcheck source=selftests/atime/lib.sh
+. "$T_TOP/selftests/atime/lib.sh"
 # shellcheck source=selftests/lib/wall_clock.sh
 . "$T_TOP/selftests/lib/wall_clock.sh"
 # shellcheck source=selftests/lib/guide/blocks.sh

@@ -6,8 +6,8 @@
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/atime.sh
-. "$T_TOP/selftests/lib/atime.sh"
+# shellcheck source=selftests/atime/lib.sh
+. "$T_TOP/selftests/atime/lib.sh"
 cluster_real || skip_all "this is about the client's reports"
 T_TLS=1 LEASE_MS=3000
 

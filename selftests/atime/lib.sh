@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# atime.sh: for the cases about access times. Source it after cluster.sh.
+# lib.sh: for the cases about access times. Source it after cluster.sh.
 
 # MOUNT KEY: a value of the `atime` object in the mount's status.
 atime_state() { "$T_BIN/claudefs" status --json "$T_DIR/$1" | jq -r ".atime.$2"; }
