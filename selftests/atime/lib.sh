@@ -10,6 +10,10 @@ atime_mount() { # NAME [OPTIONS]: also waits for the first heartbeat
 	wait_for 30 atime_knows_time "$1" || not_ok "$1 learns the leader's time"
 }
 
+# MOUNT: a sync sends no accesses while the mount's lease has lapsed.
+atime_report() { wait_for 60 atime_sync "$1" || not_ok "$1 reports its accesses"; }
+atime_sync() { "$T_BIN/claudefs" sync "$T_DIR/$1" && [ "$(atime_state "$1" queued)" = 0 ]; }
+
 make_old() { # FILE...
 	local file
 	for file; do echo data >"$file"; done

@@ -17,8 +17,8 @@ make_old a/v/{primary,replica}
 claudefs sync a
 try "old files are mirrored" claudefs mirror sync a/v
 try "both sites read one" cat a/v/primary b/v/replica
-claudefs sync a
-claudefs sync b
+atime_report a
+atime_report b
 is "$(accessed a/v)" primary "the primary records its access"
 echo new >a/v/written
 try "another round follows" claudefs mirror sync a/v

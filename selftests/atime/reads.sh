@@ -9,7 +9,7 @@
 # shellcheck source=selftests/atime/lib.sh
 . "$T_TOP/selftests/atime/lib.sh"
 cluster_real || skip_all "this is about the client's reports"
-T_TLS=1 LEASE_MS=3000
+T_TLS=1
 
 reports() { # MOUNT
 	claudefs client ls --json "$CLUSTER_ADDR" |
@@ -34,7 +34,7 @@ dd if=a/ways/direct of=/dev/null iflag=direct bs=4k status=none
 cat <>a/ways/rdwr >/dev/null
 a/ways/exec
 "$T_BIN/../examples/claudefs_cat" "$CLUSTER_ADDR" /ways/library tls/client >/dev/null
-claudefs sync a
+atime_report a
 is "$(accessed seen/ways)" "direct exec library rdwr read" "reads move the access time"
 is "$(stat -c '%y %z' seen/ways/*)" "$times" "and no other time"
 is "$(stat -c %x a/ways/read)" "$(stat -c %x seen/ways/read)" "the reader sees the stored one"
@@ -44,7 +44,7 @@ cat a/set/* >/dev/null
 touch -a -d '80 days ago' a/set/{here,again} seen/set/there
 chmod 600 seen/set/chmod
 cat a/set/again >/dev/null
-claudefs sync a
+atime_report a
 is "$(accessed seen/set)" "again chmod" "only utimes overrides an earlier access"
 
 make_old a/not/{flag,option,written,snapshot,certificate}
@@ -63,8 +63,8 @@ like "$(<client-frozen.log)" "not recorded: the mount shows a snapshot" "also fo
 like "$(claudefs mount -o remount,relatime none seen 2>&1)" "with noatime" "and in a remount"
 cluster_umount reader
 cluster_umount frozen
-claudefs sync a
-claudefs sync seen
+atime_report a
+atime_report seen
 is "$(accessed seen/not)" "" "none of these accesses is recorded"
 
 claudefs cert issue --confine /modes --root-squash tls client tenant tls/tenant >/dev/null

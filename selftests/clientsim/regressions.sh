@@ -26,4 +26,6 @@ simulate --seeds 100 --with files --with outages --with dirty-limit
 simulate --seeds 100 --with strides --with stalls --with outages --with dirty-limit
 # An inline file that has a cache file is written back although the cache disk is full.
 simulate --seeds 30 --with bulk --with full-cache --with temporary --with truncation
+# A write-back that races with utimes does not restore the earlier mtime.
+simulate --seeds 100 --with temporary --with stalls
 done_testing
