@@ -134,7 +134,7 @@ _claudefs()
 	fastpath:-* | tier:-* | info:-* | du:-* | clone:-*) _claudefs_words "$cur" '--json --help' ;;
 	upgrade:-* | sync:-*) _claudefs_words "$cur" '--help' ;;
 	warmup:-*) _claudefs_words "$cur" '--jobs --json --help' ;;
-	top:-*) _claudefs_words "$cur" '--once --interval --json --tls --config --help' ;;
+	top:-*) _claudefs_words "$cur" '--cluster --once --interval --json --tls --config --help' ;;
 	trace:-*) _claudefs_words "$cur" '--count --json --help' ;;
 	key:-*) _claudefs_words "$cur" '--config --help' ;;
 	meta:-*) _claudefs_words "$cur" '--config --tls --yes --finalize --no-s3 --json --null --help' ;;
