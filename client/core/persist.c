@@ -7,6 +7,7 @@
 #include "client/core/fhtab.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -94,7 +95,7 @@ static int check(const struct cfs_pst_head *h, uint64_t bytes, char *why, size_t
 		snprintf(why, len, "its state is none of ours");
 	} else if (h->version != want.version) {
 		snprintf(why, len, "its state has version %u, this program knows %u", version, want.version);
-	} else if ((bytes != want.total_bytes && bytes != mapped_bytes()) || memcmp(h, &want, offsetof(struct cfs_pst_head, slots_used))) {
+	} else if ((bytes != want.total_bytes && bytes < mapped_bytes()) || memcmp(h, &want, offsetof(struct cfs_pst_head, slots_used))) {
 		snprintf(why, len, "its state is laid out differently");
 	} else if (h->slots_used > h->n_slots || h->fhs_top > h->n_fhs || h->init_in_len > CFS_PST_INIT_MAX ||
 		   h->init_out_len > CFS_PST_INIT_MAX || !memchr(h->cachedir, 0, sizeof(h->cachedir)) || !shards_valid(h, bytes)) {
@@ -374,7 +375,8 @@ int cfs_persist_attach(struct cfs_mds *m)
 
 	if (!p || m->slots.saved)
 		return 0;
-	if (m->shard && ftruncate(p->memfd, (off_t)mapped_bytes()))
+	/* This never shrinks the memfd, which may continue with the hashes of large folios. */
+	if (m->shard && fallocate(p->memfd, 0, (off_t)mapped_bytes() - 1, 1))
 		return -errno;
 	m->slots.saved = m->shard ? p->shards->slots[m->shard] : p->slots;
 	m->slots.saved_n = m->shard ? &p->shards->sessions[m->shard].slots_used : &p->head->slots_used;

@@ -108,7 +108,22 @@ void cfs_data_expire_pages(struct cfs_client *c, uint32_t mds);
 void cfs_data_refresh_pages(struct cfs_data *d);
 /* The kernel will zero or remove these bytes of its pages when the current request is answered. */
 void cfs_data_pages_erased(struct cfs_data *d, uint64_t off, uint64_t len);
-/* After a takeover, drops the large folios of open files, whose hashes are unknown. */
+/* The servers have what a mapping has written back to this range, and its WRITE is unanswered. */
+void cfs_data_pages_committed(struct cfs_data *d, uint64_t off, uint64_t len);
+
+/* The end of a file that outlives the daemon. */
+struct cfs_hash_area {
+	int fd;
+	uint32_t life; /* the number of this daemon; 0: there is no area */
+	uint64_t off;
+};
+
+/*
+ * Loads the previous daemon's hashes of large folios, and saves this one's from now on. It is called
+ * when the open files are restored, before any request or recall.
+ */
+void cfs_data_share_hashes(struct cfs_client *c, struct cfs_hash_area area);
+/* After a takeover, drops the large folios of open files, which may have blocks without a hash. */
 void cfs_data_track_inherited(struct cfs_client *c);
 
 #endif

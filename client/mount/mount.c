@@ -597,6 +597,8 @@ static int begin(struct mounted *m)
 		cfs_reach_survey(m->c);
 		rc = start_data(m);
 	}
+	if (!rc && m->persist)
+		cfs_takeover_share_hashes(m->c);
 	if (!rc && m->o->own_root)
 		rc = cfs_mount_own_root(m->c, m->err, sizeof(m->err));
 	if (!rc && m->o->subdir[0])

@@ -245,6 +245,15 @@ static void *takeover_main(void *arg)
 }
 
 /* ---- in order -------------------------------------------------------------------------------------------- */
+void cfs_takeover_share_hashes(struct cfs_client *c)
+{
+	const struct cfs_persist *p = c->persist;
+	const struct cfs_hash_area area = { .fd = p->memfd, .life = p->takeover ? p->head->life : 1,
+					    .off = p->head->total_bytes + sizeof(*p->shards) };
+
+	cfs_data_share_hashes(c, area);
+}
+
 int cfs_takeover_inherit(struct cfs_client *c)
 {
 	struct cfs_pst_head *h = c->persist->head;
@@ -256,6 +265,8 @@ int cfs_takeover_inherit(struct cfs_client *c)
 	cfs_kernel_has_all(c, cfs_boot_ns() + (uint64_t)cfs_max(h->lease_ms, 100u) * CFS_NSEC_PER_MSEC);
 	cfs_inherited_wait_blocked(c);
 	rc = cfs_fh_restore_all(c);
+	if (!rc)
+		cfs_takeover_share_hashes(c);
 	for (uint32_t shard = 0; shard < CFS_SHARDS_MAX && !rc; shard++) {
 		if (!cfs_persist_saved(c->persist, shard).session)
 			continue;

@@ -25,4 +25,7 @@ int cfs_takeover_resume(struct cfs_client *c);
 /* NULL is fine; before the session ends */
 void cfs_takeover_stop(struct cfs_client *c);
 
+/* Has the data path save its hashes of large folios for the next daemon. Inheriting includes it. */
+void cfs_takeover_share_hashes(struct cfs_client *c);
+
 #endif

@@ -1,10 +1,12 @@
-"""mapped_slices.py SCENARIO: see mapped_slices.sh."""
+"""mapped_slices.py SCENARIO [DAEMON-PID]: see mapped_slices.sh."""
 
 import fcntl
 import mmap
 import os
+import signal
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 PAGE, PAGES = mmap.PAGESIZE, 128
 SIZE, NAME = PAGE * PAGES, sys.argv[1]
@@ -100,6 +102,36 @@ def counters():
     assert not os.wait()[1] and not os.wait()[1]
     got = list(read_all(fds[0])[96 * PAGE : 100 * PAGE : PAGE])
     assert got == [16] * 4, got
+
+
+def beside_writes():
+    """Both mounts write(2) other bytes of one page, in a folio that a mapping keeps dirty."""
+    fds = open_both()
+    rounds, first = 32, 97 * PAGE
+    mapping = mmap.mmap(fds[0], SIZE)
+    for n in range(rounds):
+        read_all(fds[1])
+        read_all(fds[0])
+        mapping[96 * PAGE] = n + 1
+        with ThreadPoolExecutor() as pool:
+            writes = [pool.submit(os.pwrite, fds[m], b"w", first + 2 * n + m) for m in (1, 0)]
+        assert all(write.result() == 1 for write in writes)
+        mapping.flush()
+    got = os.pread(fds[1], 2 * rounds, first)
+    assert got == b"w" * 2 * rounds, got
+
+
+def takeover():
+    """The daemon of `a` dies while it has a dirty folio, and `b` waits to write into it."""
+    here, there = open_both()
+    daemon = int(sys.argv[2])
+    mapping = mmap.mmap(here, SIZE)
+    mapping[96 * PAGE] = 1
+    os.kill(daemon, signal.SIGKILL)
+    os.pwrite(there, b"\2", 97 * PAGE)
+    mapping.flush()
+    got = read_all(there)[96 * PAGE : 98 * PAGE : PAGE]
+    assert got == b"\1\2", got
 
 
 with open(f"a/{NAME}", "wb") as new:

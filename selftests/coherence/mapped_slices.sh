@@ -11,7 +11,8 @@
 cluster_start
 cluster_mount a
 cluster_mount b
-for scenario in interleaved cached_earlier written_earlier preallocated restored counters; do
+for scenario in interleaved cached_earlier written_earlier preallocated restored counters \
+	beside_writes; do
 	try "no store is lost: ${scenario//_/ }" timeout "$(slow 120)" \
 		python3 -S "$T_TOP/selftests/coherence/mapped_slices.py" $scenario
 done

@@ -94,6 +94,8 @@ int cfs_acquire_lease(struct cfs_data *d, unsigned mode, uint64_t off, uint64_t 
 int cfs_acquire_await_leader(struct cfs_data *d);
 /* Fetches and installs the extents or inline data at @pos. Drops the lock. 0: look again. */
 int cfs_acquire_extents(struct cfs_data *d, uint64_t pos);
+/* Asks for the same without installing it. It needs no lease, and waits for no recall or session. */
+int cfs_acquire_peek(struct cfs_data *d, uint64_t pos, struct cfs_data_open_buf *ret);
 /* Adopts the exclusive lease of the previous daemon's split append, if any. Drops the lock. */
 void cfs_acquire_prepare(struct cfs_data *d);
 /* Reinstates or abandons stranded data. Drops the lock. 0 or -errno. */

@@ -70,7 +70,7 @@ static int ask(struct cfs_data *d, bool open, unsigned mode, uint64_t off, unsig
 	/* a lost session has taken our lease along, and a new one may give another */
 	for (unsigned tries = 0; tries < SESSION_TRIES; tries++) {
 		rc = cfs_call(d->g->c, &call);
-		if (rc != CFS_E_BADSESSION || cfs_client_await_session(d->g->c, d->ino))
+		if (rc != CFS_E_BADSESSION || (!open && how & CFS_WANT_ONCE) || cfs_client_await_session(d->g->c, d->ino))
 			break;
 	}
 	if (!rc)
@@ -303,6 +303,11 @@ int cfs_acquire_extents(struct cfs_data *d, uint64_t pos)
 	if (rc == -EPROTO)
 		cfs_err("inode %" PRIu64 ": the server does not say what is at %" PRIu64, d->ino, pos);
 	return rc;
+}
+
+int cfs_acquire_peek(struct cfs_data *d, uint64_t pos, struct cfs_data_open_buf *ret)
+{
+	return ask(d, false, 0, pos, CFS_WANT_ONCE, ret);
 }
 
 int cfs_acquire_resolve(struct cfs_data *d)

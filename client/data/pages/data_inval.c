@@ -19,17 +19,19 @@ void cfs_pages_drop_now(struct cfs_data *d, uint64_t off, uint64_t end)
 {
 	struct cfs_data_ctx *g = d->g;
 	struct cfs_range r;
+	uint32_t number;
 
 	if (off >= end || !g->p.inval_pages)
 		return;
 	d->pages.dropped_ms = cfs_data_now_ms();
-	__atomic_add_fetch(&d->pages.drops_begun, 1, __ATOMIC_SEQ_CST);
+	number = __atomic_add_fetch(&d->pages.drops_begun, 1, __ATOMIC_SEQ_CST);
 	for (uint64_t pos = off; cfs_rangeset_within(&d->pages.reread, pos, end, &r); pos = r.end)
 		cfs_rangeset_add(&d->pages.dropping, r.off, d->pages.dropping.n < CFS_DATA_REREAD_MAX ? r.end : UINT64_MAX);
 	cfs_rangeset_del(&d->pages.reread, off, end);
 	cfs_data_unlock(d);
 	g->p.inval_pages(g->p.arg, d->ino, (int64_t)off, end > INT64_MAX ? 0 : (int64_t)(end - off));
 	cfs_data_lock(d);
+	cfs_folios_dropped(d, (struct cfs_range){ off, end }, number);
 	if (__atomic_add_fetch(&d->pages.drops_ended, 1, __ATOMIC_SEQ_CST) == d->pages.drops_begun) {
 		cfs_rangeset_clear(&d->pages.dropping);
 		d->pages.state = CFS_PAGES_CURRENT;
@@ -128,6 +130,8 @@ int cfs_pages_start(struct cfs_data_ctx *g)
 	int rc = 0;
 
 	g->pages.inherited_ms = cfs_data_now_ms();
+	pthread_mutex_init(&g->pages.folios.lock, NULL);
+	cfs_list_init(&g->pages.folios.used);
 	pthread_mutex_init(&g->pages.inval_lock, NULL);
 	cfs_cond_init(&g->pages.inval_cond);
 	cfs_list_init(&g->pages.inval_now);
@@ -147,6 +151,9 @@ void cfs_pages_stop(struct cfs_data_ctx *g)
 	for (unsigned i = 0; i < g->pages.n_inval; i++)
 		pthread_join(g->pages.inval_threads[i], NULL);
 	g->pages.n_inval = 0;
+	g->pages.folios.area.life = 0;	/* no daemon follows */
+	free(g->pages.folios.free_places);
+	g->pages.folios.free_places = NULL;
 }
 
 /* inval_lock held: something was queued */

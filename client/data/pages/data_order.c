@@ -59,8 +59,6 @@ void cfs_pages_write_begin(struct cfs_data *d, uint64_t off, uint64_t end, unsig
 
 	__atomic_add_fetch(&d->pages.writes_begun, 1, __ATOMIC_SEQ_CST);
 	cfs_pages_join(d, &d->pages.writing, append ? 0 : off, append ? UINT64_MAX : end);
-	if (!(how & CFS_DATA_DIRECT))
-		cfs_folios_forget(d, off, end);
 	d->pages.held_end = cfs_pages_write_holds(d, off, end, how) ? cfs_pages_end(d, end) : 0;
 }
 
@@ -173,6 +171,8 @@ void cfs_data_drop_refused(struct cfs_data *d, uint64_t off, uint64_t end)
 void cfs_data_pages_locked(struct cfs_data *d, uint64_t off, uint64_t end, bool locked)
 {
 	holds_pages = locked;
+	if (!locked)
+		cfs_folios_trim(d->g);
 	CFS_DATA_LOCKED(d);
 	if (locked) {
 		cfs_rangeset_add(&d->pages.locked_reads, off, end);

@@ -110,17 +110,29 @@ void cfs_folios_given(struct cfs_data *d, struct cfs_range range, const void *by
 void cfs_folios_forget(struct cfs_data *d, uint64_t off, uint64_t end);
 /* The same for a change that the server has made, and which therefore needs no exclusive lease. */
 void cfs_folios_erased(struct cfs_data *d, uint64_t off, uint64_t end);
-/*
- * Returns the first changed part of a mapping's write-back of @bytes to @range, and records it as
- * stored. It is empty if there is none.
- */
-struct cfs_range cfs_folios_take_change(struct cfs_data *d, struct cfs_range range,
-					const unsigned char *bytes);
+/* A buffered write(2) of @bytes, which the kernel has put into @range, has been applied. */
+void cfs_folios_written(struct cfs_data *d, struct cfs_range range, const unsigned char *bytes);
+/* Adds the changed parts of a mapping's write-back to @changes, and records them as stored. */
+void cfs_folios_take_changes(struct cfs_data *d, struct cfs_range range, const unsigned char *bytes,
+			     struct cfs_rangeset *changes);
+/* Keeps the mount's hashes within their limit. The caller holds no lock. */
+void cfs_folios_trim(struct cfs_data_ctx *g);
+/* A drop has ended. @number is the value of `drops_begun` that it began with. */
+void cfs_folios_dropped(struct cfs_data *d, struct cfs_range range, uint32_t number);
 /* A recall leaves folios in the kernel, because their write-back waits for the lease. */
 void cfs_folios_outlive(struct cfs_data *d);
 bool cfs_folios_are_outdated(const struct cfs_data *d);
 /* Drops those. May drop the lock. */
 void cfs_folios_refresh(struct cfs_data *d);
+/* The next range outside of @tried that such a recall should read from the servers. */
+bool cfs_folios_next_to_copy(const struct cfs_data *d, const struct cfs_rangeset *tried,
+			     struct cfs_range *ret);
+void cfs_folios_copy(struct cfs_data *d, struct cfs_range range, const unsigned char *bytes);
+
+static inline bool cfs_folios_are_tracked(const struct cfs_data *d)
+{
+	return d->pages.folios;
+}
 
 /* ---- data_append.c ---- */
 

@@ -5,6 +5,7 @@
 
 #include "base/list.h"
 #include "client/data/cachefile/cache_record.h"
+#include "client/data/data_coherence.h"
 
 #include <pthread.h>
 
@@ -74,9 +75,20 @@ struct cfs_data_pages {
 	} inval;
 };
 
+/* The hashes of large folios, for all files: folio_hashes.h */
+struct cfs_mount_folios {
+	uint64_t n_chunks, n_used, n_copies; /* atomic */
+	/* Where a persistent mount saves them. These are set before any request. */
+	struct cfs_hash_area area;
+	pthread_mutex_t lock; /* for the rest; nests inside an inode's lock */
+	struct cfs_list used; /* the chunks that are not retired, the oldest first */
+	uint32_t n_places; /* in the area */
+	uint32_t *free_places, n_free, max_free;
+};
+
 struct cfs_mount_pages {
 	uint64_t inherited_ms; /* when the mount was taken over, if it was */
-	uint64_t hash_bytes; /* atomic: folios.c */
+	struct cfs_mount_folios folios;
 	pthread_mutex_t inval_lock; /* for the rest; nests inside an inode's lock */
 	pthread_cond_t inval_cond;
 	struct cfs_list inval_now, inval_later; /* struct cfs_data_inval; struct cfs_data */

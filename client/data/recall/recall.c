@@ -97,7 +97,7 @@ static void lower(struct cfs_data *d, enum cfs_lease_mode to, enum cause cause)
 		return;
 	CFS_MEDIUM(d, shut);
 	cfs_pages_reset_rounds(d);
-	if (!(exclusive ? save(d, to, cause == DRAINED) : cfs_pages_sweep_shared(d)))
+	if (!(exclusive ? save(d, to, cause == DRAINED) : cfs_recall_sweep_shared(d)))
 		return;
 	if (to == CFS_LEASE_NONE)
 		cfs_content_retain(d, cause == RETIRED && !cfs_medium_is_exposed(d));
@@ -154,7 +154,7 @@ static void lower_recalled(struct cfs_data *d, enum cfs_lease_mode to, enum caus
 			cfs_acquire_turn_given(d, since_ns, writes);
 	} else if (cfs_lease_mode(d) == CFS_LEASE_NONE && cfs_pages_are_inherited(d)) {
 		/* The mode of the previous daemon's lease is unknown, so everything goes. */
-		if (cfs_pages_sweep_shared(d))
+		if (cfs_recall_sweep_shared(d))
 			drop_attributes(d);
 	}
 }

@@ -37,12 +37,21 @@ void cfs_write_touch(struct cfs_data *d, bool kill_priv)
 	cfs_dirty_enqueue(d);
 }
 
+static void note_pages_written(struct cfs_data *d, const struct writing *w)
+{
+	if (!(w->how & (CFS_DATA_MAPPED | CFS_DATA_DIRECT)))
+		cfs_folios_written(d, (struct cfs_range){ w->kernel_off, w->kernel_off + w->size },
+				   (const void *)w->payload->bytes);
+}
+
 static int write_through(struct cfs_data *d, struct writing *w)
 {
 	int rc;
 
 	w->size = cfs_min(w->size, CFS_OBJECT_MAX);
 	rc = cfs_write_through(d, w->payload, w->size, w->kernel_off, w->how, &w->off);
+	if (!rc)
+		note_pages_written(d, w);
 	w->needs_lease = cfs_lease_mode(d) != CFS_LEASE_EXCL;
 	return rc == CFS_DATA_UNLEASED ? AGAIN : rc;
 }
@@ -135,6 +144,7 @@ static int write_locally(struct cfs_data *d, struct writing *w)
 		rc = store(d, w);
 	if (rc)
 		return rc;
+	note_pages_written(d, w);
 	if (!w->continued) /* after a takeover, the record stands for the whole request */
 		cfs_acquire_record_write(d, w->off, w->off + w->size, w->how);
 	cfs_write_touch(d, w->how & CFS_DATA_KILLPRIV);
@@ -182,8 +192,7 @@ static int apply(struct cfs_data *d, struct writing *w, bool over_limit)
 	return rc || through ? rc : relieve(d);
 }
 
-/* A store that changes no byte still sets the file's times. */
-static int touch_only(struct cfs_data *d, const struct writing *w)
+static int await_lease(struct cfs_data *d, const struct writing *w)
 {
 	int rc;
 
@@ -191,46 +200,41 @@ static int touch_only(struct cfs_data *d, const struct writing *w)
 		cfs_data_use(d);
 		rc = obtain_lease(d, w);
 	} while (rc == AGAIN);
-	if (!rc)
-		cfs_write_touch(d, w->how & CFS_DATA_KILLPRIV);
 	return rc;
 }
 
-static struct cfs_range take_change(struct cfs_data *d, const struct writing *whole, uint64_t from)
-{
-	const unsigned char *bytes = (const void *)whole->payload->bytes;
-
-	return cfs_folios_take_change(d, (struct cfs_range){ from, whole->kernel_end },
-				      bytes + (from - whole->off));
-}
-
-/* Stores only the changed parts of large folios. The kernel has all their pages locked meanwhile. */
+/*
+ * Stores only the changed parts of large folios. The kernel has all their pages locked meanwhile.
+ * The lease comes first, because a recall during that wait makes the copies to compare with.
+ */
 static int apply_changes(struct cfs_data *d, const struct writing *whole, bool over_limit)
 {
-	struct cfs_range next = take_change(d, whole, whole->off);
 	struct cfs_payload payload = *whole->payload;
+	struct cfs_rangeset changes = { 0 };
+	int rc = await_lease(d, whole);
 
-	if (next.off == next.end)
-		return touch_only(d, whole);
-	for (; next.off < next.end; over_limit = false) {
-		const struct cfs_range change = next;
+	if (rc)
+		return rc;
+	cfs_folios_take_changes(d, (struct cfs_range){ whole->off, whole->kernel_end },
+				(const void *)payload.bytes, &changes);
+	if (!changes.n) /* such a store still sets the file's times */
+		cfs_write_touch(d, whole->how & CFS_DATA_KILLPRIV);
+	for (uint32_t i = 0; i < changes.n; i++) {
+		const struct cfs_range change = changes.v[i];
 		struct writing part = *whole;
-		int rc;
 
-		next = take_change(d, whole, change.end);
 		payload.bytes = (const char *)whole->payload->bytes + (change.off - whole->off);
 		part.payload = &payload;
 		part.off = change.off;
 		part.size = change.end - change.off;
-		part.continued = next.off < next.end;
-		rc = apply(d, &part, over_limit);
-		if (rc) {
+		part.continued = i + 1 < changes.n;
+		if (!rc)
+			rc = apply(d, &part, over_limit && !i);
+		if (rc)
 			cfs_folios_forget(d, change.off, change.end);
-			cfs_folios_forget(d, next.off, next.end);
-			return rc;
-		}
 	}
-	return 0;
+	cfs_rangeset_clear(&changes);
+	return rc;
 }
 
 int64_t cfs_data_write_payload(struct cfs_data *d, struct cfs_payload *payload, uint64_t size, uint64_t off, unsigned how)
@@ -252,8 +256,13 @@ int64_t cfs_data_write_payload(struct cfs_data *d, struct cfs_payload *payload, 
 		const bool over_limit = rc == CFS_THROTTLE_RECALLED;
 		CFS_DATA_LOCKED(d);
 
-		rc = how & CFS_DATA_MAPPED ? apply_changes(d, &w, over_limit) : apply(d, &w, over_limit);
+		if (how & CFS_DATA_MAPPED && cfs_folios_are_tracked(d))
+			rc = apply_changes(d, &w, over_limit);
+		else
+			rc = apply(d, &w, over_limit);
 	}
+	if (how & CFS_DATA_MAPPED)
+		cfs_folios_trim(g);
 	if (cfs_content_counted(g, cfs_content_total(g)) > g->p.cache_bytes + CFS_OBJECT_MAX)
 		cfs_content_evict(g, g->p.cache_bytes, UINT64_MAX);
 	return rc ? rc : (int64_t)w.size;

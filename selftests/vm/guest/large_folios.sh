@@ -22,6 +22,7 @@ cluster_end
 
 suites='coherence/(mapped_slices|appends|busy_mapping|concurrent|growing|late_write|pages|ranges'
 suites+='|refused_write|sequential|shared|truncation)|writeback/(eviction|replace)|posix/data'
+suites+='|persist/mapped'
 for source in "$T_TOP"/selftests/*/*.sh; do
 	name=${source#"$T_TOP/selftests/"} name=${name%.sh}
 	[[ $name =~ ^(${T_SUITES:-$suites})$ ]] || continue
