@@ -11,7 +11,7 @@
 #include <linux/ioctl.h>
 #include <linux/types.h>
 
-/* raised with every change of what is below; CFS_GATE_ABI says the module's */
+/* raised with every incompatible change of what is below; CFS_GATE_ABI says the module's */
 #define CFS_GATE_ABI_NOW	4
 #define CFS_GATE_DEVICE		"/dev/claudefs_gate"
 #define CFS_GATE_GATES_MAX	65536u	/* of one open device */
@@ -78,6 +78,12 @@ struct cfs_gate_synced {
 	__u32 pad;
 };
 
+struct cfs_gate_failure {
+	struct cfs_gate_range range;
+	__s32 err;		/* -errno */
+	__u32 pad;
+};
+
 #define CFS_GATE_IOC		0xc9
 /* on the device. Closing it shuts its gates for good: whoever waits, and whoever comes later, gets EIO or SIGBUS */
 #define CFS_GATE_ABI		_IOR(CFS_GATE_IOC, 0, __u32)
@@ -95,5 +101,7 @@ struct cfs_gate_synced {
 #define CFS_GATE_WINDOW		_IOW(CFS_GATE_IOC, 9, struct cfs_gate_ranges)
 #define CFS_GATE_WANTED		_IOR(CFS_GATE_IOC, 10, struct cfs_gate_ranges)	/* the ranges of those who wait, oldest first */
 #define CFS_GATE_MORE		_IOR(CFS_GATE_IOC, 11, struct cfs_gate_taken)	/* the next ranges of the last taking, and nothing else */
+/* CFS_GATE_FAIL for those who wait for all of a range. The modules of releases up to 0.3 answer ENOTTY. */
+#define CFS_GATE_FAIL_RANGE	_IOW(CFS_GATE_IOC, 12, struct cfs_gate_failure)
 
 #endif

@@ -59,6 +59,7 @@ struct waiter {
 	struct list_head link;		/* gate->waiters */
 	unsigned int mode;
 	struct cfs_gate_range span;
+	int err;			/* from the client, which has then taken it off the list */
 };
 
 /* an open device */
@@ -226,7 +227,6 @@ static void waited(struct gate *g, unsigned int mode)
 static int wait_open(struct gate *g, unsigned int mode, struct cfs_gate_range span, unsigned int held_ms)
 {
 	struct waiter w = { .mode = mode, .span = span };
-	unsigned int fails = READ_ONCE(g->fails);
 	long left;
 	int err = 0;
 
@@ -237,7 +237,7 @@ static int wait_open(struct gate *g, unsigned int mode, struct cfs_gate_range sp
 	smp_mb__after_atomic();	/* with all that test `waiting` after a change */
 	want(g, mode);
 	left = wait_event_killable_timeout(g->wait, may_pass(g, mode, span) || READ_ONCE(g->set->dead) ||
-					   READ_ONCE(g->fails) != fails,
+					   READ_ONCE(w.err),
 					   held_ms ? msecs_to_jiffies(held_ms) : MAX_SCHEDULE_TIMEOUT);
 	spin_lock(&g->lock);
 	list_del(&w.link);
@@ -246,11 +246,44 @@ static int wait_open(struct gate *g, unsigned int mode, struct cfs_gate_range sp
 		err = left ? -EINTR : -ETIME;
 	else if (READ_ONCE(g->set->dead))
 		err = -EIO;
-	else if (smp_load_acquire(&g->fails) != fails)	/* with CFS_GATE_FAIL */
-		err = READ_ONCE(g->fail_err);
+	else
+		err = w.err;
 	if (err)
 		waited(g, mode);
 	return err;
+}
+
+static bool includes(struct cfs_gate_range span, struct cfs_gate_range part)
+{
+	return part.off >= part.end || (span.off <= part.off && part.end <= span.end);
+}
+
+static int fail_waiters(struct gate *g, struct cfs_gate_failure failure)
+{
+	struct waiter *w, *next;
+
+	if (failure.err >= 0 || failure.err < -MAX_ERRNO)
+		return -EINVAL;
+	spin_lock(&g->lock);
+	g->failure = failure;
+	g->fail_jiffies = jiffies;
+	list_for_each_entry_safe(w, next, &g->waiters, link) {
+		if (includes(w->span, failure.range)) {
+			list_del_init(&w->link);
+			WRITE_ONCE(w->err, failure.err);
+		} else {
+			want(g, w->mode);
+		}
+	}
+	spin_unlock(&g->lock);
+	wake_up_all(&g->wait);
+	return 0;
+}
+
+static bool has_just_failed(struct gate *g, struct cfs_gate_range span)
+{
+	guard(spinlock)(&g->lock);
+	return g->failure.err && includes(span, g->failure.range) && time_before(jiffies, g->fail_jiffies + FAIL_JIFFIES);
 }
 
 /* try: it is a read that looks at the clock again, see may_try() */
@@ -468,7 +501,7 @@ static vm_fault_t fault_wait(struct gate *g, struct vm_fault *vmf, unsigned int 
 	struct cfs_gate_range span = fault_span(vmf);
 
 	/* what it could not be told when it had dropped its lock, it is told when it comes again */
-	if (READ_ONCE(g->set->dead) || (smp_load_acquire(&g->fails) && time_before(jiffies, READ_ONCE(g->fail_jiffies) + FAIL_JIFFIES)))
+	if (READ_ONCE(g->set->dead) || has_just_failed(g, span))
 		return VM_FAULT_SIGBUS;
 	if (!(vmf->flags & FAULT_FLAG_ALLOW_RETRY)) {
 		int err = wait_open(g, mode, span, HELD_MS);
@@ -712,7 +745,7 @@ static long gate_ioctl(struct file *file, unsigned int cmd, unsigned long arg)
 	struct cfs_gate_synced synced;
 	struct cfs_gate_open o;
 	void __user *p = (void __user *)arg;
-	s32 err;
+	struct cfs_gate_failure failure = {};
 
 	if (file->f_mode & FMODE_BACKING)
 		return -ENOTTY;
@@ -744,16 +777,9 @@ static long gate_ioctl(struct file *file, unsigned int cmd, unsigned long arg)
 		wake_up_all(&g->wait);
 		return 0;
 	case CFS_GATE_FAIL:
-		if (copy_from_user(&err, p, sizeof(err)))
-			return -EFAULT;
-		if (err >= 0 || err < -MAX_ERRNO)
-			return -EINVAL;
-		WRITE_ONCE(g->fail_err, err);
-		WRITE_ONCE(g->fail_jiffies, jiffies);
-		smp_wmb();
-		WRITE_ONCE(g->fails, g->fails + 1);
-		wake_up_all(&g->wait);
-		return 0;
+		return copy_from_user(&failure.err, p, sizeof(failure.err)) ? -EFAULT : fail_waiters(g, failure);
+	case CFS_GATE_FAIL_RANGE:
+		return copy_from_user(&failure, p, sizeof(failure)) ? -EFAULT : fail_waiters(g, failure);
 	case CFS_GATE_WINDOW:
 		return set_window(g, p);
 	case CFS_GATE_WANTED:

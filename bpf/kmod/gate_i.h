@@ -35,8 +35,7 @@ struct gate {
 	atomic_t waiting[CFS_GATE_WRITE + 1];
 	atomic_t retrying[CFS_GATE_WRITE + 1]; /* 1: a fault that had waited is about to retry */
 	unsigned int unserved; /* consecutive shuts that came before the waiters got in */
-	unsigned int fails;
-	int fail_err;
+	struct cfs_gate_failure failure; /* the latest one; this and its time are under the lock */
 	unsigned long fail_jiffies;
 	const struct task_struct *storer; /* whose store was last refused; only compared */
 	atomic_t detached_maps; /* mappings that do not hold the user's open file */

@@ -629,6 +629,28 @@ CHECK(fails, "who waits can be told that it cannot be")
 	ends(&l);
 }
 
+CHECK(fails_range, "the failure of a range spares those who wait for other bytes")
+{
+	struct cfs_gate_failure failure = { .range = { 10, 11 }, .err = -ESTALE };
+	struct later reading, loading;
+	char *bytes;
+
+	begin();
+	bytes = map(gate, PROT_READ);
+	OK(madvise(bytes, PAGES * PAGE, MADV_RANDOM));
+	later(&reading, do_read, gate, NULL);
+	waits(&reading);
+	later(&loading, do_load, gate, bytes + PAGE);
+	waits(&loading);
+	expect_event(CFS_GATE_WANT_READ);
+	OK(ioctl(gate, CFS_GATE_FAIL_RANGE, &failure));
+	ends(&reading);
+	IS(reading.err, ESTALE);
+	expect_event(CFS_GATE_WANT_READ);
+	gate_open(gate, CFS_GATE_READ, 0);
+	ends(&loading);
+}
+
 CHECK(killed, "who waits can be killed")
 {
 	for (int mapped = 0; mapped < 2; mapped++) {

@@ -75,12 +75,12 @@ void cfs_data_granted(struct cfs_data *d, const struct cfs_attr *attr, uint32_t 
 
 void cfs_acquire_begin_fill(struct cfs_data *d)
 {
-	d->acquire.filling = true;
+	d->acquire.n_filling++;
 }
 
 void cfs_acquire_end_fill(struct cfs_data *d, int rc)
 {
-	d->acquire.filling = false;
+	d->acquire.n_filling--;
 	if (rc == -EAGAIN)
 		d->acquire.lost_fills++;
 	else if (!rc && d->acquire.lost_fills) /* the next one takes about as long */
@@ -90,7 +90,7 @@ void cfs_acquire_end_fill(struct cfs_data *d, int rc)
 
 static uint64_t late_ms(const struct cfs_data *d)
 {
-	if (d->acquire.filling)
+	if (d->acquire.n_filling)
 		return LATE_MS << cfs_min(d->acquire.lost_fills, FILL_DOUBLINGS);
 	return d->acquire.opening ? LATE_MS << cfs_min(d->acquire.lost_grants, GRANT_DOUBLINGS) : 0;
 }

@@ -32,7 +32,7 @@ struct cfs_data_acquire {
 
 	/* A break waits longer for each attempt that it has spoiled. */
 	bool opening; /* an OPEN is on its way */
-	bool filling; /* the content is being fetched for passthrough */
+	uint8_t n_filling; /* threads that fetch the content for passthrough */
 	unsigned lost_grants; /* in a row, to breaks that came before the reply */
 	unsigned lost_fills; /* to breaks that came before the content was complete */
 	struct cfs_data_turn turn;

@@ -27,39 +27,42 @@ static int wanted_ranges(struct cfs_data *d, bool writing, struct cfs_gate_range
 {
 	int rc = d->g->p.gates->ask(d->pt.gate->fd, CFS_GATE_WANTED, ret);
 
-	ret->n = rc ? 0 : cfs_min(ret->n, CFS_GATE_WANTED_MAX);
+	ret->n = rc ? 0 : ret->n;
 	for (uint32_t i = 0; i < ret->n; i++)
 		if (writing && ret->range[i].end > CFS_CACHE_FAR)
 			rc = -EFBIG;
 	return cfs_attrs_size(d) > CFS_CACHE_FAR ? -EFBIG : rc;
 }
 
-/* lock held, dropped meanwhile. 0; -EAGAIN: look again; or -errno */
-static int open_gate(struct cfs_data *d, unsigned lease)
+/* A thread that serves one kind of event. It has that kind's turn until it begins to fetch. */
+struct turn {
+	uint8_t want;
+	bool given_up;
+};
+
+static void end_turn(struct cfs_data *d, const struct turn *turn)
+{
+	d->pt.serving &= ~turn->want;
+	cfs_data_wake(d);
+}
+
+/* The module then repeats its event if a process still waits. Returns as open_gate(), but keeps the lock. */
+static int publish_window(struct cfs_data *d, unsigned lease)
 {
 	const struct cfs_data_gate_ops *ops = d->g->p.gates;
 	struct cfs_gate_open o = { .mode = lease == CFS_LEASE_EXCL ? CFS_GATE_WRITE : CFS_GATE_READ };
 	struct cfs_gate_ranges wanted, window;
-	int rc = wanted_ranges(d, cfs_max(o.mode, (uint32_t)d->pt.gate->mode) == CFS_GATE_WRITE, &wanted);
+	int rc;
 
+	if (!may_open(d, lease))
+		return -EAGAIN;
+	o.mode = cfs_max(o.mode, (uint32_t)d->pt.gate->mode);
+	o.budget = cfs_dirty_is_limited(d) ? 1 : cfs_gate_budget(d);	/* one write at a time: see serve() */
+	rc = wanted_ranges(d, o.mode == CFS_GATE_WRITE, &wanted);
 	if (!rc)
-		rc = cfs_gate_make_space(d, &wanted, o.mode == CFS_GATE_WRITE);
-	while (!rc && d->pt.fetching)	/* probably the same ranges */
-		cfs_data_sleep(d);
-	if (!rc)
-		rc = may_open(d, lease) ? cfs_gate_fetch(d, &wanted) : -EAGAIN;
-	if (!rc && !may_open(d, lease))
-		rc = -EAGAIN;
-	if (!rc) {
-		o.mode = cfs_max(o.mode, (uint32_t)d->pt.gate->mode);
-		o.budget = cfs_dirty_is_limited(d) ? 1 : cfs_gate_budget(d);	/* one write at a time: see serve() */
-		/* what was there when we began may have been evicted, or dropped, while we fetched the rest */
-		rc = cfs_gate_window(d, &wanted, o.mode == CFS_GATE_WRITE, &window) ? 0 : -EAGAIN;
-	}
+		cfs_gate_window(d, &wanted, o.mode == CFS_GATE_WRITE, &window);
 	if (!rc && d->pt.gate->mode == CFS_GATE_SHUT)
 		rc = cfs_attrs_size(d) <= CFS_CACHE_FAR ? cfs_cachefile_resize(&d->g->store, CFS_MEDIUM_FILE(d), cfs_attrs_size(d)) : -EFBIG;
-	if (rc == -ENODATA)
-		return cfs_acquire_repair_cache(d) ? -EINTR : -EAGAIN;
 	if (!rc)
 		rc = ops->ask(d->pt.gate->fd, CFS_GATE_WINDOW, &window);
 	/* also if it is open already: who waits for a deadline, or for its budget, is woken */
@@ -72,9 +75,52 @@ static int open_gate(struct cfs_data *d, unsigned lease)
 	return 0;
 }
 
-/* somebody waits at the gate, and holds nothing that we need. Lock held, dropped meanwhile */
-static void serve(struct cfs_data *d, unsigned lease)
+/* Returns 0 if only those who wait for @range have got the error. */
+static int fail_range(struct cfs_data *d, struct cfs_gate_range range, int rc)
 {
+	struct cfs_gate_failure failure = { .range = range, .err = rc };
+
+	if (rc == -EAGAIN || rc == -ENODATA || !d->pt.gate)
+		return rc;
+	return d->g->p.gates->ask(d->pt.gate->fd, CFS_GATE_FAIL_RANGE, &failure) ? rc : 0;
+}
+
+/*
+ * Fetches at most one range, and leaves the others to the threads of further events, so that no
+ * process waits for another's bytes. Lock held, dropped meanwhile. 0; -EAGAIN: look again; or -errno
+ */
+static int open_gate(struct cfs_data *d, unsigned lease, struct turn *turn)
+{
+	const bool writing = lease == CFS_LEASE_EXCL;
+	struct cfs_gate_ranges wanted;
+	struct cfs_gate_needs needs;
+	int rc = wanted_ranges(d, writing || d->pt.gate->mode == CFS_GATE_WRITE, &wanted);
+
+	if (!rc)
+		rc = cfs_gate_make_space(d, cfs_gate_needs(d, &wanted).fetch, writing);
+	if (rc || !may_open(d, lease))
+		return rc ? rc : -EAGAIN;
+	needs = cfs_gate_needs(d, &wanted);
+	/* If all wait for other threads, the first of those to finish causes the next event. */
+	if (!needs.n_unclaimed || (!turn->given_up && d->pt.n_fetchers == CFS_GATE_FETCHERS_MAX))
+		return needs.n_valid || !wanted.n ? publish_window(d, lease) : 0;
+	if (needs.n_valid || needs.n_unclaimed > 1)
+		rc = publish_window(d, lease);
+	if (rc)
+		return rc;
+	if (!turn->given_up) {
+		turn->given_up = true;
+		d->pt.n_fetchers++;
+		end_turn(d, turn);
+	}
+	rc = cfs_gate_fetch(d, &needs);
+	return rc ? fail_range(d, needs.wanted, rc) : publish_window(d, lease);
+}
+
+/* somebody waits at the gate, and holds nothing that we need. Lock held, dropped meanwhile */
+static void serve(struct cfs_data *d, struct turn *turn)
+{
+	const unsigned lease = turn->want == CFS_GATE_WANT_WRITE ? CFS_LEASE_EXCL : CFS_LEASE_SHARED;
 	struct cfs_admission admission = { 0 };
 	int rc = -EAGAIN;
 
@@ -104,7 +150,9 @@ static void serve(struct cfs_data *d, unsigned lease)
 			continue;
 		/* a recall may have come with the grant: it waits a while (acquire/grant.c), the longer the oftener that was too short */
 		cfs_acquire_begin_fill(d);
-		rc = open_gate(d, lease);
+		rc = open_gate(d, lease, turn);
+		if (rc == -ENODATA)
+			rc = cfs_acquire_repair_cache(d) ? -EINTR : -EAGAIN;
 		cfs_acquire_end_fill(d, rc);
 	}
 	if (rc && d->pt.gate) {
@@ -119,6 +167,8 @@ static void serve(struct cfs_data *d, unsigned lease)
  */
 static void serve_in_turn(struct cfs_data *d, uint8_t want)
 {
+	struct turn turn = { .want = want };
+
 	if (d->pt.queued & want)
 		return;
 	d->pt.queued |= want;
@@ -129,9 +179,11 @@ static void serve_in_turn(struct cfs_data *d, uint8_t want)
 		return;
 	d->pt.serving |= want;
 	CFS_MEDIUM(d, take);	/* perhaps a writer waits for the budget */
-	serve(d, want == CFS_GATE_WANT_WRITE ? CFS_LEASE_EXCL : CFS_LEASE_SHARED);
-	d->pt.serving &= ~want;
-	cfs_data_wake(d);
+	serve(d, &turn);
+	if (turn.given_up)
+		d->pt.n_fetchers--;
+	else
+		end_turn(d, &turn);
 }
 
 void cfs_data_gate_event(struct cfs_data *d, unsigned what)
@@ -211,6 +263,14 @@ fail:
 	return rc;
 }
 
+/* This saves the first read of a cached file its wait for the client. After a failure, it waits. */
+static void open_in_advance(struct cfs_data *d)
+{
+	if (cfs_attrs_size(d) && cfs_rangeset_covers(cfs_content_valid(d), 0, cfs_attrs_size(d)) &&
+	    !cfs_lease_is_recalled(d) && !cfs_call_fenced(d->g->c, d->ino))
+		publish_window(d, CFS_LEASE_SHARED);
+}
+
 /* the backing id for an open, or 0 */
 static int32_t count_open(struct cfs_data *d)
 {
@@ -235,8 +295,11 @@ int32_t cfs_data_gate_begin(struct cfs_data *d, int flags, const struct cfs_attr
 
 	CFS_DATA_LOCKED(d);
 	if (cfs_medium_is_plain(d) && p->gates && !cfs_attrs_is_gone(d) && cfs_lease_mode(d) != CFS_LEASE_NONE && !cfs_acquire_is_contended(d) &&
-	    !cfs_dirty_is_limited(d) && p->gates->fits(p->arg, flags, attr) && gate_pays(d, flags))
+	    !cfs_dirty_is_limited(d) && p->gates->fits(p->arg, flags, attr) && gate_pays(d, flags)) {
 		rc = make(d);
+		if (!rc && (flags & O_ACCMODE) != O_WRONLY)
+			open_in_advance(d);
+	}
 	if (rc)
 		cfs_debug("inode %" PRIu64 ": cannot be passed through: %s", d->ino, strerror(-rc));
 	if (!d->pt.gate)

@@ -36,7 +36,8 @@ struct cfs_data_passthrough {
 	struct cfs_backing *backing;
 	/* The threads that serve a gate's events can outlive it. */
 	uint8_t serving, queued; /* CFS_GATE_WANT_READ and CFS_GATE_WANT_WRITE */
-	bool fetching;
+	uint8_t n_fetchers; /* threads that have given up their turn to fetch a range */
+	struct cfs_rangeset fetching;
 };
 
 /* All attached backing files of a mount. Under @lock unless noted. */

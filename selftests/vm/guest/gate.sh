@@ -217,8 +217,17 @@ before=$(field a gate_files)
 yes xyz | head -c 256K >a/g
 for _ in 1 2 3; do cat a/g >/dev/null; done
 is "$(field a gate_files)" "$before" "the switch: new files go the ordinary way"
+
+# ---- a damaged block
+{ echo "this block will be damaged."; yes | head -c 6M; } >a/damaged
 cluster_umount a
 cluster_umount b
+cluster_stop
+try "a block is damaged" cluster_flip "$T_DIR/store.img" "this block will be damaged."
+cluster_restart
+cluster_mount a pass_min=0
+try "only its readers get an error" python3 "$T_TOP/selftests/vm/guest/gate_damage.py" a/damaged
+is "$(data_requests a)" 0 "all of them used the gate"
 cluster_end
 wait_for 30 rmmod claudefs_gate && ok "rmmod when all have ended" || not_ok "rmmod when all have ended"
 done_testing

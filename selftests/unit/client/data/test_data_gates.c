@@ -215,6 +215,8 @@ static int ask(int gate, unsigned long what, void *p)
 		break;
 	case CFS_GATE_FAIL:
 		FAKE_FATAL("a gate cannot be opened: %d", *(int32_t *)p);
+	case CFS_GATE_FAIL_RANGE:
+		FAKE_FATAL("a range cannot be fetched: %d", ((const struct cfs_gate_failure *)p)->err);
 	case CFS_GATE_SYNCED:
 		synced = ((const struct cfs_gate_synced *)p)->sync;
 		break;
@@ -691,6 +693,56 @@ static void test_larger_than_cache(void **state)
 	end();
 }
 
+#define READERS 8u
+
+static _Atomic unsigned n_fetching, n_finished;
+
+/* No fetch ends before all have begun, and the first one ends after the other readers. */
+static void hold_fetch(const struct cfs_oid *oid)
+{
+	const bool first = !n_fetching++;
+
+	(void)oid;
+	for (unsigned ms = 0; n_fetching < READERS || (first && n_finished < READERS - 1); ms++) {
+		if (ms == 30000)
+			FAKE_FATAL("%u fetches have begun, and %u readers have finished", n_fetching, n_finished);
+		usleep(1000);
+	}
+}
+
+static void *read_page(void *page)
+{
+	if (kernel_read(&kernels[1], 0, *(const unsigned *)page) != *(const unsigned *)page)
+		FAKE_FATAL("wrong bytes");
+	n_finished++;
+	return NULL;
+}
+
+static void test_readers_wait_only_for_their_own_bytes(void **state)
+{
+	unsigned pages[READERS] = { 16070, 1390, 10630, 5170, 19990, 7610, 290, 13730 };
+	pthread_t readers[READERS], ev[READERS + 2];
+
+	(void)state;
+	begin(0, 0);
+	for (unsigned i = 0; i < READERS; i++) {
+		const uint64_t words[PAGE / 8] = { pages[i] };
+
+		assert_int_equal(cfs_data_write(kernels[0].d[0], words, PAGE, page_off(0, pages[i]), 0), PAGE);
+		assert_int_equal(cfs_data_fsync(kernels[0].d[0]), 0);
+	}
+	fake.on_obj_read = hold_fetch;
+	for (unsigned i = 0; i < CFS_ARRAY_SIZE(ev); i++)
+		assert_int_equal(pthread_create(&ev[i], NULL, events, &kernels[1]), 0);
+	for (unsigned i = 0; i < READERS; i++)
+		assert_int_equal(pthread_create(&readers[i], NULL, read_page, &pages[i]), 0);
+	for (unsigned i = 0; i < READERS; i++)
+		pthread_join(readers[i], NULL);
+	events_end(&kernels[1], ev, CFS_ARRAY_SIZE(ev));
+	fake.on_obj_read = NULL;
+	end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -703,6 +755,7 @@ int main(void)
 		cmocka_unit_test(test_scattered),
 		cmocka_unit_test(test_private_copy),
 		cmocka_unit_test(test_larger_than_cache),
+		cmocka_unit_test(test_readers_wait_only_for_their_own_bytes),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
