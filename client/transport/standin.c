@@ -23,6 +23,7 @@
 
 #define LOOK_MS		100u	/* while an abandoned request has no answer */
 #define POLL_MS		1000u	/* between checks of the callers that wait */
+#define ARRIVALS_MS	10000u	/* after a dying caller was found, those of new requests are checked */
 
 struct cfs_standin {
 	struct cfs_client *c;
@@ -82,6 +83,8 @@ static void abandon(struct cfs_client *c, uint64_t unique)
 {
 	struct cfs_list *pos;
 
+	__atomic_store_n(&c->requests->check_arrivals_until_ns,
+			 cfs_boot_ns() + ARRIVALS_MS * CFS_NSEC_PER_MSEC, __ATOMIC_RELAXED);
 	CFS_LOCKED(&c->threads.lock);
 	cfs_list_for_each(pos, &c->threads.all) {
 		struct cfs_thread *t = cfs_list_entry(pos, struct cfs_thread, link);
@@ -112,6 +115,39 @@ static void poll_callers(struct cfs_standin *s)
 	free(callers);
 	cfs_locks_look(c->fs->locks, cfs_caller_gives_up);
 	cfs_transport_forsake(c->requests->transport);
+}
+
+static bool queues_for_a_kernel_lock(uint32_t opcode)
+{
+	switch (opcode) {
+	case FUSE_LOOKUP:
+	case FUSE_GETATTR:
+	case FUSE_SETATTR:
+	case FUSE_GETXATTR:
+	case FUSE_OPEN:
+	case FUSE_CREATE:
+	case FUSE_MKNOD:
+	case FUSE_MKDIR:
+	case FUSE_SYMLINK:
+	case FUSE_LINK:
+	case FUSE_UNLINK:
+	case FUSE_RMDIR:
+	case FUSE_RENAME:
+	case FUSE_RENAME2:
+	case FUSE_FSYNC:
+		return true;
+	default:
+		return false;
+	}
+}
+
+bool cfs_standin_withdraws(struct cfs_client *c, const struct fuse_in_header *in)
+{
+	const uint64_t until_ns =
+		__atomic_load_n(&c->requests->check_arrivals_until_ns, __ATOMIC_RELAXED);
+
+	return until_ns && queues_for_a_kernel_lock(in->opcode) && cfs_boot_ns() < until_ns &&
+	       cfs_caller_gives_up(in->pid, 0);
 }
 
 /* ---- the stand-in --------------------------------------------------------------------------- */

@@ -12,11 +12,21 @@
 #ifndef CFS_CLIENT_STANDIN_H
 #define CFS_CLIENT_STANDIN_H
 
+#include <stdbool.h>
+
 struct cfs_client;
 struct cfs_standin;
+struct fuse_in_header;
 
 int cfs_standin_start(struct cfs_client *c, struct cfs_standin **ret_s);
 /* no thread serves any more */
 void cfs_standin_stop(struct cfs_standin *s);
+
+/*
+ * Whether a request from a ring should get EINTR instead of being served. The kernel withdraws a
+ * killed caller's request from /dev/fuse, but not from a ring. During an outage, each killed process
+ * that had queued for one name or directory would then hold up the next one for seconds.
+ */
+bool cfs_standin_withdraws(struct cfs_client *c, const struct fuse_in_header *in);
 
 #endif

@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "client/core/client.h"
+#include "client/transport/standin.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -171,14 +172,14 @@ static bool serve(struct ring_thread *t, struct ring_ent *e)
 	e->ino = in->nodeid;
 	e->answered = e->committed = false;
 	bytes = cfs_ring_ent_gather(e, &len);
-	if (bytes) {
+	if (bytes && !cfs_standin_withdraws(t->r->c, in)) {
 		self->ring_buf = cfs_ring_payload(e);
 		forsaken = cfs_transport_serve(t->r->c, &e->chan, bytes, len);
 		self->ring_buf = NULL;
 		if (forsaken)
 			return false;
 	} else {
-		struct fuse_out_header out = { .len = sizeof(out), .error = -EIO, .unique = e->unique };
+		struct fuse_out_header out = { .len = sizeof(out), .error = bytes ? -EINTR : -EIO, .unique = e->unique };
 
 		cfs_ring_ent_reply(&e->chan, &(struct iovec){ &out, sizeof(out) }, 1);
 	}

@@ -1,6 +1,7 @@
 #!/bin/bash
 # A mount that cannot set up its rings works without them, or with uring=on never appears. A queue
 # outlasts a shortage of rings or threads. Only the queues' own threads are bound to one CPU.
+# Killed callers do not hold each other up during an outage.
 # lane: ci
 # timeout: 300
 # shellcheck source=selftests/lib/tap.sh
@@ -74,6 +75,23 @@ done
 try "waits for locks get only half of the rings" wait_for 20 grep -q 'ENOLCK: 64 are waiting' client-a.log
 exec 3>&-
 wait "${waiters[@]}"
+cluster_umount a
+
+# The kernel sends the lookups of one name in turn. At 2 s each, they would outlast the timeout.
+mount_through $ALONE,uring=on env
+stat a/.snap >/dev/null
+suspend_pid "$(cluster_pid server)"
+waiters=()
+for _ in {1..100}; do
+	: <a/.snap/absent &
+	waiters+=($!)
+done
+all_gone() { for pid in "${waiters[@]}"; do tap_gone "$pid" || return; done; }
+try "lookups wait for a stopped server" wait_for 20 grep -q '^State:.[SD]' "/proc/$!/status"
+kill -KILL "${waiters[@]}"
+try "their killed callers end before it is back" wait_for 30 all_gone
+kill -CONT "$(cluster_pid server)"
+wait "${waiters[@]}" 2>/dev/null
 cluster_umount a
 
 shortage ring
