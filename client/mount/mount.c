@@ -272,7 +272,7 @@ static int make_cachedir(struct mounted *m, int *ret_fd)
 static int check_cache_encryption(struct mounted *m, int unnamed_fd)
 {
 	if (m->o->encryption != CFS_ENCRYPTION_REQUIRED || m->c->takeover || unnamed_fd ||
-	    cfs_medium_of(m->cachedir) != CFS_MEDIUM_PLAIN)
+	    cfs_protection_of(m->cachedir) != CFS_PROTECTION_NONE)
 		return 0;
 	return fail(m, -EPERM,
 		    "cache directory %s " CFS_TEXT_NOT_ON_LUKS

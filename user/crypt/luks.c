@@ -84,32 +84,32 @@ static bool btrfs_is_on_luks(const char *path)
 	return known && all_are_on_luks(devices);
 }
 
-static enum cfs_medium medium_of_device(dev_t number)
+static enum cfs_protection protection_of_device(dev_t number)
 {
 	char device[48];
 
 	snprintf(device, sizeof(device), "/sys/dev/block/%u:%u", major(number), minor(number));
-	return cfs_block_is_on_luks(device) ? CFS_MEDIUM_LUKS : CFS_MEDIUM_PLAIN;
+	return cfs_block_is_on_luks(device) ? CFS_PROTECTION_LUKS : CFS_PROTECTION_NONE;
 }
 
-enum cfs_medium cfs_medium_of(const char *path)
+enum cfs_protection cfs_protection_of(const char *path)
 {
 	char copy[PATH_MAX], *existing = copy;
 	struct statfs fs;
 	struct stat st;
 
 	if (!strncmp(path, "nvme:", strlen("nvme:")))
-		return CFS_MEDIUM_PLAIN;
+		return CFS_PROTECTION_NONE;
 	snprintf(copy, sizeof(copy), "%s", path);
 	while (lstat(existing, &st) && errno == ENOENT && strcmp(existing, ".") != 0)
 		existing = dirname(existing);
 	if (stat(existing, &st) || S_ISCHR(st.st_mode) || statfs(existing, &fs))
-		return CFS_MEDIUM_PLAIN;
+		return CFS_PROTECTION_NONE;
 	if (S_ISBLK(st.st_mode))
-		return medium_of_device(st.st_rdev);
+		return protection_of_device(st.st_rdev);
 	if (fs.f_type == TMPFS_MAGIC || fs.f_type == RAMFS_MAGIC)
-		return CFS_MEDIUM_MEMORY;
+		return CFS_PROTECTION_MEMORY;
 	if (fs.f_type == BTRFS_SUPER_MAGIC)
-		return btrfs_is_on_luks(existing) ? CFS_MEDIUM_LUKS : CFS_MEDIUM_PLAIN;
-	return medium_of_device(st.st_dev);
+		return btrfs_is_on_luks(existing) ? CFS_PROTECTION_LUKS : CFS_PROTECTION_NONE;
+	return protection_of_device(st.st_dev);
 }

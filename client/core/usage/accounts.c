@@ -13,7 +13,7 @@
 
 #define CALLERS 8192u
 
-struct cfs_account {
+struct cfs_load_account {
 	uint64_t counts[CFS_USAGE_KINDS]; /* atomic: not reported yet */
 	uint32_t uid; /* atomic */
 	uint16_t generation; /* atomic: counts its reuses */
@@ -38,7 +38,7 @@ struct cfs_accounts {
 	uint64_t reported_ns;
 	uint64_t carried[CFS_USAGE_KINDS]; /* left in the accounts by the last report */
 	char label[CFS_USAGE_JOB_BYTES];
-	struct cfs_account *items[CFS_ACCOUNTS_MAX]; /* the first has no user and no job */
+	struct cfs_load_account *items[CFS_ACCOUNTS_MAX]; /* the first has no user and no job */
 	uint64_t callers[CALLERS]; /* atomic: union known_caller */
 };
 
@@ -73,7 +73,7 @@ void cfs_payer_charge(struct cfs_payer payer, enum cfs_usage_kind kind, uint64_t
 
 /* ---- accounts ---- */
 
-static double weight_of(const struct cfs_account *a)
+static double weight_of(const struct cfs_load_account *a)
 {
 	double weight = 0;
 
@@ -83,9 +83,9 @@ static double weight_of(const struct cfs_account *a)
 	return weight;
 }
 
-static struct cfs_account *take_unused(struct cfs_accounts *all)
+static struct cfs_load_account *take_unused(struct cfs_accounts *all)
 {
-	struct cfs_account *a = all->count < CFS_ACCOUNTS_MAX ? calloc(1, sizeof(*a)) : NULL;
+	struct cfs_load_account *a = all->count < CFS_ACCOUNTS_MAX ? calloc(1, sizeof(*a)) : NULL;
 
 	if (a) {
 		a->all = all;
@@ -104,10 +104,11 @@ static struct cfs_account *take_unused(struct cfs_accounts *all)
 }
 
 /* With the lock held. */
-static struct cfs_account *open_account(struct cfs_accounts *all, uint32_t uid, const char *job)
+static struct cfs_load_account *open_account(struct cfs_accounts *all, uint32_t uid,
+					     const char *job)
 {
 	const uint64_t key = cfs_hash64(job, strlen(job), uid);
-	struct cfs_account *a;
+	struct cfs_load_account *a;
 
 	cfs_htable_for_key(a, &all->table, key, node)
 		if (a->uid == uid && !strcmp(a->job, job))
@@ -178,7 +179,7 @@ static struct cfs_payer remember(struct cfs_accounts *all, struct cfs_usage_call
 				 uint32_t uid, const char *job, uint64_t seen_ns)
 {
 	union known_caller known = { .tid = caller.tid, .second = second_at(seen_ns), .valid = 1 };
-	struct cfs_account *a;
+	struct cfs_load_account *a;
 
 	pthread_mutex_lock(&all->lock);
 	a = open_account(all, uid, job);
@@ -230,9 +231,9 @@ struct cfs_payer cfs_accounts_recall(struct cfs_accounts *all, struct cfs_usage_
 
 /* ---- reports ---- */
 
-static struct cfs_account *find_largest(const struct cfs_accounts *all, const bool *taken)
+static struct cfs_load_account *find_largest(const struct cfs_accounts *all, const bool *taken)
 {
-	struct cfs_account *largest = NULL;
+	struct cfs_load_account *largest = NULL;
 	double most = 0;
 
 	for (uint32_t i = 0; i < all->count; i++) {
@@ -246,7 +247,7 @@ static struct cfs_account *find_largest(const struct cfs_accounts *all, const bo
 	return largest;
 }
 
-static void take_row(struct cfs_account *a, struct cfs_usage_row *row)
+static void take_row(struct cfs_load_account *a, struct cfs_usage_row *row)
 {
 	*row = (struct cfs_usage_row){ .uid = cfs_cpu_to_le32(a->uid) };
 	memcpy(row->job, a->job, strlen(a->job));
@@ -273,7 +274,7 @@ size_t cfs_accounts_report(struct cfs_accounts *all, struct cfs_usage_report *re
 {
 	const uint64_t now_ns = cfs_boot_ns();
 	bool taken[CFS_ACCOUNTS_MAX] = { false };
-	struct cfs_account *a;
+	struct cfs_load_account *a;
 	uint32_t n_rows = 0;
 
 	pthread_mutex_lock(&all->lock);

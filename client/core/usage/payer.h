@@ -8,7 +8,7 @@
 
 /* It may be copied, and kept for as long as its client exists. Zeros mean nobody. */
 struct cfs_payer {
-	struct cfs_account *account;
+	struct cfs_load_account *account;
 	uint16_t generation;
 };
 

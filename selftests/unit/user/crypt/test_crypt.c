@@ -176,7 +176,7 @@ static void test_device_stacks(void **unused)
 	assert_true(cfs_block_is_on_luks("lv/slaves/md0/md0p1"));
 	write_file("lv/slaves/md0/slaves/dm-1/dm/uuid", "CRYPT-INTEGRITY-b\n");
 	assert_false(cfs_block_is_on_luks("lv"));
-	assert_int_equal(cfs_medium_of("/dev/null"), CFS_MEDIUM_PLAIN);
+	assert_int_equal(cfs_protection_of("/dev/null"), CFS_PROTECTION_NONE);
 }
 
 int main(void)
