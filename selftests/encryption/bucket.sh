@@ -69,6 +69,9 @@ s3_fault error verb=PUT key=data-key/1 status=400 code=Interrupted
 fails "a key change is interrupted" 'repeat this command' change
 s3_fault_clear
 like "$(check 2>&1)" 'still accepts the old key.*is right' "the bucket stays usable, with a warning"
+set_key new
+like "$(check 2>&1)" 'also accepts the key.*is right' "so it does with the new key alone"
+set_key late
 try "the change is repeated" change
 is "$(s3_requests PUT blobs/)" 0 "it uploads no data"
 stops_tier old "encrypted with key $(key_id new)"

@@ -13,6 +13,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 struct change {
 	const struct cfs_console *console;
@@ -59,6 +60,41 @@ static int read_copies(struct change *c)
 	return 0;
 }
 
+/* A copy that seems absent or damaged may have been misread, and the other one may be foreign. */
+static int confirm_data_key(struct change *c)
+{
+	uint8_t text[CFS_MARKED_OWNER_BYTES];
+	struct cfs_bucket_req get = { .verb = CFS_BUCKET_GET,
+				      .key = CFS_S3_OWNER_KEY,
+				      .get = { .buf = text, .len = sizeof(text) } };
+	int rc;
+
+	if (c->opens[0] && c->opens[1])
+		return 0;
+	rc = cfs_s3_bucket_call(&c->store, &get);
+	if (rc && rc != -ENOENT && rc != -ERANGE)
+		return cfs_console_fail(c->console, "%s; nothing was changed", c->store.why);
+	if (cfs_owner_is_marked(&get, NULL) && !cfs_owner_is_marked(&get, c->data_key.id))
+		return cfs_console_fail(c->console, "cannot read the data key that the bucket's "
+						    "'owner' names; nothing was changed");
+	return 0;
+}
+
+/* A read-only file, such as a mounted secret, gets the new key from whoever provides it. */
+static int update_key_file(const struct change *c, const char *path)
+{
+	struct cfs_keyring before CFS_KEYRING_WIPED = { 0 };
+	char why[CFS_KEY_WHY_MAX];
+	const bool is_current = !cfs_key_file_read(path, &before, why) &&
+				!strcmp(before.keys->id, c->ring.keys->id);
+	int rc;
+
+	if (is_current && access(path, W_OK))
+		return 0;
+	rc = cfs_key_file_write(path, &c->ring, true);
+	return rc ? cfs_console_fail(c->console, "%s: %s", path, strerror(-rc)) : 0;
+}
+
 static int rewrap_copy(struct change *c, unsigned i)
 {
 	struct cfs_envelope copy;
@@ -80,7 +116,6 @@ static int change_key(struct change *c, const struct cfs_config *config, const c
 {
 	char why[sizeof(c->store.why)];
 	unsigned last;
-	int rc;
 
 	if (cfs_key_file_read(new_file, &c->ring, why) ||
 	    cfs_key_file_read(config->key_file, &c->ring, why))
@@ -88,11 +123,10 @@ static int change_key(struct change *c, const struct cfs_config *config, const c
 	if (config->s3.enabled &&
 	    cfs_s3_client_open(&config->s3.store, &c->store.client, why, sizeof(why)))
 		return cfs_console_fail(c->console, "[s3] %s", why);
-	if (config->s3.enabled && read_copies(c))
+	if (config->s3.enabled && (read_copies(c) || confirm_data_key(c)))
 		return CFS_OFFLINE_FAILED;
-	rc = cfs_key_file_write(config->key_file, &c->ring, true);
-	if (rc)
-		return cfs_console_fail(c->console, "%s: %s", config->key_file, strerror(-rc));
+	if (update_key_file(c, config->key_file))
+		return CFS_OFFLINE_FAILED;
 	last = c->opens[1]; /* the only good copy is never the first to be overwritten */
 	if (c->data_key.id[0] && (rewrap_copy(c, !last) || rewrap_copy(c, last)))
 		return CFS_OFFLINE_FAILED;

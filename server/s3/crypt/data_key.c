@@ -146,44 +146,103 @@ static void check_empty(struct cfs_data_key *k)
 
 /* ---- reading ---- */
 
-/* A copy is foreign if the owner names the data key of the other one. */
-static bool is_usable(const struct cfs_data_key *k, unsigned i)
+static bool holds(const struct cfs_key_call *copy, const char *id)
 {
-	const struct cfs_key_call *copy = &k->copies[i], *other = &k->copies[!i];
+	return is_intact(copy) && !memcmp(copy->envelope.data_key_id, id, CFS_KEY_ID_CHARS);
+}
 
-	return is_intact(copy) &&
-	       (cfs_owner_is_marked(&k->owner.req, copy->envelope.data_key_id) ||
-		!is_intact(other) ||
-		!cfs_owner_is_marked(&k->owner.req, other->envelope.data_key_id));
+static const struct cfs_key_call *failed_read(const struct cfs_data_key *k)
+{
+	for (unsigned i = 0; i < CFS_DATA_KEY_COPIES; i++)
+		if (has_failed(&k->copies[i]))
+			return &k->copies[i];
+	return has_failed(&k->owner) ? &k->owner : NULL;
+}
+
+/*
+ * The id of the prefix's data key, or NULL if it is in doubt. A copy may come from another prefix,
+ * so two of the owner, the copies and the key in use must agree, unless only one copy is left.
+ */
+static const char *choose_id(const struct cfs_data_key *k)
+{
+	const struct cfs_key_call *copies = k->copies;
+	const struct cfs_bucket_req *owner = &k->owner.req;
+	const char *first = copies[!is_intact(copies)].envelope.data_key_id;
+
+	for (unsigned i = 0; i < CFS_DATA_KEY_COPIES; i++)
+		if (is_intact(&copies[i]) &&
+		    cfs_owner_is_marked(owner, copies[i].envelope.data_key_id))
+			return copies[i].envelope.data_key_id;
+	if (k->state == CFS_PREFIX_UNLOCKED &&
+	    (failed_read(k) || cfs_owner_is_marked(owner, k->key.id) ||
+	     holds(&copies[0], k->key.id) || holds(&copies[1], k->key.id)))
+		return k->key.id;
+	if (is_intact(&copies[0]) && is_intact(&copies[1]))
+		return holds(&copies[1], first) ? first : NULL;
+	return failed_read(k) || cfs_owner_is_marked(owner, NULL) ? NULL : first;
 }
 
 /* A running server keeps the data key when its key file is outdated, and only warns. */
-static bool unlock(struct cfs_data_key *k, const struct cfs_keyring *ring)
+static bool unlock(struct cfs_data_key *k, const struct cfs_keyring *ring, const char *id)
 {
+	const bool in_use =
+		k->state == CFS_PREFIX_UNLOCKED && !memcmp(id, k->key.id, CFS_KEY_ID_CHARS);
 	char why[CFS_KEY_WHY_MAX] = "";
-	bool unlocked = false;
+	const char *unknown_id = NULL;
+	bool unlocked = in_use, opened = false;
 
 	for (unsigned i = CFS_DATA_KEY_COPIES; i-- > 0;) {
 		const struct cfs_envelope *envelope = &k->copies[i].envelope;
 		int rc;
 
-		if (!is_usable(k, i))
+		if (!is_intact(&k->copies[i]))
 			continue;
+		if (!holds(&k->copies[i], id)) {
+			if (!why[0])
+				snprintf(why, sizeof(why),
+					 CFS_DATA_KEY_PREFIX
+					 "%u is the data key of another prefix: move it away",
+					 i);
+			continue;
+		}
 		rc = cfs_envelope_unwrap(envelope, ring, "the bucket", why, &k->key);
+		opened |= !rc;
+		if (rc == -ENOKEY)
+			unknown_id = envelope->key_id;
 		if (!rc && cfs_keyring_find(ring, envelope->key_id) != ring->keys)
 			snprintf(
 				why, sizeof(why),
 				"the bucket still accepts the old key %.16s: repeat claudefs key change",
 				envelope->key_id);
-		if (!rc || (rc == -ENOKEY && k->state == CFS_PREFIX_UNLOCKED &&
-			    !memcmp(envelope->data_key_id, k->key.id, CFS_KEY_ID_CHARS))) {
+		if (!rc || (rc == -ENOKEY && in_use)) {
 			k->envelope = *envelope;
 			unlocked = true;
 		}
 	}
+	if (opened && unknown_id)
+		snprintf(
+			why, sizeof(why),
+			"the bucket also accepts the key %.16s: repeat the last claudefs key change",
+			unknown_id);
 	if (!k->warning[0])
 		memcpy(k->warning, why, sizeof(why));
 	return unlocked;
+}
+
+static void evaluate_copies(struct cfs_data_key *k, const struct cfs_keyring *ring)
+{
+	const struct cfs_key_call *failed = failed_read(k);
+	const char *id = choose_id(k);
+
+	if (!id && failed)
+		give_up(k, failed);
+	else if (!id)
+		refuse(k, "the bucket holds the data key of another prefix: "
+			  "see the encryption guide");
+	else if (unlock(k, ring, id))
+		repair_copies(k);
+	else
+		refuse(k, k->warning);
 }
 
 static void evaluate_without_copy(struct cfs_data_key *k, const struct cfs_keyring *ring)
@@ -226,10 +285,8 @@ static void evaluate(struct cfs_data_key *k)
 		finish(k, CFS_PREFIX_PLAIN);
 	else if (!has_copy)
 		evaluate_without_copy(k, &ring);
-	else if (unlock(k, &ring))
-		repair_copies(k);
 	else
-		refuse(k, k->warning);
+		evaluate_copies(k, &ring);
 }
 
 static void read_all(struct cfs_data_key *k)
