@@ -5,6 +5,7 @@
 #include <claudefs/wire_s3.h>
 
 #include "server/cluster/cluster.h"
+#include "server/cluster/nodes/encryption.h"
 #include "server/member/forward.h"
 #include "server/member/load.h"
 #include "server/s3/locate.h"
@@ -42,6 +43,12 @@ static const char *other_mode(const struct cfs_cluster_node *n, bool or_silent)
 static bool all_share_mode(void *node)
 {
 	return !other_mode(node, true);
+}
+
+static bool find_key_holder(void *node, const char **ret_name)
+{
+	*ret_name = cfs_encryption_key_holder(node);
+	return cfs_encryption_is_known(node);
 }
 
 bool cfs_cluster_s3_is_tiered(const struct cfs_cluster_node *n)
@@ -239,6 +246,7 @@ int cfs_cluster_s3_open(struct cfs_cluster_node *n)
 					      .shards = &shards,
 					      .policy = n->host->p.s3,
 					      .all_share_mode = all_share_mode,
+					      .find_key_holder = find_key_holder,
 					      .arg = n,
 					      .address = n->host->advertise };
 

@@ -103,6 +103,24 @@ static bool awaits_level(struct cfs_s3_tier *t)
 	return true;
 }
 
+/* A plain claim is final, so one server's incomplete configuration must not decide it. */
+static bool awaits_key(struct cfs_s3_tier *t)
+{
+	char why[TIER_WHY_MAX];
+	const char *holder;
+
+	if (is_encrypted(t) || !t->p.find_key_holder)
+		return false;
+	if (!t->p.find_key_holder(t->p.arg, &holder))
+		return true;
+	if (!holder)
+		return false;
+	snprintf(why, sizeof(why),
+		 "the leader has no key_file to encrypt the bucket, although %s has one", holder);
+	refuse(t, true, why);
+	return true;
+}
+
 /* Only a cluster that has used a prefix can have lost it to a restore. */
 static void refuse_other_owner(struct cfs_s3_tier *t, const char *whose)
 {
@@ -146,7 +164,7 @@ static void judge(struct claim *c)
 			       "the prefix has no owner, so this cluster's blobs are elsewhere: "
 			       "check endpoint, bucket and prefix; if the bucket was emptied or "
 			       "replaced, see claudefs s3 take-over");
-		else if (!awaits_level(t) && !look_for_data(c))
+		else if (!awaits_level(t) && !look_for_data(c) && !awaits_key(t))
 			write_owner(c);
 	} else if (req->rc && req->rc != -ERANGE) {
 		return;

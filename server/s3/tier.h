@@ -33,6 +33,8 @@ struct cfs_tier_params {
 	struct cfs_s3_policy policy;
 	const char *address; /* of this server; borrowed */
 	bool (*all_share_mode)(void *arg); /* every metadata server has the mode of this one */
+	/* Whether it is known if a node has a key file, and its name or NULL. Optional. */
+	bool (*find_key_holder)(void *arg, const char **ret_name);
 	double (*flash_share)(void *arg); /* this shard's part of the data that can be evicted */
 	const struct cfs_tier_shards *shards; /* NULL on an added shard */
 	void *arg;

@@ -22,18 +22,79 @@ static void read_key_file(struct cfs_key_watch *watch, const char *path)
 		 ring.exposed ? "every user has access to its key file: run chmod 600 on it" : "");
 }
 
+struct cfs_key_reading {
+	struct cfs_key_watch *watch; /* NULL once that has ended */
+	struct cfs_key_watch result;
+	char path[];
+};
+
+static void run_reading(void *arg)
+{
+	struct cfs_key_reading *reading = arg;
+
+	read_key_file(&reading->result, reading->path);
+}
+
+static void reading_done(void *arg)
+{
+	struct cfs_key_reading *reading = arg;
+
+	if (reading->watch)
+		*reading->watch = reading->result;
+	free(reading);
+}
+
+/* The file may be on a network file system or a removable drive, which can hang. */
+static void start_reading(struct cfs_key_watch *watch, const struct cfs_node_params *p)
+{
+	const size_t path_bytes = strlen(p->key_file) + 1;
+	struct cfs_key_reading *reading = malloc(sizeof(*reading) + path_bytes);
+
+	watch->flags |= CFS_REPORT_KEY_FILE;
+	watch->due_ns = cfs_clock_boot_ns(p->clock) + WATCH_NS;
+	if (!reading)
+		return;
+	reading->watch = watch;
+	reading->result = *watch;
+	memcpy(reading->path, p->key_file, path_bytes);
+	watch->reading = reading;
+	if (p->clock->ops->offload(p->clock, run_reading, reading_done, reading))
+		reading_done(reading);
+}
+
+void cfs_key_watch_end(struct cfs_key_watch *watch)
+{
+	if (watch->reading)
+		watch->reading->watch = NULL;
+}
+
 void cfs_key_watch_update(struct cfs_key_watch *watch, const struct cfs_node_params *p,
 			  struct cfs_notes *notes)
 {
-	if (p->key_file && cfs_clock_boot_ns(p->clock) >= watch->due_ns) {
-		watch->due_ns = cfs_clock_boot_ns(p->clock) + WATCH_NS;
-		read_key_file(watch, p->key_file);
-	}
+	const bool due = p->key_file && cfs_clock_boot_ns(p->clock) >= watch->due_ns;
+
+	if (due && watch->reading)
+		snprintf(watch->warning, sizeof(watch->warning), "its key file does not answer");
+	else if (due)
+		start_reading(watch, p);
 	for (uint32_t i = 0; i < notes->count; i++)
 		if (!strcmp(notes->items[i].text, watch->warning))
 			return; /* the S3 tier has reported it */
 	if (watch->warning[0])
 		cfs_notes_add(notes, CFS_NOTE_WARNING, "%s", watch->warning);
+}
+
+bool cfs_encryption_is_known(const struct cfs_cluster_node *n)
+{
+	const struct cfs_roster *roster = &n->membership->roster;
+
+	for (uint32_t i = 0; n->host->map && i < n->host->map->n_nodes; i++) {
+		const char *addr = n->host->map->nodes[i].addr;
+
+		if (strcmp(addr, n->host->advertise) != 0 && !cfs_roster_find(roster, addr))
+			return cfs_roster_node_live(roster, NULL) != CFS_LIVE_UNKNOWN;
+	}
+	return n->host->map;
 }
 
 const char *cfs_encryption_key_holder(const struct cfs_cluster_node *n)
@@ -54,6 +115,14 @@ static uint32_t key_flags(const struct cfs_roster_entry *entry)
 	return cfs_le32_to_cpu(entry->report.head.flags) & KEY_FLAGS;
 }
 
+/* A node that has not read its file reports no id, and warns by itself if it cannot. */
+static bool keys_differ(uint32_t a, uint32_t b)
+{
+	if (a == CFS_REPORT_KEY_FILE || b == CFS_REPORT_KEY_FILE)
+		return !a || !b;
+	return a != b;
+}
+
 static void compare_keys(const struct cfs_cluster_node *n, json_t *warnings)
 {
 	const struct cfs_membership *ms = n->membership;
@@ -64,7 +133,7 @@ static void compare_keys(const struct cfs_cluster_node *n, json_t *warnings)
 	for (uint32_t i = 0; own && i < n->host->map->n_nodes; i++) {
 		const struct cfs_roster_entry *entry = ms->survey.nodes[i];
 
-		if (entry && key_flags(entry) != key_flags(own)) {
+		if (entry && keys_differ(key_flags(entry), key_flags(own))) {
 			example = n->host->map->nodes[i].addr;
 			others++;
 		}

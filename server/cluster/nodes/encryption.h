@@ -16,13 +16,17 @@
 /* Starts zeroed. */
 struct cfs_key_watch {
 	uint64_t due_ns;
+	struct cfs_key_reading *reading; /* on a helper thread, or NULL */
 	uint32_t flags; /* for the report */
 	char warning[CFS_KEY_WHY_MAX];
 };
 /* Reads the key file again every few seconds, and adds a note if it has a fault. */
 void cfs_key_watch_update(struct cfs_key_watch *watch, const struct cfs_node_params *p,
 			  struct cfs_notes *notes);
+void cfs_key_watch_end(struct cfs_key_watch *watch);
 
+/* On the leader: whether every other node has reported, or has had the time to. */
+bool cfs_encryption_is_known(const struct cfs_cluster_node *n);
 /* On the leader: the name of another node that has reported a key file, or NULL. */
 const char *cfs_encryption_key_holder(const struct cfs_cluster_node *n);
 /* On the leader: adds `encryption` to the health report, and appends to its warnings. */

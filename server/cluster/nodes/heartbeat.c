@@ -415,7 +415,9 @@ void cfs_heartbeat_close(struct cfs_heartbeat *h)
 void cfs_heartbeat_free(struct cfs_heartbeat *h)
 {
 	cfs_heartbeat_close(h);
-	if (h)
+	if (h) {
 		cfs_map_fetch_end(&h->fetch);
+		cfs_key_watch_end(&h->key);
+	}
 	free(h);
 }
