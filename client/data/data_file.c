@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* data_file.c - the entry points of data.h for open, close and attributes. */
+#include "client/data/data_sync.h"
 #include "client/data/passthrough/passthrough.h"
 
 #include <fcntl.h>
@@ -86,6 +87,12 @@ void cfs_data_open_inherited(struct cfs_data *d)
 	CFS_DATA_LOCKED(d);
 	d->n_open++;
 	cfs_data_use(d);
+}
+
+void cfs_data_adopt_payer(struct cfs_data *d)
+{
+	CFS_DATA_LOCKED(d);
+	d->opener = cfs_payer_current();
 }
 
 void cfs_data_claimed(struct cfs_client *c, uint64_t ino)

@@ -54,6 +54,9 @@ int cfs_data_reclaim_stranded(struct cfs_client *c);
 /* How many files cfs_data_stop() has moved to the recovery directory. */
 uint64_t cfs_data_saved_files(struct cfs_client *c);
 
+/* Charges the file's write-back to the calling thread's payer from now on. */
+void cfs_data_adopt_payer(struct cfs_data *d);
+
 /* Schedule the file's write-back now. Does not block. */
 void cfs_data_start_writeback(struct cfs_data *d);
 

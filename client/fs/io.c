@@ -47,6 +47,8 @@ int cfs_fs_admit_write(struct cfs_op *op, struct cfs_fh *fh, struct cfs_io *io)
 {
 	int err = cfs_op_use(op, fh);
 
+	if (!fh->opener.account) /* it was opened before a takeover */
+		cfs_data_adopt_payer(fh->i->data);
 	if (!err && exceeds_max_size(io->off, io->size))
 		err = EFBIG;
 	if (err || io->how & CFS_DATA_MAPPED)

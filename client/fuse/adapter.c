@@ -4,8 +4,7 @@
 
 #include "base/log.h"
 #include "client/cache/numbering.h"
-#include "client/core/jobs.h"
-#include "client/core/usage/accounts.h"
+#include "client/core/usage/later.h"
 #include "client/fuse/entries/entries.h"
 #include "client/fuse/entries/notify.h"
 #include "client/fuse/snapshot/frozen.h"
@@ -15,12 +14,6 @@
 #include <claudefs/blksize.h>
 #include <linux/fuse.h>
 
-static void identify_later(struct cfs_client *c, void *caller)
-{
-	cfs_accounts_identify(c->accounts, *(struct cfs_usage_caller *)caller);
-	free(caller);
-}
-
 /*
  * The caller of a READ or WRITE may hold its mmap_lock. A move between cpusets waits for that, and
  * blocks /proc/TID/cgroup meanwhile. These requests are normally charged to the file's opener.
@@ -29,22 +22,12 @@ static struct cfs_payer find_payer(const struct cfs_op *op)
 {
 	const uint32_t opcode = ((const struct fuse_in_header *)op->t->in)->opcode;
 	const struct cfs_usage_caller caller = { op->tid, op->uid };
-	struct cfs_usage_caller *copy;
-	struct cfs_payer payer;
-	bool is_new;
 
 	if (opcode == FUSE_RELEASE || opcode == FUSE_RELEASEDIR) /* they name no caller */
 		return (struct cfs_payer){ 0 };
 	if (opcode != FUSE_READ && opcode != FUSE_WRITE)
 		return cfs_accounts_identify(op->c->accounts, caller);
-	payer = cfs_accounts_recall(op->c->accounts, caller, &is_new);
-	copy = is_new && caller.tid ? malloc(sizeof(*copy)) : NULL;
-	if (copy) {
-		*copy = caller;
-		if (cfs_jobs_submit(op->c->mds[0].jobs, identify_later, copy))
-			free(copy);
-	}
-	return payer;
+	return cfs_accounts_identify_later(op->c, caller);
 }
 
 struct cfs_op cfs_fuse_begin(fuse_req_t req)

@@ -95,6 +95,7 @@ static void start(struct claudefs_queue *q, struct slot *slot)
 		slot->read = (struct cfs_engine_read){ .buf = io->buf,
 						       .size = io->size,
 						       .off = (uint64_t)io->offset,
+						       .payer = io->file->fh.opener,
 						       .done = read_done };
 		cfs_engine_read(q->engine, io->file->fh.i->data, &slot->read);
 	} else {

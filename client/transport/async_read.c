@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "client/core/client.h"
 #include "client/core/jobs.h"
+#include "client/core/usage/later.h"
 #include "client/data/read/engine.h"
 #include "client/fs/fs.h"
 #include "client/fs/lockstate.h"
@@ -119,6 +120,15 @@ static void read_done(struct cfs_engine_read *read, int64_t result)
 		answer(r, -ENOMEM);
 }
 
+static struct cfs_payer payer_of(const struct request *r)
+{
+	const struct cfs_usage_caller caller = { r->message.head.pid, r->message.head.uid };
+
+	if (r->fh && r->fh->opener.account)
+		return r->fh->opener;
+	return cfs_accounts_identify_later(r->owner->c, caller);
+}
+
 static void start(struct cfs_async_reads *a, struct request *r)
 {
 	const struct cfs_frozen *frozen = cfs_frozen_of(a->c);
@@ -136,6 +146,7 @@ static void start(struct cfs_async_reads *a, struct request *r)
 	if (frozen)
 		r->held = cfs_node_handles_get(frozen->handles, r->message.head.nodeid, false);
 	r->fh = r->held ? r->held : cfs_fhtab_get(a->c->fs->fhtab, in->fh);
+	r->read.payer = payer_of(r);
 	if (r->fh && r->read.buf)
 		cfs_engine_read(a->engine, r->fh->i->data, &r->read);
 	else

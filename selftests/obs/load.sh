@@ -7,6 +7,8 @@
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/lib/snapshot_mount.sh
+. "$T_TOP/selftests/lib/snapshot_mount.sh"
 
 cluster_real || skip_all "another file system"
 groups=$(findmnt -fnt cgroup2 -o TARGET)
@@ -58,10 +60,26 @@ shows "a user's jobs add up" 1001 users uid 2001 creates
 shows "so do a client's" 4001 clients id "$(cluster_session a)" creates
 shows "write-back is charged to the opener" $((32 << 20)) jobs job writer.service written_bytes
 try "so is read-ahead" wait_for 60 reaches $((32 << 20)) users uid 2003 read_bytes
+if command -v fio >/dev/null; then
+	cluster_mount c nolocal_reads
+	in_job direct.service 2004 c 'fio --name r --filename large --readonly --rw randread --bs 64k \
+		--direct 1 --ioengine libaio --iodepth 32 >/dev/null'
+	cluster_umount c
+	try "so are asynchronous direct reads" reaches $((32 << 20)) jobs job direct.service read_bytes
+fi
+mkdir a/set
+head -c 16M /dev/zero >a/set/data
+cluster_sync a
+mkdir a/set/.snap/s
+snapshot_mount s /set/.snap/s nolocal_reads
+in_job first.service 2005 s 'dd if=data of=/dev/null bs=4k skip=4095 iflag=direct status=none'
+in_job second.service 2006 s 'dd if=data of=/dev/null bs=1M iflag=direct status=none'
+cluster_umount s
+try "each reader of a snapshot mount is charged" reaches $((1 << 20)) users uid 2006 read_bytes
 like "$(top)" 'not counted.* 3000 +pod:' "the table shows the jobs, and says what is not counted"
 like "$(top)" '<b>"\?\[2J' "a job's name cannot control the terminal"
 
-like "$(page metrics)" 'claudefs_load_creates_total 4001.*claudefs_load_client_' \
+like "$(page metrics)" 'claudefs_load_creates_total 40[0-9]{2}.*claudefs_load_client_' \
 	"the metrics have the total and the clients"
 is "$({ page metrics && page status.json; } | grep -cE 'slurm:|load_user|"uid"')" 0 \
 	"the port names no user or job by default"

@@ -14,7 +14,7 @@ python_use gate
 python_install
 LEASE_MS=300000 # a test that waits for a full lease times out
 cluster_start
-python_test abi.py abstract.py filesystem.py file.py links.py processes.py
+python_test abi.py abstract.py filesystem.py file.py job_label.py links.py processes.py
 is "$(find tmp -name 'claudefs-*')" "" "no cache directory is left"
 cluster_end
 done_testing

@@ -17,14 +17,13 @@
 
 static int cluster_open(struct top *t)
 {
-	if (t->target && cmd_names_mount(t->target))
-		return cmd_fail(CMD_USAGE, "top", "--cluster takes a server, not a mount point");
-	return top_server.open(t);
+	t->target = cmd_find_cluster("top", &t->access, t->target);
+	return t->target ? CMD_OK : CMD_FAIL;
 }
 
 static void cluster_close(struct top *t)
 {
-	top_server.close(t);
+	(void)t;
 }
 
 static json_t *cluster_sample(struct top *t, int *ret_code)

@@ -132,6 +132,8 @@ struct cfs_accounts *cfs_accounts_new(const char *label)
 	}
 	pthread_mutex_init(&all->lock, NULL);
 	snprintf(all->label, sizeof(all->label), "%s", label ? label : "");
+	for (size_t end = strlen(all->label); label && end && cfs_utf8_is_continuation(label[end]);)
+		all->label[--end] = 0;
 	all->reported_ns = cfs_boot_ns();
 	return all;
 }

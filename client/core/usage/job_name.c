@@ -26,10 +26,12 @@ static void offer(struct choice *choice, enum rank rank, const char *name)
 {
 	const char *prefix = rank == RANK_SLURM ? "slurm:" : rank == RANK_POD ? "pod:" : "";
 	const size_t length = strlen(name);
-	const size_t kept = cfs_min(length, sizeof(choice->job) - 1 - strlen(prefix));
+	size_t kept = cfs_min(length, sizeof(choice->job) - 1 - strlen(prefix));
 
 	if (rank < choice->rank)
 		return;
+	while (cfs_utf8_is_continuation(name[length - kept]))
+		kept--;
 	choice->rank = rank;
 	memcpy(stpcpy(choice->job, prefix), name + length - kept, kept + 1);
 }

@@ -4,6 +4,13 @@
 #define CFS_CLIENT_CORE_USAGE_JOB_NAME_H
 
 #include <claudefs/wire_usage.h>
+#include <stdbool.h>
+
+/* A name that is cut before such a byte is no longer UTF-8. */
+static inline bool cfs_utf8_is_continuation(char byte)
+{
+	return ((unsigned char)byte & 0xc0) == 0x80;
+}
 
 /* @cgroups is the text of /proc/TID/cgroup, and is overwritten. The name is "" if there is none. */
 void cfs_job_name_parse(char *cgroups, char ret_job[CFS_USAGE_JOB_BYTES]);

@@ -75,6 +75,7 @@ static bool queue_range(struct cfs_engine *e, struct cfs_engine_read *read,
 	cfs_list_del(&piece->link);
 	piece->read = read;
 	read->pending++;
+	read->fetched_bytes += range->len;
 	if (queue_local(e, piece, range, dst))
 		return true;
 	/* The ordinary path finds the place of a local object, for the next read. */
@@ -123,6 +124,7 @@ void cfs_engine_read(struct cfs_engine *e, struct cfs_data *d, struct cfs_engine
 	bool good = cfs_direct_plan(d, read->buf, read->size, read->off, &plan);
 
 	read->pending = 1;
+	read->fetched_bytes = 0;
 	read->result = (int64_t)(plan.end - read->off);
 	for (unsigned i = 0; good && i < plan.n_fetches; i++)
 		good = queue_fetch(e, read, d->ino, &plan.fetches[i]);

@@ -9,6 +9,8 @@
 #ifndef CFS_CLIENT_DATA_OBJECTS_ENGINE_H
 #define CFS_CLIENT_DATA_OBJECTS_ENGINE_H
 
+#include "client/core/usage/payer.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -20,11 +22,13 @@ struct cfs_engine;
 struct cfs_engine_read {
 	void *buf;
 	uint64_t size, off;
+	struct cfs_payer payer;
 	/* With the bytes read, or -EAGAIN: repeat it. Runs in any call below, and must make none. */
 	void (*done)(struct cfs_engine_read *read, int64_t result);
 	/* private */
 	unsigned pending;
 	int64_t result;
+	uint64_t fetched_bytes;
 };
 
 /* @depth: the most reads in flight. @wake_fd: makes the engine's descriptor readable too. */

@@ -4,6 +4,7 @@
 #define CFS_CLIENT_DATA_OBJECTS_ENGINE_I_H
 
 #include "client/core/client.h"
+#include "client/core/usage/accounts.h"
 #include "client/data/read/engine.h"
 #include "client/data/objects/local.h"
 
@@ -55,8 +56,10 @@ static inline void cfs_engine_read_put(struct cfs_engine *e, struct cfs_engine_r
 		read->result = -EAGAIN;
 	if (--read->pending)
 		return;
-	if (read->result >= 0)
+	if (read->result >= 0) {
 		stat_add(e->g, reads_pipelined, 1);
+		cfs_payer_charge(read->payer, CFS_USAGE_READ_BYTES, read->fetched_bytes);
+	}
 	read->done(read, read->result);
 }
 

@@ -112,6 +112,7 @@ int cfs_node_handles_use(struct cfs_node_handles *table, struct cfs_op *op, uint
 					    cfs_fs_open(op, ino, &open);
 		if (err)
 			return err;
+		open.fh->opener = (struct cfs_payer){ 0 }; /* all readers share the handle */
 		fh = insert(table, op->c, open.fh);
 	}
 	err = cfs_op_use(op, fh);

@@ -13,6 +13,7 @@
 #include "client/core/usage/job_name.h"
 
 #include <stdio.h>
+#include <string.h>
 
 static void names(void **state)
 {
@@ -22,6 +23,12 @@ static void names(void **state)
 		{ "0::/batch/one\n", "/batch/one" },
 		{ "0::/system.slice/slurmstepd.scope/job_17/step_0/user/task_0\n", "slurm:17" },
 		{ "0::/system.slice/slurmstepd.scope/system\n", "slurmstepd.scope" },
+		{ "0::/system.slice/slurmstepd.scope/s5K1KKYAYG5D00/step_0\n",
+		  "slurm:s5K1KKYAYG5D00" },
+		{ "0::/system.slice/node1_slurmstepd.scope/job_3/step_batch\n", "slurm:3" },
+		{ "3:memory:/slurm_node1/uid_5/job_4/step_0/task_0\n", "slurm:4" },
+		{ "13:devices:/user.slice\n12:cpuset:/\n0::/user.slice/session-1.scope\n",
+		  "session-1.scope" },
 		{ "4:freezer:/slurm/uid_5/job_9/step_0\n1:name=systemd:/slurmd.service\n",
 		  "slurm:9" },
 		{ "0::/../kubepods-burstable-pod0b5f7a6e_3c1d_4e8a_9f20_5d6c7b8a9e01.slice/a.scope",
@@ -49,6 +56,25 @@ static struct cfs_payer create_as(struct cfs_accounts *all, uint32_t uid)
 
 	cfs_payer_charge(payer, CFS_USAGE_CREATES, uid);
 	return payer;
+}
+
+static void long_names_keep_whole_characters(void **state)
+{
+	char text[256] = "0::/", job[CFS_USAGE_JOB_BYTES];
+	char *name = text + strlen(text), *end = name;
+	struct cfs_usage_report report;
+	struct cfs_accounts *all;
+
+	(void)state;
+	for (unsigned i = 0; i < CFS_USAGE_JOB_BYTES; i++)
+		end = stpcpy(end, "\xc3\xa9");
+	all = cfs_accounts_new(name);
+	create_as(all, 1);
+	assert_true(cfs_accounts_report(all, &report));
+	cfs_job_name_parse(text, job);
+	assert_int_equal(strlen(job), CFS_USAGE_JOB_BYTES - 2);
+	assert_string_equal(report.rows[0].job, job);
+	cfs_accounts_free(all);
 }
 
 static void more_users_than_accounts(void **state)
@@ -86,6 +112,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(names),
+		cmocka_unit_test(long_names_keep_whole_characters),
 		cmocka_unit_test(more_users_than_accounts),
 	};
 
