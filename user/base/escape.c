@@ -49,6 +49,13 @@ const char *cfs_escape_message(const char *text, char *buf, size_t size)
 	return escape(text, false, buf, size);
 }
 
+/* U+2028 to U+202E and U+2066 to U+2069 break a line, or reorder the text that follows. */
+static bool is_layout_control(const unsigned char *p)
+{
+	return p[0] == 0xe2 && ((p[1] == 0x80 && p[2] >= 0xa8 && p[2] <= 0xae) ||
+				(p[1] == 0x81 && p[2] >= 0xa6 && p[2] <= 0xa9));
+}
+
 void cfs_make_printable(char *text)
 {
 	json_t *utf8;
@@ -58,6 +65,8 @@ void cfs_make_printable(char *text)
 			*p = '?';
 		else if ((unsigned char)*p == 0xc2 && ((unsigned char)p[1] & 0xe0) == 0x80)
 			p[0] = p[1] = '?';
+		else if (is_layout_control((const unsigned char *)p))
+			p[0] = p[1] = p[2] = '?';
 	utf8 = json_string(text);
 	for (char *p = text; *p && !utf8; p++)
 		if (!isascii((unsigned char)*p))
