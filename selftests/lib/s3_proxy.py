@@ -149,8 +149,9 @@ def forward(port: int, request: Request) -> Reply:
         upstream.request(request.method, request.target, request.body or None,
                          {k: v for k, v in request.headers.items() if k.lower() not in HOP_HEADERS})
         response = upstream.getresponse()
+        dropped = HOP_HEADERS - {"content-length"} if request.method == "HEAD" else HOP_HEADERS
         return Reply(response.status, response.read(),
-                     {k: v for k, v in response.getheaders() if k.lower() not in HOP_HEADERS})
+                     {k: v for k, v in response.getheaders() if k.lower() not in dropped})
     finally:
         upstream.close()
 
@@ -296,7 +297,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.send_response_only(reply.status)
         for header in {"Date": self.date_time_string(), **reply.headers}.items():
             self.send_header(*header)
-        self.send_header("Content-Length", str(length))
+        if self.command != "HEAD" or "content-length" not in map(str.lower, reply.headers):
+            self.send_header("Content-Length", str(length))
         if not body:
             self.end_transfer(moved)
         self.end_headers()

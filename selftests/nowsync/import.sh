@@ -72,6 +72,14 @@ describe_fully() (
 	find . -print0 | sort -z | xargs -0 getfattr -h -d -m '^(user|system)\.' -e hex
 )
 
+# These keep the size. The file also keeps its second, and the multipart object has no checksum.
+rewrite_file() { echo "$1" >old/busy && touch -d "@1000000000.$1" old/busy; } # DIGIT
+rewrite_object() { # DIGIT
+	echo "$1" >objects/busy
+	try "an object is uploaded in parts" rclone copyto --ignore-times --s3-no-check-bucket \
+		--s3-upload-cutoff 0 --s3-disable-checksum objects/busy "old:$S3_BUCKET/busy"
+}
+
 make_source() {
 	local dir file
 	make_tree old
@@ -89,9 +97,11 @@ make_source() {
 		ln old/small "$dir/link"
 	done
 	mkdir old/zz
+	touch old/busy
 	echo last >old/zz/held
 	mkdir -p old/sub/.snap/foreign objects/part
 	find old -exec touch -h -d '1 year ago' {} +
+	rewrite_file 1
 	for file in part/{1..8} held; do
 		head -c 100000 /dev/urandom >"objects/$file"
 		s3_put "$file" "objects/$file"
@@ -124,6 +134,11 @@ crash_during "Copy from a bucket" has_half_of_bucket s3_fault_clear
 
 step "Mount for the copy"
 step "Copy from NFS or Lustre"
+rewrite_file 2
+step "Copy from NFS or Lustre"
+rewrite_object 1
+step "Copy from a bucket"
+rewrite_object 2
 step "Finish the copy"
 step "Copy from a bucket"
 is "$(follow Verify 2>verify.log && echo equal)" equal "the verification finds no difference"
