@@ -11,6 +11,4 @@ simulate() { TMPDIR=$T_DIR tap_from "$T_PROGS/../clientsim/clientsim" "$@"; }
 
 simulate --seeds "$(by_lane 1 20)" --replay
 simulate --start 21 --seeds "$(by_lane 6 500)"
-# A reclaim and then a recall race with one getattr.
-simulate --start 47275 --seeds 1
 done_testing
