@@ -51,11 +51,22 @@ static uint64_t recorded_since_s(struct cfs_client *c)
 	return latest_s;
 }
 
+/* The earliest time among the leaders, so that no shard's files look older than they are. */
+static int64_t earliest_wall_s(struct cfs_client *c)
+{
+	int64_t earliest_s = cfs_mds_wall_s(&c->mds[0]);
+
+	for (struct cfs_mds *m = c->mds; m; m = cfs_mds_next(m))
+		if (cfs_mds_atimes_since_s(m))
+			earliest_s = cfs_min(earliest_s, cfs_mds_wall_s(m));
+	return earliest_s;
+}
+
 json_t *cfs_mount_atime_json(struct cfs_client *c)
 {
 	const struct cfs_atime_counts counts = cfs_atime_count(c);
 	const json_int_t since_s = (json_int_t)recorded_since_s(c);
-	const json_int_t now_s = since_s ? cfs_mds_wall_s(&c->mds[0]) : 0;
+	const json_int_t now_s = since_s ? earliest_wall_s(c) : 0;
 
 	return json_pack("{s:s*, s:I, s:I, s:I, s:I}", "why", obstacle(c), "since", since_s, "now",
 			 now_s, "queued", (json_int_t)counts.queued, "dropped",

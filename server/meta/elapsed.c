@@ -4,6 +4,9 @@
 
 #include "server/meta/volume/volume_i.h"
 
+#include <claudefs/wire_atime.h>
+#include <stdlib.h>
+
 /* After a smaller step back, such as the skew between two leaders, wall time waits for the clock. */
 #define SKEW_NS (250 * CFS_NSEC_PER_MSEC)
 
@@ -45,12 +48,22 @@ uint64_t cfs_log_hdr_stamp(struct cfs_log_hdr *hdr, uint64_t wall_ns, uint64_t l
 	return stamp_ns;
 }
 
+/*
+ * A leader whose clock is behind takes old access times for recent ones. The stamp's lead shows both
+ * the step back and its correction.
+ */
+static bool has_stepped(uint64_t old_ahead_s, uint64_t ahead_s)
+{
+	return llabs((int64_t)ahead_s - (int64_t)old_ahead_s) > CFS_ATIME_STALE_S;
+}
+
 /* A leader's first entry, and a cluster map, may be dated without knowledge of the one before. */
 void cfs_ms_clocks_advance(struct cfs_tx *t, const struct cfs_log_hdr *hdr)
 {
 	const bool has_clocks = cfs_le16_to_cpu(hdr->version) >= CFS_LOG_VERSION_LEVEL_3;
 	const struct cfs_ts stamp = cfs_ts_get(&hdr->time);
 	struct cfs_state *s = &t->m->st;
+	const uint64_t old_ahead_s = s->clocks.ahead_s;
 
 	t->previous = s->time;
 	if (cfs_ts_cmp(stamp, s->time) > 0) {
@@ -62,7 +75,8 @@ void cfs_ms_clocks_advance(struct cfs_tx *t, const struct cfs_log_hdr *hdr)
 		s->clocks.elapsed_ns =
 			cfs_max(s->clocks.elapsed_ns, cfs_le64_to_cpu(hdr->elapsed_ns));
 	t->now = cfs_meta_wall(t->m);
-	if (s->level >= CFS_LEVEL_4 && !s->clocks.atimes_since_s)
+	if (s->level >= CFS_LEVEL_4 &&
+	    (!s->clocks.atimes_since_s || has_stepped(old_ahead_s, s->clocks.ahead_s)))
 		s->clocks.atimes_since_s = (uint64_t)t->now.sec;
 }
 

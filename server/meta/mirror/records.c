@@ -83,11 +83,10 @@ void cfs_mirrors_count(struct cfs_mirrors_state *s, const struct cfs_mirror *m, 
 	s->working += m->work == CFS_MIRROR_IDLE && !m->shown ? 0 : one;
 }
 
-/* Rounds carry no accesses, so a replica's access times may be as old as its mirror. */
+/* Rounds carry no accesses, so a replica's access times may be as old as its mirror or move. */
 static bool exposes_old_atimes(const struct cfs_mirror *old, const struct cfs_meta_end *end)
 {
-	return old->role == CFS_MIRROR_REPLICA && end->m.role != CFS_MIRROR_REPLICA &&
-	       !end->extra.move;
+	return old->role == CFS_MIRROR_REPLICA && end->m.role != CFS_MIRROR_REPLICA;
 }
 
 int cfs_ms_end_put(struct cfs_tx *t, const struct cfs_meta_end *end)
