@@ -453,7 +453,8 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	docs/guide/recovery.md.
 
 *client* *ls* | *evict* _ID_
-	*ls* lists the clients' sessions, and whether each reports access times.
+	*ls* lists the clients' sessions. On a terminal and with *--json*, it also says whether
+	each reports access times.
 	*evict* closes a client's on all shards, which releases
 	its locks and leases within one lease time; a running client then opens a new one. See
 	docs/guide/monitoring.md.

@@ -199,7 +199,7 @@ static const char *cell_text(const struct cmd_column *column, const json_t *valu
 {
 	if (!value)
 		return "-";
-	switch (column->kind & ~(CMD_COLUMN_OPTIONAL | CMD_COLUMN_RARE)) {
+	switch (column->kind & ~(CMD_COLUMN_OPTIONAL | CMD_COLUMN_RARE | CMD_COLUMN_TERMINAL)) {
 	case CMD_COLUMN_TEXT:
 		return json_string_length(value) ? json_string_value(value) : "-";
 	case CMD_COLUMN_NUMBER:
@@ -227,6 +227,8 @@ static bool is_shown(const struct cmd_column *column, const json_t *rows)
 {
 	bool shown = !(column->kind & CMD_COLUMN_RARE);
 
+	if (column->kind & CMD_COLUMN_TERMINAL && !isatty(STDOUT_FILENO))
+		return false;
 	for (size_t row = 0; !shown && row < json_array_size(rows); row++)
 		shown = json_object_get(json_array_get(rows, row), column->key);
 	return shown;

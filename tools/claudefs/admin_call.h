@@ -58,6 +58,7 @@ enum cmd_column_kind {
 	CMD_COLUMN_UP,
 	CMD_COLUMN_OPTIONAL = 1 << 4, /* added to a kind: a narrow terminal may lack the column */
 	CMD_COLUMN_RARE = 1 << 5, /* added to a kind: it is shown only if some row has a value */
+	CMD_COLUMN_TERMINAL = 1 << 6, /* added to a kind: scripts that count fields do not get it */
 };
 struct cmd_column {
 	const char *title, *key; /* title NULL: the end */

@@ -24,7 +24,7 @@ static const struct cmd_column columns[] = {
 	{ "leases", "leases", CMD_COLUMN_NUMBER | CMD_COLUMN_OPTIONAL, 8 },
 	{ "recalls", "recalls", CMD_COLUMN_NUMBER | CMD_COLUMN_OPTIONAL, 8 },
 	{ "version", "version", CMD_COLUMN_TEXT | CMD_COLUMN_OPTIONAL, 8 },
-	{ "atime", "atime", CMD_COLUMN_TEXT, 5 },
+	{ "atime", "atime", CMD_COLUMN_TEXT | CMD_COLUMN_TERMINAL, 5 },
 	{ "certificate", "certificate", CMD_COLUMN_TEXT, 12 },
 	{ "name", "name", CMD_COLUMN_TEXT, 0 },
 	{ 0 },
