@@ -238,8 +238,6 @@ static int set_rest(struct cfs_op *op, uint64_t ino, const struct cfs_setattr *s
 				.rep_max = sizeof(rep) };
 	int rc;
 
-	if (valid & CFS_SA_ATIME)
-		cfs_atime_cancel(op->c, ino);
 	rc = cfs_op_mutate(op, &r, sizeof(rep), &ino, 1);
 	/* One repetition suffices, because later write-backs carry the new mtime. */
 	if (!rc && cfs_op_tell_data(op->c, &rep.attr, valid)) {
@@ -249,6 +247,8 @@ static int set_rest(struct cfs_op *op, uint64_t ino, const struct cfs_setattr *s
 	}
 	if (rc)
 		return cfs_op_errno_stale(rc);
+	if (valid & CFS_SA_ATIME)
+		cfs_atime_cancel(op->c, ino);
 	f->attr = rep.attr;
 	f->valid = cfs_le32_to_cpu(rep.valid);
 	f->since = r.break_gen;

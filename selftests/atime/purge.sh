@@ -47,7 +47,7 @@ wall_with slow atime_mount slow
 claudefs volume create --shard 0 a/scratch >/dev/null
 claudefs volume create --shard 1 a/scratch/far >/dev/null
 mkdir a/scratch/plain
-for file in unused read open unnoticed slow far/{unused,remote}; do
+for file in unused read open log unnoticed slow far/{unused,remote}; do
 	echo data >"seen/scratch/$file"
 done
 cp /bin/sleep seen/scratch/running
@@ -64,11 +64,11 @@ a/scratch/running infinity &
 program=$!
 cleanup stop_pid $program
 wait_for 30 grep -qx running /proc/$program/comm
-exec 3<a/scratch/open 4<seen/scratch/unnoticed
+exec 3<a/scratch/open 4<seen/scratch/unnoticed 5>>a/scratch/log
 wall_step server 40
 later=$(date -d '39 days' +%s)
 try "open and running files stay in use" wait_for 60 have_moved seen open running
-exec 3<&- 4<&-
+exec 3<&- 4<&- 5>&-
 stop_pid $program
 
 wait_for 30 atime_knows_time cached "$later"
@@ -84,7 +84,7 @@ make_old today/scratch/unpacked
 cluster_umount today
 fails "the purge refuses a cluster whose clock is ahead" "clock is ahead" purge /scratch 30
 like "$(follow_guide 2>&1)" "warning: [^ ]*/seen reports no accesses" "it warns of a noatime client"
-is "$(files)" "open read remote running slow unpacked" "and takes only the unused files"
+is "$(files)" "log open read remote running slow unpacked" "and takes only the unused files"
 try "which are in the trash" claudefs trash restore a/scratch/unused
 is "$(<seen/scratch/unused)" data "with their data"
 

@@ -57,6 +57,9 @@ cluster_mount reader "relatime,tls=$T_DIR/tls/reader"
 CLUSTER_ADDR=$CLUSTER_ADDR:/not/.snap/s cluster_mount frozen relatime
 try "restricted mounts read" cat reader/not/certificate frozen/snapshot
 is "$(reports a) $(reports seen) $(reports reader)" "yes no no" "client ls says who reports"
+is "$(claudefs client ls "$CLUSTER_ADDR" | awk 'NR == 1 { print $7, $8 }')" "certificate name" \
+	"a pipe gets the columns of the releases"
+like "$(script -qc "claudefs client ls $CLUSTER_ADDR" /dev/null)" " atime " "a terminal gets one more"
 try "the mount of a snapshot does not" wait_for 30 reports_none frozen
 like "$(<client-reader.log)" "not recorded: the certificate is read-only" "relatime warns"
 like "$(<client-frozen.log)" "not recorded: the mount shows a snapshot" "also for a snapshot"
@@ -75,6 +78,13 @@ for options in ro nowsync cache=cto,pass_min=0 cache=none "tls=$T_DIR/tls/tenant
 	cluster_umount b
 	is "$(accessed seen/modes)" file "an unmount reports the accesses, with ${options/$T_DIR/}"
 done
+
+make_old a/modes/file
+CLUSTER_ADDR=$CLUSTER_ADDR:/modes cluster_mount b "tls=$T_DIR/tls/tenant"
+cat b/file >/dev/null
+fails "a squashed root cannot set times" "not permitted|denied" touch -c -a -d 2001-01-01 b/file
+cluster_umount b
+is "$(accessed seen/modes)" file "a refused utimes overrides no access"
 
 if kernel_has fuse-resend; then
 	mkdir a/persist

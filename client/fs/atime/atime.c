@@ -62,6 +62,12 @@ static struct cfs_attr known_attr(struct cfs_client *c, uint64_t ino)
 	return attr;
 }
 
+/* A quiet log or a lock file is in use too, although it is open only for writing. */
+static bool keeps_in_use(int flags)
+{
+	return !(flags & O_NOATIME);
+}
+
 static void sweep_open_file(void *client, uint64_t ino)
 {
 	const struct cfs_attr attr = known_attr(client, ino);
@@ -89,7 +95,7 @@ static void sweep_if_due(struct cfs_client *c)
 	if (!periods)
 		return;
 	c->fs->atime_sweep_s = now_s;
-	cfs_fh_walk(c, cfs_atime_counts_open, sweep_open_file, c);
+	cfs_fh_walk(c, keeps_in_use, sweep_open_file, c);
 	cfs_open_table_walk(cfs_client_opens(c), sweep_offer, c);
 	/* No recall announces the accesses of other clients. */
 	for (int64_t i = 0; i < periods && i < CFS_DCACHE_PARTS; i++)

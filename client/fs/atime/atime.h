@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * atime.h - decides which files count as accessed. Most reads never reach the client, so a file
- * counts when it is opened for reading, and for as long as it stays open. Thread-safe.
+ * counts when it is opened for reading, and for as long as it stays open in any mode. Thread-safe.
  */
 #ifndef CFS_CLIENT_FS_ATIME_ATIME_H
 #define CFS_CLIENT_FS_ATIME_ATIME_H
@@ -10,7 +10,7 @@
 
 #include <fcntl.h>
 
-/* Whether a file with these open(2) flags counts. */
+/* Whether an open with these flags counts at once. */
 static inline bool cfs_atime_counts_open(int flags)
 {
 	return (flags & O_ACCMODE) != O_WRONLY && !(flags & O_NOATIME);

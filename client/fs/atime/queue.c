@@ -8,10 +8,13 @@
 
 #include <errno.h>
 #include <string.h>
+#include <time.h>
 
 #define QUEUED_MAX 262144u /* 22 MiB */
 #define DELAY_NS (15 * CFS_NSEC_PER_SEC) /* 10,000 clients send 667 partial batches a second */
 #define TIMEOUT_MS 5000u
+#define OVERDUE_S (INT64_C(3) * 86400) /* the age of an access time that may near a purge */
+#define OVERDUE_SHARE 4u /* at most one in so many accesses to such files waits for a batch */
 
 struct access {
 	struct cfs_hnode node;
@@ -23,6 +26,7 @@ struct access {
 struct queue {
 	struct cfs_list accesses; /* oldest first */
 	unsigned length;
+	uint64_t overdue_total, overdue_waiting; /* see is_overdue() */
 	bool has_job;
 	bool stalled; /* atomic: a drain has failed since the last heartbeat */
 };
@@ -98,11 +102,17 @@ static void discard(struct cfs_atime_queues *queues, struct access *access)
 	free(access);
 }
 
+static bool has_batch(const struct queue *queue)
+{
+	return queue->length >= CFS_ATIME_ITEMS_MAX ||
+	       queue->overdue_waiting * OVERDUE_SHARE > queue->overdue_total;
+}
+
 static bool is_due(const struct queue *queue)
 {
 	if (!queue->length)
 		return false;
-	return queue->length >= CFS_ATIME_ITEMS_MAX ||
+	return has_batch(queue) ||
 	       cfs_list_first(&queue->accesses, struct access, link)->queued_ns + DELAY_NS <=
 		       cfs_boot_ns();
 }
@@ -117,6 +127,7 @@ static void fill_batch(const struct cfs_mds *m, struct batch *batch)
 
 	batch->n = 0;
 	pthread_mutex_lock(&queues->lock);
+	queues->shards[m->shard].overdue_waiting = 0;
 	cfs_list_for_each_safe(pos, next, &queues->shards[m->shard].accesses) {
 		struct access *access = cfs_list_entry(pos, struct access, link);
 
@@ -259,20 +270,35 @@ void cfs_atime_drain(struct cfs_client *c)
 
 /* ---- single files ---- */
 
+/*
+ * Programs with the library often end without a disconnect, as the workers of a pool do, and a daily
+ * job would lose the same accesses in every run. So they report long unused files in batches that
+ * start small, which takes about 30 more requests. This machine's clock only decides that haste.
+ */
+static bool is_overdue(const struct cfs_client *c, const struct cfs_atime_item *item)
+{
+	return c->fs->ends_abruptly &&
+	       (int64_t)cfs_le64_to_cpu(item->atime.sec) < time(NULL) - OVERDUE_S;
+}
+
 void cfs_atime_enqueue(struct cfs_client *c, const struct cfs_atime_item *item)
 {
 	const uint64_t ino = cfs_le64_to_cpu(item->ino);
 	struct cfs_atime_queues *queues = c->fs->atimes;
+	struct queue *queue = &queues->shards[cfs_shard_of(ino)];
+	const bool overdue = is_overdue(c, item);
 	struct access *access;
-	bool has_batch;
+	bool starts;
 
 	pthread_mutex_lock(&queues->lock);
 	access = find(queues, ino) ?: add(queues, ino);
 	if (access)
 		access->item = *item;
-	has_batch = queues->shards[cfs_shard_of(ino)].length == CFS_ATIME_ITEMS_MAX;
+	queue->overdue_total += overdue;
+	queue->overdue_waiting += overdue;
+	starts = overdue || queue->length == CFS_ATIME_ITEMS_MAX;
 	pthread_mutex_unlock(&queues->lock);
-	if (has_batch)
+	if (starts)
 		start_job_if_due(cfs_mds_of(c, ino));
 }
 
