@@ -14,6 +14,7 @@ FILES=$(by_lane 2500 10000)
 READERS=(r1 r2 r3 r4)
 
 counter() { number cluster_status "s['shard']['$1']"; }
+reports() { number cluster_status "s['ops']['atimes']['count']"; }
 snapshots() { claudefs snapshot ls --json a/set && claudefs snapshot diff a/set before; }
 epoch() {
 	local reader pids=()
@@ -46,12 +47,13 @@ try "in $entries log entries" test $entries -le $((FILES / 100))
 is "$(counter breaks_sent)" "$recalls" "without a recall"
 is "$(accessed a/set | wc -w)" "$FILES" "all access times have moved"
 is "$(snapshots)" "$before" "the snapshot has not grown, and differs in nothing"
+is "$(accessed a/set/.snap/before | wc -w)" "$FILES" "because it still shares the inodes"
 
-records=$(counter batched_requests)
+reports=$(reports) # the log also gets the records of background jobs
 is "$(epoch | uniq)" "$FILES" "they read a second epoch"
 try "which queues nothing" has_reported r1
 for reader in "${READERS[@]}"; do claudefs sync "$reader"; done
-is "$(counter batched_requests)" "$records" "and logs nothing"
+is "$(reports)" "$reports" "and sends no report that could be logged"
 
 for ((size = 1 << 27; size >= 4096; size /= 2)); do
 	fallocate -l $size a/filler$size

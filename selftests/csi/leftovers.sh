@@ -23,7 +23,9 @@ reboot_node() {
 	csi_start mounter && csi_start node "$@"
 }
 fill() { # ID
-	csi_stage "$1" >/dev/null && yes payroll | head -c 3M >"stage/${1##*-}/file" && has_cache "$1"
+	local file=stage/${1##*-}/file
+	csi_stage "$1" >/dev/null && yes payroll | head -c 3M >"$file" && sync "$file" &&
+		claudefs warmup "$file" && has_cache "$1"
 }
 age() { # ID: by two hours
 	python3 - "a/kubernetes/index/$1" <<-END
