@@ -68,7 +68,7 @@ json_t *cfs_mount_atime_json(struct cfs_client *c)
 	const json_int_t since_s = (json_int_t)recorded_since_s(c);
 	const json_int_t now_s = since_s ? earliest_wall_s(c) : 0;
 
-	return json_pack("{s:s*, s:I, s:I, s:I, s:I}", "why", obstacle(c), "since", since_s, "now",
-			 now_s, "queued", (json_int_t)counts.queued, "dropped",
-			 (json_int_t)counts.dropped);
+	return json_pack("{s:s*, s:I, s:I, s:I, s:I, s:I}", "why", obstacle(c), "since", since_s,
+			 "now", now_s, "queued", (json_int_t)counts.queued, "dropped",
+			 (json_int_t)counts.dropped, "reported", (json_int_t)counts.reported);
 }

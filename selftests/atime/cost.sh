@@ -14,7 +14,7 @@ FILES=$(by_lane 2500 10000)
 READERS=(r1 r2 r3 r4)
 
 counter() { number cluster_status "s['shard']['$1']"; }
-reports() { number cluster_status "s['ops']['atimes']['count']"; }
+reports() { for reader in "${READERS[@]}"; do number atime_state "$reader" reported; done; }
 snapshots() { claudefs snapshot ls --json a/set && claudefs snapshot diff a/set before; }
 epoch() {
 	local reader pids=()
@@ -50,6 +50,7 @@ is "$(snapshots)" "$before" "the snapshot has not grown, and differs in nothing"
 is "$(accessed a/set/.snap/before | wc -w)" "$FILES" "because it still shares the inodes"
 
 reports=$(reports) # the log also gets the records of background jobs
+like "$reports" '[1-9]' "the mounts count their reports"
 is "$(epoch | uniq)" "$FILES" "they read a second epoch"
 try "which queues nothing" has_reported r1
 for reader in "${READERS[@]}"; do claudefs sync "$reader"; done

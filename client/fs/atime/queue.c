@@ -35,7 +35,7 @@ struct cfs_atime_queues {
 	pthread_mutex_t lock; /* a leaf */
 	struct cfs_htable by_inode;
 	struct queue shards[CFS_SHARDS_MAX];
-	uint64_t dropped;
+	uint64_t dropped, reported;
 };
 
 struct batch {
@@ -145,6 +145,7 @@ static void fill_batch(const struct cfs_mds *m, struct batch *batch)
 static void complete_batch(struct cfs_atime_queues *queues, const struct batch *batch)
 {
 	pthread_mutex_lock(&queues->lock);
+	queues->reported += batch->n;
 	for (unsigned i = 0; i < batch->n; i++) {
 		struct access *access = find(queues, cfs_le64_to_cpu(batch->seen[i].ino));
 
@@ -331,7 +332,7 @@ struct cfs_atime_counts cfs_atime_count(const struct cfs_client *c)
 	struct cfs_atime_counts counts;
 
 	pthread_mutex_lock(&queues->lock);
-	counts = (struct cfs_atime_counts){ queues->by_inode.n, queues->dropped };
+	counts = (struct cfs_atime_counts){ queues->by_inode.n, queues->dropped, queues->reported };
 	pthread_mutex_unlock(&queues->lock);
 	return counts;
 }

@@ -11,7 +11,7 @@
 struct cfs_atime_queues;
 
 struct cfs_atime_counts {
-	uint64_t queued, dropped;
+	uint64_t queued, dropped, reported;
 };
 
 int cfs_atime_queues_create(struct cfs_atime_queues **ret_queues);
