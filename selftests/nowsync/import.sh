@@ -109,7 +109,7 @@ make_source() {
 }
 
 cluster_start
-s3_start
+s3_start radosgw # the fake store lacks the requests of rclone
 cd "$T_DIR" || exit 1
 cleanup remove_mount
 # The killed clients leave their caches behind.
