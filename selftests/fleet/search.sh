@@ -22,6 +22,8 @@ if in_gate; then
 	for seed in 660017 661194; do search --plain --start $seed; done
 	# A node moves to a rack of its own while added replicas are still empty.
 	search --plain --start 661077
+	# A shard is added on a drive that has just been replaced.
+	search --start 720470
 	# This one has an encrypted bucket.
 	search --start 1779
 	search --start 16 --replay

@@ -261,8 +261,13 @@ void event_shard(void)
 	if (!leader_of(shard))
 		issue("shard add", SHARD_ACTION(CFS_MEMBER_SHARD_ADD), shard, pick(5) ? 3 : 5, 0);
 	else if (pick(2))
-		issue("shard remove", SHARD_ACTION(CFS_MEMBER_SHARD_REMOVE), shard, 0, 0);
+		commands_remove_shard(shard);
 	else
 		issue("shard drain", SHARD_ACTION(CFS_MEMBER_SHARD_DRAIN), shard, 0,
 		      SHARD_ACTION(CFS_MEMBER_SHARD_RESUME));
+}
+
+void commands_remove_shard(uint32_t shard)
+{
+	issue("shard remove", SHARD_ACTION(CFS_MEMBER_SHARD_REMOVE), shard, 0, 0);
 }

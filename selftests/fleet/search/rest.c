@@ -159,6 +159,8 @@ static bool health_is_final(void)
 	for (size_t i = 0; i < json_array_size(problems) && final; i++) {
 		const char *text = json_string_value(json_array_get(problems, i));
 
+		if (strstr(text, "cannot form"))
+			commands_remove_shard((uint32_t)strtoul(text + strlen("shard "), NULL, 10));
 		final = is_lasting(text) || NOT_YET("health says: %s", text);
 	}
 	json_decref(report);

@@ -235,6 +235,7 @@ void event_snapshot(void);
 void commands_begin(void);
 /* Makes the inverses due. True once no command is left. */
 bool commands_finish(void);
+void commands_remove_shard(uint32_t shard);
 bool commands_are_idle(void);
 void commands_give_up(const struct server *s);
 void commands_remove_target(uint32_t target);

@@ -309,7 +309,14 @@ void cfs_health_add_shards(const struct cfs_health *h, struct verdict *verdict, 
 		add_unknown(c, verdict, i);
 		if (!cfs_shard_exists(&c->table.shards[i]))
 			continue;
-		if (!cfs_shard_may_have_files(&c->table.shards[i]))
+		if (cfs_coordinator_cannot_form(c, i))
+			add_line(verdict, DEGRADED,
+				 json_sprintf("shard %" PRIu32
+					      " cannot form, because a member's disk is gone: "
+					      "run 'claudefs shard remove %" PRIu32
+					      "', and add it again",
+					      i, i));
+		else if (!cfs_shard_may_have_files(&c->table.shards[i]))
 			add_line(verdict, UNKNOWN, json_sprintf("shard %" PRIu32 " is forming", i));
 		else if (cfs_coordinator_is_down(c, i))
 			add_line(verdict, UNAVAILABLE, down_line(h, i, own));

@@ -60,6 +60,8 @@ static inline uint64_t coordinator_now(const struct cfs_coordinator *c)
 bool cfs_coordinator_is_up(const struct cfs_coordinator *c, uint32_t shard);
 /* Whether it has been without a leader for longer than an election takes. */
 bool cfs_coordinator_is_down(const struct cfs_coordinator *c, uint32_t shard);
+/* A new shard has lost a journal, and has no leader that could replace it. */
+bool cfs_coordinator_cannot_form(const struct cfs_coordinator *c, uint32_t shard);
 enum member_condition cfs_coordinator_condition(const struct cfs_coordinator *c, uint32_t shard,
 						uint64_t index);
 uint64_t cfs_coordinator_next_version(const struct cfs_coordinator *c);

@@ -179,6 +179,25 @@ static bool is_overdue(const struct cfs_coordinator *c, const struct cfs_target 
 					    cfs_max(down_out_ns, SHARD_PATIENCE_NS);
 }
 
+static bool has_lost_journal(const struct cfs_coordinator *c, const struct cfs_shard_member *m)
+{
+	const struct cfs_target *t = target_of(c, m);
+
+	return !t || t->state == CFS_TARGET_LOST || !cfs_same_disk(t->incarnation, m->incarnation);
+}
+
+bool cfs_coordinator_cannot_form(const struct cfs_coordinator *c, uint32_t shard)
+{
+	const struct cfs_shard_entry *e = &c->table.shards[shard];
+
+	if (cfs_shard_may_have_files(e) || !cfs_coordinator_is_down(c, shard))
+		return false;
+	for (uint64_t i = 0; i < e->n_members; i++)
+		if (has_lost_journal(c, &e->members[i]))
+			return true;
+	return false;
+}
+
 static void review_member(struct cfs_coordinator *c, uint32_t shard, uint64_t index)
 {
 	const enum member_condition condition = cfs_coordinator_condition(c, shard, index);
@@ -193,8 +212,7 @@ static void review_member(struct cfs_coordinator *c, uint32_t shard, uint64_t in
 	if (m->state != CFS_MEMBER_STAYS ||
 	    (m->id == s->leader.member && condition != MEMBER_LEADER))
 		return;
-	if (!t || t->state == CFS_TARGET_LOST || !cfs_same_disk(t->incarnation, m->incarnation) ||
-	    failed) {
+	if (has_lost_journal(c, m) || failed) {
 		m->state = CFS_MEMBER_IS_LOST;
 		s->replaced_ns = failed ? coordinator_now(c) : s->replaced_ns;
 	} else if (cfs_member_must_leave(m, t) ||
