@@ -79,7 +79,7 @@ static uint64_t chunk_end(uint64_t off, uint64_t limit)
 
 void cfs_folios_given(struct cfs_data *d, struct cfs_range range, const void *bytes, uint64_t len)
 {
-	if (!d->pages.folios || !cfs_pages_are_being_filled() || range.off % CFS_HASH_BLOCK)
+	if (!d->pages.folios || range.off % CFS_HASH_BLOCK)
 		return;
 	cfs_block_copies_forget(d, range.off, range.end);
 	for (uint64_t off = range.off; off < range.end;) {

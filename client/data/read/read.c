@@ -106,7 +106,7 @@ int64_t cfs_data_read(struct cfs_data *d, void *buf, uint64_t size, uint64_t off
 	free(r.reply);
 	r.past.seen &= rc >= 0 && !r.unleased && cfs_attrs_epoch(d) == epoch;
 	cfs_content_was_read(d, buf, off, r.at.pos, r.past);
-	if (rc >= 0)
+	if (rc >= 0 && cfs_pages_are_being_filled())
 		cfs_folios_given(d, (struct cfs_range){ off, r.end }, r.at.loan ? r.at.loan->bytes : buf, r.at.pos - off);
 	if (r.unleased && r.at.pos > off) /* the kernel is about to cache what no lease covers */
 		cfs_pages_drop_later(d, off, r.end);
