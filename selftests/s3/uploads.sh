@@ -42,8 +42,16 @@ if ! in_gate; then
 	rm a/data a/one/data
 fi
 
+# The set must share one blob, or a part of it might not become sparse. No partial blob is
+# uploaded while another is on its way.
+s3_fault hold verb=PUT key=blobs/
+s3_count_reset
+fill a/ahead 1
+try "an upload is held" wait_for 20 arrived PUT 1 ^fs/blobs/
 mkdir a/set
 python3 -c 'for i in range(400): open(f"a/set/{i}", "wb").write(bytes([i % 251]) * 6000)'
+cluster_sync a
+s3_fault_clear
 tier flush a
 tier evict a/set
 tier_expect "small files are evicted" 's["evicted_bytes"] == 400 * 6000'
