@@ -2,12 +2,14 @@
 /* cmd_cluster.c - `claudefs cluster`: its options and its table of verbs. */
 #include "tools/claudefs/cmd.h"
 
+#include "base/version.h"
 #include "tools/claudefs/admin_call.h"
 #include "tools/claudefs/options.h"
 #include "cluster_verbs.h"
 #include "tools/claudefs/cert/join_token.h"
 #include "setup_address.h"
 
+#include <jansson.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -66,13 +68,48 @@ static int enable(struct cmd_cluster_args *args)
 	return server ? cmd_admin_call(VERB, server, &req, "", NULL) : CMD_FAIL;
 }
 
+static int refuse_older_voter(json_t *node)
+{
+	const char *name = json_string_value(json_object_get(node, "name"));
+	const char *address, *role, *version;
+	json_int_t id;
+	int up;
+
+	if (json_unpack(node, "{s:I, s:s, s:s, s:s, s:b}", "id", &id, "address", &address, "role",
+			&role, "version", &version, "up", &up))
+		return CMD_OK;
+	if (!up || strcmp(role, "voter") != 0 || strverscmp(version, CFS_VERSION) >= 0)
+		return CMD_OK;
+	return cmd_fail(
+		CMD_FAIL, VERB,
+		"not finalized: node %lld (%s) runs an older release: upgrade and restart it", id,
+		name ? name : address);
+}
+
+/*
+ * An older leader would report success at its own highest format level, and any voter can become
+ * the leader. A current leader checks the other nodes itself.
+ */
+static int check_voters(const char *server)
+{
+	const struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_LIST) };
+	json_t *nodes = NULL;
+	int rc = cmd_admin_call(VERB, server, &req, "not finalized: ", &nodes);
+
+	for (size_t i = 0; !rc && i < json_array_size(nodes); i++)
+		rc = refuse_older_voter(json_array_get(nodes, i));
+	json_decref(nodes);
+	return rc;
+}
+
 static int finalize(struct cmd_cluster_args *args)
 {
 	const struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_FINALIZE) };
 	const char *server =
 		cmd_find_cluster(VERB, &args->access, args->n_operands ? args->operands[0] : NULL);
 
-	if (!server || cmd_admin_call(VERB, server, &req, "not finalized: ", NULL))
+	if (!server || check_voters(server) ||
+	    cmd_admin_call(VERB, server, &req, "not finalized: ", NULL))
 		return CMD_FAIL;
 	puts("the cluster uses the current formats; older servers can no longer join it");
 	return CMD_OK;
