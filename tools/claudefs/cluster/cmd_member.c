@@ -31,9 +31,9 @@ static const char usage[] =
 static const struct table_column columns[] = {
 	{ "target", 8, TABLE_LEFT },
 	{ "address", 24, TABLE_ELIDE },
-	{ "part", 8, TABLE_LEFT },
-	{ "there", 6, TABLE_LEFT },
-	{ "copies", 12, TABLE_LEFT },
+	{ "role", 8, TABLE_LEFT },
+	{ "up", 6, TABLE_LEFT },
+	{ "backfilled", 12, TABLE_LEFT },
 	{ "name", 0, TABLE_ELIDE },
 	{ 0 },
 };
