@@ -485,9 +485,9 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	metadata cannot be saved. *accept* needs it while a metadata server has not rejoined, or a
 	node that is not a member has data.
 
-	All three ask for confirmation, unless *--yes* is given. A recovery finalizes a pending
-	upgrade, and then needs *--finalize*. *--no-s3* does not compare the metadata with the
-	bucket. See docs/guide/recovery.md.
+	All three ask for confirmation, unless *--yes* is given. A recovery of a cluster at format
+	level 1 raises the level, and then needs *--finalize*. *--no-s3* does not compare the
+	metadata with the bucket. See docs/guide/recovery.md.
 
 *key* *create* | *change*
 	*create* writes a new key for *key_file* in *claudefsd.conf*(5), and never overwrites a file.

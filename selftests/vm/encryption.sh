@@ -23,7 +23,7 @@ command -v systemctl >/dev/null || install_without_services systemd || exit
 mkdir share
 strip -o share/claudefs "$T_BIN/claudefs" && strip -o share/claudefsd "$T_BIN/claudefsd"
 echo "$MARKER" >share/marker
-awk '/^```/ { inside = !inside; n += inside; next } inside { print >("share/block" n) }' \
+awk '/^```/ { inside = /sh$/; n += inside; next } inside { print >("share/block" n) }' \
 	"$T_TOP/docs/guide/encryption.md"
 is "$(echo share/block*)" "$(echo share/block{1..8})" "the guest knows every block of the guide"
 for boot in first second; do
