@@ -1,7 +1,7 @@
 #!/bin/bash
-# Three servers of a release with shards, snapshots, quotas, trash and a mirror go to this build,
-# back, forward again and to the newest level, under verifying writers. One mount and the mirror's
-# site stay at the release.
+# Three servers of a release with shards, snapshots, quotas, trash, S3 and a mirror go to this
+# build, back, forward again and to the newest level, under verifying writers. One mount and the
+# mirror's site stay at the release.
 # lane: long
 # upgrade: yes
 # timeout: 1800
@@ -18,6 +18,10 @@
 . "$T_TOP/selftests/lib/nodes.sh"
 # shellcheck source=selftests/lib/shards.sh
 . "$T_TOP/selftests/lib/shards.sh"
+# shellcheck source=selftests/lib/s3.sh
+. "$T_TOP/selftests/lib/s3.sh"
+# shellcheck source=selftests/lib/tier.sh
+. "$T_TOP/selftests/lib/tier.sh"
 # shellcheck source=selftests/upgrade/volumes.sh
 . "$T_TOP/selftests/upgrade/volumes.sh"
 : "${UPGRADE_FROM:=third}"
@@ -43,13 +47,29 @@ compare_sites() { # WHEN
 	mirror_same new/mirrored b/mirrored "$1: the replica is equal"
 	kill -CONT "${pids[@]}"
 }
+# Each stage leaves a file of each shard only in the bucket, for all later stages to read.
+evicted=()
+is_evicted() { [ "$(tier_where 's["evicted_bytes"]' "$1")" = $((3 << 20)) ]; } # PATH
+evict_new_files() { # WHEN
+	local file
+	for file in cold{0,1}/"$1"; do
+		tier_write "a/$file" 3
+		try "$1: $file is evicted" using old tier evict "a/$file"
+		try "$1: ... and is only in the bucket" wait_for 60 using old is_evicted "a/$file"
+		evicted+=("$file")
+	done
+}
 verify() { # WHEN
-	local shard
+	local shard file
 	try "$1: the cluster is healthy" wait_for 120 nodes_settled
 	try "$1: snapshots are still taken" wait_for 120 has_passed "$(grep -c ^round writer.log)"
 	compare_sites "$1"
+	evict_new_files "$1"
 	cluster_mount fresh
 	using old cluster_mount fresh-old
+	for file in "${evicted[@]/#/fresh/}" "${evicted[@]/#/fresh-old/}"; do
+		try "$1: $file is intact" tier_verify "$file" 3
+	done
 	for shard in 0 1; do
 		verify_volume fresh $shard
 		using old verify_volume fresh-old $shard
@@ -75,7 +95,8 @@ cleanup mirror_cleanup
 using old cluster_start 2G
 using old cluster_mount b
 using old start_agent agent-b 9531 "$CLUSTER_ADDR"
-using old nodes_three 'copies = 2'
+s3_start fake
+using old nodes_three "copies = 2$(tier_section)"
 is "$(using old shard add)" "shard 1 runs on nodes 1 2 3" "the release adds a shard"
 using old cluster_mount a
 using old start_agent agent-a 9530 "$CLUSTER_ADDR"
@@ -83,7 +104,11 @@ for shard in 0 1; do
 	try "the release fills a volume on shard $shard" using old fill_volume $shard || exit
 	cluster_sync a
 	using old accounts a/v$shard >accounts$shard.wanted || not_ok "the release reports on it"
+	try "the release evicts its files" using old tier evict a/v$shard/live
+	try "the release adds a volume for evicted files" \
+		using old claudefs volume create --shard $shard a/cold$shard
 done
+evict_new_files released
 for name in busy model mirrored; do
 	try "the release creates the volume $name" using old claudefs volume create --shard 1 a/$name
 done
