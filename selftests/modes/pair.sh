@@ -31,6 +31,8 @@ start_client() {
 	nowsync | persist) cluster_mount a "$mode" ;;
 	library) target=(library "${T_BIN%/bin}/lib/libclaudefs.so.1" "$CLUSTER_ADDR" cache-library ${T_TLS:+"$T_DIR/tls/client"}) ;;
 	nfs)
+		# The agent cannot recover from the expiry of its NFS lease at a suspended gateway.
+		[ "$condition" != eviction ] || export NFS_GRACE_S=120
 		NFS_SQUASH=none NFS_TLS=${T_TLS:+$T_DIR/tls/client} ganesha_start gateway 20490
 		target=(nfs 20490)
 		;;

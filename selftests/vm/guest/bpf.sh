@@ -64,7 +64,7 @@ date -s '-1 hour' >/dev/null
 pid=$(cluster_pid a)
 cold
 suspend_pid "$pid"
-try "a stopped daemon: hits go on" timeout 20 stat a/d/f{1..40}
+try "a stopped daemon: hits go on" timeout 20 stat -c '%s %w' a/d/f{1..40}
 cold
 like "$(timeout 20 stat a/d/nothing 2>&1)" "No such file" "also for an absent name"
 like "$(timeout 20 stat "a/d/${long}x" 2>&1)" "No such file" "and a long one"
