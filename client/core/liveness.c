@@ -96,7 +96,7 @@ void cfs_node_probe(struct cfs_client *c, uint32_t node)
 
 static uint64_t *usual_of(struct cfs_client *c, uint32_t node, uint16_t opcode)
 {
-	return &c->nodes.liveness[node].usual_ns[opcode == CFS_OP_OBJ_WRITE];
+	return &c->nodes.liveness[node].usual_ns[opcode != CFS_OP_OBJ_READ];
 }
 
 void cfs_node_served(struct cfs_client *c, uint32_t node, uint16_t opcode, uint64_t waited_ns)
@@ -118,7 +118,7 @@ bool cfs_node_is_slow(struct cfs_client *c, uint32_t node, uint16_t opcode, uint
 	/* Giving way closes the connection. One that MPTCP is moving off a dead link must survive. */
 	if (c->o.link.mptcp)
 		return false;
-	if (waited_ns < (opcode == CFS_OP_OBJ_WRITE	      ? SLOW_WRITE_NS :
+	if (waited_ns < (opcode != CFS_OP_OBJ_READ	      ? SLOW_WRITE_NS :
 			 cfs_client_features(c) & CFS_FEAT_S3 ? SLOW_S3_READ_NS :
 								SLOW_READ_NS))
 		return false;

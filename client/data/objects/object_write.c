@@ -188,6 +188,34 @@ bool cfs_object_write_reached_all(struct cfs_client *c, const struct cfs_object_
 	return true;
 }
 
+void cfs_object_write_undo(struct cfs_client *c, const struct cfs_object_write *w, const int *rc)
+{
+	struct cfs_obj_delete_req requests[CFS_OBJECT_CALLS_MAX];
+	struct iovec bodies[CFS_OBJECT_CALLS_MAX][2];
+	struct cfs_call calls[CFS_OBJECT_CALLS_MAX];
+	uint32_t targets[CFS_OBJECT_CALLS_MAX];
+	int ignored[CFS_OBJECT_CALLS_MAX];
+	unsigned n = 0;
+
+	for (unsigned i = 0; i < w->n_calls; i++) {
+		const struct cfs_stored_write *s = &w->stored[i];
+
+		if (rc[i] || !cfs_client_target_good(c, s->target))
+			continue;
+		requests[n] = (struct cfs_obj_delete_req){ .target = s->req.target,
+							   .n = cfs_cpu_to_le32(1) };
+		bodies[n][0] = (struct iovec){ &requests[n], sizeof(requests[n]) };
+		bodies[n][1] = (struct iovec){ (void *)&s->req.oid, sizeof(s->req.oid) };
+		calls[n] = (struct cfs_call){ .opcode = CFS_OP_OBJ_DELETE,
+					      .gives_way = true,
+					      .body = bodies[n],
+					      .n_body = 2 };
+		targets[n++] = s->target;
+	}
+	if (n)
+		(void)cfs_call_targets(c, targets, calls, ignored, n);
+}
+
 void cfs_object_delete(struct cfs_client *c, const struct cfs_oid *oid)
 {
 	struct cfs_location at;

@@ -62,6 +62,12 @@ unsigned cfs_object_write_prepare(struct cfs_client *c, struct cfs_object_write 
 /* False if the map now wants a replica or fragment on a target to which it was not sent. */
 bool cfs_object_write_reached_all(struct cfs_client *c, const struct cfs_object_write *w);
 
+/*
+ * Deletes what a failed attempt has stored, in one round trip. @rc has the results of its calls.
+ * Targets that have failed are left out, so that they do not delay the next attempt.
+ */
+void cfs_object_write_undo(struct cfs_client *c, const struct cfs_object_write *w, const int *rc);
+
 /* Deletes an uncommitted object. What cannot be deleted now is garbage that the servers collect. */
 void cfs_object_delete(struct cfs_client *c, const struct cfs_oid *oid);
 

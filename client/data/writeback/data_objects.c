@@ -312,7 +312,14 @@ static bool only_space_lacked(const struct object *obj, const int *rc)
 	return true;
 }
 
-/* what became of an object's copies. */
+static void mark_written(struct cfs_data_ctx *g, struct object *obj)
+{
+	obj->rc = 0;
+	stat_add(g, bytes_sent_in_place, obj->write.bytes_in_place);
+	stat_add(g, bytes_written_net, obj->write.bytes);
+}
+
+/* Decides what became of an attempt. It may delete the copies, so it runs only once for each. */
 static void judge(struct cfs_data_ctx *g, struct object *obj, const int *rc, unsigned attempt)
 {
 	int bad = obj->write.n_calls ? 0 : EIO;
@@ -329,17 +336,19 @@ static void judge(struct cfs_data_ctx *g, struct object *obj, const int *rc, uns
 				cfs_client_avoid_target(g->c, target);
 		}
 	last = cfs_given_up(bad) || attempt + 1 >= (bad == -EHOSTDOWN || bad == -ETIME ? ABANDONS_MAX : ATTEMPTS_MAX);
-	if (!bad && (changed || (!last && !cfs_object_write_reached_all(g->c, &obj->write))))
+	if (!bad && (changed || (!last && !cfs_object_write_reached_all(g->c, &obj->write)))) {
+		cfs_object_write_undo(g->c, &obj->write, rc);
 		return;
+	}
 	if (!bad) {
-		obj->rc = 0;
-		stat_add(g, bytes_sent_in_place, obj->write.bytes_in_place);
-		stat_add(g, bytes_written_net, obj->write.bytes);
+		mark_written(g, obj);
 		return;
 	}
 	/* The other copies would take space until the session ends, and recovery would complete them. */
 	if (obj->write.n_calls > 1 && only_space_lacked(obj, rc))
 		cfs_object_delete(g->c, &obj->write.oid);
+	else if (bad != CFS_E_BADSESSION && !cfs_given_up(bad))
+		cfs_object_write_undo(g->c, &obj->write, rc);
 	obj->rc = bad == CFS_E_BADSESSION ? -EIO : last ? cfs_data_errno(bad) : -EAGAIN;
 	if (last && cfs_target_is_out_of_reach(g->c, target, bad))
 		obj->rc = -EHOSTUNREACH;	/* see cfs_target_await_retry() */
@@ -369,11 +378,9 @@ static bool recycle(struct cfs_data_objects *o)
 				cfs_flight_wait(&o->flight, obj->first_call + i);
 			bad |= rc[i];
 		}
-		if (bad || !obj->write.n_calls)
+		if (bad || !obj->write.n_calls || !cfs_object_write_reached_all(o->g->c, &obj->write))
 			return false;	/* the end of the round sees to it, and needs its bytes */
-		judge(o->g, obj, rc, 0);
-		if (obj->rc)
-			return false;
+		mark_written(o->g, obj);
 		if (obj->len == CFS_OBJECT_MAX) {
 			const unsigned window = cfs_write_window_adapt(&o->g->wb.write_window, cfs_boot_ns() - obj->sent_ns);
 

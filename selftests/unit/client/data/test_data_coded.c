@@ -304,6 +304,17 @@ static void test_map_changes_during_write(void **state)
 	fake.on_obj_write = move_slots;
 	store(CFS_POOL_EC_8_3, ODD_LEN);
 	assert_int_equal(fake.n_obj_write, 2 * 11);
+	assert_int_equal(stored_bytes(), 11 * cfs_fragment_len(CFS_POOL_EC_8_3, ODD_LEN));
+	read_file(ODD_LEN);
+}
+
+static void test_failed_attempt_leaves_no_fragments(void **state)
+{
+	(void)state;
+	fake.writes_abandoned = 1;
+	store(CFS_POOL_EC_4_2, ODD_LEN);
+	assert_int_equal(fake.n_obj_write, 2 * 6);
+	assert_int_equal(stored_bytes(), 6 * cfs_fragment_len(CFS_POOL_EC_4_2, ODD_LEN));
 	read_file(ODD_LEN);
 }
 
@@ -375,6 +386,7 @@ int main(void)
 		TEST(test_interrupted_read),
 		TEST(test_previous_holders),
 		TEST(test_map_changes_during_write),
+		TEST(test_failed_attempt_leaves_no_fragments),
 		TEST(test_long_degraded_write),
 		TEST(test_packed_pieces),
 		TEST(test_write_through),
