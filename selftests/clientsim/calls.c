@@ -363,7 +363,7 @@ void sys_drop_pages(const struct open_file *file)
 		struct page *page = kernel_page(file->inode, i * PAGE_BYTES);
 
 		kernel_lock_page(page);
-		page->uptodate = false;
+		page->uptodate &= page->in_write;
 		kernel_unlock_page(page);
 	}
 }
@@ -428,6 +428,7 @@ static size_t fill_pages(struct kernel_inode *inode, const uint8_t *bytes, size_
 		memcpy(page->bytes + start, bytes + done, part);
 		page->size = cfs_max(page->size, start + part);
 		page->uptodate |= part == PAGE_BYTES;
+		page->in_write = true;
 		if (page->uptodate)
 			kernel_unlock_page(page);
 		else
@@ -447,6 +448,9 @@ static int write_pages(const struct open_file *file, const uint8_t *bytes, size_
 
 		part = fill_pages(file->inode, bytes + done, size - done, off + done, &locked);
 		err = request_write(file, bytes + done, part, off + done);
+		for (uint64_t at = cfs_align_down(off + done, PAGE_BYTES); at < off + done + part;
+		     at += PAGE_BYTES)
+			kernel_page(file->inode, at)->in_write = false;
 		if (locked)
 			kernel_unlock_page(locked);
 	}

@@ -17,6 +17,7 @@
 
 struct page {
 	bool locked, uptodate;
+	bool in_write; /* a write request has a reference, so only an invalidation can drop it */
 	size_t size; /* the bytes before the end of the file */
 	uint8_t bytes[PAGE_BYTES];
 };
