@@ -61,6 +61,7 @@ mount -t tmpfs -o ro none /var/tmp
 is "$(job "mount --bind /var/tmp /tmp" no_tmp :)" 5000004 "umount stores the data if /tmp is read-only"
 is "$(job "mount --bind /var/tmp /tmp" no_socket "rm -r claudefs-*/*.sock claudefs-*/connection*")" 5000004 \
 	"and without a control socket"
+umount /var/tmp # the directory of this case may be below it
 
 mapped=$(as_user python3 -c '
 import errno, mmap, os
