@@ -33,6 +33,11 @@ def walk(path, value):
 walk(sys.argv[1], json.load(sys.stdin))' "$1"
 }
 
+# A drive is listed once its latency has been measured.
+lists_drives() { # SERVER
+	[ "$(server_status "$1" 's.get("health", {}).get("latency", {}).get("drives") != []')" = True ]
+}
+
 survey() { # FILE
 	local i leader
 	SERVERS=()
@@ -43,6 +48,7 @@ survey() { # FILE
 	leader=$(servers_leader)
 	cluster_mount a
 	health_write_files 2
+	wait_for 60 lists_drives "$leader" || not_ok "the $1 build lists its drives"
 	{
 		json_keys server status "127.0.0.1:951$leader"
 		json_keys mount status "$T_DIR/a"
