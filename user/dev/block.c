@@ -26,6 +26,7 @@
 #include <uapi/statx_atomic.h>
 
 #include "base/base.h"
+#include "base/compat.h"
 #include "base/log.h"
 #include "dev/bind.h"
 #include "dev/nvme.h"
@@ -43,6 +44,7 @@ struct block_dev {
 	int fd;
 	int slot;		/* of the ring's file table, or -1 */
 	bool is_file, direct;
+	bool writes_block;	/* even when io_uring asks them not to, so its workers must submit them */
 	uint32_t pending;
 	struct room_job *room_job;	/* under way */
 	char path[256];
@@ -126,7 +128,7 @@ static void block_start(struct block_dev *b, struct cfs_dev_req *req)
 	}
 	if (b->slot >= 0)
 		sqe->flags |= IOSQE_FIXED_FILE;
-	if (req->background)
+	if (req->background || (b->writes_block && req->op == CFS_DEV_WRITE))
 		sqe->flags |= IOSQE_ASYNC;
 	cfs_loop_sqe_set(sqe, &p->op);
 }
@@ -594,6 +596,14 @@ static uint32_t atomic_by_drive(const struct block_dev *b, const struct statx *s
 	return cfs_min(max, uapi_statx_u32(stx, UAPI_STATX_ATOMIC_UNIT_MAX_OPT_AT));
 }
 
+/* A write to FUSE or virtiofs waits for the inode's lock, which a hung flush holds. */
+static bool is_on_fuse(int fd)
+{
+	struct statfs below;
+
+	return !fstatfs(fd, &below) && below.f_type == FUSE_SUPER_MAGIC;
+}
+
 static int identify(struct block_dev *b, const struct stat *st)
 {
 	struct cfs_dev_info *info = &b->dev.info;
@@ -602,6 +612,7 @@ static int identify(struct block_dev *b, const struct stat *st)
 	int rc;
 
 	if (b->is_file) {
+		b->writes_block = is_on_fuse(b->fd);
 		info->size_bytes = (uint64_t)st->st_size;
 		info->write_unit = BLOCK_FILE_UNIT;
 		info->mem_align = 512;
