@@ -56,9 +56,10 @@ before=$(asked a)
 stat a/d/f1 >/dev/null
 [ "$(asked a)" -gt "$before" ] && ok "the switch: off, and the daemon is asked" || not_ok "the switch: off, and the daemon is asked"
 try "and on again" "$T_BIN/claudefs" tier a bpf on
-date -s '+1 hour' >/dev/null
-quiet a "the clock set forward by an hour" stat a/d/f{1..40}
-date -s '-1 hour' >/dev/null
+# Longer than the lease, but shorter than the period at which cached access times expire.
+date -s '+5 minutes' >/dev/null
+quiet a "the clock set forward by five minutes" stat a/d/f{1..40}
+date -s '-5 minutes' >/dev/null
 
 # ---- a daemon that is stopped answers, until the lease ends
 pid=$(cluster_pid a)
