@@ -103,6 +103,29 @@ uint64_t cfs_client_note(struct cfs_client *c, uint32_t flags, uint64_t dir, uin
 	return gen;
 }
 
+bool cfs_client_note_attr(struct cfs_client *c, uint64_t *since, uint64_t ino, uint64_t governor)
+{
+	bool touched;
+
+	pthread_mutex_lock(&c->breaks_lock);
+	touched = cfs_breaks_attr(&c->breaks, *since, ino, governor);
+	*since = cfs_breaks_note(&c->breaks, CFS_BRK_ATTR, 0, ino, NULL, 0);
+	pthread_mutex_unlock(&c->breaks_lock);
+	return !touched;
+}
+
+bool cfs_client_note_name(struct cfs_client *c, uint64_t *since, uint64_t dir, const char *name,
+			  size_t len)
+{
+	bool touched;
+
+	pthread_mutex_lock(&c->breaks_lock);
+	touched = cfs_breaks_name(&c->breaks, *since, dir, name, len);
+	*since = cfs_breaks_note(&c->breaks, CFS_BRK_NAME, dir, 0, name, len);
+	pthread_mutex_unlock(&c->breaks_lock);
+	return !touched;
+}
+
 void cfs_client_changed(struct cfs_client *c, uint64_t ino)
 {
 	cfs_client_note(c, CFS_BRK_ATTR | CFS_BRK_DATA, 0, ino, NULL, 0);

@@ -268,6 +268,13 @@ static inline bool cfs_client_caching(struct cfs_client *c, uint64_t ino)
 
 /* note a break or a change of our own; see leasecheck.h */
 uint64_t cfs_client_note(struct cfs_client *c, uint32_t flags, uint64_t dir, uint64_t ino, const char *name, size_t len);
+/*
+ * These note this client's own change, and advance *@since to that note. They return false if
+ * another note has outdated the change's reply. No note can come between the check and this one.
+ */
+bool cfs_client_note_attr(struct cfs_client *c, uint64_t *since, uint64_t ino, uint64_t governor);
+bool cfs_client_note_name(struct cfs_client *c, uint64_t *since, uint64_t dir, const char *name,
+			  size_t len);
 
 /*
  * Mutations under way in a directory, or of an inode: the kernel holds its lock (notify.h), and BPF programs answer nothing

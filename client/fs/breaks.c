@@ -263,7 +263,7 @@ void cfs_breaks_committed(struct cfs_client *c, const struct cfs_call *call)
 	for (uint32_t i = 0; results && i < cfs_le32_to_cpu(rep.n); i++) {
 		struct cfs_commit_result r;
 		struct cfs_attr old;
-		uint64_t ino, since;
+		uint64_t ino, since = call->break_gen;
 		bool keep;
 
 		cfs_copy_elem(&r, results, i);
@@ -271,10 +271,8 @@ void cfs_breaks_committed(struct cfs_client *c, const struct cfs_call *call)
 		if (r.status || !ino)
 			continue;
 		/* what was kept under a lease that still stands is replaced, nothing else is taken up */
-		keep = cfs_dcache_attr(c->dcache, ino, &old) &&
-		       !cfs_breaks_attr(&c->breaks, call->break_gen, ino, cfs_attr_governor(&r.attr)) &&
-		       old.parent == r.attr.parent;
-		since = cfs_client_note(c, CFS_BRK_ATTR, 0, ino, NULL, 0);
+		keep = cfs_dcache_attr(c->dcache, ino, &old) && old.parent == r.attr.parent;
+		keep &= cfs_client_note_attr(c, &since, ino, cfs_attr_governor(&r.attr));
 		if (!keep || !cfs_dcache_put_attr(c->dcache, &r.attr, since)) {
 			cfs_dcache_drop_attr(c->dcache, ino);
 			cfs_front(c)->cache.inval_attr(c, ino);

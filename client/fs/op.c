@@ -244,10 +244,9 @@ double cfs_op_changed_attr(struct cfs_client *c, const struct cfs_attr *attr, ui
 			   uint64_t since, const struct cfs_ttl *ttl)
 {
 	uint64_t ino = cfs_attr_ino(attr);
-	bool touched = cfs_breaks_attr(&c->breaks, since, ino, cfs_attr_governor(attr));
-
 	/* replies that are older than this change do not count any more */
-	since = cfs_client_note(c, CFS_BRK_ATTR, 0, ino, NULL, 0);
+	const bool touched = !cfs_client_note_attr(c, &since, ino, cfs_attr_governor(attr));
+
 	cfs_dcache_drop_attr(c->dcache, ino);
 	return touched ? 0 : cfs_op_keep_attr(c, attr, valid, since, ttl);
 }
@@ -255,10 +254,9 @@ double cfs_op_changed_attr(struct cfs_client *c, const struct cfs_attr *attr, ui
 double cfs_op_changed_name(struct cfs_client *c, uint64_t dir, const char *name, size_t len,
 			   uint64_t ino, uint32_t valid, uint64_t since, const struct cfs_ttl *ttl)
 {
-	bool touched = cfs_breaks_name(&c->breaks, since, dir, name, len);
+	const bool touched = !cfs_client_note_name(c, &since, dir, name, len);
 	double kept;
 
-	since = cfs_client_note(c, CFS_BRK_NAME, dir, 0, name, len);
 	kept = cfs_op_keep_name(c, dir, name, len, ino, touched ? 0 : valid, since, ttl);
 	if (!(kept > 0)) /* else the new one has taken the place of the old */
 		cfs_dcache_drop_name(c->dcache, dir, name, len);
