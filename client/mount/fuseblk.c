@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "client/core/baseline.h"
+#include "client/core/spawn.h"
 #include "client/mount/kernel_mount.h"
 #include "client/mount/mount.h"
 #include "client/mount/syncfs_probe.h"
@@ -197,14 +198,11 @@ static void *mount_thread(void *arg)
 static bool join_unless_blocked(pthread_t thread, int fuse_fd)
 {
 	struct pollfd request = { .fd = fuse_fd, .events = POLLIN };
-	struct timespec until;
 
 	if (access("/sys/fs/selinux/enforce", F_OK))
 		return !pthread_join(thread, NULL);
 	do {
-		clock_gettime(CLOCK_MONOTONIC, &until);
-		until.tv_sec += BLOCKED_S;
-		if (!pthread_clockjoin_np(thread, NULL, CLOCK_MONOTONIC, &until))
+		if (cfs_join_within(thread, BLOCKED_S))
 			return true;
 	} while (poll(&request, 1, 0) != 1 || request.revents != POLLIN);
 	return false;

@@ -26,6 +26,7 @@ else
 	not_ok "work was done" "$(tail -n 5 "$T_DIR"/{sequential,concurrent}.log)"
 fi
 cluster_end
+is "$(cat /dev/null "$T_DIR"/tsan.* 2>/dev/null | sed -n '/^==.*ThreadSanitizer/p')" "" "the sanitizer ended no process"
 found=$(cat "$T_DIR"/tsan.* 2>/dev/null | grep -c '^WARNING: ThreadSanitizer')
 if [ "$found" = 0 ]; then
 	ok "no data race"

@@ -4,6 +4,7 @@
 
 #include "base/backoff.h"
 #include "client/cache/paths.h"
+#include "client/core/spawn.h"
 #include "client/fs/op.h"
 #include "client/fuse/caller/mounts.h"
 #include "client/fuse/entries/notify.h"
@@ -173,7 +174,6 @@ static bool resolve_below(void *arg, const char *root, const char *target)
 {
 	const size_t len = strcmp(root, "/") ? strlen(root) : 0;
 	const struct move *m = arg;
-	struct timespec until;
 	pthread_t thread;
 	char *path;
 
@@ -184,9 +184,7 @@ static bool resolve_below(void *arg, const char *root, const char *target)
 		free(path);
 		return true;
 	}
-	clock_gettime(CLOCK_MONOTONIC, &until);
-	until.tv_sec += FOLLOW_MS / 1000;
-	if (pthread_clockjoin_np(thread, NULL, CLOCK_MONOTONIC, &until))
+	if (!cfs_join_within(thread, FOLLOW_MS / 1000))
 		pthread_detach(thread);
 	return true;
 }
