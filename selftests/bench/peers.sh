@@ -22,12 +22,14 @@ results() { # SYSTEM REGEX: counts its values that match
 leftovers() { ls -A state && { pgrep -l '^(claudefs|mfs|ceph|gluster|weed|wanlink|bindfs|databench)' || [ $? = 1 ]; }; }
 
 try "a quick run succeeds" "${peers[@]}"
+rows=$("${peers[@]}" --help | awk '$1 == "--rows" { print split($NF, names, ",") }')
 for system in ext4 bindfs moosefs cephfs glusterfs seaweedfs claudefs; do
 	absent=$(missing_packages $system)
 	if [ "$absent" ]; then
 		skip "not installed: $absent" "$system has all rows"
 	else
-		is "$(results $system '^[0-9]')" "$([ $system = seaweedfs ] && echo 27 || echo 29)" "$system has all rows"
+		left_out=$([ $system = seaweedfs ] && echo 2 || echo 0)
+		is "$(results $system '^[0-9]')" $((rows - left_out)) "$system has all rows"
 	fi
 done
 is "$(results snapshot '^[0-9]')" 2 "a mount of a snapshot has both epochs"

@@ -69,9 +69,10 @@ drop_refused_variants() {
 }
 
 set_up_backend() {
+	[[ $system != claudefs:* ]] || local system=claudefs # a variant may be read-only
 	mkdir -p "$state/data" && "${backend}_start" && mount_client || return
 	if declare -F "${backend}_prepare" >/dev/null; then "${backend}_prepare" || return; fi
-	run chmod 777 "$mnt" || true # a read-only variant fails in its jobs
+	run chmod 777 "$mnt" || return
 	if [ "$samples" -gt 0 ]; then
 		say "$backend: writing $samples files" 2>&3
 		job_timeout_s=1800 run_as_user "$bin/databench" -n "$samples" -t 8 \
