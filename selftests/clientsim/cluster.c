@@ -14,7 +14,7 @@ static struct cfs_raft_member members[SERVERS_MAX];
 
 static struct server {
 	unsigned index;
-	char name[16]; /* also its state directory */
+	char name[24]; /* also its state directory */
 	struct cfs_sim_node *machine;
 	struct cfs_sim_disk *disk;
 	struct cfs_node_target target;
