@@ -24,6 +24,8 @@ if in_gate; then
 	search --plain --start 661077
 	# A shard is added on a drive that has just been replaced.
 	search --start 720470
+	# One of four voters is removed.
+	search --start 800560
 	# This one has an encrypted bucket.
 	search --start 1779
 	search --start 16 --replay

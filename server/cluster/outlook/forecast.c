@@ -2,6 +2,7 @@
 /* forecast.c - what a change leads to, once its data and shards have moved; see outlook.h. */
 #include "server/cluster/outlook/outlook_i.h"
 
+#include "server/cluster/nodes/members_i.h"
 #include "server/cluster/shards/coordinator.h"
 
 #include <errno.h>
@@ -226,8 +227,30 @@ static bool takes_members(const struct cfs_map *map, const struct cfs_target *t)
 	return t->state == CFS_TARGET_IN && !map->nodes[t->node].leaving;
 }
 
-static struct cfs_voters forecast_root(const struct cfs_map *map, const struct cfs_racks *racks)
+static struct cfs_voters staying_voters(const struct node_members *ms, const struct cfs_map *map)
 {
+	struct cfs_voters voters = { 0 };
+
+	for (const struct member *m = ms->m; m < ms->m + ms->count; m++) {
+		const struct cfs_target *t = cfs_map_target(map, (uint32_t)(m->id - 1));
+
+		if (m->role == CFS_RAFT_VOTER && t && has_root_journal(map, t))
+			cfs_voters_add(&voters, map, t->id, true);
+	}
+	return voters;
+}
+
+static uint32_t racks_survived(const struct cfs_map *map, const struct cfs_racks *racks,
+			       const struct cfs_voters *voters)
+{
+	return cfs_tolerance_of_voters(map, racks, voters).writes.of[CFS_DOMAIN_RACK];
+}
+
+/* An even number of voters stays after a removal, unless one fewer would survive more racks. */
+static struct cfs_voters forecast_root(const struct node_members *ms, const struct cfs_map *map,
+				       const struct cfs_racks *racks)
+{
+	const struct cfs_voters staying = staying_voters(ms, map);
 	struct cfs_voters voters = { 0 };
 	bool eligible[CFS_MAP_TARGETS_MAX] = { false };
 	uint32_t servers = 0;
@@ -239,6 +262,9 @@ static struct cfs_voters forecast_root(const struct cfs_map *map, const struct c
 	if (servers && servers % 2 == 0)
 		servers--;
 	add_voters(map, racks, eligible, servers, &voters);
+	if (staying.total > voters.total &&
+	    racks_survived(map, racks, &staying) >= racks_survived(map, racks, &voters))
+		return staying;
 	return voters;
 }
 
@@ -293,7 +319,7 @@ static int forecast(struct cfs_cluster_node *n, const struct cfs_map *map,
 			continue;
 		voters = shard ? forecast_shard(n->coordinator, map, &f->racks,
 						&table->shards[shard]) :
-				 forecast_root(map, &f->racks);
+				 forecast_root(n->members, map, &f->racks);
 		f->survival.shards[shard] = cfs_tolerance_of_voters(map, &f->racks, &voters);
 	}
 	f->advice = json_array();
@@ -334,6 +360,21 @@ static bool has_line(const json_t *lines, const json_t *line)
 	return false;
 }
 
+/* Three voters keep their quorum as long as four, but commit each change to one server fewer. */
+static void compare_shard(uint32_t id, const struct cfs_tolerance *old,
+			  const struct cfs_tolerance *new, bool has_racks, json_t *lines)
+{
+	const size_t n_lines = json_array_size(lines);
+	char subject[48];
+
+	snprintf(subject, sizeof(subject), "shard %u", id);
+	warn_if_lower(lines, subject, old->writes, new->writes, has_racks);
+	if (json_array_size(lines) > n_lines)
+		return;
+	snprintf(subject, sizeof(subject), "the metadata of shard %u", id);
+	warn_if_lower(lines, subject, old->data, new->data, has_racks);
+}
+
 static void compare_tolerance(const struct forecast *before, const struct forecast *after,
 			      json_t *lines)
 {
@@ -351,11 +392,9 @@ static void compare_tolerance(const struct forecast *before, const struct foreca
 				      has_racks);
 	}
 	for (uint32_t id = 0; id < CFS_SHARDS_MAX; id++) {
-		snprintf(subject, sizeof(subject), "shard %u", id);
 		adds_shard |= new->shards[id].exists && !old->shards[id].exists;
 		if (new->shards[id].exists)
-			warn_if_lower(lines, subject, old->shards[id].writes,
-				      new->shards[id].writes, has_racks);
+			compare_shard(id, &old->shards[id], &new->shards[id], has_racks, lines);
 	}
 	/* A mere gain may leave other parts behind, which is for the health report to say. */
 	if (!json_array_size(lines) && !adds_shard)
