@@ -37,7 +37,10 @@ bool warns_of(const char *text)
 static bool check_object(struct object *o)
 {
 	const enum cfs_pool_id pool = cfs_pg_pool(cfs_oid_pg(&o->oid));
-	const uint32_t stored = truth_good(o, &(struct harm){ .ignore_rot = true });
+	/* A lone server cannot know that it is cut off, and has all its replicas. */
+	const bool alone = world->map->n_nodes == 1;
+	const uint32_t stored =
+		truth_good(o, &(struct harm){ .ignore_rot = true, .ignore_isolation = alone });
 	const uint32_t good = world->n_rots ? truth_good(o, &(struct harm){ 0 }) : stored;
 
 	if (good < cfs_pool_code(pool).data && !world->outage &&
