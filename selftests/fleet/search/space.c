@@ -20,6 +20,7 @@ static struct {
 	uint64_t written_bytes, written_ns;
 	uint64_t may_expire_until_ns;
 	uint64_t announced_ns; /* a preview has said that less than a segment stays free */
+	uint64_t steady_total_bytes, spared_until_ns;
 	uint64_t not_filled_ns, not_overdue_ns;
 } seen;
 
@@ -160,6 +161,14 @@ static unsigned check_trash(void)
 	return count;
 }
 
+/* A command that lowers the capacity can be undone, so the trash outlasts it as it does an outage. */
+static void follow_capacity(uint64_t total_bytes)
+{
+	if (search.commanded_ns > seen.steady_ns && total_bytes < seen.steady_total_bytes / 20 * 19)
+		seen.spared_until_ns = now() + world->down_out_ms * MS;
+	seen.steady_total_bytes = total_bytes;
+}
+
 void space_observe(void)
 {
 	const struct space space = space_now();
@@ -180,6 +189,8 @@ void space_observe(void)
 		fail("recovery has filled the cluster, which had %" PRIu64 " of %" PRIu64
 		     " KiB free",
 		     seen.steady.free_bytes >> 10, seen.steady.total_bytes >> 10);
+	if (steady)
+		follow_capacity(space.total_bytes);
 	if (steady && seen.not_filled_ns == now() && now() > seen.written_ns + SECOND) {
 		seen.steady = space;
 		seen.steady_ns = now();
@@ -191,7 +202,8 @@ void space_observe(void)
 	reach_if(trashed && space.free_bytes < space.total_bytes * SHORT_PERCENT / 100 &&
 			 now() > seen.may_expire_until_ns,
 		 RARE_TRASH_IN_PASSING_SHORTAGE);
-	if (!trashed || !scarce || !steady || world->bucket || misreads_take_space())
+	if (!trashed || !scarce || !steady || world->bucket || misreads_take_space() ||
+	    now() < seen.spared_until_ns)
 		seen.not_overdue_ns = now();
 	if (now() > seen.not_overdue_ns + EXPIRY_NS)
 		fail("stored data fills the cluster, but its trash does not expire");
