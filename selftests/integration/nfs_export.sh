@@ -76,6 +76,8 @@ is "$(grep -v '^#' "/etc/exports.d/claudefs-$fsid.exports" | cut -d' ' -f2-)" "-
 is "$(cat calls)" "-i -o $options host:$T_DIR/a"$'\n'"-i -o $options [fd00::]/64:$T_DIR/a" "the calls of exportfs"
 is "$(cat leases; grep -hv '^#' /etc/sysctl.d/*)" $'0\nfs.leases-enable = 0' "delegations are off, also after a reboot"
 is "$(nfs ls --json | field problem)" None "ls finds no problem"
+like "$(python3 -IS "$T_TOP/selftests/obs/on_terminal.py" 80 claudefs nfs ls)" 'fsid=[-0-9a-f]{36}' \
+	"a terminal shows the fsid in one piece"
 refused "the same directory at a second place" 1 "exported as" export b host
 refused "a failed change keeps the export" 1 "Failed to resolve" export a host fd00::/64 new unknown
 : >calls

@@ -78,8 +78,11 @@ size_t terminal_words(const char *text, int columns)
 {
 	const size_t end = terminal_prefix(text, columns);
 	const char *space = text[end] ? memrchr(text, ' ', end + 1) : NULL;
+	const char *comma = text[end] ? memrchr(text, ',', end) : NULL;
 
-	return space && space > text + strspn(text, " ") ? (size_t)(space - text) : end;
+	if (space && space > text + strspn(text, " "))
+		return (size_t)(space - text);
+	return comma ? (size_t)(comma + 1 - text) : end;
 }
 
 /* A line such as "label     value" continues below its value. */

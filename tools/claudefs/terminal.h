@@ -12,7 +12,7 @@ int terminal_columns(void);
 int terminal_width(const char *text);
 /* Returns the length in bytes of the longest prefix that fits in @columns. */
 size_t terminal_prefix(const char *text, int columns);
-/* The same, but the prefix ends before a space if it can. */
+/* The same, but the prefix ends before a space if it can, or else after a comma. */
 size_t terminal_words(const char *text, int columns);
 
 /*
