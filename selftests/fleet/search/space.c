@@ -17,6 +17,7 @@ static struct {
 	/* The last time when all parts worked and no data moved. */
 	struct space steady;
 	uint64_t steady_ns, steady_written_bytes;
+	bool steady_journal_full;
 	uint64_t written_bytes, written_ns;
 	uint64_t may_expire_until_ns;
 	uint64_t announced_ns; /* a preview has said that less than a segment stays free */
@@ -95,6 +96,18 @@ static bool journal_is_short(void)
 		const struct cfs_replica *r = leading_replica(shard);
 
 		if (r && r->shard->space.state_used > r->shard->space.state_limit / 4 * 3)
+			return true;
+	}
+	return false;
+}
+
+/* Any growth of the metadata then reaches its limit, at which statfs shows no free space. */
+static bool journal_target_is_full(void)
+{
+	for_each_target(t)
+	{
+		if (t->id < DISK_ID_STEP && is_metadata(server_of(t->id)) && store_of(t->id) &&
+		    !stat_of(t).free_bytes)
 			return true;
 	}
 	return false;
@@ -183,7 +196,7 @@ void space_observe(void)
 		seen.written_ns = now();
 	seen.written_bytes = search.written_bytes;
 	if (!known || !full || users_may_have_filled() || seen.announced_ns >= seen.steady_ns ||
-	    misreads_take_space())
+	    misreads_take_space() || (seen.steady_journal_full && journal_is_short()))
 		seen.not_filled_ns = now();
 	if (now() > seen.not_filled_ns + FILLED_NS)
 		fail("recovery has filled the cluster, which had %" PRIu64 " of %" PRIu64
@@ -194,6 +207,7 @@ void space_observe(void)
 	if (steady && seen.not_filled_ns == now() && now() > seen.written_ns + SECOND) {
 		seen.steady = space;
 		seen.steady_ns = now();
+		seen.steady_journal_full = journal_target_is_full();
 		seen.steady_written_bytes = search.written_bytes;
 	}
 	if (may_expire_trash(space))
