@@ -26,6 +26,8 @@ if in_gate; then
 	search --start 720470
 	# One of four voters is removed.
 	search --start 800560
+	# The journal drive fails in a server that has a replica of every group.
+	search --start 802059
 	# This one has an encrypted bucket.
 	search --start 1779
 	search --start 16 --replay

@@ -218,13 +218,22 @@ struct write_search {
 	const struct cfs_racks *racks;
 	enum cfs_domain domain;
 	bool all_up;
-	bool failed[CFS_MAP_TARGETS_MAX]; /* by domain */
+	bool failed[CFS_MAP_TARGETS_MAX + CFS_MAP_NODES_MAX]; /* by failure_of() */
 };
+
+/* A metadata server cannot start without its journal, so that one drive stops all its targets. */
+static uint32_t failure_of(const struct write_search *s, uint32_t target)
+{
+	const uint32_t node = s->map->targets[target].node;
+
+	if (s->domain == CFS_DOMAIN_DRIVE && s->map->nodes[node].metadata)
+		return CFS_MAP_TARGETS_MAX + node;
+	return domain_of(s->map, s->racks, s->domain, target);
+}
 
 static bool works(const struct write_search *s, uint32_t target)
 {
-	return (s->all_up || s->map->targets[target].up) &&
-	       !s->failed[domain_of(s->map, s->racks, s->domain, target)];
+	return (s->all_up || s->map->targets[target].up) && !s->failed[failure_of(s, target)];
 }
 
 /* The first replicated group from @index on that has its write quorum, or the number of groups. */
@@ -257,7 +266,7 @@ static bool can_stop_writes(struct write_search *s, uint32_t from, uint32_t fail
 
 	for (uint32_t slot = 0; failures && slot < pool->width && !stops; slot++) {
 		const uint32_t target = pool->rows[index * pool->width + slot];
-		bool *failed = &s->failed[domain_of(s->map, s->racks, s->domain, target)];
+		bool *failed = &s->failed[failure_of(s, target)];
 
 		if (!works(s, target))
 			continue;
