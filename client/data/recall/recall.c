@@ -6,6 +6,7 @@
 #include "client/data/recall/recall.h"
 
 #define SAVE_ROUNDS 4u /* of a reader's recall, in which writes are let past all the time */
+#define WRITE_ROUNDS 8u /* of a writer's recall, after which write(2) has to wait for its end */
 #define GIVE_UP_MS 60000u /* the longest that the server waits */
 #define RETRY_MIN_MS 50u
 #define RETRY_MAX_MS 1000u
@@ -42,17 +43,29 @@ static bool await_retry(struct cfs_data *d, enum cfs_lease_mode to, int rc, stru
 	return cfs_lease_mode(d) == CFS_LEASE_EXCL;
 }
 
-/* False: the lease was lost meanwhile. No other one is granted before the recall ends. */
-static bool save(struct cfs_data *d, enum cfs_lease_mode to, bool drained)
+enum outcome {
+	LOST, /* no other lease is granted before the recall ends */
+	READY, /* the lease can be lowered as asked */
+	READY_TO_SHARE, /* nothing is dirty, but the kernel may have pages */
+};
+
+/*
+ * A write that a round lets pass can cause a READ, whose page needs another round. Programs that
+ * alternate the two would keep the lease for ever, so it then goes by way of the shared lease.
+ */
+static enum outcome save(struct cfs_data *d, enum cfs_lease_mode to, bool drained)
 {
 	/* A closed file is not mapped, and its pages remain good under the shared lease. */
 	bool sweep = to == CFS_LEASE_NONE || (d->n_open && !drained);
 	struct retry retry = { cfs_data_now_ms() + GIVE_UP_MS, RETRY_MIN_MS };
 	struct cfs_range pages = { 0, UINT64_MAX };
+	uint32_t writes = 0;
 
 	for (uint32_t round = 0;; round = cfs_pages_next_round(d)) {
 		int rc;
 
+		if (round < WRITE_ROUNDS)
+			writes = cfs_data_page_events(d).writes;
 		if (sweep)
 			cfs_pages_sweep_exclusive(d, pages);
 		sweep = false;
@@ -63,14 +76,16 @@ static bool save(struct cfs_data *d, enum cfs_lease_mode to, bool drained)
 		while (cfs_content_is_busy(d) && cfs_lease_mode(d) == CFS_LEASE_EXCL)
 			cfs_data_sleep(d);
 		if (cfs_lease_mode(d) != CFS_LEASE_EXCL)
-			return false;
+			return LOST;
 		if (cfs_dirty_any(d)) {
 			if (rc && !await_retry(d, to, rc, &retry))
-				return false;
+				return LOST;
 		} else if (!cfs_pages_append_pending(d)) {
+			if (round >= WRITE_ROUNDS && cfs_data_page_events(d).writes != writes)
+				return READY_TO_SHARE;
 			sweep = to == CFS_LEASE_NONE && cfs_pages_take_served(d, &pages);
 			if (!sweep)
-				return true;
+				return READY;
 		}
 	}
 }
@@ -83,12 +98,12 @@ static void drop_attributes(struct cfs_data *d)
 	cfs_data_lock(d);
 }
 
-static void lower(struct cfs_data *d, enum cfs_lease_mode to, enum cause cause)
+/* It may stop at the shared lease. */
+static void lower_once(struct cfs_data *d, enum cfs_lease_mode to, enum cause cause)
 {
 	const bool exclusive = cfs_lease_mode(d) == CFS_LEASE_EXCL;
+	enum outcome outcome;
 
-	if (cfs_lease_mode(d) <= to)
-		return;
 	CFS_MEDIUM(d, recalled);
 	cfs_lease_step(d, CFS_LE_DROP);
 	if (exclusive)
@@ -97,8 +112,14 @@ static void lower(struct cfs_data *d, enum cfs_lease_mode to, enum cause cause)
 		return;
 	CFS_MEDIUM(d, shut);
 	cfs_pages_reset_rounds(d);
-	if (!(exclusive ? save(d, to, cause == DRAINED) : cfs_recall_sweep_shared(d)))
+	if (exclusive)
+		outcome = save(d, to, cause == DRAINED);
+	else
+		outcome = cfs_recall_sweep_shared(d) ? READY : LOST;
+	if (outcome == LOST)
 		return;
+	if (outcome == READY_TO_SHARE)
+		to = CFS_LEASE_SHARED;
 	if (to == CFS_LEASE_NONE)
 		cfs_content_retain(d, cause == RETIRED && !cfs_medium_is_exposed(d));
 	cfs_acquire_lower(d, to == CFS_LEASE_NONE ? CFS_LE_TO_NONE : CFS_LE_TO_SHARED);
@@ -106,6 +127,14 @@ static void lower(struct cfs_data *d, enum cfs_lease_mode to, enum cause cause)
 		cfs_folios_shared(d);
 	if (exclusive)
 		drop_attributes(d);
+}
+
+static void lower(struct cfs_data *d, enum cfs_lease_mode to, enum cause cause)
+{
+	if (cfs_lease_mode(d) == CFS_LEASE_EXCL && to < CFS_LEASE_EXCL)
+		lower_once(d, to, cause);
+	if (cfs_lease_mode(d) == CFS_LEASE_SHARED && to < CFS_LEASE_SHARED)
+		lower_once(d, to, cause);
 }
 
 void cfs_recall_lower(struct cfs_data *d, enum cfs_lease_mode to)
