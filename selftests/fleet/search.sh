@@ -28,6 +28,8 @@ if in_gate; then
 	search --start 800560
 	# The journal drive fails in a server that has a replica of every group.
 	search --start 802059
+	# Groups move off a drive that has been replaced by an empty one.
+	search --start 802424
 	# This one has an encrypted bucket.
 	search --start 1779
 	search --start 16 --replay

@@ -404,6 +404,11 @@ bool cfs_recovery_margin(const struct cfs_recovery *r, uint32_t pg, uint32_t *re
 	return true;
 }
 
+bool cfs_recovery_is_exposed(const struct cfs_recovery *r, uint32_t pg)
+{
+	return !r->meta || group_of(r, pg)->exposed;
+}
+
 uint32_t cfs_recovery_needed(const struct cfs_recovery *r, uint32_t pg)
 {
 	return group_of(r, pg)->found.needed;

@@ -97,6 +97,8 @@ bool cfs_recovery_is_intact(const struct cfs_recovery *r, uint32_t pg);
  * UINT32_MAX if none does. False while the group is not counted.
  */
 bool cfs_recovery_margin(const struct cfs_recovery *r, uint32_t pg, uint32_t *ret_margin);
+/* Whether the group is dirty, unless this leader has seen it whole before a mere move. */
+bool cfs_recovery_is_exposed(const struct cfs_recovery *r, uint32_t pg);
 /* Of a counted group, the holders without whose node an incomplete object would be unreadable. */
 uint32_t cfs_recovery_needed(const struct cfs_recovery *r, uint32_t pg);
 

@@ -82,7 +82,7 @@ static void lower_by_findings(struct cfs_cluster_node *n, struct cfs_survival *n
 			continue;
 		/* Until a group is counted, only a mere move is known to have cost no replica. */
 		if (!cfs_recovery_margin(n->recovery, *pg, &margin) &&
-		    (!group.dirty || cfs_group_only_moves(&group)))
+		    !cfs_recovery_is_exposed(n->recovery, *pg))
 			continue;
 		if (margin < group.width - group.data)
 			cfs_failures_lower(least, cfs_tolerance_of_group(map, cfs_outlook_racks(n),
