@@ -20,7 +20,8 @@ export T_TLS=1
 SERVER_SIZE=1G SERVER_LINES="checkpoint_bytes = 1M" # the log since a checkpoint is in memory
 duration=$((${T_LONG:-0} ? 3600 : 0))
 mapfile -t homes < <(seq -f home%g "$(long 6 98)")
-processes=(server{1,2,3,4} a b homes) writers=()
+groups=(servers a b homes) writers=()
+REST_SECONDS=320 # a client closes an idle TLS connection after 300 s
 
 rounds() { grep -c ^round "writer$1.log"; } # WRITER
 passed_round() { [ "$(rounds "$1")" -gt "$2" ] || ! kill -0 "${writers[$1]}"; } # WRITER ROUND
@@ -36,28 +37,36 @@ advance() {
 	tier evict "a/v$((RANDOM % 3))" >/dev/null 2>>evict-errors || echo "status $?" >>evict-errors
 }
 
-pids_of() { # NAME
-	if [ "$1" = homes ]; then cat "${homes[@]/%/.pid}"; else cluster_pid "$1"; fi
+pids_of() { # GROUP
+	case $1 in
+	servers) cat server{1,2,3,4}.pid ;; # together, because the faults move the leaders
+	homes) cat "${homes[@]/%/.pid}" ;;
+	*) cluster_pid "$1" ;;
+	esac
 }
-sample() {
-	local name pids
-	for name in "${processes[@]}"; do
+
+# Idle connections and cached blocks expire by time, so under load their number follows the
+# machine's pace. The writers therefore pause until only lasting memory and connections are left.
+sample_at_rest() {
+	local name pids users
+	mapfile -t users < <(pgrep -P "${writers[3]}")
+	kill -STOP "${writers[@]}" "${users[@]}"
+	sleep $REST_SECONDS
+	for name in "${groups[@]}"; do
 		mapfile -t pids < <(pids_of "$name" | sed 's|^|/proc/|')
 		awk '/^RssAnon/ { kib += $2 } END { print kib }' "${pids[@]/%//status}" >>"$name.memory"
 		find "${pids[@]/%//fd}" -lname 'socket:*' 2>/dev/null | wc -l >>"$name.sockets"
 	done
-	# Clients connect to the leaders, and the faults move those from one server to another.
-	tail -qn 1 server[1-4].sockets | sort -n |
-		awk '{ sum += $1; most = $1 } END { print sum >>"servers.sockets"; print most >>"busiest-server.sockets" }'
+	kill -CONT "${writers[@]}" "${users[@]}"
+	advance
 }
 
-# The first half fills the caches. The medians of the other quarters may differ by 5 % and SLACK.
-is_flat() { # FILE SLACK
-	python3 -c 'import statistics, sys
-values = [int(line) for line in sys.stdin]
-medians = [statistics.median(values[len(values) * i // 4:len(values) * (i + 1) // 4]) for i in range(4)]
-print("# by quarter:", *medians)
-sys.exit(medians[3] > 1.05 * medians[2] + int(sys.argv[1]))' "$2" <"$1"
+# The first half fills the caches. The second may add 5 % and SLACK.
+expect_flat() { # WHAT FILE SLACK
+	local samples
+	mapfile -t samples <"$2"
+	try "$1 is flat: ${samples[0]}, then ${samples[1]}" \
+		test "${samples[1]}" -le $((samples[0] * 105 / 100 + $3))
 }
 
 suffer() { # WHAT REGEX MEND...: the fault has begun
@@ -67,10 +76,7 @@ suffer() { # WHAT REGEX MEND...: the fault has begun
 	advance
 	# A part that keeps failing stays out of service for up to 320 s.
 	try "the cluster recovers from $1" wait_for $((320 + 180)) nodes_settled
-	for _ in $(seq "$(long 1 6)"); do
-		advance
-		sample
-	done
+	for _ in $(seq "$(long 1 6)"); do advance; done
 }
 faults() {
 	local leader
@@ -116,7 +122,7 @@ python3 "$T_TOP/selftests/soak/users.py" {a,b}/homes "${homes[@]/%//homes}" >>wr
 writers+=($!)
 cleanup stop_pid $!
 
-end=$((SECONDS + duration))
+start=$SECONDS
 advance
 for i in 1 2 3 4; do
 	try "node $i may stop" wait_for 180 node ok-to-stop $i
@@ -127,7 +133,13 @@ for i in 1 2 3 4; do
 	advance
 done
 faults
-while ((SECONDS < end)); do faults; done
+if ((duration)); then
+	while ((SECONDS < start + duration / 2)); do faults; done
+	sample_at_rest
+	faults
+	while ((SECONDS < start + duration + REST_SECONDS)); do faults; done
+	sample_at_rest
+fi
 
 kill -TERM "${writers[@]}"
 for id in 0 1 2 3; do
@@ -137,15 +149,10 @@ for id in 0 1 2 3; do
 done
 is "$(<evict-errors)" "" "every eviction succeeded"
 try "evicted data was read back" test "$(s3_count GET blobs/)" -gt 0
-for name in "${processes[@]}"; do
+for name in "${groups[@]}"; do
 	((duration)) || break
-	is_flat "$name.memory" 2048
-	is $? 0 "the memory of $name is flat"
-done
-for name in servers busiest-server a b homes; do
-	((duration)) || break
-	is_flat "$name.sockets" 8
-	is $? 0 "the connections of $name are flat"
+	expect_flat "the memory of $name in KiB" "$name.memory" 2048
+	expect_flat "the number of sockets of $name" "$name.sockets" 8
 done
 
 for name in a b "${homes[@]}"; do cluster_umount "$name"; done
