@@ -34,6 +34,8 @@ if in_gate; then
 	search --start 1779
 	search --start 16 --replay
 else
+	# A journal takes the last free segment. The space is written just after a node's return.
+	for seed in 802039 803286; do search --start $seed; done
 	search --start "$T_SEED" --seeds "$(long 1000 2000)"
 	search --start "$T_SEED" --seeds 10 --replay
 fi

@@ -20,7 +20,8 @@ static struct {
 	bool steady_journal_full;
 	uint64_t written_bytes, written_ns;
 	uint64_t may_expire_until_ns;
-	uint64_t announced_ns; /* a preview has said that less than a segment stays free */
+	uint64_t last_segment_ns; /* less than a segment was left, or a preview has said so */
+	struct space targets[DISKS_MAX * DISK_ID_STEP]; /* at the last observation */
 	uint64_t steady_total_bytes, spared_until_ns;
 	uint64_t not_filled_ns, not_overdue_ns;
 } seen;
@@ -182,6 +183,28 @@ static void follow_capacity(uint64_t total_bytes)
 	seen.steady_total_bytes = total_bytes;
 }
 
+static bool is_full_target(struct space space)
+{
+	return space.free_bytes < space.total_bytes * FULL_PERCENT / 100;
+}
+
+/* What recovery leaves free on these small drives is about one segment, which a journal may take. */
+static void follow_journals(void)
+{
+	for_each_target(t)
+	{
+		const struct cfs_store_stat stat = stat_of(t);
+		const struct space before = seen.targets[t->id];
+		const struct space after = { .total_bytes = stat.total_bytes,
+					     .free_bytes = stat.free_bytes };
+
+		if (after.total_bytes < before.total_bytes && is_full_target(after) &&
+		    !is_full_target(before))
+			seen.last_segment_ns = now();
+		seen.targets[t->id] = after;
+	}
+}
+
 void space_observe(void)
 {
 	const struct space space = space_now();
@@ -189,13 +212,13 @@ void space_observe(void)
 	const bool full = space.free_bytes < space.total_bytes / 100;
 	const bool scarce = space.free_bytes < space.total_bytes / 20;
 	const bool steady = known && !world->map->n_moves &&
-			    now() > cfs_max(search.commanded_ns, seen.announced_ns) + NOTICE_NS;
+			    now() > cfs_max(search.commanded_ns, seen.last_segment_ns) + NOTICE_NS;
 	unsigned trashed;
 
 	if (seen.written_bytes != search.written_bytes)
 		seen.written_ns = now();
 	seen.written_bytes = search.written_bytes;
-	if (!known || !full || users_may_have_filled() || seen.announced_ns >= seen.steady_ns ||
+	if (!known || !full || users_may_have_filled() || seen.last_segment_ns >= seen.steady_ns ||
 	    misreads_take_space() || (seen.steady_journal_full && journal_is_short()))
 		seen.not_filled_ns = now();
 	if (now() > seen.not_filled_ns + FILLED_NS)
@@ -226,6 +249,7 @@ void space_observe(void)
 static void watch(void *arg)
 {
 	cfs_sim_at(world->sim, now() + WATCH_NS, watch, arg);
+	follow_journals();
 	space_observe();
 }
 
@@ -260,7 +284,7 @@ void space_expect(const json_t *preview)
 	if ((percent <= 100 - SHORT_PERCENT ||
 	     json_array_size(json_object_get(preview, "warnings"))) &&
 	    capacity * (100 - percent - held - FULL_PERCENT) / 100 < (json_int_t)SEGMENT_BYTES)
-		seen.announced_ns = now();
+		seen.last_segment_ns = now();
 }
 
 void space_begin(void)
@@ -375,6 +399,8 @@ void space_write_all(void)
 	if (said > PROBE_BYTES_MAX)
 		return;
 	note("the %" PRIu64 " KiB that statfs calls free are written", said >> 10);
+	/* These drives fill up before a client stops avoiding one that has just returned. */
+	io_begin();
 	done = pour(said * 2 / 3, FILE_OBJECTS_MAX, WRITE_UNCOVERED, false);
 	done += pour(said - done, 4, WRITE_COVERED, false);
 	done += pour(said - done, 1, WRITE_COVERED, false);
