@@ -329,12 +329,17 @@ static int forecast(struct cfs_cluster_node *n, const struct cfs_map *map,
 
 /* ---- the comparison ---- */
 
-static void warn_if_lower(json_t *lines, const char *subject, struct cfs_failures before,
-			  struct cfs_failures after, bool has_racks)
-{
-	static const char *const remedies[CFS_DOMAINS] = { "a disk", "a node",
-							   "nodes in other racks" };
+static const char *const any_nodes[CFS_DOMAINS] = { "a disk", "a node", "nodes in other racks" };
+/* A server that would make the number of voters even stays a learner. */
+static const char *const root_voters[CFS_DOMAINS] = {
+	"metadata servers, up to an odd number,",
+	"metadata servers, up to an odd number,",
+	"metadata servers in other racks",
+};
 
+static void warn_if_lower(json_t *lines, const char *subject, struct cfs_failures before,
+			  struct cfs_failures after, bool has_racks, const char *const *remedies)
+{
 	for (enum cfs_domain domain = 0; domain < CFS_DOMAINS; domain++) {
 		const bool follows_nodes = domain == CFS_DOMAIN_DRIVE &&
 					   after.of[CFS_DOMAIN_NODE] < before.of[CFS_DOMAIN_NODE];
@@ -364,15 +369,16 @@ static bool has_line(const json_t *lines, const json_t *line)
 static void compare_shard(uint32_t id, const struct cfs_tolerance *old,
 			  const struct cfs_tolerance *new, bool has_racks, json_t *lines)
 {
+	const char *const *remedies = id ? any_nodes : root_voters;
 	const size_t n_lines = json_array_size(lines);
 	char subject[48];
 
 	snprintf(subject, sizeof(subject), "shard %u", id);
-	warn_if_lower(lines, subject, old->writes, new->writes, has_racks);
+	warn_if_lower(lines, subject, old->writes, new->writes, has_racks, remedies);
 	if (json_array_size(lines) > n_lines)
 		return;
 	snprintf(subject, sizeof(subject), "the metadata of shard %u", id);
-	warn_if_lower(lines, subject, old->data, new->data, has_racks);
+	warn_if_lower(lines, subject, old->data, new->data, has_racks, remedies);
 }
 
 static void compare_tolerance(const struct forecast *before, const struct forecast *after,
@@ -384,12 +390,12 @@ static void compare_tolerance(const struct forecast *before, const struct foreca
 	char subject[32];
 
 	warn_if_lower(lines, "writes", cfs_tolerance_of_all(old).writes,
-		      cfs_tolerance_of_all(new).writes, has_racks);
+		      cfs_tolerance_of_all(new).writes, has_racks, any_nodes);
 	for (enum cfs_pool_id id = 0; id < CFS_POOLS; id++) {
 		snprintf(subject, sizeof(subject), "%s files", cfs_pool_name(id));
 		if (old->layouts[id].exists)
 			warn_if_lower(lines, subject, old->layouts[id].data, new->layouts[id].data,
-				      has_racks);
+				      has_racks, any_nodes);
 	}
 	for (uint32_t id = 0; id < CFS_SHARDS_MAX; id++) {
 		adds_shard |= new->shards[id].exists && !old->shards[id].exists;
