@@ -72,6 +72,9 @@ void cfs_data_page_write_leaves(struct cfs_data *d);
 /* Waits as long for the drops that follow writes. Until then, a page may lack appended bytes. */
 void cfs_data_await_drops(struct cfs_data *d);
 
+/* Whether a READ or WRITE may hold the lock of one of the file's pages. */
+bool cfs_data_has_locked_pages(struct cfs_data *d);
+
 /* The current size if a lease covers it, else UINT64_MAX. */
 uint64_t cfs_data_leased_size(struct cfs_data *d);
 /* Changes whenever this client gives up the exclusive lease of @ino, or quota under it. */

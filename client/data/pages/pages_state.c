@@ -28,6 +28,13 @@ bool cfs_data_inherited(struct cfs_data *d)
 	return inherited;
 }
 
+bool cfs_data_has_locked_pages(struct cfs_data *d)
+{
+	CFS_DATA_LOCKED(d);
+	return cfs_pages_have_writers(d) || d->pages.locked_reads.n ||
+	       __atomic_load_n(&d->pages.n_arrived, __ATOMIC_SEQ_CST);
+}
+
 struct cfs_page_events cfs_data_page_events(const struct cfs_data *d)
 {
 	return (struct cfs_page_events){

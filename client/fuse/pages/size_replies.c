@@ -16,6 +16,7 @@
 #include "client/fuse/caller/task_wait.h"
 
 #include <string.h>
+#include <semaphore.h>
 #include <unistd.h>
 
 static struct cfs_size_replies *replies_of(struct cfs_inode *inode)
@@ -233,27 +234,75 @@ static uint64_t limit_by_lease(struct cfs_inode *inode, uint64_t size)
 	return size;
 }
 
+struct notification {
+	struct cfs_client *c;
+	struct cfs_inode *inode;
+	uint64_t size;
+	bool pause;
+	uint32_t ticket; /* of that pause */
+	struct cfs_size_reply notice;
+	sem_t recorded; /* from then on, the sender does not use this structure */
+};
+
+static void *send_notification(void *arg)
+{
+	struct notification *n = arg;
+	struct cfs_client *c = n->c;
+	const uint64_t ino = n->inode->ino;
+	uint64_t size = n->size;
+
+	n->notice = (struct cfs_size_reply){ .size = UINT64_MAX,
+					     .forced_size = size,
+					     .tid = (uint32_t)gettid() };
+	pthread_mutex_lock(&n->inode->lock);
+	record(n->inode, n->notice);
+	n->notice.serial = replies_of(n->inode)->serial;
+	n->size = size = limit_by_lease(n->inode, size);
+	pthread_mutex_unlock(&n->inode->lock);
+	cfs_cuts_raise(n->inode, size);
+	if (n->pause) /* the notification may wait for the page of that write */
+		cfs_page_writers_resume(n->inode, n->ticket);
+	sem_post(&n->recorded);
+	cfs_notify_grown(c, ino, size);
+	return NULL;
+}
+
+static void await_sender(struct notification *n, pthread_t sender)
+{
+	while (sem_wait(&n->recorded))
+		;
+	for (uint64_t waited_s = 0; !cfs_call_interrupted(n->c, waited_s * 1000); waited_s++) {
+		struct timespec until;
+
+		clock_gettime(CLOCK_REALTIME, &until);
+		until.tv_sec++;
+		if (!pthread_timedjoin_np(sender, NULL, &until))
+			return;
+	}
+	pthread_detach(sender);
+}
+
+/*
+ * The kernel takes the size at once, and then waits for the last page's lock, whatever signal comes.
+ * If a request may hold that lock, another thread therefore sends the notification.
+ */
 static uint64_t notify(struct cfs_client *c, struct cfs_inode *inode, uint64_t size, bool pause)
 {
-	struct cfs_size_reply notice = { .size = UINT64_MAX,
-					 .forced_size = size,
-					 .tid = (uint32_t)gettid() };
-	uint32_t ticket;
+	struct notification n = { c, inode, size, .pause = pause };
+	pthread_t sender;
 
 	if (!size)
 		return 0;
-	ticket = pause ? cfs_page_writers_pause(c, inode) : 0;
-	pthread_mutex_lock(&inode->lock);
-	record(inode, notice);
-	notice.serial = replies_of(inode)->serial;
-	size = limit_by_lease(inode, size);
-	pthread_mutex_unlock(&inode->lock);
-	cfs_cuts_raise(inode, size);
-	if (pause) /* the notification may wait for the page of that write */
-		cfs_page_writers_resume(inode, ticket);
-	cfs_notify_grown(c, inode->ino, size);
-	forget(inode, &notice);
-	return size;
+	n.ticket = pause ? cfs_page_writers_pause(c, inode) : 0;
+	sem_init(&n.recorded, 0, 0);
+	if (inode->data && cfs_data_has_locked_pages(inode->data) &&
+	    !pthread_create(&sender, NULL, send_notification, &n))
+		await_sender(&n, sender);
+	else
+		send_notification(&n);
+	sem_destroy(&n.recorded);
+	forget(inode, &n.notice);
+	return n.size;
 }
 
 uint64_t cfs_size_replies_notify(struct cfs_client *c, struct cfs_inode *inode, uint64_t size)
