@@ -107,8 +107,8 @@ void cfs_data_pages_locked(struct cfs_data *d, uint64_t off, uint64_t end, bool 
  */
 void cfs_data_expire_pages(struct cfs_client *c, uint32_t mds);
 
-/* Drops large folios that have outlived a recall, after their write-back. No page may be locked. */
-void cfs_data_refresh_pages(struct cfs_data *d);
+/* Drops pages that have outlived a recall, after their write-back. No page may be locked. */
+int cfs_data_refresh_pages(struct cfs_data *d);
 /* The kernel will zero or remove these bytes of its pages when the current request is answered. */
 void cfs_data_pages_erased(struct cfs_data *d, uint64_t off, uint64_t len);
 /* The servers have what a mapping has written back to this range, and its WRITE is unanswered. */

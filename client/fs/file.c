@@ -602,7 +602,7 @@ int cfs_fs_fsync(struct cfs_op *op, struct cfs_fh *fh)
 	if (!err && (fh->flags & O_ACCMODE) != O_RDONLY)
 		err = clear_setid_after_write(op, fh);
 	if (!err)
-		cfs_data_refresh_pages(fh->i->data);
+		err = cfs_op_errno(cfs_data_refresh_pages(fh->i->data));
 	if (!err)
 		err = cfs_op_errno(cfs_data_fsync_seen(fh->i->data, &fh->err_seen));
 	if (!err)

@@ -21,13 +21,18 @@ void cfs_pages_blocked_begin(struct cfs_data *d, uint64_t off, uint64_t end, boo
 	d->pages.blocked_seq++;
 	d->pages.mapping_blocked = mapped || (d->pages.blocked.n && d->pages.mapping_blocked);
 	cfs_pages_join(d, &d->pages.blocked, off, end);
+	cfs_rangeset_add(&d->pages.blocked_pages, cfs_align_down(off, d->g->page_bytes),
+			 cfs_pages_end(d, end));
 	cfs_data_wake(d);
 }
 
 void cfs_pages_blocked_end(struct cfs_data *d)
 {
 	CFS_ASSERT(d->pages.blocked.n > 0);
-	if (--d->pages.blocked.n || !d->pages.suspect)
+	if (--d->pages.blocked.n)
+		return;
+	cfs_rangeset_clear(&d->pages.blocked_pages);
+	if (!d->pages.suspect)
 		return;
 	/*
 	 * The drop waits for the page locks of this write, which is about to be answered. Unlocked
@@ -63,8 +68,7 @@ struct attempt {
 	uint32_t lost_seq, reads_seq;
 };
 
-/* Under an inherited lease, every READ waits for the recall. */
-static const struct cfs_rangeset *waiting_reads(const struct cfs_data *d)
+const struct cfs_rangeset *cfs_pages_waiting_reads(const struct cfs_data *d)
 {
 	return cfs_lease_mode(d) == CFS_LEASE_NONE ? &d->pages.locked_reads :
 						     &d->pages.waiting_reads;
@@ -93,7 +97,7 @@ static uint64_t drop_next(struct cfs_data *d, uint64_t off, uint64_t end,
 	const uint64_t held_end = d->pages.held_end;
 	struct cfs_range read;
 
-	if (cfs_rangeset_next(waiting_reads(d), off, &read)) {
+	if (cfs_rangeset_next(cfs_pages_waiting_reads(d), off, &read)) {
 		if (read.off <= off)
 			return read.end;
 		end = cfs_min(end, read.off);

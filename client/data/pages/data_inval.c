@@ -31,6 +31,8 @@ void cfs_pages_drop_now(struct cfs_data *d, uint64_t off, uint64_t end)
 	cfs_data_unlock(d);
 	g->p.inval_pages(g->p.arg, d->ino, (int64_t)off, end > INT64_MAX ? 0 : (int64_t)(end - off));
 	cfs_data_lock(d);
+	if (!off && end == UINT64_MAX && (int32_t)(number - d->pages.drops_before) > 0)
+		d->pages.outlived = false;
 	cfs_folios_dropped(d, (struct cfs_range){ off, end }, number);
 	if (__atomic_add_fetch(&d->pages.drops_ended, 1, __ATOMIC_SEQ_CST) == d->pages.drops_begun) {
 		cfs_rangeset_clear(&d->pages.dropping);
@@ -241,6 +243,35 @@ bool cfs_pages_drop_finish(struct cfs_data_inval *iv, cfs_data_patience *patienc
 bool cfs_pages_drop_wait(struct cfs_data *d, uint64_t off, uint64_t end, cfs_data_patience *patience, const void *arg)
 {
 	return off >= end || cfs_pages_drop_finish(cfs_pages_drop_post(d, off, end), patience, arg);
+}
+
+void cfs_pages_outlive(struct cfs_data *d)
+{
+	d->pages.outlived = true;
+	d->pages.drops_before = d->pages.drops_begun;
+}
+
+int cfs_pages_refresh(struct cfs_data *d)
+{
+	struct cfs_data_inval *iv;
+	uint64_t since_ms = 0;
+	int rc = 0;
+
+	if (!d->pages.outlived)
+		return 0;
+	iv = cfs_pages_drop_post(d, 0, UINT64_MAX);
+	if (!iv)
+		return -ENOMEM;
+	while (!rc && !iv->done)
+		rc = cfs_data_wait(d, &since_ms);
+	cfs_pages_drop_put(iv);
+	return rc;
+}
+
+int cfs_data_refresh_pages(struct cfs_data *d)
+{
+	CFS_DATA_LOCKED(d);
+	return cfs_pages_refresh(d);
 }
 
 /* Closed files keep their pages, because an open waits for the session. Snapshots never change. */

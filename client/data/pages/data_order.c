@@ -16,6 +16,7 @@
 #include "client/data/pages/pages.h"
 
 #define OVERTAKE_MS	1000u	/* a read waits for a write that stands before it */
+#define HOLD_MS		2000u	/* a read waits for a recall that reads have prolonged */
 #define DROP_MS		100u	/* a write waits for pages that must go before it is answered */
 #define REREAD_MS	5000u	/* from write(2)'s copying to the arrival of the WRITE, far more than that takes */
 
@@ -67,17 +68,6 @@ static bool being_written(const struct cfs_data *d, uint64_t off, uint64_t end)
 	return d->pages.writing.n && off < d->pages.writing.end && end > d->pages.writing.off;
 }
 
-/* the write waits for the server without a lease, and a recall must not wait for the pages of this read either */
-static void share_blocked_pages(struct cfs_data *d, uint64_t off, uint64_t end)
-{
-	if (!d->pages.blocked.n || (off >= d->pages.blocked.off && end <= d->pages.blocked.end))
-		return;
-	d->pages.blocked.off = cfs_min(d->pages.blocked.off, off);
-	d->pages.blocked.end = cfs_max(d->pages.blocked.end, end);
-	d->pages.blocked_seq++;
-	cfs_data_wake(d);
-}
-
 /*
  * The write may be waiting for a recall, and the recall for the page that a read has locked. The first read times out and is served,
  * so the recall drops its page again. If the next read waited too, that could repeat without end.
@@ -98,8 +88,32 @@ static void set_waiting(struct cfs_data *d, uint64_t off, uint64_t end, bool wai
 		return;
 	}
 	cfs_rangeset_del(&d->pages.waiting_reads, off, end);
-	if (cfs_lease_is_lowering(d) && cfs_lease_mode(d) == CFS_LEASE_SHARED)
+	if (cfs_lease_is_lowering(d) && cfs_lease_mode(d) != CFS_LEASE_NONE)
 		cfs_rangeset_add(&d->pages.served, off, end);
+}
+
+/*
+ * The hold has a limit, because waiting READs can use up the kernel's background requests, which
+ * the recall needs for the write-back of mappings.
+ */
+int cfs_pages_admit_read(struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	uint64_t until_ms;
+	int rc;
+
+	if (!cfs_pages_recall_holds_reads(d) && !cfs_parked_overlaps(d, off, end))
+		return 0;
+	if (!holds_pages || !cfs_rangeset_covers(&d->pages.locked_reads, off, end))
+		return cfs_parked_await(d, off, end);
+	off = cfs_align_down(off, d->g->page_bytes);
+	end = cfs_pages_end(d, end);
+	set_waiting(d, off, end, true);
+	rc = cfs_parked_await(d, off, end);
+	until_ms = cfs_data_now_ms() + HOLD_MS;
+	while (!rc && cfs_pages_recall_holds_reads(d) && cfs_data_sleep_until(d, until_ms))
+		;
+	set_waiting(d, off, end, false);
+	return rc;
 }
 
 uint32_t cfs_pages_read_begin(struct cfs_data *d, uint64_t off, uint64_t end)
@@ -121,7 +135,6 @@ uint32_t cfs_pages_read_begin(struct cfs_data *d, uint64_t off, uint64_t end)
 			d->pages.overtaken = true;
 			break;
 		}
-		share_blocked_pages(d, at, cfs_pages_end(d, end));
 		cfs_pages_join(d, &d->pages.overtaking, off, end);
 		cfs_data_wake(d);	/* a write that drops pages goes around these */
 		cfs_data_sleep_until(d, until);

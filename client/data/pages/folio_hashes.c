@@ -151,14 +151,6 @@ void cfs_folios_forget(struct cfs_data *d, uint64_t off, uint64_t end)
 	cfs_block_copies_forget(d, off, end);
 }
 
-void cfs_folios_outlive(struct cfs_data *d)
-{
-	if (!d->pages.folios)
-		return;
-	d->pages.folios->outdated = true;
-	d->pages.folios->drops_before = d->pages.drops_begun;
-}
-
 /* A chunk that was used during the drop is no longer retired. */
 void cfs_folios_dropped(struct cfs_data *d, struct cfs_range range, uint32_t number)
 {
@@ -167,10 +159,8 @@ void cfs_folios_dropped(struct cfs_data *d, struct cfs_range range, uint32_t num
 
 	if (!f)
 		return;
-	if (!range.off && range.end == UINT64_MAX && (int32_t)(number - f->drops_before) > 0) {
-		f->outdated = false;
+	if (!range.off && range.end == UINT64_MAX && !d->pages.outlived)
 		cfs_block_copies_forget(d, 0, UINT64_MAX);
-	}
 	cfs_list_for_each_safe(pos, next, &f->retired) {
 		struct cfs_hash_chunk *chunk = cfs_list_entry(pos, struct cfs_hash_chunk, link);
 

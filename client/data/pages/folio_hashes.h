@@ -32,8 +32,6 @@ struct cfs_folios {
 	struct cfs_list retired; /* the oldest first */
 	unsigned n_retired;
 	bool incomplete; /* a large folio may have blocks without a hash */
-	bool outdated; /* a recall has left folios behind */
-	uint32_t drops_before; /* those that had begun by then */
 };
 
 static inline unsigned cfs_hash_index(uint64_t off)

@@ -198,23 +198,6 @@ void cfs_folios_closed(struct cfs_data *d)
 		cfs_folios_free(d);
 }
 
-bool cfs_folios_are_outdated(const struct cfs_data *d)
-{
-	return d->pages.folios && d->pages.folios->outdated;
-}
-
-void cfs_folios_refresh(struct cfs_data *d)
-{
-	if (cfs_folios_are_outdated(d))
-		drop_all(d);
-}
-
-void cfs_data_refresh_pages(struct cfs_data *d)
-{
-	CFS_DATA_LOCKED(d);
-	cfs_folios_refresh(d);
-}
-
 /* ---- takeover ---- */
 
 static bool track_if_open(struct cfs_data *d, void *unused)

@@ -67,11 +67,38 @@ bool cfs_pages_drop_finish(struct cfs_data_inval *iv, cfs_data_patience *patienc
 /* Does both. */
 bool cfs_pages_drop_wait(struct cfs_data *d, uint64_t off, uint64_t end,
 			 cfs_data_patience *patience, const void *arg);
+/* A recall leaves pages in the kernel, because a write-back waits for the lease. */
+void cfs_pages_outlive(struct cfs_data *d);
+/* Drops those. It waits as long as that write-back does. Returns 0 or -errno. */
+int cfs_pages_refresh(struct cfs_data *d);
+
+/* ---- parked.c ---- */
+
+struct cfs_parked_write {
+	struct cfs_list link;
+	struct cfs_range range;
+	struct cfs_rangeset changes; /* the parts to store */
+	unsigned char bytes[];
+};
+
+enum { CFS_PARKED = 1 };
+
+/* For a mapping's write-back. 0: apply it, and then leave. Otherwise CFS_PARKED or -errno. */
+int cfs_parked_enter(struct cfs_data *d, struct cfs_range range, const unsigned char *bytes);
+/* These return the parked write that the caller must apply next, or NULL. */
+const struct cfs_parked_write *cfs_parked_leave(struct cfs_data *d);
+const struct cfs_parked_write *cfs_parked_next(struct cfs_data *d);
+bool cfs_parked_overlaps(const struct cfs_data *d, uint64_t off, uint64_t end);
+/* These wait until the parked writes of a range are applied. They return 0 or -EINTR. */
+int cfs_parked_await(struct cfs_data *d, uint64_t off, uint64_t end);
+int cfs_parked_await_as_write(struct cfs_data *d, struct cfs_range range, unsigned how);
 
 /* ---- data_blocked.c ---- */
 /* A write that holds locks of these pages waits for the exclusive lease: recalls skip them. */
 void cfs_pages_blocked_begin(struct cfs_data *d, uint64_t off, uint64_t end, bool mapped);
 void cfs_pages_blocked_end(struct cfs_data *d);
+/* The pages of READs that may be waiting for the recall. Under an inherited lease, all READs do. */
+const struct cfs_rangeset *cfs_pages_waiting_reads(const struct cfs_data *d);
 /*
  * Drops every readable page of [off, end) beside a blocked write. False if that takes until
  * @until_ms, a mapping's write is blocked, or the lease is lost.
@@ -85,6 +112,8 @@ bool cfs_pages_drop_held(struct cfs_data *d, uint64_t off, cfs_data_patience *pa
 void cfs_pages_drop_around_reads(struct cfs_data *d, uint64_t off, uint64_t end);
 
 /* ---- data_order.c: reads and writes that meet in one page ---- */
+/* Waits for parked writes, and for a recall that READs have prolonged. Returns 0 or -EINTR. */
+int cfs_pages_admit_read(struct cfs_data *d, uint64_t off, uint64_t end);
 /* Returns the number for cfs_pages_is_swept(). */
 uint32_t cfs_pages_read_begin(struct cfs_data *d, uint64_t off, uint64_t end);
 void cfs_pages_write_begin(struct cfs_data *d, uint64_t off, uint64_t end, unsigned how);
@@ -119,12 +148,7 @@ void cfs_folios_take_changes(struct cfs_data *d, struct cfs_range range, const u
 void cfs_folios_trim(struct cfs_data_ctx *g);
 /* A drop has ended. @number is the value of `drops_begun` that it began with. */
 void cfs_folios_dropped(struct cfs_data *d, struct cfs_range range, uint32_t number);
-/* A recall leaves folios in the kernel, because their write-back waits for the lease. */
-void cfs_folios_outlive(struct cfs_data *d);
-bool cfs_folios_are_outdated(const struct cfs_data *d);
-/* Drops those. May drop the lock. */
-void cfs_folios_refresh(struct cfs_data *d);
-/* The next range outside of @tried that such a recall should read from the servers. */
+/* The next range outside of @tried that a recall skips, and should read from the servers. */
 bool cfs_folios_next_to_copy(const struct cfs_data *d, const struct cfs_rangeset *tried,
 			     struct cfs_range *ret);
 void cfs_folios_copy(struct cfs_data *d, struct cfs_range range, const unsigned char *bytes);
@@ -168,6 +192,8 @@ enum cfs_page_request {
 	CFS_PAGE_WRITE_MAPPED,
 };
 
+/* Whether new READs wait for the recall, which then drops the pages around theirs. */
+bool cfs_pages_recall_holds_reads(const struct cfs_data *d);
 /* Whether the request has its lease, and the recall may be waiting for its pages. */
 bool cfs_pages_block_recall(const struct cfs_data *d, enum cfs_page_request request);
 /* Waits briefly for such a recall. True: serve the request now. False: look again. */
@@ -212,6 +238,11 @@ static inline bool cfs_pages_are_inherited(const struct cfs_data *d)
 	return d->pages.inherited;
 }
 
+static inline bool cfs_pages_have_outlived(const struct cfs_data *d)
+{
+	return d->pages.outlived;
+}
+
 static inline bool cfs_pages_are_kept(const struct cfs_data *d)
 {
 	return d->pages.kept;
@@ -225,7 +256,7 @@ static inline enum cfs_pages_state cfs_pages_state(const struct cfs_data *d)
 /* Whether a write has arrived, and is not applied yet. */
 static inline bool cfs_pages_have_writers(const struct cfs_data *d)
 {
-	return d->pages.writing.n || d->pages.blocked.n;
+	return d->pages.writing.n || d->pages.blocked.n || d->pages.parking;
 }
 
 #endif

@@ -30,6 +30,7 @@ struct cfs_data_pages {
 	bool ever_read; /* a READ has filled pages */
 	bool suspect; /* pages outlive the lease until the blocked writes have ended */
 	bool mapping_blocked; /* one of those writes comes from a mapping */
+	bool outlived; /* a recall has left pages behind, and no later drop of all has ended */
 	bool overtaken; /* a read timed out waiting for a write, and no write has ended since */
 	struct cfs_folios *folios; /* folios.c; NULL unless it is tracked */
 
@@ -39,7 +40,12 @@ struct cfs_data_pages {
 
 	/* Writes that wait without the exclusive lease, and the pages that they hold locked */
 	struct cfs_page_users blocked;
+	struct cfs_rangeset blocked_pages; /* the same without the gaps */
 	uint32_t blocked_seq;
+
+	/* parked.c */
+	unsigned n_mapped_writes; /* that are under way, and have yet to look for parked ones */
+	struct cfs_parking *parking; /* NULL while no write is parked */
 
 	/* Writes that have arrived and are not applied */
 	struct cfs_page_users writing;
@@ -65,6 +71,7 @@ struct cfs_data_pages {
 	uint64_t tail_read_ms; /* when the last page was last read */
 	struct cfs_rangeset reread; /* read during a write, or soon after a drop */
 	struct cfs_rangeset dropping; /* taken from @reread by the drops under way */
+	uint32_t drops_before; /* those that had begun when pages last outlived a recall */
 	uint32_t write_drops_begun, write_drops_ended;
 	uint32_t writes_begun, drops_begun, drops_ended; /* struct cfs_page_events */
 
@@ -88,6 +95,7 @@ struct cfs_mount_folios {
 
 struct cfs_mount_pages {
 	uint64_t inherited_ms; /* when the mount was taken over, if it was */
+	uint64_t parked_bytes; /* atomic */
 	struct cfs_mount_folios folios;
 	pthread_mutex_t inval_lock; /* for the rest; nests inside an inode's lock */
 	pthread_cond_t inval_cond;

@@ -4,7 +4,8 @@
  *
  * A drop waits for the lock of each page, and a READ or WRITE holds that lock until it is answered.
  * A request that waited for the recall would therefore deadlock. So one that still has its lease is
- * served after a short wait, and the recall's next round drops those pages again.
+ * served after a short wait, and the recall's next round drops those pages again. Busy readers would
+ * make that endless, so in later rounds new READs wait, and the drops go around their pages.
  */
 #include "client/data/pages/pages.h"
 
@@ -17,25 +18,10 @@
 #define ARRIVAL_DOUBLINGS 7u /* one in every other round */
 #define SERVE_AFTER_MS 2u
 #define SERVE_DOUBLINGS 6u
+#define HOLD_ROUND 2u /* from which new READs wait */
 #define SAVE_WAIT_MS 10000u
 #define SAVE_WAIT_ROUND 2u
 #define SERVED_MAX 1024u /* ranges; beyond that, the rest of the file */
-
-struct recall_wait {
-	uint64_t until;
-	uint32_t blocked_seq, lost_seq, locked_reads_seq;
-};
-
-static uint32_t recall_patience(const struct cfs_data *d, const void *arg)
-{
-	const struct recall_wait *w = arg;
-
-	if (d->pages.blocked_seq != w->blocked_seq || cfs_lease_losses(d) != w->lost_seq)
-		return 0;
-	if (cfs_lease_mode(d) == CFS_LEASE_NONE && d->pages.locked_reads_seq != w->locked_reads_seq)
-		return 0;
-	return d->pages.blocked.n ? cfs_data_ms_until(w->until) : CFS_DATA_FOR_EVER;
-}
 
 /* Announces the drop of [off, end), or with an empty range its end: see cfs_pages_is_swept(). */
 static void set_sweep(struct cfs_data *d, uint64_t off, uint64_t end)
@@ -46,44 +32,89 @@ static void set_sweep(struct cfs_data *d, uint64_t off, uint64_t end)
 	cfs_data_wake(d);
 }
 
-/* For an inherited lease. READs wait until the recall is over, so only finitely many interrupt it. */
-static bool inval_around_reads(struct cfs_data *d, uint64_t off, uint64_t end,
-			       struct recall_wait *w)
+/* The pages between two waiting READs. */
+struct piece {
+	struct cfs_range range;
+	cfs_data_patience *patience;
+	const void *arg;
+};
+
+static bool has_waiting_read(const struct cfs_data *d, const struct piece *piece)
+{
+	struct cfs_range unused;
+
+	return cfs_rangeset_within(cfs_pages_waiting_reads(d), piece->range.off, piece->range.end,
+				   &unused);
+}
+
+static uint32_t until_read_waits(const struct cfs_data *d, const void *arg)
+{
+	const struct piece *piece = arg;
+
+	return has_waiting_read(d, piece) ? 0 : piece->patience(d, piece->arg);
+}
+
+/* The pages of a waiting READ hold no data yet, so they may stay. False: @patience has ended. */
+static bool drop_around_reads(struct cfs_data *d, uint64_t off, uint64_t end,
+			      cfs_data_patience *patience, const void *arg)
 {
 	while (off < end) {
+		struct piece piece = { { off, end }, patience, arg };
 		struct cfs_range read;
 
-		if (!cfs_rangeset_next(&d->pages.locked_reads, off, &read))
-			read.off = read.end = end;
-		w->locked_reads_seq = d->pages.locked_reads_seq;
-		if (cfs_pages_drop_wait(d, off, cfs_min(read.off, end), recall_patience, w))
+		if (cfs_rangeset_within(cfs_pages_waiting_reads(d), off, end, &read))
+			piece.range.end = read.off;
+		if (piece.range.end == off)
 			off = read.end;
-		else if (w->locked_reads_seq == d->pages.locked_reads_seq)
+		else if (cfs_pages_drop_wait(d, off, piece.range.end, until_read_waits, &piece))
+			off = piece.range.end;
+		else if (!has_waiting_read(d, &piece) || !patience(d, arg))
 			return false;
 	}
 	return true;
 }
 
+struct recall_wait {
+	uint64_t until;
+	uint32_t blocked_seq, lost_seq;
+};
+
+static uint32_t recall_patience(const struct cfs_data *d, const void *arg)
+{
+	const struct recall_wait *w = arg;
+
+	if (d->pages.blocked_seq != w->blocked_seq || cfs_lease_losses(d) != w->lost_seq)
+		return 0;
+	return d->pages.blocked.n ? cfs_data_ms_until(w->until) : CFS_DATA_FOR_EVER;
+}
+
 /* False: a blocked write has got in the way, or the lease was lost. */
 static bool inval_wait(struct cfs_data *d, uint64_t off, uint64_t end)
 {
-	struct recall_wait w = { cfs_data_now_ms() + BLOCKED_WAIT_MS, d->pages.blocked_seq,
-				 cfs_lease_losses(d), d->pages.locked_reads_seq };
+	const struct recall_wait w = { cfs_data_now_ms() + BLOCKED_WAIT_MS, d->pages.blocked_seq,
+				       cfs_lease_losses(d) };
 	bool done;
 
-	if (cfs_lease_mode(d) == CFS_LEASE_NONE)
-		return inval_around_reads(d, off, end, &w);
 	set_sweep(d, off, end);
-	done = cfs_pages_drop_wait(d, off, end, recall_patience, &w);
+	done = drop_around_reads(d, off, end, recall_patience, &w);
 	set_sweep(d, 0, 0);
 	return done;
+}
+
+static bool inval_around_writes(struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	const uint32_t losses = cfs_lease_losses(d);
+	struct cfs_range gap;
+
+	for (; cfs_rangeset_gap(&d->pages.blocked_pages, off, end, &gap); off = gap.end)
+		if (!inval_wait(d, gap.off, gap.end) || cfs_lease_losses(d) != losses)
+			return false;
+	return true;
 }
 
 /* Like inval_wait(), while a write is blocked. Once *@exact is false, all pages of that write stay. */
 static bool inval_beside_write(struct cfs_data *d, uint64_t off, uint64_t end, bool *exact)
 {
-	bool done;
-
 	if (*exact) {
 		const uint64_t until_ms = cfs_data_now_ms() + BESIDE_WAIT_MS;
 
@@ -97,8 +128,7 @@ static bool inval_beside_write(struct cfs_data *d, uint64_t off, uint64_t end, b
 				d->ino);
 		return *exact;
 	}
-	done = inval_wait(d, off, cfs_min(end, d->pages.blocked.off));
-	return inval_wait(d, cfs_max(off, d->pages.blocked.end), end) && done;
+	return inval_around_writes(d, off, end);
 }
 
 void cfs_pages_reset_rounds(struct cfs_data *d)
@@ -140,7 +170,7 @@ static bool sweep_round(struct cfs_data *d, struct cfs_range range, bool *exact)
 		return inval_wait(d, range.off, range.end);
 	d->pages.suspect = true;
 	if (d->pages.mapping_blocked || !*exact)
-		cfs_folios_outlive(d);
+		cfs_pages_outlive(d);
 	return inval_beside_write(d, range.off, range.end, exact);
 }
 
@@ -171,6 +201,7 @@ bool cfs_pages_sweep_shared(struct cfs_data *d)
 				 ": pages that are being written are in the way of a recall",
 				 d->ino);
 			d->pages.suspect = true;
+			cfs_pages_outlive(d);
 			break;
 		}
 		if (done && !last && take_suspects(d))
@@ -195,13 +226,20 @@ void cfs_pages_sweep_exclusive(struct cfs_data *d, struct cfs_range range)
 {
 	cfs_lease_step(d, CFS_LE_DROP);
 	set_sweep(d, range.off, range.end);
-	if (!d->n_open || (!cfs_pages_drop_wait(d, range.off, range.end, until_lost, NULL) &&
-			   until_lost(d, NULL)))
+	if ((!d->n_open && !cfs_pages_recall_holds_reads(d)) ||
+	    (!drop_around_reads(d, range.off, range.end, until_lost, NULL) && until_lost(d, NULL)))
 		cfs_pages_drop_now(d, range.off, range.end);
 	set_sweep(d, 0, 0);
 }
 
 /* ---- requests that meet the recall ---- */
+
+/* The next piece of a split append may need the page of such a READ. */
+bool cfs_pages_recall_holds_reads(const struct cfs_data *d)
+{
+	return d->pages.recall_round >= HOLD_ROUND && cfs_lease_mode(d) != CFS_LEASE_NONE &&
+	       !cfs_pages_append_pending(d);
+}
 
 /* While it saves, it waits for no page, and further writes would only prolong it. */
 bool cfs_pages_block_recall(const struct cfs_data *d, enum cfs_page_request request)

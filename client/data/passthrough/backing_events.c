@@ -28,8 +28,9 @@ bool cfs_data_seal(struct cfs_client *c, uint64_t ino)
 int cfs_data_locked(struct cfs_data *d)
 {
 	CFS_DATA_LOCKED(d);
-	cfs_folios_refresh(d);
-	return cfs_backing_revalidate(d);
+	const int rc = cfs_pages_refresh(d);
+
+	return rc ? rc : cfs_backing_revalidate(d);
 }
 
 bool cfs_data_needs_size(struct cfs_data *d)
@@ -43,7 +44,7 @@ bool cfs_data_needs_refresh(struct cfs_data *d)
 	if (cfs_data_needs_size(d))
 		return true;
 	CFS_DATA_LOCKED(d);
-	if (cfs_folios_are_outdated(d))
+	if (cfs_pages_have_outlived(d))
 		return true;
 	return d->pt.backing && !(cfs_backing_current(d) && cfs_client_live(d->g->c, d->ino));
 }

@@ -94,6 +94,9 @@ int64_t cfs_data_read(struct cfs_data *d, void *buf, uint64_t size, uint64_t off
 	int rc;
 
 	CFS_DATA_LOCKED(d);
+	rc = cfs_pages_admit_read(d, off, r.end);
+	if (rc)
+		return rc;
 	rc = CFS_MEDIUM(d, uncollected) ? CFS_MEDIUM(d, catch_up, CFS_LEASE_SHARED) : 0;
 	if (rc && rc != -EAGAIN)
 		return rc;

@@ -168,20 +168,23 @@ static int relieve(struct cfs_data *d)
 
 static int apply(struct cfs_data *d, struct writing *w, bool over_limit)
 {
-	bool through;
-	int rc;
+	bool through = false;
+	int rc = AGAIN;
 
 	if (over_limit) /* so the file exceeds it by one write at most */
 		cfs_writeback_most(d);
 	cfs_dirty_pace(d);
 	cfs_acquire_prepare(d);
-	if (!(w->how & CFS_DATA_MAPPED))
+	if (!(w->how & CFS_DATA_MAPPED)) {
 		cfs_pages_write_begin(d, w->off, w->off + w->size, w->how);
-	do {
+		if (cfs_parked_await_as_write(d, (struct cfs_range){ w->off, w->kernel_end }, w->how))
+			rc = -EINTR;
+	}
+	while (rc == AGAIN) {
 		cfs_data_use(d);
 		through = !w->needs_lease && !cfs_medium_is_exposed(d) && cfs_acquire_is_contended(d);
 		rc = through ? write_through(d, w) : write_locally(d, w);
-	} while (rc == AGAIN);
+	}
 	cfs_slab_draft_end(&w->draft);
 	if (rc || through)
 		cfs_dirty_space_release(d);
@@ -203,38 +206,77 @@ static int await_lease(struct cfs_data *d, const struct writing *w)
 	return rc;
 }
 
-/*
- * Stores only the changed parts of large folios. The kernel has all their pages locked meanwhile.
- * The lease comes first, because a recall during that wait makes the copies to compare with.
- */
-static int apply_changes(struct cfs_data *d, const struct writing *whole, bool over_limit)
+/* Applies the @changes of @whole, unless @rc is an error already. Returns the first error. */
+static int apply_parts(struct cfs_data *d, const struct writing *whole,
+		       const struct cfs_rangeset *changes, bool over_limit, int rc)
 {
 	struct cfs_payload payload = *whole->payload;
-	struct cfs_rangeset changes = { 0 };
-	int rc = await_lease(d, whole);
 
-	if (rc)
-		return rc;
-	cfs_folios_take_changes(d, (struct cfs_range){ whole->off, whole->kernel_end },
-				(const void *)payload.bytes, &changes);
-	if (!changes.n) /* such a store still sets the file's times */
-		cfs_write_touch(d, whole->how & CFS_DATA_KILLPRIV);
-	for (uint32_t i = 0; i < changes.n; i++) {
-		const struct cfs_range change = changes.v[i];
+	for (uint32_t i = 0; i < changes->n; i++) {
+		const struct cfs_range change = changes->v[i];
 		struct writing part = *whole;
 
 		payload.bytes = (const char *)whole->payload->bytes + (change.off - whole->off);
 		part.payload = &payload;
 		part.off = change.off;
 		part.size = change.end - change.off;
-		part.continued = i + 1 < changes.n;
+		part.continued = i + 1 < changes->n;
 		if (!rc)
 			rc = apply(d, &part, over_limit && !i);
 		if (rc)
 			cfs_folios_forget(d, change.off, change.end);
 	}
+	return rc;
+}
+
+/*
+ * Stores only the changed parts of large folios. The kernel has all their pages locked meanwhile.
+ * The lease comes first, because a recall during that wait makes the copies to compare with.
+ */
+static int apply_changes(struct cfs_data *d, const struct writing *whole, bool over_limit)
+{
+	struct cfs_rangeset changes = { 0 };
+	int rc = await_lease(d, whole);
+
+	if (rc)
+		return rc;
+	cfs_folios_take_changes(d, (struct cfs_range){ whole->off, whole->kernel_end },
+				(const void *)whole->payload->bytes, &changes);
+	if (!changes.n) /* such a store still sets the file's times */
+		cfs_write_touch(d, whole->how & CFS_DATA_KILLPRIV);
+	rc = apply_parts(d, whole, &changes, over_limit, 0);
 	cfs_rangeset_clear(&changes);
 	return rc;
+}
+
+/*
+ * Applies the parked writes on behalf of @own, whose pages the kernel holds, and whose result was
+ * @rc. A lack of space concerns one write, and any other error all that follow.
+ */
+static int apply_parked(struct cfs_data *d, const struct writing *own, int rc)
+{
+	for (const struct cfs_parked_write *p = cfs_parked_leave(d); p; p = cfs_parked_next(d)) {
+		const struct cfs_payload payload = { .bytes = (const void *)p->bytes };
+		const struct writing w = { &payload, .kernel_off = own->kernel_off, .kernel_end = own->kernel_end,
+					   .off = p->range.off, .how = own->how, .needs_lease = true };
+		const bool over_limit = cfs_dirty_pending_bytes(d) > d->g->p.dirty_bytes;
+		const int err = apply_parts(d, &w, &p->changes, over_limit, rc == -EDQUOT || rc == -ENOSPC ? 0 : rc);
+
+		if (err && err != -EDQUOT) /* secure_space() has noted that one */
+			cfs_dirty_note_discard(d, err, p->range.end - p->range.off, "stores through a mapping were refused");
+		rc = err ? err : rc;
+	}
+	return rc;
+}
+
+static int write_mapped(struct cfs_data *d, struct writing *w, bool over_limit)
+{
+	int rc = cfs_parked_enter(d, (struct cfs_range){ w->off, w->kernel_end }, (const void *)w->payload->bytes);
+
+	if (rc)
+		return rc == CFS_PARKED ? 0 : rc;
+	rc = cfs_folios_are_tracked(d) ? apply_changes(d, w, over_limit) : apply(d, w, over_limit);
+	return apply_parked(d, w, rc);
 }
 
 int64_t cfs_data_write_payload(struct cfs_data *d, struct cfs_payload *payload, uint64_t size, uint64_t off, unsigned how)
@@ -256,10 +298,7 @@ int64_t cfs_data_write_payload(struct cfs_data *d, struct cfs_payload *payload, 
 		const bool over_limit = rc == CFS_THROTTLE_RECALLED;
 		CFS_DATA_LOCKED(d);
 
-		if (how & CFS_DATA_MAPPED && cfs_folios_are_tracked(d))
-			rc = apply_changes(d, &w, over_limit);
-		else
-			rc = apply(d, &w, over_limit);
+		rc = how & CFS_DATA_MAPPED ? write_mapped(d, &w, over_limit) : apply(d, &w, over_limit);
 	}
 	if (how & CFS_DATA_MAPPED)
 		cfs_folios_trim(g);

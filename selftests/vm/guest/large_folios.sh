@@ -20,9 +20,9 @@ cluster_mount large
 like "$(cat client-large.log)" "uses large folios" "the client finds large folios"
 cluster_end
 
-suites='coherence/(mapped_slices|appends|busy_mapping|concurrent|growing|late_write|pages|ranges'
-suites+='|refused_write|sequential|shared|truncation)|writeback/(eviction|replace)|posix/data'
-suites+='|persist/mapped'
+suites='coherence/(mapped_slices|appends|busy_mapping|concurrent|dirty_mapping|growing|late_write'
+suites+='|pages|ranges|refused_write|sequential|shared|truncation)|writeback/(eviction|replace)'
+suites+='|posix/data|persist/mapped'
 for source in "$T_TOP"/selftests/*/*.sh; do
 	name=${source#"$T_TOP/selftests/"} name=${name%.sh}
 	[[ $name =~ ^(${T_SUITES:-$suites})$ ]] || continue
