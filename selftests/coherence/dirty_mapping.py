@@ -15,6 +15,7 @@ SIZE = 48 * MIB
 STRIDE = 128 << 10
 SHARED = SIZE - 2 * MIB  # no store touches this MiB, which may be one folio
 STORES = [off for off in range(0, SIZE, STRIDE) if off // MIB != SHARED // MIB]
+PAUSE_S = 0.005 * int(os.environ.get("T_SLOW", "1"))
 SYNC_FILE_RANGE_WRITE = 2
 
 scenario = sys.argv[1]
@@ -81,7 +82,7 @@ def write_beside(processes):
             if scenario == "storers":
                 words[index] = value + 1
             counts[process] += 1
-            time.sleep(0.005)
+            time.sleep(PAUSE_S)
         os._exit(0)
     for turn in 1, 2, 3:
         goal = sum(counts) + 200

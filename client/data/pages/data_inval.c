@@ -65,6 +65,7 @@ static void run_now(struct cfs_data_ctx *g, struct cfs_data_inval *iv, uint32_t 
 	pthread_mutex_unlock(&g->pages.inval_lock);
 	__atomic_store_n(&iv->tid, tid, __ATOMIC_RELAXED);
 	cfs_data_lock(d);
+	d->pages.drop_tid = tid;
 	cfs_pages_drop_now(d, iv->off, iv->end);
 	iv->done = true;
 	cfs_pages_drop_put(iv);
@@ -266,12 +267,6 @@ int cfs_pages_refresh(struct cfs_data *d)
 		rc = cfs_data_wait(d, &since_ms);
 	cfs_pages_drop_put(iv);
 	return rc;
-}
-
-int cfs_data_refresh_pages(struct cfs_data *d)
-{
-	CFS_DATA_LOCKED(d);
-	return cfs_pages_refresh(d);
 }
 
 /* Closed files keep their pages, because an open waits for the session. Snapshots never change. */

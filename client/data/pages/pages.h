@@ -178,10 +178,10 @@ void cfs_pages_reset_rounds(struct cfs_data *d);
 uint32_t cfs_pages_next_round(struct cfs_data *d);
 /* Drops all pages of a shared or an inherited lease. False: the lease was lost meanwhile. */
 bool cfs_pages_sweep_shared(struct cfs_data *d);
-/* One drop under the exclusive lease. Mapped pages come back as WRITEs. */
-void cfs_pages_sweep_exclusive(struct cfs_data *d, struct cfs_range range);
-/* The range that requests have brought back during this round. False: there is none. */
-bool cfs_pages_take_served(struct cfs_data *d, struct cfs_range *ret);
+/* One round under the exclusive lease. Mapped pages come back as WRITEs. */
+void cfs_pages_sweep_exclusive(struct cfs_data *d);
+/* Limits the next round to the pages that requests have brought back. False: there are none. */
+bool cfs_pages_take_served(struct cfs_data *d);
 
 /* ---- sweep.c: for a request that meets a recall ---- */
 

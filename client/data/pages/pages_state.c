@@ -13,6 +13,7 @@ void cfs_pages_free(struct cfs_data *d)
 {
 	cfs_folios_free(d);
 	cfs_rangeset_clear(&d->pages.inval.set);
+	cfs_rangeset_clear(&d->pages.due);
 	cfs_rangeset_clear(&d->pages.served);
 	cfs_rangeset_clear(&d->pages.reread);
 	cfs_rangeset_clear(&d->pages.dropping);

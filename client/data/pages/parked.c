@@ -11,7 +11,7 @@
  */
 #include "client/data/pages/pages.h"
 
-#define WAITING_MAX 8u /* a recall spends a round and a thread on each */
+#define WAITING_MAX 8u /* of a mount; beyond that, one for each file */
 
 struct cfs_parking {
 	struct cfs_list writes; /* struct cfs_parked_write, the oldest first */
@@ -25,12 +25,19 @@ static uint64_t bytes_max(const struct cfs_data_ctx *g)
 	return 4 * g->sizing.history_bytes;
 }
 
+/* Each waiting WRITE takes a worker, and costs a recall a round and a thread. */
+static bool enough_writes_wait(const struct cfs_data *d)
+{
+	return d->pages.n_mapped_writes &&
+	       __atomic_load_n(&d->g->pages.n_mapped_writes, __ATOMIC_RELAXED) >= WAITING_MAX;
+}
+
 /* A persistent mount answers only what is stored. Pages from before an eviction may be refused. */
 static bool should_park(const struct cfs_data *d, uint64_t len)
 {
-	return cfs_lease_mode(d) != CFS_LEASE_EXCL &&
-	       (d->pages.parking || d->pages.n_mapped_writes >= WAITING_MAX) && !d->g->p.takeover &&
-	       d->pages.state == CFS_PAGES_CURRENT && !cfs_medium_is_exposed(d) &&
+	return cfs_lease_mode(d) != CFS_LEASE_EXCL && (d->pages.parking || enough_writes_wait(d)) &&
+	       !d->g->p.takeover && d->pages.state == CFS_PAGES_CURRENT &&
+	       !cfs_medium_is_exposed(d) &&
 	       __atomic_load_n(&d->g->pages.parked_bytes, __ATOMIC_RELAXED) + len <=
 		       bytes_max(d->g);
 }
@@ -59,6 +66,7 @@ static bool park(struct cfs_data *d, struct cfs_range range, const unsigned char
 	cfs_list_add_tail(&parking->writes, &write->link);
 	cfs_rangeset_add(&parking->ranges, range.off, range.end);
 	__atomic_add_fetch(&d->g->pages.parked_bytes, len, __ATOMIC_RELAXED);
+	d->pages.parked_seq++;
 	return true;
 }
 
@@ -78,6 +86,14 @@ int cfs_parked_await(struct cfs_data *d, uint64_t off, uint64_t end)
 	while (!rc && cfs_parked_overlaps(d, off, end))
 		rc = cfs_data_wait(d, &since_ms);
 	return rc;
+}
+
+int cfs_data_refresh_pages(struct cfs_data *d)
+{
+	CFS_DATA_LOCKED(d);
+	const int rc = cfs_parked_await(d, 0, UINT64_MAX);
+
+	return rc ? rc : cfs_pages_refresh(d);
 }
 
 int cfs_parked_await_as_write(struct cfs_data *d, struct cfs_range range, unsigned how)
@@ -100,8 +116,11 @@ int cfs_parked_enter(struct cfs_data *d, struct cfs_range range, const unsigned 
 	if (park(d, range, bytes))
 		return CFS_PARKED;
 	rc = cfs_parked_await_as_write(d, range, CFS_DATA_MAPPED);
-	d->pages.n_mapped_writes += !rc;
-	return rc;
+	if (rc)
+		return rc;
+	d->pages.n_mapped_writes++;
+	__atomic_add_fetch(&d->g->pages.n_mapped_writes, 1, __ATOMIC_RELAXED);
+	return 0;
 }
 
 const struct cfs_parked_write *cfs_parked_leave(struct cfs_data *d)
@@ -109,6 +128,7 @@ const struct cfs_parked_write *cfs_parked_leave(struct cfs_data *d)
 	struct cfs_parking *parking = d->pages.parking;
 
 	d->pages.n_mapped_writes--;
+	__atomic_sub_fetch(&d->g->pages.n_mapped_writes, 1, __ATOMIC_RELAXED);
 	if (!parking || parking->claimed)
 		return NULL;
 	parking->claimed = true;

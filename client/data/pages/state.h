@@ -45,6 +45,7 @@ struct cfs_data_pages {
 
 	/* parked.c */
 	unsigned n_mapped_writes; /* that are under way, and have yet to look for parked ones */
+	uint32_t parked_seq; /* counts the parked writes */
 	struct cfs_parking *parking; /* NULL while no write is parked */
 
 	/* Writes that have arrived and are not applied */
@@ -63,6 +64,7 @@ struct cfs_data_pages {
 	/* A recall drops the pages in rounds. */
 	uint32_t recall_round;
 	uint32_t sweep_seq; /* counts its drops */
+	struct cfs_rangeset due; /* what this round drops; if it is empty, the whole file */
 	struct cfs_range sweep; /* the drop in progress */
 	struct cfs_rangeset served; /* requests that were let past: the next round drops these */
 
@@ -71,6 +73,7 @@ struct cfs_data_pages {
 	uint64_t tail_read_ms; /* when the last page was last read */
 	struct cfs_rangeset reread; /* read during a write, or soon after a drop */
 	struct cfs_rangeset dropping; /* taken from @reread by the drops under way */
+	uint32_t drop_tid; /* the thread of the latest one that was posted */
 	uint32_t drops_before; /* those that had begun when pages last outlived a recall */
 	uint32_t write_drops_begun, write_drops_ended;
 	uint32_t writes_begun, drops_begun, drops_ended; /* struct cfs_page_events */
@@ -96,6 +99,7 @@ struct cfs_mount_folios {
 struct cfs_mount_pages {
 	uint64_t inherited_ms; /* when the mount was taken over, if it was */
 	uint64_t parked_bytes; /* atomic */
+	unsigned n_mapped_writes; /* atomic: of all files */
 	struct cfs_mount_folios folios;
 	pthread_mutex_t inval_lock; /* for the rest; nests inside an inode's lock */
 	pthread_cond_t inval_cond;

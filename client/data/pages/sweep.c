@@ -14,6 +14,7 @@
 #define BLOCKED_WAIT_MS 1000u /* for pages beside those of a blocked write */
 #define BESIDE_WAIT_MS 2000u /* for those and its own */
 #define ROUNDS_MAX 32u /* around blocked writes */
+#define STALLS_MAX 2u /* such rounds in a row without progress */
 #define ARRIVAL_US 200u /* from a drop to the READ that it causes */
 #define ARRIVAL_DOUBLINGS 7u /* one in every other round */
 #define SERVE_AFTER_MS 2u
@@ -133,6 +134,7 @@ static bool inval_beside_write(struct cfs_data *d, uint64_t off, uint64_t end, b
 
 void cfs_pages_reset_rounds(struct cfs_data *d)
 {
+	cfs_rangeset_clear(&d->pages.due);
 	cfs_rangeset_clear(&d->pages.served);
 	d->pages.recall_round = 0;
 }
@@ -143,7 +145,7 @@ uint32_t cfs_pages_next_round(struct cfs_data *d)
 }
 
 /* Busy readers ask for a dropped page again at once. The pause lets the next round cover them. */
-bool cfs_pages_take_served(struct cfs_data *d, struct cfs_range *ret)
+bool cfs_pages_take_served(struct cfs_data *d)
 {
 	const unsigned pause_us = ARRIVAL_US
 				  << cfs_min(d->pages.recall_round / 2, ARRIVAL_DOUBLINGS);
@@ -151,19 +153,28 @@ bool cfs_pages_take_served(struct cfs_data *d, struct cfs_range *ret)
 
 	if (!served->n)
 		return false;
-	*ret = (struct cfs_range){ served->v[0].off, cfs_rangeset_last(served).end };
-	cfs_rangeset_clear(served);
+	cfs_rangeset_clear(&d->pages.due);
+	cfs_rangeset_move(&d->pages.due, served);
 	cfs_data_unlock(d);
 	usleep(pause_us);
 	cfs_data_lock(d);
 	return true;
 }
 
+/* Advances @range, which starts empty at 0, through the ranges of this round. */
+static bool next_due(const struct cfs_data *d, struct cfs_range *range)
+{
+	if (d->pages.due.n)
+		return cfs_rangeset_next(&d->pages.due, range->end, range);
+	*range = (struct cfs_range){ range->end, UINT64_MAX };
+	return !range->off;
+}
+
 /*
  * A write without the exclusive lease holds page locks and waits for the leader, perhaps for this
  * very recall. Its locked pages are *suspect*, and are dropped once it has been answered.
  */
-static bool sweep_round(struct cfs_data *d, struct cfs_range range, bool *exact)
+static bool sweep_range(struct cfs_data *d, struct cfs_range range, bool *exact)
 {
 	cfs_lease_step(d, *exact && d->pages.blocked.n ? CFS_LE_HOLD : CFS_LE_DROP);
 	if (!d->pages.blocked.n)
@@ -172,6 +183,31 @@ static bool sweep_round(struct cfs_data *d, struct cfs_range range, bool *exact)
 	if (d->pages.mapping_blocked || !*exact)
 		cfs_pages_outlive(d);
 	return inval_beside_write(d, range.off, range.end, exact);
+}
+
+enum round_end {
+	SWEPT,
+	PARKING, /* the drop is getting past dirty pages */
+	INTERRUPTED,
+	STALLED, /* the kernel holds a WRITE back until the waiting ones are answered */
+};
+
+static enum round_end sweep_round(struct cfs_data *d, bool *exact)
+{
+	const uint32_t parked_seq = d->pages.parked_seq, blocked_seq = d->pages.blocked_seq;
+	const uint32_t losses = cfs_lease_losses(d);
+	const bool skips_writes = !*exact && d->pages.blocked.n && d->pages.mapping_blocked;
+	bool done = true;
+
+	for (struct cfs_range range = { 0 }; done && next_due(d, &range);)
+		done = sweep_range(d, range, exact) && cfs_lease_losses(d) == losses;
+	if (done)
+		return SWEPT;
+	if (d->pages.parked_seq != parked_seq)
+		return PARKING;
+	if (!skips_writes || d->pages.blocked_seq != blocked_seq || cfs_content_has_readers(d))
+		return INTERRUPTED;
+	return d->g->p.is_blocked(d->pages.drop_tid) ? STALLED : INTERRUPTED;
 }
 
 /* True if the writes that made pages suspect have stopped waiting. The caller then drops all. */
@@ -186,17 +222,20 @@ static bool take_suspects(struct cfs_data *d)
 bool cfs_pages_sweep_shared(struct cfs_data *d)
 {
 	const uint32_t losses = cfs_lease_losses(d);
-	struct cfs_range range = { 0, UINT64_MAX };
+	unsigned rounds = 0, stalls = 0;
 
+	cfs_rangeset_clear(&d->pages.due);
 	for (bool exact = true;; d->pages.recall_round++) {
-		const bool done = sweep_round(d, range, &exact);
-		const bool last = d->pages.recall_round >= ROUNDS_MAX;
+		const enum round_end result = sweep_round(d, &exact);
+		const bool done = result == SWEPT;
+		const bool last = result != PARKING && rounds++ >= ROUNDS_MAX;
 
+		stalls = result == STALLED ? stalls + 1 : 0;
 		while (cfs_content_has_readers(d) && cfs_lease_losses(d) == losses)
 			cfs_data_sleep(d);
 		if (cfs_lease_losses(d) != losses)
 			return false;
-		if (!done && last) {
+		if (!done && (last || stalls == STALLS_MAX)) {
 			cfs_warn("inode %" PRIu64
 				 ": pages that are being written are in the way of a recall",
 				 d->ino);
@@ -205,8 +244,8 @@ bool cfs_pages_sweep_shared(struct cfs_data *d)
 			break;
 		}
 		if (done && !last && take_suspects(d))
-			range = (struct cfs_range){ 0, UINT64_MAX };
-		else if (done && !cfs_pages_take_served(d, &range))
+			cfs_rangeset_clear(&d->pages.due);
+		else if (done && !cfs_pages_take_served(d))
 			break;
 	}
 	if (take_suspects(d))
@@ -222,14 +261,20 @@ static uint32_t until_lost(const struct cfs_data *d, const void *unused)
 	return cfs_lease_mode(d) == CFS_LEASE_EXCL ? CFS_DATA_FOR_EVER : 0;
 }
 
-void cfs_pages_sweep_exclusive(struct cfs_data *d, struct cfs_range range)
+static void drop_exclusive(struct cfs_data *d, struct cfs_range range)
 {
-	cfs_lease_step(d, CFS_LE_DROP);
 	set_sweep(d, range.off, range.end);
 	if ((!d->n_open && !cfs_pages_recall_holds_reads(d)) ||
 	    (!drop_around_reads(d, range.off, range.end, until_lost, NULL) && until_lost(d, NULL)))
 		cfs_pages_drop_now(d, range.off, range.end);
 	set_sweep(d, 0, 0);
+}
+
+void cfs_pages_sweep_exclusive(struct cfs_data *d)
+{
+	cfs_lease_step(d, CFS_LE_DROP);
+	for (struct cfs_range range = { 0 }; until_lost(d, NULL) && next_due(d, &range);)
+		drop_exclusive(d, range);
 }
 
 /* ---- requests that meet the recall ---- */

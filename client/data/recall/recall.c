@@ -58,7 +58,6 @@ static enum outcome save(struct cfs_data *d, enum cfs_lease_mode to, bool draine
 	/* A closed file is not mapped, and its pages remain good under the shared lease. */
 	bool sweep = to == CFS_LEASE_NONE || (d->n_open && !drained);
 	struct retry retry = { cfs_data_now_ms() + GIVE_UP_MS, RETRY_MIN_MS };
-	struct cfs_range pages = { 0, UINT64_MAX };
 	uint32_t writes = 0;
 
 	for (uint32_t round = 0;; round = cfs_pages_next_round(d)) {
@@ -67,7 +66,7 @@ static enum outcome save(struct cfs_data *d, enum cfs_lease_mode to, bool draine
 		if (round < WRITE_ROUNDS)
 			writes = cfs_data_page_events(d).writes;
 		if (sweep)
-			cfs_pages_sweep_exclusive(d, pages);
+			cfs_pages_sweep_exclusive(d);
 		sweep = false;
 		cfs_pages_await_append(d);
 		if (to == CFS_LEASE_NONE || round >= SAVE_ROUNDS)
@@ -83,7 +82,7 @@ static enum outcome save(struct cfs_data *d, enum cfs_lease_mode to, bool draine
 		} else if (!cfs_pages_append_pending(d)) {
 			if (round >= WRITE_ROUNDS && cfs_data_page_events(d).writes != writes)
 				return READY_TO_SHARE;
-			sweep = to == CFS_LEASE_NONE && cfs_pages_take_served(d, &pages);
+			sweep = to == CFS_LEASE_NONE && cfs_pages_take_served(d);
 			if (!sweep)
 				return READY;
 		}

@@ -154,6 +154,22 @@ static void a_read_waits_until_it_is_killed(void **state)
 	assert_int_equal(byte_at(PARKED_OFF), '1');
 }
 
+static void only_one_write_of_a_further_file_waits(void **state)
+{
+	static const unsigned char block[BLOCK];
+	struct cfs_data *further = cfs_data_lock(fake_get(0, 2));
+	const int first = cfs_parked_enter(further, (struct cfs_range){ 0, BLOCK }, block);
+	const int second = cfs_parked_enter(further, (struct cfs_range){ BLOCK, 2 * BLOCK }, block);
+
+	(void)state;
+	if (cfs_parked_leave(further))
+		cfs_parked_next(further);
+	cfs_data_unlock_put(&further);
+	assert_int_equal(finish(), 0);
+	assert_int_equal(first, 0);
+	assert_int_equal(second, CFS_PARKED);
+}
+
 static void a_refused_lease_is_reported(void **state)
 {
 	(void)state;
@@ -171,6 +187,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_later_write_wins, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_write_beyond_the_limit_waits, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_read_waits_until_it_is_killed, setup, teardown),
+		cmocka_unit_test_setup_teardown(only_one_write_of_a_further_file_waits, setup,
+						teardown),
 		cmocka_unit_test_setup_teardown(a_refused_lease_is_reported, setup, teardown),
 	};
 
