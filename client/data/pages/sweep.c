@@ -107,6 +107,10 @@ static bool inval_around_writes(struct cfs_data *d, uint64_t off, uint64_t end)
 	const uint32_t losses = cfs_lease_losses(d);
 	struct cfs_range gap;
 
+	/* Each drop wakes every blocked write, so the gaps between very many of them stay. */
+	if (d->pages.blocked_pages.n > ROUNDS_MAX)
+		cfs_rangeset_add(&d->pages.blocked_pages, d->pages.blocked.off,
+				 d->pages.blocked.end);
 	for (; cfs_rangeset_gap(&d->pages.blocked_pages, off, end, &gap); off = gap.end)
 		if (!inval_wait(d, gap.off, gap.end) || cfs_lease_losses(d) != losses)
 			return false;
@@ -222,13 +226,13 @@ static bool take_suspects(struct cfs_data *d)
 bool cfs_pages_sweep_shared(struct cfs_data *d)
 {
 	const uint32_t losses = cfs_lease_losses(d);
-	unsigned rounds = 0, stalls = 0;
+	unsigned stalls = 0;
 
 	cfs_rangeset_clear(&d->pages.due);
-	for (bool exact = true;; d->pages.recall_round++) {
+	for (bool exact = true;;) {
 		const enum round_end result = sweep_round(d, &exact);
 		const bool done = result == SWEPT;
-		const bool last = result != PARKING && rounds++ >= ROUNDS_MAX;
+		const bool last = result != PARKING && d->pages.recall_round >= ROUNDS_MAX;
 
 		stalls = result == STALLED ? stalls + 1 : 0;
 		while (cfs_content_has_readers(d) && cfs_lease_losses(d) == losses)
@@ -247,6 +251,7 @@ bool cfs_pages_sweep_shared(struct cfs_data *d)
 			cfs_rangeset_clear(&d->pages.due);
 		else if (done && !cfs_pages_take_served(d))
 			break;
+		d->pages.recall_round += result != PARKING;
 	}
 	if (take_suspects(d))
 		cfs_pages_drop_later(d, 0, UINT64_MAX);
