@@ -77,7 +77,7 @@ static inline void *cfs_hcursor_match(struct cfs_hcursor *at, uint64_t key, size
 static inline void *cfs_hcursor_walk(struct cfs_hcursor *at, const struct cfs_htable *t,
 				     size_t offset)
 {
-	while (!at->next && t->n && at->chain <= t->mask)
+	while (!at->next && t->n && at->chain <= (t->buckets ? t->mask : 0))
 		at->next = cfs_htable_chain(t, at->chain++);
 	return cfs_hcursor_take(at, offset);
 }

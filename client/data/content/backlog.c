@@ -61,13 +61,14 @@ static void drain(struct cfs_client *c, void *arg)
 	struct cfs_backlog *backlog = d->content.backlog;
 
 	(void)c;
-	for (; backlog->n; backlog->n--) {
-		struct piece *p = cfs_list_first(&backlog->pieces, struct piece, link);
+	for (struct cfs_list *pos = backlog->pieces.next; backlog->n; backlog->n--) {
+		struct piece *p = cfs_list_entry(pos, struct piece, link);
 
 		if (is_current(d, p))
 			write_piece(d, p);
 		__atomic_sub_fetch(&d->g->content.backlog_bytes, p->range.end - p->range.off,
 				   __ATOMIC_RELAXED);
+		pos = pos->next; /* pieces may have been added during the write */
 		cfs_list_del(&p->link);
 		free(p);
 	}

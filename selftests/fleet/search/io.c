@@ -73,7 +73,7 @@ static uint32_t write_to_group(struct client *c, struct object *o, uint32_t pg)
 	CFS_ASSERT(cfs_map_locate(c->map, pg, &group));
 	c->oid_seq++;
 	o->oid.owner = cfs_cpu_to_le64(c->session);
-	o->oid.seq = cfs_cpu_to_le64((uint64_t)pg << CFS_OID_PG_SHIFT | c->oid_seq);
+	o->oid.seq = cfs_cpu_to_le64(pg * (1ULL << CFS_OID_PG_SHIFT) | c->oid_seq);
 	for (const struct cfs_holder *h = group.holders; h < group.holders + group.width; h++) {
 		uint32_t status = h->up ? script_write_replica(c, o, h) : 0;
 
