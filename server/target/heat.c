@@ -10,6 +10,7 @@
 
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define TABLES 10u
 #define WAYS 4u
@@ -42,14 +43,19 @@ static heat_entry *ways_of(const struct cfs_heat *heat, unsigned table, uint64_t
 
 struct cfs_heat *cfs_heat_new(void)
 {
+	const size_t size = entries_of(0) * sizeof(heat_entry);
 	struct cfs_heat *heat = calloc(1, sizeof(*heat));
+	void *entries = malloc(size);
 
-	if (heat)
-		heat->tables[0] = calloc(entries_of(0), sizeof(heat_entry));
-	if (heat && heat->tables[0])
-		return heat;
-	free(heat);
-	return NULL;
+	if (!heat || !entries) {
+		free(heat);
+		free(entries);
+		return NULL;
+	}
+	/* After calloc(), reads would fault the pages in over hours, which looks like a leak. */
+	explicit_bzero(entries, size);
+	heat->tables[0] = entries;
+	return heat;
 }
 
 void cfs_heat_free(struct cfs_heat *heat)
