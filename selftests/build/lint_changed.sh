@@ -1,5 +1,5 @@
 #!/bin/bash
-# The files that have changed since the latest release pass lint.
+# The files that have changed since the commit PASSED of scripts/lint.sh pass lint.
 # lane: ci
 # needs: nothing
 # timeout: 1800
