@@ -233,6 +233,8 @@ void cfs_data_forget(struct cfs_data *d);
 void cfs_data_defer_recall(struct cfs_client *c, uint64_t ino);
 /* break handler: lower to to_mode; flushes when EXCL; then invalidates pages. Returns whether open */
 bool cfs_data_break(struct cfs_client *c, uint64_t ino, unsigned to_mode);
+/* The same to no lease, unless a mapping has dirty pages under a shared one. Returns CFS_BRKR_OPEN and CFS_BRKR_DECLINED. */
+uint8_t cfs_data_break_or_decline(struct cfs_client *c, uint64_t ino);
 /* before that, for CFS_BRK_SHED: ends the lease of a file that is not in use, and keeps its content */
 enum cfs_shed {
 	CFS_SHED_IN_USE,

@@ -32,6 +32,7 @@ struct item {
 	uint8_t to_mode;
 	uint8_t name_len;
 	uint8_t answer;
+	bool may_decline;
 	bool claimed;			/* said to be open without knowing it */
 	bool was_closed;		/* so it is not being created */
 	char name[CFS_NAME_MAX];
@@ -329,8 +330,10 @@ static void forget_in_kernel(struct cfs_client *c, struct item *it)
 	/* first, so that the recall stores what a writer closes meanwhile */
 	if (it->flags & CFS_BRK_WRITERS)
 		it->answer |= cfs_has_data(c) && cfs_data_seal(c, it->ino) ? CFS_BRKR_OPEN : CFS_BRKR_NO_WRITER;
-	if ((it->flags & CFS_BRK_DATA) && cfs_has_data(c) &&
-	    (it->flags & CFS_BRK_DRAIN ? cfs_data_break_drained : cfs_data_break)(c, it->ino, it->to_mode))
+	if (it->may_decline && cfs_has_data(c))
+		it->answer |= cfs_data_break_or_decline(c, it->ino);
+	else if ((it->flags & CFS_BRK_DATA) && cfs_has_data(c) &&
+		 (it->flags & CFS_BRK_DRAIN ? cfs_data_break_drained : cfs_data_break)(c, it->ino, it->to_mode))
 		it->answer |= CFS_BRKR_OPEN;
 	if ((it->flags & CFS_BRK_DATA) && cfs_has_data(c) && cfs_data_lacks_writes(c, it->ino))
 		it->answer |= CFS_BRKR_UNSTORED;
@@ -495,6 +498,7 @@ static int decode_break(struct cb_job *j, const void *body, uint32_t len)
 		it->ino = cfs_le64_to_cpu(item.ino);
 		it->flags = cfs_le32_to_cpu(item.flags);
 		it->to_mode = item.to_mode;
+		it->may_decline = item.may_decline;
 		if (cfs_le16_to_cpu(item.name_len) > CFS_NAME_MAX || it->to_mode > CFS_LEASE_EXCL)
 			return -EPROTO;
 		it->name_len = (uint8_t)cfs_le16_to_cpu(item.name_len);

@@ -373,7 +373,7 @@ struct cfs_break_item {
 	cfs_le64 ino;		/* the inode that ATTR and DATA speak of */
 	cfs_le32 flags;		/* CFS_BRK_* */
 	uint8_t  to_mode;	/* with DATA: what the client may keep */
-	uint8_t  pad;
+	uint8_t  may_decline;	/* with DATA: CFS_BRKR_DECLINED is allowed. Older clients ignore it */
 	cfs_le16 name_len;
 };
 _Static_assert(sizeof(struct cfs_break_item) == 24, "cfs_break_item");
@@ -397,6 +397,7 @@ struct cfs_break_rep {		/* followed by n bytes: CFS_BRKR_* per item */
 #define CFS_BRKR_UNSTORED 2u	/* DATA: it has accepted writes to ino that it could not store */
 #define CFS_BRKR_NO_WRITER 4u	/* WRITERS: none has it open. Older clients tell only CFS_BRKR_OPEN */
 #define CFS_BRKR_KEPT	8u	/* SHED: the file is in use, so the shared lease stays */
+#define CFS_BRKR_DECLINED 16u	/* the lease stays, because stores through a mapping must be written back first */
 
 /* ASK: "you hold ino exclusively: what are its size and times now?" */
 struct cfs_ask_req {
@@ -517,6 +518,7 @@ struct cfs_open_req {
 _Static_assert(sizeof(struct cfs_open_req) == 32, "cfs_open_req");
 #define CFS_OPEN_KEEP	1u	/* the file is open in this client */
 #define CFS_OPEN_THROUGH 2u	/* wants EXCL, but can write through if the file is contended */
+#define CFS_OPEN_MAPPED	8u	/* wants EXCL for a mapping's stores, so nobody may decline. Older servers ignore it */
 struct cfs_open_rep {		/* followed by inline data, then extents in file order */
 	struct cfs_attr attr;
 	cfs_le32 valid;

@@ -36,6 +36,16 @@ def write_back_during_recall():
     threading.Timer(0.3, start_write_back, [client]).start()
 
 
+def change_there(turn):
+    """A mount declines the recall of a write. For that of a store, it parks its write-backs."""
+    if scenario in ("stored", "writing_back", "locked"):
+        with mmap.mmap(there, SIZE) as pages:
+            pages[SHARED + turn] = turn
+            os.fsync(there)  # unlike flush(), it lets other threads run
+    else:
+        os.pwrite(there, bytes([turn]), SHARED + turn)
+
+
 def take_turn(turn, mappings):
     """Both mounts read first, so the stores happen under a shared lease."""
     for fd in there, here:
@@ -45,7 +55,7 @@ def take_turn(turn, mappings):
             pages[off + shift] = turn
     if scenario == "writing_back":
         write_back_during_recall()
-    os.pwrite(there, bytes([turn]), SHARED + turn)
+    change_there(turn)
     if scenario == "locked":
         fcntl.lockf(here, fcntl.LOCK_EX)
     assert mapping[SHARED + turn] == turn, "the other mount's write is not visible"
@@ -67,6 +77,19 @@ def take_turns():
         take_turn(turn, mappings)
 
 
+def change_dirty_pages():
+    os.pread(there, 1, 0)
+    mapping[0] = 1
+    os.pwrite(there, b"\2", 1)
+    mapping[2] = 3
+    mapping.flush()
+    assert os.pread(there, 3, 0) == b"\1\2\3"
+    mapping[SHARED] = 1
+    os.ftruncate(there, MIB)
+    mapping.flush()
+    assert os.fstat(there).st_size == MIB
+
+
 def write_beside(processes):
     """The busy processes stop only after the writes, so an endless recall is a timeout."""
     counts = memoryview(mmap.mmap(-1, 8 * processes)).cast("Q")
@@ -79,8 +102,10 @@ def write_beside(processes):
         while not stop[0] and os.getppid() == parent:
             index = random.choice(STORES) // 8 + process
             value = words[index]
-            if scenario == "storers":
+            if scenario != "readers":
                 words[index] = value + 1
+            if scenario == "syncers" and random.random() < 0.02:
+                mapping.flush((index - process) * 8, mmap.PAGESIZE)
             counts[process] += 1
             time.sleep(PAUSE_S)
         os._exit(0)
@@ -93,12 +118,14 @@ def write_beside(processes):
     stop[0] = 1
     assert not any(os.wait()[1] for _ in range(processes))
     mapping.flush()
-    if scenario == "storers":
+    if scenario != "readers":
         stored = b"".join(os.pread(there, 8 * processes, off) for off in STORES)
         assert sum(memoryview(stored).cast("Q")) == sum(counts)
 
 
-if scenario in ("readers", "storers"):
+if scenario in ("readers", "storers", "syncers"):
     write_beside(24)
+elif scenario == "same_page":
+    change_dirty_pages()
 else:
     take_turns()

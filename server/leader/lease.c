@@ -121,6 +121,8 @@ static void set_mode(struct cfs_leases *t, struct cfs_lease *l, unsigned mode)
 			t->exclusive_ended(t, l->obj->ino);
 	}
 	l->mode = (uint8_t)mode;
+	if (!mode)
+		l->declines = 0;
 }
 
 struct cfs_lease *cfs_lease_grant(struct cfs_leases *t, struct cfs_lease_owner *o, uint64_t ino, bool dir,
@@ -202,6 +204,14 @@ void cfs_lease_break_end(struct cfs_leases *t, struct cfs_lease *l, unsigned kee
 	CFS_ASSERT(l->breaking);
 	l->breaking--;
 	cfs_lease_lower(t, l, keep, open);
+}
+
+void cfs_lease_break_declined(struct cfs_leases *t, struct cfs_lease *l, uint64_t now_ns)
+{
+	l->declines += l->mode && l->declines < CFS_DECLINES_MAX;
+	l->owner->declined_ino = l->obj->ino;
+	l->owner->declined_ns = now_ns;
+	cfs_lease_break_end(t, l, l->mode, true);
 }
 
 void cfs_lease_drop_owner(struct cfs_leases *t, struct cfs_lease_owner *o)

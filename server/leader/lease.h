@@ -26,6 +26,8 @@
 #define CFS_SCAN_MISSES      32u /* see cfs_lease_note_miss() */
 #define CFS_SCAN_WINDOW_NS   (2 * CFS_NSEC_PER_SEC)
 #define CFS_SCAN_RECALLS     512u
+#define CFS_DECLINES_MAX     32u /* of one lease; each costs a writer 50 ms */
+#define CFS_DECLINED_NS      CFS_NSEC_PER_SEC /* see cfs_lease_awaits_writer() */
 #define CFS_CONTEND_PASSES   4u		/* an exclusive lease goes to another session more often than this ... */
 #define CFS_CONTEND_WAIT_MS  100u	/* (once more for each time that it was waited for so long) */
 #define CFS_CONTEND_WINDOW_MS 5000u	/* ... within this, and the file is contended (each may take a while) ... */
@@ -50,6 +52,7 @@ struct cfs_lease_owner {
 	uint64_t scanned_dir, scan_ns; /* where and since when its misses are counted */
 	uint32_t misses, recalls_left;
 	uint64_t rival_ns; /* it is a rival in that directory until then */
+	uint64_t declined_ino, declined_ns; /* the last recall that it has declined */
 	bool collects; /* CFS_HELLO_COLLECTS: its files stay in `written` after the exclusive lease */
 };
 
@@ -86,7 +89,8 @@ struct cfs_lease {
 	uint32_t clean : 1; /* exclusive, but reported to have no dirty data (wire_silence.h) */
 	uint32_t reopened : 1, reopened_beat : 8; /* by OPEN, after that heartbeat of its session */
 	uint8_t mode;	   /* enum cfs_lease_mode; as the holder may still believe */
-	uint8_t keep;	   /* while breaking: the least that these recalls leave */
+	uint8_t keep : 2;  /* while breaking: the least that these recalls leave */
+	uint8_t declines : 6; /* recalls that it has declined since it last had no mode */
 	uint8_t open : 1;
 	uint8_t lacks : 5; /* enum cfs_dir_part: what the holder cannot have cached */
 	uint8_t told : 1, policy : 7; /* the CFS_V_LIMITED and CFS_V_TRASH of an exclusive lease */
@@ -151,6 +155,17 @@ void cfs_lease_lower(struct cfs_leases *t, struct cfs_lease *l, unsigned mode, b
 void cfs_lease_break_begin(struct cfs_lease *l, unsigned keep);
 /* it was answered: lowers to `keep`, sets open */
 void cfs_lease_break_end(struct cfs_leases *t, struct cfs_lease *l, unsigned keep, bool open);
+/* The holder has declined it, and keeps its mode. */
+void cfs_lease_break_declined(struct cfs_leases *t, struct cfs_lease *l, uint64_t now_ns);
+/*
+ * Is a writer about to ask again, whose recall the exclusive holder has declined? A reader that came first would leave the holder
+ * a shared lease, under which it dirties pages and declines anew.
+ */
+static inline bool cfs_lease_awaits_writer(const struct cfs_lease_obj *obj, uint64_t now_ns)
+{
+	return obj && obj->excl && obj->excl->declines && obj->excl->owner->declined_ino == obj->ino &&
+	       now_ns - obj->excl->owner->declined_ns < CFS_DECLINED_NS;
+}
 /* the owner is gone: all its records end, recalls under way or not */
 void cfs_lease_drop_owner(struct cfs_leases *t, struct cfs_lease_owner *o);
 

@@ -196,6 +196,12 @@ static uint32_t narrow(const struct cfs_shard *s, const struct cfs_lease *l, uns
 	return cached & CFS_DIR_NAMES ? flags : flags & ~CFS_BRK_NAME;
 }
 
+/* Only a client repeats a request. Two mounts that both write mappings back would decline each other's recalls. */
+static bool may_decline(const struct shard_op *op, const struct cfs_lease *l)
+{
+	return op->sess && l->owner != &op->sess->leases && !op->barrier && !op->mapped && l->declines < CFS_DECLINES_MAX;
+}
+
 /* one more thing that the holder of `l` must forget */
 static int item_add(struct cfs_shard *s, struct shard_op *op, unsigned i, const struct cfs_fp_break *fb,
 		    struct cfs_lease *l, uint32_t flags)
@@ -219,6 +225,7 @@ static int item_add(struct cfs_shard *s, struct shard_op *op, unsigned i, const 
 	if (flags & CFS_BRK_DATA) {
 		cfs_lease_break_begin(l, fb->to_mode);
 		it->to_mode = fb->to_mode;
+		it->may_decline = fb->to_mode == CFS_LEASE_NONE && may_decline(op, l);
 	}
 	it->flags = cfs_cpu_to_le32(cfs_le32_to_cpu(it->flags) | flags);
 	if ((flags & CFS_BRK_NAME) && item_name(to->brk, it, fb))
@@ -462,6 +469,11 @@ static void op_one_answer(struct cfs_shard *s, struct shard_op *op)
 		op_answered(s, op);
 }
 
+static bool is_declined(const struct cfs_break_item *it, unsigned how)
+{
+	return it->may_decline && (how & CFS_BRKR_DECLINED);
+}
+
 /* the holder has done what the item says; `how`: CFS_BRKR_* */
 static void item_done(struct cfs_shard *s, struct shard_brk *b, const struct cfs_break_item *it, unsigned how)
 {
@@ -495,6 +507,8 @@ static void item_done(struct cfs_shard *s, struct shard_brk *b, const struct cfs
 		l = cfs_lease_get(&s->leases, &b->sess->leases, ino);
 		if (l && b->shed && (how & CFS_BRKR_KEPT) && l->breaking)
 			cfs_lease_break_end(&s->leases, l, CFS_LEASE_SHARED, open);
+		else if (l && is_declined(it, how) && l->breaking)
+			cfs_lease_break_declined(&s->leases, l, s->now_ns);
 		else if (l && (flags & CFS_BRK_DATA) && l->breaking)
 			cfs_lease_break_end(&s->leases, l, it->to_mode, open);
 		else if (l)
@@ -532,7 +546,7 @@ void break_answer(struct cfs_shard *s, struct shard_conn *c, const struct cfs_ms
 	struct cfs_cursor cur;
 	struct shard_op *op;
 	uint64_t held;
-	bool shed;
+	bool shed, declined = false;
 	const uint8_t *how;
 
 	if (!b || b->sess != c->sess)
@@ -558,11 +572,15 @@ void break_answer(struct cfs_shard *s, struct shard_conn *c, const struct cfs_ms
 	    cfs_le32_to_cpu(rep.n) != b->n || keeps_lease(s, b))
 		goto refuse;
 	held = c->sess->leases.n;
-	for (unsigned i = 0; i < b->n; i++)
+	for (unsigned i = 0; i < b->n; i++) {
 		item_done(s, b, &b->items[i], how[i]);
+		declined |= is_declined(&b->items[i], how[i]);
+	}
 	shed = b->shed;
 	brk_free(s, b);
-	if (op)
+	if (op && declined)
+		op_abort(s, op, CFS_E_GRACE);
+	else if (op)
 		op_one_answer(s, op);
 	if (shed)
 		share_answered(s, c->sess, held - c->sess->leases.n);

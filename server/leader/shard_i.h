@@ -191,6 +191,7 @@ struct shard_op {
 	bool recalled_own; /* of that too */
 	bool keep;     /* OPEN: CFS_OPEN_KEEP */
 	bool through;  /* OPEN: CFS_OPEN_THROUGH */
+	bool mapped;   /* OPEN: CFS_OPEN_MAPPED */
 	bool tests_locks; /* OPEN: CFS_OPEN_TEST_LOCKS */
 	uint64_t since_ns; /* OPEN: when it came */
 	bool contended; /* OPEN: it will be told to write through */

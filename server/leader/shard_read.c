@@ -338,6 +338,8 @@ static uint32_t open_refusal(struct cfs_shard *s, const struct shard_op *op, con
 		return EPERM;
 	if (!l && (op->want || op->keep) && share_delays_open(s, op->sess))
 		return CFS_E_GRACE;
+	if (op->want == CFS_LEASE_SHARED && !(l && l->mode) && cfs_lease_awaits_writer(cfs_lease_obj(&s->leases, op->ino), s->now_ns))
+		return CFS_E_GRACE;
 	return op->want > (l ? l->mode : CFS_LEASE_NONE) && barrier_withholds(s, op->ino, op->want) ? CFS_E_GRACE : 0;
 }
 
@@ -427,6 +429,7 @@ static void open_start(struct cfs_shard *s, struct shard_conn *c, const struct c
 	op->since_ns = s->now_ns;
 	op->keep = cfs_le32_to_cpu(req.flags) & CFS_OPEN_KEEP;
 	op->through = cfs_le32_to_cpu(req.flags) & CFS_OPEN_THROUGH;
+	op->mapped = cfs_le32_to_cpu(req.flags) & CFS_OPEN_MAPPED;
 	op->tests_locks = cfs_le32_to_cpu(req.flags) & CFS_OPEN_TEST_LOCKS;
 	open_try(s, op);
 }

@@ -42,6 +42,7 @@ static const struct transition {
 
 	{ IN(NONE_RECALLED) | IN(NONE_LOWERED), ON(END), CFS_LS_NONE },
 	{ IN(SHARED_RECALLED) | IN(SHARED_LOWERED), ON(END), CFS_LS_SHARED },
+	{ LOWERING_SHARED, ON(END), CFS_LS_SHARED }, /* the recall is declined */
 	{ IN(EXCL_RECALLED), ON(END), CFS_LS_EXCL },
 };
 

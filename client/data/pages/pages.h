@@ -176,8 +176,13 @@ void cfs_pages_end_append(struct cfs_data *d);
 /* Forgets the rounds of a recall, at its start and its end. */
 void cfs_pages_reset_rounds(struct cfs_data *d);
 uint32_t cfs_pages_next_round(struct cfs_data *d);
-/* Drops all pages of a shared or an inherited lease. False: the lease was lost meanwhile. */
-bool cfs_pages_sweep_shared(struct cfs_data *d);
+enum cfs_sweep {
+	CFS_SWEEP_DONE,
+	CFS_SWEEP_LOST, /* the lease was lost meanwhile */
+	CFS_SWEEP_DECLINED, /* it has stopped at a dirty page, so the lease must stay */
+};
+/* Drops all pages of a shared or an inherited lease. */
+enum cfs_sweep cfs_pages_sweep_shared(struct cfs_data *d, bool may_decline);
 /* One round under the exclusive lease. Mapped pages come back as WRITEs. */
 void cfs_pages_sweep_exclusive(struct cfs_data *d);
 /* Limits the next round to the pages that requests have brought back. False: there are none. */
@@ -257,6 +262,12 @@ static inline enum cfs_pages_state cfs_pages_state(const struct cfs_data *d)
 static inline bool cfs_pages_have_writers(const struct cfs_data *d)
 {
 	return d->pages.writing.n || d->pages.blocked.n || d->pages.parking;
+}
+
+/* Whether the write-back of a mapping waits for the exclusive lease. */
+static inline bool cfs_pages_mapping_waits(const struct cfs_data *d)
+{
+	return d->pages.blocked.n && d->pages.mapping_blocked;
 }
 
 #endif

@@ -200,7 +200,7 @@ static enum round_end sweep_round(struct cfs_data *d, bool *exact)
 {
 	const uint32_t parked_seq = d->pages.parked_seq, blocked_seq = d->pages.blocked_seq;
 	const uint32_t losses = cfs_lease_losses(d);
-	const bool skips_writes = !*exact && d->pages.blocked.n && d->pages.mapping_blocked;
+	const bool skips_writes = !*exact && cfs_pages_mapping_waits(d);
 	bool done = true;
 
 	for (struct cfs_range range = { 0 }; done && next_due(d, &range);)
@@ -223,7 +223,7 @@ static bool take_suspects(struct cfs_data *d)
 	return unblocked;
 }
 
-bool cfs_pages_sweep_shared(struct cfs_data *d)
+enum cfs_sweep cfs_pages_sweep_shared(struct cfs_data *d, bool may_decline)
 {
 	const uint32_t losses = cfs_lease_losses(d);
 	unsigned stalls = 0;
@@ -238,7 +238,9 @@ bool cfs_pages_sweep_shared(struct cfs_data *d)
 		while (cfs_content_has_readers(d) && cfs_lease_losses(d) == losses)
 			cfs_data_sleep(d);
 		if (cfs_lease_losses(d) != losses)
-			return false;
+			return CFS_SWEEP_LOST;
+		if (may_decline && cfs_pages_mapping_waits(d))
+			return CFS_SWEEP_DECLINED;
 		if (!done && (last || stalls == STALLS_MAX)) {
 			cfs_warn("inode %" PRIu64
 				 ": pages that are being written are in the way of a recall",
@@ -256,7 +258,7 @@ bool cfs_pages_sweep_shared(struct cfs_data *d)
 	if (take_suspects(d))
 		cfs_pages_drop_later(d, 0, UINT64_MAX);
 	d->pages.inherited &= cfs_lease_mode(d) != CFS_LEASE_NONE;
-	return true;
+	return CFS_SWEEP_DONE;
 }
 
 /* Once the lease is lost, requests wait for the end of the recall with their pages locked. */

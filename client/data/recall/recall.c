@@ -15,6 +15,7 @@
 
 enum cause {
 	WANTED, /* the file may be about to change, or its memory is needed */
+	DECLINABLE, /* the same, but the leader would let a mapping's write-back go first */
 	DRAINED, /* drain() has just taken the stores through mappings */
 	RETIRED, /* no other client waits for the file */
 };
@@ -101,7 +102,8 @@ static void drop_attributes(struct cfs_data *d)
 static void lower_once(struct cfs_data *d, enum cfs_lease_mode to, enum cause cause)
 {
 	const bool exclusive = cfs_lease_mode(d) == CFS_LEASE_EXCL;
-	enum outcome outcome;
+	const bool may_decline = cause == DECLINABLE && !cfs_medium_is_exposed(d);
+	enum outcome outcome = READY;
 
 	CFS_MEDIUM(d, recalled);
 	cfs_lease_step(d, CFS_LE_DROP);
@@ -113,8 +115,8 @@ static void lower_once(struct cfs_data *d, enum cfs_lease_mode to, enum cause ca
 	cfs_pages_reset_rounds(d);
 	if (exclusive)
 		outcome = save(d, to, cause == DRAINED);
-	else
-		outcome = cfs_recall_sweep_shared(d) ? READY : LOST;
+	else if (cfs_recall_sweep_shared(d, may_decline) != CFS_SWEEP_DONE)
+		return;
 	if (outcome == LOST)
 		return;
 	if (outcome == READY_TO_SHARE)
@@ -130,8 +132,11 @@ static void lower_once(struct cfs_data *d, enum cfs_lease_mode to, enum cause ca
 
 static void lower(struct cfs_data *d, enum cfs_lease_mode to, enum cause cause)
 {
-	if (cfs_lease_mode(d) == CFS_LEASE_EXCL && to < CFS_LEASE_EXCL)
+	if (cfs_lease_mode(d) == CFS_LEASE_EXCL && to < CFS_LEASE_EXCL) {
 		lower_once(d, to, cause);
+		if (cause == DECLINABLE) /* the write-back has had its turn */
+			cause = WANTED;
+	}
 	if (cfs_lease_mode(d) == CFS_LEASE_SHARED && to < CFS_LEASE_SHARED)
 		lower_once(d, to, cause);
 }
@@ -171,46 +176,59 @@ void cfs_recall_end(struct cfs_data *d)
 	cfs_lease_step(d, CFS_LE_END);
 }
 
-static void lower_recalled(struct cfs_data *d, enum cfs_lease_mode to, enum cause cause)
+/* False: the recall is declined. */
+static bool lower_recalled(struct cfs_data *d, enum cfs_lease_mode to, enum cause cause)
 {
 	const uint32_t writes = cfs_data_page_events(d).writes;
 	const uint64_t since_ns = cfs_boot_ns();
 
 	if (cfs_lease_mode(d) > to) {
 		lower(d, to, cause);
-		if (cause == WANTED)
+		if (cfs_lease_mode(d) > to)
+			return false;
+		if (cause == WANTED || cause == DECLINABLE)
 			cfs_acquire_turn_given(d, since_ns, writes);
 	} else if (cfs_lease_mode(d) == CFS_LEASE_NONE && cfs_pages_are_inherited(d)) {
 		/* The mode of the previous daemon's lease is unknown, so everything goes. */
-		if (cfs_recall_sweep_shared(d))
+		const enum cfs_sweep result = cfs_recall_sweep_shared(d, cause == DECLINABLE);
+
+		if (result == CFS_SWEEP_DONE)
 			drop_attributes(d);
+		return result != CFS_SWEEP_DECLINED;
 	}
+	return true;
 }
 
-static bool break_lease(struct cfs_client *c, uint64_t ino, enum cfs_lease_mode to, enum cause cause)
+/* Returns CFS_BRKR_OPEN and CFS_BRKR_DECLINED. */
+static uint8_t break_lease(struct cfs_client *c, uint64_t ino, enum cfs_lease_mode to, enum cause cause)
 {
 	struct cfs_data_ctx *g = cfs_data_ctx_of(c);
 	const bool inherited = g && g->p.inherited;
 	struct cfs_data *d = inherited ? cfs_data_get_ino(g, ino) : cfs_data_find(c, ino);
-	bool open;
+	uint8_t answer;
 
 	if (!d)
-		return false;
+		return 0;
 	if (inherited && g->p.takeover) /* a late COMMIT must not follow the next holder's writes */
 		g->p.takeover->await_commits(c, ino);
 	cfs_data_lock(d);
 	cfs_acquire_prepare(d);
 	cfs_recall_begin(d);
-	lower_recalled(d, to, cause);
+	answer = lower_recalled(d, to, cause) ? 0 : CFS_BRKR_DECLINED;
 	cfs_recall_end(d);
-	open = d->n_open > 0;
+	answer |= d->n_open ? CFS_BRKR_OPEN : 0;
 	cfs_data_unlock_put(&d);
-	return open;
+	return answer;
 }
 
 bool cfs_data_break(struct cfs_client *c, uint64_t ino, unsigned to_mode)
 {
-	return break_lease(c, ino, to_mode, WANTED);
+	return break_lease(c, ino, to_mode, WANTED) & CFS_BRKR_OPEN;
+}
+
+uint8_t cfs_data_break_or_decline(struct cfs_client *c, uint64_t ino)
+{
+	return break_lease(c, ino, CFS_LEASE_NONE, DECLINABLE);
 }
 
 void cfs_data_defer_recall(struct cfs_client *c, uint64_t ino)
@@ -278,7 +296,7 @@ void cfs_data_drain_recalled(struct cfs_client *c, const uint64_t *inos, unsigne
  */
 bool cfs_data_break_drained(struct cfs_client *c, uint64_t ino, unsigned to_mode)
 {
-	const bool open = break_lease(c, ino, to_mode, DRAINED);
+	const bool open = break_lease(c, ino, to_mode, DRAINED) & CFS_BRKR_OPEN;
 	const uint64_t until_ms = cfs_data_now_ms() + TRUNCATION_WAIT_MS;
 	CFS_DATA_FIND_LOCKED(d, c, ino);
 

@@ -15,7 +15,7 @@ void cfs_recall_lower(struct cfs_data *d, enum cfs_lease_mode to);
 /* Ends it when no other client waits for the file, so that the pages and content may stay. */
 void cfs_recall_retire(struct cfs_data *d);
 /* cfs_pages_sweep_shared(), which also copies the large folios that it has to leave behind. */
-bool cfs_recall_sweep_shared(struct cfs_data *d);
+enum cfs_sweep cfs_recall_sweep_shared(struct cfs_data *d, bool may_decline);
 /* Ends the offer, and has the program's descriptors counted in @n_open. May drop the lock. */
 void cfs_recall_withdraw(struct cfs_data *d);
 /*

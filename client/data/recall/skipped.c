@@ -42,21 +42,22 @@ static int copy(struct cfs_data *d, struct cfs_range range)
 }
 
 /* Requests are served during a read, so another sweep follows it. After a failure, hashes remain. */
-bool cfs_recall_sweep_shared(struct cfs_data *d)
+enum cfs_sweep cfs_recall_sweep_shared(struct cfs_data *d, bool may_decline)
 {
 	const uint32_t losses = cfs_lease_losses(d);
 	struct cfs_rangeset tried = { 0 };
 	struct cfs_range range;
-	bool held = cfs_pages_sweep_shared(d);
+	enum cfs_sweep result = cfs_pages_sweep_shared(d, may_decline);
 	int rc = 0;
 
-	for (unsigned n = 0; held && !rc && n < READS_MAX; n++) {
+	for (unsigned n = 0; result == CFS_SWEEP_DONE && !rc && n < READS_MAX; n++) {
 		if (!cfs_folios_next_to_copy(d, &tried, &range))
 			break;
 		cfs_rangeset_add(&tried, range.off, range.end);
 		rc = copy(d, range);
-		held = cfs_lease_losses(d) == losses && cfs_pages_sweep_shared(d);
+		result = cfs_lease_losses(d) == losses ? cfs_pages_sweep_shared(d, may_decline) :
+							 CFS_SWEEP_LOST;
 	}
 	cfs_rangeset_clear(&tried);
-	return held;
+	return result;
 }

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: MIT
+/* lane: gate */
+/* Proves: a holder that declines a recall writes first, and delays the others only within bounds. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "selftests/lib/c/shard_world.h"
+#include "server/leader/lease.h"
+
+#include <sys/stat.h>
+
+static uint64_t file;
+
+static uint32_t open_now(struct client *c, enum cfs_lease_mode want)
+{
+	struct cfs_open_rep rep;
+
+	return client_open(c, file, want, CFS_OPEN_KEEP, &rep);
+}
+
+static uint64_t ask(struct shard_test *t, struct client *c, enum cfs_lease_mode want,
+		    uint32_t flags)
+{
+	return client_send(c, CFS_OP_OPEN, -1, t->buf, body_open(t->buf, file, want, flags));
+}
+
+/* Every client answers its recalls with @how. Returns the status of the request. */
+static uint32_t finish(struct client *c, uint64_t tag, uint8_t how)
+{
+	world_answer_all(c->w, how | CFS_BRKR_OPEN);
+	return client_reply(c, tag, NULL);
+}
+
+static uint32_t try_writing(struct shard_test *t, uint32_t flags, uint8_t how)
+{
+	return finish(t->b, ask(t, t->b, CFS_LEASE_EXCL, flags), how);
+}
+
+static int setup(void **state)
+{
+	const int rc = shard_test_setup(state);
+	struct shard_test *t = *state;
+
+	file = client_create(t->c, CFS_INO_ROOT, "file", S_IFREG | 0644, 0, NULL);
+	assert_int_equal(open_now(t->a, CFS_LEASE_SHARED), 0);
+	return rc;
+}
+
+static void decline_and_take_lease(struct shard_test *t)
+{
+	const uint64_t writer = ask(t, t->b, CFS_LEASE_EXCL, 0);
+	const uint64_t holder = ask(t, t->a, CFS_LEASE_EXCL, CFS_OPEN_MAPPED);
+
+	assert_int_equal(finish(t->b, writer, CFS_BRKR_DECLINED), CFS_E_GRACE);
+	assert_int_equal(finish(t->a, holder, 0), 0);
+}
+
+static void the_writer_comes_before_readers(void **state)
+{
+	struct shard_test *t = *state;
+
+	decline_and_take_lease(t);
+	assert_int_equal(open_now(t->c, CFS_LEASE_SHARED), CFS_E_GRACE);
+	assert_int_equal(open_now(t->a, CFS_LEASE_SHARED), 0);
+	assert_int_equal(try_writing(t, 0, 0), 0);
+	assert_int_equal(finish(t->c, ask(t, t->c, CFS_LEASE_SHARED, 0), 0), 0);
+}
+
+static void readers_go_on_if_the_writer_has_left(void **state)
+{
+	struct shard_test *t = *state;
+
+	decline_and_take_lease(t);
+	fake_clock_advance_ms(&t->w->clock, CFS_DECLINED_NS / CFS_NSEC_PER_MSEC);
+	assert_int_equal(finish(t->c, ask(t, t->c, CFS_LEASE_SHARED, 0), 0), 0);
+}
+
+static void a_truncation_is_applied_only_when_repeated(void **state)
+{
+	struct shard_test *t = *state;
+	const size_t len = body_truncate(t->buf, file, 7);
+	uint64_t tag = client_send(t->b, CFS_OP_SETATTR, 0, t->buf, len);
+	struct cfs_attr_rep rep;
+
+	assert_int_equal(finish(t->b, tag, CFS_BRKR_DECLINED), CFS_E_GRACE);
+	assert_int_equal(client_getattr(t->c, file, &rep), 0);
+	assert_int_equal(cfs_le64_to_cpu(rep.attr.size), 0);
+	tag = client_repeat(t->b, CFS_OP_SETATTR, 0, t->buf, len);
+	client_no_reply(t->b);
+	assert_int_equal(finish(t->b, tag, 0), 0);
+	assert_int_equal(client_getattr(t->c, file, &rep), 0);
+	assert_int_equal(cfs_le64_to_cpu(rep.attr.size), 7);
+}
+
+static void each_lease_has_a_limit(void **state)
+{
+	struct shard_test *t = *state;
+
+	for (unsigned lease = 0; lease < 2; lease++) {
+		for (unsigned i = 0; i < CFS_DECLINES_MAX; i++)
+			assert_int_equal(try_writing(t, 0, CFS_BRKR_DECLINED), CFS_E_GRACE);
+		assert_int_equal(try_writing(t, 0, CFS_BRKR_DECLINED), 0);
+		assert_int_equal(finish(t->a, ask(t, t->a, CFS_LEASE_SHARED, 0), 0), 0);
+	}
+}
+
+static void another_mapping_is_not_put_off(void **state)
+{
+	struct shard_test *t = *state;
+
+	assert_int_equal(try_writing(t, 0, CFS_BRKR_DECLINED), CFS_E_GRACE);
+	assert_int_equal(try_writing(t, CFS_OPEN_MAPPED, CFS_BRKR_DECLINED), 0);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, shard_test_teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(the_writer_comes_before_readers),
+		TEST(readers_go_on_if_the_writer_has_left),
+		TEST(a_truncation_is_applied_only_when_repeated),
+		TEST(each_lease_has_a_limit),
+		TEST(another_mapping_is_not_put_off),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
