@@ -1,5 +1,5 @@
 #!/bin/bash
-# smoke.sh: runs in the guest: a server and two mounts on the kernel that is there, a choice of the coherence and POSIX
+# smoke.sh [COHERENCE_CASE...]: runs in the guest: a server and two mounts on the kernel that is there, a choice of the coherence and POSIX
 # checks (those without thousands of operations), and an fsck of what they leave behind. Speaks TAP.
 # shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
@@ -34,4 +34,8 @@ cluster_end
 try "fsck finds nothing wrong" cluster_fsck
 mkdir submounts && cd submounts || exit 1
 T_DIR=$PWD tap_from "$T_TOP/selftests/coherence/submounts.sh"
+for name; do
+	mkdir "../$name" && cd "../$name" || exit 1
+	T_DIR=$PWD T_SLOW=10 tap_from "$T_TOP/selftests/coherence/$name.sh"
+done
 done_testing
