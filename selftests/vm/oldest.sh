@@ -12,5 +12,5 @@
 # shellcheck source=selftests/lib/vm.sh
 . "$T_TOP/selftests/lib/vm.sh"
 vm_need 6.1
-vm_tap --kernel 6.1 --cpus 1 --timeout 1500 --disk "$T_DIR/scratch,size=8G" -- "$T_TOP/selftests/vm/guest/smoke.sh" dirty_mapping
+vm_tap --kernel 6.1 --cpus 1 --timeout 1500 --disk "$T_DIR/scratch,size=8G" -- "$T_TOP/selftests/vm/guest/smoke.sh" mapped_calls
 done_testing

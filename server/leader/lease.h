@@ -92,6 +92,7 @@ struct cfs_lease {
 	uint8_t keep : 2;  /* while breaking: the least that these recalls leave */
 	uint8_t declines : 6; /* recalls that it has declined since it last had no mode */
 	uint8_t open : 1;
+	uint8_t overtaken : 1; /* recalled for a holder that has declined: see open_is_void() */
 	uint8_t lacks : 5; /* enum cfs_dir_part: what the holder cannot have cached */
 	uint8_t told : 1, policy : 7; /* the CFS_V_LIMITED and CFS_V_TRASH of an exclusive lease */
 	uint32_t volume_hash, conversions; /* of its inode, as a barrier found it after so many */

@@ -155,7 +155,7 @@ static void item_data(struct cfs_shard *s, struct shard_brk *b)
 	for (struct cfs_list *pos = b->sess->ops.next; pos != &b->sess->ops; pos = pos->next) {
 		struct shard_op *op = cfs_list_entry(pos, struct shard_op, sess_link);
 
-		if (op->opcode == CFS_OP_COMMIT && op->state == OP_KEYS)
+		if ((op->opcode == CFS_OP_COMMIT || op->opcode == CFS_OP_SETATTR) && op->state == OP_KEYS)
 			op_wake(s, op);
 	}
 }
@@ -196,10 +196,18 @@ static uint32_t narrow(const struct cfs_shard *s, const struct cfs_lease *l, uns
 	return cached & CFS_DIR_NAMES ? flags : flags & ~CFS_BRK_NAME;
 }
 
+static bool requester_has_declined(const struct cfs_shard *s, const struct shard_op *op, uint64_t ino)
+{
+	const struct cfs_lease *own = op->sess ? cfs_lease_get(&s->leases, &op->sess->leases, ino) : NULL;
+
+	return own && own->declines;
+}
+
 /* Only a client repeats a request. Two mounts that both write mappings back would decline each other's recalls. */
 static bool may_decline(const struct shard_op *op, const struct cfs_lease *l)
 {
-	return op->sess && l->owner != &op->sess->leases && !op->barrier && !op->mapped && l->declines < CFS_DECLINES_MAX;
+	return op->sess && l->owner != &op->sess->leases && !op->barrier && !op->mapped && !l->overtaken &&
+	       l->declines < CFS_DECLINES_MAX;
 }
 
 /* one more thing that the holder of `l` must forget */
@@ -225,6 +233,7 @@ static int item_add(struct cfs_shard *s, struct shard_op *op, unsigned i, const 
 	if (flags & CFS_BRK_DATA) {
 		cfs_lease_break_begin(l, fb->to_mode);
 		it->to_mode = fb->to_mode;
+		l->overtaken = requester_has_declined(s, op, fb->ino);
 		it->may_decline = fb->to_mode == CFS_LEASE_NONE && may_decline(op, l);
 	}
 	it->flags = cfs_cpu_to_le32(cfs_le32_to_cpu(it->flags) | flags);

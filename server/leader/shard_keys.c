@@ -9,7 +9,7 @@
  * passes the wake on (shard_run) if it did not take the key, or took it shared.
  *
  * COMMIT of a session that is asked to flush (docs/internals/lease-protocol.md, "Flushing") goes past requests that wait for
- * recalls: they wait for that flush, perhaps by way of others.
+ * recalls: they wait for that flush, perhaps by way of others. So does its truncation of a recalled file.
  */
 #include "server/leader/slow_ops_i.h"
 
@@ -54,12 +54,25 @@ static void key_put(struct cfs_shard *s, struct shard_key *k)
 	cfs_slab_put(&s->key_pool, k);
 }
 
-static bool flushes(const struct shard_op *op)
+/* The holder's kernel writes no mapped page back until its truncation is answered. */
+static bool truncates_recalled(const struct cfs_shard *s, const struct shard_op *op)
 {
-	return op->opcode == CFS_OP_COMMIT && op->sess && op->sess->data_breaks;
+	struct cfs_setattr_req req;
+	const struct cfs_lease *l;
+
+	if (op->opcode != CFS_OP_SETATTR || op->len != sizeof(req))
+		return false;
+	memcpy(&req, op->body, sizeof(req));
+	l = cfs_lease_get(&s->leases, &op->sess->leases, cfs_le64_to_cpu(req.ino));
+	return l && l->breaking && (cfs_le32_to_cpu(req.valid) & ~(CFS_SA_KILLPRIV | CFS_SA_MTIME)) == CFS_SA_SIZE;
 }
 
-static bool held_against(const struct shard_key *k, const struct shard_op *op, bool exclusive)
+static bool flushes(const struct cfs_shard *s, const struct shard_op *op)
+{
+	return op->sess && op->sess->data_breaks && (op->opcode == CFS_OP_COMMIT || truncates_recalled(s, op));
+}
+
+static bool held_against(const struct cfs_shard *s, const struct shard_key *k, const struct shard_op *op, bool exclusive)
 {
 	struct cfs_list *pos;
 
@@ -70,18 +83,18 @@ static bool held_against(const struct shard_key *k, const struct shard_op *op, b
 
 		if (h->op == op || !(exclusive || h->exclusive))
 			continue;
-		if (h->op->state == OP_BREAK && flushes(op))
+		if (h->op->state == OP_BREAK && flushes(s, op))
 			continue;
 		return true;
 	}
 	return false;
 }
 
-static bool older_waits(const struct shard_key *k, const struct shard_op *op, bool exclusive)
+static bool older_waits(const struct cfs_shard *s, const struct shard_key *k, const struct shard_op *op, bool exclusive)
 {
 	struct cfs_list *pos;
 
-	if (flushes(op))
+	if (flushes(s, op))
 		return false;
 	cfs_list_for_each(pos, &k->waiters) {
 		const struct shard_op *w = cfs_list_entry(pos, struct shard_op, wait_link);
@@ -135,7 +148,7 @@ int keys_acquire(struct cfs_shard *s, struct shard_op *op, const struct cfs_fp_k
 	CFS_ASSERT(!op->n_keys);
 	for (i = 0; i < n; i++) {
 		k = key_find(s, keys[i].ino, keys[i].name_hash);
-		if (k && (held_against(k, op, keys[i].exclusive) || older_waits(k, op, keys[i].exclusive))) {
+		if (k && (held_against(s, k, op, keys[i].exclusive) || older_waits(s, k, op, keys[i].exclusive))) {
 			keys_wait(s, op, keys[i].ino, keys[i].name_hash, keys[i].exclusive);
 			return -EAGAIN;
 		}
@@ -169,7 +182,7 @@ int keys_acquire(struct cfs_shard *s, struct shard_op *op, const struct cfs_fp_k
 /* an OPEN waits for other sessions' requests only; those behind it wait for it all the same */
 static bool must_wait(struct cfs_shard *s, const struct shard_key *k, const struct shard_op *w)
 {
-	return w->opcode == CFS_OP_OPEN ? keys_foreign(s, k->ino, w->sess) : held_against(k, w, w->wait_excl);
+	return w->opcode == CFS_OP_OPEN ? keys_foreign(s, k->ino, w->sess) : held_against(s, k, w, w->wait_excl);
 }
 
 /* let the oldest waiter try, if it may have the key now, and who flushes in any case; may free the key */
@@ -182,7 +195,7 @@ static void key_kick(struct cfs_shard *s, struct shard_key *k)
 	cfs_list_for_each_safe(pos, tmp, &k->waiters) {
 		w = cfs_list_entry(pos, struct shard_op, wait_link);
 		last = tmp == &k->waiters || !s->data_breaks;
-		if ((oldest || flushes(w)) && !must_wait(s, k, w))
+		if ((oldest || flushes(s, w)) && !must_wait(s, k, w))
 			op_wake(s, w);
 		oldest = false;
 		if (last)

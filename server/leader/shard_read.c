@@ -343,6 +343,15 @@ static uint32_t open_refusal(struct cfs_shard *s, const struct shard_op *op, con
 	return op->want > (l ? l->mode : CFS_LEASE_NONE) && barrier_withholds(s, op->ino, op->want) ? CFS_E_GRACE : 0;
 }
 
+/*
+ * A client ignores a grant if a recall came during its OPEN, and E_GRACE does not end an OPEN. A writer that waited for a declining
+ * holder would therefore lose its turn each time. An answer without a lease makes it start another OPEN.
+ */
+static bool open_is_void(const struct shard_op *op, const struct cfs_lease *l)
+{
+	return op->want == CFS_LEASE_EXCL && l && l->overtaken && l->obj->excl && l->obj->excl->declines;
+}
+
 /* one step of an OPEN: answer it, or let it wait for what is in its way. Called again when that may have gone */
 void open_try(struct cfs_shard *s, struct shard_op *op)
 {
@@ -386,6 +395,13 @@ void open_try(struct cfs_shard *s, struct shard_op *op)
 	}
 	if (op->q->ops.next != &op->q_link || (l && l->breaking)) {
 		op->state = OP_OPENQ;
+		return;
+	}
+	if (open_is_void(op, l)) {
+		l->overtaken = false;
+		op->contended = false;
+		op->want = CFS_LEASE_NONE;
+		open_finish(s, op);
 		return;
 	}
 	conflict = open_conflict(s, op);

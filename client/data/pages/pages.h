@@ -183,6 +183,8 @@ enum cfs_sweep {
 };
 /* Drops all pages of a shared or an inherited lease. */
 enum cfs_sweep cfs_pages_sweep_shared(struct cfs_data *d, bool may_decline);
+/* Whether a recall is dropping pages that a mapping may have dirtied. */
+bool cfs_pages_sweep_needs_writes(const struct cfs_data *d);
 /* One round under the exclusive lease. Mapped pages come back as WRITEs. */
 void cfs_pages_sweep_exclusive(struct cfs_data *d);
 /* Limits the next round to the pages that requests have brought back. False: there are none. */
@@ -262,6 +264,12 @@ static inline enum cfs_pages_state cfs_pages_state(const struct cfs_data *d)
 static inline bool cfs_pages_have_writers(const struct cfs_data *d)
 {
 	return d->pages.writing.n || d->pages.blocked.n || d->pages.parking;
+}
+
+/* The flags of an inherited open are unknown. */
+static inline bool cfs_pages_may_be_mapped(const struct cfs_data *d)
+{
+	return d->n_mappers || (d->n_open && d->g->p.inherited);
 }
 
 /* Whether the write-back of a mapping waits for the exclusive lease. */

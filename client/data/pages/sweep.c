@@ -33,6 +33,22 @@ static void set_sweep(struct cfs_data *d, uint64_t off, uint64_t end)
 	cfs_data_wake(d);
 }
 
+static bool may_be_dirty(const struct cfs_data *d)
+{
+	return cfs_pages_may_be_mapped(d) && !cfs_medium_is_exposed(d);
+}
+
+bool cfs_pages_sweep_needs_writes(const struct cfs_data *d)
+{
+	return d->pages.sweep.off < d->pages.sweep.end && may_be_dirty(d);
+}
+
+/* The kernel holds WRITEs back until the truncation ends, which may wait for another such mount. */
+static bool truncation_holds_writes(const struct cfs_data *d)
+{
+	return cfs_attrs_is_truncating(d) && may_be_dirty(d);
+}
+
 /* The pages between two waiting READs. */
 struct piece {
 	struct cfs_range range;
@@ -86,7 +102,8 @@ static uint32_t recall_patience(const struct cfs_data *d, const void *arg)
 
 	if (d->pages.blocked_seq != w->blocked_seq || cfs_lease_losses(d) != w->lost_seq)
 		return 0;
-	return d->pages.blocked.n ? cfs_data_ms_until(w->until) : CFS_DATA_FOR_EVER;
+	return d->pages.blocked.n || truncation_holds_writes(d) ? cfs_data_ms_until(w->until) :
+								  CFS_DATA_FOR_EVER;
 }
 
 /* False: a blocked write has got in the way, or the lease was lost. */
@@ -193,7 +210,7 @@ enum round_end {
 	SWEPT,
 	PARKING, /* the drop is getting past dirty pages */
 	INTERRUPTED,
-	STALLED, /* the kernel holds a WRITE back until the waiting ones are answered */
+	STALLED, /* the kernel holds a WRITE back until the waiting requests are answered */
 };
 
 static enum round_end sweep_round(struct cfs_data *d, bool *exact)
@@ -209,7 +226,8 @@ static enum round_end sweep_round(struct cfs_data *d, bool *exact)
 		return SWEPT;
 	if (d->pages.parked_seq != parked_seq)
 		return PARKING;
-	if (!skips_writes || d->pages.blocked_seq != blocked_seq || cfs_content_has_readers(d))
+	if (!(skips_writes || truncation_holds_writes(d)) || d->pages.blocked_seq != blocked_seq ||
+	    cfs_content_has_readers(d))
 		return INTERRUPTED;
 	return d->g->p.is_blocked(d->pages.drop_tid) ? STALLED : INTERRUPTED;
 }
@@ -239,7 +257,7 @@ enum cfs_sweep cfs_pages_sweep_shared(struct cfs_data *d, bool may_decline)
 			cfs_data_sleep(d);
 		if (cfs_lease_losses(d) != losses)
 			return CFS_SWEEP_LOST;
-		if (may_decline && cfs_pages_mapping_waits(d))
+		if (may_decline && (cfs_pages_mapping_waits(d) || result == STALLED))
 			return CFS_SWEEP_DECLINED;
 		if (!done && (last || stalls == STALLS_MAX)) {
 			cfs_warn("inode %" PRIu64

@@ -15,7 +15,7 @@
 
 enum cause {
 	WANTED, /* the file may be about to change, or its memory is needed */
-	DECLINABLE, /* the same, but the leader would let a mapping's write-back go first */
+	DECLINABLE, /* the same, but a mapping's write-back may go first */
 	DRAINED, /* drain() has just taken the stores through mappings */
 	RETIRED, /* no other client waits for the file */
 };
@@ -102,6 +102,7 @@ static void drop_attributes(struct cfs_data *d)
 static void lower_once(struct cfs_data *d, enum cfs_lease_mode to, enum cause cause)
 {
 	const bool exclusive = cfs_lease_mode(d) == CFS_LEASE_EXCL;
+	const bool continued = cfs_lease_state(d) == CFS_LS_SHARED_LOWERED;
 	const bool may_decline = cause == DECLINABLE && !cfs_medium_is_exposed(d);
 	enum outcome outcome = READY;
 
@@ -112,7 +113,8 @@ static void lower_once(struct cfs_data *d, enum cfs_lease_mode to, enum cause ca
 	if (cfs_lease_mode(d) == CFS_LEASE_NONE) /* lost meanwhile */
 		return;
 	CFS_MEDIUM(d, shut);
-	cfs_pages_reset_rounds(d);
+	if (!continued) /* otherwise new READs go on waiting, so that no mapping dirties a page again */
+		cfs_pages_reset_rounds(d);
 	if (exclusive)
 		outcome = save(d, to, cause == DRAINED);
 	else if (cfs_recall_sweep_shared(d, may_decline) != CFS_SWEEP_DONE)
@@ -132,11 +134,8 @@ static void lower_once(struct cfs_data *d, enum cfs_lease_mode to, enum cause ca
 
 static void lower(struct cfs_data *d, enum cfs_lease_mode to, enum cause cause)
 {
-	if (cfs_lease_mode(d) == CFS_LEASE_EXCL && to < CFS_LEASE_EXCL) {
+	if (cfs_lease_mode(d) == CFS_LEASE_EXCL && to < CFS_LEASE_EXCL)
 		lower_once(d, to, cause);
-		if (cause == DECLINABLE) /* the write-back has had its turn */
-			cause = WANTED;
-	}
 	if (cfs_lease_mode(d) == CFS_LEASE_SHARED && to < CFS_LEASE_SHARED)
 		lower_once(d, to, cause);
 }
@@ -174,6 +173,14 @@ void cfs_recall_end(struct cfs_data *d)
 	cfs_pages_reset_rounds(d);
 	cfs_lease_void_grants(d);
 	cfs_lease_step(d, CFS_LE_END);
+}
+
+bool cfs_recall_try_end(struct cfs_data *d)
+{
+	cfs_recall_begin(d);
+	lower(d, CFS_LEASE_NONE, DECLINABLE);
+	cfs_recall_end(d);
+	return cfs_lease_mode(d) == CFS_LEASE_NONE;
 }
 
 /* False: the recall is declined. */
@@ -259,7 +266,7 @@ static void drain(struct cfs_data *d)
 	uint64_t until_ms;
 
 	cfs_writeback_most(d);
-	if (cfs_lease_mode(d) != CFS_LEASE_EXCL || !(d->n_mappers || (d->n_open && d->g->p.inherited)))
+	if (cfs_lease_mode(d) != CFS_LEASE_EXCL || !cfs_pages_may_be_mapped(d))
 		return;
 	until_ms = cfs_data_now_ms() + STORES_WAIT_MS;
 	cfs_pages_drop_wait(d, 0, UINT64_MAX, while_exclusive, &until_ms);

@@ -12,6 +12,8 @@ void cfs_recall_begin(struct cfs_data *d);
 void cfs_recall_end(struct cfs_data *d);
 /* Lowers the lease, if it is above @to. Drops the lock. */
 void cfs_recall_lower(struct cfs_data *d, enum cfs_lease_mode to);
+/* A whole recall to no lease. False: the lease stays, because a mapping has dirty pages. */
+bool cfs_recall_try_end(struct cfs_data *d);
 /* Ends it when no other client waits for the file, so that the pages and content may stay. */
 void cfs_recall_retire(struct cfs_data *d);
 /* cfs_pages_sweep_shared(), which also copies the large folios that it has to leave behind. */

@@ -24,7 +24,7 @@
 /*
  * Lock held: no lease any more, none being asked for, and no page of [off, end) in the kernel that could answer a read (cached: there may
  * be some; holds: the last one may be locked by this write, and is not up to date then). 0; CFS_DATA_UNLEASED: do it under the exclusive
- * lease: it is held, or READs do not let us have our way.
+ * lease: it is held, a mapping needs it, or READs do not let us have our way.
  */
 static int let_go(struct cfs_data *d, uint64_t off, uint64_t end, bool cached, bool holds)
 {
@@ -48,9 +48,8 @@ static int let_go(struct cfs_data *d, uint64_t off, uint64_t end, bool cached, b
 			continue;
 		}
 		if (cfs_lease_mode(d) == CFS_LEASE_SHARED) {
-			cfs_recall_begin(d);
-			cfs_recall_lower(d, CFS_LEASE_NONE);
-			cfs_recall_end(d);
+			if (!cfs_recall_try_end(d))
+				return CFS_DATA_UNLEASED;
 			dropped = !cached || first >= last;
 			continue;
 		}

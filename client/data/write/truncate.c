@@ -101,6 +101,10 @@ static int shrink(struct cfs_data *d, uint64_t size, bool kill_priv, struct cfs_
 	if (cfs_lease_mode(d) == CFS_LEASE_EXCL)
 		cfs_content_cut(d, size);
 	t.truncation = cfs_attrs_begin_truncation(d, size);
+	if (cfs_lease_is_recalled(d)) { /* as if the recall had begun after the truncation */
+		cfs_lease_void_grants(d);
+		cfs_data_wake(d);
+	}
 	cfs_data_unlock(d);
 	if (cut_steadily(&t)) {
 		/* The kernel was told that it failed, and still has the old size and pages. */
@@ -137,17 +141,28 @@ static int flush_before(struct cfs_data *d, uint64_t size, bool trim)
 	return cfs_given_up(rc) ? rc : 0; /* a full cluster must not prevent a truncation */
 }
 
+/* The kernel writes no page back during a truncation, so a recall's drop may be waiting for it. */
+static bool is_busy(const struct cfs_data *d)
+{
+	return cfs_attrs_is_truncating(d) || cfs_content_is_busy(d) ||
+	       (!cfs_pages_sweep_needs_writes(d) &&
+		(cfs_lease_is_recalled(d) || cfs_acquire_is_opening(d)));
+}
+
 /* Waits until nothing else is in progress on the file. -ERESTART: start again. */
 static int await_quiet(struct cfs_data *d)
 {
 	uint64_t since = 0;
 	int rc = 0;
 
-	while (!rc && (cfs_lease_is_recalled(d) || cfs_acquire_is_opening(d) ||
-		       cfs_attrs_is_truncating(d) || cfs_content_is_busy(d)))
+	while (!rc && is_busy(d))
 		rc = cfs_data_wait(d, &since);
-	if (!rc && cfs_lease_mode(d) == CFS_LEASE_EXCL) /* the session must be alive */
+	/* The session must be alive. Unlike cfs_acquire_lease(), a restart waits for no recall. */
+	if (!rc && cfs_lease_mode(d) == CFS_LEASE_EXCL && !cfs_lease_is_recalled(d)) {
+		if (cfs_pages_may_be_mapped(d) && !cfs_client_live(d->g->c, d->ino))
+			return -ERESTART;
 		rc = cfs_acquire_lease(d, CFS_LEASE_EXCL, 0, 0, 0, NULL);
+	}
 	if (!rc)
 		rc = cfs_content_wait_idle(d);
 	if (rc || cfs_call_fenced(d->g->c, d->ino))

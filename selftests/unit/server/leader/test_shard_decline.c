@@ -70,6 +70,21 @@ static void the_writer_comes_before_readers(void **state)
 	assert_int_equal(finish(t->c, ask(t, t->c, CFS_LEASE_SHARED, 0), 0), 0);
 }
 
+static void a_recalled_writer_starts_another_open(void **state)
+{
+	struct shard_test *t = *state;
+	struct cfs_open_rep rep;
+
+	assert_int_equal(open_now(t->b, CFS_LEASE_SHARED), 0);
+	decline_and_take_lease(t);
+	assert_int_equal(client_open(t->b, file, CFS_LEASE_EXCL, CFS_OPEN_KEEP, &rep), 0);
+	assert_int_equal(cfs_le32_to_cpu(rep.lease), CFS_LEASE_NONE);
+	client_no_break(t->a);
+	ask(t, t->b, CFS_LEASE_EXCL, 0);
+	client_no_reply(t->b);
+	shard_test_yield(t->a, CFS_BRK_DATA | CFS_BRK_ATTR, 0);
+}
+
 static void readers_go_on_if_the_writer_has_left(void **state)
 {
 	struct shard_test *t = *state;
@@ -116,16 +131,43 @@ static void another_mapping_is_not_put_off(void **state)
 	assert_int_equal(try_writing(t, CFS_OPEN_MAPPED, CFS_BRKR_DECLINED), 0);
 }
 
+static void a_holder_that_has_declined_is_not_put_off(void **state)
+{
+	struct shard_test *t = *state;
+
+	assert_int_equal(open_now(t->b, CFS_LEASE_SHARED), 0);
+	assert_int_equal(try_writing(t, 0, CFS_BRKR_DECLINED), CFS_E_GRACE);
+	assert_int_equal(finish(t->a, ask(t, t->a, CFS_LEASE_EXCL, 0), CFS_BRKR_DECLINED), 0);
+}
+
+static void a_recalled_holder_truncates_before_it_answers(void **state)
+{
+	struct shard_test *t = *state;
+	const uint64_t other =
+		client_send(t->b, CFS_OP_SETATTR, 0, t->buf, body_truncate(t->buf, file, 7));
+	const uint64_t own =
+		client_send(t->a, CFS_OP_SETATTR, 0, t->buf, body_truncate(t->buf, file, 9));
+
+	for (unsigned i = 0; i < 2; i++) /* its creator has the attributes */
+		shard_test_yield(t->c, CFS_BRK_ATTR, 0);
+	assert_int_equal(client_reply(t->a, own, NULL), 0);
+	client_no_reply(t->b);
+	assert_int_equal(finish(t->b, other, 0), 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, shard_test_teardown)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(the_writer_comes_before_readers),
+		TEST(a_recalled_writer_starts_another_open),
 		TEST(readers_go_on_if_the_writer_has_left),
 		TEST(a_truncation_is_applied_only_when_repeated),
 		TEST(each_lease_has_a_limit),
 		TEST(another_mapping_is_not_put_off),
+		TEST(a_holder_that_has_declined_is_not_put_off),
+		TEST(a_recalled_holder_truncates_before_it_answers),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
