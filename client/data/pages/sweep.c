@@ -33,10 +33,10 @@ static void set_sweep(struct cfs_data *d, uint64_t off, uint64_t end)
 	cfs_data_wake(d);
 }
 
-/* The library has no pages in the kernel. */
+/* Only a mount sets is_blocked. The library has no mappings. */
 static bool may_be_dirty(const struct cfs_data *d)
 {
-	return d->g->p.inval_pages && cfs_pages_may_be_mapped(d) && !cfs_medium_is_exposed(d);
+	return d->g->p.is_blocked && cfs_pages_may_be_mapped(d) && !cfs_medium_is_exposed(d);
 }
 
 bool cfs_pages_sweep_needs_writes(const struct cfs_data *d)
