@@ -5,7 +5,19 @@
  */
 #include "bucket.h"
 
+#include <fcntl.h>
 #include <unistd.h>
+
+/* Servers report a key file's path in their messages, so it must be the same in each replay. */
+#define KEY_DIR_FD 1000
+
+static void open_key_dir(const char *path)
+{
+	const int fd = open(path, O_PATH);
+
+	CFS_ASSERT(fcntl(fd, F_DUPFD, KEY_DIR_FD) == KEY_DIR_FD);
+	close(fd);
+}
 
 void bucket_create_keys(struct bucket *b)
 {
@@ -13,11 +25,11 @@ void bucket_create_keys(struct bucket *b)
 	b->ring.count = 1;
 	snprintf(b->key_dir, sizeof(b->key_dir), "/dev/shm/claudefs-fleet.XXXXXX");
 	CFS_ASSERT(mkdtemp(b->key_dir));
+	open_key_dir(b->key_dir);
 	for (unsigned i = KEY_NOT_SET; i-- > 0;) { /* the right key is made last */
-		char path[sizeof(b->key_files[i])];
+		char *const path = b->key_files[i];
 
-		snprintf(path, sizeof(path), "%s/%c", b->key_dir, '0' + i);
-		memcpy(b->key_files[i], path, sizeof(path));
+		snprintf(path, sizeof(b->key_files[i]), "/proc/self/fd/%d/%u", KEY_DIR_FD, i);
 		memset(b->ring.keys->secret, (int)i, CFS_KEY_BYTES);
 		CFS_ASSERT(!cfs_cipher_key_set_id(b->ring.keys));
 		CFS_ASSERT(i == KEY_FILE_MISSING || !cfs_key_file_write(path, &b->ring, false));
@@ -28,6 +40,7 @@ void bucket_remove_keys(const struct bucket *b)
 {
 	for (unsigned i = 0; i < KEY_NOT_SET; i++)
 		unlink(b->key_files[i]);
+	close(KEY_DIR_FD);
 	rmdir(b->key_dir);
 }
 

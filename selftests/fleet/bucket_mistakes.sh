@@ -12,10 +12,12 @@ simulate() { tap_from "$T_PROGS/../fleet/fleet" --s3 --operator "$@"; }
 if in_gate; then
 	simulate --start 3
 	simulate --start 14
-	simulate --start 20
+	simulate --start 20 --replay
 else
 	# An election follows after a full bucket has cost the newest point its deleted files.
 	simulate --start 852033033 --nodes 4
+	# A server reports the path of its missing key file.
+	simulate --start 873946133 --replay
 	simulate --start "$T_SEED" --seeds "$(long 35 300)"
 	simulate --start "$T_SEED" --seeds 2 --replay
 fi
