@@ -8,16 +8,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SLOTS (1u << 20)
-#define KEYS_MAX (SLOTS / 4 * 3)
+#define SLOTS_MIN (1u << 16)
+#define SLOTS_MAX (1u << 20)
 #define OPEN_NS (3600 * CFS_NSEC_PER_SEC)
 /* Longer than an epoch over 10^7 files, and shorter than the time between two nightly backups. */
 #define LIFE_NS (12 * OPEN_NS)
 
 struct cfs_history_table {
 	uint64_t opened_ns;
-	uint32_t count;
-	uint32_t slots[SLOTS]; /* 0: free */
+	uint32_t count, n_slots;
+	uint32_t slots[]; /* 0: free */
 };
 
 static uint32_t fingerprint(uint64_t key)
@@ -28,10 +28,10 @@ static uint32_t fingerprint(uint64_t key)
 /* The key's slot, or the free one that it would get. */
 static uint32_t slot_of(const struct cfs_history_table *t, uint64_t key)
 {
-	uint32_t slot = key % SLOTS;
+	uint32_t slot = (uint32_t)key % t->n_slots;
 
 	while (t->slots[slot] && t->slots[slot] != fingerprint(key))
-		slot = (slot + 1) % SLOTS;
+		slot = (slot + 1) % t->n_slots;
 	return slot;
 }
 
@@ -48,8 +48,20 @@ bool cfs_history_has(const struct cfs_history *h, uint64_t key, uint64_t now_ns)
 	return false;
 }
 
+static bool is_full(const struct cfs_history_table *t)
+{
+	return t->count == t->n_slots / 4 * 3;
+}
+
+/* A quiet hour is followed by a small table, so that memory does not grow with the time alone. */
+static uint32_t slots_after(const struct cfs_history_table *last)
+{
+	return last && last->count < SLOTS_MIN / 2 ? SLOTS_MIN : SLOTS_MAX;
+}
+
 static bool open_table(struct cfs_history *h, uint64_t now_ns)
 {
+	const uint32_t n_slots = slots_after(h->tables[0]);
 	struct cfs_history_table *t;
 
 	for (unsigned i = 0; i < CFS_HISTORY_TABLES; i++) {
@@ -58,10 +70,11 @@ static bool open_table(struct cfs_history *h, uint64_t now_ns)
 			h->tables[i] = NULL;
 		}
 	}
-	t = calloc(1, sizeof(*t));
+	t = calloc(1, sizeof(*t) + n_slots * sizeof(*t->slots));
 	if (!t)
 		return false;
 	t->opened_ns = now_ns;
+	t->n_slots = n_slots;
 	memmove(h->tables + 1, h->tables,
 		(CFS_HISTORY_TABLES - 1) * sizeof(struct cfs_history_table *));
 	h->tables[0] = t;
@@ -74,8 +87,7 @@ void cfs_history_add(struct cfs_history *h, uint64_t key, uint64_t now_ns)
 
 	if (cfs_history_has(h, key, now_ns))
 		return;
-	if ((!t || t->count == KEYS_MAX || now_ns - t->opened_ns >= OPEN_NS) &&
-	    !open_table(h, now_ns))
+	if ((!t || is_full(t) || now_ns - t->opened_ns >= OPEN_NS) && !open_table(h, now_ns))
 		return;
 	t = h->tables[0];
 	t->slots[slot_of(t, key)] = fingerprint(key);

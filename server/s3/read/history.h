@@ -2,8 +2,9 @@
 /*
  * history.h - a set of the keys that were added in the last 12 hours. No I/O; one thread.
  *
- * It grows by 4 MiB for each 786,432 keys, and for each hour with any, to at most 64 MiB. Beyond
- * 12.5 million keys it forgets the oldest. It errs for about 3 of 10^8 absent keys.
+ * It opens a table for each hour with keys, and when one is full. A table of 4 MiB holds 786,432
+ * keys; after a quiet hour it has a sixteenth of that size. Beyond 16 tables, which is up to 12.5
+ * million keys, it forgets the oldest. It errs for about 3 of 10^8 absent keys.
  */
 #ifndef CFS_SERVER_S3_READ_HISTORY_H
 #define CFS_SERVER_S3_READ_HISTORY_H
