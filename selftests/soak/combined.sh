@@ -17,6 +17,8 @@
 . "$T_TOP/selftests/gray/slow_disk.sh"
 wall_begin
 export T_TLS=1
+# Each further arena keeps 0 to 4 MiB of free memory at its end, which could feign or hide a leak.
+export MALLOC_ARENA_MAX=1
 SERVER_SIZE=1G SERVER_LINES="checkpoint_bytes = 1M" # the log since a checkpoint is in memory
 duration=$((${T_LONG:-0} ? 3600 : 0))
 mapfile -t homes < <(seq -f home%g "$(long 6 98)")
@@ -51,7 +53,11 @@ sample_at_rest() {
 	local name pids users
 	mapfile -t users < <(pgrep -P "${writers[3]}")
 	kill -STOP "${writers[@]}" "${users[@]}"
-	sleep $REST_SECONDS
+	# A mount frees a spare worker's buffers only after a request.
+	for _ in $(seq $((REST_SECONDS / 2))); do
+		stat -f a b >/dev/null
+		sleep 2
+	done
 	for name in "${groups[@]}"; do
 		mapfile -t pids < <(pids_of "$name" | sed 's|^|/proc/|')
 		awk '/^RssAnon/ { kib += $2 } END { print kib }' "${pids[@]/%//status}" >>"$name.memory"
