@@ -209,9 +209,27 @@ void cfs_lease_break_end(struct cfs_leases *t, struct cfs_lease *l, unsigned kee
 void cfs_lease_break_declined(struct cfs_leases *t, struct cfs_lease *l, uint64_t now_ns)
 {
 	l->declines += l->mode && l->declines < CFS_DECLINES_MAX;
-	l->owner->declined_ino = l->obj->ino;
-	l->owner->declined_ns = now_ns;
+	t->declined[l->obj->ino % CFS_DECLINED_FILES] = (struct cfs_decline){ l->obj->ino, now_ns };
 	cfs_lease_break_end(t, l, l->mode, true);
+}
+
+static uint64_t ns_since_decline(const struct cfs_leases *t, const struct cfs_lease *l, uint64_t now_ns)
+{
+	const struct cfs_decline *last = &t->declined[l->obj->ino % CFS_DECLINED_FILES];
+
+	return l->declines && last->ino == l->obj->ino ? now_ns - last->at_ns : UINT64_MAX;
+}
+
+bool cfs_lease_awaits_writer(const struct cfs_leases *t, uint64_t ino, uint64_t now_ns)
+{
+	const struct cfs_lease_obj *obj = cfs_lease_obj(t, ino);
+
+	return obj && obj->excl && ns_since_decline(t, obj->excl, now_ns) < CFS_DECLINED_NS;
+}
+
+bool cfs_lease_has_respite(const struct cfs_leases *t, const struct cfs_lease *l, uint64_t now_ns)
+{
+	return ns_since_decline(t, l, now_ns) < CFS_RESPITE_NS;
 }
 
 void cfs_lease_drop_owner(struct cfs_leases *t, struct cfs_lease_owner *o)

@@ -27,6 +27,8 @@
 #define CFS_SCAN_WINDOW_NS   (2 * CFS_NSEC_PER_SEC)
 #define CFS_SCAN_RECALLS     512u
 #define CFS_DECLINES_MAX     32u /* of one lease; each costs a writer 50 ms */
+#define CFS_DECLINED_FILES   1021u /* whose last decline is remembered */
+#define CFS_RESPITE_NS       (40 * CFS_NSEC_PER_MSEC) /* see cfs_lease_has_respite() */
 #define CFS_DECLINED_NS      CFS_NSEC_PER_SEC /* see cfs_lease_awaits_writer() */
 #define CFS_CONTEND_PASSES   4u		/* an exclusive lease goes to another session more often than this ... */
 #define CFS_CONTEND_WAIT_MS  100u	/* (once more for each time that it was waited for so long) */
@@ -52,7 +54,6 @@ struct cfs_lease_owner {
 	uint64_t scanned_dir, scan_ns; /* where and since when its misses are counted */
 	uint32_t misses, recalls_left;
 	uint64_t rival_ns; /* it is a rival in that directory until then */
-	uint64_t declined_ino, declined_ns; /* the last recall that it has declined */
 	bool collects; /* CFS_HELLO_COLLECTS: its files stay in `written` after the exclusive lease */
 };
 
@@ -98,12 +99,17 @@ struct cfs_lease {
 	uint32_t volume_hash, conversions; /* of its inode, as a barrier found it after so many */
 };
 
+struct cfs_decline {
+	uint64_t ino, at_ns;
+};
+
 struct cfs_leases {
 	struct cfs_htable objs, leases;
 	struct cfs_slab obj_slab, lease_slab;
 	struct cfs_list storms;
 	struct cfs_list delegated, written; /* exclusive directories and files, by grant */
 	struct cfs_list viewed[CFS_SLOT_FIRST + CFS_SNAPSHOTS_MAX]; /* all in snapshots, by slot */
+	struct cfs_decline declined[CFS_DECLINED_FILES]; /* by inode number, modulo the size */
 	uint32_t conversions; /* odd; grows whenever inodes may change their volume */
 	void (*exclusive_ended)(struct cfs_leases *t, uint64_t ino); /* on a file; may be NULL */
 	uint64_t max;
@@ -162,11 +168,9 @@ void cfs_lease_break_declined(struct cfs_leases *t, struct cfs_lease *l, uint64_
  * Is a writer about to ask again, whose recall the exclusive holder has declined? A reader that came first would leave the holder
  * a shared lease, under which it dirties pages and declines anew.
  */
-static inline bool cfs_lease_awaits_writer(const struct cfs_lease_obj *obj, uint64_t now_ns)
-{
-	return obj && obj->excl && obj->excl->declines && obj->excl->owner->declined_ino == obj->ino &&
-	       now_ns - obj->excl->owner->declined_ns < CFS_DECLINED_NS;
-}
+bool cfs_lease_awaits_writer(const struct cfs_leases *t, uint64_t ino, uint64_t now_ns);
+/* Has the holder just declined? The writers that are queued before its own OPEN must not use up its declines. */
+bool cfs_lease_has_respite(const struct cfs_leases *t, const struct cfs_lease *l, uint64_t now_ns);
 /* the owner is gone: all its records end, recalls under way or not */
 void cfs_lease_drop_owner(struct cfs_leases *t, struct cfs_lease_owner *o);
 

@@ -204,10 +204,10 @@ static bool requester_has_declined(const struct cfs_shard *s, const struct shard
 }
 
 /* Only a client repeats a request. Two mounts that both write mappings back would decline each other's recalls. */
-static bool may_decline(const struct shard_op *op, const struct cfs_lease *l)
+static bool may_decline(const struct cfs_shard *s, const struct shard_op *op, const struct cfs_lease *l)
 {
-	return op->sess && l->owner != &op->sess->leases && !op->barrier && !op->mapped && !l->overtaken &&
-	       l->declines < CFS_DECLINES_MAX;
+	return op->sess && l->owner != &op->sess->leases && !op->barrier && !op->mapped &&
+	       !requester_has_declined(s, op, l->obj->ino) && l->declines < CFS_DECLINES_MAX;
 }
 
 /* one more thing that the holder of `l` must forget */
@@ -216,8 +216,11 @@ static int item_add(struct cfs_shard *s, struct shard_op *op, unsigned i, const 
 {
 	struct shard_sess *to = cfs_container_of(l->owner, struct shard_sess, leases);
 	uint64_t dir = flags & CFS_BRK_DIR ? l->obj->ino : fb->dir;
+	const bool declinable = (flags & CFS_BRK_DATA) && fb->to_mode == CFS_LEASE_NONE && may_decline(s, op, l);
 	struct cfs_break_item *it;
 
+	if (declinable && cfs_lease_has_respite(&s->leases, l, s->now_ns))
+		return -EAGAIN;
 	it = item_get(s, op, to, i, fb, false);
 	if (it && it->flags && cfs_le64_to_cpu(it->dir) != dir && (flags & CFS_BRK_DIR))
 		it = item_get(s, op, to, i, fb, true);
@@ -234,7 +237,7 @@ static int item_add(struct cfs_shard *s, struct shard_op *op, unsigned i, const 
 		cfs_lease_break_begin(l, fb->to_mode);
 		it->to_mode = fb->to_mode;
 		l->overtaken = requester_has_declined(s, op, fb->ino);
-		it->may_decline = fb->to_mode == CFS_LEASE_NONE && may_decline(op, l);
+		it->may_decline = declinable;
 	}
 	it->flags = cfs_cpu_to_le32(cfs_le32_to_cpu(it->flags) | flags);
 	if ((flags & CFS_BRK_NAME) && item_name(to->brk, it, fb))
@@ -354,7 +357,7 @@ void break_send_built(struct cfs_shard *s, struct shard_op *op)
 
 /**
  * break_footprint() - send the recalls of a footprint. op->pending says how many answers are waited for.
- * Return: 0 or -ENOMEM (what was sent before is answered into the void).
+ * Return: 0, -ENOMEM, or -EAGAIN if a holder has just declined (what was sent before is answered into the void).
  */
 int break_footprint(struct cfs_shard *s, struct shard_op *op, const struct cfs_footprint *fp)
 {

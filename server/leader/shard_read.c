@@ -338,7 +338,7 @@ static uint32_t open_refusal(struct cfs_shard *s, const struct shard_op *op, con
 		return EPERM;
 	if (!l && (op->want || op->keep) && share_delays_open(s, op->sess))
 		return CFS_E_GRACE;
-	if (op->want == CFS_LEASE_SHARED && !(l && l->mode) && cfs_lease_awaits_writer(cfs_lease_obj(&s->leases, op->ino), s->now_ns))
+	if (op->want == CFS_LEASE_SHARED && !(l && l->mode) && cfs_lease_awaits_writer(&s->leases, op->ino, s->now_ns))
 		return CFS_E_GRACE;
 	return op->want > (l ? l->mode : CFS_LEASE_NONE) && barrier_withholds(s, op->ino, op->want) ? CFS_E_GRACE : 0;
 }

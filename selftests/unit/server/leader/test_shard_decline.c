@@ -35,8 +35,14 @@ static uint32_t finish(struct client *c, uint64_t tag, uint8_t how)
 	return client_reply(c, tag, NULL);
 }
 
+static void end_respite(struct shard_test *t)
+{
+	fake_clock_advance_ms(&t->w->clock, CFS_RESPITE_NS / CFS_NSEC_PER_MSEC);
+}
+
 static uint32_t try_writing(struct shard_test *t, uint32_t flags, uint8_t how)
 {
+	end_respite(t);
 	return finish(t->b, ask(t, t->b, CFS_LEASE_EXCL, flags), how);
 }
 
@@ -80,6 +86,7 @@ static void a_recalled_writer_starts_another_open(void **state)
 	assert_int_equal(client_open(t->b, file, CFS_LEASE_EXCL, CFS_OPEN_KEEP, &rep), 0);
 	assert_int_equal(cfs_le32_to_cpu(rep.lease), CFS_LEASE_NONE);
 	client_no_break(t->a);
+	end_respite(t);
 	ask(t, t->b, CFS_LEASE_EXCL, 0);
 	client_no_reply(t->b);
 	shard_test_yield(t->a, CFS_BRK_DATA | CFS_BRK_ATTR, 0);
@@ -104,6 +111,7 @@ static void a_truncation_is_applied_only_when_repeated(void **state)
 	assert_int_equal(finish(t->b, tag, CFS_BRKR_DECLINED), CFS_E_GRACE);
 	assert_int_equal(client_getattr(t->c, file, &rep), 0);
 	assert_int_equal(cfs_le64_to_cpu(rep.attr.size), 0);
+	end_respite(t);
 	tag = client_repeat(t->b, CFS_OP_SETATTR, 0, t->buf, len);
 	client_no_reply(t->b);
 	assert_int_equal(finish(t->b, tag, 0), 0);
@@ -121,6 +129,31 @@ static void each_lease_has_a_limit(void **state)
 		assert_int_equal(try_writing(t, 0, CFS_BRKR_DECLINED), 0);
 		assert_int_equal(finish(t->a, ask(t, t->a, CFS_LEASE_SHARED, 0), 0), 0);
 	}
+}
+
+static void queued_writers_share_one_decline(void **state)
+{
+	struct shard_test *t = *state;
+	uint64_t writers[CFS_DECLINES_MAX + 1];
+
+	for (size_t i = 0; i <= CFS_DECLINES_MAX; i++)
+		writers[i] = ask(t, t->b, CFS_LEASE_EXCL, 0);
+	for (size_t i = 0; i <= CFS_DECLINES_MAX; i++)
+		assert_int_equal(finish(t->b, writers[i], CFS_BRKR_DECLINED), CFS_E_GRACE);
+	assert_int_equal(try_writing(t, 0, CFS_BRKR_DECLINED), CFS_E_GRACE);
+}
+
+static void each_file_awaits_its_writer(void **state)
+{
+	struct shard_test *t = *state;
+	const uint64_t first = file;
+
+	decline_and_take_lease(t);
+	file = client_create(t->c, CFS_INO_ROOT, "second", S_IFREG | 0644, 0, NULL);
+	assert_int_equal(open_now(t->a, CFS_LEASE_SHARED), 0);
+	decline_and_take_lease(t);
+	file = first;
+	assert_int_equal(open_now(t->c, CFS_LEASE_SHARED), CFS_E_GRACE);
 }
 
 static void another_mapping_is_not_put_off(void **state)
@@ -165,6 +198,8 @@ int main(void)
 		TEST(readers_go_on_if_the_writer_has_left),
 		TEST(a_truncation_is_applied_only_when_repeated),
 		TEST(each_lease_has_a_limit),
+		TEST(queued_writers_share_one_decline),
+		TEST(each_file_awaits_its_writer),
 		TEST(another_mapping_is_not_put_off),
 		TEST(a_holder_that_has_declined_is_not_put_off),
 		TEST(a_recalled_holder_truncates_before_it_answers),
