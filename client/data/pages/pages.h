@@ -187,6 +187,8 @@ enum cfs_sweep cfs_pages_sweep_shared(struct cfs_data *d, bool may_decline);
 bool cfs_pages_sweep_needs_writes(const struct cfs_data *d);
 /* One round under the exclusive lease. Mapped pages come back as WRITEs. */
 void cfs_pages_sweep_exclusive(struct cfs_data *d);
+/* drop_ahead.c: such a WRITE of a persistent mount has arrived. */
+void cfs_pages_drop_ahead(struct cfs_data *d, uint64_t write_end);
 /* Limits the next round to the pages that requests have brought back. False: there are none. */
 bool cfs_pages_take_served(struct cfs_data *d);
 

@@ -24,6 +24,13 @@ struct cfs_page_users {
 	uint64_t off, end;
 };
 
+/* The latest drops of drop_ahead.c */
+struct cfs_drop_window {
+	uint64_t end;
+	uint32_t shift; /* each covers 2^shift pages */
+	uint32_t writes; /* since they were posted */
+};
+
 struct cfs_data_pages {
 	enum cfs_pages_state state;
 	bool inherited; /* the kernel may have some under a lease of the previous daemon */
@@ -66,6 +73,7 @@ struct cfs_data_pages {
 	uint32_t sweep_seq; /* counts its drops */
 	struct cfs_rangeset due; /* what this round drops; if it is empty, the whole file */
 	struct cfs_range sweep; /* the drop in progress */
+	struct cfs_drop_window ahead;
 	struct cfs_rangeset served; /* requests that were let past: the next round drops these */
 
 	/* Drops */

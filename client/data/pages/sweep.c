@@ -30,6 +30,7 @@ static void set_sweep(struct cfs_data *d, uint64_t off, uint64_t end)
 	d->pages.sweep_seq++;
 	d->pages.sweep.off = cfs_align_down(off, d->g->page_bytes);
 	d->pages.sweep.end = cfs_pages_end(d, end);
+	d->pages.ahead = (struct cfs_drop_window){ 0 };
 	cfs_data_wake(d);
 }
 
@@ -352,8 +353,12 @@ bool cfs_pages_pass_recall(struct cfs_data *d, enum cfs_page_request request, ui
 	const uint32_t sweep_seq = d->pages.sweep_seq;
 
 	/* The write-back of a page that is being dropped brings no page into the kernel. */
-	if (request == CFS_PAGE_READ_SWEPT ||
-	    (request == CFS_PAGE_WRITE_MAPPED && is_in_sweep(d, off, end)))
+	if (request == CFS_PAGE_WRITE_MAPPED && is_in_sweep(d, off, end)) {
+		if (d->g->p.takeover)
+			cfs_pages_drop_ahead(d, end);
+		return true;
+	}
+	if (request == CFS_PAGE_READ_SWEPT)
 		return true;
 	while (cfs_data_sleep_until(d, until_ms)) {
 		if (request == CFS_PAGE_READ)

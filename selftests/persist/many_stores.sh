@@ -1,0 +1,47 @@
+#!/bin/bash
+# The dirty pages of a persistent mount's mapping share commits, in msync and in a recall.
+# lane: gate
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/lib/direct.sh
+. "$T_TOP/selftests/lib/direct.sh"
+cluster_real || skip_all "this is about claudefs mount"
+kernel_need fuse-resend
+PAGES=600
+
+store_then() { # msync|read|write
+	python3 -S - "$1" $PAGES <<-'END'
+		import mmap, os, sys
+		call, stride = sys.argv[1], 2 * mmap.PAGESIZE
+		size = int(sys.argv[2]) * stride
+		here, there = (os.open(f"{top}/{call}", os.O_RDWR | os.O_CREAT) for top in "ab")
+		os.ftruncate(here, size)
+		pages = mmap.mmap(here, size)
+		for off in range(0, size, stride):
+		    pages[off] = 1
+		if call == "msync":
+		    pages.flush()
+		else:  # a reader recalls only an exclusive lease
+		    os.pwrite(there if call == "write" else here, b"w", 1)
+		assert set(os.pread(there, size, 0)[::stride]) == {1}
+	END
+}
+is_relaying() { [ "$(ss -Hltn 'sport = 9519')" ]; }
+
+cluster_start
+"$T_BIN/delay_relay" 9519 "${CLUSTER_ADDR##*:}" 10 &
+cleanup stop_pid $!
+wait_for 10 is_relaying || exit 1
+CLUSTER_ADDR=127.0.0.1:9519 cluster_mount a persist
+cluster_mount b
+for call in msync read write; do
+	before=$(direct_counter a commits)
+	try "$call: the other mount sees all stores" store_then $call
+	commits=$(($(direct_counter a commits) - before))
+	try "$PAGES pages take $commits commits" test $commits -le $((PAGES / 4))
+done
+cluster_end
+done_testing
