@@ -126,14 +126,14 @@ static void run_synced(void *arg)
 /* Needs the lock, and drops it. Another caller's write-back that begins later stores this caller's data too. */
 static int flush_once(struct cfs_data *d, bool for_break)
 {
-	uint32_t number = d->wb.syncs_begun;
+	uint64_t number = d->wb.syncs_begun;
 	struct cfs_data_job job;
 	uint64_t since = 0;
 	int rc = 0;
 
 	while (!rc && (cfs_dirty_is_flushing(d) || (cfs_attrs_is_truncating(d) && !for_break))) {
 		rc = cfs_data_wait(d, &since);
-		if (!rc && !for_break && (int32_t)(d->wb.last_synced - number) > 0)
+		if (!rc && !for_break && d->wb.last_synced > number)
 			return 0;
 	}
 	if (rc || !cfs_data_job_take(d, false, &job))

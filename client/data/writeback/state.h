@@ -11,7 +11,7 @@
 
 struct cfs_data_writeback {
 	struct cfs_data_ranges *ranges; /* data_ranges.c; or NULL */
-	uint32_t syncs_begun, last_synced; /* numbers of the write-backs that callers wait for */
+	uint64_t syncs_begun, last_synced; /* numbers of the write-backs that callers wait for */
 	unsigned drain_flushes; /* successful write-backs that cfs_data_drain() still waits for */
 };
 
