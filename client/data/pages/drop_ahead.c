@@ -9,7 +9,8 @@
 #include "client/data/pages/pages.h"
 
 #define DROPS 32u /* in a window */
-#define WRITES_PER_DROP 2u /* at which the size of the windows aims */
+#define WRITES_MIN (2 * DROPS) /* with fewer, the next window is twice as large */
+#define WRITES_MAX (5 * DROPS) /* with more, one drop may have most, so a small window begins */
 #define SHIFT_MAX 20u
 #define BUSY_THREADS_MAX 128u /* of the mount; beyond that, no window begins */
 
@@ -21,10 +22,10 @@ static bool has_spare_threads(struct cfs_mount_pages *pages)
 
 static void resize(struct cfs_drop_window *window)
 {
-	if (window->writes < DROPS * WRITES_PER_DROP && window->shift < SHIFT_MAX)
+	if (window->writes > WRITES_MAX)
+		window->shift = 0;
+	else if (window->writes < WRITES_MIN && window->shift < SHIFT_MAX)
 		window->shift++;
-	for (; window->writes > 2 * DROPS * WRITES_PER_DROP && window->shift; window->writes /= 2)
-		window->shift--;
 	window->writes = 0;
 }
 
@@ -33,7 +34,9 @@ void cfs_pages_drop_ahead(struct cfs_data *d, uint64_t write_end)
 	struct cfs_drop_window *window = &d->pages.ahead;
 
 	window->writes++;
-	if (write_end <= window->end || !has_spare_threads(&d->g->pages))
+	if (write_end <= window->end && window->writes <= WRITES_MAX)
+		return;
+	if (!has_spare_threads(&d->g->pages))
 		return;
 	resize(window);
 	window->end = cfs_pages_end(d, write_end);
