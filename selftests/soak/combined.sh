@@ -24,6 +24,7 @@ duration=$((${T_LONG:-0} ? 3600 : 0))
 mapfile -t homes < <(seq -f home%g "$(long 6 98)")
 groups=(servers a b homes) writers=()
 REST_SECONDS=320 # a client closes an idle TLS connection after 300 s
+LEADERSHIP_KIB=8192 # a server allocates that once for each shard, when it first leads it
 
 rounds() { grep -c ^round "writer$1.log"; } # WRITER
 passed_round() { [ "$(rounds "$1")" -gt "$2" ] || ! kill -0 "${writers[$1]}"; } # WRITER ROUND
@@ -53,11 +54,12 @@ sample_at_rest() {
 	local name pids users
 	mapfile -t users < <(pgrep -P "${writers[3]}")
 	kill -STOP "${writers[@]}" "${users[@]}"
-	# A mount frees a spare worker's buffers only after a request.
-	for _ in $(seq $((REST_SECONDS / 2))); do
-		stat -f a b >/dev/null
-		sleep 2
+	# Only a request makes a mount free a spare worker, or connect again to a new leader of shard 0.
+	for _ in $(seq $((REST_SECONDS / 5))); do
+		stat -f a b "${homes[@]}" >/dev/null
+		sleep 5
 	done
+	grep -ho 'claudefsd.*: leads with epoch' claudefsd?.log | sort -u | wc -l >>leaderships
 	for name in "${groups[@]}"; do
 		mapfile -t pids < <(pids_of "$name" | sed 's|^|/proc/|')
 		awk '/^RssAnon/ { kib += $2 } END { print kib }' "${pids[@]/%//status}" >>"$name.memory"
@@ -157,7 +159,11 @@ is "$(<evict-errors)" "" "every eviction succeeded"
 try "evicted data was read back" test "$(s3_count GET blobs/)" -gt 0
 for name in "${groups[@]}"; do
 	((duration)) || break
-	expect_flat "the memory of $name in KiB" "$name.memory" 2048
+	slack=2048
+	if [ "$name" = servers ]; then
+		slack=$((slack + LEADERSHIP_KIB * ($(tail -n1 leaderships) - $(head -n1 leaderships))))
+	fi
+	expect_flat "the memory of $name in KiB" "$name.memory" $slack
 	expect_flat "the number of sockets of $name" "$name.sockets" 8
 done
 
