@@ -346,8 +346,8 @@ void cfs_node_destroy(struct cfs_node *n)
 	cfs_peers_destroy(n->host.peers);
 	cfs_overview_free(&n->overview);
 	cfs_ledger_free(n->ledger);
-	cfs_service_free(n->host.service);
 	cfs_recall_free(n->cluster.recall);
+	cfs_service_free(n->host.service);
 	cfs_s3_budget_free(n->host.p.s3.budget);
 	if (n->host.state_fd >= 0)
 		close(n->host.state_fd);

@@ -15,6 +15,8 @@
 #define SETS_MIN 64u
 #define SETS_MAX (1u << 18) /* 4 GiB of headers, which cover 4 TiB of large objects */
 #define CHECKS 3u /* for each insertion: about a third of the entries can be of deleted objects */
+#define IDLE_TRIMS 240u /* without a lookup, after which the entries are freed */
+#define FREED_PER_TRIM 4096u
 
 struct entry {
 	struct cfs_list link;
@@ -26,6 +28,7 @@ struct cfs_header_cache {
 	struct cfs_list entries; /* the first is checked next */
 	size_t n_sets;
 	unsigned victim; /* the way that a full set loses next */
+	unsigned idle_trims;
 	struct entry *sets[][WAYS];
 };
 
@@ -65,6 +68,8 @@ const void *cfs_headers_get(struct cfs_store *st, const struct cfs_oid *oid,
 {
 	struct entry *e = st->headers ? *way_of(st->headers, oid) : NULL;
 
+	if (st->headers)
+		st->headers->idle_trims = 0;
 	return e && cfs_oid_eq(&e->oid, oid) ? cfs_obj_header(e->block, id, loc->block, 0) : NULL;
 }
 
@@ -109,6 +114,26 @@ void cfs_headers_put(struct cfs_store *st, const struct cfs_oid *oid, const void
 	}
 	(*way)->oid = *oid;
 	memcpy((*way)->block, header, BLK);
+}
+
+bool cfs_headers_trim(struct cfs_store *st)
+{
+	struct cfs_header_cache *cache = st->headers;
+	struct cfs_list *pos, *next;
+	unsigned freed = 0;
+
+	if (!cache || ++cache->idle_trims < IDLE_TRIMS)
+		return cache != NULL;
+	cfs_list_for_each_safe(pos, next, &cache->entries) {
+		struct entry *e = cfs_list_entry(pos, struct entry, link);
+
+		if (freed++ == FREED_PER_TRIM)
+			return true;
+		cfs_list_del(&e->link);
+		*way_of(cache, &e->oid) = NULL;
+		free(e);
+	}
+	return false;
 }
 
 void cfs_headers_free(struct cfs_store *st)

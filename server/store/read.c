@@ -67,7 +67,7 @@ _Static_assert(sizeof(struct rpriv) <= sizeof(((struct cfs_store_read *)0)->priv
 
 static void start(struct cfs_rjob *job);
 static void retry_waiters(struct cfs_timer *timer);
-static void trim_shared(struct cfs_timer *timer);
+static void trim_memory(struct cfs_timer *timer);
 
 int cfs_read_init(struct cfs_store *st)
 {
@@ -82,7 +82,7 @@ int cfs_read_init(struct cfs_store *st)
 	}
 	cfs_list_init(&st->shared_waiters);
 	st->shared_timer.fn = retry_waiters;
-	st->trim_timer.fn = trim_shared;
+	st->trim_timer.fn = trim_memory;
 	/* Cached headers take the other half of what the buffers leave. */
 	st->shared = st->origin ? st->origin->shared :
 		cfs_shared_blocks_new((st->cache_bytes - cfs_min(cfs_read_bytes_max(st), st->cache_bytes)) / 2);
@@ -247,7 +247,7 @@ static void start_waiting(struct cfs_rclass *c)
 		start(cfs_list_entry(next, struct cfs_rjob, node));
 }
 
-/* Each read frees at most one buffer of each size that only a burst needed. */
+/* Each read, and each second, frees at most one buffer of each size that only a burst needed. */
 static void trim_buffers(struct cfs_store *st, uint64_t now_ns)
 {
 	for (struct cfs_rclass *c = st->rclass; c < st->rclass + CFS_RCLASSES; c++) {
@@ -267,6 +267,8 @@ void cfs_rjob_release(struct cfs_rjob *job)
 	rb->released_ns = cfs_clock_boot_ns(job->st->clock);
 	rbuf_move(rb, &c->free);
 	trim_buffers(job->st, rb->released_ns);
+	if (!cfs_timer_armed(&job->st->trim_timer))
+		cfs_timer_set(job->st->clock, &job->st->trim_timer, rb->released_ns + TRIM_NS);
 	cfs_shares_give(&c->shares, rb->share);
 	start_waiting(c);
 }
@@ -355,11 +357,16 @@ static void set_timer(struct cfs_store *st, struct cfs_timer *timer, uint64_t af
 	cfs_timer_set(st->clock, timer, cfs_clock_boot_ns(st->clock) + after_ns);
 }
 
-static void trim_shared(struct cfs_timer *timer)
+static void trim_memory(struct cfs_timer *timer)
 {
 	struct cfs_store *st = cfs_container_of(timer, struct cfs_store, trim_timer);
+	const uint64_t now_ns = cfs_clock_boot_ns(st->clock);
+	bool remains = cfs_headers_trim(st);
 
-	if (cfs_shared_blocks_trim(st->shared, cfs_clock_boot_ns(st->clock)))
+	trim_buffers(st, now_ns);
+	for (const struct cfs_rclass *c = st->rclass; c < st->rclass + CFS_RCLASSES; c++)
+		remains |= !cfs_list_empty(&c->free);
+	if (cfs_shared_blocks_trim(st->shared, now_ns) || remains)
 		set_timer(st, timer, TRIM_NS);
 }
 
@@ -372,8 +379,6 @@ static void fill_shared(struct cfs_rjob *job, int err)
 	cfs_shared_blocks_fill(st->shared, &job->rb->shared, verified);
 	if (!cfs_list_empty(&st->shared_waiters))
 		set_timer(st, &st->shared_timer, 0);
-	if (!cfs_timer_armed(&st->trim_timer))
-		set_timer(st, &st->trim_timer, CFS_SHARED_IDLE_NS);
 }
 
 static void buffer_filled(struct cfs_rbuf *rb)

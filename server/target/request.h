@@ -17,6 +17,8 @@ struct cfs_local_target;
 
 struct cfs_clock *cfs_reactor_clock(const struct cfs_reactor *r);
 struct cfs_peers *cfs_reactor_peers(const struct cfs_reactor *r);
+/* From the main reactor: calls @fn on @r, and waits for it. */
+void cfs_reactor_run(struct cfs_reactor *r, void (*fn)(void *arg), void *arg);
 /*
  * Reads that wait for the bucket have their own connections, so that they delay no other call. Each
  * hop has its own too: calls that wait for further calls must not use up the credits of those.

@@ -164,11 +164,16 @@ static void run_call(struct step *step)
 	call->fn(call->arg);
 }
 
-void cfs_service_run(struct cfs_service *s, unsigned reactor, void (*fn)(void *arg), void *arg)
+void cfs_reactor_run(struct cfs_reactor *r, void (*fn)(void *arg), void *arg)
 {
 	struct call call = { .step.fn = run_call, .fn = fn, .arg = arg };
 
-	run_on(&s->reactors[reactor], &call.step);
+	run_on(r, &call.step);
+}
+
+void cfs_service_run(struct cfs_service *s, unsigned reactor, void (*fn)(void *arg), void *arg)
+{
+	cfs_reactor_run(&s->reactors[reactor], fn, arg);
 }
 
 /* ---- starting ---- */

@@ -13,6 +13,7 @@ static const struct {
 } pool_rules[CFS_CHUNK_POOLS] = {
 	[CFS_CHUNKS_STREAM] = { 15 * CFS_NSEC_PER_SEC, 5 },
 	[CFS_CHUNKS_NEIGHBOURS] = { 2 * CFS_NSEC_PER_SEC, 2 },
+	[CFS_CHUNKS_IDLE] = { 240 * CFS_NSEC_PER_SEC, 0 },
 	[CFS_CHUNKS_SPENT] = { 2 * CFS_NSEC_PER_SEC, 0 },
 };
 
@@ -172,9 +173,9 @@ void cfs_cache_expire(struct cfs_cache *cache, uint64_t now_ns)
 	for (enum cfs_chunk_pool pool = 0; pool < CFS_CHUNK_POOLS; pool++) {
 		struct cfs_chunk *c;
 
-		while (pool != CFS_CHUNKS_IDLE && (c = oldest(cache, pool)) &&
+		while ((c = oldest(cache, pool)) &&
 		       now_ns - c->used_ns >= pool_rules[pool].stay_ns) {
-			if (pool == CFS_CHUNKS_SPENT)
+			if (pool == CFS_CHUNKS_IDLE || pool == CFS_CHUNKS_SPENT)
 				cfs_cache_drop(cache, c);
 			else
 				move(cache, c, CFS_CHUNKS_IDLE);

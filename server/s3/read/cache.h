@@ -29,7 +29,7 @@ struct cfs_blob_name {
 enum cfs_chunk_pool {
 	CFS_CHUNKS_STREAM, /* held for a sequential reader */
 	CFS_CHUNKS_NEIGHBOURS, /* held for the readers of small objects */
-	CFS_CHUNKS_IDLE, /* dropped in LRU order */
+	CFS_CHUNKS_IDLE, /* dropped in LRU order, or after four minutes */
 	CFS_CHUNKS_SPENT, /* large and read completely: dropped after 2 s, so a scan leaves nothing */
 	CFS_CHUNK_POOLS
 };

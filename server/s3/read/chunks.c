@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #define LOADING_MAX 256u
+#define EXPIRY_NS (10 * CFS_NSEC_PER_SEC) /* between checks, while there are chunks */
 #define RETRY_MS 5000u
 #define QUICK_NS CFS_NSEC_PER_SEC /* a request that fails sooner was not retried */
 
@@ -29,8 +30,11 @@ struct cfs_chunks {
 	struct cfs_list queue; /* of reads that need a GET; empty unless one is under way */
 	uint64_t success_ns; /* of the last GET */
 	struct cfs_read_failures failures;
+	struct cfs_timer expiry;
 	struct cfs_cache cache;
 };
+
+static void expire(struct cfs_timer *timer);
 
 struct cfs_chunks *cfs_chunks_new(struct cfs_reactor *reactor, struct cfs_bucket *bucket,
 				  uint64_t max_bytes)
@@ -41,21 +45,41 @@ struct cfs_chunks *cfs_chunks_new(struct cfs_reactor *reactor, struct cfs_bucket
 		return NULL;
 	chunks->reactor = reactor;
 	chunks->bucket = bucket;
+	chunks->expiry.fn = expire;
 	cfs_list_init(&chunks->queue);
 	cfs_cache_init(&chunks->cache, max_bytes);
 	return chunks;
 }
 
+static void cancel_expiry(void *arg)
+{
+	struct cfs_chunks *chunks = arg;
+
+	cfs_timer_cancel(cfs_reactor_clock(chunks->reactor), &chunks->expiry);
+}
+
 void cfs_chunks_free(struct cfs_chunks *chunks)
 {
-	if (chunks)
-		cfs_cache_destroy(&chunks->cache);
+	if (!chunks)
+		return;
+	cfs_reactor_run(chunks->reactor, cancel_expiry, chunks);
+	cfs_cache_destroy(&chunks->cache);
 	free(chunks);
 }
 
 static uint64_t now_ns(const struct cfs_chunks *chunks)
 {
 	return cfs_clock_boot_ns(cfs_reactor_clock(chunks->reactor));
+}
+
+static void expire(struct cfs_timer *timer)
+{
+	struct cfs_chunks *chunks = cfs_container_of(timer, struct cfs_chunks, expiry);
+
+	cfs_cache_expire(&chunks->cache, now_ns(chunks));
+	if (chunks->cache.count)
+		cfs_timer_set(cfs_reactor_clock(chunks->reactor), timer,
+			      now_ns(chunks) + EXPIRY_NS);
 }
 
 bool cfs_chunks_failing(const struct cfs_chunks *chunks)
@@ -314,7 +338,7 @@ static void loaded(struct cfs_bucket_req *req)
 		serve_readers(chunks, load->chunk, (uint32_t)req->get.got);
 	cfs_job_free(&load->job);
 	chunks->loading--;
-	cfs_cache_expire(&chunks->cache, now_ns(chunks));
+	expire(&chunks->expiry);
 	serve_queue(chunks);
 }
 

@@ -56,7 +56,7 @@ struct cfs_recall_params {
 
 /* NULL if out of memory. */
 struct cfs_recall *cfs_recall_new(const struct cfs_recall_params *p);
-/* When the reactor has no jobs left. Accepts NULL. */
+/* On the main reactor, when the recall's own still exists but has no jobs left. Accepts NULL. */
 void cfs_recall_free(struct cfs_recall *recall);
 /* Any thread. Until then a node without a bucket finds nothing, and asks nobody. */
 void cfs_recall_enable(struct cfs_recall *recall);

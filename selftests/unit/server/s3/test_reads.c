@@ -182,6 +182,10 @@ static void unread_chunks_stay_and_leave_space_for_exact_reads(void **unused)
 	assert_int_equal(cache.pools[CFS_CHUNKS_STREAM].bytes, whole * CFS_CHUNK_BYTES_MAX);
 	cfs_cache_expire(&cache, AT(15));
 	assert_int_equal(cache.pools[CFS_CHUNKS_STREAM].bytes, 0);
+	cfs_cache_expire(&cache, AT(239));
+	assert_int_not_equal(cache.count, 0);
+	cfs_cache_expire(&cache, AT(240));
+	assert_int_equal(cache.count, 0);
 	cfs_cache_destroy(&cache);
 }
 

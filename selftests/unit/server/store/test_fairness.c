@@ -104,6 +104,16 @@ static void ignore_timer(struct cfs_timer *timer)
 	(void)timer;
 }
 
+static void pass_seconds(struct world *w, uint64_t seconds)
+{
+	struct cfs_timer end = { .fn = ignore_timer };
+
+	cfs_timer_set(w->st->clock, &end,
+		      cfs_clock_boot_ns(w->st->clock) + seconds * CFS_NSEC_PER_SEC);
+	while (cfs_timer_armed(&end))
+		world_idle(w, 1);
+}
+
 static unsigned count_spare_buffers(const struct world *w)
 {
 	const struct cfs_list *pos;
@@ -118,7 +128,6 @@ static unsigned count_spare_buffers(const struct world *w)
 static void the_buffers_of_a_burst_are_freed(void **state)
 {
 	enum { BURST = 20 };
-	struct cfs_timer minute = { .fn = ignore_timer };
 	static struct rd reads[BURST];
 	struct world w;
 
@@ -129,12 +138,12 @@ static void the_buffers_of_a_burst_are_freed(void **state)
 	world_idle(&w, 1000);
 	drain(&w, reads, BURST);
 	assert_int_equal(count_spare_buffers(&w), BURST);
-	cfs_timer_set(w.st->clock, &minute, cfs_clock_boot_ns(w.st->clock) + 60 * CFS_NSEC_PER_SEC);
-	while (cfs_timer_armed(&minute))
-		world_idle(&w, 1);
+	pass_seconds(&w, 16);
 	for (unsigned i = 0; i < BURST; i++)
 		assert_int_equal(get_obj(&w, 1, OBJECT_BYTES), 0);
 	assert_int_equal(count_spare_buffers(&w), 1);
+	pass_seconds(&w, 20);
+	assert_int_equal(count_spare_buffers(&w), 0);
 	world_end(&w);
 }
 
@@ -163,6 +172,13 @@ static void the_headers_of_deleted_objects_are_freed(void **state)
 	for (unsigned i = 0; i < OBJECTS - LIVE; i++)
 		assert_int_equal(cfs_headers_get(w.st, &oids[i], &locs[i], &ids[i]) != NULL,
 				 i < LIVE);
+	for (unsigned i = 0; i < 2; i++) {
+		pass_seconds(&w, 200);
+		assert_non_null(cfs_headers_get(w.st, &oids[0], &locs[0], &ids[0]));
+	}
+	pass_seconds(&w, 250);
+	assert_null(cfs_headers_get(w.st, &oids[0], &locs[0], &ids[0]));
+	assert_false(cfs_timer_armed(&w.st->trim_timer));
 	world_end(&w);
 }
 
