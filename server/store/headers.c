@@ -15,7 +15,7 @@
 #define SETS_MIN 64u
 #define SETS_MAX (1u << 18) /* 4 GiB of headers, which cover 4 TiB of large objects */
 #define CHECKS 3u /* for each insertion: about a third of the entries can be of deleted objects */
-#define IDLE_TRIMS 240u /* without a lookup, after which the entries are freed */
+#define IDLE_TRIMS 240u /* without a lookup, after which the cache is freed */
 #define FREED_PER_TRIM 4096u
 
 struct entry {
@@ -133,6 +133,7 @@ bool cfs_headers_trim(struct cfs_store *st)
 		*way_of(cache, &e->oid) = NULL;
 		free(e);
 	}
+	cfs_headers_free(st);
 	return false;
 }
 

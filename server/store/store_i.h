@@ -748,7 +748,7 @@ void cfs_write_pump(struct cfs_store *st);
 const void *cfs_headers_get(struct cfs_store *st, const struct cfs_oid *oid, const struct cfs_loc *loc,
 			    const struct cfs_seg_id *id);
 void cfs_headers_put(struct cfs_store *st, const struct cfs_oid *oid, const void *header);
-/* Called each second; empties an unused cache. False: no further call is needed before the next read. */
+/* Called each second; frees an unused cache. False: no further call is needed before the next read. */
 bool cfs_headers_trim(struct cfs_store *st);
 void cfs_headers_free(struct cfs_store *st);
 

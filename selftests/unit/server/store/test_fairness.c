@@ -177,7 +177,7 @@ static void the_headers_of_deleted_objects_are_freed(void **state)
 		assert_non_null(cfs_headers_get(w.st, &oids[0], &locs[0], &ids[0]));
 	}
 	pass_seconds(&w, 250);
-	assert_null(cfs_headers_get(w.st, &oids[0], &locs[0], &ids[0]));
+	assert_null(w.st->headers);
 	assert_false(cfs_timer_armed(&w.st->trim_timer));
 	world_end(&w);
 }
