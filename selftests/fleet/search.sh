@@ -22,7 +22,7 @@ if in_gate; then
 	for seed in 660017 661194; do search --plain --start $seed; done
 	# A node moves to a rack of its own while added replicas are still empty.
 	search --plain --start 661077
-	# A shard is added on a drive that has just been replaced.
+	# A shard is added on a drive that has just been replaced. A node is added and removed at once.
 	search --start 720470
 	# One of four voters is removed.
 	search --start 800560

@@ -22,7 +22,8 @@ static struct {
 	uint64_t may_expire_until_ns;
 	uint64_t last_segment_ns; /* less than a segment was left, or a preview has said so */
 	struct space targets[DISKS_MAX * DISK_ID_STEP]; /* at the last observation */
-	uint64_t steady_total_bytes, spared_until_ns;
+	uint64_t peak_total_bytes; /* since the cluster was last steady */
+	uint64_t spared_until_ns;
 	uint64_t not_filled_ns, not_overdue_ns;
 } seen;
 
@@ -178,9 +179,9 @@ static unsigned check_trash(void)
 /* A command that lowers the capacity can be undone, so the trash outlasts it as it does an outage. */
 static void follow_capacity(uint64_t total_bytes)
 {
-	if (search.commanded_ns > seen.steady_ns && total_bytes < seen.steady_total_bytes / 20 * 19)
+	if (search.commanded_ns > seen.steady_ns && total_bytes < seen.peak_total_bytes / 20 * 19)
 		seen.spared_until_ns = now() + world->down_out_ms * MS;
-	seen.steady_total_bytes = total_bytes;
+	seen.peak_total_bytes = total_bytes;
 }
 
 static bool is_full_target(struct space space)
@@ -225,6 +226,7 @@ void space_observe(void)
 		fail("recovery has filled the cluster, which had %" PRIu64 " of %" PRIu64
 		     " KiB free",
 		     seen.steady.free_bytes >> 10, seen.steady.total_bytes >> 10);
+	seen.peak_total_bytes = cfs_max(seen.peak_total_bytes, space.total_bytes);
 	if (steady)
 		follow_capacity(space.total_bytes);
 	if (steady && seen.not_filled_ns == now() && now() > seen.written_ns + SECOND) {
