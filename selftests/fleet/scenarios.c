@@ -3,6 +3,7 @@
 #include "fleet.h"
 
 #include "base/rng.h"
+#include "server/recovery/recovery_i.h"
 
 struct shape storm_shape(uint64_t seed, unsigned nodes)
 {
@@ -113,6 +114,14 @@ static unsigned choose_spared(void)
 	return best;
 }
 
+static bool scans_are_freed(void)
+{
+	for (unsigned slot = 0; slot < SCANS_MAX; slot++)
+		if (!leader() || leader()->node->cluster.recovery->scans[slot])
+			return false;
+	return true;
+}
+
 /* Two disks are replaced at once, which leaves some groups with one replica and others with two. */
 void scenario_repair_order(uint64_t seed)
 {
@@ -142,6 +151,8 @@ void scenario_repair_order(uint64_t seed)
 	if (order.waiting || order.overtaken > 2 * shape.nodes || order.others < 4 * shape.nodes)
 		fail("%u of %u groups were repaired before less redundant ones", order.overtaken,
 		     order.others);
+	if (!run_until(scans_are_freed, 10 * SECOND))
+		fail("the leader keeps the memory of finished scans");
 }
 
 void scenario_quiet_restart(uint64_t seed)

@@ -500,6 +500,7 @@ static void step(struct cfs_task *task)
 		return;
 	r->next_tick_ns = recovery_now(r) + TICK_NS / 2;
 	cfs_recovery_prune(r);
+	cfs_recovery_free_idle_scans(r);
 	track_progress(r);
 	if (!cfs_sweep_busy(r->group_sweep))
 		start_group_sweep(r);

@@ -191,6 +191,7 @@ void cfs_recovery_activate(struct cfs_recovery *r, uint32_t pg);
 /* Drops the groups that have come to rest from the list, and sets `rebuilding`. */
 void cfs_recovery_prune(struct cfs_recovery *r);
 void cfs_recovery_start_scans(struct cfs_recovery *r);
+void cfs_recovery_free_idle_scans(struct cfs_recovery *r);
 
 /* recovery.c */
 uint64_t cfs_recovery_live_objects(const struct cfs_recovery *r);

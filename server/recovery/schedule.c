@@ -133,6 +133,16 @@ static bool start(struct cfs_recovery *r, struct running job)
 	return true;
 }
 
+void cfs_recovery_free_idle_scans(struct cfs_recovery *r)
+{
+	for (unsigned slot = 0; slot < SCANS_MAX; slot++) {
+		if (is_busy(r, slot))
+			continue;
+		cfs_scan_free(r->scans[slot]);
+		r->scans[slot] = NULL;
+	}
+}
+
 /* Ends the least urgent scan, if it is less urgent than @rank. Its slot is free a little later. */
 static bool preempt(struct cfs_recovery *r, unsigned rank)
 {
