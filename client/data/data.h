@@ -173,6 +173,12 @@ int64_t cfs_data_write_payload(struct cfs_data *d, struct cfs_payload *payload, 
  * child, which nobody listens to.
  */
 uint32_t cfs_data_error_seen(struct cfs_data *d);	/* of a file that is being opened: unless nobody was told yet, the last one */
+/*
+ * A change that must be durable on return takes a mark before it begins, and checks it after its flush. The flush alone
+ * succeeds if the change has been discarded, and fsync does so once another caller has reported that.
+ */
+uint32_t cfs_data_loss_mark(const struct cfs_data *d);
+int cfs_data_lost_since(struct cfs_data *d, uint32_t loss_mark); /* 0 or -errno */
 /* durable in the cluster: all data and size; reports losses since *seen, which belongs to d's lock from then on */
 int cfs_data_fsync_seen(struct cfs_data *d, uint32_t *seen);
 int cfs_data_fsync(struct cfs_data *d);			/* the same, for who has no open file */

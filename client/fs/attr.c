@@ -161,6 +161,7 @@ static int set_size(struct cfs_op *op, uint64_t ino, uint64_t size, struct cfs_f
 	struct cfs_attr attr = { .ino = 0 };
 	struct cfs_client *c = op->c;
 	struct cfs_data *d = NULL;
+	uint32_t loss_mark;
 	int rc = 0;
 
 	if (size > CFS_FILE_SIZE_MAX)
@@ -179,9 +180,10 @@ static int set_size(struct cfs_op *op, uint64_t ino, uint64_t size, struct cfs_f
 			return ENOMEM;
 		attr.ino = 0;
 	}
+	loss_mark = cfs_data_loss_mark(d ? d : fh->i->data);
 	rc = cfs_data_setsize(d ? d : fh->i->data, size, false, &attr);
 	if (!rc)
-		rc = -cfs_op_settle(op, d ? d : fh->i->data);
+		rc = -cfs_op_settle(op, d ? d : fh->i->data, loss_mark);
 	if (d)
 		cfs_data_put(d);
 	if (rc)

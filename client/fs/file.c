@@ -241,6 +241,7 @@ static int open_data(struct cfs_op *op, struct cfs_fh *fh, const struct cfs_open
 	struct cfs_client *c = op->c;
 	struct cfs_attr attr = { .ino = 0 };
 	int rc = cfs_data_open(fh->i->data, open->flags);
+	const uint32_t loss_mark = cfs_data_loss_mark(fh->i->data);
 
 	if (rc || !(open->flags & O_TRUNC))
 		return rc;
@@ -248,7 +249,7 @@ static int open_data(struct cfs_op *op, struct cfs_fh *fh, const struct cfs_open
 	if (!rc)
 		rc = cfs_data_setsize(fh->i->data, 0, false, &attr);
 	if (!rc)
-		rc = -cfs_op_settle(op, fh->i->data);
+		rc = -cfs_op_settle(op, fh->i->data, loss_mark);
 	if (rc)
 		cfs_data_release(fh->i->data, open->flags);
 	if (attr.ino) {

@@ -156,8 +156,11 @@ int64_t cfs_fs_write(struct cfs_op *op, struct cfs_fh *fh, const struct cfs_io *
 int64_t cfs_fs_copy(struct cfs_op *op, struct cfs_fh *in, uint64_t in_off, struct cfs_fh *out,
 		    uint64_t out_off, uint64_t len);
 int64_t cfs_fs_seek(struct cfs_op *op, struct cfs_fh *fh, off_t off, int whence);
-/* Must follow a successful write. With @sync the data is durable afterwards. */
-int cfs_fs_written(struct cfs_op *op, struct cfs_fh *fh, bool sync);
+/*
+ * Must follow a successful write. With @sync the data is durable afterwards.
+ * @loss_mark: from cfs_data_loss_mark(), before the write
+ */
+int cfs_fs_written(struct cfs_op *op, struct cfs_fh *fh, bool sync, uint32_t loss_mark);
 int cfs_fs_fallocate(struct cfs_op *op, struct cfs_fh *fh, int mode, off_t off, off_t len);
 
 /* ---- locks ---- */

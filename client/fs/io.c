@@ -78,13 +78,15 @@ int64_t cfs_fs_write(struct cfs_op *op, struct cfs_fh *fh, const struct cfs_io *
 	return n < 0 && !err ? -cfs_op_errno((int)n) : n;
 }
 
-int cfs_fs_written(struct cfs_op *op, struct cfs_fh *fh, bool sync)
+int cfs_fs_written(struct cfs_op *op, struct cfs_fh *fh, bool sync, uint32_t loss_mark)
 {
 	struct cfs_data *d = fh->i->data;
-	int err = cfs_data_pass(d) ? 0 : cfs_op_settle(op, d);
+	int err = cfs_data_pass(d) ? 0 : cfs_op_settle(op, d, loss_mark);
 
 	if (!err && sync)
 		err = cfs_op_errno(cfs_data_fsync(d));
+	if (!err && sync)
+		err = cfs_op_errno(cfs_data_lost_since(d, loss_mark));
 	/* The commit does not wait for operations on another shard that is down. */
 	if (!err && sync)
 		err = cfs_op_errno(cfs_intents_wait(op->c));

@@ -310,7 +310,12 @@ void cfs_op_entry(struct cfs_client *c, const struct cfs_attr *attr, uint32_t va
 	cfs_op_deliver(c, attr, e);
 }
 
-int cfs_op_settle(struct cfs_op *op, struct cfs_data *d)
+int cfs_op_settle(struct cfs_op *op, struct cfs_data *d, uint32_t loss_mark)
 {
-	return op->c->persist ? cfs_op_errno(cfs_data_flush(d)) : 0;
+	int rc;
+
+	if (!op->c->persist)
+		return 0;
+	rc = cfs_data_flush(d);
+	return cfs_op_errno(rc ? rc : cfs_data_lost_since(d, loss_mark));
 }

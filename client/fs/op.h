@@ -179,7 +179,7 @@ bool cfs_op_tell_data(struct cfs_client *c, const struct cfs_attr *attr, uint32_
  * A change of content, size or times is about to be answered: in a mount that outlives its daemon it must outlive it, too. 0 or
  * an errno, and it may be lost.
  */
-int cfs_op_settle(struct cfs_op *op, struct cfs_data *d);
+int cfs_op_settle(struct cfs_op *op, struct cfs_data *d, uint32_t loss_mark);
 
 /* inside a section: keep what the reply allows; how long the kernel may keep it */
 double cfs_op_keep_attr(struct cfs_client *c, const struct cfs_attr *attr, uint32_t valid,

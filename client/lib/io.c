@@ -61,7 +61,8 @@ int64_t claudefs_read(struct claudefs_file *file, const struct claudefs_caller *
 static int64_t write_all(struct cfs_lib_call *call, struct claudefs_file *file, const char *buf,
 			 size_t size, uint64_t offset)
 {
-	const bool append = file->fh.flags & O_APPEND;
+	const bool append = file->fh.flags & O_APPEND, sync = file->fh.flags & O_DSYNC;
+	const uint32_t loss_mark = cfs_data_loss_mark(file->fh.i->data);
 	size_t done = 0;
 	int64_t n = 0;
 	int rc;
@@ -90,7 +91,7 @@ static int64_t write_all(struct cfs_lib_call *call, struct claudefs_file *file, 
 	cfs_lib_unlock(call);
 	if (!done)
 		return n;
-	rc = cfs_lib_step(call, cfs_fs_written(&call->op, &file->fh, file->fh.flags & O_DSYNC));
+	rc = cfs_lib_step(call, cfs_fs_written(&call->op, &file->fh, sync, loss_mark));
 	return rc ? rc : (int64_t)done;
 }
 

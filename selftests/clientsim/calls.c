@@ -396,6 +396,7 @@ static int request_write(const struct open_file *file, const void *bytes, size_t
 		       (file->flags & O_APPEND ? CFS_DATA_APPEND : 0),
 	};
 	struct cfs_op *op = begin(file->process, "write", file->inode->ino);
+	const uint32_t loss_mark = cfs_data_loss_mark(file->fh->i->data);
 	int64_t n;
 
 	if (!bypasses_pages(file))
@@ -407,7 +408,7 @@ static int request_write(const struct open_file *file, const void *bytes, size_t
 		fail("a write of %zu bytes returns %" PRId64, size, n);
 	if (n < 0 && !bypasses_pages(file))
 		cfs_data_drop_refused(file->fh->i->data, off, off + size);
-	return end(file->process, n < 0 ? (int)-n : cfs_fs_written(op, file->fh, false));
+	return end(file->process, n < 0 ? (int)-n : cfs_fs_written(op, file->fh, false, loss_mark));
 }
 
 /*

@@ -38,7 +38,7 @@ uint32_t cfs_data_loss_seq(struct cfs_client *c)
 void cfs_dirty_note_loss(struct cfs_data *d, int err, uint64_t bytes)
 {
 	d->dirty.loss.err = err;
-	d->dirty.loss.seq = (d->dirty.loss.seq + 1) & SEQ_MASK;
+	__atomic_store_n(&d->dirty.loss.seq, (d->dirty.loss.seq + 1) & SEQ_MASK, __ATOMIC_RELAXED);
 	d->dirty.loss.report = CFS_LOSS_SILENT;
 	d->dirty.loss.bytes += bytes;
 	stat_add(d->g, files_lost, 1);
@@ -98,6 +98,17 @@ uint32_t cfs_data_error_seen(struct cfs_data *d)
 		return d->dirty.loss.seq;
 	return ((d->dirty.loss.seq - 1) & SEQ_MASK) |
 	       (cfs_dirty_has_silent_loss(d) ? 0 : ~SEQ_MASK);
+}
+
+uint32_t cfs_data_loss_mark(const struct cfs_data *d)
+{
+	return __atomic_load_n(&d->dirty.loss.seq, __ATOMIC_RELAXED);
+}
+
+int cfs_data_lost_since(struct cfs_data *d, uint32_t loss_mark)
+{
+	CFS_DATA_LOCKED(d);
+	return cfs_dirty_loss_since(d, &loss_mark);
 }
 
 int cfs_dirty_report_silent(struct cfs_data *d, int rc)

@@ -109,12 +109,12 @@ static int64_t place_and_write(struct cfs_op *op, struct cfs_fh *fh, struct cfs_
 }
 
 /* The kernel sends FSYNC after a synchronous write, but not with FOPEN_DIRECT_IO: then @sync. */
-static int finish_write(struct cfs_op *op, struct cfs_fh *fh, bool sync)
+static int finish_write(struct cfs_op *op, struct cfs_fh *fh, bool sync, uint32_t loss_mark)
 {
 	/* NFS clients resend what a dead daemon had cached, so even a persistent mount may cache. */
 	if (!sync && op->c->persist && cfs_knfsd_is_caller(op->tid))
 		return 0;
-	return cfs_fs_written(op, fh, sync);
+	return cfs_fs_written(op, fh, sync, loss_mark);
 }
 
 /*
@@ -153,6 +153,7 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 		.o_append = fi->flags & O_APPEND,
 		.turn = { .unique = cfs_thread_unique(op.t), .ino = ino },
 	};
+	uint32_t loss_mark;
 	bool uncached;
 	int64_t n;
 
@@ -173,6 +174,7 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 		cfs_persist_fh_writer(op.c->persist, fh->id, op.tid);
 		cfs_data_page_write_arrives(fh->i->data, (uint64_t)off + size);
 	}
+	loss_mark = cfs_data_loss_mark(fh->i->data);
 	n = cfs_append_resent(&op, &w);
 	if (!n && !w.direct && !fi->writepage)
 		n = cfs_write_repair(&op, fh->i, &w.io);
@@ -187,7 +189,7 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 	if (n > 0 && !fi->writepage)
 		count_streamed(op.c, fh, (uint64_t)n);
 	if (n > 0) {
-		const int err = finish_write(&op, fh, uncached && (fi->flags & O_DSYNC));
+		const int err = finish_write(&op, fh, uncached && (fi->flags & O_DSYNC), loss_mark);
 
 		n = err ? -err : n;
 	}
