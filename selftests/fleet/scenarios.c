@@ -38,6 +38,19 @@ void dismiss_clients(void)
 		client_reset(&world->clients[i]);
 }
 
+static bool scans_are_freed(void)
+{
+	for_each_server(s)
+	{
+		const struct cfs_recovery *r = s->node ? s->node->cluster.recovery : NULL;
+
+		for (unsigned slot = 0; r && slot < SCANS_MAX; slot++)
+			if (r->scans[slot])
+				return false;
+	}
+	return true;
+}
+
 void scenario_storm(uint64_t seed, unsigned nodes)
 {
 	const struct shape shape = storm_shape(seed, nodes);
@@ -55,6 +68,8 @@ void scenario_storm(uint64_t seed, unsigned nodes)
 	dismiss_clients();
 	settle(true);
 	verify_stored_bytes();
+	if (!run_until(scans_are_freed, 30 * SECOND))
+		fail("a server keeps the memory of finished scans");
 }
 
 static bool is_filled(void)
@@ -114,14 +129,6 @@ static unsigned choose_spared(void)
 	return best;
 }
 
-static bool scans_are_freed(void)
-{
-	for (unsigned slot = 0; slot < SCANS_MAX; slot++)
-		if (!leader() || leader()->node->cluster.recovery->scans[slot])
-			return false;
-	return true;
-}
-
 /* Two disks are replaced at once, which leaves some groups with one replica and others with two. */
 void scenario_repair_order(uint64_t seed)
 {
@@ -151,8 +158,6 @@ void scenario_repair_order(uint64_t seed)
 	if (order.waiting || order.overtaken > 2 * shape.nodes || order.others < 4 * shape.nodes)
 		fail("%u of %u groups were repaired before less redundant ones", order.overtaken,
 		     order.others);
-	if (!run_until(scans_are_freed, 10 * SECOND))
-		fail("the leader keeps the memory of finished scans");
 }
 
 void scenario_quiet_restart(uint64_t seed)

@@ -489,8 +489,10 @@ static void step(struct cfs_task *task)
 {
 	struct cfs_recovery *r = cfs_container_of(task, struct cfs_recovery, task);
 
-	if (!r->meta)
+	if (!r->meta) {
+		cfs_recovery_free_idle_scans(r);
 		return;
+	}
 	cfs_task_run(task, TICK_NS, 0);
 	if (!cfs_meta_objects_ready(r->meta))
 		return;
@@ -509,8 +511,7 @@ static void step(struct cfs_task *task)
 
 void cfs_recovery_kick(struct cfs_recovery *r)
 {
-	if (r->meta)
-		cfs_task_run(&r->task, 0, 0);
+	cfs_task_run(&r->task, 0, 0);
 }
 
 /* ---- results ---- */
