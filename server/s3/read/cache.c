@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define EXPIRED_BYTES_MAX (16 * CFS_MIB) /* in one call, which then takes a few milliseconds */
+
 static const struct {
 	uint64_t stay_ns; /* after a chunk's last use */
 	unsigned eighths; /* of the cache: the budget */
@@ -168,19 +170,24 @@ static void move(struct cfs_cache *cache, struct cfs_chunk *c, enum cfs_chunk_po
 	cfs_list_add_tail(&cache->pools[pool].lru, &c->lru);
 }
 
-void cfs_cache_expire(struct cfs_cache *cache, uint64_t now_ns)
+bool cfs_cache_expire(struct cfs_cache *cache, uint64_t now_ns)
 {
+	const uint64_t bytes_before = cache->bytes;
+
 	for (enum cfs_chunk_pool pool = 0; pool < CFS_CHUNK_POOLS; pool++) {
 		struct cfs_chunk *c;
 
 		while ((c = oldest(cache, pool)) &&
 		       now_ns - c->used_ns >= pool_rules[pool].stay_ns) {
+			if (bytes_before - cache->bytes >= EXPIRED_BYTES_MAX)
+				return false;
 			if (pool == CFS_CHUNKS_IDLE || pool == CFS_CHUNKS_SPENT)
 				cfs_cache_drop(cache, c);
 			else
 				move(cache, c, CFS_CHUNKS_IDLE);
 		}
 	}
+	return true;
 }
 
 void cfs_chunk_mark_read(struct cfs_chunk *c, uint32_t start, uint32_t end)

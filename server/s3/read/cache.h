@@ -65,8 +65,8 @@ struct cfs_cache {
 
 void cfs_cache_init(struct cfs_cache *cache, uint64_t max_bytes);
 void cfs_cache_destroy(struct cfs_cache *cache);
-/* Ends the holds, and drops the spent chunks, whose time is over. */
-void cfs_cache_expire(struct cfs_cache *cache, uint64_t now_ns);
+/* Ends the holds and drops the chunks whose time is over. False if another call must continue. */
+bool cfs_cache_expire(struct cfs_cache *cache, uint64_t now_ns);
 
 /* The position in `sorted` after the chunks that start at or before @offset of @blob. */
 unsigned cfs_cache_position(const struct cfs_cache *cache, const struct cfs_blob_name *blob,

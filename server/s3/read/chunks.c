@@ -12,6 +12,7 @@
 
 #define LOADING_MAX 256u
 #define EXPIRY_NS (10 * CFS_NSEC_PER_SEC) /* between checks, while there are chunks */
+#define EXPIRY_PAUSE_NS (100 * CFS_NSEC_PER_MSEC) /* between the steps of a large expiry */
 #define RETRY_MS 5000u
 #define QUICK_NS CFS_NSEC_PER_SEC /* a request that fails sooner was not retried */
 
@@ -75,11 +76,11 @@ static uint64_t now_ns(const struct cfs_chunks *chunks)
 static void expire(struct cfs_timer *timer)
 {
 	struct cfs_chunks *chunks = cfs_container_of(timer, struct cfs_chunks, expiry);
+	const bool complete = cfs_cache_expire(&chunks->cache, now_ns(chunks));
 
-	cfs_cache_expire(&chunks->cache, now_ns(chunks));
 	if (chunks->cache.count)
 		cfs_timer_set(cfs_reactor_clock(chunks->reactor), timer,
-			      now_ns(chunks) + EXPIRY_NS);
+			      now_ns(chunks) + (complete ? EXPIRY_NS : EXPIRY_PAUSE_NS));
 }
 
 bool cfs_chunks_failing(const struct cfs_chunks *chunks)

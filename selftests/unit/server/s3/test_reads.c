@@ -184,7 +184,25 @@ static void unread_chunks_stay_and_leave_space_for_exact_reads(void **unused)
 	assert_int_equal(cache.pools[CFS_CHUNKS_STREAM].bytes, 0);
 	cfs_cache_expire(&cache, AT(239));
 	assert_int_not_equal(cache.count, 0);
-	cfs_cache_expire(&cache, AT(240));
+	while (!cfs_cache_expire(&cache, AT(240)))
+		;
+	assert_int_equal(cache.count, 0);
+	cfs_cache_destroy(&cache);
+}
+
+static void a_large_expiry_takes_several_steps(void **unused)
+{
+	(void)unused;
+	cfs_cache_init(&cache, 64 * CFS_MIB);
+	for (uint64_t id = 1; id <= 32; id++) {
+		const struct cfs_blob_name blob = { .id = id };
+
+		cfs_cache_release(&cache, cfs_cache_add(&cache, &blob, 0, CFS_MIB, CFS_CHUNKS_IDLE),
+				  AT(0));
+	}
+	assert_false(cfs_cache_expire(&cache, AT(240)));
+	assert_int_equal(cache.count, 16);
+	assert_true(cfs_cache_expire(&cache, AT(240)));
 	assert_int_equal(cache.count, 0);
 	cfs_cache_destroy(&cache);
 }
@@ -199,6 +217,7 @@ int main(void)
 		cmocka_unit_test(neighbours_come_together_in_a_shuffled_blob),
 		cmocka_unit_test(scattered_reads_fetch_little_else),
 		cmocka_unit_test(unread_chunks_stay_and_leave_space_for_exact_reads),
+		cmocka_unit_test(a_large_expiry_takes_several_steps),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
