@@ -28,6 +28,7 @@ struct cfs_cmap {
 	struct route {
 		uint32_t node;
 		uint64_t rack;
+		uint64_t changed_ns; /* when this client learned that the target is up, or down */
 		uint64_t avoid_until_ns; /* atomic */
 	} routes[]; /* in the order of placement->targets */
 };
@@ -109,6 +110,23 @@ static int map_route(struct cfs_client *c, struct cfs_map *placement, struct cfs
 	return 0;
 }
 
+/* @old may be NULL. */
+static void date_changes(struct cfs_cmap *fresh, const struct cfs_cmap *old)
+{
+	const uint64_t now_ns = cfs_boot_ns();
+
+	for (uint32_t i = 0; i < fresh->placement->n_targets; i++) {
+		const struct cfs_target *t = &fresh->placement->targets[i];
+		const struct cfs_target *was = old ? cfs_map_target(old->placement, t->id) : NULL;
+
+		if (was && was->up == t->up)
+			fresh->routes[i].changed_ns =
+				old->routes[was - old->placement->targets].changed_ns;
+		else
+			fresh->routes[i].changed_ns = now_ns;
+	}
+}
+
 static int map_fetch(struct cfs_client *c, cfs_map_call_fn *call, void *arg)
 {
 	struct cfs_map *known, *placement = NULL;
@@ -130,6 +148,7 @@ static int map_fetch(struct cfs_client *c, cfs_map_call_fn *call, void *arg)
 	pthread_rwlock_wrlock(&c->map_lock);
 	if (!c->map || c->map->placement->epoch <= fresh->placement->epoch) {
 		old = c->map;
+		date_changes(fresh, old);
 		c->map = fresh;
 	} else {
 		old = fresh;
@@ -409,6 +428,30 @@ static bool locate(struct cfs_client *c, const struct cfs_oid *oid, struct cfs_l
 bool cfs_client_locate(struct cfs_client *c, const struct cfs_oid *oid, struct cfs_location *ret)
 {
 	return locate(c, oid, ret) || (!cfs_client_map_refresh(c) && locate(c, oid, ret));
+}
+
+enum cfs_absence cfs_client_absence(struct cfs_client *c, const struct cfs_oid *oid,
+				    uint64_t down_after_ns, uint64_t tried_ns)
+{
+	bool found, recent = false, ended = false;
+	struct cfs_placement group;
+
+	pthread_rwlock_rdlock(&c->map_lock);
+	found = c->map &&
+		cfs_map_locate(c->map->placement, cfs_map_group(c->map->placement, oid), &group);
+	for (uint32_t i = 0; found && i < group.n_holders; i++) {
+		const struct cfs_target *t = &c->map->placement->targets[group.holders[i].index];
+		const uint64_t changed_ns = c->map->routes[group.holders[i].index].changed_ns;
+
+		if (t->up)
+			ended |= changed_ns > tried_ns;
+		else if (t->state != CFS_TARGET_OUT && t->state != CFS_TARGET_LOST)
+			recent |= changed_ns > down_after_ns;
+	}
+	pthread_rwlock_unlock(&c->map_lock);
+	if (ended)
+		return CFS_ABSENCE_ENDED;
+	return recent ? CFS_ABSENCE_RECENT : CFS_ABSENCE_NONE;
 }
 
 void cfs_client_need_pool(struct cfs_client *c, enum cfs_pool_id pool)

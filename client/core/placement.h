@@ -20,6 +20,16 @@ static inline bool cfs_location_writes(const struct cfs_location *at, uint32_t s
 
 /* Fetches the map if it lacks the object's group. False if it still does. */
 bool cfs_client_locate(struct cfs_client *c, const struct cfs_oid *oid, struct cfs_location *ret);
+
+enum cfs_absence {
+	CFS_ABSENCE_NONE, /* every holder is up, or has been down for too long */
+	CFS_ABSENCE_RECENT,
+	CFS_ABSENCE_ENDED,
+};
+/* Whether a holder of the object has gone down after @down_after_ns, or come up after @tried_ns. */
+enum cfs_absence cfs_client_absence(struct cfs_client *c, const struct cfs_oid *oid,
+				    uint64_t down_after_ns, uint64_t tried_ns);
+
 /* A target that is expected to answer, chosen by @hash. False if there is none. */
 bool cfs_client_any_target(struct cfs_client *c, uint64_t hash, uint32_t *ret_target);
 /* An id for a new object of file @ino. False if the pool has no writable group. */

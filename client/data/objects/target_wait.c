@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: MIT
 /* target_wait.c - see target_wait.h. */
 #include "client/core/client.h"
+#include "client/core/placement.h"
 #include "client/data/lease/lease.h"
 #include "client/data/objects/target_wait.h"
 
 #include <unistd.h>
 
 #define PAUSE_US 250000u
+#define ABSENCE_NS (60 * CFS_NSEC_PER_SEC) /* longer than the restart of a switch */
 
 bool cfs_target_is_out_of_reach(struct cfs_client *c, uint32_t target, int rc)
 {
@@ -50,4 +52,22 @@ bool cfs_target_await_retry(struct cfs_client *c, uint64_t ino, int *rc, uint64_
 	else
 		usleep(PAUSE_US);
 	return *rc == -EHOSTUNREACH;
+}
+
+int cfs_target_await_holder(struct cfs_client *c, uint64_t ino, const struct cfs_oid *oid,
+			    uint64_t tried_ns, uint64_t *since_ns)
+{
+	int rc = -EHOSTUNREACH;
+
+	for (bool waited = false;; waited = true) {
+		const uint64_t recent_ns = cfs_max(cfs_boot_ns(), ABSENCE_NS) - ABSENCE_NS;
+		const enum cfs_absence absence = cfs_client_absence(c, oid, recent_ns, tried_ns);
+
+		if (absence == CFS_ABSENCE_NONE || (*since_ns && *since_ns < recent_ns))
+			return waited ? 0 : -EIO;
+		if (absence == CFS_ABSENCE_ENDED)
+			return 0;
+		if (!cfs_target_await_retry(c, ino, &rc, since_ns))
+			return cfs_given_up(rc) ? rc : -EIO;
+	}
 }

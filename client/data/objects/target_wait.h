@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * target_wait.h - waiting for targets that serve the cluster, but that this client cannot reach.
+ * target_wait.h - waiting for targets that this client cannot reach, or that have just gone down.
  * The caller holds no lock.
  */
 #ifndef CFS_CLIENT_DATA_TARGET_WAIT_H
@@ -21,5 +21,16 @@ bool cfs_target_is_out_of_reach(struct cfs_client *c, uint32_t target, int rc);
  * Return: true if the caller should try again.
  */
 bool cfs_target_await_retry(struct cfs_client *c, uint64_t ino, int *rc, uint64_t *since_ns);
+
+/**
+ * cfs_target_await_holder() - after a failed read, wait for a holder that has just gone down.
+ * @tried_ns: the start of the failed attempt.
+ * @since_ns: as above. The waits of one read end a minute after it.
+ *
+ * The wait sends no request, because heartbeats announce the map in which a target returns.
+ * Return: 0 if the caller should try again, or the read's error.
+ */
+int cfs_target_await_holder(struct cfs_client *c, uint64_t ino, const struct cfs_oid *oid,
+			    uint64_t tried_ns, uint64_t *since_ns);
 
 #endif

@@ -38,6 +38,7 @@ struct cfs_read_cursor {
 	uint64_t off, pos, end;
 	struct cfs_data_loan *loan; /* or NULL */
 	struct cfs_oid gone; /* the last object that no target had */
+	uint64_t waiting_since_ns; /* for a target that is down; 0: it has not waited */
 	bool in_scan;
 };
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* step.c - runs a plan: reads the cache file, takes what read-ahead has, and fetches the rest. */
+#include "client/data/objects/target_wait.h"
 #include "client/data/read/plan.h"
 #include "client/data/read/read_pool.h"
 
@@ -77,22 +78,37 @@ static int take_read_ahead(struct cfs_data *d, const struct cfs_read_cursor *at,
 	return rc;
 }
 
-/*
- * A nearly full store deletes an object as soon as its bytes are overwritten, and newer extents then
- * say what is there. If they name the same object again, it is lost.
- */
-static int note_missing(const struct cfs_data *d, struct cfs_read_cursor *at, struct cfs_oid oid)
+static void log_unreadable(const struct cfs_data *d, const struct cfs_data_fetch *f)
 {
-	if (memcmp(&at->gone, &oid, sizeof(oid))) {
-		at->gone = oid;
-		return -ESTALE;
-	}
-	cfs_err("inode %" PRIu64 ": object %" PRIx64 ".%" PRIx64 " of it is on none of its targets",
-		d->ino, cfs_le64_to_cpu(oid.owner), cfs_le64_to_cpu(oid.seq));
-	return -EIO;
+	if (f->rc == -EIO)
+		cfs_err("inode %" PRIu64 ": no good copy of the %u bytes at %" PRIu64, d->ino,
+			f->len, f->ext.off + (f->obj_off - f->ext.obj_off));
+	else
+		cfs_err("inode %" PRIu64 ": object %" PRIx64 ".%" PRIx64
+			" of it is on none of its targets that are up",
+			d->ino, cfs_le64_to_cpu(f->ext.oid.owner), cfs_le64_to_cpu(f->ext.oid.seq));
 }
 
-/* -ESTALE: the extents are outdated. -EAGAIN: this client was cut off from the leader. */
+/*
+ * A nearly full store deletes an object as soon as its bytes are overwritten, and newer extents then
+ * say what is there. If they name the same object again, only a target that is down can have it.
+ */
+static int note_unreadable(const struct cfs_data *d, struct cfs_read_cursor *at,
+			   const struct cfs_data_fetch *f, uint64_t tried_ns)
+{
+	int rc;
+
+	if (f->rc == -ESTALE && memcmp(&at->gone, &f->ext.oid, sizeof(at->gone))) {
+		at->gone = f->ext.oid;
+		return -ESTALE;
+	}
+	rc = cfs_target_await_holder(d->g->c, d->ino, &f->ext.oid, tried_ns, &at->waiting_since_ns);
+	if (rc == -EIO)
+		log_unreadable(d, f);
+	return rc ? rc : -ESTALE;
+}
+
+/* -ESTALE: the extents may be outdated. -EAGAIN: this client was cut off from the leader. */
 static int fetch(struct cfs_data *d, struct cfs_read_cursor *at, struct cfs_read_plan *p)
 {
 	const uint64_t start_ns = cfs_boot_ns();
@@ -102,11 +118,10 @@ static int fetch(struct cfs_data *d, struct cfs_read_cursor *at, struct cfs_read
 		if (f->rc == -EIO && !f->met_damage &&
 		    cfs_client_was_cut_off(d->g->c, d->ino, start_ns))
 			return -EAGAIN;
-		if (f->rc == -EIO)
-			cfs_err("inode %" PRIu64 ": no good copy of the %u bytes at %" PRIu64,
-				d->ino, f->len, f->ext.off + (f->obj_off - f->ext.obj_off));
+		if (f->rc == -EIO || f->rc == -ESTALE)
+			return note_unreadable(d, at, f, start_ns);
 		if (f->rc)
-			return f->rc == -ESTALE ? note_missing(d, at, f->ext.oid) : f->rc;
+			return f->rc;
 	}
 	return 0;
 }
@@ -139,8 +154,10 @@ static void finish(struct cfs_read_cursor *at, const struct cfs_read_plan *p, in
 {
 	for (unsigned i = 0; i < p->n_fetches; i++)
 		free(p->fetches[i].bounce);
-	if (!rc)
-		at->pos = p->end;
+	if (rc)
+		return;
+	at->pos = p->end;
+	at->waiting_since_ns = 0;
 }
 
 /*

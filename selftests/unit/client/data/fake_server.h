@@ -184,6 +184,13 @@ bool cfs_client_locate(struct cfs_client *c, const struct cfs_oid *oid, struct c
 	return true;
 }
 
+/* Targets that are down have been so for long. */
+enum cfs_absence cfs_client_absence(struct cfs_client *c, const struct cfs_oid *oid, uint64_t down_after_ns, uint64_t tried_ns)
+{
+	(void)c, (void)oid, (void)down_after_ns, (void)tried_ns;
+	return CFS_ABSENCE_NONE;
+}
+
 /* every replica or fragment is where the map wants it */
 static inline void fake_check_stored(const struct cfs_extent *e)
 {
