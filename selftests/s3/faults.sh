@@ -13,8 +13,10 @@ tier_start 256M "timeout = 2" "checkpoint_seconds = 2"
 cluster_mount a
 
 n=0
-for fault in "slowdown count=6" "hang count=1" "error200 verb=PUT count=2" "lost count=3" \
-	"truncate verb=GET count=3" "corrupt_upload count=2" "wrong_range verb=GET count=2"; do
+# Without a verb, the periodic listing of the blobs could use a fault up.
+for fault in "slowdown verb=PUT count=6" "hang verb=PUT count=1" "error200 verb=PUT count=2" \
+	"lost verb=PUT count=3" "truncate verb=GET count=3" "corrupt_upload count=2" \
+	"wrong_range verb=GET count=2"; do
 	read -ra words <<<"$fault"
 	file=a/fault$((n += 1))
 	s3_count_reset
