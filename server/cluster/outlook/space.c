@@ -285,6 +285,7 @@ static struct raw_sums sum_targets(const struct outlook_space *s, const struct c
 	for (uint32_t i = 0; i < map->n_targets; i++) {
 		const struct cfs_target_report *report = survey->targets[i];
 		const struct cfs_target *t = &map->targets[i];
+		const bool offers_space = t->up || !s->writable; /* as in find_what_fits() */
 
 		sums.impaired |= s->slots[i] && (!t->up || !tells_usage(report));
 		sums.written_bytes += minus(s->free_bytes[i], free_bytes(t, report));
@@ -296,8 +297,8 @@ static struct raw_sums sum_targets(const struct outlook_space *s, const struct c
 			continue;
 		sums.uncertain |= (cfs_le32_to_cpu(report->flags) & CFS_TARGET_REPORT_CROWDED) != 0;
 		sums.total_bytes +=
-			t->up ? cfs_le64_to_cpu(report->total_bytes) : used_bytes(report);
-		sums.free_bytes += t->up ? cfs_le64_to_cpu(report->free_bytes) : 0;
+			offers_space ? cfs_le64_to_cpu(report->total_bytes) : used_bytes(report);
+		sums.free_bytes += offers_space ? cfs_le64_to_cpu(report->free_bytes) : 0;
 	}
 	return sums;
 }
