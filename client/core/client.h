@@ -136,6 +136,7 @@ struct cfs_client {
 	uint64_t features;		/* atomic: CFS_FEAT_* of the leader */
 	uint8_t cluster[16];
 	bool stopping;			/* atomic */
+	bool ending;			/* atomic: the mount is ending, so reads wait for no target that is down */
 
 	struct cfs_persist *persist;	/* NULL: the mount ends with this process */
 	struct cfs_takeover *takeover;	/* NULL: this process mounted, and knows all that the kernel was told */

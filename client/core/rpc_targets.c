@@ -319,6 +319,9 @@ static int insist(struct cfs_client *c, struct cfs_thread *t, uint32_t target, s
 			continue;
 		if (!cfs_client_route(c, target, &route) && rc == -EHOSTDOWN && cfs_can_fail_over(c, call, route.node))
 			return rc;
+		/* The map is right. The reader waits for the next one, where a recall can end the wait. */
+		if (rc == -ECONNREFUSED && call->opcode == CFS_OP_OBJ_READ && route.has_peers && !route.up)
+			return rc;
 		if (rc == -ECONNREFUSED && call->opcode == CFS_OP_OBJ_WRITE && route.has_peers)
 			review_map(m, t, route.node);
 		patience = route.has_peers ? TARGET_PATIENCE_MS : 0;

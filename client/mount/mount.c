@@ -937,6 +937,7 @@ static int tear_down(struct mounted *m)
 		cfs_holder_tell(m->persist->holder, CFS_HOLDER_END, NULL, -1);
 	cfs_unattached_discard(&m->unattached);
 	if (c) {
+		__atomic_store_n(&c->ending, true, __ATOMIC_RELAXED);
 		cfs_control_stop(c->mount->control);
 		cfs_observe_disconnect(c);
 		cfs_metrics_stop(c->mount->metrics);

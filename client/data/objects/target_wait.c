@@ -54,20 +54,32 @@ bool cfs_target_await_retry(struct cfs_client *c, uint64_t ino, int *rc, uint64_
 	return *rc == -EHOSTUNREACH;
 }
 
+static uint64_t recent_since_ns(void)
+{
+	return cfs_max(cfs_boot_ns(), ABSENCE_NS) - ABSENCE_NS;
+}
+
+bool cfs_target_may_return(struct cfs_client *c, const struct cfs_oid *oid, int rc)
+{
+	return rc < 0 && !cfs_given_up(rc) &&
+	       cfs_client_absence(c, oid, recent_since_ns(), UINT64_MAX) == CFS_ABSENCE_RECENT;
+}
+
 int cfs_target_await_holder(struct cfs_client *c, uint64_t ino, const struct cfs_oid *oid,
 			    uint64_t tried_ns, uint64_t *since_ns)
 {
 	int rc = -EHOSTUNREACH;
 
 	for (bool waited = false;; waited = true) {
-		const uint64_t recent_ns = cfs_max(cfs_boot_ns(), ABSENCE_NS) - ABSENCE_NS;
+		const uint64_t recent_ns = recent_since_ns();
 		const enum cfs_absence absence = cfs_client_absence(c, oid, recent_ns, tried_ns);
 
 		if (absence == CFS_ABSENCE_NONE || (*since_ns && *since_ns < recent_ns))
 			return waited ? 0 : -EIO;
 		if (absence == CFS_ABSENCE_ENDED)
 			return 0;
-		if (!cfs_target_await_retry(c, ino, &rc, since_ns))
+		if (__atomic_load_n(&c->ending, __ATOMIC_RELAXED) ||
+		    !cfs_target_await_retry(c, ino, &rc, since_ns))
 			return cfs_given_up(rc) ? rc : -EIO;
 	}
 }

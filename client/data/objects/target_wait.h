@@ -10,6 +10,8 @@
 
 /* True if @rc is a failure of the network, and the cluster map calls the target up. */
 bool cfs_target_is_out_of_reach(struct cfs_client *c, uint32_t target, int rc);
+/* True if @rc is no server's answer, and a holder of the object went down within a minute. */
+bool cfs_target_may_return(struct cfs_client *c, const struct cfs_oid *oid, int rc);
 
 /**
  * cfs_target_await_retry() - pause after a failure for a target that is out of reach.

@@ -350,7 +350,7 @@ static void judge(struct cfs_data_ctx *g, struct object *obj, const int *rc, uns
 	else if (bad != CFS_E_BADSESSION && !cfs_given_up(bad))
 		cfs_object_write_undo(g->c, &obj->write, rc);
 	obj->rc = bad == CFS_E_BADSESSION ? -EIO : last ? cfs_data_errno(bad) : -EAGAIN;
-	if (last && cfs_target_is_out_of_reach(g->c, target, bad))
+	if (last && (cfs_target_may_return(g->c, &obj->write.oid, bad) || cfs_target_is_out_of_reach(g->c, target, bad)))
 		obj->rc = -EHOSTUNREACH;	/* see cfs_target_await_retry() */
 	else if (obj->rc == -EHOSTUNREACH)
 		obj->rc = -EHOSTDOWN;
