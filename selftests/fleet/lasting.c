@@ -118,6 +118,33 @@ void scenario_misread_during_drain(uint64_t seed, bool committed)
 	verify_stored_bytes();
 }
 
+static bool group_is_dirty(void)
+{
+	return leader() && cfs_map_is_dirty(leader()->node->host.map, 0);
+}
+
+/* A failed write can leave such a replica. Its session may last for months. */
+void scenario_corrupt_abandoned_write(uint64_t seed)
+{
+	struct server *replaced;
+
+	if (!begin(seed, NULL))
+		return;
+	toggle_bits();
+	subject.file.object->state = OBJECT_DEAD;
+	replaced = server_of(subject.group.holders[1].target);
+	server_crash(replaced, CFS_SIM_KILL);
+	server_format(replaced, 0);
+	server_start(replaced);
+	if (!run_until(group_is_dirty, 30 * SECOND))
+		fail("the group of a replaced drive does not become dirty");
+	settle(false);
+	if (!is_stored(0))
+		fail("the corrupt replica was discarded while its session lasted");
+	dismiss_clients();
+	settle(true);
+}
+
 static void session_closed(struct client *c, uint32_t status, const struct cfs_msg *reply)
 {
 	(void)c;

@@ -6,6 +6,7 @@
 #include "script.h"
 
 void scenario_misread_during_drain(uint64_t seed, bool committed);
+void scenario_corrupt_abandoned_write(uint64_t seed);
 void scenario_frequent_elections(uint64_t seed);
 void scenario_misread_upload(uint64_t seed);
 void scenario_backup_ages_out(uint64_t seed);

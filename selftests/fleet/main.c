@@ -115,6 +115,8 @@ static void run_move_tests(uint64_t seed)
 	result(world_end(), "a drain goes on around an unreadable object, and keeps it");
 	scenario_misread_during_drain(seed, false);
 	result(world_end(), "it also keeps one that is not committed yet");
+	scenario_corrupt_abandoned_write(seed);
+	result(world_end(), "a corrupt object that is never committed keeps no group dirty");
 	scenario_frequent_elections(seed);
 	result(world_end(), "elections postpone neither garbage collection nor a rebuild");
 	scenario_misread_upload(seed);

@@ -104,6 +104,11 @@ static uint64_t late_write_ns(const struct cfs_recovery *r)
 	return (uint64_t)LATE_WRITE_LEASES * r->p.lease_ms * CFS_NSEC_PER_MSEC;
 }
 
+bool cfs_recovery_awaits_writers(const struct cfs_recovery *r, const struct group *g)
+{
+	return recovery_now(r) <= g->changed_ns + late_write_ns(r);
+}
+
 /* Each group has its time of day for the routine scan, whichever server leads. */
 static uint64_t until_routine_ns(const struct cfs_recovery *r, uint32_t pg)
 {
@@ -437,8 +442,7 @@ static bool may_sweep(const struct cfs_recovery *r, const struct group *g,
 	    down >= cfs_map_write_quorum(r->map, group->pool) &&
 	    cfs_shard_has_legacy_writer(r->shard))
 		return false;
-	return down <= group->width - group->data ||
-	       recovery_now(r) > g->changed_ns + late_write_ns(r);
+	return down <= group->width - group->data || !cfs_recovery_awaits_writers(r, g);
 }
 
 static void start_group_sweep(struct cfs_recovery *r)

@@ -198,6 +198,8 @@ uint64_t cfs_recovery_live_objects(const struct cfs_recovery *r);
 /* After cfs_inquire(): adds the answers of shard 0. */
 void cfs_recovery_answer(const struct cfs_recovery *r, struct cfs_inquiry *inquiry);
 void cfs_recovery_kick(struct cfs_recovery *r);
+/* Whether commits of objects from before the group's last change are still expected. */
+bool cfs_recovery_awaits_writers(const struct cfs_recovery *r, const struct group *g);
 /* A time that all leaders share, for schedules that an election must not restart. */
 uint64_t cfs_recovery_shared_ns(const struct cfs_recovery *r);
 

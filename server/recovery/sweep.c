@@ -162,9 +162,9 @@ static void next_pending(struct sweep *s)
  * Whether an uncommitted object lacks good copies because reads have failed. With fewer copies than
  * a write needs, it will not be committed: it was never written completely, or has been deleted
  * everywhere but on a failing drive. But the group's other drives may also have been replaced, so
- * a corrupt copy on one of its own targets always counts.
+ * a corrupt copy on one of its own targets counts while commits are @expected.
  */
-static bool is_misread(const struct audit *a, const struct audit_item *item)
+static bool is_misread(const struct audit *a, const struct audit_item *item, bool expected)
 {
 	bool failed = item->unreadable, on_own_target = false;
 	uint32_t copies = 0, hidden;
@@ -176,10 +176,22 @@ static bool is_misread(const struct audit *a, const struct audit_item *item)
 
 		copies += !a->group.holders[i].up || present;
 		failed |= corrupt;
-		on_own_target |= corrupt && i < a->group.width;
+		on_own_target |= expected && corrupt && i < a->group.width;
 	}
 	return failed && cfs_audit_good(a, item, &hidden) < a->group.data &&
 	       (on_own_target || copies >= cfs_map_write_quorum(a->recovery->map, a->group.pool));
+}
+
+/*
+ * A failed write can leave a corrupt copy that is never committed, and its session may last for
+ * months. A clean group deletes nothing on its own targets, so they are keepers only for a while.
+ */
+static uint32_t pending_keepers(const struct audit *a, const struct group *g)
+{
+	const bool expected = cfs_recovery_awaits_writers(a->recovery, g);
+	const uint32_t candidates = expected ? UINT32_MAX : UINT32_MAX << a->group.width;
+
+	return is_misread(a, a->items, expected) ? cfs_audit_keepers(a, a->items) & candidates : 0;
 }
 
 static void audited(struct audit *a, bool ok)
@@ -191,8 +203,8 @@ static void audited(struct audit *a, bool ok)
 	if (!ok ||
 	    (cfs_audit_gaps(a, a->items) && cfs_audit_good(a, a->items, &hidden) >= a->group.data))
 		g->sweeping = false;
-	else if (is_misread(a, a->items))
-		g->sweep_keepers |= cfs_audit_keepers(a, a->items);
+	else
+		g->sweep_keepers |= pending_keepers(a, g);
 	next_pending(s);
 }
 
