@@ -63,7 +63,7 @@ static void start_server(struct server *server)
 		.n_targets = 1,
 		.members = members,
 		.n_members = n_servers,
-		.copies = n_servers,
+		.copies = uses(USE_ONE_COPY) ? 1 : n_servers,
 		.probe_bytes = 8192,
 		.started = on_state,
 		.failed = on_state,
@@ -99,7 +99,7 @@ static void create_server(unsigned index)
 
 void cluster_start(void)
 {
-	n_servers = uses(USE_SHARDS) || one_in(3) ? SERVERS_MAX : 1;
+	n_servers = uses(USE_SHARDS) || uses(USE_ONE_COPY) || one_in(3) ? SERVERS_MAX : 1;
 	for (unsigned i = 0; i < n_servers; i++)
 		create_server(i);
 	for (unsigned i = 0; i < n_servers; i++)

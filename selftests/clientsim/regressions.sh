@@ -28,6 +28,8 @@ simulate --seeds 100 --with strides --with stalls --with outages --with dirty-li
 simulate --seeds 30 --with bulk --with full-cache --with temporary --with truncation
 # A write-back that races with utimes does not restore the earlier mtime.
 simulate --seeds 100 --with temporary --with stalls
+# A read that waits for a target outlasts the recalls of its file.
+simulate --seeds 30 --with files --with failovers --with one-copy
 # The reply to a write-back does not replace the cached attributes of a later change.
 TMPDIR=$T_DIR tap_from "$T_PROGS/../clientsim/clientsim" --seed 900248
 done_testing

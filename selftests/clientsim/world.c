@@ -2,6 +2,7 @@
 /* world.c - the course of one seed; see world.h. */
 #include "selftests/clientsim/world.h"
 
+#include "base/hash.h"
 #include "selftests/clientsim/cluster.h"
 #include "selftests/clientsim/faults.h"
 #include "selftests/clientsim/programs.h"
@@ -38,6 +39,7 @@ static const struct {
 	[USE_FULL_CACHE] = { "full-cache", 20 },
 	[USE_DIRTY_LIMIT] = { "dirty-limit", 25 },
 	[USE_BULK] = { "bulk", 30 },
+	[USE_ONE_COPY] = { "one-copy", 20 },
 };
 
 const char *const state_names[STATES] = {
@@ -77,10 +79,17 @@ const char *feature_name(enum feature feature)
 	return features[feature].name;
 }
 
+/* Later features draw no number from the simulator, so that recorded seeds keep their events. */
+static uint64_t draw_percentile(enum feature feature)
+{
+	return feature < USE_ONE_COPY ? pick(100) :
+					cfs_hash_u64(cfs_hash_u64(world.seed) + feature) % 100;
+}
+
 static void choose_features(void)
 {
 	for (enum feature feature = 0; feature < FEATURES; feature++)
-		if (pick(100) < features[feature].percent)
+		if (draw_percentile(feature) < features[feature].percent)
 			world.features |= 1u << feature;
 	/* Other jobs can hide a fault: their requests find a new leader, or write data back. */
 	if (one_in(3))

@@ -52,6 +52,7 @@ enum feature {
 	USE_FULL_CACHE,
 	USE_DIRTY_LIMIT,
 	USE_BULK, /* a few KiB take the paths of large streams */
+	USE_ONE_COPY, /* a server's failure makes some data unreachable */
 	FEATURES,
 };
 

@@ -40,7 +40,7 @@ bool cfs_target_await_retry(struct cfs_client *c, uint64_t ino, int *rc, uint64_
 {
 	uint64_t waited_ms;
 
-	if (*rc != -EHOSTUNREACH || cfs_client_stopping(c) || is_recalled(c, ino))
+	if (*rc != -EHOSTUNREACH || cfs_client_stopping(c))
 		return false;
 	if (!*since_ns)
 		*since_ns = cfs_boot_ns();
@@ -49,6 +49,8 @@ bool cfs_target_await_retry(struct cfs_client *c, uint64_t ino, int *rc, uint64_
 		*rc = -ETIMEDOUT;
 	else if (cfs_call_interrupted(c, waited_ms))
 		*rc = -EINTR;
+	else if (is_recalled(c, ino))
+		return false;
 	else
 		usleep(PAUSE_US);
 	return *rc == -EHOSTUNREACH;

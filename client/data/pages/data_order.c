@@ -116,6 +116,21 @@ int cfs_pages_admit_read(struct cfs_data *d, uint64_t off, uint64_t end)
 	return rc;
 }
 
+void cfs_pages_yield_to_recall(struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	const bool locked = holds_pages && cfs_rangeset_covers(&d->pages.locked_reads, off, end);
+	const uint64_t until_ms = cfs_data_now_ms() + HOLD_MS;
+
+	off = cfs_align_down(off, d->g->page_bytes);
+	end = cfs_pages_end(d, end);
+	if (locked)
+		set_waiting(d, off, end, true);
+	while (cfs_lease_is_recalled(d) && cfs_data_sleep_until(d, until_ms))
+		;
+	if (locked)
+		set_waiting(d, off, end, false);
+}
+
 uint32_t cfs_pages_read_begin(struct cfs_data *d, uint64_t off, uint64_t end)
 {
 	const uint32_t sweep_seq = d->pages.sweep_seq;

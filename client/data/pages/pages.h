@@ -114,6 +114,8 @@ void cfs_pages_drop_around_reads(struct cfs_data *d, uint64_t off, uint64_t end)
 /* ---- data_order.c: reads and writes that meet in one page ---- */
 /* Waits for parked writes, and for a recall that READs have prolonged. Returns 0 or -EINTR. */
 int cfs_pages_admit_read(struct cfs_data *d, uint64_t off, uint64_t end);
+/* For a read that will start again: waits up to 2 s while a recall goes around its pages. */
+void cfs_pages_yield_to_recall(struct cfs_data *d, uint64_t off, uint64_t end);
 /* Returns the number for cfs_pages_is_swept(). */
 uint32_t cfs_pages_read_begin(struct cfs_data *d, uint64_t off, uint64_t end);
 void cfs_pages_write_begin(struct cfs_data *d, uint64_t off, uint64_t end, unsigned how);

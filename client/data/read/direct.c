@@ -7,8 +7,6 @@
  */
 #include "client/data/read/plan.h"
 
-#define RECALLS_MAX 16u /* that one read outlasts while it waits for a target */
-
 /* Is the file's content exactly what the cluster has? */
 static bool is_settled(const struct cfs_data *d)
 {
@@ -33,35 +31,12 @@ bool cfs_direct_plan(struct cfs_data *d, void *buf, uint64_t size, uint64_t off,
 	       ret->n_fetches <= CFS_DIRECT_PIECES_MAX;
 }
 
-/* A recall ends the wait for a target. This caller has locked no page, so it can wait again. */
-static int64_t read_across_recalls(struct cfs_data *d, void *buf, uint64_t size, uint64_t off)
-{
-	uint64_t since_ms = 0;
-
-	CFS_DATA_LOCKED(d);
-	for (unsigned recalls = 0;; recalls++) {
-		const uint32_t breaks = cfs_lease_breaks(d);
-		int64_t n;
-		int rc = 0;
-
-		cfs_data_unlock(d);
-		n = cfs_data_read(d, buf, size, off);
-		cfs_data_lock(d);
-		if (n != -EIO || recalls == RECALLS_MAX)
-			return n;
-		while (!rc && cfs_lease_is_recalled(d))
-			rc = cfs_data_wait(d, &since_ms);
-		if (rc || cfs_lease_breaks(d) == breaks)
-			return rc ? rc : n;
-	}
-}
-
 int64_t cfs_data_read_direct(struct cfs_data *d, void *buf, uint64_t size, uint64_t off)
 {
 	struct cfs_read_plan plan;
 
 	if (cfs_readahead_note_direct(d, size, off) || !cfs_direct_plan(d, buf, size, off, &plan))
-		return read_across_recalls(d, buf, size, off);
+		return cfs_data_read(d, buf, size, off);
 	cfs_data_fetch(d->g, d->ino, plan.fetches, plan.n_fetches);
 	for (unsigned i = 0; i < plan.n_fetches; i++)
 		free(plan.fetches[i].bounce);
@@ -69,7 +44,7 @@ int64_t cfs_data_read_direct(struct cfs_data *d, void *buf, uint64_t size, uint6
 		if (cfs_given_up(plan.fetches[i].rc))
 			return plan.fetches[i].rc;
 		if (plan.fetches[i].rc)
-			return read_across_recalls(d, buf, size, off);
+			return cfs_data_read(d, buf, size, off);
 	}
 	return (int64_t)(plan.end - off);
 }

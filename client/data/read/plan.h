@@ -39,6 +39,9 @@ struct cfs_read_cursor {
 	struct cfs_data_loan *loan; /* or NULL */
 	struct cfs_oid gone; /* the last object that no target had */
 	uint64_t waiting_since_ns; /* for a target that is down; 0: it has not waited */
+	uint32_t breaks; /* of the lease, when the step began */
+	bool may_restart; /* the caller will try again if a recall ends the wait for a target */
+	bool recalled; /* that has happened, and the step's EIO is not final */
 	bool in_scan;
 };
 

@@ -3,6 +3,8 @@
 #include "client/data/read/plan.h"
 #include "client/data/read/read_pool.h"
 
+#define RESTARTS_MS 60000u /* from the first recall that ends a read's wait for a target */
+
 static _Thread_local struct cfs_data_loan *thread_loan;
 
 struct reading {
@@ -75,6 +77,7 @@ static int advance(struct cfs_data *d, struct reading *r)
 		return END_OF_FILE;
 	if (!reply && !r->noted)
 		note(d, r);
+	r->at.breaks = cfs_lease_breaks(d);
 	rc = reply ? cfs_read_step_unleased(d, &r->at, reply) : cfs_read_step(d, &r->at);
 	if (rc == -ENODATA)
 		rc = cfs_acquire_repair_cache(d);
@@ -84,17 +87,12 @@ static int advance(struct cfs_data *d, struct reading *r)
 	return -EIO;
 }
 
-int64_t cfs_data_read(struct cfs_data *d, void *buf, uint64_t size, uint64_t off)
+static int64_t read_once(struct cfs_data *d, struct reading *r)
 {
-	struct reading r = {
-		.at = { .buf = buf, .off = off, .pos = off, .loan = loan_for(buf) },
-		.end = off > CFS_FILE_SIZE_MAX ? off : cfs_min(off + size, CFS_FILE_SIZE_MAX),
-	};
+	const uint64_t off = r->at.off;
 	uint64_t epoch;
-	int rc;
+	int rc = cfs_pages_admit_read(d, off, r->end);
 
-	CFS_DATA_LOCKED(d);
-	rc = cfs_pages_admit_read(d, off, r.end);
 	if (rc)
 		return rc;
 	rc = CFS_MEDIUM(d, uncollected) ? CFS_MEDIUM(d, catch_up, CFS_LEASE_SHARED) : 0;
@@ -102,16 +100,40 @@ int64_t cfs_data_read(struct cfs_data *d, void *buf, uint64_t size, uint64_t off
 		return rc;
 	cfs_data_use(d);
 	CFS_MEDIUM(d, take);
-	r.sweep_seq = cfs_pages_read_begin(d, off, r.end);
+	r->sweep_seq = cfs_pages_read_begin(d, off, r->end);
 	epoch = cfs_attrs_epoch(d);
-	for (rc = 0; !rc && r.at.pos < r.end;)
-		rc = advance(d, &r);
-	free(r.reply);
-	r.past.seen &= rc >= 0 && !r.unleased && cfs_attrs_epoch(d) == epoch;
-	cfs_content_was_read(d, buf, off, r.at.pos, r.past);
+	for (rc = 0; !rc && r->at.pos < r->end;)
+		rc = advance(d, r);
+	free(r->reply);
+	r->past.seen &= rc >= 0 && !r->unleased && cfs_attrs_epoch(d) == epoch;
+	cfs_content_was_read(d, r->at.buf, off, r->at.pos, r->past);
 	if (rc >= 0 && cfs_pages_are_being_filled())
-		cfs_folios_given(d, (struct cfs_range){ off, r.end }, r.at.loan ? r.at.loan->bytes : buf, r.at.pos - off);
-	if (r.unleased && r.at.pos > off) /* the kernel is about to cache what no lease covers */
-		cfs_pages_drop_later(d, off, r.end);
-	return rc < 0 ? rc : (int64_t)(r.at.pos - off);
+		cfs_folios_given(d, (struct cfs_range){ off, r->end }, r->at.loan ? r->at.loan->bytes : r->at.buf, r->at.pos - off);
+	if (r->unleased && r->at.pos > off) /* the kernel is about to cache what no lease covers */
+		cfs_pages_drop_later(d, off, r->end);
+	return rc < 0 ? rc : (int64_t)(r->at.pos - off);
+}
+
+/* A recall ends the wait for a target. The file may then change, so the read keeps none of its bytes. */
+int64_t cfs_data_read(struct cfs_data *d, void *buf, uint64_t size, uint64_t off)
+{
+	uint64_t give_up_ms = 0, waiting_since_ns = 0;
+
+	for (;;) {
+		struct reading r = {
+			.at = { .buf = buf, .off = off, .pos = off, .loan = loan_for(buf),
+				.waiting_since_ns = waiting_since_ns,
+				.may_restart = !give_up_ms || cfs_data_ms_until(give_up_ms) },
+			.end = off > CFS_FILE_SIZE_MAX ? off : cfs_min(off + size, CFS_FILE_SIZE_MAX),
+		};
+		CFS_DATA_LOCKED(d);
+		const int64_t n = read_once(d, &r);
+
+		if (!r.at.recalled)
+			return n;
+		if (!give_up_ms)
+			give_up_ms = cfs_data_now_ms() + RESTARTS_MS;
+		waiting_since_ns = r.at.waiting_since_ns;
+		cfs_pages_yield_to_recall(d, off, r.end);
+	}
 }

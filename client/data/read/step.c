@@ -89,11 +89,17 @@ static void log_unreadable(const struct cfs_data *d, const struct cfs_data_fetch
 			d->ino, cfs_le64_to_cpu(f->ext.oid.owner), cfs_le64_to_cpu(f->ext.oid.seq));
 }
 
+static bool has_met_recall(struct cfs_data *d, const struct cfs_read_cursor *at)
+{
+	CFS_DATA_LOCKED(d);
+	return cfs_lease_is_recalled(d) || cfs_lease_breaks(d) != at->breaks;
+}
+
 /*
  * A nearly full store deletes an object as soon as its bytes are overwritten, and newer extents then
  * say what is there. If they name the same object again, only a target that is down can have it.
  */
-static int note_unreadable(const struct cfs_data *d, struct cfs_read_cursor *at,
+static int note_unreadable(struct cfs_data *d, struct cfs_read_cursor *at,
 			   const struct cfs_data_fetch *f, uint64_t tried_ns)
 {
 	int rc;
@@ -103,7 +109,8 @@ static int note_unreadable(const struct cfs_data *d, struct cfs_read_cursor *at,
 		return -ESTALE;
 	}
 	rc = cfs_target_await_holder(d->g->c, d->ino, &f->ext.oid, tried_ns, &at->waiting_since_ns);
-	if (rc == -EIO)
+	at->recalled = rc == -EIO && at->may_restart && has_met_recall(d, at);
+	if (rc == -EIO && !at->recalled)
 		log_unreadable(d, f);
 	return rc ? rc : -ESTALE;
 }
