@@ -27,13 +27,8 @@ static struct cfs_volume_req request(enum cfs_volume_action action, uint64_t dir
 					.ino = cfs_cpu_to_le64(dir) };
 }
 
-static int add_shard(const char *address)
+static int send_command(const char *address, struct cfs_member_req req)
 {
-	struct cfs_member_req req = {
-		.member = cfs_cpu_to_le64(1),
-		.action = cfs_cpu_to_le32(CFS_MEMBER_SHARD_ADD),
-		.value = cfs_cpu_to_le32(CFS_SHARD_VOTERS_DEFAULT),
-	};
 	const struct cfs_link_opts link = { .transport = CFS_TRANSPORT_TCP };
 	char text[1024] = "";
 	struct cfs_rpc_reply reply = { .body = text, .body_max = sizeof(text) - 1 };
@@ -47,7 +42,7 @@ static int add_shard(const char *address)
 	CFS_ASSERT(!cfs_rpc_call(conn, &hdr, &(struct iovec){ &req, sizeof(req) }, 1, NULL, 0,
 				 &reply, -1, NEVER));
 	cfs_rpc_close(conn);
-	trace("adds a shard: %s", text);
+	trace("command %u: %s", cfs_le32_to_cpu(req.action), text);
 	return (int)cfs_le32_to_cpu(reply.hdr.status);
 }
 
@@ -58,14 +53,26 @@ static void pause_or_fail(unsigned tries, const char *what)
 	task_sleep(500 * MS);
 }
 
+static void run_command(uint32_t action, uint32_t id, uint32_t value)
+{
+	const struct cfs_member_req req = { .member = cfs_cpu_to_le64(id + 1),
+					    .action = cfs_cpu_to_le32(action),
+					    .value = cfs_cpu_to_le32(value) };
+
+	for (unsigned i = 0; send_command(server_addresses[i % n_servers], req); i++)
+		pause_or_fail(i, "the cluster's layout");
+}
+
 void set_up_dirs(struct process *p)
 {
 	struct cfs_volume_req volume = request(CFS_CONTROL_NEW_VOLUME, CFS_INO_ROOT);
 	struct iovec reply;
 
 	succeeded(p, sys_mkdir(p, CFS_INO_ROOT, "plain", &tree.dirs[0]), "plain");
-	for (unsigned i = 0; uses(USE_SHARDS) && add_shard(server_addresses[i % n_servers]); i++)
-		pause_or_fail(i, "a shard");
+	if (uses(USE_SHARDS))
+		run_command(CFS_MEMBER_SHARD_ADD, 0, CFS_SHARD_VOTERS_DEFAULT);
+	for (uint32_t target = 1; uses(USE_ONE_TARGET) && target < n_servers; target++)
+		run_command(CFS_MEMBER_TARGET_DRAIN, target, 0);
 	volume.args.new_volume.shard = cfs_cpu_to_le64(uses(USE_SHARDS));
 	for (unsigned i = 0; sys_volume(p, volume, "volume", &reply); i++)
 		pause_or_fail(i, "a volume");

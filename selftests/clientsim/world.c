@@ -40,6 +40,7 @@ static const struct {
 	[USE_DIRTY_LIMIT] = { "dirty-limit", 25 },
 	[USE_BULK] = { "bulk", 30 },
 	[USE_ONE_COPY] = { "one-copy", 20 },
+	[USE_ONE_TARGET] = { "one-target", 50 },
 };
 
 const char *const state_names[STATES] = {
@@ -97,6 +98,8 @@ static void choose_features(void)
 	world.features = (world.features & ~world.options.without) | world.options.with;
 	if (!(world.features & CHANGING_JOBS))
 		world.features |= 1u << USE_FILES;
+	if (!uses(USE_ONE_COPY) || uses(USE_SHARDS))
+		world.features &= ~(1u << USE_ONE_TARGET);
 }
 
 static void await_processes(void)

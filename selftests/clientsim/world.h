@@ -53,6 +53,7 @@ enum feature {
 	USE_DIRTY_LIMIT,
 	USE_BULK, /* a few KiB take the paths of large streams */
 	USE_ONE_COPY, /* a server's failure makes some data unreachable */
+	USE_ONE_TARGET, /* with one copy and one shard: it can also stop all writes */
 	FEATURES,
 };
 
