@@ -1,6 +1,6 @@
 #!/bin/bash
-# All data is on two storage nodes, which restart together. Writers wait, and so does a direct reader
-# whose lease is recalled meanwhile. A waiting read does not outlive its mount.
+# All data is on two storage nodes, which restart together. Writers wait, and so do readers whose
+# lease is recalled meanwhile. A waiting read does not outlive its mount.
 # lane: long
 # parallel: yes
 . "$T_TOP/selftests/lib/tap.sh"
@@ -12,9 +12,19 @@ declare -A workers
 
 writing() { dd if=data of=b/written bs=1M conv=fsync status=none && cmp data a/written; }
 reading() { dd if=a/held bs=1M count=2 iflag=direct status=none | cmp - data; }
+buffered_reading() { cmp -n 2M a/held data; }
+writing_early() { cp data early/dir/file && cmp data a/dir/file; }
 start_job() {
 	$1 >"$1.out" 2>&1 &
 	workers[$1]=$!
+}
+finish_jobs() {
+	local job
+	for job in "${!workers[@]}"; do
+		wait "${workers[$job]}"
+		is "$? $(<"$job.out")" "0 " "$job outlasts the outage"
+	done
+	workers=()
 }
 
 nodes_three "copies = 1"
@@ -32,6 +42,7 @@ sync a/held
 servers_stop 4 5
 try "the data is unreachable" wait_for 60 health_is 1 unavailable 2
 start_job reading
+start_job buffered_reading
 timeout 3 cat leaving/plain >/dev/null
 is $? 124 "a reader waits"
 try "the cluster does not count as full" test "$(stat -f -c %a b)" -gt 0
@@ -46,12 +57,20 @@ cluster_reap leaving 0
 try "a write-back uses up its attempts" \
 	wait_for 50 grep -qE 'cannot be written to target .: \w+$' client-b.log
 for i in 4 5; do server_start $i; done
-for job in "${!workers[@]}"; do
-	wait "${workers[$job]}"
-	is "$? $(<"$job.out")" "0 " "$job outlasts the outage"
-done
+finish_jobs
 
-for name in a b successor; do cluster_umount $name; done
+# The metadata servers start first, so no target has told them its free space.
+servers_stop
+for i in 1 2 3; do server_start $i; done
+try "they elect a leader" wait_for 60 servers_led
+cluster_mount early
+try "the leader serves without storage nodes" mkdir early/dir
+start_job writing_early
+sleep 15
+for i in 4 5; do server_start $i; done
+finish_jobs
+
+for name in a b successor early; do cluster_umount $name; done
 servers_stop
 cluster_end
 done_testing

@@ -25,6 +25,7 @@
 #define GRANT_MAX (1ull << 43) /* of one session; keeps the sum from overflowing */
 #define REPORT_LAG_NS (1250 * CFS_NSEC_PER_MSEC) /* other servers report once a second */
 #define TIER_WAIT_NS (900 * CFS_NSEC_PER_SEC)
+#define BOOT_WAIT_NS (600 * CFS_NSEC_PER_SEC) /* for storage nodes that start after the leader */
 #define RECALL_NS CFS_NSEC_PER_SEC /* shares stay 0 for this long after a shortage */
 #define SHARD_NEWS_NS (1500 * CFS_NSEC_PER_MSEC)
 #define LIMIT_EVERY_NS (20 * CFS_NSEC_PER_MSEC)
@@ -174,6 +175,9 @@ static bool worth_waiting(struct cfs_shard *s, struct shard_sess *sess, bool onl
 			   (!waited->since_ns || s->now_ns < waited->since_ns + SHARD_NEWS_NS ||
 			    s->now_ns > waited->moved_ns + 2 * wait_ns);
 
+	/* No target has reported yet, so nothing says that the cluster is full. */
+	if (s->space.remote && !s->space_total && !s->state_full)
+		return cfs_patience(&sess->space_wait, s->now_ns, BOOT_WAIT_NS);
 	/* A larger budget may be on its way, which needs no eviction. */
 	if (s->state_full ||
 	    (!(early && only_promised) && !cfs_shard_room_coming(s) && !only_promised && !early)) {
