@@ -11,6 +11,8 @@
 
 #define WAIT_SLICE_MS 100u
 #define RETRY_MS 20u /* between requests while the leader has nothing to give */
+#define RETRY_MAX_MS 500u
+#define RETRY_PART 64u /* of the time for which it has had nothing */
 
 static bool enabled(struct cfs_client *c)
 {
@@ -95,7 +97,11 @@ int cfs_grant_wait(struct cfs_client *c, uint64_t ino, uint64_t bytes, uint64_t 
 	}
 	g->need -= bytes;
 	pthread_mutex_unlock(&g->lock);
-	return rc;
+	if (rc != -EBUSY)
+		return rc;
+	/* The leader may defer the grant for minutes. */
+	rc = give_up(c, *since_ns);
+	return rc ? rc : -EBUSY;
 }
 
 void cfs_grant_release(struct cfs_client *c, uint64_t ino, uint64_t bytes)
@@ -165,6 +171,17 @@ struct cfs_grant_req cfs_grant_request(struct cfs_grant *g)
 	return req;
 }
 
+static void schedule_retry(struct cfs_grant *g)
+{
+	const uint64_t now_ns = cfs_boot_ns();
+	uint64_t pause_ns;
+
+	if (!g->not_before_ns || now_ns > g->not_before_ns + ms_ns(RETRY_MAX_MS))
+		g->deferred_ns = now_ns;
+	pause_ns = cfs_max((now_ns - g->deferred_ns) / RETRY_PART, ms_ns(RETRY_MS));
+	g->not_before_ns = now_ns + cfs_min(pause_ns, ms_ns(RETRY_MAX_MS));
+}
+
 void cfs_grant_reply(struct cfs_grant *g, const struct cfs_grant_rep *rep)
 {
 	pthread_mutex_lock(&g->lock);
@@ -172,7 +189,10 @@ void cfs_grant_reply(struct cfs_grant *g, const struct cfs_grant_rep *rep)
 	g->share = cfs_le64_to_cpu(rep->share);
 	g->verdict = (enum cfs_grant_verdict)cfs_le32_to_cpu(rep->verdict);
 	g->answered = g->sent;
-	g->not_before_ns = g->verdict == CFS_GRANT_LATER ? cfs_boot_ns() + ms_ns(RETRY_MS) : 0;
+	if (g->verdict == CFS_GRANT_LATER)
+		schedule_retry(g);
+	else
+		g->not_before_ns = 0;
 	if (g->unused / 2 > cfs_max(g->share, g->need)) /* return the surplus at once */
 		g->wanted = true;
 	pthread_cond_broadcast(&g->cond);

@@ -164,6 +164,12 @@ static bool waits_for_tier(struct cfs_shard *s, struct shard_sess *sess, uint64_
 	       s->p.tier_is_evicting(s->p.arg);
 }
 
+/* No target has reported yet, so nothing says that the cluster is full. */
+static bool awaits_reports(const struct cfs_shard *s)
+{
+	return s->space.remote && !s->space_total;
+}
+
 /* A request finds too little space. True, for a bounded time, if it should be repeated. */
 static bool worth_waiting(struct cfs_shard *s, struct shard_sess *sess, bool only_promised)
 {
@@ -175,8 +181,7 @@ static bool worth_waiting(struct cfs_shard *s, struct shard_sess *sess, bool onl
 			   (!waited->since_ns || s->now_ns < waited->since_ns + SHARD_NEWS_NS ||
 			    s->now_ns > waited->moved_ns + 2 * wait_ns);
 
-	/* No target has reported yet, so nothing says that the cluster is full. */
-	if (s->space.remote && !s->space_total && !s->state_full)
+	if (awaits_reports(s) && !s->state_full)
 		return cfs_patience(&sess->space_wait, s->now_ns, BOOT_WAIT_NS);
 	/* A larger budget may be on its way, which needs no eviction. */
 	if (s->state_full ||
@@ -354,7 +359,7 @@ static uint32_t admit_fallocate(struct cfs_shard *s, struct shard_op *op)
 				     need);
 		need -= use.reserved + use.written;
 	}
-	if (need > s->space_total)
+	if (need > s->space_total && !awaits_reports(s))
 		return ENOSPC;
 	if (available(s) < need) {
 		note_wanted(s, need);

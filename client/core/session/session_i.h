@@ -32,6 +32,7 @@ struct cfs_grant {
 	uint64_t used, unused, need, share;	/* bytes, as in wire.h */
 	uint64_t sent, answered;	/* numbers of heartbeats */
 	uint64_t not_before_ns;
+	uint64_t deferred_ns; /* since when the leader has deferred every request */
 	enum cfs_grant_verdict verdict;
 	bool wanted;			/* a heartbeat is due early */
 };
