@@ -320,7 +320,7 @@ static int insist(struct cfs_client *c, struct cfs_thread *t, uint32_t target, s
 		if (!cfs_client_route(c, target, &route) && rc == -EHOSTDOWN && cfs_can_fail_over(c, call, route.node))
 			return rc;
 		/* The map is right. The reader waits for the next one, where a recall can end the wait. */
-		if (rc == -ECONNREFUSED && call->opcode == CFS_OP_OBJ_READ && route.has_peers && !route.up)
+		if (rc < 0 && !cfs_given_up(rc) && call->opcode == CFS_OP_OBJ_READ && route.has_peers && !route.up)
 			return rc;
 		if (rc == -ECONNREFUSED && call->opcode == CFS_OP_OBJ_WRITE && route.has_peers)
 			review_map(m, t, route.node);

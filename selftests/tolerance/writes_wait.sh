@@ -13,7 +13,9 @@ declare -A workers
 writing() { dd if=data of=b/written bs=1M conv=fsync status=none && cmp data a/written; }
 reading() { dd if=a/held bs=1M count=2 iflag=direct status=none | cmp - data; }
 buffered_reading() { cmp -n 2M a/held data; }
+recalling() { cmp data successor/written; }
 writing_early() { cp data early/dir/file && cmp data a/dir/file; }
+reserving() { fallocate -l 1M early/dir/reserved; }
 start_job() {
 	$1 >"$1.out" 2>&1 &
 	workers[$1]=$!
@@ -54,7 +56,9 @@ umount leaving
 cluster_forget leaving
 cluster_mount successor "cachedir=$T_DIR/cache-leaving" # fails while the old daemon runs
 cluster_reap leaving 0
-try "a write-back uses up its attempts" \
+try "the write-back has begun" wait_for 20 grep -q 'cannot be written' client-b.log
+start_job recalling
+try "it uses up its attempts during a recall" \
 	wait_for 50 grep -qE 'cannot be written to target .: \w+$' client-b.log
 for i in 4 5; do server_start $i; done
 finish_jobs
@@ -64,13 +68,17 @@ servers_stop
 for i in 1 2 3; do server_start $i; done
 try "they elect a leader" wait_for 60 servers_led
 cluster_mount early
+cluster_mount soft softerr,timeo=15
 try "the leader serves without storage nodes" mkdir early/dir
 start_job writing_early
-sleep 15
+start_job reserving
+timeout 2 cp data early/dir/killed
+is $? 124 "a waiting writer can be killed"
+fails "with softerr, a write times out" "timed out" cp data soft/dir/other
 for i in 4 5; do server_start $i; done
 finish_jobs
 
-for name in a b successor early; do cluster_umount $name; done
+for name in a b successor early soft; do cluster_umount $name; done
 servers_stop
 cluster_end
 done_testing

@@ -36,7 +36,8 @@ static bool is_recalled(struct cfs_client *c, uint64_t ino)
 	return d && cfs_lease_is_recalled(d);
 }
 
-bool cfs_target_await_retry(struct cfs_client *c, uint64_t ino, int *rc, uint64_t *since_ns)
+static bool pause_for_retry(struct cfs_client *c, uint64_t ino, int *rc, uint64_t *since_ns,
+			    bool yields)
 {
 	uint64_t waited_ms;
 
@@ -49,7 +50,7 @@ bool cfs_target_await_retry(struct cfs_client *c, uint64_t ino, int *rc, uint64_
 		*rc = -ETIMEDOUT;
 	else if (cfs_call_interrupted(c, waited_ms))
 		*rc = -EINTR;
-	else if (is_recalled(c, ino))
+	else if (yields && is_recalled(c, ino))
 		return false;
 	else
 		usleep(PAUSE_US);
@@ -59,6 +60,16 @@ bool cfs_target_await_retry(struct cfs_client *c, uint64_t ino, int *rc, uint64_
 static uint64_t recent_since_ns(void)
 {
 	return cfs_max(cfs_boot_ns(), ABSENCE_NS) - ABSENCE_NS;
+}
+
+bool cfs_target_await_retry(struct cfs_client *c, uint64_t ino, int *rc, uint64_t *since_ns)
+{
+	return pause_for_retry(c, ino, rc, since_ns, true);
+}
+
+bool cfs_target_await_store(struct cfs_client *c, uint64_t ino, int *rc, uint64_t *since_ns)
+{
+	return pause_for_retry(c, ino, rc, since_ns, *since_ns < recent_since_ns());
 }
 
 bool cfs_target_may_return(struct cfs_client *c, const struct cfs_oid *oid, int rc)

@@ -23,6 +23,11 @@ bool cfs_target_may_return(struct cfs_client *c, const struct cfs_oid *oid, int 
  * Return: true if the caller should try again.
  */
 bool cfs_target_await_retry(struct cfs_client *c, uint64_t ino, int *rc, uint64_t *since_ns);
+/*
+ * The same for the write-back of the file. A recall needs that write-back too, so it ends only a
+ * wait that has lasted a minute. @since_ns must be set.
+ */
+bool cfs_target_await_store(struct cfs_client *c, uint64_t ino, int *rc, uint64_t *since_ns);
 
 /**
  * cfs_target_await_holder() - after a failed read, wait for a holder that has just gone down.

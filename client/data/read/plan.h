@@ -32,13 +32,20 @@ struct cfs_read_segment {
 	struct cfs_ext ext; /* with CFS_FROM_OBJECT: the whole extent */
 };
 
+/* A read's wait for a target that is down. It outlasts a restart of the read. */
+struct cfs_read_wait {
+	uint64_t since_ns; /* 0: it has not waited */
+	struct cfs_oid oid; /* the object that was unreadable */
+	uint64_t tried_ns; /* the start of that attempt, if a recall ended the wait; otherwise 0 */
+};
+
 /* A read in progress. */
 struct cfs_read_cursor {
 	unsigned char *buf; /* for the byte at @off */
 	uint64_t off, pos, end;
 	struct cfs_data_loan *loan; /* or NULL */
 	struct cfs_oid gone; /* the last object that no target had */
-	uint64_t waiting_since_ns; /* for a target that is down; 0: it has not waited */
+	struct cfs_read_wait wait;
 	uint32_t breaks; /* of the lease, when the step began */
 	bool may_restart; /* the caller will try again if a recall ends the wait for a target */
 	bool recalled; /* that has happened, and the step's EIO is not final */

@@ -117,12 +117,12 @@ static int64_t read_once(struct cfs_data *d, struct reading *r)
 /* A recall ends the wait for a target. The file may then change, so the read keeps none of its bytes. */
 int64_t cfs_data_read(struct cfs_data *d, void *buf, uint64_t size, uint64_t off)
 {
-	uint64_t give_up_ms = 0, waiting_since_ns = 0;
+	uint64_t give_up_ms = 0;
+	struct cfs_read_wait wait = { 0 };
 
 	for (;;) {
 		struct reading r = {
-			.at = { .buf = buf, .off = off, .pos = off, .loan = loan_for(buf),
-				.waiting_since_ns = waiting_since_ns,
+			.at = { .buf = buf, .off = off, .pos = off, .loan = loan_for(buf), .wait = wait,
 				.may_restart = !give_up_ms || cfs_data_ms_until(give_up_ms) },
 			.end = off > CFS_FILE_SIZE_MAX ? off : cfs_min(off + size, CFS_FILE_SIZE_MAX),
 		};
@@ -133,7 +133,7 @@ int64_t cfs_data_read(struct cfs_data *d, void *buf, uint64_t size, uint64_t off
 			return n;
 		if (!give_up_ms)
 			give_up_ms = cfs_data_now_ms() + RESTARTS_MS;
-		waiting_since_ns = r.at.waiting_since_ns;
+		wait = r.at.wait;
 		cfs_pages_yield_to_recall(d, off, r.end);
 	}
 }

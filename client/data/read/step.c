@@ -108,11 +108,21 @@ static int note_unreadable(struct cfs_data *d, struct cfs_read_cursor *at,
 		at->gone = f->ext.oid;
 		return -ESTALE;
 	}
-	rc = cfs_target_await_holder(d->g->c, d->ino, &f->ext.oid, tried_ns, &at->waiting_since_ns);
+	rc = cfs_target_await_holder(d->g->c, d->ino, &f->ext.oid, tried_ns, &at->wait.since_ns);
 	at->recalled = rc == -EIO && at->may_restart && has_met_recall(d, at);
+	at->wait.oid = f->ext.oid;
+	at->wait.tried_ns = at->recalled ? tried_ns : 0;
 	if (rc == -EIO && !at->recalled)
 		log_unreadable(d, f);
 	return rc ? rc : -ESTALE;
+}
+
+/* Another request to a hung server would only hold up the next recall. */
+static bool is_still_awaited(struct cfs_client *c, const struct cfs_read_wait *wait,
+			     const struct cfs_oid *oid)
+{
+	return wait->tried_ns && !memcmp(&wait->oid, oid, sizeof(*oid)) &&
+	       cfs_target_may_return(c, oid, -EIO);
 }
 
 /* -ESTALE: the extents may be outdated. -EAGAIN: this client was cut off from the leader. */
@@ -120,6 +130,12 @@ static int fetch(struct cfs_data *d, struct cfs_read_cursor *at, struct cfs_read
 {
 	const uint64_t start_ns = cfs_boot_ns();
 
+	for (struct cfs_data_fetch *f = p->fetches; f < p->fetches + p->n_fetches; f++) {
+		if (!is_still_awaited(d->g->c, &at->wait, &f->ext.oid))
+			continue;
+		f->rc = -EIO;
+		return note_unreadable(d, at, f, at->wait.tried_ns);
+	}
 	cfs_data_fetch(d->g, d->ino, p->fetches, p->n_fetches);
 	for (const struct cfs_data_fetch *f = p->fetches; f < p->fetches + p->n_fetches; f++) {
 		if (f->rc == -EIO && !f->met_damage &&
@@ -164,7 +180,7 @@ static void finish(struct cfs_read_cursor *at, const struct cfs_read_plan *p, in
 	if (rc)
 		return;
 	at->pos = p->end;
-	at->waiting_since_ns = 0;
+	at->wait.since_ns = 0;
 }
 
 /*

@@ -149,13 +149,15 @@ static int flush_once(struct cfs_data *d, bool for_break)
 	return rc;
 }
 
-static int try_flush(struct cfs_data *d)
+/* @err_seq: set by the @first attempt, so that a later one reports a loss between them */
+static int try_flush(struct cfs_data *d, bool first, uint32_t *err_seq)
 {
-	uint32_t err_seq = 0, lost_seq;
+	uint32_t lost_seq;
 	int rc = 0;
 
 	CFS_DATA_LOCKED(d);
-	cfs_dirty_loss_since(d, &err_seq);
+	if (first)
+		cfs_dirty_loss_since(d, err_seq);
 	rc = cfs_ranges_flush(d);
 	if (rc)
 		return rc;
@@ -175,17 +177,17 @@ static int try_flush(struct cfs_data *d)
 			break;
 		rc = rc ? rc : -EIO;
 	}
-	return rc ? rc : cfs_dirty_loss_since(d, &err_seq);
+	return rc ? rc : cfs_dirty_loss_since(d, err_seq);
 }
 
 static int flush_inode(struct cfs_data *d)
 {
 	uint64_t since_ns = cfs_boot_ns();
-	int rc;
+	uint32_t err_seq = 0;
+	int rc = try_flush(d, true, &err_seq);
 
-	do
-		rc = try_flush(d);
-	while (cfs_target_await_retry(d->g->c, d->ino, &rc, &since_ns));
+	while (cfs_target_await_store(d->g->c, d->ino, &rc, &since_ns))
+		rc = try_flush(d, false, &err_seq);
 	return rc;
 }
 
