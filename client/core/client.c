@@ -28,6 +28,8 @@ static int init_shards(struct cfs_client *c)
 		cfs_slots_init(&m->slots);
 		if (!rc)
 			rc = cfs_jobs_create(c, &m->jobs);
+		if (!rc)
+			rc = cfs_jobs_create(c, &m->data_recalls);
 	}
 	return rc;
 }
@@ -75,6 +77,7 @@ int cfs_client_new(const struct cfs_client_opts *o, struct cfs_bpf_gate *gate, s
 void cfs_client_free(struct cfs_client *c)
 {
 	for (struct cfs_mds *m = c->mds; m < c->mds + CFS_SHARDS_MAX; m++) {
+		cfs_jobs_destroy(m->data_recalls);
 		cfs_jobs_destroy(m->jobs);
 		cfs_slots_destroy(&m->slots);
 	}

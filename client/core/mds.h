@@ -54,6 +54,7 @@ struct cfs_mds {
 	uint32_t making; /* file creations in flight */
 	struct cfs_session *sess; /* NULL until the first use */
 	struct cfs_jobs *jobs; /* for work that may wait for this shard */
+	struct cfs_jobs *data_recalls; /* they may wait for targets, and must not hold up the rest */
 	struct cfs_slots slots;
 	uint32_t victims[CFS_VICTIM_COUNTERS]; /* inodes that are being unlinked, by hash */
 };

@@ -558,6 +558,14 @@ static void handle_ask(struct cfs_client *c, void *arg)
 }
 
 /* ---- both ------------------------------------------------------------------------------------------ */
+static struct cfs_jobs *pool_for(const struct cfs_mds *m, const struct cb_job *j)
+{
+	for (uint32_t i = 0; i < j->n; i++)
+		if (j->items[i].flags & (CFS_BRK_DATA | CFS_BRK_RANGES))
+			return m->data_recalls;
+	return m->jobs;
+}
+
 void cfs_breaks_message(struct cfs_mds *m, uint64_t conn_gen, const struct cfs_msg_hdr *hdr, const void *body,
 			uint32_t len)
 {
@@ -595,7 +603,7 @@ void cfs_breaks_message(struct cfs_mds *m, uint64_t conn_gen, const struct cfs_m
 				it->name_len);
 	}
 	__atomic_add_fetch(&c->fs->breaks_pending[m->shard], 1, __ATOMIC_ACQ_REL);
-	rc = cfs_jobs_submit(m->jobs, ask ? handle_ask : handle_break, j);
+	rc = cfs_jobs_submit(pool_for(m, j), ask ? handle_ask : handle_break, j);
 	if (rc) {
 		cfs_err("cannot handle a break: %s", strerror(-rc));
 		cfs_session_cannot_answer(m);

@@ -9,6 +9,7 @@
 . "$T_TOP/selftests/lib/health.sh"
 . "$T_TOP/selftests/lib/nodes.sh"
 declare -A workers
+MANY=40 # more than the threads of a mount's pool
 
 writing() { dd if=data of=b/written bs=1M conv=fsync status=none && cmp data a/written; }
 reading() { dd if=a/held bs=1M count=2 iflag=direct status=none | cmp - data; }
@@ -16,6 +17,7 @@ buffered_reading() { cmp -n 2M a/held data; }
 recalling() { cmp data successor/written; }
 writing_early() { cp data early/dir/file && cmp data a/dir/file; }
 reserving() { fallocate -l 1M early/dir/reserved; }
+recalling_many() { seq $MANY | xargs -P $MANY -I{} cmp -n 70k data successor/many/{}; }
 start_job() {
 	$1 >"$1.out" 2>&1 &
 	workers[$1]=$!
@@ -57,9 +59,14 @@ cluster_forget leaving
 cluster_mount successor "cachedir=$T_DIR/cache-leaving" # fails while the old daemon runs
 cluster_reap leaving 0
 try "the write-back has begun" wait_for 20 grep -q 'cannot be written' client-b.log
+mkdir a/many a/listed
+for i in $(seq $MANY); do head -c 70k data >"a/many/$i"; done
+ls a/listed
 start_job recalling
+start_job recalling_many
 try "it uses up its attempts during a recall" \
 	wait_for 50 grep -qE 'cannot be written to target .: \w+$' client-b.log
+try "many waiting recalls of files hold up none of a directory" timeout 10 mkdir b/listed/new
 for i in 4 5; do server_start $i; done
 finish_jobs
 

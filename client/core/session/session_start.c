@@ -187,8 +187,10 @@ void cfs_session_stop(struct cfs_client *c)
 	if (c->mds[0].sess)
 		stop_threads(c);
 	/* Jobs may still queue answers. */
-	for (uint32_t shard = 0; shard < CFS_SHARDS_MAX; shard++)
+	for (uint32_t shard = 0; shard < CFS_SHARDS_MAX; shard++) {
+		cfs_jobs_stop(c->mds[shard].data_recalls);
 		cfs_jobs_stop(c->mds[shard].jobs);
+	}
 	for (struct cfs_mds *m = c->mds; m; m = cfs_mds_next(m))
 		session_free(__atomic_exchange_n(&m->sess, NULL, __ATOMIC_ACQ_REL));
 }
