@@ -3,7 +3,8 @@
  * verify.c - asks the bucket for a blob before flash copies are dropped, or a command reports on it.
  *
  * One ranged GET shows that the blob is there, can be read, and has its size and its id. The store
- * has verified the content at the upload.
+ * has verified the content at the upload. A verdict of damage is given only once the state has it
+ * too, so that `info` and `health` agree with the command that has reported it.
  */
 #include "server/s3/tier_i.h"
 
@@ -16,6 +17,7 @@
 
 struct check {
 	uint64_t id, wanted_ns;
+	uint64_t record; /* that has to be applied before the verdict is given */
 	enum blob_verdict verdict;
 	bool asked;
 };
@@ -57,7 +59,7 @@ enum blob_verdict cfs_verify_blob(struct cfs_s3_tier *t, uint64_t id)
 		return BLOB_DAMAGED;
 	if (check) {
 		check->wanted_ns = tier_now(t);
-		return check->verdict;
+		return tier_is_applied(t, check->record) ? check->verdict : BLOB_PENDING;
 	}
 	if (v->n_checks < CHECKS_MAX) {
 		v->checks[v->n_checks++] = (struct check){ .id = id,
@@ -91,15 +93,27 @@ static enum blob_verdict classify(const struct cfs_s3_tier *t, const struct lane
 	return BLOB_PRESENT;
 }
 
+/* While the log is behind, or the bucket's owner is being established, a finding would be lost. */
+static bool finding_must_wait(const struct cfs_s3_tier *t)
+{
+	return !cfs_tier_takes_findings(t) ||
+	       (!t->term.owner && !tier_refusal(t) && !cfs_tier_failure(t));
+}
+
 static void take_answer(struct verifier *v, struct lane *lane)
 {
 	struct cfs_s3_tier *t = v->job.tier;
 	struct check *check = find(v, lane->id);
+	const enum blob_verdict verdict = classify(t, lane);
 
 	CFS_ASSERT(check);
-	check->verdict = classify(t, lane);
-	if (check->verdict == BLOB_DAMAGED)
+	if (verdict == BLOB_DAMAGED) {
+		if (finding_must_wait(t))
+			return;
 		cfs_tier_bad_blob(t, lane->id);
+		check->record = t->term.damage_record;
+	}
+	check->verdict = verdict;
 	lane->id = 0;
 }
 
