@@ -40,7 +40,7 @@ no_deps := help clean dist distclean down check-includes kmod install-dkms test-
 ifneq ($(filter-out $(no_deps),$(or $(MAKECMDGOALS),all)),)
 include $(DEPS)/deps.mk
 $(DEPS)/deps.mk: $(wildcard scripts/deps*) $(if $(if $(filter 1,$(PINNED)),$(DEPS_PINNED),$(DEPS_LMDB)),,FORCE)
-	$(Q)$(deps_sh) $(if $(filter test test-ci,$(MAKECMDGOALS)),gate)
+	$(Q)$(deps_sh) $(if $(filter test test-repeat test-ci,$(MAKECMDGOALS)),gate)
 include scripts/mk/optional.mk
 endif
 

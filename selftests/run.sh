@@ -33,7 +33,8 @@
 #   $T_LANE  its lane     $T_SEED  the seed of this run: 1, or a fresh one in the long lane and with T_LONG=1, unless it is set
 # T_LONG=1 lets cases do more than fits into a usual run, and gives each five times its time. T_SLOW=n: this machine is so many times
 # slower than most; every limit of time is n times as long. T_ROOT: where the directories of cases go, instead of $B/test-run,
-# which is a link into /var/tmp if its path is long or unusual.
+# which is a link into /var/tmp if its path is long or unusual. T_FAILED_LOGS: an absolute path below which the logs of failed
+# cases are copied, for repeat.sh.
 # It fails, too, when it leaves a FUSE mount, a process, a loop device or a pinned BPF object behind, when it dumps
 # core, or when a sanitizer speaks. A case that leaves $T_DIR/again, one line that says which fault of the machine below it that is (an emulator's),
 # is run once more, and the line is printed. JOBS (2) is the number of CPU slots (lib/runner/queue.sh), and B (build) says

@@ -1,21 +1,30 @@
 # test.mk: the test lanes and the linters; see docs/internals/testing.md.
-.PHONY: test test-ci test-vm test-long test-portable test-tiers tests-build
+.PHONY: test test-repeat test-ci test-vm test-long test-portable test-tiers tests-build
 .PHONY: gate-programs lane-programs threaded-units objects check-clang lint lint-changed
 
 TEST_VARIANTS := release asan fuzz tsan
 GATE_OPTIONS := --lane gate $(if $(V),,--quiet)
 
-# $(call run_tests,BUILDS,OPTIONS[,PACKAGES]): the last line is always "N passed, N failed, N skipped".
-define run_tests
+# $(call prepare_tests,BUILDS,OPTIONS[,PACKAGES]) installs and builds what the runner's OPTIONS need.
+define prepare_tests
 	+@$(deps_sh) $(or $(3),test) && $(MAKE) --no-print-directory tests-build TEST_VARIANTS='$(1)' || \
 		{ echo "the build failed"; echo "0 passed, 1 failed, 0 skipped"; exit 1; }
 	$(if $(findstring long,$(2))$(findstring csi,$(T)),@scripts/kubernetes.sh fetch || echo "the csi cases are skipped")
 	+$(if $(or $(filter gate ci,$(2)),$(findstring ganesha,$(T))),@$(call build_phase,fsal) || true)
+endef
+
+# $(call run_tests,BUILDS,OPTIONS[,PACKAGES]): the last line is always "N passed, N failed, N skipped".
+define run_tests
+$(call prepare_tests,$(1),$(2),$(3))
 	@selftests/run.sh $(2) $(if $(RESUME),--resume) $(if $(FAILED),--failed) $(if $(T),'$(T)')
 endef
 
 test:						## the test gate; T=pattern runs the matching cases of any lane
 	$(call run_tests,$(if $(T),$(TEST_VARIANTS),gate asan_gate),$(if $(T),,$(GATE_OPTIONS)),$(if $(T),,gate))
+
+test-repeat:					## the gate again and again: ROUNDS=10, of them COLD=0 with cold caches and BUSY=0 beside busy loops
+	$(call prepare_tests,gate asan_gate,--lane gate,gate)
+	@selftests/repeat.sh $(if $(T),'$(T)')
 
 test-ci:					## the gate, and the further cases that .ci/run adds
 	$(call run_tests,gate asan_ci,--lane ci,gate)

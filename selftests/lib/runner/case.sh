@@ -39,13 +39,18 @@ run_case() { # NAME SOURCE COMMAND...
 	for again in '' no; do
 		rm -rf --one-file-system "$T_DIR" "$note".{rc,left,cpu}
 		mkdir -p "$T_DIR"
-		"${fixed[@]}" timeout --foreground -s KILL $((limit + 60)) "${space[@]}" setsid \
+		T_FAILED_LOGS='' "${fixed[@]}" timeout --foreground -s KILL $((limit + 60)) "${space[@]}" setsid \
 			"$T_TOP/selftests/lib/runner/sandbox.sh" "$limit" "$note" "$@" </dev/null >"$T_DIR/log" 2>&1 7>&- 8>&-
 		[[ -z $again && -s $T_DIR/again ]] || break
 		echo "     $name once more: $(head -n 1 "$T_DIR/again")"
 	done
 	report "$name" "$note" "$limit" "$(duration "$start" "$note.cpu")"
 	flock -u 8
+}
+
+keep_logs() { # DIR: copies the case's logs, without its stores, to where the next run leaves them alone
+	mkdir -p "$1" && (cd "$T_DIR" && find . -xdev -type f \( -name '*log' -o -name 'sanitizer.*' \) -size -64M \
+		-exec cp --parents -t "$1" {} +)
 }
 
 report() { # NAME NOTE LIMIT DURATION: judges $T_DIR/log, prints the verdict, and records it
@@ -104,6 +109,7 @@ report() { # NAME NOTE LIMIT DURATION: judges $T_DIR/log, prints the verdict, an
 		sed -nE '/^(not )?ok.*# *(SKIP|TODO)|^1\.\.0.*# *SKIP/s/^/     /p' "$T_DIR/log"
 	} >"$note.out"
 	summary_case "$note.out" "$verdict"
+	[[ $verdict != FAIL || -z ${T_FAILED_LOGS-} ]] || keep_logs "$T_FAILED_LOGS/$name"
 	[ "$verdict" = FAIL ] || [ "${KEEP-}" ] || find "$T_DIR" -xdev -mindepth 1 -maxdepth 1 ! -name log -exec rm -rf {} +
 	echo "$passed $failed $skipped $name $T_SEED" | tee "$note.sum" >"$(record_of "$name")"
 }
