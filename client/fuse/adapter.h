@@ -47,7 +47,6 @@ struct cfs_fuse_fh {
 	enum cfs_iomode io; /* CFS_IO_CLOSED: the kernel does not have it */
 	bool direct; /* FOPEN_DIRECT_IO, which a passed-through file can have too */
 	struct cfs_kept_listing *listing; /* of a directory with FOPEN_CACHE_DIR, else NULL */
-	uint64_t written_bytes; /* atomic: only if it is write-only */
 	/* of a descriptor that the BPF program has opened, and that takes locks */
 	uint64_t number;
 	struct cfs_fuse_fh *next;

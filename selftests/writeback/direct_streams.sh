@@ -1,6 +1,6 @@
 #!/bin/bash
-# Write-only files bypass the page cache only after a stream that was not read back. O_DIRECT
-# overwrites of one file run in parallel, and no direct write leaves a stale page.
+# A large stream changes nothing for later descriptors. O_DIRECT overwrites of one file run in
+# parallel, and no direct write leaves a stale page.
 # lane: gate
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -17,25 +17,19 @@ direct_opens() {
 	"$T_BIN/claudefs" status --json "$T_DIR/a" |
 		python3 -Sc 'import json, sys; print(json.load(sys.stdin)["opens"]["direct"])'
 }
-stream() { dd if=/dev/zero of="$1" bs=1M count=64 status=none; }
 copy() { dd if=source of="$1" bs=700001 status=none "${@:2}"; }
 
 copy a/small
-stream a/unread
-is "$(direct_opens)" 0 "small files and the first stream use the page cache"
+dd if=/dev/zero of=a/unread bs=1M count=64 status=none
+copy a/direct
+is "$(direct_opens)" 0 "new files use the page cache, also after a stream that nobody has read"
 copy a/small conv=notrunc
 copy a/synchronous oflag=dsync
 : <>a/readable
 is "$(direct_opens)" 0 "so do overwrites, synchronous files and readable descriptors"
-copy a/direct
-is "$(direct_opens)" 1 "the next write-only file bypasses it"
-try "and reads back" cmp source a/direct
-copy a/small
-is "$(direct_opens)" 1 "64 MiB pay for one such file"
-stream a/read
-: <a/read
-copy a/small
-is "$(direct_opens)" 1 "a stream that is opened for reading pays for none"
+copy a/appended oflag=append conv=notrunc
+is "$(direct_opens)" 1 "an append bypasses it"
+try "and reads back" cmp source a/appended
 
 try "a write replaces the page that a reader fetches meanwhile" python3 - <<-'END'
 	import os, threading

@@ -127,17 +127,6 @@ static void drop_raced_pages(struct cfs_inode *inode, uint64_t off, uint64_t end
 		cfs_data_drop_pages(inode->data, off, end, false);
 }
 
-static void count_streamed(struct cfs_client *c, struct cfs_fh *fh, uint64_t bytes)
-{
-	uint64_t total;
-
-	if ((fh->flags & (O_ACCMODE | O_APPEND | O_DIRECT)) != O_WRONLY)
-		return;
-	total = __atomic_add_fetch(&cfs_fuse_fh(fh)->written_bytes, bytes, __ATOMIC_RELAXED);
-	if (total % CFS_STREAM_CREDIT_BYTES < bytes)
-		cfs_stream_credit_earn(&c->kernel->streams, fh->i->ino);
-}
-
 static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off,
 		     struct fuse_file_info *fi)
 {
@@ -186,8 +175,6 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 		cfs_data_page_write_leaves(fh->i->data);
 	if (n > 0 && uncached && cfs_fuse_fh(fh)->io == CFS_IO_DIRECT && !w.o_append)
 		drop_raced_pages(fh->i, (uint64_t)off, (uint64_t)(off + n));
-	if (n > 0 && !fi->writepage)
-		count_streamed(op.c, fh, (uint64_t)n);
 	if (n > 0) {
 		const int err = finish_write(&op, fh, uncached && (fi->flags & O_DSYNC), loss_mark);
 

@@ -36,14 +36,14 @@ static bool is_empty(const struct cfs_open *open)
 	return !size || (open->flags & O_TRUNC);
 }
 
-/* Whether a write-only file is cheaper with FOPEN_DIRECT_IO. */
-static bool gains_from_direct(const struct cfs_op *op, const struct cfs_open *open)
+/*
+ * Whether the kernel could run the writes of a write-only file in parallel, which it does only for
+ * overwrites with FOPEN_DIRECT_IO. With O_DSYNC, each request of a long write would then be flushed
+ * by itself.
+ */
+static bool overwrites_directly(const struct cfs_open *open)
 {
-	if (open->flags & O_DSYNC) /* each request of a long write would be flushed by itself */
-		return false;
-	if (open->flags & O_DIRECT) /* the kernel runs only overwrites in parallel */
-		return !is_empty(open);
-	return is_empty(open) && cfs_stream_credit_spend(&op->c->kernel->streams);
+	return (open->flags & (O_DIRECT | O_DSYNC)) == O_DIRECT && !is_empty(open);
 }
 
 static bool bypasses_pages(const struct cfs_op *op, const struct cfs_open *open)
@@ -60,7 +60,7 @@ static bool bypasses_pages(const struct cfs_op *op, const struct cfs_open *open)
 	 * client has its own copy.
 	 */
 	return cfs_data_is_contended(open->fh->i->data) || cfs_knfsd_is_caller(op->tid) ||
-	       gains_from_direct(op, open);
+	       overwrites_directly(open);
 }
 
 static void count_open(struct cfs_client *c, enum cfs_iomode mode, int flags)
@@ -96,8 +96,6 @@ static void choose_path(struct cfs_op *op, const struct cfs_open *open, struct f
 	if (mode == CFS_IO_CACHED && (open->flags & O_ACCMODE) != O_RDONLY &&
 	    !(open->flags & O_DIRECT))
 		cfs_page_writers_opened(fh->i, op->tid);
-	if ((open->flags & O_ACCMODE) != O_WRONLY)
-		cfs_stream_credit_read(&c->kernel->streams, fh->i->ino);
 	/*
 	 * Other programs expect whole calls to exclude each other. The kernel still serialises
 	 * appends, writes beyond the end, and all writes while a descriptor uses the page cache.
