@@ -17,7 +17,7 @@ command -v fio >/dev/null || skip_all "no fio"
 # Sockets also end without a fault: with their thread, when idle, and after a probe.
 lost() { CLUSTER_ADDR=$T_DIR/$1 cluster_status 's["connections_lost"]'; } # MOUNT
 has_lost() { [ "$(lost "$1")" -gt 0 ]; }
-sent() { ip -j -s link show "link$1" | python3 -c 'import json, sys; print(json.load(sys.stdin)[0]["stats64"]["tx"]["bytes"])'; }
+sent() { ip -j -s link show "link$1" | json_print s 's[0]["stats64"]["tx"]["bytes"]'; }
 has_sent() { [ "$(sent "$1")" -ge "$2" ]; }
 carries() { wait_for 60 has_sent "$1" $(($(sent "$1") + (16 << 20))); } # LINK
 verify_until_stopped() { # MOUNT

@@ -231,7 +231,7 @@ cluster_session() { # NAME: the ID of that mount's session
 cluster_evict() { "$T_BIN/claudefs" client evict "$(cluster_session "$1")" "$CLUSTER_ADDR"; } # NAME
 
 cluster_status() { # EXPRESSION
-	"$T_BIN/claudefs" status --json "$CLUSTER_ADDR" | python3 -c "import json, sys; s = json.load(sys.stdin); print($1)"
+	"$T_BIN/claudefs" status --json "$CLUSTER_ADDR" | json_print s "$1"
 }
 
 cluster_stop() {

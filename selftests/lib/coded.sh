@@ -36,7 +36,7 @@ coded_grow() { # COUNT: storage nodes, until the cluster has so many
 
 coded_nodes() { # EXPRESSION: of the list of nodes `n`
 	claudefs node ls --json "$CLUSTER_ADDR" |
-		python3 -c "import json, sys; n = json.load(sys.stdin); print($1)"
+		json_print n "$1"
 }
 
 coded_up() { # COUNT: so many targets are up in the map

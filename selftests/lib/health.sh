@@ -3,7 +3,7 @@
 
 health() { "$T_BIN/claudefs" health "127.0.0.1:951$1" "${@:2}"; } # SERVER [OPTION]
 health_value() { # SERVER EXPRESSION: of its report `h`
-	health "$1" --json | python3 -c "import json, sys; h = json.load(sys.stdin); print($2)"
+	health "$1" --json | json_print h "$2"
 }
 health_is() { # SERVER STATE EXIT-STATUS
 	local text status=0

@@ -5,7 +5,7 @@ cluster_real || skip_all "the bind mounts have no delegations"
 
 nowsync_count() { # MOUNT KEY: a counter of the mount's status
 	claudefs status --json "./$1" |
-		python3 -c 'import json, sys; print(json.load(sys.stdin)["nowsync"][sys.argv[1]])' "$2"
+		json_print s "s['nowsync']['$2']"
 }
 
 nowsync_listing() { # DIR: every attribute of everything in it

@@ -7,7 +7,7 @@ snapshot_mount() { # NAME PATH [OPTS]
 }
 
 mount_status() { # NAME EXPRESSION: over its status document `s`
-	"$T_BIN/claudefs" status --json "$T_DIR/$1" | python3 -c "import json, sys; s = json.load(sys.stdin); print($2)"
+	"$T_BIN/claudefs" status --json "$T_DIR/$1" | json_print s "$2"
 }
 
 # The server is on this machine, so only a kernel with the fix of the reclaim deadlock will do.

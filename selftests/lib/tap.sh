@@ -26,6 +26,7 @@
 #   tap_from COMMAND...           the TAP results of COMMAND become ours; fails unless it exits 0 and meets its plan
 #   stop_pid PID [SECONDS]        TERM, wait, then KILL (returns 1 if it came to that)
 #   suspend_pid PID...            STOP, and waits until it has taken effect: kill(2) returns while other threads still run
+#   json_print NAME EXPRESSION    prints a Python expression over the JSON document on standard input, which is called NAME
 #   diag TEXT...                  a comment in the output
 # A script that dies half way fails: its plan is not met, or its exit status is not 0.
 set -u
@@ -108,6 +109,7 @@ number() {
 		return 1
 	fi
 }
+json_print() { python3 -IS "$T_TOP/selftests/lib/tap/json_print.py" "$@"; }
 is_absent() { [[ $(stat -- "$1" 2>&1 >/dev/null) = *"No such file or directory" ]]; }
 done_testing() { [ "$tap_planned" ] || plan "$tap_count"; tap_done=1; }
 slow() { echo $(($1 * ${T_SLOW:-1})); }
@@ -157,7 +159,11 @@ tap_suspended() {
 	done
 	return $status
 }
-tap_gone() { [ ! -e "/proc/$1" ] || grep -q '^State:.*Z' "/proc/$1/status"; }
+tap_gone() { # PID
+	local line
+	[ -e "/proc/$1" ] || return 0
+	{ read -r line <"/proc/$1/stat"; } 2>/dev/null && [[ ${line##*) } = Z* ]]
+}
 tap_from() { # several plans add up: a guest that restarts prints one for each boot
 	local line last='' bad=$tap_failed seen=0 planned=''
 	while IFS= read -r line; do

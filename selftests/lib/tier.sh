@@ -35,7 +35,7 @@ tier_spare() { # KEY of a manifest or a part: prints that of its second copy
 	if [[ $1 = */points/* ]]; then echo "${1/points/state}-ffffffff"; else echo "${1%-*}-8${1##*-0}"; fi
 }
 tier_json() { # EXPRESSION COMMAND...: a Python expression over the JSON output `s`
-	"${@:2}" --json | python3 -c "import json, sys; s = json.load(sys.stdin); M = 2**20; print($1)"
+	"${@:2}" --json | json_print s "$1"
 }
 tier_value() { tier_json "$1" tier status "${TIER_SERVER:-${CLUSTER_ADDR%%,*}}"; } # EXPRESSION
 tier_where() { tier_json "$1" tier where "${@:2}"; } # EXPRESSION PATH...

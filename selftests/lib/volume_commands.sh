@@ -35,7 +35,7 @@ refused() {
 }
 
 # EXPRESSION: prints a Python expression over the JSON document j on stdin.
-json() { python3 -c 'import json, sys; j = json.load(sys.stdin); print(eval(sys.argv[1]))' "$1"; }
+json() { json_print j "($1)"; }
 
 # KEY DIR: one of the totals.
 total() { claudefs du --json "$2" | json "j['usage'][0]['$1']"; }

@@ -7,7 +7,7 @@
 . "$T_TOP/selftests/lib/cluster.sh"
 
 claudefs() { "$T_BIN/claudefs" "$@" 2>&1; }
-json() { python3 -c "import json, sys; d = json.load(sys.stdin); print($1)"; }
+json() { json_print d "$1"; }
 id_of() { claudefs client ls --json | json "[c['id'] for c in d if c['name'].endswith('/$1')][0]"; }
 fails_with() { like "$(claudefs "${@:3}"; echo "exit $?")" "^claudefs $3: [^"$'\n'"]*$1[^"$'\n'"]*"$'\n'"exit [12]\$" "$2"; } # REGEX WHAT ARG...
 

@@ -62,7 +62,7 @@ is "$(($(scrape "$sport" claudefs_meta_inodes) - inodes))" 100 "and by the serve
 if [ "$(scrape "$sport" claudefs_raft_journal_writes_total)" -gt "$writes" ]; then ok "journal writes grew"; else not_ok "journal writes grew"; fi
 is "$(scrape "$sport" claudefs_server_request_duration_seconds_count '"mknode"')" 100 "the server has timed each"
 is "$(scrape "$sport" claudefs_server_request_duration_seconds_bucket '"mknode",le="\+Inf"')" 100 "in its histogram"
-json() { python3 -c "import json, sys; d = json.load(sys.stdin); print($1)"; }
+json() { json_print d "$1"; }
 like "$("$T_BIN/claudefs" status "$CLUSTER_ADDR")" "^server +$CLUSTER_ADDR: serving, up .*target 0 +up: .*, (no atomic writes|atomic writes up to [1-9])" "status tells the main things of a server"
 try "a single server reports its health" wait_for 30 "$T_BIN/claudefs" health "$CLUSTER_ADDR"
 like "$("$T_BIN/claudefs" status "$T_DIR/a")" "^mount +$T_DIR/a: live, served by $CLUSTER_ADDR.*fastpath +plain: on" "and of a mount"

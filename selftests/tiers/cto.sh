@@ -13,7 +13,7 @@ cluster_real || skip_all "another file system"
 kernel_need fuse-passthrough
 [ ! -e /dev/claudefs_gate ] || skip_all "the module claudefs_gate takes precedence"
 export PYTHONPATH=$T_TOP/selftests/lib PYTHONDONTWRITEBYTECODE=1
-status() { claudefs status --json "$T_DIR/$1" | python3 -c "import json, sys; s = json.load(sys.stdin); print($2)"; }
+status() { claudefs status --json "$T_DIR/$1" | json_print s "$2"; }
 
 LEASE_MS=3000 cluster_start 512M
 cluster_mount a cache=cto,pass_min=0,writeback_delay=3600

@@ -7,7 +7,7 @@
 . "$T_TOP/selftests/lib/tap.sh"
 . "$T_TOP/selftests/lib/cluster.sh"
 
-json() { python3 -c "import json, sys; d = json.load(sys.stdin); print($1)"; }
+json() { json_print d "$1"; }
 state() { claudefs tier --json "$T_DIR/a" | json "d['$1']['$2']"; }
 doctor() { claudefs doctor --json | json "[f for f in d['features'] if f['feature'] == 'tier $1'][0]['$2']"; }
 

@@ -13,7 +13,7 @@
 
 cluster_real || skip_all "another file system"
 on=a # the mount that is asked
-status() { claudefs status --json "$T_DIR/$on" | python3 -c "import json, sys; d = json.load(sys.stdin); print($1)"; }
+status() { claudefs status --json "$T_DIR/$on" | json_print d "$1"; }
 tier() { status "d['tiers']['passthrough'].get('$1')"; }
 requests() { status "[d['fuse'].get(k, 0) for k in ('read', 'write')]"; } # of file data, so far
 cached_files() { find "$T_DIR/cache-a" -type f | wc -l; }

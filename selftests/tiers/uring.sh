@@ -14,7 +14,7 @@ uring_need
 CPU=$(taskset -cp $$ | sed 's/.*: *//; s/[-,].*//')
 
 answers() { claudefs tier "$T_DIR/$1"; } # the control socket comes a moment after the mount
-tier() { wait_for 20 answers "$1"; claudefs tier --json "$T_DIR/$1" | python3 -c "import json, sys; print(json.load(sys.stdin)['uring'].get('$2', ''))"; }
+tier() { wait_for 20 answers "$1"; claudefs tier --json "$T_DIR/$1" | json_print s "s['uring'].get('$2', '')"; }
 open_files() { # NAME: the connection of a mount has somebody who sleeps in it
 	exec {held}>"$T_DIR/$1/held"
 }

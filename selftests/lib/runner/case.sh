@@ -13,7 +13,7 @@ tag() { # SOURCE NAME
 record_of() { echo "$root/.results/$T_LANE/${1//\//_}"; } # NAME
 
 duration() { # START TIMES-FILE
-	touch "$2" # a case that was killed has none
+	: >>"$2" # a case that was killed has none
 	awk -F'[ms ]+' -v start="$1" -v end="$EPOCHREALTIME" '{ cpu += 60 * ($1 + $3) + $2 + $4 }
 		END { printf "%.1f s, CPU %.1f s", end - start, cpu }' "$2"
 }
@@ -54,9 +54,9 @@ keep_logs() { # DIR: copies the case's logs, without its stores, to where the ne
 }
 
 report() { # NAME NOTE LIMIT DURATION: judges $T_DIR/log, prints the verdict, and records it
-	local name=$1 note=$2 rc left passed failed skipped planned seen why='' f verdict=ok
-	rc=$(cat "$note.rc" 2>/dev/null || echo stuck)
-	left=$(cat "$note.left" 2>/dev/null)
+	local name=$1 note=$2 rc=stuck left='' backing passed failed skipped planned seen why='' f verdict=ok
+	[ ! -e "$note.rc" ] || rc=$(<"$note.rc")
+	[ ! -e "$note.left" ] || left=$(<"$note.left")
 	# cmocka 1.1 prints a skipped test as "not ok 3 # SKIP name".
 	read -r passed failed skipped planned < <(awk '
 		/^(not )?ok([ \t]|$)/ { if (/# *(SKIP|TODO)/) s++; else if (/^not/) n++; else o++ }
@@ -73,7 +73,7 @@ report() { # NAME NOTE LIMIT DURATION: judges $T_DIR/log, prints the verdict, an
 	[ -z "$f" ] || why+="; $f"
 	[ -z "$left" ] || why+="; left behind:$left"
 	for f in /sys/block/loop*/loop/backing_file; do
-		[[ $(cat "$f" 2>/dev/null) = "$T_DIR"/* ]] || continue
+		{ read -r backing <"$f" && [[ $backing = "$T_DIR"/* ]]; } 2>/dev/null || continue
 		f=/dev/$(cut -d/ -f4 <<<"$f")
 		why+="; left behind: $f"
 		losetup -d "$f"

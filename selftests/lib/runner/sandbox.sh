@@ -20,10 +20,14 @@ cover() { # DIR
 	mount --make-private "$new" && mount --move "$new" "$1"
 }
 
-make_reachable() { # DIR
-	[ "$1" != / ] || return 0
-	make_reachable "$(dirname "$1")"
-	(($(stat -c 0%a "$1") & 1)) || cover "$1"
+make_reachable() { # DIR...: with all the directories above them, from the top
+	local dir dirs=() mode
+	for dir; do
+		while [ "$dir" ]; do dirs=("$dir" "${dirs[@]}") dir=${dir%/*}; done
+	done
+	while IFS=: read -rd '' mode dir; do
+		((mode & 1)) || (($(stat -c 0%a "$dir") & 1)) || cover "$dir" # unless it is covered by now
+	done < <(stat --printf '0%a:%n\0' "${dirs[@]}" 2>/dev/null)
 }
 
 use_test_identity() {
@@ -32,18 +36,22 @@ use_test_identity() {
 	for file in "$T_RUN"/etc/*; do [ ! -e "/etc/${file##*/}" ] || mount --bind "$file" "/etc/${file##*/}"; done
 }
 
-mounts_of_type() { # REGEX: prints their mount points
-	local point
-	awk -v type=" - $1 " '$0 ~ type {print $5}' /proc/self/mountinfo | while read -r point; do
-		printf '%b\n' "${point//\\/\\0}"
+mounts_of_type() { # REGEX [SORT-OPTION]: prints the mount points of these FUSE types, sorted
+	local table line point points=()
+	mapfile -t table </proc/self/mountinfo
+	for line in "${table[@]}"; do
+		[[ $line = *" - fuse"* && $line =~ \ -\ $1\  ]] || continue
+		read -r _ _ _ _ point _ <<<"$line"
+		points+=("${point//\\/\\0}")
 	done
+	[ ${#points[@]} = 0 ] || printf '%b\n' "${points[@]}" | sort "${@:2}"
 }
 
 # The namespace starts with copies of the machine's mounts. They would keep the clients alive, and
 # commands that look for ClaudeFS mounts would find them. Removing a copy leaves its original alone.
 hide_foreign_mounts() {
 	local point needed
-	mounts_of_type 'fuse(blk)?[.]claudefs' | sort -r | while IFS= read -r point; do
+	mounts_of_type 'fuse(blk)?[.]claudefs' -r | while IFS= read -r point; do
 		needed=$'\n'$(realpath -m "$T_TOP/x" "$T_BIN" "$T_DIR")
 		[[ $needed = *$'\n'"$point"/* ]] ||
 			umount --lazy --internal-only --no-canonicalize --no-mtab "$point" 2>/dev/null
@@ -53,7 +61,7 @@ hide_foreign_mounts() {
 # Without namespaces, only the mounts below the case's directory are its own.
 fuse_mounts() {
 	local point
-	mounts_of_type 'fuse(blk)?([.][^ ]*)?' | sort | while IFS= read -r point; do
+	mounts_of_type 'fuse(blk)?([.][^ ]*)?' | while IFS= read -r point; do
 		[[ -z $T_ISOLATED && $point != "$real_dir"/* ]] || printf '%s\n' "$point"
 	done
 }
@@ -69,6 +77,8 @@ bpf_pins() {
 	local pin
 	for pin in /sys/fs/bpf/claudefs/"$T_PIN_PREFIX"*; do [ ! -e "$pin" ] || echo "${pin##*/}"; done
 }
+
+added() { [ "$1" = "$2" ] || comm -13 <(echo "$1") <(printf %s "$2"); } # OLD-LINES NEW-LINES
 
 find_others() { # sets `others` to the case's remaining processes, as PID(NAME)
 	local dir stat
@@ -88,7 +98,7 @@ export T_PIN_PREFIX
 if [ "$T_ISOLATED" ]; then
 	hide_foreign_mounts
 	! mount -t bpf bpf /sys/fs/bpf 2>/dev/null || T_PIN_PREFIX= # a private one
-	for dir in "$T_BIN" "$T_DIR"; do [ ! -d "$dir" ] || make_reachable "$(realpath "$dir")"; done
+	make_reachable "$(realpath -m "$T_BIN")" "$real_dir"
 fi
 if [ "$T_ISOLATED" = net ]; then # the other cases may install packages, which adds accounts
 	ip link set lo up
@@ -112,7 +122,7 @@ for ((i = 0; i < 30 * ${T_SLOW:-1}; i++)); do # a daemon that was told to stop m
 	[ ${#others[@]} != 0 ] || break
 	sleep 0.1
 done
-mounts=$(comm -13 <(echo "$mounts") <(fuse_mounts)) pins=$(comm -13 <(echo "$pins") <(bpf_pins))
+mounts=$(added "$mounts" "$(fuse_mounts)") pins=$(added "$pins" "$(bpf_pins)")
 if [ -z "$T_ISOLATED" ]; then # no namespace takes them along
 	[ -z "$mounts" ] || xargs -d '\n' umount -lc <<<"$mounts"
 	for process in "${others[@]}"; do kill -KILL "${process%%(*}" 2>/dev/null; done
