@@ -178,6 +178,8 @@ uint64_t cfs_client_session(struct cfs_client *c, uint64_t ino)
 
 uint64_t cfs_client_heard_ns(struct cfs_client *c)
 {
+	if (cfs_stall_any(c))
+		return 0;
 	for (struct cfs_mds *m = c->mds; m && cfs_client_sharded(c); m = cfs_mds_next(m))
 		if (cfs_mds_state(m) != CFS_SESS_UNUSED && !cfs_mds_responsive(m))
 			return 0;

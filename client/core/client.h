@@ -141,6 +141,7 @@ struct cfs_client {
 	struct cfs_persist *persist;	/* NULL: the mount ends with this process */
 	struct cfs_takeover *takeover;	/* NULL: this process mounted, and knows all that the kernel was told */
 	uint64_t heard_ns;		/* atomic: when a server last answered a request, other than the session's own */
+	uint64_t stalled_until_ns[CFS_STALL_KINDS];	/* atomic: stall.h */
 	uint64_t short_entries_ns;	/* atomic: until then directory entries get CFS_SHORT_ENTRY_MS (fuse/entries/entries.h) */
 	bool entries_inherited;		/* atomic: nothing is cached until the previous daemon's entries have timed out */
 	uint64_t oid_seq_own, *oid_seq;	/* atomic; persist's, or our own */
@@ -226,7 +227,7 @@ int cfs_client_node(struct cfs_client *c, const char *addr);
 /* with the credentials as they are in their directory now, so that renewed ones need no new mount */
 const struct cfs_link_opts *cfs_client_link(struct cfs_client *c);
 
-/* When a server last answered. 0 while one of several shards is down, so that a cancellation ends the waits for it. */
+/* When a server last answered. 0 while targets or one of several shards are awaited, so that a cancellation ends those waits. */
 uint64_t cfs_client_heard_ns(struct cfs_client *c);
 
 static inline void cfs_client_heard(struct cfs_thread *t)

@@ -61,7 +61,7 @@ static int give_up(struct cfs_client *c, uint64_t since_ns)
 
 	if (cfs_client_stopping(c))
 		return -ESHUTDOWN;
-	if (c->o.softerr && waited_ms >= c->o.timeo_ms)
+	if (cfs_stall_count(c, waited_ms))
 		return -ETIMEDOUT;
 	return cfs_call_interrupted(c, waited_ms) ? -EINTR : 0;
 }

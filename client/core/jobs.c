@@ -41,9 +41,9 @@ struct cfs_jobs {
 	struct cfs_client *c;
 	pthread_mutex_t lock;
 	struct cfs_list queue, sleepers;
-	unsigned n_queued, n_threads, n_idle, threads_max;
+	unsigned n_queued, n_threads, n_idle, threads_max, threads_extra;
 	bool stop;
-	pthread_t threads[];
+	pthread_t *threads;
 };
 
 static bool wake_one(struct cfs_jobs *j)
@@ -116,7 +116,7 @@ int cfs_jobs_create(struct cfs_client *c, struct cfs_jobs **ret_jobs)
 
 int cfs_jobs_create_with(struct cfs_client *c, unsigned threads_max, struct cfs_jobs **ret_jobs)
 {
-	struct cfs_jobs *j = calloc(1, sizeof(*j) + threads_max * sizeof(j->threads[0]));
+	struct cfs_jobs *j = calloc(1, sizeof(*j));
 
 	if (!j)
 		return -ENOMEM;
@@ -127,6 +127,34 @@ int cfs_jobs_create_with(struct cfs_client *c, unsigned threads_max, struct cfs_
 	cfs_list_init(&j->sleepers);
 	*ret_jobs = j;
 	return 0;
+}
+
+static bool may_grow(const struct cfs_jobs *j)
+{
+	return !j->stop && j->n_threads < j->threads_max + j->threads_extra;
+}
+
+static int add_thread(struct cfs_jobs *j)
+{
+	pthread_t *threads = reallocarray(j->threads, j->n_threads + 1, sizeof(*threads));
+	int rc;
+
+	if (!threads)
+		return -ENOMEM;
+	j->threads = threads;
+	rc = cfs_spawn(job_main, j, &threads[j->n_threads]);
+	j->n_threads += !rc;
+	return rc;
+}
+
+void cfs_jobs_allow_extra(struct cfs_jobs *j, unsigned extra)
+{
+	pthread_mutex_lock(&j->lock);
+	j->threads_extra = extra;
+	for (unsigned served = j->n_idle; extra && served < j->n_queued && may_grow(j); served++)
+		if (add_thread(j))
+			break;
+	pthread_mutex_unlock(&j->lock);
 }
 
 int cfs_jobs_submit(struct cfs_jobs *j, void (*fn)(struct cfs_client *c, void *arg), void *arg)
@@ -144,11 +172,9 @@ int cfs_jobs_submit(struct cfs_jobs *j, void (*fn)(struct cfs_client *c, void *a
 		rc = -EBUSY;
 	} else {
 		/* a woken thread still counts as idle until it runs: compare with what is queued */
-		if (j->n_idle <= j->n_queued && j->n_threads < j->threads_max) {
-			rc = cfs_spawn(job_main, j, &j->threads[j->n_threads]);
-			if (!rc)
-				j->n_threads++;
-			else if (j->n_threads)
+		if (j->n_idle <= j->n_queued && may_grow(j)) {
+			rc = add_thread(j);
+			if (j->n_threads)
 				rc = 0;
 		}
 		if (!rc) {
@@ -181,5 +207,6 @@ void cfs_jobs_destroy(struct cfs_jobs *j)
 		return;
 	cfs_jobs_stop(j);
 	pthread_mutex_destroy(&j->lock);
+	free(j->threads);
 	free(j);
 }

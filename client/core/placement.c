@@ -2,7 +2,7 @@
 /*
  * placement.c - the client's cluster map: which nodes hold which targets, and names for new objects.
  *
- * The map is immutable once installed, except for avoid_until_ns. Readers hold map_lock for reading.
+ * The map is immutable once installed, except for its atomic members. Readers hold map_lock for reading.
  */
 #include "client/core/placement.h"
 #include "client/core/client.h"
@@ -20,16 +20,19 @@
 #define MAP_MS 10000u
 #define MAP_ASK_MS 2000u
 #define AVOID_NS (30 * CFS_NSEC_PER_SEC)
+#define AWAITED_NS (30 * CFS_NSEC_PER_SEC) /* outlasts a read's attempt at a hung server */
 
 /* the cluster map, and what this client knows about each of its targets */
 struct cfs_cmap {
 	struct cfs_map *placement;
 	uint64_t starts; /* see cfs_client_starts() */
+	bool writes_wait; /* see cfs_client_writes_wait() */
 	struct route {
 		uint32_t node;
 		uint64_t rack;
 		uint64_t changed_ns; /* when this client learned that the target is up, or down */
 		uint64_t avoid_until_ns; /* atomic */
+		uint64_t awaited_ns; /* atomic: when a read last found it down */
 	} routes[]; /* in the order of placement->targets */
 };
 
@@ -92,6 +95,7 @@ static int map_route(struct cfs_client *c, struct cfs_map *placement, struct cfs
 		return -ENOMEM;
 	}
 	m->placement = placement;
+	m->writes_wait = cfs_map_writes_wait(placement);
 	for (uint32_t i = 0; i < placement->n_targets; i++) {
 		const char *rack = placement->nodes[placement->targets[i].node].rack;
 		const bool same = i && placement->targets[i].node == placement->targets[i - 1].node;
@@ -431,9 +435,9 @@ bool cfs_client_locate(struct cfs_client *c, const struct cfs_oid *oid, struct c
 }
 
 enum cfs_absence cfs_client_absence(struct cfs_client *c, const struct cfs_oid *oid,
-				    uint64_t down_after_ns, uint64_t tried_ns)
+				    uint64_t tried_ns)
 {
-	bool found, recent = false, ended = false;
+	bool found, ongoing = false, ended = false;
 	struct cfs_placement group;
 
 	pthread_rwlock_rdlock(&c->map_lock);
@@ -441,17 +445,53 @@ enum cfs_absence cfs_client_absence(struct cfs_client *c, const struct cfs_oid *
 		cfs_map_locate(c->map->placement, cfs_map_group(c->map->placement, oid), &group);
 	for (uint32_t i = 0; found && i < group.n_holders; i++) {
 		const struct cfs_target *t = &c->map->placement->targets[group.holders[i].index];
-		const uint64_t changed_ns = c->map->routes[group.holders[i].index].changed_ns;
+		struct route *route = &c->map->routes[group.holders[i].index];
 
-		if (t->up)
-			ended |= changed_ns > tried_ns;
-		else if (t->state != CFS_TARGET_OUT && t->state != CFS_TARGET_LOST)
-			recent |= changed_ns > down_after_ns;
+		ended |= t->up && route->changed_ns > tried_ns;
+		ongoing |= cfs_target_is_awaited(t);
+		if (cfs_target_is_awaited(t))
+			__atomic_store_n(&route->awaited_ns, cfs_boot_ns(), __ATOMIC_RELAXED);
 	}
 	pthread_rwlock_unlock(&c->map_lock);
 	if (ended)
 		return CFS_ABSENCE_ENDED;
-	return recent ? CFS_ABSENCE_RECENT : CFS_ABSENCE_NONE;
+	return ongoing ? CFS_ABSENCE_ONGOING : CFS_ABSENCE_NONE;
+}
+
+bool cfs_client_writes_wait(struct cfs_client *c)
+{
+	bool wait;
+
+	pthread_rwlock_rdlock(&c->map_lock);
+	wait = c->map && c->map->writes_wait;
+	pthread_rwlock_unlock(&c->map_lock);
+	return wait;
+}
+
+static bool is_awaited(const struct cfs_cmap *m, uint32_t index)
+{
+	const uint64_t awaited_ns = __atomic_load_n(&m->routes[index].awaited_ns, __ATOMIC_RELAXED);
+
+	return cfs_target_is_awaited(&m->placement->targets[index]) &&
+	       (m->writes_wait || (awaited_ns && cfs_boot_ns() < awaited_ns + AWAITED_NS));
+}
+
+unsigned cfs_client_awaited_targets(struct cfs_client *c, struct cfs_awaited_target *ret,
+				    unsigned max)
+{
+	unsigned count = 0;
+
+	pthread_rwlock_rdlock(&c->map_lock);
+	for (uint32_t i = 0; c->map && i < c->map->placement->n_targets; i++) {
+		if (!is_awaited(c->map, i))
+			continue;
+		if (count < max)
+			ret[count] = (struct cfs_awaited_target){ c->map->placement->targets[i].id,
+								  c->map->routes[i].node };
+		count++;
+	}
+	pthread_rwlock_unlock(&c->map_lock);
+	return count;
 }
 
 void cfs_client_need_pool(struct cfs_client *c, enum cfs_pool_id pool)

@@ -22,13 +22,26 @@ static inline bool cfs_location_writes(const struct cfs_location *at, uint32_t s
 bool cfs_client_locate(struct cfs_client *c, const struct cfs_oid *oid, struct cfs_location *ret);
 
 enum cfs_absence {
-	CFS_ABSENCE_NONE, /* every holder is up, or has been down for too long */
-	CFS_ABSENCE_RECENT,
+	CFS_ABSENCE_NONE, /* every holder is up, or the administrator has given it up */
+	CFS_ABSENCE_ONGOING,
 	CFS_ABSENCE_ENDED,
 };
-/* Whether a holder of the object has gone down after @down_after_ns, or come up after @tried_ns. */
+/* Whether a holder of the object is down, or has come up after @tried_ns. */
 enum cfs_absence cfs_client_absence(struct cfs_client *c, const struct cfs_oid *oid,
-				    uint64_t down_after_ns, uint64_t tried_ns);
+				    uint64_t tried_ns);
+/* Whether no group is writable until targets return. */
+bool cfs_client_writes_wait(struct cfs_client *c);
+
+struct cfs_awaited_target {
+	uint32_t id;
+	uint32_t node; /* index in cfs_client.nodes */
+};
+/*
+ * Lists up to @max targets that are down, and for which reads have just waited or writes must wait.
+ * Returns how many there are.
+ */
+unsigned cfs_client_awaited_targets(struct cfs_client *c, struct cfs_awaited_target *ret,
+				    unsigned max);
 
 /* A target that is expected to answer, chosen by @hash. False if there is none. */
 bool cfs_client_any_target(struct cfs_client *c, uint64_t hash, uint32_t *ret_target);

@@ -433,10 +433,16 @@ unreachable:
 	return *ret != 0;
 }
 
+/* The call's earlier waits count, but a leader that is well has the time to answer. */
+static uint32_t soft_limit_ms(struct cfs_client *c)
+{
+	return cfs_min(c->o.timeo_ms, cfs_max(cfs_stall_left_ms(c), CFS_SILENT_MS));
+}
+
 static void attempt_init(struct attempt *a, struct cfs_mds *m, struct cfs_call *call)
 {
 	struct cfs_client *c = m->c;
-	uint32_t limit_ms = call->timeout_ms ? call->timeout_ms : c->o.softerr ? c->o.timeo_ms : 0;
+	uint32_t limit_ms = call->timeout_ms ? call->timeout_ms : c->o.softerr ? soft_limit_ms(c) : 0;
 
 	*a = (struct attempt){ .c = c, .m = m, .t = cfs_thread_self(c), .call = call, .slot.slot = CFS_SLOT_NONE };
 	a->absences = __atomic_load_n(&m->absences, __ATOMIC_SEQ_CST);
@@ -531,6 +537,15 @@ static int take_slot(struct attempt *a)
 	return rc;
 }
 
+/* A slow answer means a wait for another mount's file, for space or for a leader. */
+static void count_wait(const struct attempt *a)
+{
+	const uint64_t waited_ms = a->c->o.softerr ? (cfs_boot_ns() - a->start_ns) / CFS_NSEC_PER_MSEC : 0;
+
+	if (waited_ms >= CFS_SILENT_MS && a->call->opcode != CFS_OP_LOCK)
+		cfs_stall_count(a->c, waited_ms);
+}
+
 int cfs_call(struct cfs_client *c, struct cfs_call *call)
 {
 	struct attempt a;
@@ -557,6 +572,7 @@ int cfs_call(struct cfs_client *c, struct cfs_call *call)
 			rc = take_slot(&a);
 	}
 	cfs_interrupt_again(a.t);
+	count_wait(&a);
 	if (rc >= 0)
 		cfs_client_heard(a.t);
 	if (call->n_covers && a.slot.slot != CFS_SLOT_NONE)

@@ -15,11 +15,31 @@
 #define OPEN_MS		1200u		/* for a new connection if others can serve; covers one lost SYN */
 
 /* ---- failing over ---- */
+static void note_stall(struct cfs_client *c, const struct cfs_call *call)
+{
+	if (call->opcode == CFS_OP_OBJ_READ || call->opcode == CFS_OP_OBJ_WRITE)
+		cfs_stall_note(c, call->opcode == CFS_OP_OBJ_READ ? CFS_STALL_READ : CFS_STALL_WRITE);
+}
+
+/* The call's target has failed. Without another one, the call stalls. */
+static bool fails_over(struct cfs_client *c, const struct cfs_call *call, uint32_t node)
+{
+	if (cfs_can_fail_over(c, call, node))
+		return true;
+	note_stall(c, call);
+	return false;
+}
+
 /* is the target not worth waiting for? */
 static bool abandons(struct cfs_client *c, const struct cfs_call *call, const struct cfs_route *route)
 {
 	return route->has_peers && (!route->up || cfs_node_silent(c, route->node)) &&
-	       cfs_can_fail_over(c, call, route->node);
+	       fails_over(c, call, route->node);
+}
+
+static uint64_t ms_since(uint64_t start_ns)
+{
+	return (cfs_boot_ns() - start_ns) / CFS_NSEC_PER_MSEC;
 }
 
 struct flight_watch {
@@ -63,7 +83,7 @@ static int flight_quiet(struct cfs_direct_watch *watch, uint64_t quiet_ns)
 		cfs_node_doubt(f->c, w->mux->nc.node);
 	if (has_peers && gives_way(w))
 		return -ETIME;
-	if (f->c->o.softerr && quiet_ns >= f->c->o.timeo_ms * CFS_NSEC_PER_MSEC)
+	if (quiet_ns >= CFS_QUIET_MS * CFS_NSEC_PER_MSEC && cfs_stall_count(f->c, quiet_ns / CFS_NSEC_PER_MSEC))
 		return -ETIMEDOUT;
 	if (has_peers && quiet_ns >= CFS_QUIET_MS * CFS_NSEC_PER_MSEC)
 		cfs_node_probe(f->c, w->mux->nc.node);
@@ -86,22 +106,35 @@ static struct cfs_mux *connection_in_use(const struct cfs_flight *f, const struc
 	return NULL;
 }
 
+/* Waits until @by_ns, or until softerr ends the call. */
+static int open_connection(struct cfs_client *c, const struct cfs_conn_key *key, uint64_t by_ns, struct cfs_mux **ret_mux)
+{
+	const uint64_t start_ns = cfs_boot_ns();
+	const int rc = cfs_conn_pool_get(c, key, cfs_min(by_ns, start_ns + cfs_stall_left_ms(c) * CFS_NSEC_PER_MSEC), ret_mux);
+
+	if (rc)
+		cfs_stall_count(c, ms_since(start_ns));
+	return rc;
+}
+
 static int connection(struct cfs_flight *f, const struct cfs_call *call, const struct cfs_route *route,
 		      uint64_t session, struct cfs_mux **ret_mux)
 {
 	const struct cfs_conn_key key = { route->node, kind_of(call), session };
 	int rc;
 
+	if (!cfs_stall_left_ms(f->c))
+		return -ETIMEDOUT;
 	if (abandons(f->c, call, route))
 		return -EHOSTDOWN;
 	*ret_mux = connection_in_use(f, &key);
 	if (*ret_mux)
 		return 0;
-	rc = cfs_conn_pool_get(f->c, &key, route->has_peers ? cfs_boot_ns() + OPEN_MS * CFS_NSEC_PER_MSEC : f->deadline, ret_mux);
+	rc = open_connection(f->c, &key, route->has_peers ? cfs_boot_ns() + OPEN_MS * CFS_NSEC_PER_MSEC : f->deadline, ret_mux);
 	if (!route->has_peers || (rc != -ETIMEDOUT && rc != -ECONNREFUSED && rc != -EHOSTUNREACH && rc != -ENETUNREACH))
 		return rc;
-	if (!cfs_can_fail_over(f->c, call, route->node))
-		return rc == -ETIMEDOUT ? cfs_conn_pool_get(f->c, &key, f->deadline, ret_mux) : rc;
+	if (!cfs_stall_left_ms(f->c) || !fails_over(f->c, call, route->node))
+		return rc == -ETIMEDOUT ? open_connection(f->c, &key, f->deadline, ret_mux) : rc;
 	if (rc == -ETIMEDOUT)
 		cfs_node_mark_silent(f->c, route->node);
 	return -EHOSTDOWN;
@@ -330,8 +363,10 @@ static int insist(struct cfs_client *c, struct cfs_thread *t, uint32_t target, s
 			patience = 0;
 		if (call->timeout_ms)
 			patience = call->timeout_ms;
-		spent_ms = (cfs_boot_ns() - start) / CFS_NSEC_PER_MSEC;
-		if (c->o.softerr && spent_ms >= c->o.timeo_ms)
+		spent_ms = ms_since(start);
+		if (rc < 0 && spent_ms >= CFS_DOUBT_MS)
+			note_stall(c, call);
+		if (cfs_stall_count(c, spent_ms))
 			return -ETIMEDOUT;
 		if (call->opcode == CFS_OP_OBJ_READ && rc > 0 && cfs_obj_read_is_waiting((uint32_t)rc, call->rep_len))
 			waited_ms = spent_ms;

@@ -35,6 +35,8 @@ struct cfs_sizing cfs_sizing_for(struct cfs_resources resources)
 	return (struct cfs_sizing){
 		.workers = within(workers, 64, CFS_WORKERS_MAX),
 		.idle_workers = within(cores, 64, 256),
+		.stalled_jobs =
+			within(resources.descriptors / WORKER_DESCRIPTORS, 64, CFS_WORKERS_MAX),
 		.flushers = flushers,
 		.senders = cores < SENDER_CORES_MIN ? 0 : senders,
 		.bulk_bytes = CFS_MIB,

@@ -19,6 +19,7 @@ struct cfs_resources {
 struct cfs_sizing {
 	unsigned workers; /* threads that serve the kernel or one queue, most of which may be waiting */
 	unsigned idle_workers; /* that stay after a burst */
+	unsigned stalled_jobs; /* further threads of a shard's pool, while recalls wait for targets */
 	unsigned flushers; /* of each shard */
 	unsigned senders; /* threads that send large objects for the flushers; may be 0 */
 	uint32_t bulk_bytes; /* an object or a run of writes is large from this size on */

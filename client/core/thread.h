@@ -8,6 +8,7 @@
 
 #include "base/list.h"
 #include "client/core/slots.h"
+#include "client/core/stall.h"
 
 #include <linux/fuse.h>
 #include <stdbool.h>
@@ -80,6 +81,7 @@ struct cfs_thread {
 	uint64_t abandoned;		/* the last one whose caller is not waited for any longer */
 	bool heeds_signals;		/* cfs_interrupt_heed() */
 	bool sent_change;		/* the request being served may have changed something */
+	struct cfs_call_stall stall;
 	/* standin.c */
 	uint32_t pid;			/* atomic: who waits for the request */
 	uint64_t seen;			/* the stand-in's: `serves` when it last looked */

@@ -2,6 +2,8 @@
 /* data_base.c - the context of each client, clocks and interruptible waits. */
 #include "client/data/data_i.h"
 
+#include "client/core/stall.h"
+
 #include <stdio.h>
 #include <time.h>
 
@@ -48,10 +50,15 @@ int cfs_data_errno(int rc)
 int cfs_data_wait_on(struct cfs_data_ctx *g, pthread_cond_t *cond, pthread_mutex_t *lock,
 		     uint64_t *since_ms)
 {
+	uint64_t waited_ms;
+
 	if (!*since_ms)
 		*since_ms = cfs_data_now_ms();
 	cfs_cond_wait_ms(cond, lock, WAIT_SLICE_MS);
-	return cfs_call_interrupted(g->c, cfs_data_now_ms() - *since_ms) ? -EINTR : 0;
+	waited_ms = cfs_data_now_ms() - *since_ms;
+	if (cfs_call_interrupted(g->c, waited_ms))
+		return -EINTR;
+	return cfs_stall_any(g->c) ? cfs_stall_count_behind(g->c, waited_ms) : 0;
 }
 
 void cfs_data_use(struct cfs_data *d)

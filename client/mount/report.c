@@ -9,6 +9,7 @@
 #include "client/bpf/bpf_maps.h"
 #include "client/bpf/state.h"
 #include "client/core/client.h"
+#include "client/core/placement.h"
 #include "client/data/data.h"
 #include "client/fs/intents.h"
 #include "client/fs/parts.h"
@@ -28,6 +29,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
+
+#define AWAITED_LISTED_MAX 16u
 
 static void put(json_t *o, const char *key, uint64_t v)
 {
@@ -286,6 +289,21 @@ static json_t *shards(struct cfs_client *c)
 	return all;
 }
 
+static json_t *storage_wait(struct cfs_client *c)
+{
+	struct cfs_awaited_target awaited[AWAITED_LISTED_MAX];
+	const unsigned count = cfs_client_awaited_targets(c, awaited, AWAITED_LISTED_MAX);
+	const bool writes = cfs_stall_is_on(c, CFS_STALL_WRITE) || cfs_client_writes_wait(c);
+	const bool reads = cfs_stall_is_on(c, CFS_STALL_READ);
+	json_t *targets = json_array();
+
+	for (unsigned i = 0; (reads || writes) && i < cfs_min(count, AWAITED_LISTED_MAX); i++)
+		json_array_append_new(targets, json_pack("{s:I, s:s}", "id", (json_int_t)awaited[i].id, "address",
+							 c->nodes.addr[awaited[i].node]));
+	return json_pack("{s:b, s:b, s:o, s:I}", "reads", reads, "writes", writes, "targets", targets, "targets_omitted",
+			 (json_int_t)(reads || writes ? count - json_array_size(targets) : 0));
+}
+
 /* JSON cannot hold a path that is not UTF-8. */
 static json_t *path_json(const char *path)
 {
@@ -340,6 +358,7 @@ json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 	json_object_set_new(o, "options", cfs_mount_client_options(mo, false));
 	json_object_set_new(o, "bpf", bpf_state(c));
 	json_object_set_new(o, "unreachable", cfs_reach_json(c));
+	json_object_set_new(o, "storage_wait", storage_wait(c));
 	add_links(c, o);
 	return o;
 }

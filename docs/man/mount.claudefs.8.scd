@@ -143,10 +143,13 @@ docs/guide/tuning.md says which options suit which workload.
 	docs/guide/network.md. *claudefs status --links* shows what each connection uses.
 
 *hard*, *softerr*
-	The behavior when no server responds. With *hard* (default), calls wait indefinitely. A signal
+	The behavior when no metadata server responds, or the targets with a file's data are down or
+	unreachable. With *hard* (default), calls wait indefinitely, or until the administrator gives
+	those targets up with *claudefs target remove --force*. *claudefs status* names them. A signal
 	that kills the caller ends the wait within a few seconds. Other signals are delivered when the
 	call returns, except in a wait for a lock. With *softerr*, calls fail with
-	ETIMEDOUT after *timeo*. In both modes, *statfs*(2) of the mount point repeats its last result
+	ETIMEDOUT within 5 seconds after *timeo*, also if they wait for a file that another mount cannot
+	store. In both modes, *statfs*(2) of the mount point repeats its last result
 	after one second.
 
 *timeo=*_SECONDS_

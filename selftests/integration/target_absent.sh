@@ -1,6 +1,6 @@
 #!/bin/bash
 # A server whose second target is not there starts without it, and says so: metadata, writing and what the first target holds work, what the
-# other one holds ends in an error, room comes back on the first one; with the target back all is there, without a restart by hand. Without
+# other one holds is waited for, room comes back on the first one; with the target back all is there, without a restart by hand. Without
 # the target that has the journal there is no start, nor is another journal begun.
 # lane: long
 # timeout: 400
@@ -34,10 +34,12 @@ is "$(status "[t['state'] for t in d['targets']]")" "['up', 'degraded']" "status
 is "$(status "d['targets'][1]['path']")" "$T_DIR/second.img" "and which one it is"
 cluster_mount a
 try "new files are written" bash -c "for i in 1 2 3 4 5 6; do cp '$T_DIR/random' '$T_DIR/a/new'\$i && sync '$T_DIR/a/new'\$i || exit 1; done"
+cluster_mount soft softerr,timeo=2
 whole=0
-for i in {1..40}; do ! cmp -s "$T_DIR/random" "$T_DIR/a/old$i" || whole=$((whole + 1)); done
+for i in {1..40}; do ! dd if="$T_DIR/soft/old$i" bs=4M iflag=direct 2>/dev/null | cmp -s "$T_DIR/random" || whole=$((whole + 1)); done
+cluster_umount soft
 diag "$whole of 40 old files can be read"
-[ "$whole" -gt 0 ] && [ "$whole" -lt 40 ] && ok "old files are there, or end in an error" || not_ok "old files are there, or end in an error" "$whole"
+[ "$whole" -gt 0 ] && [ "$whole" -lt 40 ] && ok "old files are there, or time out" || not_ok "old files are there, or time out" "$whole"
 left() { status "d['targets'][0]['objects']"; }
 before=$(left)
 try "removing works" rm "$T_DIR"/a/old{1..20}

@@ -27,6 +27,13 @@ nodes_add_storage() { # SERVER [SERVER-LINES]
 	try "storage node $1 asks to join" wait_for 30 node_is "$1" waiting
 	try "storage node $1 is added" node add "127.0.0.1:951$1"
 }
+nodes_separate() { # CLUSTER-LINES STORAGE-NODE...: three metadata servers that hold no file data
+	local i
+	nodes_three "$1"
+	for i in "${@:2}"; do nodes_add_storage "$i" "${SERVER_LINES-}"; done
+	for i in 1 2 3; do try "target $i is drained" target drain $i; done
+	try "the cluster settles" wait_for 120 nodes_settled
+}
 nodes_settled() { # healthy, and nothing moves, twice in a row
 	local _
 	for _ in 1 2; do

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Reads outlast a short outage of all servers that have their data. A lasting one gives EIO.
+# Reads wait for the servers that have their data, until the administrator gives those up.
 # lane: long
 # parallel: yes
 . "$T_TOP/selftests/lib/tap.sh"
@@ -63,9 +63,19 @@ finish_readers
 
 try "the cluster recovers again" wait_for 120 nodes_settled
 servers_stop 4 5
-fails "a lasting outage fails the read" "Input/output error" compare a/direct iflag=direct
-sleep 5 # the other mount may have learned of it a heartbeat later
-fails "later reads do not wait" "Input/output error" compare soft/direct iflag=direct
+await_outage
+start_reader lasting a/direct iflag=direct
+sleep 70 # longer than any limit of a read's attempts
+try "a lasting outage fails no read" kill -0 "${readers[lasting]}"
+fails "later reads wait as well" "timed out" compare soft/direct iflag=direct
+like "$(claudefs status a)" \
+	"reads wait for targets that are down: 4 of 127.0.0.1:9514, 5 of .*remove --force" \
+	"status names the targets, and the way out"
+like "$(health 1)" "reads of those objects wait: .*remove --force" "so does health"
+for i in 4 5; do try "target $i is given up" target remove --force $i; done
+wait "${readers[lasting]}"
+like "$(<lasting.out)" "Input/output error" "that fails the waiting read"
+fails "later reads do not wait" "Input/output error" compare a/direct iflag=direct
 
 for name in a soft; do cluster_umount $name; done
 servers_stop 1 2 3

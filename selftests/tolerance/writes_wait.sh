@@ -18,6 +18,9 @@ recalling() { cmp data successor/written; }
 writing_early() { cp data early/dir/file && cmp data a/dir/file; }
 reserving() { fallocate -l 1M early/dir/reserved; }
 recalling_many() { seq $MANY | xargs -P $MANY -I{} cmp -n 70k data successor/many/{}; }
+status_value() { claudefs status --json "$1" | python3 -c "import json, sys; print(json.load(sys.stdin)$2)"; }
+has_dirty_data() { (($(status_value "$1" '["data"]["dirty_bytes"]') > 0)); }
+has_recalls() { (($(status_value "$1" '["leases"]["breaks"]') >= $2)); }
 start_job() {
 	$1 >"$1.out" 2>&1 &
 	workers[$1]=$!
@@ -31,10 +34,7 @@ finish_jobs() {
 	workers=()
 }
 
-nodes_three "copies = 1"
-for i in 4 5; do nodes_add_storage $i; done
-for i in 1 2 3; do try "target $i is drained" target drain $i; done
-try "the cluster settles" wait_for 120 nodes_settled
+nodes_separate "copies = 1" 4 5
 cluster_mount a
 head -c 2M /dev/urandom | tee a/held a/plain >data
 cluster_umount a
@@ -58,14 +58,13 @@ umount leaving
 cluster_forget leaving
 cluster_mount successor "cachedir=$T_DIR/cache-leaving" # fails while the old daemon runs
 cluster_reap leaving 0
-try "the write-back has begun" wait_for 20 grep -q 'cannot be written' client-b.log
+try "the write-back has begun" wait_for 20 has_dirty_data b
 mkdir a/many a/listed
 for i in $(seq $MANY); do head -c 70k data >"a/many/$i"; done
 ls a/listed
 start_job recalling
 start_job recalling_many
-try "it uses up its attempts during a recall" \
-	wait_for 50 grep -qE 'cannot be written to target .: \w+$' client-b.log
+try "the files are recalled" wait_for 50 has_recalls a $MANY
 try "many waiting recalls of files hold up none of a directory" timeout 10 mkdir b/listed/new
 for i in 4 5; do server_start $i; done
 finish_jobs

@@ -674,7 +674,7 @@ static void request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_
 		cfs_conn_close(c->conn);
 		return;
 	}
-	if (sess_idle_report(s, c, msg) || silence_leaving(s, c, msg))
+	if (sess_idle_report(s, c, msg) || sess_stall_report(s, c, msg) || silence_leaving(s, c, msg))
 		return;
 	if (!s->leader)
 		status = CFS_E_NOTLEADER;

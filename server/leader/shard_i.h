@@ -132,6 +132,7 @@ struct shard_sess {
 	uint32_t n_slots;
 	uint64_t granted;	/* bytes of its space grant */
 	struct cfs_patience space_wait;
+	uint64_t stalled_ns; /* when it last reported a wait for targets (wire_stall.h) */
 	uint64_t tier_wait_ns; /* since when that wait has been for the S3 tier */
 	struct shard_shortage shortage;
 	struct shard_credits *credits;	/* shard_quota.c; NULL before the first */
@@ -465,6 +466,8 @@ void sess_held_up(struct cfs_shard *s, uint64_t ns);
 void sess_end_grace_if_complete(struct cfs_shard *s);
 /* Takes a cfs_idle_req, in any state of the shard. False: @msg is something else. */
 bool sess_idle_report(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg);
+/* The same for a struct cfs_stall_req. */
+bool sess_stall_report(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg);
 void sess_heartbeat(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg);
 void sess_reclaim(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg);
 void sess_lease_return(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg);

@@ -16,6 +16,7 @@
 
 #include <claudefs/wire_atime.h>
 #include <claudefs/wire_idle.h>
+#include <claudefs/wire_stall.h>
 #include <sys/stat.h>
 
 struct shard_sess *sess_find(struct cfs_shard *s, uint64_t id)
@@ -192,7 +193,8 @@ void sess_drop_all(struct cfs_shard *s)
 /* ---- deadlines --------------------------------------------------------------------------------- */
 /*
  * Does it owe an answer that somebody has been waiting for too long? A client that is at work on it gets far more time: dropping
- * a terabyte of mapped pages takes minutes, and delays only the requests for that file.
+ * a terabyte of mapped pages takes minutes, and delays only the requests for that file. That time starts again whenever it
+ * reports a wait for targets.
  */
 bool sess_overdue(const struct cfs_shard *s, const struct shard_conn *c)
 {
@@ -203,7 +205,8 @@ bool sess_overdue(const struct cfs_shard *s, const struct shard_conn *c)
 
 		if (!break_is_awaited(s, b) || s->now_ns <= b->stale_ns)
 			continue;
-		if (!c->answers || c != c->sess->cb || s->now_ns > b->sent_ns + SHARD_RECALL_LIVES * s->lease_ns)
+		if (!c->answers || c != c->sess->cb ||
+		    s->now_ns > cfs_max(b->sent_ns, c->sess->stalled_ns) + SHARD_RECALL_LIVES * s->lease_ns)
 			return true;
 		if (!b->slow)
 			cfs_warn("session %llu (%s): it is slow to answer a recall of inode %llu", (unsigned long long)c->sess->id,
@@ -261,6 +264,17 @@ bool sess_idle_report(struct cfs_shard *s, struct shard_conn *c, const struct cf
 		sess->lease_ns = 0;
 		renew(s, c);
 	}
+	shard_reply_hdr(s, c, &msg->hdr, 0, NULL, 0);
+	return true;
+}
+
+bool sess_stall_report(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
+{
+	if (cfs_le16_to_cpu(msg->hdr.opcode) != CFS_OP_HEARTBEAT ||
+	    cfs_le32_to_cpu(msg->hdr.body_len) != sizeof(struct cfs_stall_req))
+		return false;
+	if (c->sess && c->sess->cb == c)
+		c->sess->stalled_ns = s->now_ns;
 	shard_reply_hdr(s, c, &msg->hdr, 0, NULL, 0);
 	return true;
 }
@@ -346,6 +360,7 @@ void sess_held_up(struct cfs_shard *s, uint64_t ns)
 
 		sess->deadline_ns += ns;
 		sess->silence.expiry_ns += ns;
+		sess->stalled_ns += ns;
 		cfs_list_for_each(b, &sess->brks) {
 			cfs_list_entry(b, struct shard_brk, sess_link)->sent_ns += ns;
 			cfs_list_entry(b, struct shard_brk, sess_link)->stale_ns += ns;

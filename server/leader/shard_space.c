@@ -25,7 +25,6 @@
 #define GRANT_MAX (1ull << 43) /* of one session; keeps the sum from overflowing */
 #define REPORT_LAG_NS (1250 * CFS_NSEC_PER_MSEC) /* other servers report once a second */
 #define TIER_WAIT_NS (900 * CFS_NSEC_PER_SEC)
-#define BOOT_WAIT_NS (600 * CFS_NSEC_PER_SEC) /* for storage nodes that start after the leader */
 #define RECALL_NS CFS_NSEC_PER_SEC /* shares stay 0 for this long after a shortage */
 #define SHARD_NEWS_NS (1500 * CFS_NSEC_PER_MSEC)
 #define LIMIT_EVERY_NS (20 * CFS_NSEC_PER_MSEC)
@@ -170,7 +169,7 @@ static bool awaits_reports(const struct cfs_shard *s)
 	return s->space.remote && !s->space_total;
 }
 
-/* A request finds too little space. True, for a bounded time, if it should be repeated. */
+/* A request finds too little space. True if it should be repeated, which a full cluster limits. */
 static bool worth_waiting(struct cfs_shard *s, struct shard_sess *sess, bool only_promised)
 {
 	/* idle clients return their grants with the next heartbeat */
@@ -182,7 +181,7 @@ static bool worth_waiting(struct cfs_shard *s, struct shard_sess *sess, bool onl
 			    s->now_ns > waited->moved_ns + 2 * wait_ns);
 
 	if (awaits_reports(s) && !s->state_full)
-		return cfs_patience(&sess->space_wait, s->now_ns, BOOT_WAIT_NS);
+		return true;
 	/* A larger budget may be on its way, which needs no eviction. */
 	if (s->state_full ||
 	    (!(early && only_promised) && !cfs_shard_room_coming(s) && !only_promised && !early)) {

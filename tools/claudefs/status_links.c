@@ -113,3 +113,33 @@ void status_print_unreachable(const json_t *root)
 		putchar('\n');
 	}
 }
+
+void status_print_storage_wait(const json_t *root)
+{
+	const json_t *wait = json_object_get(root, "storage_wait");
+	const json_t *targets = json_object_get(wait, "targets");
+	const long long omitted = json_integer_value(json_object_get(wait, "targets_omitted"));
+	const bool reads = json_is_true(json_object_get(wait, "reads"));
+	const bool writes = json_is_true(json_object_get(wait, "writes"));
+	const char *const calls = !writes ? "reads" : reads ? "reads and writes" : "writes";
+
+	if (!reads && !writes)
+		return;
+	if (!json_array_size(targets)) {
+		printf("! %s have just waited for targets that are up now: if that lasts, check the "
+		       "network\n",
+		       calls);
+		return;
+	}
+	printf("! %s wait for targets that are down:", calls);
+	for (size_t i = 0; i < json_array_size(targets); i++) {
+		const json_t *target = json_array_get(targets, i);
+
+		printf("%s %lld of ", i ? "," : "",
+		       (long long)json_integer_value(json_object_get(target, "id")));
+		cmd_print_text(text(target, "address", "?"));
+	}
+	if (omitted)
+		printf(", and %lld more", omitted);
+	puts("\n! bring them back, or give their data up with claudefs target remove --force");
+}

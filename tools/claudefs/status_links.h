@@ -11,5 +11,7 @@ void status_print_link_counts(const struct json_t *root);
 void status_print_links(const struct json_t *root);
 /* One line for each server that a mount cannot connect to. */
 void status_print_unreachable(const struct json_t *root);
+/* The targets for which a mount's calls wait, and what ends the wait. */
+void status_print_storage_wait(const struct json_t *root);
 
 #endif

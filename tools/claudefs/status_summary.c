@@ -320,6 +320,7 @@ void status_print_mount(json_t *root)
 	print_tables(root);
 	print_opens(root);
 	status_print_unreachable(root);
+	status_print_storage_wait(root);
 	if (!left && !strcmp(state, "live"))
 		puts("! the lease has expired: the server does not answer, and nothing is served from caches");
 	if (lost)

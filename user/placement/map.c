@@ -205,6 +205,18 @@ enum cfs_group_access cfs_map_access(const struct cfs_map *map, uint32_t pg)
 	return CFS_GROUP_UNWRITABLE;
 }
 
+bool cfs_map_writes_wait(const struct cfs_map *map)
+{
+	for (enum cfs_pool_id id = 0; id < CFS_POOLS; id++)
+		for (uint32_t row = 0; row < map->pools[id].n_pgs; row++)
+			if (cfs_map_access(map, cfs_map_pg(map, id, row)) != CFS_GROUP_UNWRITABLE)
+				return false;
+	for (uint32_t i = 0; i < map->n_targets; i++)
+		if (cfs_target_is_awaited(&map->targets[i]))
+			return true;
+	return false;
+}
+
 /* Free space is accounted in replicas, which must therefore cost more than parity does. */
 bool cfs_map_pool_possible(const struct cfs_map *map, enum cfs_pool_id pool)
 {

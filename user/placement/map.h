@@ -58,6 +58,12 @@ struct cfs_target {
 	bool up, fixed_weight;
 };
 
+/* Clients wait for a target that is down, even if it is out, until its data is given up. */
+static inline bool cfs_target_is_awaited(const struct cfs_target *t)
+{
+	return !t->up && t->state != CFS_TARGET_LOST;
+}
+
 struct cfs_map_pool {
 	uint32_t n_pgs; /* 0: the pool does not exist */
 	uint32_t split; /* n_pgs >> split groups are named by objects */
@@ -233,6 +239,8 @@ enum cfs_group_access {
 };
 /* A group takes degraded writes only while its pool has no complete one. */
 enum cfs_group_access cfs_map_access(const struct cfs_map *map, uint32_t pg);
+/* Whether no group is writable, and some target is awaited. */
+bool cfs_map_writes_wait(const struct cfs_map *map);
 /* The fewest targets that a write must reach. */
 uint32_t cfs_map_write_quorum(const struct cfs_map *map, enum cfs_pool_id pool);
 /* How many targets of an existing group are up. */

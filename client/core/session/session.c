@@ -16,11 +16,13 @@
 #include "client/core/crowd.h"
 #include "client/core/interrupt.h"
 #include "client/core/persist.h"
+#include "client/core/placement.h"
 #include "client/core/route.h"
 #include "client/core/usage/accounts.h"
 #include "user/tls/creds.h"
 
 #include <claudefs/wire_idle.h>
+#include <claudefs/wire_stall.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
@@ -204,7 +206,7 @@ static int wait_live(struct cfs_mds *m, struct cfs_thread *t)
 			return rc;
 		if (__atomic_load_n(&c->stopping, __ATOMIC_ACQUIRE) || cfs_mds_state(m) == CFS_SESS_CLOSED)
 			return -ESHUTDOWN;
-		if (c->o.softerr && spent_ms >= c->o.timeo_ms)
+		if (cfs_stall_count(c, spent_ms))
 			return -ETIMEDOUT;
 		if (interrupted && spent_ms >= CFS_SILENT_MS)
 			return -EINTR;
@@ -327,6 +329,7 @@ static int connect_callback(struct cfs_session *s)
 		cfs_node_answered(c, leader);
 		adopt_lease(s, &rep);
 		s->takes_reports = cfs_le64_to_cpu(rep.features) & CFS_FEAT_IDLE;
+		s->takes_stalls = cfs_le64_to_cpu(rep.features) & CFS_FEAT_STALL;
 		s->takes_resume = cfs_le64_to_cpu(rep.features) & CFS_FEAT_RESUME;
 		set_reported(s, CFS_REPORTED_NOTHING);
 		if (!s->m->shard || !__atomic_load_n(&c->features, __ATOMIC_RELAXED))
@@ -584,6 +587,30 @@ static int report_usage(struct cfs_session *s)
 	return cfs_rpc_send(s->conn, &hdr, &body, 1, NULL, 0, cfs_boot_ns() + ms_ns(IO_MS));
 }
 
+/* The reply is ignored. */
+static int report_stall(struct cfs_session *s)
+{
+	struct cfs_stall_req req = { 0 };
+	const struct iovec body = { &req, sizeof(req) };
+	struct cfs_msg_hdr hdr;
+
+	if (!s->takes_stalls || !cfs_stall_is_on(s->c, CFS_STALL_WRITE) || !s->c->up->callbacks_pending(s->m))
+		return 0;
+	cfs_hdr_init(&hdr, CFS_OP_HEARTBEAT);
+	hdr.tag = cfs_cpu_to_le64(++s->tag);
+	hdr.session = cfs_cpu_to_le64(cfs_mds_session(s->m));
+	return cfs_rpc_send(s->conn, &hdr, &body, 1, NULL, 0, cfs_boot_ns() + ms_ns(IO_MS));
+}
+
+/* Recalls that wait for targets keep their threads, and other jobs must not queue behind them. */
+static void adapt_pools(struct cfs_session *s)
+{
+	const unsigned waiters = cfs_stall_any(s->c) ? s->c->sizing.stalled_jobs : 0;
+
+	cfs_jobs_allow_extra(s->m->data_recalls, waiters);
+	cfs_jobs_allow_extra(s->m->jobs, waiters);
+}
+
 static int ping(struct cfs_session *s)
 {
 	struct cfs_grant_req grant = cfs_grant_request(&s->grant);
@@ -610,6 +637,12 @@ static int ping(struct cfs_session *s)
 		s->next_ping_ns = s->ping_sent_ns + ms_ns(s->m->lease_ms / CFS_PING_DIV);
 	if (!rc && !s->ping_early && s->ping_sent_ns >= s->usage_due_ns)
 		rc = report_usage(s);
+	/* A recall may also wait behind a write for which the leader has no space until targets report. */
+	if (s->c->up->callbacks_pending(s->m) && cfs_client_writes_wait(s->c))
+		cfs_stall_note(s->c, CFS_STALL_WRITE);
+	if (!rc)
+		rc = report_stall(s);
+	adapt_pools(s);
 	return rc ? rc : report_vitals(s);
 }
 

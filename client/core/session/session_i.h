@@ -64,6 +64,7 @@ struct cfs_session {
 	uint32_t node;			/* whose it is */
 	bool short_lease;		/* it was opened with CFS_HELLO_SHORT_LEASE */
 	bool takes_reports;		/* its server has CFS_FEAT_IDLE */
+	bool takes_stalls;		/* ... CFS_FEAT_STALL */
 	bool reports_atimes;		/* it was opened with CFS_HELLO_ATIMES */
 	bool takes_resume;		/* its server has CFS_FEAT_RESUME */
 	bool silent;			/* the leader waits for cfs_session_resume() */

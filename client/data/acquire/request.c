@@ -2,6 +2,8 @@
 /* request.c - asks for data leases, and takes what comes with them: size, inline data and extents. */
 #include "client/data/acquire/acquire.h"
 
+#include "client/core/stall.h"
+
 #define LIVE_PAUSE_MS	10u
 #define GIVE_UP_MS	60000u
 #define SESSION_TRIES	3u
@@ -224,6 +226,14 @@ static enum cfs_page_request page_request(unsigned mode, unsigned how)
 	return how & CFS_WANT_SWEPT ? CFS_PAGE_READ_SWEPT : CFS_PAGE_READ;
 }
 
+/* Another thread's request may wait for another mount's file, which counts for softerr. */
+static int await_request(struct cfs_data *d, uint64_t *since_ms)
+{
+	const int rc = cfs_data_wait(d, since_ms);
+
+	return rc || !d->acquire.opening ? rc : cfs_stall_count_behind(d->g->c, cfs_data_now_ms() - *since_ms);
+}
+
 int cfs_acquire_lease(struct cfs_data *d, unsigned mode, uint64_t off, uint64_t end, unsigned how,
 		  struct cfs_data_open_buf *rep)
 {
@@ -257,7 +267,7 @@ int cfs_acquire_lease(struct cfs_data *d, unsigned mode, uint64_t off, uint64_t 
 		}
 		/* only the outcome of a truncation tells whether the change since an eviction is our own */
 		if (d->acquire.opening || d->acquire.n_through || (cfs_dirty_is_evicted(d) && cfs_attrs_is_truncating(d))) {
-			rc = cfs_data_wait(d, &since);
+			rc = await_request(d, &since);
 			continue;
 		}
 		if (mode == CFS_LEASE_EXCL && cfs_acquire_turn_wait(d))

@@ -2,6 +2,8 @@
 /* throttle.c - delays writers: at the mount's limit of dirty bytes, and during a snapshot. */
 #include "client/data/dirty/dirty_i.h"
 
+#include "client/core/stall.h"
+
 #define STUCK_MS 10000u /* writers fail when write-back fails, and nothing moved for that long */
 #define PACE_WAIT_MS 50u
 #define PACE_LINGER_MS 1000u /* for the snapshot's other recalls */
@@ -62,13 +64,18 @@ int cfs_dirty_throttle(struct cfs_data *d, uint64_t size)
 		if (rc || cfs_dirty_fits(d, size, g->p.dirty_bytes))
 			break;
 		dirty = __atomic_load_n(&q->dirty_bytes, __ATOMIC_RELAXED);
-		if (dirty < least || !moved_ms) {
+		if (__atomic_load_n(&q->last_error, __ATOMIC_RELAXED) == -EHOSTUNREACH) {
+			if (cfs_client_stopping(g->c))
+				return -ESHUTDOWN;
+			cfs_stall_note(g->c, CFS_STALL_WRITE);
+			moved_ms = 0;
+		} else if (dirty < least || !moved_ms) {
 			least = dirty;
 			moved_ms = cfs_data_now_ms();
 		} else if (cfs_data_now_ms() - moved_ms > STUCK_MS) {
 			/* without an error it is only slow, or the mount wants to wait */
 			rc = __atomic_load_n(&q->last_error, __ATOMIC_RELAXED);
-			if (rc == -ETIMEDOUT || (rc && !follows_outage(d)))
+			if (rc == -ETIMEDOUT || (rc && rc != -EHOSTUNREACH && !follows_outage(d)))
 				break;
 		}
 		cfs_dirty_kick_locked(g);

@@ -74,6 +74,7 @@ static void send_queued(struct reader *r)
 		part->n_asked -=
 			result == -ETIME; /* it is avoided now, and a later pass may need it */
 		r->queued[i].obj->fetch->met_damage |= result == CFS_E_CORRUPT;
+		r->queued[i].obj->fetch->met_io_error |= result == EIO;
 		r->queued[i].obj->out_of_reach |=
 			cfs_target_is_out_of_reach(r->g->c, r->targets[i], result);
 		if (result == CFS_E_NOOBJECT)

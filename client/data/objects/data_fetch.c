@@ -12,6 +12,7 @@
 #include "client/data/objects/target_wait.h"
 
 #include "client/core/placement.h"
+#include "client/core/stall.h"
 #include "client/core/usage/accounts.h"
 
 struct try {
@@ -89,7 +90,7 @@ static int prepare(struct cfs_data_ctx *g, struct cfs_data_fetch *f, struct try 
 	t->missing = t->stranger = t->gave_way = t->out_of_reach = false;
 	f->rc = -EIO;
 	f->bounce = NULL;
-	f->met_damage = false;
+	f->met_damage = f->met_io_error = f->bucket_failed = false;
 	if (cfs_range_is_partial(range_of(f)) && !(cfs_client_features(g->c) & CFS_FEAT_EXACT_READ)) {
 		if (widen_to_blocks(f))
 			return f->rc;
@@ -124,6 +125,8 @@ static void judge(struct cfs_data_ctx *g, uint64_t ino, struct cfs_data_fetch *f
 	}
 	t->out_of_reach |= cfs_target_is_out_of_reach(g->c, t->read.target, rc);
 	f->met_damage |= rc == CFS_E_CORRUPT;
+	f->bucket_failed = rc == EIO && t->stranger && f->met_io_error;
+	f->met_io_error |= rc == EIO;
 	if (!rc || cfs_given_up(rc))
 		f->rc = rc;
 	else if (rc == CFS_E_NOOBJECT)
@@ -210,15 +213,11 @@ static void await_targets(struct cfs_data_ctx *g, uint64_t ino, struct cfs_data_
 			  uint64_t since_ns)
 {
 	while (f->rc == -EHOSTUNREACH && !cfs_client_was_cut_off(g->c, ino, since_ns) &&
-	       cfs_target_await_retry(g->c, ino, &f->rc, &since_ns)) {
+	       cfs_target_await_read(g->c, ino, &f->rc, &since_ns)) {
 		if (!f->bounce)
 			f->blk_len = 0;
 		free(f->bounce);
 		fetch_once(g, ino, f, 1);
-	}
-	if (f->rc == -EHOSTUNREACH) {
-		f->rc = -EIO;
-		f->met_damage = false; /* the copy that did not answer may be good */
 	}
 }
 
@@ -250,10 +249,16 @@ static void fetch_by_blocks(struct cfs_data_ctx *g, uint64_t ino, struct cfs_dat
 
 void cfs_data_fetch(struct cfs_data_ctx *g, uint64_t ino, struct cfs_data_fetch *f, unsigned n)
 {
+	bool complete = true;
+
 	fetch_ranges(g, ino, f, n);
-	for (unsigned i = 0; i < n; i++)
+	for (unsigned i = 0; i < n; i++) {
 		if (!f[i].rc)
 			cfs_payer_charge(cfs_payer_current(), CFS_USAGE_READ_BYTES, cfs_max(f[i].len, f[i].blk_len));
+		complete &= !f[i].rc;
+	}
+	if (complete)
+		cfs_stall_end(g->c);
 	for (unsigned i = 0; i < n; i++)
 		if (f[i].rc == -EIO && f[i].met_damage && f[i].obj_off % CFS_CRC_BLOCK + f[i].len > CFS_CRC_BLOCK)
 			fetch_by_blocks(g, ino, &f[i]);

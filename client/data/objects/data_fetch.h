@@ -18,7 +18,13 @@ struct cfs_data_fetch {
 	unsigned char *bounce; /* out: NULL, or a copy of the fetched range; free() it */
 	uint32_t blk_off, blk_len; /* in: a range to have in bounce, or 0; out: the fetched range */
 	bool met_damage; /* out: some copy of it is corrupt */
-	int rc; /* out: 0; -ESTALE: no copy has it, so the extent may be old; or -EIO */
+	bool met_io_error; /* out: a holder's drive has failed, or the bucket behind it */
+	bool bucket_failed; /* out: it is known to be the bucket */
+	/*
+	 * out: 0; -ESTALE: no copy has it, so the extent may be old; -EHOSTUNREACH: a recall or the loss of the leader has ended the
+	 * wait for a target; or -EIO
+	 */
+	int rc;
 };
 
 /* Fetches up to CFS_DATA_FETCH_MAX ranges at once. */

@@ -3,6 +3,7 @@
  * backing_refresh.c - brings a backing file up to date in place. Applications keep using it
  * meanwhile: they see old or new bytes, and their own writes stay. See backing.h.
  */
+#include "client/core/stall.h"
 #include "client/data/passthrough/backing.h"
 
 #include <fcntl.h>
@@ -164,7 +165,8 @@ int cfs_backing_refresh(struct cfs_data *d, enum cfs_lease_mode mode)
 			evicted = true;
 			rc = -EAGAIN;
 		}
-		if (!since_ns || cfs_client_was_cut_off(d->g->c, d->ino, since_ns))
+		if (!since_ns || cfs_client_was_cut_off(d->g->c, d->ino, since_ns) ||
+		    cfs_stall_any(d->g->c))
 			since_ns = cfs_boot_ns();
 	} while ((rc == -EAGAIN || rc == -ENODATA) &&
 		 cfs_boot_ns() - since_ns < REFRESH_MS * CFS_NSEC_PER_MSEC);

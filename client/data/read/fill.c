@@ -82,7 +82,7 @@ static int fill_data(struct cfs_data *d, struct cfs_read_cursor *at, uint64_t en
 		at->buf = malloc(STEP_BYTES);
 	rc = at->buf ? read_units(d, at) : -ENOMEM;
 	if (rc) /* a recall ends the wait for a target */
-		return rc == -EIO && cfs_lease_is_recalled(d) ? -EAGAIN : rc;
+		return rc == -EHOSTUNREACH ? -EAGAIN : rc;
 	if (cfs_lease_is_lowering(d) || cfs_lease_mode(d) == CFS_LEASE_NONE ||
 	    cfs_lease_breaks(d) != breaks)
 		return -EAGAIN;
@@ -93,7 +93,6 @@ int cfs_read_fill(struct cfs_data *d, uint64_t off, uint64_t limit, uint64_t *fe
 {
 	struct cfs_read_cursor at = { .off = off };
 	struct cfs_range gap;
-	unsigned looks = 0;
 	int rc = 0;
 
 	while (!rc && cfs_rangeset_gap(cfs_content_valid(d), at.off,
@@ -107,7 +106,7 @@ int cfs_read_fill(struct cfs_data *d, uint64_t off, uint64_t limit, uint64_t *fe
 		rc = fill_data(d, &at, gap.end);
 		if (!rc)
 			*fetched += at.pos - at.off;
-		if (!rc && at.pos == at.off && ++looks > CFS_READ_LOOKS_MAX)
+		if (!rc && at.pos == at.off && ++at.looks > CFS_READ_LOOKS_MAX)
 			rc = -EIO;
 	}
 	free(at.buf);

@@ -46,9 +46,7 @@ struct cfs_read_cursor {
 	struct cfs_data_loan *loan; /* or NULL */
 	struct cfs_oid gone; /* the last object that no target had */
 	struct cfs_read_wait wait;
-	uint32_t breaks; /* of the lease, when the step began */
-	bool may_restart; /* the caller will try again if a recall ends the wait for a target */
-	bool recalled; /* that has happened, and the step's EIO is not final */
+	unsigned looks; /* steps without progress, since the last wait for a target */
 	bool in_scan;
 };
 
@@ -74,7 +72,10 @@ int cfs_plan_make(struct cfs_data *d, struct cfs_read_view view, const struct cf
 /* Whether a scan had better fetch the block of this short extent, with its neighbours. */
 bool cfs_plan_prefers_block(const struct cfs_ext *e);
 
-/* step.c: these run one plan and advance the cursor, or learn extents. They drop the lock. */
+/*
+ * step.c: these run one plan and advance the cursor, or learn extents. They drop the lock.
+ * -EHOSTUNREACH: a recall has ended the wait for a target, and the read must start again.
+ */
 int cfs_read_step(struct cfs_data *d, struct cfs_read_cursor *at);
 int cfs_read_step_unleased(struct cfs_data *d, struct cfs_read_cursor *at,
 			   const struct cfs_data_open_buf *reply);

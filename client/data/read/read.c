@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: MIT
 /* read.c - cfs_data_read(): obtains the lease, runs plans, and offers the result to the cache. */
+#include "client/core/stall.h"
 #include "client/data/read/plan.h"
 #include "client/data/read/read_pool.h"
 
-#define RESTARTS_MS 60000u /* from the first recall that ends a read's wait for a target */
+#define REPEAT_MS 3000u /* within which the kernel asks again for pages that it has failed to read */
+#define REPEAT_WAIT_MS 500u /* what is left of softerr's timeout then */
 
 static _Thread_local struct cfs_data_loan *thread_loan;
 
@@ -13,7 +15,6 @@ struct reading {
 	struct cfs_data_open_buf *reply; /* for a step without a lease; or NULL */
 	struct cfs_read_past past;
 	uint32_t sweep_seq;
-	unsigned looks;
 	bool noted; /* by read-ahead and by the cache */
 	bool unleased; /* some step had no lease */
 };
@@ -77,11 +78,10 @@ static int advance(struct cfs_data *d, struct reading *r)
 		return END_OF_FILE;
 	if (!reply && !r->noted)
 		note(d, r);
-	r->at.breaks = cfs_lease_breaks(d);
 	rc = reply ? cfs_read_step_unleased(d, &r->at, reply) : cfs_read_step(d, &r->at);
 	if (rc == -ENODATA)
 		rc = cfs_acquire_repair_cache(d);
-	if (rc || r->at.pos > before || ++r->looks <= CFS_READ_LOOKS_MAX)
+	if (rc || r->at.pos > before || ++r->at.looks <= CFS_READ_LOOKS_MAX)
 		return rc;
 	cfs_err("inode %" PRIu64 ": its extents change faster than they can be read", d->ino);
 	return -EIO;
@@ -115,25 +115,34 @@ static int64_t read_once(struct cfs_data *d, struct reading *r)
 }
 
 /* A recall ends the wait for a target. The file may then change, so the read keeps none of its bytes. */
-int64_t cfs_data_read(struct cfs_data *d, void *buf, uint64_t size, uint64_t off)
+static int64_t read_through_recalls(struct cfs_data *d, void *buf, uint64_t size, uint64_t off)
 {
-	uint64_t give_up_ms = 0;
+	const uint64_t end = off > CFS_FILE_SIZE_MAX ? off : cfs_min(off + size, CFS_FILE_SIZE_MAX);
 	struct cfs_read_wait wait = { 0 };
 
 	for (;;) {
-		struct reading r = {
-			.at = { .buf = buf, .off = off, .pos = off, .loan = loan_for(buf), .wait = wait,
-				.may_restart = !give_up_ms || cfs_data_ms_until(give_up_ms) },
-			.end = off > CFS_FILE_SIZE_MAX ? off : cfs_min(off + size, CFS_FILE_SIZE_MAX),
-		};
-		CFS_DATA_LOCKED(d);
+		struct reading r = { .at = { .buf = buf, .off = off, .pos = off, .loan = loan_for(buf), .wait = wait }, .end = end };
 		const int64_t n = read_once(d, &r);
 
-		if (!r.at.recalled)
+		if (n != -EHOSTUNREACH)
 			return n;
-		if (!give_up_ms)
-			give_up_ms = cfs_data_now_ms() + RESTARTS_MS;
 		wait = r.at.wait;
-		cfs_pages_yield_to_recall(d, off, r.end);
+		cfs_pages_yield_to_recall(d, off, end);
 	}
+}
+
+/* After a failed read-ahead the kernel reads the page again, which must not double softerr's timeout. */
+int64_t cfs_data_read(struct cfs_data *d, void *buf, uint64_t size, uint64_t off)
+{
+	CFS_DATA_LOCKED(d);
+	const bool fills_pages = cfs_pages_are_being_filled();
+	const bool repeats = fills_pages && d->readahead.repeats_until_ms && cfs_data_ms_until(d->readahead.repeats_until_ms);
+	int64_t n;
+
+	if (repeats)
+		cfs_stall_shorten(d->g->c, REPEAT_WAIT_MS);
+	n = read_through_recalls(d, buf, size, off);
+	if (n == -ETIMEDOUT && fills_pages && !repeats)
+		d->readahead.repeats_until_ms = cfs_data_now_ms() + REPEAT_MS;
+	return n;
 }

@@ -89,12 +89,6 @@ static void log_unreadable(const struct cfs_data *d, const struct cfs_data_fetch
 			d->ino, cfs_le64_to_cpu(f->ext.oid.owner), cfs_le64_to_cpu(f->ext.oid.seq));
 }
 
-static bool has_met_recall(struct cfs_data *d, const struct cfs_read_cursor *at)
-{
-	CFS_DATA_LOCKED(d);
-	return cfs_lease_is_recalled(d) || cfs_lease_breaks(d) != at->breaks;
-}
-
 /*
  * A nearly full store deletes an object as soon as its bytes are overwritten, and newer extents then
  * say what is there. If they name the same object again, only a target that is down can have it.
@@ -102,18 +96,21 @@ static bool has_met_recall(struct cfs_data *d, const struct cfs_read_cursor *at)
 static int note_unreadable(struct cfs_data *d, struct cfs_read_cursor *at,
 			   const struct cfs_data_fetch *f, uint64_t tried_ns)
 {
-	int rc;
+	int rc = -EIO;
 
 	if (f->rc == -ESTALE && memcmp(&at->gone, &f->ext.oid, sizeof(at->gone))) {
 		at->gone = f->ext.oid;
 		return -ESTALE;
 	}
-	rc = cfs_target_await_holder(d->g->c, d->ino, &f->ext.oid, tried_ns, &at->wait.since_ns);
-	at->recalled = rc == -EIO && at->may_restart && has_met_recall(d, at);
+	if (!f->bucket_failed)
+		rc = cfs_target_await_holder(d->g->c, d->ino, &f->ext.oid, tried_ns,
+					     &at->wait.since_ns);
 	at->wait.oid = f->ext.oid;
-	at->wait.tried_ns = at->recalled ? tried_ns : 0;
-	if (rc == -EIO && !at->recalled)
+	at->wait.tried_ns = rc == -EHOSTUNREACH ? tried_ns : 0;
+	if (rc == -EIO)
 		log_unreadable(d, f);
+	if (!rc)
+		at->looks = 0;
 	return rc ? rc : -ESTALE;
 }
 
@@ -122,7 +119,7 @@ static bool is_still_awaited(struct cfs_client *c, const struct cfs_read_wait *w
 			     const struct cfs_oid *oid)
 {
 	return wait->tried_ns && !memcmp(&wait->oid, oid, sizeof(*oid)) &&
-	       cfs_target_may_return(c, oid, -EIO);
+	       cfs_target_may_return(c, oid);
 }
 
 /* -ESTALE: the extents may be outdated. -EAGAIN: this client was cut off from the leader. */
@@ -134,13 +131,17 @@ static int fetch(struct cfs_data *d, struct cfs_read_cursor *at, struct cfs_read
 		if (!is_still_awaited(d->g->c, &at->wait, &f->ext.oid))
 			continue;
 		f->rc = -EIO;
+		f->bucket_failed = false;
 		return note_unreadable(d, at, f, at->wait.tried_ns);
 	}
 	cfs_data_fetch(d->g, d->ino, p->fetches, p->n_fetches);
 	for (const struct cfs_data_fetch *f = p->fetches; f < p->fetches + p->n_fetches; f++) {
-		if (f->rc == -EIO && !f->met_damage &&
-		    cfs_client_was_cut_off(d->g->c, d->ino, start_ns))
+		const bool unanswered = f->rc == -EHOSTUNREACH || (f->rc == -EIO && !f->met_damage);
+
+		if (unanswered && cfs_client_was_cut_off(d->g->c, d->ino, start_ns))
 			return -EAGAIN;
+		if (f->rc == -EHOSTUNREACH && cfs_client_stopping(d->g->c))
+			return -EIO;
 		if (f->rc == -EIO || f->rc == -ESTALE)
 			return note_unreadable(d, at, f, start_ns);
 		if (f->rc)

@@ -7,7 +7,6 @@
 
 #define SAVE_ROUNDS 4u /* of a reader's recall, in which writes are let past all the time */
 #define WRITE_ROUNDS 8u /* of a writer's recall, after which write(2) has to wait for its end */
-#define GIVE_UP_MS 60000u /* the longest that the server waits */
 #define RETRY_MIN_MS 50u
 #define RETRY_MAX_MS 1000u
 #define TRUNCATION_WAIT_MS 100u
@@ -21,20 +20,21 @@ enum cause {
 };
 
 struct retry {
-	uint64_t give_up_ms;
+	struct cfs_recall_limit limit;
 	uint32_t pause_ms;
 };
 
 /* After a failed write-back. False: the lease was given up, and the data set aside or abandoned. */
 static bool await_retry(struct cfs_data *d, enum cfs_lease_mode to, int rc, struct retry *r)
 {
+	const bool refused_again = cfs_dirty_was_refused(d) && rc != -EHOSTUNREACH;
 	bool hopeless;
 
 	/* The end of the session strands the data, which may yet be written back. */
 	if (rc == -EIO && cfs_client_was_cut_off(d->g->c, d->ino, UINT64_MAX))
-		r->give_up_ms = cfs_data_now_ms() + GIVE_UP_MS;
-	hopeless = rc == -EDQUOT || cfs_data_now_ms() > r->give_up_ms;
-	if (to == CFS_LEASE_SHARED && (hopeless || cfs_dirty_was_refused(d)))
+		r->limit = (struct cfs_recall_limit){ .tried_ms = cfs_data_now_ms() };
+	hopeless = rc == -EDQUOT || cfs_writeback_is_hopeless(d, &r->limit, rc);
+	if (to == CFS_LEASE_SHARED && (hopeless || refused_again))
 		cfs_acquire_set_aside(d, rc);
 	else if (hopeless)
 		cfs_acquire_abandon(d, rc, "another client needs the file, and write-back keeps failing");
@@ -58,7 +58,7 @@ static enum outcome save(struct cfs_data *d, enum cfs_lease_mode to, bool draine
 {
 	/* A closed file is not mapped, and its pages remain good under the shared lease. */
 	bool sweep = to == CFS_LEASE_NONE || (d->n_open && !drained);
-	struct retry retry = { cfs_data_now_ms() + GIVE_UP_MS, RETRY_MIN_MS };
+	struct retry retry = { { .tried_ms = cfs_data_now_ms() }, RETRY_MIN_MS };
 	uint32_t writes = 0;
 
 	for (uint32_t round = 0;; round = cfs_pages_next_round(d)) {

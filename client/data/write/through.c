@@ -82,13 +82,14 @@ static int patch(struct cfs_data *d, const void *buf, uint32_t len, uint64_t off
 static int object(struct cfs_data *d, enum cfs_pool_id layout, const void *buf, uint32_t len, uint64_t off, uint32_t flags,
 		  struct cfs_data_commit *ci)
 {
-	uint64_t start_ns = cfs_boot_ns();
+	const uint64_t start_ns = cfs_boot_ns();
+	uint64_t stalled_ns = 0;
 	struct cfs_extent ext;
 	int rc;
 
 	do
 		rc = cfs_data_object_put(d->g, d->ino, layout, buf, len, &ext);
-	while (cfs_target_await_retry(d->g->c, d->ino, &rc, &start_ns));
+	while (cfs_target_await_store(d->g->c, &rc, &stalled_ns));
 	if (rc)
 		return !cfs_given_up(rc) && cfs_client_was_cut_off(d->g->c, d->ino, start_ns) ? -ERESTART : rc;
 	ext.file_off = cfs_cpu_to_le64(flags & CFS_CI_APPEND ? 0 : off);
@@ -155,6 +156,8 @@ static int write_through(struct cfs_data *d, enum cfs_data_place place, enum cfs
 /* As let_go(), but with *ret_cached if a range lease covers the write. The leader recalls those for an append. */
 static int let_go_or_cache(struct cfs_data *d, const struct cfs_range_write *w, unsigned how, bool holds, bool *ret_cached)
 {
+	uint64_t stalled_ns = 0;
+
 	for (bool first = true;; first = false) {
 		int rc = let_go(d, w->off, w->off + w->len, !(how & CFS_DATA_DIRECT), holds);
 
@@ -162,6 +165,12 @@ static int let_go_or_cache(struct cfs_data *d, const struct cfs_range_write *w, 
 			return rc;
 		rc = cfs_ranges_write(d, w, first);
 		*ret_cached = !rc;
+		if (rc == -EHOSTUNREACH) {
+			cfs_data_unlock(d);
+			if (cfs_target_await_store(d->g->c, &rc, &stalled_ns))
+				rc = CFS_RANGES_AGAIN;
+			cfs_data_lock(d);
+		}
 		if (rc != CFS_RANGES_AGAIN)
 			return cfs_min(rc, 0);
 	}

@@ -3,7 +3,6 @@
  * write.c - cfs_data_write(). Under the exclusive lease a write is local until its write-back.
  * Each step that drops the inode's lock returns AGAIN, because the earlier ones may no longer hold.
  */
-#include "client/data/objects/target_wait.h"
 #include "client/data/write/write_i.h"
 
 enum { AGAIN = 1 };
@@ -177,8 +176,7 @@ static int apply(struct cfs_data *d, struct writing *w, bool over_limit)
 	cfs_acquire_prepare(d);
 	if (!(w->how & CFS_DATA_MAPPED)) {
 		cfs_pages_write_begin(d, w->off, w->off + w->size, w->how);
-		if (cfs_parked_await_as_write(d, (struct cfs_range){ w->off, w->kernel_end }, w->how))
-			rc = -EINTR;
+		rc = cfs_parked_await_as_write(d, (struct cfs_range){ w->off, w->kernel_end }, w->how) ?: AGAIN;
 	}
 	while (rc == AGAIN) {
 		cfs_data_use(d);
@@ -283,7 +281,6 @@ int64_t cfs_data_write_payload(struct cfs_data *d, struct cfs_payload *payload, 
 {
 	struct writing w = { payload, .kernel_off = off, .kernel_end = off + size, .off = off, .size = size, .how = how };
 	struct cfs_data_ctx *g = d->g;
-	uint64_t unreached_ns = 0;
 	int rc;
 
 	if (!size)
@@ -291,9 +288,7 @@ int64_t cfs_data_write_payload(struct cfs_data *d, struct cfs_payload *payload, 
 	if (!(how & CFS_DATA_APPEND) && off >= CFS_FILE_SIZE_MAX)
 		return -EFBIG;
 	w.needs_lease = how & (CFS_DATA_MAPPED | CFS_DATA_AT_END | CFS_DATA_MORE);
-	do
-		rc = cfs_dirty_throttle(d, size);
-	while (cfs_target_await_retry(g->c, d->ino, &rc, &unreached_ns));
+	rc = cfs_dirty_throttle(d, size);
 	if (rc >= 0) {
 		const bool over_limit = rc == CFS_THROTTLE_RECALLED;
 		CFS_DATA_LOCKED(d);

@@ -11,6 +11,7 @@
 #include "client/core/placement.h"
 
 #define SESSION_TRIES	3u
+#define RECALL_FAILING_MS 60000u	/* another client waits so long for a write-back that the cluster refuses */
 #define PART_BYTES	(16ull << 20)	/* of a file whose write-back goes on */
 
 /* what has been written of a long file is committed while more is on its way, so that the way is never empty */
@@ -80,8 +81,12 @@ static void run(struct cfs_data_ctx *g, struct cfs_data_job *jobs, unsigned n)
 	bool objects = false;
 	unsigned k = 0;
 
-	for (unsigned i = 0; i < n; i++)
-		objects |= !jobs[i].inl && jobs[i].flight->n;
+	for (unsigned i = 0; i < n; i++) {
+		if (jobs[i].inl || !jobs[i].flight->n)
+			continue;
+		jobs[i].rc = cfs_target_check_writable(g->c);
+		objects |= !jobs[i].rc;
+	}
 	if (objects) {
 		o = cfs_data_objects_new(cfs_commit_queue_of(g, jobs[0].d->ino));
 		for (unsigned i = 0; i < n && !o; i++)
@@ -182,11 +187,11 @@ static int try_flush(struct cfs_data *d, bool first, uint32_t *err_seq)
 
 static int flush_inode(struct cfs_data *d)
 {
-	uint64_t since_ns = cfs_boot_ns();
+	uint64_t since_ns = 0;
 	uint32_t err_seq = 0;
 	int rc = try_flush(d, true, &err_seq);
 
-	while (cfs_target_await_store(d->g->c, d->ino, &rc, &since_ns))
+	while (cfs_target_await_store(d->g->c, &rc, &since_ns))
 		rc = try_flush(d, false, &err_seq);
 	return rc;
 }
@@ -218,15 +223,26 @@ int cfs_writeback_locked(struct cfs_data *d, bool for_break)
 	return rc ? rc : call.rc;
 }
 
+bool cfs_writeback_is_hopeless(const struct cfs_data *d, struct cfs_recall_limit *limit, int rc)
+{
+	const uint64_t now_ms = cfs_data_now_ms();
+
+	if (rc != -EHOSTUNREACH)
+		limit->failing_ms += now_ms - limit->tried_ms;
+	limit->tried_ms = now_ms;
+	return limit->failing_ms > RECALL_FAILING_MS || cfs_client_stopping(d->g->c);
+}
+
 void cfs_writeback_most(struct cfs_data *d)
 {
-	uint64_t before = UINT64_MAX;
+	uint64_t before = UINT64_MAX, since_ms = 0;
 
 	/* each round must gain a quarter, so their number is logarithmic */
 	while (cfs_dirty_pending_bytes(d) < before / 4 * 3) {
 		before = cfs_dirty_pending_bytes(d);
 		while (cfs_dirty_is_flushing(d))
-			cfs_data_sleep(d);
+			if (cfs_data_wait(d, &since_ms))
+				return;
 		if (cfs_attrs_is_truncating(d) || flush_once(d, true) ||
 		    cfs_dirty_pending_bytes(d) <= CFS_DATA_PACED_BYTES)
 			return;

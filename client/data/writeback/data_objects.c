@@ -15,6 +15,7 @@
  */
 #include "base/errname.h"
 #include "client/core/placement.h"
+#include "client/core/stall.h"
 #include "client/data/objects/object_write.h"
 #include "client/data/objects/target_wait.h"
 #include "client/data/writeback/job_i.h"
@@ -33,6 +34,7 @@
 #define CODED_ATTEMPTS	6u		/* of those; then it is replicated, which needs fewer targets */
 #define SMALL_PIECE	(1u << 20)	/* packed together */
 #define TRIM_MS		10000u
+#define BUFFER_SLICE_MS	500u		/* between looks at softerr's timeout */
 #define ALIGN		4096u
 
 struct piece {
@@ -93,8 +95,14 @@ static unsigned char *buf_get(struct cfs_commit_queue *q, bool wait)
 	unsigned char *buf = NULL;
 
 	CFS_LOCKED(&g->wb.buf_lock);
-	while (!g->wb.n_bufs && g->wb.n_bufs_made >= g->sizing.write_buffers + extra && q->n_bufs && wait)
-		pthread_cond_wait(&g->wb.buf_cond, &g->wb.buf_lock);
+	while (!g->wb.n_bufs && g->wb.n_bufs_made >= g->sizing.write_buffers + extra && q->n_bufs && wait) {
+		const uint64_t since_ms = cfs_data_now_ms();
+
+		cfs_cond_wait_ms(&g->wb.buf_cond, &g->wb.buf_lock, BUFFER_SLICE_MS);
+		if (cfs_stall_is_on(g->c, CFS_STALL_WRITE))
+			cfs_stall_count(g->c, cfs_data_now_ms() - since_ms);
+		wait = cfs_stall_left_ms(g->c);
+	}
 	if (g->wb.n_bufs) {
 		buf = g->wb.bufs[--g->wb.n_bufs];
 		g->wb.n_bufs_unused = cfs_min(g->wb.n_bufs_unused, g->wb.n_bufs);
@@ -315,8 +323,19 @@ static bool only_space_lacked(const struct object *obj, const int *rc)
 static void mark_written(struct cfs_data_ctx *g, struct object *obj)
 {
 	obj->rc = 0;
+	cfs_stall_end(g->c);
 	stat_add(g, bytes_sent_in_place, obj->write.bytes_in_place);
 	stat_add(g, bytes_written_net, obj->write.bytes);
+}
+
+/* Whether @rc, from the last attempt's @target, says that the write has to wait for targets. */
+static bool is_unreachable(struct cfs_client *c, const struct object *obj, uint32_t target, int rc)
+{
+	if (rc == CFS_E_BADSESSION || rc == -EINTR || rc == -ESHUTDOWN)
+		return false;
+	if (rc == -ETIMEDOUT || rc == -ETIME || cfs_client_writes_wait(c))
+		return true;
+	return cfs_target_is_out_of_reach(c, target, rc) || ((rc < 0 || rc == ENODEV) && cfs_target_may_return(c, &obj->write.oid));
 }
 
 /* Decides what became of an attempt. It may delete the copies, so it runs only once for each. */
@@ -335,7 +354,8 @@ static void judge(struct cfs_data_ctx *g, struct object *obj, const int *rc, uns
 			if (bad != CFS_E_BADSESSION && bad != -EINTR)
 				cfs_client_avoid_target(g->c, target);
 		}
-	last = cfs_given_up(bad) || attempt + 1 >= (bad == -EHOSTDOWN || bad == -ETIME ? ABANDONS_MAX : ATTEMPTS_MAX);
+	last = cfs_given_up(bad) || (bad && cfs_client_writes_wait(g->c)) ||
+	       attempt + 1 >= (bad == -EHOSTDOWN || bad == -ETIME ? ABANDONS_MAX : ATTEMPTS_MAX);
 	if (!bad && (changed || (!last && !cfs_object_write_reached_all(g->c, &obj->write)))) {
 		cfs_object_write_undo(g->c, &obj->write, rc);
 		return;
@@ -350,10 +370,12 @@ static void judge(struct cfs_data_ctx *g, struct object *obj, const int *rc, uns
 	else if (bad != CFS_E_BADSESSION && !cfs_given_up(bad))
 		cfs_object_write_undo(g->c, &obj->write, rc);
 	obj->rc = bad == CFS_E_BADSESSION ? -EIO : last ? cfs_data_errno(bad) : -EAGAIN;
-	if (last && (cfs_target_may_return(g->c, &obj->write.oid, bad) || cfs_target_is_out_of_reach(g->c, target, bad)))
-		obj->rc = -EHOSTUNREACH;	/* see cfs_target_await_retry() */
-	else if (obj->rc == -EHOSTUNREACH)
+	if (last && is_unreachable(g->c, obj, target, bad)) {
+		obj->rc = -EHOSTUNREACH;	/* see target_wait.h */
+		cfs_stall_note(g->c, CFS_STALL_WRITE);
+	} else if (obj->rc == -EHOSTUNREACH) {
 		obj->rc = -EHOSTDOWN;
+	}
 	if (!obj->write.n_calls)
 		cfs_warn("inode %" PRIu64 ": no targets to write to are known", obj->ino);
 	else if (bad != CFS_E_BADSESSION)	/* the session's thread reports the eviction */
@@ -494,7 +516,7 @@ bool cfs_data_objects_add(struct cfs_data_objects *o, struct cfs_data_job *j, bo
 		obj = object_for(o, j, len);
 		if (!obj) {
 			if (!o->n_objects)	/* not even the first buffer */
-				j->rc = -ENOMEM;
+				j->rc = cfs_stall_left_ms(o->g->c) ? -ENOMEM : -EHOSTUNREACH;
 			return false;
 		}
 		if (len < SMALL_PIECE || !leave_in_file(obj, len, off))
@@ -518,13 +540,13 @@ bool cfs_data_objects_add(struct cfs_data_objects *o, struct cfs_data_job *j, bo
 
 /* ---- writing again ---------------------------------------------------------------------------- */
 
-/* nobody waits for this round any more: what is not written yet shares the fate of what was given up */
+/* nobody waits for this round any more, or it has to wait for targets: what is not written yet shares the fate of what was given up */
 static bool give_up(struct object *objects, unsigned n_objects)
 {
 	int over = 0;
 
 	for (unsigned i = 0; i < n_objects && !over; i++)
-		over = cfs_given_up(objects[i].rc) ? objects[i].rc : 0;
+		over = cfs_given_up(objects[i].rc) || objects[i].rc == -EHOSTUNREACH ? objects[i].rc : 0;
 	for (unsigned i = 0; i < n_objects && over; i++)
 		if (objects[i].rc == -EAGAIN)
 			objects[i].rc = over;
@@ -620,9 +642,12 @@ int cfs_data_object_put(struct cfs_data_ctx *g, uint64_t ino, enum cfs_pool_id l
 			struct cfs_extent *ret_ext)
 {
 	bool coded = cfs_object_pool(layout, len) != CFS_POOL_REPLICATED;
-	struct object *obj = malloc(sizeof(*obj) + (coded ? cfs_object_scratch_len(len) : 0));
-	int err;
+	int err = cfs_target_check_writable(g->c);
+	struct object *obj;
 
+	if (err)
+		return err;
+	obj = malloc(sizeof(*obj) + (coded ? cfs_object_scratch_len(len) : 0));
 	if (!obj)
 		return -ENOMEM;
 	*obj = (struct object){ .ino = ino, .data = (unsigned char *)(uintptr_t)buf, .len = len, .rc = -EAGAIN,

@@ -16,7 +16,6 @@
 #define ASK_PAUSE_MAX_MS 1000u
 #define WORTHWHILE_WRITES 32u /* under one lease: the pause starts anew */
 #define RETRY_MS 1000u
-#define GIVE_UP_MS 60000u /* in a recall, as for the exclusive lease */
 
 struct batch {
 	uint64_t granted_bytes; /* of the space grant */
@@ -328,11 +327,12 @@ int cfs_ranges_flush(struct cfs_data *d)
 
 void cfs_ranges_recall(struct cfs_data *d)
 {
-	const uint64_t give_up_ms = cfs_data_now_ms() + GIVE_UP_MS;
+	struct cfs_recall_limit limit = { .tried_ms = cfs_data_now_ms() };
+	int rc;
 
 	cfs_ranges_end(d);
-	while (flush(d, false) && cfs_dirty_batched(d)) {
-		if (cfs_data_now_ms() > give_up_ms)
+	while ((rc = flush(d, false)) && cfs_dirty_batched(d)) {
+		if (cfs_writeback_is_hopeless(d, &limit, rc))
 			cfs_ranges_abandon(
 				d, "another client needs the file, and write-back keeps failing");
 		else

@@ -26,6 +26,15 @@ int cfs_writeback_locked(struct cfs_data *d, bool for_break);
 /* The same, and then drops the inode's cached data. */
 int cfs_writeback_and_drop(struct cfs_data *d);
 
+/* How long a recall repeats a write-back that fails. */
+struct cfs_recall_limit {
+	uint64_t tried_ms; /* the end of the previous attempt, or the start of the recall */
+	uint64_t failing_ms; /* the time that counts so far */
+};
+
+/* After an attempt that has failed with @rc. Time spent on unreachable targets does not count. */
+bool cfs_writeback_is_hopeless(const struct cfs_data *d, struct cfs_recall_limit *limit, int rc);
+
 /* ---- data_ranges.c: writes under range leases. These need the inode's lock. ---- */
 struct cfs_range_write {
 	const void *bytes;

@@ -310,6 +310,10 @@ static void add_census(const struct cfs_census *census, struct verdict *verdict,
 		add_problem(verdict, UNAVAILABLE,
 			    "unreachable objects, which need a target that is down: %" PRIu64,
 			    counts->unreachable);
+	if (counts->unreachable)
+		add_problem(verdict, UNAVAILABLE,
+			    "reads of those objects wait: bring the targets back, or give their "
+			    "data up with claudefs target remove --force");
 	if (counts->degraded)
 		add_problem(verdict, DEGRADED, "degraded objects, with too few replicas: %" PRIu64,
 			    counts->degraded);
@@ -372,6 +376,14 @@ static bool has_silent_target(const struct cfs_cluster_node *n)
 		if (n->host->map->targets[i].up && !n->membership->survey.targets[i])
 			return true;
 	return false;
+}
+
+static void add_waiting_writes(const struct cfs_cluster_node *n, struct verdict *verdict)
+{
+	if (cfs_map_writes_wait(n->host->map))
+		add_problem(verdict, DEGRADED,
+			    "writes wait, and so do other mounts that need their files: bring "
+			    "targets back, or add nodes and use claudefs target remove --force");
 }
 
 static void add_space(struct cfs_cluster_node *n, struct verdict *verdict, json_t *report)
@@ -477,6 +489,7 @@ json_t *cfs_health_leader_report(struct cfs_health *h)
 	outsiders = add_outsiders(h->node, &verdict, &census.counts);
 	census.blocked |= cfs_outlook_is_blocked(h->node, &census.blocked_target);
 	add_census(&census, &verdict, report);
+	add_waiting_writes(h->node, &verdict);
 	cfs_health_add_files(&h->scans, report);
 	if (counting)
 		add_problem(&verdict, UNKNOWN, "the leader has not finished counting replicas");

@@ -286,10 +286,11 @@ static struct raw_sums sum_targets(const struct outlook_space *s, const struct c
 		const struct cfs_target_report *report = survey->targets[i];
 		const struct cfs_target *t = &map->targets[i];
 		const bool offers_space = t->up || !s->writable; /* as in find_what_fits() */
+		const bool is_awaited = t->state == CFS_TARGET_OUT && s->slots[i] && !s->writable;
 
 		sums.impaired |= s->slots[i] && (!t->up || !tells_usage(report));
 		sums.written_bytes += minus(s->free_bytes[i], free_bytes(t, report));
-		if (t->state != CFS_TARGET_IN)
+		if (t->state != CFS_TARGET_IN && !is_awaited)
 			continue;
 		sums.size_bytes += size_bytes(t, report);
 		sums.uncertain |= s->slots[i] && !report;

@@ -185,10 +185,61 @@ bool cfs_client_locate(struct cfs_client *c, const struct cfs_oid *oid, struct c
 }
 
 /* Targets that are down have been so for long. */
-enum cfs_absence cfs_client_absence(struct cfs_client *c, const struct cfs_oid *oid, uint64_t down_after_ns, uint64_t tried_ns)
+enum cfs_absence cfs_client_absence(struct cfs_client *c, const struct cfs_oid *oid, uint64_t tried_ns)
 {
-	(void)c, (void)oid, (void)down_after_ns, (void)tried_ns;
+	(void)c, (void)oid, (void)tried_ns;
 	return CFS_ABSENCE_NONE;
+}
+
+bool cfs_client_writes_wait(struct cfs_client *c)
+{
+	(void)c;
+	return false;
+}
+
+/* stall.h, for a hard mount whose targets are never awaited */
+void cfs_stall_note(struct cfs_client *c, enum cfs_stall_kind kind)
+{
+	(void)c, (void)kind;
+}
+
+bool cfs_stall_is_on(const struct cfs_client *c, enum cfs_stall_kind kind)
+{
+	(void)c, (void)kind;
+	return false;
+}
+
+bool cfs_stall_any(const struct cfs_client *c)
+{
+	(void)c;
+	return false;
+}
+
+int cfs_stall_count(struct cfs_client *c, uint64_t waited_ms)
+{
+	(void)c, (void)waited_ms;
+	return 0;
+}
+
+int cfs_stall_count_behind(struct cfs_client *c, uint64_t waited_ms)
+{
+	return cfs_stall_count(c, waited_ms);
+}
+
+uint32_t cfs_stall_left_ms(struct cfs_client *c)
+{
+	(void)c;
+	return UINT32_MAX;
+}
+
+void cfs_stall_shorten(struct cfs_client *c, uint32_t left_ms)
+{
+	(void)c, (void)left_ms;
+}
+
+void cfs_stall_end(struct cfs_client *c)
+{
+	(void)c;
 }
 
 /* every replica or fragment is where the map wants it */
