@@ -37,6 +37,7 @@ static int end(struct process *p, int err)
 	cfs_thread_answered(p->op.t);
 	cfs_op_end(&p->op);
 	p->op.t->serves = 0;
+	faults_request_ends(p);
 	if (err == CFS_LOCK_PENDING) {
 		reach(SAW_LOCK_WAIT);
 		while (p->lock_result == CFS_LOCK_PENDING)

@@ -7,7 +7,10 @@
 #include "selftests/clientsim/faults.h"
 #include "server/node/node_i.h"
 
+#define DOWN_OUT_MS 600000u /* the default */
+
 const char *const server_addresses[SERVERS_MAX] = { "127.0.0.1:1", "127.0.0.2:1", "127.0.0.3:1" };
+const char *const storage_addresses[STORAGE_NODES] = { "127.0.0.4:1", "127.0.0.5:1" };
 unsigned n_servers;
 
 static struct cfs_raft_member members[SERVERS_MAX];
@@ -20,7 +23,11 @@ static struct server {
 	struct cfs_node_target target;
 	struct cfs_node *node;
 	bool serving;
-} servers[SERVERS_MAX];
+	bool disturbed; /* a storage node, by a fault that has not ended */
+	struct mount *parted_from; /* by that fault; or NULL */
+} servers[SERVERS_MAX + STORAGE_NODES];
+
+static struct server *const storage = servers + SERVERS_MAX;
 
 /* A new cluster takes the level of its first map. */
 WRAP(int, cfs_cluster_propose_map, void *node, struct cfs_map *map, enum cfs_level level,
@@ -52,18 +59,36 @@ static void on_stopped(void *arg)
 	(void)arg;
 }
 
+static uint32_t copies(void)
+{
+	if (uses(USE_ONE_COPY))
+		return 1;
+	return uses(USE_STORAGE) ? cfs_min(n_servers, STORAGE_NODES) : n_servers;
+}
+
+static const char *address_of(const struct server *server)
+{
+	return server >= storage ? storage_addresses[server - storage] :
+				   server_addresses[server->index];
+}
+
 static void start_server(struct server *server)
 {
+	const bool joins = server >= storage;
 	const struct cfs_node_params params = {
 		.clock = cfs_sim_node_clock(server->machine),
 		.net = cfs_sim_node_net(server->machine),
-		.listen = server_addresses[server->index],
+		.listen = address_of(server),
 		.state_dir = server->name,
 		.targets = &server->target,
 		.n_targets = 1,
-		.members = members,
-		.n_members = n_servers,
-		.copies = uses(USE_ONE_COPY) ? 1 : n_servers,
+		.storage = joins,
+		.members = joins ? NULL : members,
+		.n_members = joins ? 0 : n_servers,
+		.join = joins ? server_addresses : NULL,
+		.n_join = joins ? n_servers : 0,
+		.copies = copies(),
+		.down_out_ms = uses(USE_STORAGE) ? DOWN_OUT_MS : 0,
 		.probe_bytes = 8192,
 		.started = on_state,
 		.failed = on_state,
@@ -86,8 +111,9 @@ static void create_server(unsigned index)
 
 	server->index = index;
 	snprintf(server->name, sizeof(server->name), "server%u", index + 1);
-	members[index] =
-		(struct cfs_raft_member){ .id = index + 1, .address = server_addresses[index] };
+	if (server < storage)
+		members[index] =
+			(struct cfs_raft_member){ .id = index + 1, .address = address_of(server) };
 	CFS_ASSERT(!mkdir(server->name, 0700));
 	CFS_ASSERT(!cfs_sim_node_create(world.sim, server->name, &server->machine));
 	CFS_ASSERT(!cfs_sim_disk_create(server->machine, DISK_BYTES, 4096, &server->disk));
@@ -104,6 +130,10 @@ void cluster_start(void)
 		create_server(i);
 	for (unsigned i = 0; i < n_servers; i++)
 		start_server(&servers[i]);
+	for (unsigned i = 0; uses(USE_STORAGE) && i < STORAGE_NODES; i++) {
+		create_server(SERVERS_MAX + i);
+		start_server(&storage[i]);
+	}
 }
 
 uint64_t cluster_term(void)
@@ -124,6 +154,7 @@ static void restart(void *arg)
 	for (unsigned seat = 0; seat < n_seats; seat++)
 		if (mounts[seat]->link == LINK_UP)
 			cfs_sim_net_cut(mounts[seat]->machine, server->machine);
+	server->disturbed = false;
 	start_server(server);
 }
 
@@ -174,4 +205,72 @@ void cluster_disturb(uint64_t duration_ns)
 		crash(victim, one_in(3) ? CFS_SIM_POWER : CFS_SIM_KILL);
 		after(duration_ns, restart, victim);
 	}
+}
+
+/* ---- storage nodes ---- */
+
+static bool storage_is_whole(void)
+{
+	for (unsigned i = 0; i < STORAGE_NODES; i++)
+		if (storage[i].disturbed || !storage[i].serving)
+			return false;
+	return true;
+}
+
+static void set_cut_off(struct server *node, bool cut_off)
+{
+	note("%s %s %s", node->name, cut_off ? "loses" : "reaches",
+	     node->parted_from ? cfs_sim_node_name(node->parted_from->machine) : "the network");
+	if (node->parted_from)
+		cfs_sim_net_partition(node->machine, node->parted_from->machine, cut_off);
+	else
+		cfs_sim_net_isolate(node->machine, cut_off);
+	node->disturbed = cut_off;
+}
+
+static void reconnect(void *node)
+{
+	set_cut_off(node, false);
+}
+
+static void stop_for(struct server *server, enum cfs_sim_crash how, uint64_t duration_ns)
+{
+	crash(server, how);
+	server->disturbed = true;
+	after(duration_ns, restart, server);
+}
+
+bool cluster_disturb_storage(struct mount *mount, uint64_t duration_ns)
+{
+	enum { KILLED, POWERLESS, ISOLATED, PARTED, KINDS } const kind = pick(KINDS);
+	const unsigned spared = one_in(4) ? pick(STORAGE_NODES) : STORAGE_NODES;
+
+	if (!storage_is_whole())
+		return false;
+	for (unsigned i = 0; i < STORAGE_NODES; i++) {
+		const uint64_t own_ns = one_in(3) ? between(0, duration_ns) : duration_ns;
+
+		if (i == spared)
+			continue;
+		if (kind < ISOLATED) {
+			stop_for(&storage[i], kind == KILLED ? CFS_SIM_KILL : CFS_SIM_POWER,
+				 own_ns);
+			continue;
+		}
+		storage[i].parted_from = kind == PARTED ? mount : NULL;
+		set_cut_off(&storage[i], true);
+		after(own_ns, reconnect, &storage[i]);
+	}
+	return true;
+}
+
+bool cluster_cut_power(uint64_t servers_off_ns, uint64_t storage_off_ns)
+{
+	if (!storage_is_whole())
+		return false;
+	for (unsigned i = 0; i < n_servers; i++)
+		stop_for(&servers[i], CFS_SIM_POWER, servers_off_ns);
+	for (unsigned i = 0; i < STORAGE_NODES; i++)
+		stop_for(&storage[i], CFS_SIM_POWER, storage_off_ns);
+	return true;
 }

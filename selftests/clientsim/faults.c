@@ -10,13 +10,14 @@
 #define RECOVERY_NS (15 * SECOND) /* from the end of a fault until all have reconnected */
 #define DORMANT_NS (90 * SECOND)
 #define TCP_TIMEOUT_NS (30 * SECOND)
+#define LONG_STALL_NS (900 * SECOND) /* beyond every timer of clients and servers */
 
 /* The shortest outage for each exposure. A lease of 10 s is renewed every 2.5 s. */
 static const uint64_t outage_limits_ns[EXPOSURES] = { 5 * SECOND, 60 * SECOND, 900 * SECOND };
 
 static unsigned n_left;
 static unsigned requests_to_skip; /* plus one; 0: no fault is aimed */
-static uint64_t aimed_ns, latest_ns, all_over_ns, failover_end_ns;
+static uint64_t aimed_ns, latest_ns, all_over_ns, failover_end_ns, long_stall_end_ns;
 
 static uint64_t lasting(uint64_t duration_ns)
 {
@@ -157,6 +158,31 @@ static void inject_failover(struct mount *mount)
 	cluster_disturb(lasting(length_ns));
 }
 
+/* It costs nothing, however long it lasts. A power cut also changes the leader. */
+static void inject_storage_outage(struct mount *mount)
+{
+	const uint64_t length_ns =
+		one_in(3) ? between(LONG_STALL_NS + 30 * SECOND, 1300 * SECOND) : outage_length();
+	const uint64_t servers_off_ns = between(0, cfs_min(length_ns, 20 * SECOND));
+	const bool power_cut = uses(USE_FAILOVERS) && !lingers(failover_end_ns, now()) && one_in(4);
+
+	if (power_cut ? !cluster_cut_power(servers_off_ns, length_ns) :
+			!cluster_disturb_storage(mount, length_ns))
+		return;
+	if (power_cut)
+		faults_leader_changes(servers_off_ns);
+	note("storage is out for up to %.3f s", in_seconds(lasting(length_ns)));
+	if (length_ns > LONG_STALL_NS)
+		long_stall_end_ns = now() + length_ns;
+}
+
+void faults_request_ends(const struct process *p)
+{
+	if (now() > p->asked_ns + LONG_STALL_NS && p->asked_ns < long_stall_end_ns &&
+	    p->mount->outage_end_ns < p->asked_ns)
+		reach(SAW_LONG_STALL);
+}
+
 static void inject_crash(struct mount *mount)
 {
 	const enum cfs_sim_crash how =
@@ -203,9 +229,10 @@ static const struct fault {
 	unsigned weight;
 	void (*inject)(struct mount *mount);
 } faults[] = {
-	{ USE_OUTAGES, 6, inject_outage },	  { USE_LOST_REPLIES, 3, inject_lost_replies },
-	{ USE_FAILOVERS, 3, inject_failover },	  { USE_CRASHES, 1, inject_crash },
-	{ USE_FULL_CACHE, 2, inject_full_cache }, { USE_SIGNALS, 1, inject_signals },
+	{ USE_OUTAGES, 6, inject_outage },	   { USE_LOST_REPLIES, 3, inject_lost_replies },
+	{ USE_FAILOVERS, 3, inject_failover },	   { USE_CRASHES, 1, inject_crash },
+	{ USE_FULL_CACHE, 2, inject_full_cache },  { USE_SIGNALS, 1, inject_signals },
+	{ USE_STORAGE, 6, inject_storage_outage },
 };
 
 static void schedule_next(void);

@@ -13,6 +13,7 @@
 void faults_start(void);
 /* A fault that is due may be aimed at this request. */
 void faults_request_begins(struct process *p);
+void faults_request_ends(const struct process *p);
 /* Whether the message that is arriving is lost, together with its connection. */
 bool faults_lose_message(struct mount *mount);
 /* A leader may change within @length_ns, which makes an outage cost more. */

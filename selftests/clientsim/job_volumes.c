@@ -53,14 +53,30 @@ static void pause_or_fail(unsigned tries, const char *what)
 	task_sleep(500 * MS);
 }
 
-static void run_command(uint32_t action, uint32_t id, uint32_t value)
+static void repeat_command(struct cfs_member_req req)
 {
-	const struct cfs_member_req req = { .member = cfs_cpu_to_le64(id + 1),
-					    .action = cfs_cpu_to_le32(action),
-					    .value = cfs_cpu_to_le32(value) };
-
 	for (unsigned i = 0; send_command(server_addresses[i % n_servers], req); i++)
 		pause_or_fail(i, "the cluster's layout");
+}
+
+static void run_command(uint32_t action, uint32_t id, uint32_t value)
+{
+	repeat_command((struct cfs_member_req){ .member = cfs_cpu_to_le64(id + 1),
+						.action = cfs_cpu_to_le32(action),
+						.value = cfs_cpu_to_le32(value) });
+}
+
+static void move_data_to_storage_nodes(void)
+{
+	task_sleep(5 * SECOND); /* they ask to join */
+	for (unsigned i = 0; i < STORAGE_NODES; i++) {
+		struct cfs_member_req add = { .action = cfs_cpu_to_le32(CFS_MEMBER_ADD) };
+
+		snprintf(add.addr, sizeof(add.addr), "%s", storage_addresses[i]);
+		repeat_command(add);
+	}
+	for (uint32_t target = 0; target < n_servers; target++)
+		run_command(CFS_MEMBER_TARGET_DRAIN, target, 0);
 }
 
 void set_up_dirs(struct process *p)
@@ -73,6 +89,8 @@ void set_up_dirs(struct process *p)
 		run_command(CFS_MEMBER_SHARD_ADD, 0, CFS_SHARD_VOTERS_DEFAULT);
 	for (uint32_t target = 1; uses(USE_ONE_TARGET) && target < n_servers; target++)
 		run_command(CFS_MEMBER_TARGET_DRAIN, target, 0);
+	if (uses(USE_STORAGE))
+		move_data_to_storage_nodes();
 	volume.args.new_volume.shard = cfs_cpu_to_le64(uses(USE_SHARDS));
 	for (unsigned i = 0; sys_volume(p, volume, "volume", &reply); i++)
 		pause_or_fail(i, "a volume");

@@ -30,6 +30,10 @@ simulate --seeds 30 --with bulk --with full-cache --with temporary --with trunca
 simulate --seeds 100 --with temporary --with stalls
 # A read that waits for a target outlasts the recalls of its file.
 simulate --seeds 30 --with files --with failovers --with one-copy
+# No call fails, and none sees old data, however long the storage nodes are down.
+simulate --seeds 30 --with storage --with files --with strides --with snapshots --with dirty-limit
+# A recall behind a write that waits for its space grant after a power cut evicts nobody.
+simulate --seeds 30 --with storage --with locks --with failovers
 # The reply to a write-back does not replace the cached attributes of a later change.
 TMPDIR=$T_DIR tap_from "$T_PROGS/../clientsim/clientsim" --seed 900248
 done_testing

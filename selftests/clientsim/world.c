@@ -41,6 +41,7 @@ static const struct {
 	[USE_BULK] = { "bulk", 30 },
 	[USE_ONE_COPY] = { "one-copy", 20 },
 	[USE_ONE_TARGET] = { "one-target", 50 },
+	[USE_STORAGE] = { "storage", 25 },
 };
 
 const char *const state_names[STATES] = {
@@ -73,6 +74,7 @@ const char *const state_names[STATES] = {
 	[SAW_ADMISSION] = "background writes to the cache disk",
 	[SAW_SENDER] = "objects sent by another thread",
 	[SAW_DRAFT] = "KiB copied without the inode's lock",
+	[SAW_LONG_STALL] = "calls that outlasted 15 minutes without storage",
 };
 
 const char *feature_name(enum feature feature)
@@ -98,7 +100,9 @@ static void choose_features(void)
 	world.features = (world.features & ~world.options.without) | world.options.with;
 	if (!(world.features & CHANGING_JOBS))
 		world.features |= 1u << USE_FILES;
-	if (!uses(USE_ONE_COPY) || uses(USE_SHARDS))
+	if (uses(USE_SHARDS))
+		world.features &= ~(1u << USE_STORAGE);
+	if (!uses(USE_ONE_COPY) || uses(USE_SHARDS) || uses(USE_STORAGE))
 		world.features &= ~(1u << USE_ONE_TARGET);
 }
 

@@ -54,6 +54,7 @@ enum feature {
 	USE_BULK, /* a few KiB take the paths of large streams */
 	USE_ONE_COPY, /* a server's failure makes some data unreachable */
 	USE_ONE_TARGET, /* with one copy and one shard: it can also stop all writes */
+	USE_STORAGE, /* with one shard: two storage nodes have all data, and suffer outages */
 	FEATURES,
 };
 
@@ -88,6 +89,7 @@ enum state {
 	SAW_ADMISSION,
 	SAW_SENDER,
 	SAW_DRAFT,
+	SAW_LONG_STALL,
 	STATES,
 };
 
