@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""outages.py PROGRAM PARENT CONTROL: runs and checks one program of outages.sh until CONTROL/stop exists."""
+"""outages.py PROGRAM PARENT CONTROL: runs and checks one program of an outage test until CONTROL/stop exists."""
+import contextlib
 import fcntl
 import itertools
 import os
@@ -19,7 +20,8 @@ PARENT, CONTROL = (Path(arg).resolve() for arg in sys.argv[2:])
 def rounds():
     for number in itertools.count(1):
         yield number
-        (CONTROL / f"{PROGRAM}.round").touch()
+        (CONTROL / f"{PROGRAM}.next").write_text(str(number))
+        (CONTROL / f"{PROGRAM}.next").rename(CONTROL / f"{PROGRAM}.round")
         if (CONTROL / "stop").exists():
             return
 
@@ -86,6 +88,8 @@ def make():
             Path(f"{part}.c").write_text(f"int {part} = {number};\n")
         run("make", "-j4")
         assert run("./main") == str(number * len(parts))
+        with open("history", "a") as history:
+            history.write("built" * 2000 + "\n")
 
 
 def checkpoints():
@@ -108,6 +112,40 @@ def checkpoints():
             assert Path("state").read_bytes() == os.pread(scratch.fileno(), len(state), 0) == state
             assert os.stat("lock").st_size == number
     signal.setitimer(signal.ITIMER_REAL, 0)
+
+
+def read_checkpoint():
+    state = (PARENT / "checkpoints/state").read_bytes()
+    assert len(state) == 300_000, len(state)
+
+
+def read_object_files():
+    """The assembler removes a file and creates it anew, so only the absence of errors can be checked."""
+    for path in (PARENT / "make").glob("*.o"):
+        with contextlib.suppress(FileNotFoundError):
+            path.read_bytes()
+
+
+def read_database():
+    data = PARENT / "postgres/data"
+    assert len((data / "global/pg_control").read_bytes()) == 8192
+    for path in (data / "pg_wal").glob("0*"):
+        with contextlib.suppress(FileNotFoundError), open(path, "rb") as segment:
+            assert len(segment.read(8192)) == 8192
+
+
+def follower():
+    """Reads the other programs' files from a second mount. It never sees less than they have finished."""
+    for _ in rounds():
+        finished = int((CONTROL / "checkpoints.round").read_text())
+        assert len((PARENT / "checkpoints/lock").read_bytes()) >= finished
+        read_checkpoint()
+        read_object_files()
+        read_database()
+        finished = int((CONTROL / "make.round").read_text())
+        lines = (PARENT / "make/history").read_text().split()
+        assert len(lines) >= finished and set(lines[:finished]) == {"built" * 2000}, (len(lines), finished)
+        time.sleep(0.5)
 
 
 signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
