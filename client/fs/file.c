@@ -278,6 +278,29 @@ int cfs_op_open_for(struct cfs_op *op, const struct cfs_attr *attr, struct cfs_f
 	return 0;
 }
 
+int cfs_op_keep_for(struct cfs_op *op, const struct cfs_attr *attr, struct cfs_fh **ret_fh)
+{
+	const struct cfs_open_req req = { .ino = attr->ino,
+					  .want = cfs_cpu_to_le32(CFS_LEASE_NONE),
+					  .flags = cfs_cpu_to_le32(CFS_OPEN_KEEP) };
+	struct cfs_op_req r = { .opcode = CFS_OP_OPEN, .fixed = &req, .fixed_len = sizeof(req) };
+	struct cfs_fh *fh = NULL;
+	int err = fh_new(op, attr, O_RDONLY | O_NOATIME, &fh);
+
+	if (err)
+		return err;
+	cfs_data_open_inherited(fh->i->data);
+	fh->opened = true;
+	err = cfs_op_errno(cfs_victim_wait(op->c, fh->i->ino));
+	if (!err)
+		err = cfs_op_errno_stale(cfs_op_call(op, &r));
+	if (err)
+		drop_fh(op->c, fh);
+	else
+		*ret_fh = fh;
+	return err;
+}
+
 /* EROFS unless the replica has been promoted since its attributes were cached. */
 static int check_replica(struct cfs_op *op, const struct cfs_attr *attr)
 {

@@ -21,8 +21,15 @@
 
 /* ---- names ---- */
 
+/* What a lookup returns for a file that other clients may be writing. It has no timeout. */
+enum cfs_lookup_attr {
+	CFS_LOOKUP_CURRENT, /* the size and times that the writers report, for which it waits */
+	CFS_LOOKUP_STORED, /* the stored ones, for a caller that holds the directory's lock */
+};
+
 /* Guarded. An absent name succeeds with inode number 0. @name may be "." or "..". */
-int cfs_fs_lookup(struct cfs_op *op, uint64_t dir, const char *name, struct cfs_entry *ret_entry);
+int cfs_fs_lookup(struct cfs_op *op, uint64_t dir, const char *name, enum cfs_lookup_attr want,
+		  struct cfs_entry *ret_entry);
 /* The target stays valid until this thread's next operation. */
 int cfs_fs_readlink(struct cfs_op *op, uint64_t ino, const char **ret_target);
 /* Guarded. mknod, mkdir and symlink. */

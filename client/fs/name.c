@@ -97,7 +97,13 @@ static int lookup_parent(struct cfs_op *op, uint64_t dir, struct cfs_entry *e)
 	return attr.dotdot ? cfs_fs_resolve(op, cfs_le64_to_cpu(attr.dotdot), e) : ESTALE;	/* removed */
 }
 
-int cfs_fs_lookup(struct cfs_op *op, uint64_t parent, const char *name, struct cfs_entry *e)
+/* Only the file's writers may know its size and times, and asking them can take as long as an outage. */
+static bool may_lack_writes(const struct cfs_entry_rep *rep)
+{
+	return S_ISREG(cfs_le32_to_cpu(rep->attr.mode)) && !(cfs_le32_to_cpu(rep->valid) & CFS_V_ATTR);
+}
+
+int cfs_fs_lookup(struct cfs_op *op, uint64_t parent, const char *name, enum cfs_lookup_attr want, struct cfs_entry *e)
 {
 	struct cfs_lookup_req body = { .dir = cfs_cpu_to_le64(parent) };
 	struct cfs_op_req r = { .opcode = CFS_OP_LOOKUP, .fixed = &body, .fixed_len = sizeof(body) };
@@ -144,18 +150,15 @@ int cfs_fs_lookup(struct cfs_op *op, uint64_t parent, const char *name, struct c
 		return cfs_junction_lookup(op, parent, name, &rep, r.break_gen, e);
 	if (!rc && usable && (cfs_le32_to_cpu(rep.valid) & CFS_V_ATTR))
 		cfs_prefetch_attr_missed(op->c, parent);
-	if (!rc && cfs_intents_changed_since(c, mark, cfs_attr_ino(&rep.attr))) {
+	if (!rc && (may_lack_writes(&rep) ? want == CFS_LOOKUP_CURRENT :
+					    cfs_intents_changed_since(c, mark, cfs_attr_ino(&rep.attr)))) {
 		rep.valid &= ~cfs_cpu_to_le32(CFS_V_ATTR);
-		if (!cfs_op_getattr(op, cfs_attr_ino(&rep.attr), &attr))
+		rc = cfs_op_getattr(op, cfs_attr_ino(&rep.attr), &attr);
+		if (rc && rc != ESTALE) /* a file that was removed meanwhile keeps its last attributes */
+			return rc;
+		if (!rc)
 			rep.attr = attr;
 	}
-	/*
-	 * Another session writes the file: its size is old. The kernel takes the size from here until it asks, and what it asks may
-	 * be lost to an invalidation; so ask first.
-	 */
-	if (!rc && S_ISREG(cfs_le32_to_cpu(rep.attr.mode)) && !(cfs_le32_to_cpu(rep.valid) & CFS_V_ATTR) &&
-	    !cfs_op_getattr(op, cfs_attr_ino(&rep.attr), &attr))
-		rep.attr = attr;
 	if (!rc && S_ISDIR(cfs_le32_to_cpu(rep.attr.mode)))
 		drop_old_alias(c, parent, name, &rep.attr);
 	cfs_op_guard(op);

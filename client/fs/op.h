@@ -217,6 +217,8 @@ int cfs_op_mknode(struct cfs_op *op, struct cfs_mk *mk);
 
 /* open for reading without a number, on behalf of a caller; ends with cfs_fh_put() */
 int cfs_op_open_for(struct cfs_op *op, const struct cfs_attr *attr, struct cfs_fh **ret_fh);
+/* The same without a lease, so it waits for no writer. The file only outlasts its removal. */
+int cfs_op_keep_for(struct cfs_op *op, const struct cfs_attr *attr, struct cfs_fh **ret_fh);
 
 int cfs_open_files_create(struct cfs_open_files **ret_files);
 void cfs_open_files_destroy(struct cfs_open_files *files);

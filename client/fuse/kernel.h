@@ -7,6 +7,7 @@
 #include "client/fuse/caller/knfsd.h"
 #include "client/fuse/entries/dir_access.h"
 #include "client/fuse/hidden_root.h"
+#include "client/fuse/ops/stored_size.h"
 #include "client/fuse/pages/short_read.h"
 
 #define CFS_KERNEL_PAGES 16384u /* words of 64 inodes */
@@ -24,6 +25,7 @@ struct cfs_kernel {
 	struct cfs_pins *pins;
 	struct cfs_write_order *write_order;
 	struct cfs_knfsd knfsd;
+	struct cfs_stored_sizes stored_sizes;
 	uint64_t pages[CFS_KERNEL_PAGES]; /* notify.c; atomic bits by inode hash: it ever had pages */
 	uint64_t acls[CFS_KERNEL_PAGES]; /* the same: it ever had an ACL */
 	uint64_t dir_access[CFS_DIR_ACCESS_SLOTS]; /* dir_access.c; atomic */

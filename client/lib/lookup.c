@@ -39,7 +39,7 @@ int cfs_lib_find(struct cfs_lib_call *call, uint64_t dir, const char *name,
 
 	if (dir == call->fs->root && cfs_lib_is_dots(name))
 		return cfs_lib_stat(call, dir, ret_attr);
-	err = cfs_fs_lookup(&call->op, dir, name, &entry);
+	err = cfs_fs_lookup(&call->op, dir, name, CFS_LOOKUP_CURRENT, &entry);
 	if (!err) {
 		cfs_upcall_store(call, dir, name, &entry);
 		err = entry.attr.ino ? 0 : ENOENT;

@@ -107,7 +107,7 @@ int sys_lookup(struct process *p, uint64_t dir, const char *name, uint64_t *ret_
 		return 0;
 	}
 	pthread_rwlock_rdlock(&kernel_inode(dir)->lock);
-	err = cfs_fs_lookup(begin(p, "lookup", dir), dir, name, &entry);
+	err = cfs_fs_lookup(begin(p, "lookup", dir), dir, name, CFS_LOOKUP_STORED, &entry);
 	if (!err) {
 		kernel_keep_entry(dentry, &entry, p->asked_ns);
 		*ret_ino = dentry->ino;

@@ -382,12 +382,23 @@ static bool recall_for_item(struct cfs_shard *s, struct shard_op *op, const stru
 	return any && await(s, op, f, rc);
 }
 
+/* Does the request only give files other names? A replaced file, or one that replaces, needs its data. */
+static bool only_names(const struct shard_op *op, const struct cfs_footprint *fp)
+{
+	if ((op->opcode != CFS_OP_RENAME && op->opcode != CFS_OP_LINK) || fp->victim)
+		return false;
+	for (unsigned i = 0; i < fp->n_breaks; i++)
+		if (fp->breaks[i].flags & CFS_BRK_DATA)
+			return false;
+	return true;
+}
+
 bool range_recall_footprint(struct cfs_shard *s, struct shard_op *op,
 			    const struct cfs_footprint *fp)
 {
 	struct shard_commit c;
 
-	if (!s->range_files.n)
+	if (!s->range_files.n || only_names(op, fp))
 		return false;
 	if (op->opcode == CFS_OP_COMMIT) {
 		for (commit_first(&c, op); commit_next(&c);)

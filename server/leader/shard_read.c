@@ -379,7 +379,7 @@ void open_try(struct cfs_shard *s, struct shard_op *op)
 		op->contended = open_through(s, op, l);
 	if (op->contended && cfs_lease_through(obj, s->now_ns))
 		op->want = CFS_LEASE_NONE; /* nothing is in its way */
-	else if (range_recall(s, op, op->ino))
+	else if ((op->want || op->contended) && range_recall(s, op, op->ino))
 		return;
 	/* who holds enough still waits when it is to be opened and may be losing its last name: its lease would end with that */
 	if (!op->want || (l && l->mode >= op->want && !l->breaking)) {

@@ -11,6 +11,7 @@
 #include "client/fuse/ops/fuse_fh.h"
 #include "client/fuse/adapter.h"
 
+#include <claudefs/wire_volume.h>
 #include <stdlib.h>
 
 #define STALE_MS	1000u
@@ -122,7 +123,8 @@ int cfs_pin(struct cfs_op *op, const struct cfs_attr *attr)
 	struct cfs_client *c = op->c;
 	struct cfs_fh *fh = NULL, *replaced;
 	struct cfs_pin *slot;
-	int err = cfs_op_open_for(op, attr, &fh);
+	/* A snapshot has no writer to wait for, and the first open checks that it still exists. */
+	int err = cfs_ino_is_view(cfs_attr_ino(attr)) ? cfs_op_open_for(op, attr, &fh) : cfs_op_keep_for(op, attr, &fh);
 
 	if (err)
 		return err;

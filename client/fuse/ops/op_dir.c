@@ -97,8 +97,12 @@ static void add(struct cfs_listing *listing, const struct cfs_listed *item)
 
 	cfs_kept_listing_add(d->kept, d->cookie, item);
 	d->cookie = item->cookie;
-	if (item->entry && !may_shrink_open_file(d->op->c, item->entry))
-		e = cfs_fuse_entry_param(d->op, item->entry);
+	if (item->entry && !may_shrink_open_file(d->op->c, item->entry)) {
+		struct cfs_entry entry = *item->entry;
+
+		cfs_stored_size_offer(d->op->c, &entry);
+		e = cfs_fuse_entry_param(d->op, &entry);
+	}
 	if (listing->plus)
 		d->used +=
 			fuse_add_direntry_plus(req, at, room, item->name, &e, (off_t)item->cookie);

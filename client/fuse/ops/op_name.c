@@ -12,7 +12,7 @@ static void op_lookup(fuse_req_t req, fuse_ino_t dir, const char *name)
 	int err;
 
 	op.retry = cfs_pin_wanted(op.c, op.tid);
-	err = cfs_frozen_check(&op, dir, cfs_fs_lookup(&op, dir, name, &entry));
+	err = cfs_frozen_check(&op, dir, cfs_fs_lookup(&op, dir, name, CFS_LOOKUP_STORED, &entry));
 	/* The kernel caches a negative entry only if it comes as one. */
 	if (!err && !entry.attr.ino && !(entry.entry_timeout > 0) && !cfs_frozen_of(op.c))
 		err = ENOENT;
@@ -20,6 +20,7 @@ static void op_lookup(fuse_req_t req, fuse_ino_t dir, const char *name)
 		cfs_fuse_status(&op, err);
 		return;
 	}
+	cfs_stored_size_offer(op.c, &entry);
 	e = cfs_fuse_entry_param(&op, &entry);
 	cfs_entry_looked_up(op.c, op.tid, &e);
 	if (!op.guarded)
@@ -88,6 +89,8 @@ static void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t dir, const char *
 	const int err = cfs_fs_link(&op, ino, dir, name, &entry);
 	struct cfs_inode *renewed = err ? NULL : cfs_sizes_renew(&op, &entry);
 
+	if (!err && !renewed)
+		cfs_stored_size_offer(op.c, &entry);
 	cfs_fuse_entry(&op, err, &entry);
 	cfs_sizes_sent(&op, renewed);
 }

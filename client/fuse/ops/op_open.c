@@ -149,6 +149,8 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	if (fi->flags & O_TRUNC) {
 		cfs_fuse_told_size(open.fh->i, 0);
 		cfs_append_truncated(op.c, ino, 0);
+	} else {
+		cfs_stored_size_correct(op.c, &open);
 	}
 	/* A size that was sent while the file had no writer could zero this one's first write. */
 	if ((fi->flags & O_ACCMODE) != O_RDONLY && !op.guarded)

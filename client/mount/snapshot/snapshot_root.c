@@ -27,7 +27,8 @@ static bool look_up(struct cfs_client *c, uint64_t dir, const char *name, struct
 {
 	struct cfs_op op = cfs_op_begin(c, NULL);
 	struct cfs_entry entry;
-	const bool found = !cfs_fs_lookup(&op, dir, name, &entry) && entry.attr.ino;
+	const bool found =
+		!cfs_fs_lookup(&op, dir, name, CFS_LOOKUP_STORED, &entry) && entry.attr.ino;
 
 	cfs_op_finish(&op);
 	cfs_op_end(&op);

@@ -198,6 +198,30 @@ static void other_requests_recall_all(void **state)
 	assert_int_equal(ask(t->a, 0, RECORD, STEP, NULL), EBUSY);
 }
 
+/* Asks the holders to flush only afterwards, which fails if the request has ended their leases. */
+static void expect_ranges_kept(struct shard_test *t, uint16_t opcode, size_t len)
+{
+	const uint64_t tag =
+		client_send(t->c, opcode, cfs_op_mutates(opcode) ? 0 : -1, t->buf, len);
+
+	world_answer_all(t->w, CFS_BRKR_OPEN);
+	assert_int_equal(client_reply(t->c, tag, NULL), 0);
+	expect_wait_for_read(t, CFS_OP_GETATTR, sizeof(struct cfs_ino_req));
+	ask_again(t);
+}
+
+static void only_a_replacing_rename_recalls(void **state)
+{
+	struct shard_test *t = *state;
+
+	share(t);
+	client_create(t->c, ROOT, "old", S_IFREG | 0644, 0, NULL);
+	expect_ranges_kept(t, CFS_OP_OPEN, body_open(t->buf, ino, CFS_LEASE_NONE, CFS_OPEN_KEEP));
+	expect_ranges_kept(t, CFS_OP_RENAME, body_rename(t->buf, ROOT, "f", ROOT, "moved", 0));
+	expect_ranges_kept(t, CFS_OP_LINK, body_link(t->buf, ino, ROOT, "linked"));
+	expect_wait(t, CFS_OP_RENAME, body_rename(t->buf, ROOT, "moved", ROOT, "old", 0));
+}
+
 static void nothing_else_is_leased(void **state)
 {
 	struct shard_test *t = *state;
@@ -274,10 +298,15 @@ int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, shard_test_setup, shard_test_teardown)
 	const struct CMUnitTest tests[] = {
-		T(grants_are_disjoint),		  T(a_write_recalls_the_holder_of_its_bytes),
-		T(a_slow_write_names_the_holder), T(other_requests_recall_all),
-		T(nothing_else_is_leased),	  T(a_new_leader_recalls_for_any_byte),
-		T(a_closed_file_needs_no_recall), T(a_silent_holder_is_fenced),
+		T(grants_are_disjoint),
+		T(a_write_recalls_the_holder_of_its_bytes),
+		T(a_slow_write_names_the_holder),
+		T(other_requests_recall_all),
+		T(only_a_replacing_rename_recalls),
+		T(nothing_else_is_leased),
+		T(a_new_leader_recalls_for_any_byte),
+		T(a_closed_file_needs_no_recall),
+		T(a_silent_holder_is_fenced),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
