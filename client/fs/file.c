@@ -567,19 +567,23 @@ int cfs_fs_flush(struct cfs_op *op, struct cfs_fh *fh, uint64_t lock_owner)
 	return cfs_op_errno(rc ? rc : cfs_data_error(fh->i->data, fh->err_seen, true));
 }
 
-static void locks_releasing(struct cfs_fh *fh)
+static void locks_releasing(struct cfs_fh *fh, struct cfs_release *release)
 {
 	pthread_mutex_lock(&fh->i->lock);
-	fh->i->releasing++;
+	*release = (struct cfs_release){ .next = fh->i->releasing, .serial = ++fh->i->n_releases };
+	fh->i->releasing = release;
 	pthread_mutex_unlock(&fh->i->lock);
 }
 
-static void locks_released(struct cfs_fh *fh)
+static void locks_released(struct cfs_fh *fh, const struct cfs_release *release)
 {
 	struct cfs_inode *i = fh->i;
+	struct cfs_release **link = &i->releasing;
 
 	pthread_mutex_lock(&i->lock);
-	i->releasing--;
+	while (*link != release)
+		link = &(*link)->next;
+	*link = release->next;
 	i->closing -= fh->closing;
 	fh->closing = false;
 	__atomic_add_fetch(&i->released, 1, __ATOMIC_RELEASE);
@@ -588,11 +592,12 @@ static void locks_released(struct cfs_fh *fh)
 
 void cfs_fs_release(struct cfs_op *op, struct cfs_fh *fh, const uint64_t *flock_owner)
 {
+	struct cfs_release release;
 	uint64_t owner;
 	bool locks = flock_owner || cfs_inode_owner_of_fh(fh->i, fh, &owner) || fh->closing;
 
 	if (locks)
-		locks_releasing(fh);
+		locks_releasing(fh, &release);
 	if (flock_owner) {
 		before_unlock(fh->i);
 		cfs_op_unlock_all(op, fh->i->ino, *flock_owner, CFS_LOCK_FLOCK);
@@ -600,7 +605,7 @@ void cfs_fs_release(struct cfs_op *op, struct cfs_fh *fh, const uint64_t *flock_
 	while (cfs_inode_owner_of_fh(fh->i, fh, &owner)) /* OFD locks end with their open file */
 		unlock_owner(op, fh->i, owner);
 	if (locks)
-		locks_released(fh);
+		locks_released(fh, &release);
 	if (op->c->o.delay_given || !wrote_named_file(fh))
 		return;
 	if (op->c->fs->has_syncfs)

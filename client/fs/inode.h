@@ -23,6 +23,12 @@ struct cfs_lock_owner {
 	uint32_t record;		/* persist.h; 0: none */
 };
 
+/* A RELEASE that gives up locks. It belongs to the thread that serves it. */
+struct cfs_release {
+	struct cfs_release *next;
+	uint64_t serial;
+};
+
 struct cfs_inode {
 	struct cfs_hnode node;
 	uint64_t ino;
@@ -36,7 +42,9 @@ struct cfs_inode {
 	bool attr_set;
 	struct cfs_attr attr;		/* of an open directory: for fstat after it was removed */
 	/* the kernel does not wait for RELEASE, so locks of open files may still be here when their close(2) has returned */
-	unsigned closing, releasing;	/* open files with locks: a close was told of, perhaps the last one; RELEASE is being served */
+	unsigned closing;		/* open files with locks: a close was told of, perhaps the last one */
+	struct cfs_release *releasing;	/* those whose RELEASE is being served, the latest first */
+	uint64_t n_releases;		/* how many have begun */
 	unsigned released;		/* atomic: how often one had been */
 	uint64_t closed_ns;		/* the latest of those closes */
 	unsigned n_owners, cap_owners;

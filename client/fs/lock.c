@@ -17,8 +17,9 @@
 #include <sys/file.h>
 
 #define OFF_MAX INT64_MAX
-#define RELEASE_NS (1000 * CFS_NSEC_PER_MSEC)	/* longer than that nobody waits for locks of closed files */
+#define RELEASE_NS (1000 * CFS_NSEC_PER_MSEC)	/* after that, a caller waits only for the RELEASEs that have begun */
 #define CLOSE_NS (200 * CFS_NSEC_PER_MSEC)	/* a RELEASE that has not come by then will not: others have the file open, too */
+#define RELEASE_POLL_MS 10u
 
 static struct cfs_lock_req lock_body(uint64_t ino, uint64_t owner, uint8_t space, uint8_t kind)
 {
@@ -60,6 +61,54 @@ static bool await_release(struct cfs_inode *i, unsigned released, uint64_t until
 	}
 }
 
+static bool is_releasing(struct cfs_inode *i, uint64_t last_serial)
+{
+	const struct cfs_release *release;
+
+	pthread_mutex_lock(&i->lock);
+	for (release = i->releasing; release && release->serial > last_serial;)
+		release = release->next;
+	pthread_mutex_unlock(&i->lock);
+	return release;
+}
+
+/* A call that does not wait for other owners' locks, but must not be refused for those of closed files. */
+struct attempt {
+	uint64_t until_ns;
+	unsigned released; /* before the latest try */
+	bool is_last;
+	int error; /* of the wait */
+};
+
+static struct attempt attempt_begin(const struct cfs_inode *i)
+{
+	return (struct attempt){ .until_ns = cfs_boot_ns() + RELEASE_NS,
+				 .released = __atomic_load_n(&i->released, __ATOMIC_ACQUIRE) };
+}
+
+/* After a conflict. A RELEASE that has begun is awaited however long it takes, but a stream of new ones is not. */
+static bool tries_again(struct cfs_op *op, struct cfs_inode *i, struct attempt *a)
+{
+	const unsigned before = a->released;
+	uint64_t last_serial;
+
+	if (a->is_last)
+		return false;
+	a->is_last = !await_release(i, before, a->until_ns);
+	pthread_mutex_lock(&i->lock);
+	last_serial = i->n_releases;
+	pthread_mutex_unlock(&i->lock);
+	while (a->is_last && is_releasing(i, last_serial)) {
+		if (cfs_pause_ms(op->t, RELEASE_POLL_MS)) {
+			cfs_interrupt_again(op->t);
+			a->error = -EINTR;
+			return false;
+		}
+	}
+	a->released = __atomic_load_n(&i->released, __ATOMIC_ACQUIRE);
+	return a->released != before;
+}
+
 void cfs_locks_await_releases(struct cfs_client *c, uint64_t ino)
 {
 	struct cfs_inode *i = cfs_inode_find(c, ino);
@@ -95,16 +144,13 @@ static int try_lock(struct cfs_op *op, const struct cfs_fh *fh, const struct cfs
 /* who does not want to wait for others does not have to wait for himself: locks of files that were closed before are none */
 static int ask_now(struct cfs_op *op, const struct cfs_fh *fh, const struct cfs_lock_req *body)
 {
-	struct cfs_inode *i = fh->i;
-	uint64_t start_ns = cfs_boot_ns();
-	unsigned released;
+	struct attempt attempt = attempt_begin(fh->i);
 	int rc;
 
 	do {
-		released = __atomic_load_n(&i->released, __ATOMIC_ACQUIRE);
 		rc = try_lock(op, fh, body);
-	} while (rc == EAGAIN && await_release(i, released, start_ns + RELEASE_NS));
-	return rc;
+	} while (rc == EAGAIN && tries_again(op, fh->i, &attempt));
+	return attempt.error ? attempt.error : rc;
 }
 
 /* Even this attempt can wait, for a server or a recall. A signal ends it if an unlock undoes it. */
@@ -210,8 +256,8 @@ int cfs_fs_getlk(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, struct fl
 	struct cfs_lock_req body = lock_body(fh->i->ino, owner, CFS_LOCK_POSIX, kind_of(lock->l_type)), got;
 	struct cfs_op_req r = { .opcode = CFS_OP_GETLK, .fixed = &body, .fixed_len = sizeof(body), .rep = &got,
 				.rep_max = sizeof(got) };
-	uint64_t end, start_ns = cfs_boot_ns();
-	unsigned released;
+	struct attempt attempt = attempt_begin(fh->i);
+	uint64_t end;
 	int rc;
 
 	if (cfs_ino_is_view(fh->i->ino)) {
@@ -220,13 +266,12 @@ int cfs_fs_getlk(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, struct fl
 	}
 	set_range(&body, lock);
 	do {
-		released = __atomic_load_n(&fh->i->released, __ATOMIC_ACQUIRE);
 		got = body;
 		if (!cfs_locallocks_test(op->c, &got, &rc))
 			rc = cfs_op_call_want(op, &r, sizeof(got));
-	} while (!rc && got.kind != CFS_LOCK_UNLOCK && await_release(fh->i, released, start_ns + RELEASE_NS));
-	if (rc)
-		return cfs_op_errno_stale(rc);
+	} while (!rc && got.kind != CFS_LOCK_UNLOCK && tries_again(op, fh->i, &attempt));
+	if (rc || attempt.error)
+		return cfs_op_errno_stale(rc ? rc : attempt.error);
 	memset(lock, 0, sizeof(*lock));
 	lock->l_whence = SEEK_SET;
 	lock->l_type = got.kind == CFS_LOCK_READ ? F_RDLCK : got.kind == CFS_LOCK_WRITE ? F_WRLCK : F_UNLCK;
