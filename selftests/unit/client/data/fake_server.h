@@ -197,7 +197,7 @@ bool cfs_client_writes_wait(struct cfs_client *c)
 	return false;
 }
 
-/* stall.h, for a hard mount whose targets are never awaited */
+/* stall.h. Targets are never awaited; those that time out stand for the end of softerr's timeout. */
 void cfs_stall_note(struct cfs_client *c, enum cfs_stall_kind kind)
 {
 	(void)c, (void)kind;
@@ -218,7 +218,7 @@ bool cfs_stall_any(const struct cfs_client *c)
 int cfs_stall_count(struct cfs_client *c, uint64_t waited_ms)
 {
 	(void)c, (void)waited_ms;
-	return 0;
+	return fake.target_status == -ETIMEDOUT ? -ETIMEDOUT : 0;
 }
 
 int cfs_stall_count_behind(struct cfs_client *c, uint64_t waited_ms)

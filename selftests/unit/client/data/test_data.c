@@ -680,8 +680,8 @@ static void test_given_up(void **state)
 		fake.n_refused = 0;
 		assert_int_equal(cfs_data_fsync(d), codes[i]);
 		assert_in_range(fake.n_refused, 1, 2 * FAKE_REPLICAS);
-		/* that a process was killed is no news for others who have the file */
-		assert_int_equal(cfs_data_error(d, 0, true), codes[i] == -EINTR ? 0 : codes[i]);
+		/* neither a killed process nor an outage is news for others who have the file: the data stays dirty */
+		assert_int_equal(cfs_data_error(d, 0, true), codes[i] == -ESHUTDOWN ? codes[i] : 0);
 		fake.target_status = 0;
 		assert_int_equal(cfs_data_fsync(d), 0);
 	}
