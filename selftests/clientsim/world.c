@@ -155,7 +155,8 @@ static void run_under_faults(void)
 	while (!world.ending)
 		cfs_sim_step(world.sim);
 	await_processes();
-	if (!uses(USE_FAILOVERS) && cluster_term() != term)
+	/* A leader that reaches no storage node may suspect its own network, and hand over. */
+	if (!uses(USE_FAILOVERS) && !uses(USE_STORAGE) && cluster_term() != term)
 		fail("the faults of clients have cost shard 0 its leader");
 }
 
