@@ -7,8 +7,7 @@
 #define LIVE_PAUSE_MS	10u
 #define GIVE_UP_MS	60000u
 #define SESSION_TRIES	3u
-#define UNLEASED_MS	3000u	/* of OPENs in vain before a read goes without a lease: the kernel may then cache
-				 * for an instant what nothing covers, so it is the very last resort */
+#define UNLEASED_MS	3000u	/* of OPENs in vain before a read goes without a lease, unless the kernel would cache it */
 
 /* ---- replies of OPEN and EXTENTS ------------------------------------------------------ */
 static int parse_rep(struct cfs_data *d, struct cfs_data_open_buf *b, uint32_t len)
@@ -280,11 +279,11 @@ int cfs_acquire_lease(struct cfs_data *d, unsigned mode, uint64_t off, uint64_t 
 			give_up = cfs_data_now_ms() + GIVE_UP_MS;
 		tried_ms = cfs_data_now_ms();
 		if ((rep || how & CFS_WANT_ONCE) && !cfs_dirty_is_stranded(d) &&
-		    (!data_io || cfs_data_now_ms() > give_up - GIVE_UP_MS + UNLEASED_MS))
+		    (!data_io || (!cfs_pages_are_being_filled() && cfs_data_now_ms() > give_up - GIVE_UP_MS + UNLEASED_MS)))
 			break;
 		rc = 0;
 		if (cfs_data_now_ms() > give_up) {
-			cfs_err("inode %" PRIu64 ": no lease for writing within %u s", d->ino, GIVE_UP_MS / 1000);
+			cfs_err("inode %" PRIu64 ": no lease within %u s", d->ino, GIVE_UP_MS / 1000);
 			rc = -EIO;
 			break;
 		}

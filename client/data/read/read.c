@@ -109,8 +109,6 @@ static int64_t read_once(struct cfs_data *d, struct reading *r)
 	cfs_content_was_read(d, r->at.buf, off, r->at.pos, r->past);
 	if (rc >= 0 && cfs_pages_are_being_filled())
 		cfs_folios_given(d, (struct cfs_range){ off, r->end }, r->at.loan ? r->at.loan->bytes : r->at.buf, r->at.pos - off);
-	if (r->unleased && r->at.pos > off) /* the kernel is about to cache what no lease covers */
-		cfs_pages_drop_later(d, off, r->end);
 	return rc < 0 ? rc : (int64_t)(r->at.pos - off);
 }
 
