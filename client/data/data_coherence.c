@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* data_coherence.c - see data_coherence.h. */
-#include "client/data/passthrough/passthrough.h"
+#include "client/data/recall/recall.h"
 
 #define WRITE_PAGES_MS 30000u
 #define WRITE_PAGES_POLL_MS 1000u
@@ -66,7 +66,8 @@ bool cfs_data_lacks_writes(struct cfs_client *c, uint64_t ino)
 {
 	CFS_DATA_FIND_LOCKED(d, c, ino);
 
-	return d && (cfs_dirty_is_stranded(d) || cfs_dirty_has_silent_loss(d));
+	return d && (cfs_dirty_is_stranded(d) || cfs_dirty_has_silent_loss(d) ||
+		     cfs_recall_overtook_cut(d));
 }
 
 bool cfs_data_bypasses_pages(struct cfs_data *d)

@@ -297,9 +297,23 @@ void cfs_data_drain_recalled(struct cfs_client *c, const uint64_t *inos, unsigne
 		cfs_data_put(v[--found]);
 }
 
+void cfs_recall_note_cut(struct cfs_data *d, uint64_t size)
+{
+	const bool grown = cfs_attrs_size(d) > cfs_stored(d)->size;
+	const bool discards = grown || cfs_rangeset_last(cfs_dirty_ranges(d)).end > size;
+
+	d->recall.cut =
+		cfs_lease_mode(d) == CFS_LEASE_EXCL && discards ? CFS_CUT_DIRTY : CFS_CUT_STORED;
+}
+
+bool cfs_recall_overtook_cut(const struct cfs_data *d)
+{
+	return cfs_attrs_is_truncating(d) && d->recall.cut == CFS_CUT_OVERTAKEN;
+}
+
 /*
  * A truncation has already discarded dirty data, so a snapshot must follow it. It may itself be
- * waiting for this recall, though.
+ * waiting for this recall, though, and the snapshot is then marked as incomplete.
  */
 bool cfs_data_break_drained(struct cfs_client *c, uint64_t ino, unsigned to_mode)
 {
@@ -309,5 +323,7 @@ bool cfs_data_break_drained(struct cfs_client *c, uint64_t ino, unsigned to_mode
 
 	while (d && cfs_attrs_is_truncating(d) && cfs_data_sleep_until(d, until_ms))
 		;
+	if (d && d->recall.cut == CFS_CUT_DIRTY)
+		d->recall.cut = CFS_CUT_OVERTAKEN;
 	return open;
 }

@@ -16,6 +16,10 @@ void cfs_recall_lower(struct cfs_data *d, enum cfs_lease_mode to);
 bool cfs_recall_try_end(struct cfs_data *d);
 /* Ends it when no other client waits for the file, so that the pages and content may stay. */
 void cfs_recall_retire(struct cfs_data *d);
+/* A truncation to @size is about to discard the dirty data beyond it, and to ask the server. */
+void cfs_recall_note_cut(struct cfs_data *d, uint64_t size);
+/* Whether a snapshot that is taken now has neither that data nor the truncation. */
+bool cfs_recall_overtook_cut(const struct cfs_data *d);
 /* cfs_pages_sweep_shared(), which also copies the large folios that it has to leave behind. */
 enum cfs_sweep cfs_recall_sweep_shared(struct cfs_data *d, bool may_decline);
 /* Ends the offer, and has the program's descriptors counted in @n_open. May drop the lock. */

@@ -98,6 +98,7 @@ static int shrink(struct cfs_data *d, uint64_t size, bool kill_priv, struct cfs_
 {
 	struct cut t = { .d = d, .kill_priv = kill_priv };
 
+	cfs_recall_note_cut(d, size);
 	if (cfs_lease_mode(d) == CFS_LEASE_EXCL)
 		cfs_content_cut(d, size);
 	t.truncation = cfs_attrs_begin_truncation(d, size);

@@ -93,6 +93,80 @@ static void a_delayed_write_drops_the_page_that_was_read_meanwhile(void **state)
 	assert_int_equal(file->pages.write_drops_begun, 1);
 }
 
+static void *grant_leases_late(void *arg)
+{
+	usleep(3500000); /* beyond the time after which a direct read does without one */
+	pthread_mutex_lock(&fake.lock);
+	fake.refuse_pct = 0;
+	pthread_mutex_unlock(&fake.lock);
+	return arg;
+}
+
+static void the_kernel_gets_no_page_without_a_lease(void **state)
+{
+	pthread_t leader;
+	char page[5];
+
+	(void)state;
+	fake_recall(0, INO, CFS_LEASE_NONE);
+	fake.refuse_pct = 100;
+	assert_int_equal(pthread_create(&leader, NULL, grant_leases_late, NULL), 0);
+	cfs_data_pages_locked(file, 0, 4096, true);
+	assert_int_equal(cfs_data_read(file, page, sizeof(page), 0), sizeof(page));
+	cfs_data_pages_locked(file, 0, 4096, false);
+	pthread_join(leader, NULL);
+	assert_int_equal(fake_file(INO)->lease[0], CFS_LEASE_SHARED);
+}
+
+static void *truncate_to_one(void *arg)
+{
+	CFS_ASSERT(!cfs_data_setsize(file, 1, false, NULL));
+	return arg;
+}
+
+static void hold_requests(unsigned opcode)
+{
+	pthread_mutex_lock(&fake.lock);
+	fake.silent = opcode;
+	pthread_cond_broadcast(&fake.cond);
+	pthread_mutex_unlock(&fake.lock);
+}
+
+/* Whether a snapshot's recall reports missing writes, if it overtakes a truncation. */
+static bool marks_snapshot(void)
+{
+	pthread_t truncator;
+	bool marks;
+
+	hold_requests(CFS_OP_SETATTR);
+	assert_int_equal(pthread_create(&truncator, NULL, truncate_to_one, NULL), 0);
+	cfs_data_lock(file);
+	while (!cfs_attrs_is_truncating(file))
+		cfs_data_sleep_ms(file, 1);
+	cfs_data_unlock(file);
+	cfs_data_break_drained(fake.clients, INO, CFS_LEASE_SHARED);
+	marks = cfs_data_lacks_writes(fake.clients, INO);
+	hold_requests(0);
+	pthread_join(truncator, NULL);
+	assert_false(cfs_data_lacks_writes(fake.clients, INO));
+	return marks;
+}
+
+static void a_snapshot_without_the_writes_that_a_truncation_discarded_is_marked(void **state)
+{
+	(void)state;
+	assert_int_equal(cfs_data_fsync(file), 0);
+	assert_int_equal(cfs_data_write(file, "tail", 4, 5, 0), 4);
+	assert_true(marks_snapshot());
+}
+
+static void a_snapshot_before_a_truncation_of_stored_data_is_complete(void **state)
+{
+	(void)state;
+	assert_int_equal(cfs_data_fsync(file), 0);
+	assert_false(marks_snapshot());
+}
+
 #define STORY(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -101,6 +175,9 @@ int main(void)
 		STORY(a_reader_costs_no_refused_data),
 		STORY(an_unanswered_removal_is_no_loss),
 		STORY(a_delayed_write_drops_the_page_that_was_read_meanwhile),
+		STORY(the_kernel_gets_no_page_without_a_lease),
+		STORY(a_snapshot_without_the_writes_that_a_truncation_discarded_is_marked),
+		STORY(a_snapshot_before_a_truncation_of_stored_data_is_complete),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
