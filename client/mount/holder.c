@@ -379,6 +379,8 @@ static int next_ended(struct holder *h, int status)
 	return -1;
 }
 
+static void hear_last_messages(struct holder *h, pid_t pid);
+
 static int reap(struct holder *h)
 {
 	int status, code = -1;
@@ -390,6 +392,7 @@ static int reap(struct holder *h)
 		return daemon_ended(h, h->leave_by_ns ? W_EXITCODE(CFS_EXIT_LEFT, 0) : W_EXITCODE(0, SIGKILL));
 	}
 	while (code < 0 && (pid = waitpid(-1, &status, WNOHANG)) > 0) {
+		hear_last_messages(h, pid);
 		if (pid == h->now.pid)
 			code = daemon_ended(h, status);
 		else if (pid == h->next.pid)
@@ -501,6 +504,22 @@ static void hear_next(struct holder *h)
 	}
 	if (fd >= 0)
 		close(fd);
+}
+
+static bool is_readable(int sock)
+{
+	struct pollfd p = { .fd = sock, .events = POLLIN };
+
+	return poll(&p, 1, 0) > 0;
+}
+
+/* A child can send several messages and end before the holder runs again. Its socket ends with it. */
+static void hear_last_messages(struct holder *h, pid_t pid)
+{
+	while (pid == h->next.pid && is_readable(h->next.sock))
+		hear_next(h);
+	while (pid == h->now.pid && is_readable(h->now.sock))
+		hear_daemon(h);
 }
 
 static void obey_signal(struct holder *h)

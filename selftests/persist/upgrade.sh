@@ -20,7 +20,8 @@ for other in uring passthrough; do
 done
 out=$(claudefs mount -f -o persist=perhaps "$CLUSTER_ADDR" "$T_DIR" 2>&1)
 like "$out" "'persist=perhaps': must be auto, on or off" "persist=perhaps is refused"
-cluster_mount a persist
+mkdir bin && cp "$T_BIN/claudefs" bin/ # a copy, which can be replaced
+T_BIN=$T_DIR/bin cluster_mount a persist
 cluster_mount b
 wait_for 20 daemon_answers a
 
@@ -51,8 +52,16 @@ alter() { # OFFSET: one bit of the state that the holder keeps (client/core/pers
 }
 old=$(daemon_pid a)
 alter 692	# init_out: flags
+# The new program stops the holder, which thus finds the refusal and the exit at the same time.
+mv bin/claudefs bin/real
+printf '%s\n' '#!/bin/sh' 'kill -STOP $PPID' "echo \$\$ >$T_DIR/next.pid" "exec $T_DIR/bin/real \"\$@\"" |
+	install /dev/stdin bin/claudefs
+has_ended() { [ -s next.pid ] && tap_gone "$(<next.pid)"; }
+{ wait_for 30 has_ended; kill -CONT "$(cluster_pid a)"; } &
 out=$(claudefs upgrade "$T_DIR/a" 2>&1)
 like "$?: $out" "^1: .*does not take over: the mount has FUSE flags [0-9a-f]+, this program negotiates" "other flags are refused"
+wait $!
+mv bin/real bin/claudefs
 alter 692
 alter 8		# version
 out=$(claudefs upgrade "$T_DIR/a" 2>&1)
