@@ -13,7 +13,7 @@
 # Lines such as "# timeout: 900" in the first twelve of a case's source change how it runs:
 #   lane: gate, ci, vm, long, portable, or a list such as gate,long (required; without --lane a case runs as in its first lane)
 #   guest: yes (needs the VM's kernel: in the vm lane it is run there, by vm/cases)
-#   timeout: SECONDS (300)   parallel: yes (beside others)   variant: asan (which build's programs, release)
+#   timeout: SECONDS (300)   parallel: yes (beside others)   variant: asan (which build's programs, release; ignored with --lane gate)
 #   parallel: idle (as yes, but it mostly waits, so it starts first)
 #   parallel: background (only computes: it runs at a low priority, with ten times its timeout. The default for the
 #      simulator and the server's unit tests)

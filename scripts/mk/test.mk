@@ -1,6 +1,6 @@
 # test.mk: the test lanes and the linters; see docs/internals/testing.md.
 .PHONY: test test-repeat test-ci test-vm test-long test-portable test-tiers tests-build
-.PHONY: gate-programs lane-programs threaded-units objects check-clang lint lint-changed
+.PHONY: gate-programs ci-programs lane-programs threaded-units objects check-clang lint lint-changed
 
 TEST_VARIANTS := release asan fuzz tsan
 GATE_OPTIONS := --lane gate $(if $(V),,--quiet)
@@ -27,7 +27,7 @@ test-repeat:					## the gate again and again: ROUNDS=10, of them COLD=0 with col
 	@selftests/repeat.sh $(if $(T),'$(T)')
 
 test-ci:					## the gate, and the further cases that .ci/run adds
-	$(call run_tests,gate asan_ci,--lane ci,gate)
+	$(call run_tests,ci asan_ci,--lane ci,gate)
 
 test-vm:					## the tests that boot a virtual machine; T=pattern, RESUME=1 or FAILED=1 runs a part
 	$(call run_tests,release asan,--lane vm)
@@ -45,6 +45,7 @@ test-tiers:					## the POSIX, model, coherence, kill and crash suites in every t
 	@T_LONG=1 $(MAKE) --no-print-directory test T='@|^vm/(tiers|bpf)|^tiers/'
 
 build_gate := VARIANT=release CC=gcc gate-programs
+build_ci := $(build_gate) ci-programs
 build_release := VARIANT=release CC=gcc everything
 build_asan := VARIANT=asan CC=gcc everything
 build_fuzz := VARIANT=fuzz everything
@@ -53,6 +54,7 @@ build_asan_gate := VARIANT=asan CC=gcc LANES=gate lane-programs
 build_asan_ci := VARIANT=asan CC=gcc LANES='gate|ci' lane-programs
 build_fsal := VARIANT=release CC=gcc fsal
 title_gate := the test programs
+title_ci := the test programs
 title_asan_gate := with sanitizers
 title_asan_ci := with sanitizers
 title_fsal := the NFS-Ganesha module
@@ -60,22 +62,24 @@ build_phase = scripts/build-phase.sh 'building $(or $(title_$(1)),the $(1) varia
 tests-build:
 	+@$(foreach v,$(TEST_VARIANTS),$(call build_phase,$(v)) &&) true
 
-# The gate runs the unit tests of the asan variant only.
-gate-programs: all $(LIBS) $(filter-out $(UNITS),$(TEST_PROGRAMS))
+# The gate runs the unit tests and the simulator of the asan variant only.
+gate-programs: all $(LIBS) $(filter-out $(UNITS) $(SIM),$(TEST_PROGRAMS))
+ci-programs: $(SIM)
 
 # The client's unit tests that start threads, for coherence/client_units.
 threaded-units: $(patsubst %.c,$(O)/%,$(shell grep -rls --include='*.c' pthread_create selftests/unit/client))
 
-# What the cases of LANES run in the asan variant: their own programs, and the helper programs that
-# a script with "variant: asan" or a shared library of scripts names.
+# What the cases of LANES run in the asan variant: their own programs. The ci lane adds what a script
+# with "variant: asan" needs: the programs, and the helpers that it or a library of scripts names.
 ifdef LANES
 in_lanes = $(shell grep -lE '^\W*lane: (\w+,)*($(LANES))\b' $(1))
+lane-programs: $(SHARED_LIB) $(O)/lib/pkgconfig/claudefs.pc $(SIM) $(FUZZERS) \
+	$(patsubst %.c,$(O)/%,$(call in_lanes,$(SRC_unit)))
+ifneq ($(LANES),gate)
 ASAN_SCRIPTS := $(call in_lanes,$$(grep -l 'variant: asan' selftests/*/*.sh))
 ASAN_HELPERS := $(shell grep -ohP 'T_PROGS"?/\K\w+' $(ASAN_SCRIPTS) selftests/lib/*.sh)
-lane-programs: $(PROGRAMS) $(SHARED_LIB) $(O)/lib/pkgconfig/claudefs.pc \
-	$(filter-out $(UNITS) $(PROGS) $(FLEET),$(TEST_PROGRAMS)) \
-	$(patsubst %.c,$(O)/%,$(call in_lanes,$(SRC_unit))) \
-	$(filter $(addprefix %/,$(ASAN_HELPERS)),$(PROGS))
+lane-programs: $(PROGRAMS) $(filter $(addprefix %/,$(ASAN_HELPERS)),$(PROGS))
+endif
 endif
 
 objects: $(OBJECTS) $(call obj,$(SRC_mirror))	## compile every source and link nothing, as the compiler matrix does

@@ -1,5 +1,5 @@
 # case.sh: runs one case in its namespaces, and judges the result. Part of run.sh, which sets
-# `root`, `work`, `isolate` and `fixed`.
+# `lane`, `root`, `work`, `isolate` and `fixed`.
 # shellcheck shell=bash disable=SC2154
 
 tag() { # SOURCE NAME
@@ -19,10 +19,10 @@ duration() { # START TIMES-FILE
 }
 
 run_case() { # NAME SOURCE COMMAND...
-	local name=$1 source=$2 note=$work/${1//\//_} limit variant again space=("${isolate[@]}") start=$EPOCHREALTIME
+	local name=$1 source=$2 note=$work/${1//\//_} limit variant='' again space=("${isolate[@]}") start=$EPOCHREALTIME
 	shift 2
 	limit=$(tag "$source" timeout)
-	variant=$(tag "$source" variant)
+	[ "$lane" = gate ] || variant=$(tag "$source" variant)
 	limit=$((${limit:-300} * (${T_LONG:-0} ? 5 : 1) * ${T_SLOW:-1}))
 	[ "$T_PARALLEL" != background ] || limit=$((limit * 10)) # it gets only the CPU time that others leave
 	export T_RUN=$work T_DIR=$root/$name T_BIN=$B/${variant:-release}/bin T_PROGS=$B/${variant:-release}/selftests/progs
