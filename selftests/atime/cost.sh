@@ -1,7 +1,7 @@
 #!/bin/bash
 # Four readers of an old data set cause few log entries, no recall and no growth of a snapshot.
 # Accesses arrive unasked, also on a full cluster, and outlast a restart of the server.
-# lane: ci,long
+# lane: long
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

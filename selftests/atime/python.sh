@@ -1,6 +1,6 @@
 #!/bin/bash
 # Python's reads move access times, also in a worker that ends without a disconnect.
-# lane: ci
+# lane: long
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

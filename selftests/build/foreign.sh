@@ -1,6 +1,6 @@
 #!/bin/bash
 # The runner leaves the mounts and BPF pins of others alone, with and without namespaces.
-# lane: gate
+# lane: ci
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # After `make up`, with or without sudo, the user who typed it can write to the mount, and the three
 # suggested commands work. The README's variants work after a plain `make up`, and remove no data.
-# lane: gate,long
+# lane: ci,long
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Further founders take the members and the replica count from the first, and refuse conflicts. A
 # corrected command is not ignored. --journal keeps data off its disk. One token enrols two clients.
-# lane: gate
+# lane: ci
 # parallel: yes
 # timeout: 180
 # shellcheck source=selftests/lib/tap.sh

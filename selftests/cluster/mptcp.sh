@@ -1,7 +1,7 @@
 #!/bin/bash
 # A mount reaches three servers over two links with MPTCP. Either link is cut while fio writes and
-# verifies: there is no error, and every connection survives.
-# lane: gate
+# verifies: there is no error, and every connection survives. The gate cuts only the first.
+# lane: gate,long
 # timeout: 300
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -32,7 +32,7 @@ for link in 1 2; do # a limit makes the scheduler use both
 	tc qdisc add dev link$link root tbf rate 200mbit burst 256k latency 20ms
 done
 links_servers 3 "mptcp = on"
-for link in 1 2; do
+for link in $(by_lane 1 '1 2'); do
 	cluster_mount m$link mptcp
 	verify_until_stopped m$link &
 	writer=$!

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Another mount writes a file while this one has many unsynced stores, or many busy readers.
-# lane: gate
+# lane: ci
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

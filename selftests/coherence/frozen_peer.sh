@@ -1,7 +1,7 @@
 #!/bin/bash
 # Calls that wait for a frozen client share a few connections, and leave workers, credits and slots
 # for other calls, even if they outnumber the slots. Afterwards the spare connections close.
-# lane: gate
+# lane: ci
 # parallel: idle
 # tiers: yes
 # shellcheck source=selftests/lib/tap.sh

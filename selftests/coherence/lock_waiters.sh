@@ -1,7 +1,7 @@
 #!/bin/bash
 # Hundreds of blocking lock requests (thousands in the long lane) all get their turn, stay
 # killable, and hold up neither the mount, other locks nor deadlock detection.
-# lane: ci,long
+# lane: long
 # parallel: yes
 # tiers: yes
 # shellcheck source=selftests/lib/tap.sh

@@ -17,7 +17,7 @@ gates=() rounds=${T_RACE_ROUNDS-$(by_lane 40 260)}
 [ ! -d /sys/module/claudefs_gate ] || { cluster_tier_has passthrough && gates=(--gates); }
 cluster_start
 for m in a b c d; do cluster_mount "$m"; done
-tap_from "$T_PROGS/sharedfile" "${gates[@]}" --procs 4 --rounds "$rounds" "$T_DIR/a" "$T_DIR/b"
+in_gate || tap_from "$T_PROGS/sharedfile" "${gates[@]}" --procs 4 --rounds "$rounds" "$T_DIR/a" "$T_DIR/b"
 tap_from "$T_PROGS/sharedfile" "${gates[@]}" --procs 8 --rounds "$rounds" "$T_DIR/a" "$T_DIR/b" "$T_DIR/c" "$T_DIR/d"
 if cluster_real; then
 	enough=$((${T_SLOW:-1} > 1 ? 10 : 100))

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Health counts more corrupt files than it names. `meta lost` lists each under all its names, and
 # rsync restores them from that list.
-# lane: ci,long
+# lane: long
 # parallel: yes
 # timeout: 600
 # shellcheck source=selftests/lib/tap.sh

@@ -2,7 +2,7 @@
 # A data drive that shows its label, and then hangs while its store loads, blocks neither the start,
 # nor changes of other disks, nor the stop.
 # timeout: 300
-# lane: ci
+# lane: long
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Creating, writing and removing files leaves nothing behind in the client: a removed file is freed
 # at once, and memory reaches a plateau. T_LONG=1 makes 1.3 million files.
-# lane: gate,long
+# lane: ci,long
 # timeout: 900
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Programs can write more files at once than their client has descriptors.
-# lane: gate
+# lane: ci
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # fsck names the files that have lost data, when an object is missing and when a bit of one has flipped, and --repair does not
 # call fixed what it cannot mend. The server then refuses that file alone, and names the object.
-# lane: gate
+# lane: long
 # parallel: yes
 # timeout: 300
 # shellcheck source=selftests/lib/tap.sh

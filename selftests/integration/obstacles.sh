@@ -2,7 +2,7 @@
 # A mount and the library work without io_uring. Errors, doctor and status name the sysctl, seccomp,
 # SELinux, AppArmor, a firewall or a container, and the remedy. A seccomp filter makes the calls
 # fail, and the settings are mocks in this case's mount namespace.
-# lane: gate
+# lane: ci
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # server_basic.sh: claudefsd by itself, spoken to in the bare protocol: what it answered survives kill -9, the loss of the
 # state directory, and a machine that seems to have crashed; checkpoints; daemon, signals, notifications.
-# lane: ci
+# lane: long
 # needs: io_uring
 # parallel: yes
 # timeout: 300

@@ -1,6 +1,6 @@
 #!/bin/bash
 # With TLS, a mount keeps its spare connections through a pause that would close plain ones.
-# lane: gate
+# lane: ci
 # parallel: idle
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Among many sessions, a mount fetches a TLS ticket from each metadata server. Its later connections
 # resume, also to a new leader.
-# lane: gate
+# lane: ci
 # parallel: idle
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

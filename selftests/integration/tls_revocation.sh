@@ -1,6 +1,6 @@
 #!/bin/bash
 # With a site's own CA: a revoked intermediate admits nobody, and a lapsed list stays in force.
-# lane: gate
+# lane: ci
 # parallel: yes
 . "$T_TOP/selftests/lib/tap.sh"
 . "$T_TOP/selftests/lib/cluster.sh"

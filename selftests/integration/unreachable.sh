@@ -1,7 +1,7 @@
 #!/bin/bash
 # A client that cannot connect names the server and the true reason: in the output of mount, cluster
 # join and doctor, in its status and in its log. Routes and mocks in this namespace cause each failure.
-# lane: gate
+# lane: ci
 # parallel: yes
 # timeout: 180
 # shellcheck source=selftests/lib/tap.sh

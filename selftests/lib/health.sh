@@ -21,8 +21,7 @@ health_expect() { # STATE EXIT-STATUS SERVER...
 	done
 }
 health_metrics() { # SERVER
-	python3 -c 'import sys, urllib.request as u; print(u.urlopen(sys.argv[1]).read().decode())' \
-		"http://127.0.0.1:961$1/metrics"
+	curl -qfsS --noproxy '*' "http://127.0.0.1:961$1/metrics"
 }
 health_cluster() { # three servers with two copies and metrics
 	local i members='1@127.0.0.1:9511 2@127.0.0.1:9512 3@127.0.0.1:9513'

@@ -1,7 +1,7 @@
 #!/bin/bash
 # libclaudefs grants and refuses what the kernel does on a mount, for the same users, groups, modes
 # and ACLs, and leaves the same attributes behind. The library runs under ASan and UBSan.
-# lane: gate
+# lane: ci
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Owners, groups, ACLs and capabilities are translated in both directions. An unmapped ID stops
 # the round and names the file, until the file or the map is corrected.
-# lane: gate
+# lane: ci
 # parallel: yes
 # timeout: 900
 # shellcheck source=selftests/lib/tap.sh

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Random operations of one process, and of three, on one mount give what a plain directory gives. T_SEEDS="7 8"
 # repeats seeds, T_OPS their length. See selftests/progs/model.c.
-# lane: gate,long
+# lane: long
 # parallel: yes
 # timeout: 400
 # tiers: yes

@@ -1,6 +1,6 @@
 #!/bin/bash
 # top --cluster keeps working, and counting, after a client's takeover and a leader's death.
-# lane: ci
+# lane: long
 # parallel: yes
 # timeout: 600
 # shellcheck source=selftests/lib/tap.sh

@@ -9,9 +9,9 @@
 . "$T_TOP/selftests/lib/cluster.sh"
 
 cat >"$T_DIR/scrape" <<'EOF2'
-import re, sys, urllib.request
-# scrape PORT METRIC [LABELS-REGEX]: prints the sum of its samples, after a check of the whole page
-page = urllib.request.urlopen(f'http://127.0.0.1:{sys.argv[1]}/metrics', timeout=10).read().decode()
+import re, sys
+# scrape PORT METRIC [LABELS-REGEX] <PAGE: prints the sum of its samples, after a check of the whole page
+page = sys.stdin.read()
 types, seen, total, found = {}, set(), 0, False
 for line in page.splitlines():
 	m = re.fullmatch(r'# TYPE (claudefs_[a-z0-9_]+) (counter|gauge|histogram)', line)
@@ -33,13 +33,11 @@ for line in page.splitlines():
 assert page.endswith('\n')
 print(f'{total:.15g}' if found else 'none')
 EOF2
-scrape() { python3 "$T_DIR/scrape" "$@" 2>&1 | tail -n 1; }
+http() { curl -qsS --noproxy '*' --max-time "$(slow 10)" "http://127.0.0.1:$1$2" "${@:3}"; } # PORT PATH OPTION...
+scrape() { http "$1" /metrics -f | python3 -IS "$T_DIR/scrape" "$@" 2>&1 | tail -n 1; }
+has_connections() { [ "$(scrape "$sport" claudefs_server_connections)" -ge "$1" ]; }
 free_port() { python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])'; }
-code() { python3 -c "
-import http.client, sys
-c = http.client.HTTPConnection('127.0.0.1', int(sys.argv[1]), timeout=10)
-c.request(sys.argv[2], sys.argv[3])
-print(c.getresponse().status)" "$@"; }
+code() { http "$1" "$3" -X "$2" -o /dev/null -w '%{http_code}'; } # PORT METHOD PATH
 
 cluster_start
 cluster_stop
@@ -121,7 +119,7 @@ time.sleep(600)' "$CLUSTER_ADDR" >"$T_DIR/many" &
 many=$!
 wait_for 60 test -s "$T_DIR/many"
 kill -CONT "$(cluster_pid server)"
-wait_for 60 sh -c "[ \$(python3 '$T_DIR/scrape' $sport claudefs_server_connections) -ge 900 ]"
+wait_for 60 has_connections 900
 if [ "$(ring entries_full)" -ge 4 ] && [ "$(ring grown)" = 0 ]; then
 	diag "this kernel does not resize rings"
 else

@@ -1,6 +1,6 @@
 #!/bin/bash
 # The dirty pages of a persistent mount's mapping share commits, in msync and in a recall.
-# lane: gate
+# lane: ci
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

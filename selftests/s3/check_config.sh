@@ -1,6 +1,6 @@
 #!/bin/bash
 # `claudefsd --check-config` and `claudefs doctor` name what is wrong with [s3], and print no secret.
-# lane: gate
+# lane: ci
 # parallel: yes
 . "$T_TOP/selftests/lib/tap.sh"
 . "$T_TOP/selftests/lib/cluster.sh"

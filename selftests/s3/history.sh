@@ -1,7 +1,7 @@
 #!/bin/bash
 # where, evict, pin, unpin and flush do their job on snapshots and clones, or refuse at once, and a
 # file in the trash loses its pin. The long lane repeats this on an added shard, and moves a volume.
-# lane: gate,long
+# lane: ci,long
 # parallel: yes
 # timeout: 600
 # shellcheck source=selftests/lib/tap.sh

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Evicted reads spread over metadata servers and storage nodes, and fetch the data once. So do the
 # parts of one file. Small files meet their neighbours. A seventh server has no [s3] section.
-# lane: ci,long
+# lane: long
 # parallel: yes
 # timeout: 600
 # shellcheck source=selftests/lib/tap.sh

@@ -1,6 +1,6 @@
 #!/bin/bash
 # The S3 client waits for a store that throttles it, and still reports one that accepts nothing.
-# lane: gate,long
+# lane: ci,long
 # parallel: yes
 . "$T_TOP/selftests/lib/tap.sh"
 . "$T_TOP/selftests/lib/s3.sh"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Data sets of small files: the requests for a file, prefetching in listing order, and what the
 # cache keeps of a set that exceeds it.
-# lane: gate
+# lane: ci
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Damage to the cache directory never yields wrong bytes, a full cache disk only costs speed, and
 # cachesize bounds the disk blocks in use.
-# lane: gate
+# lane: ci
 # parallel: yes
 # timeout: 300
 # shellcheck source=selftests/lib/tap.sh

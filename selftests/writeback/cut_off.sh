@@ -2,7 +2,7 @@
 # A client that receives nothing loses its files and locks to another mount. It serves no stale
 # page meanwhile, and its revoked locks let nothing through afterwards. In the gate the client is
 # evicted, and in the long lane it stays silent.
-# lane: gate,long
+# lane: ci,long
 # parallel: yes
 . "$T_TOP/selftests/lib/tap.sh"
 . "$T_TOP/selftests/lib/cluster.sh"

@@ -2,7 +2,7 @@
 # A busy client is cut off from three servers, and evicted: once its requests are lost, and once the
 # replies. Its programs wait, and then go on without an error. In the long lane the partition also
 # outlasts the timeouts of a read from its targets, and with T_LONG=1 those of a write.
-# lane: ci,long
+# lane: long
 # parallel: yes
 # timeout: 600
 . "$T_TOP/selftests/lib/tap.sh"
