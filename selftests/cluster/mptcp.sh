@@ -32,7 +32,7 @@ for link in 1 2; do # a limit makes the scheduler use both
 	tc qdisc add dev link$link root tbf rate 200mbit burst 256k latency 20ms
 done
 links_servers 3 "mptcp = on"
-for link in $(by_lane 1 '1 2'); do
+for link in 1 2; do
 	cluster_mount m$link mptcp
 	verify_until_stopped m$link &
 	writer=$!
@@ -54,6 +54,7 @@ for link in $(by_lane 1 '1 2'); do
 	fi
 	links_mend $link
 	cluster_umount m$link
+	! in_gate || break
 done
 servers_stop
 cluster_end
