@@ -360,16 +360,18 @@ bool cfs_client_any_target(struct cfs_client *c, uint64_t hash, uint32_t *ret_ta
 {
 	const uint64_t now_ns = cfs_boot_ns();
 	const struct cfs_map *map;
-	bool found = false;
+	bool found = false, good = false;
 
 	pthread_rwlock_rdlock(&c->map_lock);
 	map = c->map ? c->map->placement : NULL;
-	for (uint32_t i = 0; map && i < map->n_targets && !found; i++) {
+	for (uint32_t i = 0; map && i < map->n_targets && !good; i++) {
 		const struct cfs_target *t =
 			&map->targets[(hash % map->n_targets + i) % map->n_targets];
 
-		found = t->up && !is_avoided(c->map, t, now_ns);
-		*ret_target = t->id;
+		good = t->up && !is_avoided(c->map, t, now_ns);
+		if (good || (t->up && !found))
+			*ret_target = t->id;
+		found |= t->up;
 	}
 	pthread_rwlock_unlock(&c->map_lock);
 	return found;

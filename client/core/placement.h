@@ -43,7 +43,7 @@ struct cfs_awaited_target {
 unsigned cfs_client_awaited_targets(struct cfs_client *c, struct cfs_awaited_target *ret,
 				    unsigned max);
 
-/* A target that is expected to answer, chosen by @hash. False if there is none. */
+/* A target that is up, chosen by @hash, and if possible not avoided. False if there is none. */
 bool cfs_client_any_target(struct cfs_client *c, uint64_t hash, uint32_t *ret_target);
 /* An id for a new object of file @ino. False if the pool has no writable group. */
 bool cfs_client_new_oid_in(struct cfs_client *c, uint64_t ino, enum cfs_pool_id pool,
