@@ -21,7 +21,7 @@
  *	cfs_now()			boot time in ns
  *	cfs_load(p)			what stands in a word of the gate, in program order with all other loads
  *	cfs_key(req, size)		struct cfs_bpf_name_key or cfs_bpf_long_key, or NULL; see bpf/kmod/claudefs_fuse.h
- *	cfs_room(req, size)		where the reply goes, which will be sent; NULL: that is not its size
+ *	cfs_room(req, size)		where the reply goes, which will be sent; NULL: the kernel's is shorter
  *	cfs_find_name(key), cfs_find_long(key), cfs_find_attr(ino), cfs_find_dir(ino)	the map's element, or NULL
  *	CFS_ANSWER_FN, _INLINE		how a function is declared that is to have a stack frame of its own, and one that is not:
  *					a program has 512 bytes of stack in all

@@ -14,6 +14,8 @@
 
 #include <claudefs/bpf_opens.h>
 
+#include "uapi/fuse_open.h"
+
 #define CFS_SWAP_TRIES 4 /* then the client does it */
 
 /*
@@ -41,7 +43,7 @@ CFS_ANSWER_INLINE struct cfs_bpf_open *cfs_find_open(uint64_t ino)
 CFS_ANSWER_FN int cfs_answer_open(struct cfs_fuse_req *req)
 {
 	struct cfs_bpf_open *e = cfs_find_open(req->nodeid);
-	struct fuse_open_out *out = e ? cfs_room(req, sizeof(*out)) : NULL;
+	struct fuse_open_out *out = e ? cfs_room(req, CFS_FUSE_OPEN_OUT_BYTES) : NULL;
 	struct cfs_bpf_closes *closes = cfs_find_closes();
 
 	if (!closes || *(volatile uint64_t *)&closes->paused)
@@ -56,7 +58,7 @@ CFS_ANSWER_FN int cfs_answer_open(struct cfs_fuse_req *req)
 			continue;
 		if (__sync_fetch_and_add(&closes->unreleased, 1) >= CFS_OPEN_UNRELEASED_MAX - 1)
 			__sync_lock_test_and_set(&closes->paused, 1);
-		__builtin_memset(out, 0, sizeof(*out));
+		__builtin_memset(out, 0, CFS_FUSE_OPEN_OUT_BYTES);
 		out->fh = (next & ~(CFS_OPEN_SERIAL - 1)) | CFS_OPEN_HANDLE_TAG;
 		out->open_flags = cfs_open_reply_flags;
 		return 0;

@@ -102,7 +102,7 @@ formatted=() sources=() headers=() bpf=() scripts=()
 while IFS= read -r file; do
 	[[ $file != *.[ch] ]] || formatted+=("$file")
 	case $file in
-	bpf/kmod/*.[ch] | selftests/vm/large_folios/*.c) ;; # these compile only inside a kernel build
+	bpf/kmod/*.[ch] | selftests/vm/*/*.c) ;; # these compile only inside a kernel build
 	client/nfs/preload/*.c) sources+=("$file") ;;
 	client/nfs/*.[ch]) ;; # these need Ganesha's headers: see `make lint-fsal`
 	tools/fio/*.c) ;; # this needs fio's headers

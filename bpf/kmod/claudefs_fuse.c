@@ -118,11 +118,15 @@ __bpf_kfunc u8 *cfs_fuse_key(struct cfs_fuse_req *req, const size_t rdwr_buf_siz
 __bpf_kfunc u8 *cfs_fuse_reply(struct cfs_fuse_req *req, const size_t rdwr_buf_size)
 {
 	struct kern_req *k = container_of(req, struct kern_req, r);
+	u8 *reply;
 
-	if (!rdwr_buf_size || rdwr_buf_size != k->r.out_size)
+	if (!rdwr_buf_size || rdwr_buf_size > k->r.out_size)
 		return NULL;
+	reply = FIELD(k->args + OFF_fuse_args__out_args, fuse_arg, value, u8 *);
+	if (rdwr_buf_size < k->r.out_size)	/* members that are newer than the program */
+		memset(reply + rdwr_buf_size, 0, k->r.out_size - rdwr_buf_size);
 	k->filled = true;
-	return FIELD(k->args + OFF_fuse_args__out_args, fuse_arg, value, u8 *);
+	return reply;
 }
 
 __bpf_kfunc_end_defs();
@@ -145,6 +149,15 @@ static int kfunc_filter(const struct bpf_prog *prog, u32 kfunc_id)
 
 static const struct btf_kfunc_id_set cfs_kfunc_set = { .owner = THIS_MODULE, .set = &cfs_kfunc_ids, .filter = kfunc_filter };
 
+/* The reply has the length that the request asks for, which can differ from that of the header's structure. */
+static bool describe_reply(struct kern_req *k)
+{
+	if (FIELD(k->args, fuse_args, out_numargs, u8) != 1)
+		return false;
+	k->r.out_size = FIELD(k->args + OFF_fuse_args__out_args, fuse_arg, size, u32);
+	return true;
+}
+
 /* what a program may see of this request, taken out of its arguments; false: it is not for programs */
 static bool describe(struct kern_req *k, void *args, bool opens)
 {
@@ -164,29 +177,25 @@ static bool describe(struct kern_req *k, void *args, bool opens)
 			return false;
 		k->name = in_value(args, name_arg);
 		k->r.name_len = strnlen(k->name, in_size(args, name_arg));
-		k->r.out_size = sizeof(struct fuse_entry_out);
-		break;
+		return describe_reply(k);
 	case FUSE_GETATTR:
 		k->r.arg = ((const struct fuse_getattr_in *)in_value(args, 0))->getattr_flags;
-		k->r.out_size = sizeof(struct fuse_attr_out);
-		break;
+		return describe_reply(k);
 	case FUSE_STATX:
 		k->r.arg = ((const struct fuse_statx_in *)in_value(args, 0))->getattr_flags;
-		k->r.out_size = sizeof(struct fuse_statx_out);
-		break;
+		return describe_reply(k);
 	case FUSE_GETXATTR:
 		if (in_numargs < 2 || !in_size(args, 1))
 			return false;
 		k->r.arg = ((const struct fuse_getxattr_in *)in_value(args, 0))->size;
 		k->r.name_len = in_size(args, 1) - 1;
 		k->name = in_value(args, 1);
-		break;
+		return true;
 	case FUSE_OPEN:
 		if (!opens)
 			return false;
 		k->r.arg = ((const struct fuse_open_in *)in_value(args, 0))->flags;
-		k->r.out_size = sizeof(struct fuse_open_out);
-		break;
+		return describe_reply(k);
 	case FUSE_FLUSH:
 		k->r.arg = lower_32_bits(((const struct fuse_flush_in *)in_value(args, 0))->fh);
 		k->filled = true;
@@ -201,8 +210,6 @@ static bool describe(struct kern_req *k, void *args, bool opens)
 	default:
 		return false;
 	}
-	return !k->r.out_size || (FIELD(args, fuse_args, out_numargs, u8) == 1 &&
-				  FIELD(args + OFF_fuse_args__out_args, fuse_arg, size, u32) == k->r.out_size);
 }
 
 /* ask the program; true: answered, *ret_error is 0 or -errno */

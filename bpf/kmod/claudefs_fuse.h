@@ -46,7 +46,8 @@ struct claudefs_fuse_ops {
  *	nodeid, then the name padded with zeros: rdwr_buf_size bytes of the module's, to look up with. NULL: the name is
  *	too long for them, or there is none. What an earlier call gave is overwritten.
  * __u8 *cfs_fuse_reply(struct cfs_fuse_req *req, const size_t rdwr_buf_size)
- *	where the reply goes, what is there now being of no interest. NULL: rdwr_buf_size is not out_size
+ *	where the reply goes, what is there now being of no interest. NULL: rdwr_buf_size exceeds out_size.
+ *	The rest of a longer reply is zeroed. Modules up to release 0.4 accept only out_size itself
  */
 #define CFS_FUSE_KEY_MAX	264u
 

@@ -8,6 +8,7 @@
 #include "base/base.h"
 #include "base/log.h"
 #include "client/mount/probe/trial_fs.h"
+#include "uapi/fuse_open.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -62,7 +63,7 @@ static int answer(struct cfs_trial *trial, const struct fuse_in_header *request,
 			(struct fuse_attr_out){ .attr_valid = VALID_S, .attr = attr };
 		return sizeof(struct fuse_attr_out);
 	case FUSE_OPEN:
-		return sizeof(struct fuse_open_out);
+		return CFS_FUSE_OPEN_OUT_BYTES;
 	case FUSE_READ:
 		return read_in->size <= CFS_TRIAL_IO_MAX ? (int)read_in->size : -EIO;
 	case FUSE_WRITE:
