@@ -23,7 +23,9 @@ exported-MODULE_STRUCT_OPS := __register_bpf_struct_ops
 
 obj-m := claudefs_fuse.o claudefs_gate.o claudefs_nfsd.o
 claudefs_gate-y := $(patsubst $(src)/%.c,%.o,$(sort $(wildcard $(src)/gate_*.c)))
-ccflags-y := -I$(src) -I$(obj)/generated
+# DKMS does not replace a module by one with the same version and sources.
+module_version := $(shell sed -n 's/^PACKAGE_VERSION=//p' $(src)/dkms.conf)
+ccflags-y := -I$(src) -I$(obj)/generated -DCFS_MODULE_VERSION='$(module_version)'
 
 probes = $(patsubst $1-%,$(obj)/generated/have-%.h,$(sort $(filter $1-%,$(.VARIABLES))))
 probe_inputs := $(src)/Makefile $(obj)/generated/kernel_btf.h

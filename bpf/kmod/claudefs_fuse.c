@@ -446,4 +446,4 @@ module_exit(claudefs_fuse_exit);
 MODULE_LICENSE("GPL");
 MODULE_AUTHOR("The ClaudeFS authors");
 MODULE_DESCRIPTION("BPF programs answer FUSE requests (struct_ops claudefs_fuse_ops)");
-MODULE_VERSION("1");
+MODULE_VERSION(CFS_MODULE_VERSION);

@@ -55,4 +55,4 @@ module_exit(claudefs_nfsd_exit);
 MODULE_LICENSE("GPL");
 MODULE_AUTHOR("The ClaudeFS authors");
 MODULE_DESCRIPTION("User xattrs of ClaudeFS mounts for the kernel's NFS server");
-MODULE_VERSION("1");
+MODULE_VERSION(CFS_MODULE_VERSION);

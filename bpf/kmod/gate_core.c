@@ -1178,4 +1178,4 @@ module_exit(claudefs_gate_exit);
 MODULE_LICENSE("GPL");
 MODULE_AUTHOR("The ClaudeFS authors");
 MODULE_DESCRIPTION("Backing files for FUSE passthrough that can be taken back");
-MODULE_VERSION("1");
+MODULE_VERSION(CFS_MODULE_VERSION);

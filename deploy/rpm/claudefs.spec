@@ -12,7 +12,8 @@
 # RHEL 9's default Python is too old. It has 3.12 from 9.4, and that is RHEL 10's default.
 %global python_abi 3.12
 %global site_packages /usr/lib/python%{python_abi}/site-packages
-%global dkms_module -m claudefs-fuse -v 1
+%global dkms_version 1.%{claudefs_version}
+%global dkms_module -m claudefs-fuse -v %{dkms_version}
 %global summary_line ClaudeFS is a scale-out POSIX file system.
 
 Name:           claudefs
@@ -128,8 +129,9 @@ if [ -d /run/systemd/system ]; then
 	modprobe -qb tls 2>/dev/null || :
 fi
 
-# Every release has the same module version, so an upgrade removes the old modules before it builds
-# the new ones. The build is refused for older kernels, which must not fail the installation.
+# The builds of one release have the same module version, so an upgrade removes the old modules
+# before it builds the new ones. The build is refused for older kernels, which must not fail the
+# installation.
 %preun fuse-dkms
 dkms remove %{dkms_module} --all -q || :
 
@@ -179,7 +181,7 @@ dkms install %{dkms_module} || :
 %doc /usr/share/doc/python3-claudefs
 
 %files fuse-dkms
-/usr/src/claudefs-fuse-1
+/usr/src/claudefs-fuse-%{dkms_version}
 
 %changelog
 * %{claudefs_date} %{claudefs_packager} - %{version}-%{release}

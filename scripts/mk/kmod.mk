@@ -5,9 +5,12 @@
 kmod:						## the kernel modules of two tiers, for Debian 13's kernels
 	@SIGN_KEY='$(SIGN_KEY)' SIGN_CERT='$(SIGN_CERT)' scripts/kmod.sh
 
-DKMS_SRC := /usr/src/claudefs-fuse-$(shell sed -n 's/^PACKAGE_VERSION="\(.*\)"/\1/p' bpf/kmod/dkms.conf)
+# Releases up to 0.4 had the version 1, and DKMS builds the highest version for a new kernel.
+DKMS_VERSION = 1.$(LIB_VERSION)
+DKMS_SRC = /usr/src/claudefs-fuse-$(DKMS_VERSION)
 install-dkms:					## the sources of those modules, for DKMS
 	install -d $(DESTDIR)$(DKMS_SRC)
 	cd bpf/kmod && install -m 644 $$(MAKEFLAGS= make -s --no-print-directory sources) \
 		$(abspath $(DESTDIR)$(DKMS_SRC))
-	@echo "now: dkms install claudefs-fuse/$(notdir $(subst claudefs-fuse-,,$(DKMS_SRC)))"
+	sed -i '/^#/d; s/^PACKAGE_VERSION=.*/PACKAGE_VERSION="$(DKMS_VERSION)"/' $(DESTDIR)$(DKMS_SRC)/dkms.conf
+	@echo "now: dkms install claudefs-fuse/$(DKMS_VERSION)"

@@ -21,7 +21,7 @@ try "make deb" make -C "$T_TOP" B="$build" deb || exit
 mkdir debs && cp "$build"/deb/*.deb debs
 try "apt would install the packages" apt-get -s -o Debug::NoLocking=1 install ./debs/*.deb
 try "lintian finds no error" lintian --allow-root --fail-on error debs/*.deb
-like "$(dpkg-deb -c debs/claudefs-fuse-dkms_*)" 'usr/src/claudefs-fuse-1/dkms.conf' "DKMS gets its sources"
+like "$(dpkg-deb -c debs/claudefs-fuse-dkms_*)" 'usr/src/claudefs-fuse-1\.[0-9.]+/dkms.conf' "DKMS gets its sources"
 like "$(dpkg-deb -I debs/claudefs-fuse-dkms_* postinst)" 'dkms/common.postinst' "and builds them"
 rm debs/claudefs-fuse-dkms_*
 

@@ -1,7 +1,7 @@
 #!/bin/bash
 # The kernel module as it is delivered: `make kmod` signs it, with a signature that openssl verifies and that a change of one byte breaks; a kernel
 # that insists on signatures tells it from an unsigned one, and a mount there says why and works; the package claudefs-fuse-dkms and DKMS of
-# Debian 13 build, sign and install it.
+# Debian 13 build, sign and install it, also over an older release's.
 # lane: vm
 # timeout: 1500
 # net: host
@@ -11,6 +11,8 @@
 . "$T_TOP/selftests/lib/cluster.sh"
 # shellcheck source=selftests/lib/vm.sh
 . "$T_TOP/selftests/lib/vm.sh"
+# shellcheck source=scripts/release.sh
+. "$T_TOP/scripts/release.sh"
 vm_need 7
 vm_kmod 7
 kernel=$(basename "$(dirname "$vm_module")")
@@ -58,6 +60,21 @@ in_root() {
 	unshare -m -p -f --kill-child --root="$T_DIR/merged" --mount-proc=/proc /usr/bin/env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/ LC_ALL=C \
 		timeout 600 "$@" </dev/null
 }
+install_from() { # CHECKOUT: follows what `make install-dkms` prints
+	local command
+	command=$(env -u MAKEFLAGS -u MAKELEVEL make -s -C "$1" install-dkms DESTDIR="$T_DIR/merged" | sed -n 's/^now: //p')
+	[ "$command" ] && in_root sh -c "$command -k $kernel"
+}
+installed_versions() { in_root sh -c "modinfo -F version /lib/modules/$kernel/updates/dkms/claudefs_*" | xargs; }
+upgrade_from_source() {
+	local version
+	version=1.$(sed -n 's/^#define CFS_VERSION "\(.*\)"/\1/p' "$T_TOP/user/base/version.h")
+	mkdir old
+	git -C "$T_TOP" archive "$RELEASE_4" Makefile scripts bpf/kmod include | tar -x -C old
+	try "the modules of release 0.3 are installed from source" install_from old
+	try "and then this release's" install_from "$T_TOP"
+	is "$(installed_versions)" "$version $version $version" "which replace all three"
+}
 if dkms_root >dkms.log 2>&1; then
 	try "the package's script has DKMS build and install it" in_root /package/postinst configure
 	ko=$(find "merged/usr/lib/modules/$kernel/updates" -name 'claudefs_fuse.ko*' 2>/dev/null)
@@ -71,6 +88,7 @@ if dkms_root >dkms.log 2>&1; then
 	in_root dkms status
 	try "and takes it away" in_root /package/prerm remove
 	is "$(find merged/usr/lib/modules -name 'claudefs_*')" "" "with all its modules"
+	if release_in_history "$T_TOP"; then upgrade_from_source; else skip "no git history" "an upgrade"; fi
 else
 	not_ok "DKMS of Debian 13 can be had" "$(tail -n 3 dkms.log)"
 fi

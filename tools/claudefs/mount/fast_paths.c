@@ -3,6 +3,7 @@
 #include "tools/claudefs/mount/fast_paths.h"
 
 #include "base/base.h"
+#include "base/version.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -25,7 +26,8 @@ const char *cmd_fast_path_remedy(const char *why)
 		{ "claudefs_gate is not loaded", "modprobe claudefs_gate" },
 		{ "claudefs_fuse is not loaded", "modprobe claudefs_fuse" },
 		{ "is not installed", "install claudefs-fuse-dkms and the kernel's headers" },
-		{ "was built", "dkms build --force claudefs-fuse/1, then dkms install --force" },
+		{ "was built",
+		  "dkms build --force claudefs-fuse/1." CFS_VERSION ", then dkms install --force" },
 		{ "enrolled key", "enroll DKMS's key with mokutil --import" },
 		{ "CAP_SYS_ADMIN", "become root" },
 		{ "needs 6.14", "boot Linux 6.14 or later" },
