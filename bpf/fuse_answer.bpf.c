@@ -78,6 +78,8 @@ static __always_inline struct cfs_bpf_dir *cfs_find_dir(__u64 ino)
 }
 
 const volatile __u32 cfs_root_hidden = 0;
+const volatile __u32 cfs_sees_callers = 0;
+const volatile __u64 cfs_pidns_dev = 0, cfs_pidns_ino = 0;	/* of the daemon; 0: the initial namespace */
 const volatile __u32 cfs_open_sets = 1;
 const volatile __u32 cfs_client_open_flags = ~0u;
 const volatile __u32 cfs_open_reply_flags = 0;
@@ -87,6 +89,18 @@ static __always_inline struct cfs_bpf_open_set *cfs_find_open_set(__u64 ino)
 	__u32 index = cfs_bpf_open_set_of(ino, cfs_open_sets);
 
 	return bpf_map_lookup_elem(&claudefs_opens, &index);
+}
+
+/* BPF has a thread's number only in the initial PID namespace, and in the thread's own. */
+static __always_inline __u32 cfs_caller(void)
+{
+	struct bpf_pidns_info ids;
+
+	if (!cfs_sees_callers)
+		return 0;
+	if (!cfs_pidns_ino)
+		return (__u32)bpf_get_current_pid_tgid();
+	return bpf_get_ns_current_pid_tgid(cfs_pidns_dev, cfs_pidns_ino, &ids, sizeof(ids)) ? 0 : ids.pid;
 }
 
 #include "bpf/fuse_answer.h"

@@ -19,6 +19,7 @@
  * From outside:
  *	cfs_root_hidden			whether the node IDs are those of claudefs/root_node.h
  *	cfs_now()			boot time in ns
+ *	cfs_caller()			the calling thread's number in the daemon's /proc; 0: unknown
  *	cfs_load(p)			what stands in a word of the gate, in program order with all other loads
  *	cfs_key(req, size)		struct cfs_bpf_name_key or cfs_bpf_long_key, or NULL; see bpf/kmod/claudefs_fuse.h
  *	cfs_room(req, size)		where the reply goes, which will be sent; NULL: the kernel's is shorter
@@ -36,6 +37,7 @@
 struct cfs_answer {
 	struct cfs_bpf_ctl *c;
 	struct cfs_bpf_gate *g;
+	struct cfs_bpf_reply *record;	/* of the caller; NULL if `until` is 0 */
 	uint64_t ino;		/* that the request is for */
 	uint64_t now;
 	uint64_t until;		/* the kernel may keep the answer until then; 0: not at all */
@@ -179,6 +181,28 @@ CFS_ANSWER_INLINE void cfs_fill_attr(struct fuse_attr *out, const struct cfs_bpf
 #define cfs_ttl_s(a)	((a)->until ? ((a)->until - (a)->now) / 1000000000u : 0)
 #define cfs_ttl_ns(a)	((uint32_t)((a)->until ? ((a)->until - (a)->now) % 1000000000u : 0))
 
+/* Names the inode of the answer, before its attributes are read. An exchange is fully ordered. */
+CFS_ANSWER_INLINE void cfs_tell(const struct cfs_answer *a, uint64_t ino)
+{
+	if (a->record)
+		__sync_lock_test_and_set(&a->record->ino, ino);
+}
+
+/* The caller can be preempted before it applies the answer, so a recall must find it, or the answer gets no timeout. */
+CFS_ANSWER_INLINE void cfs_record(struct cfs_answer *a, uint64_t dir)
+{
+	const uint32_t tid = a->until ? cfs_caller() : 0;
+	struct cfs_bpf_reply *record = &a->g->replies[tid % CFS_BPF_REPLIES];
+
+	if (!tid || !cfs_bpf_reply_claim(record, tid, 0)) {
+		a->until = 0;
+		return;
+	}
+	a->record = record;
+	*(volatile uint64_t *)&record->dir = dir;
+	cfs_tell(a, CFS_BPF_REPLY_NO_INO);
+}
+
 /* ---- LOOKUP -------------------------------------------------------------------------------------------------- */
 /* The module starts the key with the node ID, but the maps go by inode numbers. */
 CFS_ANSWER_INLINE const void *cfs_name_key(struct cfs_fuse_req *req, uint64_t dir, uint32_t size)
@@ -213,16 +237,6 @@ CFS_ANSWER_INLINE int cfs_take_name(struct cfs_fuse_req *req, uint64_t dir, stru
 	return cfs_copy(h, copy, n, sizeof(*copy)) == copy->sum;
 }
 
-/* the kernel may be about to make this inode: until it has, it can be told nothing of it (client/fuse/entries/notify.c) */
-CFS_ANSWER_INLINE void cfs_tell(const struct cfs_answer *a, uint64_t ino)
-{
-	volatile uint32_t *told = &a->g->attr_told[cfs_bpf_hash(ino) % CFS_BPF_ATTR_UNTIL];
-	uint32_t now = cfs_bpf_told(a->now);
-
-	if (a->until && *told != now)
-		*told = now;
-}
-
 CFS_ANSWER_FN int cfs_answer_lookup(struct cfs_fuse_req *req, struct cfs_answer *a)
 {
 	uint64_t *name_until = &a->g->name_until[cfs_bpf_hash(a->ino) % CFS_BPF_BUSY];
@@ -231,6 +245,7 @@ CFS_ANSWER_FN int cfs_answer_lookup(struct cfs_fuse_req *req, struct cfs_answer 
 	struct cfs_bpf_name n;
 	uint32_t max_ms;
 
+	cfs_record(a, a->ino);
 	for (int i = 0; i < CFS_TRIES; i++) {
 		a->noted = 1;
 		cfs_look(a, name_until);
@@ -241,8 +256,7 @@ CFS_ANSWER_FN int cfs_answer_lookup(struct cfs_fuse_req *req, struct cfs_answer 
 			return CFS_FUSE_PASS;
 		a->dir = a->ino;
 		a->epoch = n.epoch;
-		if (n.ino)
-			cfs_tell(a, n.ino);
+		cfs_tell(a, n.ino);
 		if (n.ino && !cfs_take_attr(a, n.ino, &attr))
 			return CFS_FUSE_PASS;
 		if (a->noted)
@@ -281,6 +295,7 @@ known:
 /* a copy of attributes that the daemon knows the kernel keeps; 0: none */
 CFS_ANSWER_INLINE int cfs_know_attr(struct cfs_answer *a, struct cfs_bpf_attr *attr)
 {
+	cfs_record(a, 0);
 	for (int i = 0; i < CFS_TRIES; i++) {
 		a->noted = 1;
 		if (!cfs_take_attr(a, a->ino, attr))

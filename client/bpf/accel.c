@@ -30,6 +30,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -285,6 +287,19 @@ static int remember(enum libbpf_print_level level, const char *fmt, va_list ap)
 	return 0;
 }
 
+#define INITIAL_PID_NS_INO 0xeffffffcu	/* fixed since Linux 3.8 */
+
+static void tell_pid_namespace(const struct cfs_client *c, struct fuse_answer_bpf *skel)
+{
+	struct stat st;
+
+	skel->rodata->cfs_sees_callers = c->sees_callers && !stat("/proc/self/ns/pid", &st);
+	if (!skel->rodata->cfs_sees_callers || st.st_ino == INITIAL_PID_NS_INO)
+		return;
+	skel->rodata->cfs_pidns_dev = (uint64_t)major(st.st_dev) << 20 | minor(st.st_dev);
+	skel->rodata->cfs_pidns_ino = st.st_ino;
+}
+
 /* Without a client, the program gets maps of its own and no connection: the module then says -EBADF. */
 static int load(struct cfs_client *c, struct cfs_accel *a, uint32_t abi)
 {
@@ -303,6 +318,7 @@ static int load(struct cfs_client *c, struct cfs_accel *a, uint32_t abi)
 	if (c) {
 		a->skel->rodata->bpf_metadata_claudefs = *cfs_bpf_maps_mount(c->bpf->maps);
 		a->skel->rodata->cfs_root_hidden = c->bpf->root_hidden;
+		tell_pid_namespace(c, a->skel);
 		a->skel->rodata->cfs_open_sets = cfs_bpf_maps_max_entries(c->bpf->maps, CFS_BPF_OPENS);
 		a->skel->rodata->cfs_open_reply_flags = FOPEN_KEEP_CACHE | (c->o.local_posix && c->o.local_flock ? FOPEN_NOFLUSH : 0);
 	}

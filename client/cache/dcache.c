@@ -36,7 +36,6 @@
 #include "rpc/conn.h"
 
 #define SHARDS		CFS_DCACHE_PARTS
-#define SETTLE_NS	(100 * CFS_NSEC_PER_MSEC)	/* from looking at a directory here to telling the kernel, and noting it */
 #define LOST		4096u	/* words about names that are not here any more, by directory */
 #define UNDER		64u	/* lists of a shard and kind, by directory */
 #define GHOSTS_MIN	((size_t)256)	/* a shard's limit; else as many as its other nodes */
@@ -114,6 +113,7 @@ struct cfs_dcache {
 	const struct cfs_bpf_gate *gate;	/* NULL: nobody but the daemon tells the kernel anything */
 	struct cfs_paths *paths;
 	uint64_t next_epoch;
+	uint64_t kernel_held_ns;	/* atomic: cfs_dcache_hold_kernel_clock(); 0: never called */
 	unsigned next_expiry;		/* atomic: counts the shards that have expired */
 	uint64_t lost[LOST];
 	uint64_t gone_until[LOST];	/* kernel_until of evicted directories */
@@ -212,6 +212,28 @@ static void lose_name(struct cfs_dcache *dc, uint64_t dir)
 	__atomic_add_fetch(lost_of(dc, dir), 1, __ATOMIC_SEQ_CST);
 }
 
+void cfs_dcache_hold_kernel_clock(struct cfs_dcache *dc, uint64_t given_ns)
+{
+	__atomic_store_n(&dc->kernel_held_ns, given_ns + CFS_KERNEL_PROMPT_NS, __ATOMIC_SEQ_CST);
+}
+
+static uint64_t kernel_time(const struct cfs_dcache *dc, uint64_t now_ns)
+{
+	const uint64_t held_ns = __atomic_load_n(&dc->kernel_held_ns, __ATOMIC_SEQ_CST);
+
+	return held_ns ? cfs_min(now_ns, held_ns) : now_ns;
+}
+
+uint64_t cfs_dcache_kernel_ns(const struct cfs_dcache *dc)
+{
+	return kernel_time(dc, cfs_boot_ns());
+}
+
+bool cfs_dcache_kernel_keeps(const struct cfs_dcache *dc, uint64_t until_ns)
+{
+	return cfs_lease_kernel_keeps(until_ns, cfs_dcache_kernel_ns(dc));
+}
+
 /* until when the kernel may keep names of a directory that a program told it (bpf/fuse_answer.h) */
 static uint64_t program_until(const struct cfs_dcache *dc, uint64_t dir)
 {
@@ -234,21 +256,21 @@ static uint64_t *gone_until(struct cfs_dcache *dc, uint64_t dir)
 }
 
 /* Free the oldest ghosts if they have timed out. The shard is locked. */
-static void reap_ghosts(struct shard *s)
+static void reap_ghosts(const struct cfs_dcache *dc, struct shard *s)
 {
 	while (s->n_ghosts) {
 		struct name_node *e = cfs_list_first(&s->ghosts, struct name_node, n.lru);
 
-		if (cfs_lease_kernel_keeps(e->kernel_until, cfs_boot_ns()))
+		if (cfs_dcache_kernel_keeps(dc, e->kernel_until))
 			return;
 		unlink_node(s, &e->n);
 		free(e);
 	}
 }
 
-static bool accepts_names(struct shard *s)
+static bool accepts_names(const struct cfs_dcache *dc, struct shard *s)
 {
-	reap_ghosts(s);
+	reap_ghosts(dc, s);
 	return s->n_ghosts < cfs_max(s->max, GHOSTS_MIN);
 }
 
@@ -259,7 +281,7 @@ static void retire(struct cfs_dcache *dc, struct shard *s, struct node *n)
 
 	if (n->kind == K_DIR)
 		cfs_lease_raise(gone_until(dc, n->key), ((struct dir_node *)n)->kernel_until);
-	if (!until || !cfs_lease_kernel_keeps(until, cfs_boot_ns())) {
+	if (!until || !cfs_dcache_kernel_keeps(dc, until)) {
 		unlink_node(s, n);
 		free(n);
 		return;
@@ -275,12 +297,12 @@ static void retire(struct cfs_dcache *dc, struct shard *s, struct node *n)
 }
 
 /* Free the oldest ghosts of attributes if they have timed out, or all. The shard is locked. */
-static void reap_attr_ghosts(struct shard *s, bool all)
+static void reap_attr_ghosts(const struct cfs_dcache *dc, struct shard *s, bool all)
 {
 	while (s->n_attr_ghosts) {
 		struct attr_node *a = cfs_list_first(&s->attr_ghosts, struct attr_node, n.lru);
 
-		if (!all && cfs_lease_kernel_keeps(a->kernel_until, cfs_boot_ns()))
+		if (!all && cfs_dcache_kernel_keeps(dc, a->kernel_until))
 			return;
 		cfs_list_del(&a->n.lru);
 		cfs_list_del(&a->n.under);
@@ -289,9 +311,9 @@ static void reap_attr_ghosts(struct shard *s, bool all)
 	}
 }
 
-static bool accepts_attrs(struct shard *s)
+static bool accepts_attrs(const struct cfs_dcache *dc, struct shard *s)
 {
-	reap_attr_ghosts(s, false);
+	reap_attr_ghosts(dc, s, false);
 	return s->n_attr_ghosts < cfs_max(s->max, GHOSTS_MIN);
 }
 
@@ -308,7 +330,7 @@ static void evict_attr(struct cfs_dcache *dc, struct shard *s, struct attr_node 
 	cfs_accel_drop_attr(s->maps, a->n.key);
 	if (dc->gate)
 		until = __atomic_load_n(&dc->gate->attr_until[cfs_bpf_hash(a->n.key) % CFS_BPF_ATTR_UNTIL], __ATOMIC_SEQ_CST);
-	if (!until || !cfs_lease_kernel_keeps(until, cfs_boot_ns())) {
+	if (!until || !cfs_dcache_kernel_keeps(dc, until)) {
 		retire(dc, s, &a->n);
 		return;
 	}
@@ -555,7 +577,7 @@ void cfs_dcache_destroy(struct cfs_dcache *dc)
 			unlink_node(s, n);
 			free(n);
 		}
-		reap_attr_ghosts(s, true);
+		reap_attr_ghosts(dc, s, true);
 		free(s->buckets);
 	}
 	for (uint32_t mds = 0; mds < CFS_SHARDS_MAX; mds++) {
@@ -734,7 +756,7 @@ static struct name_node *absent_of_whole(struct cfs_dcache *dc, struct shard *s,
 {
 	struct name_node *e;
 
-	if (!whole || __atomic_load_n(lost_of(dc, dir), __ATOMIC_SEQ_CST) != whole - 1 || !accepts_names(s))
+	if (!whole || __atomic_load_n(lost_of(dc, dir), __ATOMIC_SEQ_CST) != whole - 1 || !accepts_names(dc, s))
 		return NULL;
 	if (cfs_is_snapdir_name(name, len))	/* no listing has it */
 		return NULL;
@@ -831,7 +853,7 @@ bool cfs_dcache_put_name(struct cfs_dcache *dc, uint64_t dir, const char *name, 
 	if (!fresh)
 		return false;
 	pthread_mutex_lock(&s->lock);
-	ok = accepts_names(s) && !cfs_breaks_name(dc->breaks, since, dir, name, len);
+	ok = accepts_names(dc, s) && !cfs_breaks_name(dc->breaks, since, dir, name, len);
 	if (!ok) {
 		s->refused++;
 	} else {
@@ -891,7 +913,7 @@ bool cfs_dcache_put_attr(struct cfs_dcache *dc, const struct cfs_attr *attr, uin
 	pthread_mutex_lock(&s->lock);
 	ok = !cfs_breaks_attr(dc->breaks, since, ino, governor ? governor : ino) &&
 	     !__atomic_load_n(refused_attrs(dc, ino), __ATOMIC_SEQ_CST) &&
-	     (find(s, K_ATTR, ino, NULL, 0, hash) || accepts_attrs(s));
+	     (find(s, K_ATTR, ino, NULL, 0, hash) || accepts_attrs(dc, s));
 	if (!ok) {
 		s->refused++;
 	} else {
@@ -1294,13 +1316,13 @@ static uint64_t gate_until(const struct cfs_dcache *dc, uint64_t dir)
 static bool can_return(const struct cfs_dcache *dc, struct evicted *e, uint64_t now_ns)
 {
 	if (dc->gate && e->since) {
-		if (now_ns < e->since + SETTLE_NS)
+		if (now_ns <= e->since)
 			return false;
 		/* once: directories share these by hash, and those that are in use would put it off for ever */
 		e->kernel_until = cfs_max(e->kernel_until, gate_until(dc, e->ino));
 		e->since = 0;
 	}
-	return !cfs_lease_kernel_keeps(e->kernel_until, now_ns);
+	return !cfs_lease_kernel_keeps(e->kernel_until, kernel_time(dc, now_ns));
 }
 
 unsigned cfs_dcache_evicted_dirs(struct cfs_dcache *dc, uint32_t mds, uint64_t now_ns, size_t *pos, uint64_t *ret_dirs, unsigned max)

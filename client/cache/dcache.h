@@ -100,6 +100,15 @@ void cfs_dcache_expire_files(struct cfs_dcache *dc);
 /* Begin or end a period in which attributes of ino, and of inodes with the same hash, are not put. Calls nest. */
 void cfs_dcache_refuse_attr(struct cfs_dcache *dc, uint64_t ino, bool refuse);
 
+/*
+ * The clock by which the kernel's timeouts end. A timeout starts only when its caller runs, so this clock is held back while one that
+ * was given at @given_ns or later may have started late, or not at all.
+ */
+void cfs_dcache_hold_kernel_clock(struct cfs_dcache *dc, uint64_t given_ns);
+uint64_t cfs_dcache_kernel_ns(const struct cfs_dcache *dc);
+/* cfs_lease_kernel_keeps() by that clock */
+bool cfs_dcache_kernel_keeps(const struct cfs_dcache *dc, uint64_t until_ns);
+
 /* What the kernel may hold under this name, whether or not a lease still covers it. */
 struct cfs_dcache_item cfs_dcache_peek_name(struct cfs_dcache *dc, uint64_t dir, const char *name, size_t len);
 /** cfs_dcache_drop_name() - forget it here; the kernel may know it still. */
@@ -151,6 +160,7 @@ void cfs_dcache_names_of(struct cfs_dcache *dc, const uint64_t *inos, unsigned n
  * cfs_dcache_evicted_dirs() - directories that fell out of the cache, and whose names and attributes the kernel can no longer hold:
  * their leases may be returned. They are told once.
  * @mds: their metadata shard
+ * @now_ns: before a reply barrier, so that the answers from directories that were evicted until then are noted in the gate
  * @pos: 0 at first; then what it was left at, for the next ones
  * Return: how many, at most max; 0: there are no more for now.
  */

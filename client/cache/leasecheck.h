@@ -58,7 +58,11 @@ bool cfs_breaks_data(const struct cfs_breaks *b, uint64_t since, uint64_t ino);
  * Return: 0 when there is no time left.
  */
 uint64_t cfs_lease_ttl_ns(uint64_t now_ns, uint64_t deadline_ns, uint32_t lease_ms);
-/* may the kernel still keep what it was told to keep until then? Its own clock began when it came to the answer, and counts ticks */
+/*
+ * May the kernel still keep what it was told to keep until then? Its own clock began when it came to the answer, and counts ticks.
+ * This allows for an answer that took CFS_KERNEL_PROMPT_NS; for slower ones, @now_ns is cfs_dcache_kernel_ns().
+ */
+#define CFS_KERNEL_PROMPT_NS 900000000ull
 bool cfs_lease_kernel_keeps(uint64_t until_ns, uint64_t now_ns);
 /* *until, which many threads raise, is until_ns from now on, or what it was if that is later */
 void cfs_lease_raise(uint64_t *until, uint64_t until_ns);

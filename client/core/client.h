@@ -143,6 +143,7 @@ struct cfs_client {
 	uint64_t heard_ns;		/* atomic: when a server last answered a request, other than the session's own */
 	uint64_t stalled_until_ns[CFS_STALL_KINDS];	/* atomic: stall.h */
 	uint64_t short_entries_ns;	/* atomic: until then directory entries get CFS_SHORT_ENTRY_MS (fuse/entries/entries.h) */
+	bool sees_callers;		/* /proc shows the threads that requests name; set before any request */
 	bool entries_inherited;		/* atomic: nothing is cached until the previous daemon's entries have timed out */
 	uint64_t oid_seq_own, *oid_seq;	/* atomic; persist's, or our own */
 	pthread_rwlock_t map_lock;

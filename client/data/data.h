@@ -74,6 +74,8 @@ struct cfs_data_params {
 	void (*inval_pages)(void *arg, uint64_t ino, int64_t off, int64_t len);
 	/* Whether a thread in inval_pages waits for a page. Not called if all writes are direct. */
 	bool (*is_blocked)(uint32_t tid);
+	/* cfs_tasks_were_starved(), or NULL */
+	bool (*were_starved)(uint32_t tid);
 	/* for who keeps attributes beside us; both may be NULL, take no lock, and are called with locks held: */
 	/* the file is held exclusively from now on (cfs_data_excl() says so already): the server's attributes may be old */
 	void (*ahead)(void *arg, uint64_t ino);

@@ -2,9 +2,6 @@
 /* data_coherence.c - see data_coherence.h. */
 #include "client/data/recall/recall.h"
 
-#define WRITE_PAGES_MS 30000u
-#define WRITE_PAGES_POLL_MS 1000u
-
 /* A backing file is refreshed only at open and at locks. */
 int cfs_data_recall_writers(struct cfs_data *d)
 {
@@ -14,35 +11,13 @@ int cfs_data_recall_writers(struct cfs_data *d)
 	return cfs_min(cfs_acquire_lease(d, CFS_LEASE_SHARED, 0, 0, CFS_WANT_ONCE, NULL), 0);
 }
 
-static bool may_be_throttled(const struct cfs_data_ctx *g)
-{
-	const uint64_t dirty = cfs_dirty_total(g);
-
-	return dirty && dirty + CFS_OBJECT_MAX > g->p.dirty_bytes;
-}
-
-/* The wait ends only if the kernel is stuck, not while its requests wait for the servers. */
-static uint32_t time_left(const struct cfs_data *d, const void *arg)
-{
-	uint64_t *const until_ms = *(uint64_t *const *)arg;
-	const uint64_t now_ms = cfs_data_now_ms();
-
-	if (may_be_throttled(d->g) || cfs_client_was_cut_off(d->g->c, d->ino, UINT64_MAX))
-		*until_ms = now_ms + WRITE_PAGES_MS;
-	return now_ms < *until_ms ? WRITE_PAGES_POLL_MS : 0;
-}
-
 int cfs_data_take_stores(struct cfs_data *d)
 {
-	uint64_t until_ms = cfs_data_now_ms() + WRITE_PAGES_MS;
-	uint64_t *const deadline = &until_ms;
-
 	CFS_DATA_LOCKED(d);
 	if (cfs_medium_is_exposed(d))
 		return cfs_backing_collect_stores(d);
-	if (d->n_mappers && cfs_medium_is_plain(d)) /* invalidation writes dirty pages back */
-		cfs_pages_drop_wait(d, 0, UINT64_MAX, time_left, &deadline);
-	return 0;
+	/* Invalidation writes dirty pages back. */
+	return d->n_mappers && cfs_medium_is_plain(d) ? cfs_pages_drop_all(d) : 0;
 }
 
 int cfs_data_store_replacement(struct cfs_client *c, uint64_t ino)

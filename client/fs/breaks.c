@@ -71,7 +71,7 @@ void cfs_breaks_drop_dir(struct cfs_client *c, uint64_t dir)
 	cfs_dcache_drop_attr(c->dcache, dir);
 	cfs_reply_barrier(c);
 	cfs_front(c)->cache.inval_attr(c, dir);
-	names = cfs_lease_kernel_keeps(until, cfs_boot_ns());
+	names = cfs_dcache_kernel_keeps(c->dcache, until);
 	/* not for a directory of which the kernel has nothing */
 	if (names || cfs_front(c)->cache.has_attrs(c, dir))
 		cfs_dcache_walk_dir(c->dcache, dir, names, forget_one, c);
@@ -218,7 +218,7 @@ static void drop_returned(struct cfs_client *c, uint64_t ino)
 {
 	uint64_t until = cfs_dcache_drop_dir(c->dcache, ino);
 
-	if (until != UINT64_MAX && cfs_lease_kernel_keeps(until, cfs_boot_ns())) {
+	if (until != UINT64_MAX && cfs_dcache_kernel_keeps(c->dcache, until)) {
 		cfs_dcache_walk_dir(c->dcache, ino, true, forget_one, c);
 		cfs_front(c)->cache.flush_entries(c, ino);
 	}

@@ -22,11 +22,13 @@ static void return_dirs(struct cfs_mds *m)
 	uint64_t dirs[RETURN_MAX];
 	struct iovec body = { &req, 0 };
 	struct cfs_call call = { .opcode = CFS_OP_LEASE_RETURN, .body = &body, .n_body = 1, .timeout_ms = 10000 };
+	const uint64_t now_ns = cfs_boot_ns();
 	size_t pos = 0;
 	unsigned n;
 
+	cfs_reply_barrier(m->c);
 	for (unsigned i = 0; i < RETURN_ROUNDS; i++) {
-		n = cfs_dcache_evicted_dirs(m->c->dcache, m->shard, cfs_boot_ns(), &pos, dirs, RETURN_MAX);
+		n = cfs_dcache_evicted_dirs(m->c->dcache, m->shard, now_ns, &pos, dirs, RETURN_MAX);
 		if (!n)
 			return;
 		req.list.n = cfs_cpu_to_le32(n);

@@ -499,7 +499,7 @@ struct rename_args {
 /* A recalled entry passes from the cache to a recall job and then to a queue: look in that order. */
 static bool kernel_may_hold(struct cfs_client *c, uint64_t dir, const char *name, size_t len)
 {
-	return cfs_lease_kernel_keeps(cfs_dcache_peek_name(c->dcache, dir, name, len).kernel_until, cfs_boot_ns()) ||
+	return cfs_dcache_kernel_keeps(c->dcache, cfs_dcache_peek_name(c->dcache, dir, name, len).kernel_until) ||
 	       cfs_breaks_pending(cfs_mds_of(c, dir)) || cfs_front(c)->cache.entries_queued(c, dir);
 }
 

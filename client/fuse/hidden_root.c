@@ -25,6 +25,11 @@ bool cfs_root_is_plain(const struct cfs_client *c)
 	return state_of(c) == CFS_ROOT_PLAIN;
 }
 
+bool cfs_root_is_served(const struct cfs_client *c)
+{
+	return state_of(c) != CFS_ROOT_UNATTACHED;
+}
+
 uint64_t cfs_node_of_ino(const struct cfs_client *c, uint64_t ino)
 {
 	return ino == CFS_INO_ROOT && !cfs_root_is_plain(c) ? CFS_ROOT_NODE : ino;

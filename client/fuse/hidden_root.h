@@ -23,6 +23,8 @@ enum cfs_root_state {
 
 void cfs_root_set_state(struct cfs_client *c, enum cfs_root_state state);
 bool cfs_root_is_plain(const struct cfs_client *c);
+/* Whether other processes can reach the mount. */
+bool cfs_root_is_served(const struct cfs_client *c);
 
 uint64_t cfs_node_of_ino(const struct cfs_client *c, uint64_t ino);
 uint64_t cfs_ino_of_node(const struct cfs_client *c, uint64_t node);

@@ -12,6 +12,7 @@
 #include "client/fuse/entries/kept_listings.h"
 #include "client/fuse/entries/inherited.h"
 #include "client/fuse/entries/notify.h"
+#include "client/fuse/entries/replies.h"
 #include "client/fuse/snapshot/frozen.h"
 #include "client/fuse/snapshot/node_handles.h"
 
@@ -20,7 +21,7 @@
 
 static bool has_attrs(struct cfs_client *c, uint64_t dir)
 {
-	return cfs_lease_kernel_keeps(cfs_kernel_attrs_until(c, dir), cfs_boot_ns());
+	return cfs_dcache_kernel_keeps(c->dcache, cfs_kernel_attrs_until(c, dir));
 }
 
 static bool in_use(struct cfs_client *c, uint64_t ino)
@@ -142,7 +143,8 @@ int cfs_kernel_create(struct cfs_client *c)
 
 	c->kernel = k;
 	if (!k || cfs_holds_create(&k->holds) || cfs_pins_create(&k->pins) ||
-	    cfs_write_order_create(&k->write_order) || cfs_kept_listings_create(&k->listings))
+	    cfs_write_order_create(&k->write_order) || cfs_kept_listings_create(&k->listings) ||
+	    cfs_replies_create(&k->replies))
 		return -ENOMEM;
 	return cfs_notify_create(c, &k->notify);
 }
@@ -163,6 +165,7 @@ void cfs_kernel_destroy(struct cfs_client *c)
 		return;
 	cfs_kernel_stop(c);
 	cfs_write_order_destroy(k->write_order);
+	cfs_replies_destroy(k->replies);
 	cfs_frozen_destroy(k->frozen);
 	cfs_kept_listings_destroy(k->listings);
 	cfs_pins_destroy(k->pins);

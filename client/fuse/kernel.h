@@ -19,6 +19,7 @@ struct cfs_kernel {
 	struct cfs_offered *offered; /* after a takeover, else NULL */
 	struct cfs_frozen *frozen; /* atomic; NULL unless the mount declines opens */
 	struct cfs_notify *notify;
+	struct cfs_replies *replies;
 	struct cfs_suspend *suspend;
 	struct cfs_kept_listings *listings;
 	struct cfs_holds *holds;

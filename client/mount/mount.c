@@ -39,6 +39,7 @@
 #include "client/fuse/kernel.h"
 #include "client/fuse/entries/notify.h"
 #include "client/fuse/caller/task.h"
+#include "client/fuse/caller/task_wait.h"
 #include "client/fuse/snapshot/frozen.h"
 #include "client/mount/assemble.h"
 #include "client/mount/attach/subdir.h"
@@ -193,6 +194,8 @@ static int make_client(struct mounted *m)
 	co.link = o->link;
 	co.link.creds = m->creds;
 	rc = cfs_client_create(&co, &m->c);
+	if (!rc) /* with hidepid, /proc hides the processes of other users */
+		m->c->sees_callers = cfs_task_proc_is_own() && (!o->allow_other || !access("/proc/1/status", R_OK));
 	if (rc)
 		return fail(m, rc, "out of memory");
 	memcpy(wanted, want, sizeof(wanted));
@@ -301,7 +304,8 @@ static int start_data(struct mounted *m)
 				     .dirty_bytes = m->o->dirty_bytes,
 				     .flush_ms = m->o->writeback_delay_s ? m->o->writeback_delay_s * 1000 : FLUSH_MS,
 				     .inodes = m->o->cache_entries / DATA_ENTRIES,
-				     .inval_pages = inval_pages, .is_blocked = cfs_task_is_blocked, .ahead = ahead, .changing = changing, .arg = m->c,
+				     .inval_pages = inval_pages, .is_blocked = cfs_task_is_blocked, .were_starved = cfs_tasks_were_starved,
+				     .ahead = ahead, .changing = changing, .arg = m->c,
 				     .opens = &m->c->opens, .adopt_opens = adopt_opens,
 				     .path = cfs_client_path, .dirtied = cfs_client_path_written,
 				     .gates = m->persist ? NULL : &cfs_gates_ops,

@@ -18,6 +18,7 @@
 #include "client/fuse/ops/fuse_fh.h"
 #include "client/fuse/ops/fuse_sync.h"
 #include "client/fs/locks.h"
+#include "client/fuse/entries/replies.h"
 #include "client/fuse/kernel.h"
 #include "client/fuse/pages/write_order.h"
 #include "client/transport/async_read.h"
@@ -224,6 +225,7 @@ static ssize_t io_writev(int fd, struct iovec *iov, int count, void *userdata)
 	struct fuse_out_header *out = iov[0].iov_base;
 	struct cfs_client *c = userdata;
 	struct cfs_thread *t;
+	uint64_t ticket = 0;
 	bool served;
 	ssize_t n;
 
@@ -248,7 +250,10 @@ static ssize_t io_writev(int fd, struct iovec *iov, int count, void *userdata)
 	answer_init(t, iov, count);
 	if (served && c->persist && !c->takeover)
 		keep_init(c, t, iov, count);
+	if (served && count > 1 && cfs_root_is_served(c))
+		ticket = cfs_reply_record(c, t->in, &iov[1]);
 	n = t->chan ? t->chan->reply(t->chan, iov, count) : writev(fd, iov, count);
+	cfs_reply_sent(c, ticket);
 	if (served) {
 		int err = errno;
 

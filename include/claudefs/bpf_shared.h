@@ -58,19 +58,44 @@ _Static_assert(sizeof(struct cfs_bpf_ctl) == 16 + 32 * CFS_BPF_SHARDS, "cfs_bpf_
 /* map gate: array of one, mapped into the client's memory. All by cfs_bpf_hash() of an inode number, modulo the size */
 #define CFS_BPF_BUSY		1024u
 #define CFS_BPF_ATTR_UNTIL	65536u
+#define CFS_BPF_REPLIES		2048u
+#define CFS_BPF_REPLY_NO_INO	(~0ull)
+/* The last reply with a timeout that a thread got, until it is seen to have applied it: client/fuse/entries/replies.h */
+struct cfs_bpf_reply {
+	uint64_t state;		/* the thread, or 0, in the upper half; then a count; the daemon's flags in the two lowest bits */
+	uint64_t dir, ino;	/* of an entry */
+};
 struct cfs_bpf_gate {
 	uint32_t busy[CFS_BPF_BUSY];		/* changes of our own under way: nothing is answered */
 	uint64_t name_until[CFS_BPF_BUSY];	/* by directory: until when the kernel may keep names in it */
 	uint64_t home_until[CFS_BPF_BUSY];	/* by directory: until when it may keep attributes that stand under it */
 	uint64_t attr_until[CFS_BPF_ATTR_UNTIL];	/* by inode: until when it may keep its attributes */
-	uint32_t attr_told[CFS_BPF_ATTR_UNTIL];		/* by inode: when a look-up was last answered with attributes, see below */
+	struct cfs_bpf_reply replies[CFS_BPF_REPLIES];	/* by thread */
 };
-_Static_assert(sizeof(struct cfs_bpf_gate) == 4096 + 16384 + 524288 + 262144, "cfs_bpf_gate");
+_Static_assert(sizeof(struct cfs_bpf_gate) == 4096 + 16384 + 524288 + 49152, "cfs_bpf_gate");
 
-/* boot time in units of a little more than a millisecond; comes round after 52 days, so compare by difference */
-static inline uint32_t cfs_bpf_told(uint64_t boot_ns)
+static inline uint32_t cfs_bpf_reply_tid(uint64_t state)
 {
-	return (uint32_t)(boot_ns >> 20);
+	return (uint32_t)(state >> 32);
+}
+
+/* A thread that asks again has applied its previous reply. */
+static inline int cfs_bpf_reply_is_free_for(uint64_t state, uint32_t tid)
+{
+	return !cfs_bpf_reply_tid(state) || cfs_bpf_reply_tid(state) == tid;
+}
+
+/* Returns 0 if another thread has the record. The second attempt follows a release by the daemon. */
+static inline int cfs_bpf_reply_claim(struct cfs_bpf_reply *record, uint32_t tid, uint32_t flags)
+{
+	for (int i = 0; i < 2; i++) {
+		const uint64_t old = *(volatile uint64_t *)&record->state;
+		const uint64_t next = (uint64_t)tid << 32 | (((uint32_t)old | 3u) + 1u) | flags;
+
+		if (cfs_bpf_reply_is_free_for(old, tid) && __sync_val_compare_and_swap(&record->state, old, next) == old)
+			return 1;
+	}
+	return 0;
 }
 
 /* the finalizer of MurmurHash3: every bit of x counts */

@@ -195,7 +195,7 @@ void cfs_acquire_prepare(struct cfs_data *d)
 		return;
 	d->acquire.resumption = CFS_RESUME_RUNNING;
 	if (d->acquire.split_recorded && adopt_exclusive(d))
-		cfs_pages_expect_piece(d);
+		cfs_pages_expect_piece(d, 0);
 	else
 		cfs_acquire_unrecord_split(d);
 	d->acquire.resumption = CFS_RESUME_NONE;

@@ -36,8 +36,9 @@ static void drop_misplaced(struct cfs_data *d, uint64_t off, uint64_t end, unsig
 		cfs_pages_drop_held(d, end, cfs_pages_until_deadline, &deadline_ms);
 }
 
-void cfs_pages_expect_piece(struct cfs_data *d)
+void cfs_pages_expect_piece(struct cfs_data *d, uint32_t tid)
 {
+	d->pages.append_tid = tid;
 	d->pages.append_until_ms =
 		cfs_data_now_ms() + (d->g->p.takeover ? PERSISTENT_HOLD_MS : HOLD_MS);
 }
@@ -45,9 +46,7 @@ void cfs_pages_expect_piece(struct cfs_data *d)
 void cfs_pages_placed(struct cfs_data *d, uint64_t kernel_off, uint64_t off, uint64_t size,
 		      unsigned how)
 {
-	if (how & CFS_DATA_MORE)
-		cfs_pages_expect_piece(d);
-	else if (how & CFS_DATA_APPEND)
+	if ((how & (CFS_DATA_APPEND | CFS_DATA_MORE)) == CFS_DATA_APPEND)
 		cfs_pages_end_append(d);
 	if (off != kernel_off && !(how & (CFS_DATA_DIRECT | CFS_DATA_MAPPED)))
 		drop_misplaced(d, kernel_off, kernel_off + size, how);
@@ -55,17 +54,39 @@ void cfs_pages_placed(struct cfs_data *d, uint64_t kernel_off, uint64_t off, uin
 
 bool cfs_pages_append_pending(const struct cfs_data *d)
 {
-	return d->pages.append_until_ms && cfs_data_ms_until(d->pages.append_until_ms) &&
+	return d->pages.append_until_ms &&
 	       !(cfs_lease_is_lowering(d) && d->pages.recall_round >= HOLD_ROUNDS);
+}
+
+/* An overdue piece gets another hold after its threads have run, and more while they starve. */
+static bool extends_hold(struct cfs_data *d, bool first)
+{
+	const uint32_t tid = d->pages.append_tid;
+	bool starved;
+
+	if (!d->g->p.were_starved)
+		return false;
+	cfs_data_unlock(d);
+	starved = d->g->p.were_starved(tid);
+	cfs_data_lock(d);
+	return first || starved;
 }
 
 void cfs_pages_await_append(struct cfs_data *d)
 {
-	const uint64_t deadline_ms = d->pages.append_until_ms;
+	uint64_t deadline_ms = d->pages.append_until_ms;
 
-	while (cfs_pages_append_pending(d) && cfs_data_ms_until(deadline_ms)) {
+	for (bool first = true; cfs_pages_append_pending(d);) {
+		bool extend;
+
 		cfs_lease_step(d, CFS_LE_DROP); /* the piece would wait for a saving recall */
-		cfs_data_sleep_ms(d, cfs_data_ms_until(deadline_ms));
+		if (cfs_data_sleep_until(d, deadline_ms))
+			continue;
+		extend = d->pages.append_until_ms == deadline_ms && extends_hold(d, first);
+		if (d->pages.append_until_ms != deadline_ms) /* a piece has come */
+			return;
+		d->pages.append_until_ms = deadline_ms = extend ? cfs_data_now_ms() + HOLD_MS : 0;
+		first = false;
 	}
 }
 

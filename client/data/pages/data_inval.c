@@ -12,6 +12,7 @@
 
 #include <unistd.h>
 
+#define UNKNOWN_TID UINT32_MAX
 #define SET_MAX 256u	/* ranges of one inode */
 #define BEHIND_MAX 64u	/* drops behind the READs of one inode; each may hold up a thread */
 
@@ -23,7 +24,7 @@ void cfs_pages_drop_now(struct cfs_data *d, uint64_t off, uint64_t end)
 
 	if (off >= end || !g->p.inval_pages)
 		return;
-	d->pages.dropped_ms = cfs_data_now_ms();
+	d->pages.dropped = true;
 	number = __atomic_add_fetch(&d->pages.drops_begun, 1, __ATOMIC_SEQ_CST);
 	for (uint64_t pos = off; cfs_rangeset_within(&d->pages.reread, pos, end, &r); pos = r.end)
 		cfs_rangeset_add(&d->pages.dropping, r.off, d->pages.dropping.n < CFS_DATA_REREAD_MAX ? r.end : UINT64_MAX);
@@ -46,13 +47,13 @@ void cfs_pages_drop_put(struct cfs_data_inval *iv)
 		free(iv);
 }
 
-/* The thread's number in /proc, which may belong to another PID namespace. 0 if unknown. */
+/* The thread's number in /proc, which may belong to another PID namespace. */
 static uint32_t proc_tid(void)
 {
 	char link[64] = "";
 	const char *last = readlink("/proc/thread-self", link, sizeof(link) - 1) > 0 ? strrchr(link, '/') : NULL;
 
-	return last ? (uint32_t)strtoul(last + 1, NULL, 10) : 0;
+	return last ? (uint32_t)strtoul(last + 1, NULL, 10) : UNKNOWN_TID;
 }
 
 /* inval_lock held; dropped meanwhile */
@@ -132,7 +133,6 @@ int cfs_pages_start(struct cfs_data_ctx *g)
 {
 	int rc = 0;
 
-	g->pages.inherited_ms = cfs_data_now_ms();
 	pthread_mutex_init(&g->pages.folios.lock, NULL);
 	cfs_list_init(&g->pages.folios.used);
 	pthread_mutex_init(&g->pages.inval_lock, NULL);
@@ -223,6 +223,20 @@ uint32_t cfs_pages_until_deadline(const struct cfs_data *d, const void *deadline
 	return cfs_data_ms_until(*(const uint64_t *)deadline_ms);
 }
 
+/* A wait is given up to avoid a deadlock, so never for a drop that is only slow or starved. */
+static bool is_advancing(const struct cfs_data_inval *iv)
+{
+	struct cfs_data_ctx *g = iv->d->g;
+	const uint32_t tid = __atomic_load_n(&iv->tid, __ATOMIC_RELAXED);
+
+	if (iv->done || !g->p.is_blocked)
+		return false;
+	if (tid)
+		return tid != UNKNOWN_TID && !g->p.is_blocked(tid);
+	CFS_LOCKED(&g->pages.inval_lock);
+	return g->pages.n_inval < CFS_DATA_INVAL_MAX;
+}
+
 bool cfs_pages_drop_finish(struct cfs_data_inval *iv, cfs_data_patience *patience, const void *arg)
 {
 	uint32_t ms;
@@ -236,6 +250,8 @@ bool cfs_pages_drop_finish(struct cfs_data_inval *iv, cfs_data_patience *patienc
 		else
 			cfs_data_sleep_ms(iv->d, ms);
 	}
+	while (is_advancing(iv))
+		cfs_data_sleep_ms(iv->d, 1);
 	done = iv->done;
 	cfs_pages_drop_put(iv);
 	return done;
@@ -252,21 +268,23 @@ void cfs_pages_outlive(struct cfs_data *d)
 	d->pages.drops_before = d->pages.drops_begun;
 }
 
-int cfs_pages_refresh(struct cfs_data *d)
+int cfs_pages_drop_all(struct cfs_data *d)
 {
-	struct cfs_data_inval *iv;
+	struct cfs_data_inval *iv = cfs_pages_drop_post(d, 0, UINT64_MAX);
 	uint64_t since_ms = 0;
 	int rc = 0;
 
-	if (!d->pages.outlived)
-		return 0;
-	iv = cfs_pages_drop_post(d, 0, UINT64_MAX);
 	if (!iv)
 		return -ENOMEM;
 	while (!rc && !iv->done)
 		rc = cfs_data_wait(d, &since_ms);
 	cfs_pages_drop_put(iv);
 	return rc;
+}
+
+int cfs_pages_refresh(struct cfs_data *d)
+{
+	return d->pages.outlived ? cfs_pages_drop_all(d) : 0;
 }
 
 /* Closed files keep their pages, because an open waits for the session. Snapshots never change. */

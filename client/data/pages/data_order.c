@@ -6,7 +6,7 @@
  * applied here, a recall may have the page dropped, and a read bring the old bytes back, for good. So
  *  - a read of bytes that are being written waits for the write: what was seen in the page before is not unseen;
  *  - if a read has come in between all the same (it waited for too long; or it was served after the page was dropped and
- *    before the WRITE had arrived, which cannot be told from later writes, so REREAD_MS counts as "in between"), the pages are
+ *    before the WRITE had arrived, which is the next buffered one, as the kernel allows one at a time), the pages are
  *    dropped once more before the write is answered. That such a read came is forgotten when a drop that began after it has ended, not
  *    before: the read may still hold its page, with what it found, and the drop waits for it. So with pages that a recall went around
  *    because of this write (cfs_pages_blocked_end()).
@@ -18,15 +18,8 @@
 #define OVERTAKE_MS	1000u	/* a read waits for a write that stands before it */
 #define HOLD_MS		2000u	/* a read waits for a recall that reads have prolonged */
 #define DROP_MS		100u	/* a write waits for pages that must go before it is answered */
-#define REREAD_MS	5000u	/* from write(2)'s copying to the arrival of the WRITE, far more than that takes */
 
 static _Thread_local bool holds_pages;	/* this thread serves a READ for the page cache */
-static _Thread_local bool writes_pages;	/* this thread serves a buffered WRITE */
-
-static bool lately(uint64_t ms)
-{
-	return ms && cfs_data_now_ms() - ms < REREAD_MS;
-}
 
 bool cfs_pages_are_being_filled(void)
 {
@@ -36,22 +29,23 @@ bool cfs_pages_are_being_filled(void)
 void cfs_data_page_write_arrives(struct cfs_data *d, uint64_t end)
 {
 	__atomic_store_n(&d->pages.arrived_end, end, __ATOMIC_RELAXED);
-	writes_pages = true;
 	__atomic_add_fetch(&d->pages.n_arrived, 1, __ATOMIC_SEQ_CST);
 }
 
+/* The writer still holds the inode lock, so no other write(2) has filled a page. */
 void cfs_data_page_write_leaves(struct cfs_data *d)
 {
-	writes_pages = false;
+	CFS_DATA_LOCKED(d);
 	__atomic_sub_fetch(&d->pages.n_arrived, 1, __ATOMIC_SEQ_CST);
+	d->pages.dropped = d->pages.drops_begun != d->pages.drops_ended;
+	if (!d->pages.writing.n && !d->pages.dropped)
+		cfs_rangeset_clear(&d->pages.reread);
 }
 
 /* True if another thread's write(2) may have lost its pages, and is not applied yet. */
 static bool may_precede_write(const struct cfs_data *d)
 {
-	return lately(d->pages.dropped_ms) ||
-	       (d->pages.dropped_ms &&
-		__atomic_load_n(&d->pages.n_arrived, __ATOMIC_SEQ_CST) > writes_pages);
+	return d->pages.dropped && d->n_writers;
 }
 
 void cfs_pages_write_begin(struct cfs_data *d, uint64_t off, uint64_t end, unsigned how)
@@ -160,7 +154,7 @@ uint32_t cfs_pages_read_begin(struct cfs_data *d, uint64_t off, uint64_t end)
 	if (being_written(d, off, end) || may_precede_write(d))
 		cfs_rangeset_add(&d->pages.reread, at, d->pages.reread.n < CFS_DATA_REREAD_MAX ? cfs_pages_end(d, end) : UINT64_MAX);
 	if (end > cfs_align_down(cfs_attrs_size(d), d->g->page_bytes))
-		d->pages.tail_read_ms = cfs_data_now_ms();
+		d->pages.tail_read = true;
 	return sweep_seq;
 }
 
@@ -232,7 +226,7 @@ static void span(const struct cfs_rangeset *set, uint64_t off, uint64_t end, uin
 
 void cfs_pages_write_end(struct cfs_data *d, uint64_t off, uint64_t end, bool append)
 {
-	bool tail = append && lately(d->pages.tail_read_ms);
+	bool tail = append && d->pages.tail_read;
 	uint64_t first = UINT64_MAX, last = 0;
 
 	CFS_ASSERT(d->pages.writing.n > 0);
@@ -242,6 +236,7 @@ void cfs_pages_write_end(struct cfs_data *d, uint64_t off, uint64_t end, bool ap
 	off = cfs_align_down(off, d->g->page_bytes);
 	end = cfs_pages_end(d, end);
 	if (off < end && tail) {
+		d->pages.tail_read = false;
 		first = off;
 		last = end;
 	} else if (off < end) {

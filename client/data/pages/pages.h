@@ -71,6 +71,8 @@ bool cfs_pages_drop_wait(struct cfs_data *d, uint64_t off, uint64_t end,
 void cfs_pages_outlive(struct cfs_data *d);
 /* Drops those. It waits as long as that write-back does. Returns 0 or -errno. */
 int cfs_pages_refresh(struct cfs_data *d);
+/* Waits without limit. Returns 0, -ENOMEM, or an error as cfs_data_wait(). */
+int cfs_pages_drop_all(struct cfs_data *d);
 
 /* ---- parked.c ---- */
 
@@ -165,11 +167,11 @@ static inline bool cfs_folios_are_tracked(const struct cfs_data *d)
 /* A write of @size bytes, which the kernel sent for @kernel_off, was placed at @off. */
 void cfs_pages_placed(struct cfs_data *d, uint64_t kernel_off, uint64_t off, uint64_t size,
 		      unsigned how);
-/* Recalls wait for the next piece of a split append from now on. */
-void cfs_pages_expect_piece(struct cfs_data *d);
+/* Recalls wait for the next piece of a split append by thread @tid, which is 0 if unknown. */
+void cfs_pages_expect_piece(struct cfs_data *d, uint32_t tid);
 /* Whether the rest of a split append is expected. A recall admits it in its first 16 rounds. */
 bool cfs_pages_append_pending(const struct cfs_data *d);
-/* One round of a recall waits up to 250 ms for it, or 6 s on a persistent mount. */
+/* A recall waits for it: 500 ms, 6 s on a persistent mount, and while threads starve. */
 void cfs_pages_await_append(struct cfs_data *d);
 void cfs_pages_end_append(struct cfs_data *d);
 

@@ -6,7 +6,7 @@
 void cfs_pages_inherit(struct cfs_data *d)
 {
 	d->pages.inherited = true;
-	d->pages.dropped_ms = d->g->pages.inherited_ms;
+	d->pages.dropped = true;
 }
 
 void cfs_pages_free(struct cfs_data *d)

@@ -60,7 +60,8 @@ struct cfs_data_pages {
 	unsigned n_arrived; /* atomic: buffered WRITEs, also those that are not admitted yet */
 	uint64_t arrived_end; /* atomic: of the latest one */
 	uint64_t held_end; /* of the page that the latest write may hold locked; 0: none */
-	uint64_t append_until_ms; /* recalls wait for a split append until then; 0: none */
+	uint64_t append_until_ms; /* when the next piece of a split append is due; 0: none */
+	uint32_t append_tid; /* its caller; 0: unknown */
 
 	/* Reads that wait for those writes, and the pages that they hold locked */
 	struct cfs_page_users overtaking;
@@ -77,9 +78,9 @@ struct cfs_data_pages {
 	struct cfs_rangeset served; /* requests that were let past: the next round drops these */
 
 	/* Drops */
-	uint64_t dropped_ms; /* when the last one began; 0: never */
-	uint64_t tail_read_ms; /* when the last page was last read */
-	struct cfs_rangeset reread; /* read during a write, or soon after a drop */
+	bool dropped; /* and a write(2) that had filled pages before may still be unanswered */
+	bool tail_read; /* the last page was read since the last append */
+	struct cfs_rangeset reread; /* read during a write, or while @dropped is set */
 	struct cfs_rangeset dropping; /* taken from @reread by the drops under way */
 	uint32_t drop_tid; /* the thread of the latest one that was posted */
 	uint32_t drops_before; /* those that had begun when pages last outlived a recall */
@@ -105,7 +106,6 @@ struct cfs_mount_folios {
 };
 
 struct cfs_mount_pages {
-	uint64_t inherited_ms; /* when the mount was taken over, if it was */
 	uint64_t parked_bytes; /* atomic */
 	unsigned n_mapped_writes; /* atomic: of all files */
 	struct cfs_mount_folios folios;

@@ -149,6 +149,8 @@ static int write_locally(struct cfs_data *d, struct writing *w)
 	cfs_write_touch(d, w->how & CFS_DATA_KILLPRIV);
 	cfs_dirty_stream(d);
 	cfs_content_bound_ranges(d);
+	if (w->how & CFS_DATA_MORE)
+		cfs_pages_expect_piece(d, (uint32_t)w->payload->writer);
 	cfs_pages_placed(d, w->kernel_off, w->off, w->size, w->how);
 	return 0;
 }

@@ -5,6 +5,7 @@
 #include "base/proc.h"
 #include "client/cache/numbering.h"
 #include "client/core/client.h"
+#include "client/fuse/caller/task_wait.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -23,6 +24,7 @@
 #define PF_KTHREAD 0x00200000u /* in the flags of /proc/TID/stat */
 
 enum { TEXT_MAX = 256, GROUPS_TEXT_MAX = 16384, YIELDS = 4, PAUSE_US = 50 };
+enum { STARVED_PAUSE_US = 1000 };
 
 static bool read_proc(uint32_t tid, const char *name, char text[TEXT_MAX])
 {
@@ -62,16 +64,18 @@ int cfs_caller_peek_syscall(uint32_t tid, struct cfs_syscall *ret_call)
 bool cfs_caller_syscall(uint32_t tid, uint32_t wait_ms, struct cfs_syscall *ret_call)
 {
 	const uint64_t deadline_ns = cfs_boot_ns() + wait_ms * CFS_NSEC_PER_MSEC;
+	struct cfs_task_watch watch = { .tid = tid };
 
 	for (unsigned tries = 0;; tries++) {
 		const int rc = cfs_caller_peek_syscall(tid, ret_call);
+		const bool due = cfs_boot_ns() >= deadline_ns;
 
-		if (rc != -EAGAIN || cfs_boot_ns() >= deadline_ns)
+		if (rc != -EAGAIN || !wait_ms || (due && cfs_task_has_run(&watch)))
 			return !rc;
 		if (tries < YIELDS)
 			sched_yield();
 		else
-			usleep(PAUSE_US);
+			usleep(due ? STARVED_PAUSE_US : PAUSE_US);
 	}
 }
 

@@ -12,7 +12,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* A thread that has sent a request goes to sleep within this time, even on a loaded machine. */
+/* A thread that has sent a request goes to sleep within this time, unless it is starved. */
 #define CFS_CALLER_SLEEP_MS 500u
 
 struct cfs_syscall {
@@ -20,7 +20,10 @@ struct cfs_syscall {
 	unsigned long args[6];
 };
 
-/* The system call in which @tid sleeps. Waits up to @wait_ms while it runs. False if unknown. */
+/*
+ * The system call in which @tid sleeps. False if unknown. While the thread is runnable, this waits
+ * for @wait_ms and, unless that is 0, until the thread has run.
+ */
 bool cfs_caller_syscall(uint32_t tid, uint32_t wait_ms, struct cfs_syscall *ret_call);
 /* The same without waiting. Returns 0, -EAGAIN while it runs, or -ESRCH if unknown. */
 int cfs_caller_peek_syscall(uint32_t tid, struct cfs_syscall *ret_call);

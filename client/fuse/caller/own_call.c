@@ -14,6 +14,7 @@
 #include "client/fuse/caller/caller.h"
 #include "client/fuse/kernel.h"
 #include "client/fuse/caller/mounts.h"
+#include "client/fuse/caller/task_wait.h"
 
 #include <fcntl.h>
 #include <limits.h>
@@ -139,10 +140,24 @@ static bool find_path(const struct cfs_client *c, struct cfs_own_call *call)
 	return fd >= 0;
 }
 
+/* False after a timeout. */
+static bool await_answer(struct cfs_own_call *call, enum cfs_own_result *ret_answer)
+{
+	const struct timespec until = cfs_cond_after(CFS_OWN_CALL_TIMEOUT_MS);
+	bool done;
+
+	pthread_mutex_lock(&call->lock);
+	while (!call->done && cfs_cond_wait(&call->answered, &call->lock, &until))
+		;
+	*ret_answer = call->answer;
+	done = call->done;
+	pthread_mutex_unlock(&call->lock);
+	return done;
+}
+
 static enum cfs_own_result call_by(const struct cfs_client *c, const struct cfs_own_file *file,
 				   cfs_own_fn *fn, uint64_t arg, enum route route)
 {
-	const struct timespec until = cfs_cond_after(CFS_OWN_CALL_TIMEOUT_MS);
 	enum cfs_own_result answer = CFS_OWN_UNREACHABLE;
 	struct cfs_own_call *call = malloc(sizeof(*call));
 	pthread_t thread;
@@ -166,11 +181,9 @@ static enum cfs_own_result call_by(const struct cfs_client *c, const struct cfs_
 		call->refs = 1;
 	} else {
 		pthread_detach(thread);
-		pthread_mutex_lock(&call->lock);
-		while (!call->done && cfs_cond_wait(&call->answered, &call->lock, &until))
+		/* The file's user may hold a lock that the call needs. */
+		while (!await_answer(call, &answer) && cfs_tasks_were_starved(file->tid))
 			;
-		answer = call->answer;
-		pthread_mutex_unlock(&call->lock);
 	}
 	call_put(call);
 	return answer;

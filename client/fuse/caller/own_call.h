@@ -29,7 +29,7 @@ enum cfs_own_result {
 /* Runs in a thread that may outlive the caller. @fd is an O_PATH descriptor of the file. */
 typedef enum cfs_own_result cfs_own_fn(struct cfs_own_call *call, int fd, uint64_t arg);
 
-/* Needs another FUSE worker. The timeout applies to each way to the file. */
+/* Needs another FUSE worker. The timeout applies to each way to the file, unless threads starve. */
 enum cfs_own_result cfs_own_call(const struct cfs_client *c, const struct cfs_own_file *file,
 				 cfs_own_fn *fn, uint64_t arg);
 /* Lets the caller continue before the function returns. */

@@ -13,7 +13,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define STAT_FIELD_STATE 3
+#define STAT_FIELD_NAME 2
 #define STAT_FIELD_FLAGS 9
 #define STAT_FIELD_UTIME 14 /* followed by stime */
 
@@ -76,49 +76,34 @@ enum cfs_task_activity cfs_task_activity(uint32_t tid)
 	return strstr(stack, " lookup_one") ? CFS_TASK_UNKNOWN : CFS_TASK_OTHER;
 }
 
-/* Fills @stat, and returns the place of the state's letter in it, or NULL. */
-static char *read_state(uint32_t tid, char *stat, size_t size)
+/* The sum of @n consecutive fields of the thread's stat file, or 0. */
+static uint64_t sum_fields(uint32_t tid, int first, int n)
 {
-	char *name_end = read_task_file(tid, "stat", stat, size) ? strrchr(stat, ')') : NULL;
+	char stat[512];
+	char *at = read_task_file(tid, "stat", stat, sizeof(stat)) ? strrchr(stat, ')') : NULL;
+	uint64_t sum = 0;
 
-	return name_end && name_end[1] ? name_end + 2 : NULL;
-}
-
-static char *skip_to_field(char *state, int wanted)
-{
-	for (int field = STAT_FIELD_STATE; state && field < wanted; field++)
-		state = strchr(state + 1, ' ');
-	return state;
+	for (int field = STAT_FIELD_NAME; at && field < first; field++)
+		at = strchr(at + 1, ' ');
+	while (at && n--)
+		sum += strtoull(at, &at, 10);
+	return sum;
 }
 
 uint32_t cfs_task_flags(uint32_t tid)
 {
-	char stat[512];
-	const char *flags = skip_to_field(read_state(tid, stat, sizeof(stat)), STAT_FIELD_FLAGS);
-
-	return flags ? (uint32_t)strtoul(flags, NULL, 10) : 0;
+	return (uint32_t)sum_fields(tid, STAT_FIELD_FLAGS, 1);
 }
 
-bool cfs_task_runnable(uint32_t tid, uint64_t *ret_ticks)
-{
-	char stat[512], *p = read_state(tid, stat, sizeof(stat));
-
-	if (!p || *p != 'R')
-		return false;
-	p = skip_to_field(p, STAT_FIELD_UTIME);
-	if (!p)
-		return false;
-	*ret_ticks = strtoull(p, &p, 10);
-	*ret_ticks += strtoull(p, NULL, 10);
-	return true;
-}
-
+/* The stat file would wait for a lock that execve(2) holds during its requests. */
 enum cfs_task_state cfs_task_state(uint32_t tid)
 {
-	char stat[512];
-	const char *state = read_state(tid, stat, sizeof(stat));
+	static const char key[] = "\nState:\t";
+	char status[256];
+	const char *line =
+		read_task_file(tid, "status", status, sizeof(status)) ? strstr(status, key) : NULL;
 
-	switch (state ? *state : '\0') {
+	switch (line ? line[strlen(key)] : '\0') {
 	case 'R':
 		return CFS_TASK_RUNNABLE;
 	case 'D':
@@ -128,6 +113,14 @@ enum cfs_task_state cfs_task_state(uint32_t tid)
 	default:
 		return CFS_TASK_INACTIVE;
 	}
+}
+
+bool cfs_task_proc_is_own(void)
+{
+	char pid[16] = "";
+
+	return readlink("/proc/self", pid, sizeof(pid) - 1) > 0 &&
+	       strtol(pid, NULL, 10) == getpid();
 }
 
 bool cfs_task_is_own(uint32_t tid)
@@ -148,6 +141,15 @@ bool cfs_task_awaits_page(uint32_t tid)
 	       !strstr(stack, " filemap_read_folio");
 }
 
+bool cfs_task_awaits_cache(uint32_t tid)
+{
+	char stack[4096];
+
+	return read_task_file(tid, "stack", stack, sizeof(stack)) && strstr(stack, " fuse_") &&
+	       (strstr(stack, " d_alloc_parallel") || strstr(stack, " iget5_locked") ||
+		strstr(stack, " try_to_free_"));
+}
+
 bool cfs_task_may_drop_pages(uint32_t tid)
 {
 	char stack[4096];
@@ -160,11 +162,10 @@ bool cfs_task_may_drop_pages(uint32_t tid)
 
 uint64_t cfs_task_cpu_ns(uint32_t tid)
 {
-	uint64_t ticks = 0;
 	char text[96];
 
 	if (read_task_file(tid, "schedstat", text, sizeof(text)) && text[0] != '0')
 		return strtoull(text, NULL, 10);
-	cfs_task_runnable(tid, &ticks);
-	return ticks * (CFS_NSEC_PER_SEC / (uint64_t)sysconf(_SC_CLK_TCK));
+	return sum_fields(tid, STAT_FIELD_UTIME, 2) *
+	       (CFS_NSEC_PER_SEC / (uint64_t)sysconf(_SC_CLK_TCK));
 }

@@ -25,6 +25,9 @@ enum cfs_task_state {
 	CFS_TASK_INACTIVE, /* stopped, idle or gone */
 };
 
+/* Whether /proc numbers threads as the daemon's PID namespace does. */
+bool cfs_task_proc_is_own(void);
+
 enum cfs_task_state cfs_task_state(uint32_t tid);
 bool cfs_task_is_blocked(uint32_t tid);
 /* The kernel's PF_* flags of the thread; 0 if they are unknown. */
@@ -35,13 +38,13 @@ bool cfs_task_is_own(uint32_t tid);
 /* True if its stack shows that it waits for a page, as after read-ahead, and not for a reply. */
 bool cfs_task_awaits_page(uint32_t tid);
 
+/* Of a blocked thread: true if its stack shows FUSE waiting for a dentry, an inode or memory. */
+bool cfs_task_awaits_cache(uint32_t tid);
+
 /* Of a blocked thread: false if its stack shows that it neither truncates nor invalidates pages. */
 bool cfs_task_may_drop_pages(uint32_t tid);
 
 /* The thread's CPU time at its last tick or context switch. 0 if unknown. */
 uint64_t cfs_task_cpu_ns(uint32_t tid);
-
-/* True if the thread is running or waiting for a CPU; then @ret_ticks is its CPU time. */
-bool cfs_task_runnable(uint32_t tid, uint64_t *ret_ticks);
 
 #endif

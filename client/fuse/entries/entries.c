@@ -8,7 +8,6 @@
 #include "client/core/client.h"
 #include "client/fuse/kernel.h"
 #include "client/fuse/entries/notify.h"
-#include "client/fuse/entries/replies.h"
 
 #include <errno.h>
 #include <fuse3/fuse_lowlevel.h>
@@ -25,7 +24,6 @@
 enum support { SUPPORT_UNKNOWN, SUPPORT_NO, SUPPORT_YES };
 
 struct cfs_entries {
-	struct cfs_replies *replies;
 	enum support expire_only;
 	uint64_t long_until_ns; /* the end of the timeouts given before cfs_entries_shorten() */
 	uint64_t dir_until_ns[DIR_SLOTS]; /* by hash of the inode: the end of DIR_TIMEOUT_MS */
@@ -35,18 +33,14 @@ int cfs_entries_create(struct cfs_entries **ret_entries)
 {
 	struct cfs_entries *entries = calloc(1, sizeof(*entries));
 
-	if (!entries || cfs_replies_create(&entries->replies)) {
-		free(entries);
+	if (!entries)
 		return -ENOMEM;
-	}
 	*ret_entries = entries;
 	return 0;
 }
 
 void cfs_entries_destroy(struct cfs_entries *entries)
 {
-	if (entries)
-		cfs_replies_destroy(entries->replies);
 	free(entries);
 }
 
@@ -98,24 +92,13 @@ uint64_t cfs_entries_shorten(struct cfs_client *c, uint64_t given_ns)
 		cfs_lease_raise(long_until_ns, now_ns + lease_ns);
 	cfs_lease_raise(&c->short_entries_ns, now_ns + lease_ns + SHORT_FOR_NS);
 	cfs_accel_deadline(c);
-	return cfs_max(__atomic_load_n(long_until_ns, __ATOMIC_SEQ_CST),
-		       given_ns + CFS_REPLY_APPLY_NS +
-			       (CFS_SHORT_ENTRY_MS + ROUNDING_MS) * CFS_NSEC_PER_MSEC);
+	return given_ns + (CFS_SHORT_ENTRY_MS + ROUNDING_MS) * CFS_NSEC_PER_MSEC;
 }
 
-void cfs_entry_looked_up(struct cfs_client *c, uint32_t tid, const struct fuse_entry_param *e)
+bool cfs_entries_are_short(const struct cfs_client *c)
 {
-	if (e->ino && e->entry_timeout > 0)
-		cfs_replies_add(cfs_notify_entries(c)->replies, tid, e->ino);
-}
-
-static void wait_for_replies(struct cfs_client *c, const struct cfs_replies_snapshot *snapshot,
-			     uint64_t ino)
-{
-	cfs_replies_wait(cfs_notify_entries(c)->replies, snapshot, ino);
-	/* The BPF program records only the time of a reply, and its caller can be preempted. */
-	if (cfs_tier_on(c, CFS_TIER_BPF) && cfs_kernel_just_told(c, ino))
-		sleep_until(c, snapshot->taken_ns + CFS_REPLY_APPLY_NS);
+	return cfs_dcache_kernel_ns(c->dcache) >=
+	       __atomic_load_n(&cfs_notify_entries(c)->long_until_ns, __ATOMIC_SEQ_CST);
 }
 
 static void drop(struct cfs_client *c, uint64_t dir, const char *name)
@@ -126,8 +109,7 @@ static void drop(struct cfs_client *c, uint64_t dir, const char *name)
 }
 
 /* Returns false if the entry was left to time out within DIR_TIMEOUT_MS. */
-static bool invalidate(struct cfs_client *c, const struct cfs_stale_entry *e,
-		       const struct cfs_replies_snapshot *snapshot)
+static bool invalidate(struct cfs_client *c, const struct cfs_stale_entry *e)
 {
 	uint64_t until_ns;
 
@@ -136,8 +118,6 @@ static bool invalidate(struct cfs_client *c, const struct cfs_stale_entry *e,
 		drop(c, e->dir, e->name);
 		return true;
 	}
-	if (e->ino)
-		wait_for_replies(c, snapshot, e->ino);
 	if (can_expire(c)) {
 		int rc = fuse_lowlevel_notify_expire_entry(
 			c->kernel->se, cfs_node_of_ino(c, e->dir), e->name, strlen(e->name));
@@ -145,26 +125,21 @@ static bool invalidate(struct cfs_client *c, const struct cfs_stale_entry *e,
 		cfs_notify_check("a name", rc);
 		return true;
 	}
-	/* This matches no dentry, but waits for replies that are applied under the lock. */
-	drop(c, e->dir, ".");
 	until_ns = __atomic_load_n(dir_until_ns(c, e->ino), __ATOMIC_SEQ_CST);
-	return !cfs_lease_kernel_keeps(until_ns, cfs_boot_ns());
+	return !cfs_dcache_kernel_keeps(c->dcache, until_ns);
 }
 
 /* NOLINTNEXTLINE(readability-non-const-parameter): the check does not know atomic builtins */
 void cfs_entries_invalidate(struct cfs_client *c, struct cfs_list *stale, uint64_t *progress)
 {
-	struct cfs_replies_snapshot snapshot;
 	struct cfs_list *pos, *tmp;
 	uint64_t until_ns = 0;
 
-	cfs_replies_snapshot(cfs_notify_entries(c)->replies, &snapshot);
 	cfs_list_for_each_safe(pos, tmp, stale) {
 		struct cfs_stale_entry *e = cfs_list_entry(pos, struct cfs_stale_entry, link);
 
 		if (!__atomic_load_n(&c->stopping, __ATOMIC_ACQUIRE) &&
-		    cfs_lease_kernel_keeps(e->until_ns, cfs_boot_ns()) &&
-		    !invalidate(c, e, &snapshot))
+		    cfs_dcache_kernel_keeps(c->dcache, e->until_ns) && !invalidate(c, e))
 			until_ns =
 				cfs_boot_ns() + (DIR_TIMEOUT_MS + ROUNDING_MS) * CFS_NSEC_PER_MSEC;
 		free(e);

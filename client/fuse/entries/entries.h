@@ -34,14 +34,14 @@ void cfs_entries_destroy(struct cfs_entries *entries);
 
 /* Inside a reply section, for every entry that is given to the kernel: limit its timeout. */
 void cfs_entry_limit(struct cfs_client *c, struct fuse_entry_param *e);
-/* After that, for the reply to a LOOKUP by thread @tid. */
-void cfs_entry_looked_up(struct cfs_client *c, uint32_t tid, const struct fuse_entry_param *e);
 
 /*
  * For when entries cannot be invalidated: give only short timeouts for the next ten minutes.
- * Returns when every entry that was given before @given_ns will have timed out.
+ * Returns when the short ones that were applied before @given_ns will have ended.
  */
 uint64_t cfs_entries_shorten(struct cfs_client *c, uint64_t given_ns);
+/* Whether the longer timeouts from before that call have ended. */
+bool cfs_entries_are_short(const struct cfs_client *c);
 
 /*
  * Invalidate and free a list of struct cfs_stale_entry, counting each in @progress (atomic).

@@ -14,6 +14,7 @@
 #include "client/fuse/snapshot/frozen.h"
 #include "client/fuse/caller/task.h"
 #include "client/fuse/entries/notify.h"
+#include "client/fuse/entries/replies.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -83,7 +84,7 @@ static void set_blocked(struct cfs_expire *x, struct queue *q, bool blocked)
 static bool still_matters(const struct cfs_client *c, uint64_t until_ns)
 {
 	return !__atomic_load_n(&c->stopping, __ATOMIC_ACQUIRE) &&
-	       cfs_lease_kernel_keeps(until_ns, cfs_boot_ns());
+	       cfs_dcache_kernel_keeps(c->dcache, until_ns);
 }
 
 /* Invalidate what @q holds now. Releases the lock meanwhile. */
@@ -191,11 +192,16 @@ void cfs_expire_add(struct cfs_client *c, uint64_t dir, const struct cfs_dcache_
 		    enum cfs_entry_action action)
 {
 	struct cfs_expire *x = cfs_notify_expire(c);
+	struct cfs_reply_search reply = { .dir = item->dir, .ino = item->ino };
 	struct cfs_stale_entry *e;
 	struct queue *q;
 
 	if (!c->kernel->se || cfs_frozen_of(c) || !still_matters(c, item->kernel_until))
 		return;
+	/* Waiting in the queue instead would block the directory for all its users. */
+	while (cfs_replies_find(c, &reply))
+		while (cfs_reply_pause(c, &reply))
+			;
 	pthread_mutex_lock(&x->lock);
 	q = get_queue(x, dir);
 	q->added = ++x->sequence;
@@ -302,7 +308,7 @@ static bool may_admit(struct cfs_client *c, struct waiter *w, unsigned n_waiters
 		w->admit_ns = cfs_entries_shorten(c, w->given_ns);
 		cfs_count(c, inval_late);
 	}
-	return w->admit_ns && cfs_boot_ns() >= w->admit_ns;
+	return w->admit_ns && cfs_boot_ns() >= w->admit_ns && cfs_entries_are_short(c);
 }
 
 static void set_waiting(struct cfs_client *c, bool begin)

@@ -21,7 +21,10 @@ struct cfs_expire;
 int cfs_expire_create(struct cfs_client *c, struct cfs_expire **ret_x);
 void cfs_expire_destroy(struct cfs_expire *x);
 
-/* Add an entry to the queue of @dir, usually its parent, unless it has timed out. */
+/*
+ * Add an entry to the queue of @dir, usually its parent, unless it has timed out. First waits for
+ * the threads that have yet to apply a reply with it.
+ */
 void cfs_expire_add(struct cfs_client *c, uint64_t dir, const struct cfs_dcache_item *item,
 		    enum cfs_entry_action action);
 bool cfs_expire_pending(struct cfs_client *c, uint64_t dir);

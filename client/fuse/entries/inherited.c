@@ -9,7 +9,7 @@
 
 #include <unistd.h>
 
-#define APPLY_MS ((uint32_t)(CFS_REPLY_APPLY_NS / CFS_NSEC_PER_MSEC))
+#define APPLY_MS ((uint32_t)(CFS_UNSEEN_REPLY_NS / CFS_NSEC_PER_MSEC))
 #define PENDING_MAX_MS 3600000u /* above any lease; a past deadline wraps around to more */
 #define POLL_US 2000u
 

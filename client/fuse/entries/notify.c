@@ -24,13 +24,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/uio.h>
-#include <time.h>
 #include <unistd.h>
 
 #define NOTIFIERS_MAX	16u
 #define QUEUED_MAX	4096u
 #define NOTIFY_PRUNE	9		/* enum fuse_notify_code; libfuse lacks it */
-#define FRESH_NAP_NS	200000
+#define INHERITED_POLL_US 200u
 
 struct note_job {
 	struct cfs_list link;
@@ -42,6 +41,7 @@ struct cfs_notify {
 	struct cfs_entries *entries;
 	struct cfs_expire *expire;
 	struct cfs_follow *follow;
+	uint64_t inherited_until_ns;	/* atomic: a previous daemon's replies get that long */
 	pthread_mutex_t lock;
 	pthread_cond_t work;
 	struct cfs_list queue;
@@ -63,24 +63,8 @@ static uint64_t *word_of(uint64_t bits[CFS_KERNEL_PAGES], uint64_t ino, uint64_t
 	return &bits[(h >> 6) % CFS_KERNEL_PAGES];
 }
 
-static uint32_t *attr_told(struct cfs_client *c, uint64_t ino)
-{
-	return &c->gate->attr_told[cfs_bpf_hash(ino) % CFS_BPF_ATTR_UNTIL];
-}
-
-static bool is_fresh(uint32_t told)
-{
-	return cfs_bpf_told(cfs_boot_ns()) - told <= cfs_bpf_told(CFS_REPLY_APPLY_NS);
-}
-
-bool cfs_kernel_just_told(struct cfs_client *c, uint64_t ino)
-{
-	return is_fresh(__atomic_load_n(attr_told(c, ino), __ATOMIC_SEQ_CST));
-}
-
 void cfs_kernel_has_attr(struct cfs_client *c, const struct cfs_attr *attr, uint64_t until_ns)
 {
-	__atomic_store_n(attr_told(c, cfs_attr_ino(attr)), cfs_bpf_told(cfs_boot_ns()), __ATOMIC_SEQ_CST);
 	cfs_lease_raise(attr_until(c, cfs_attr_ino(attr)), until_ns);
 	cfs_lease_raise(&c->gate->home_until[cfs_bpf_hash(cfs_attr_governor(attr)) % CFS_BPF_BUSY], until_ns);
 }
@@ -117,8 +101,7 @@ void cfs_kernel_has_all(struct cfs_client *c, uint64_t until_ns)
 {
 	for (size_t i = 0; i < CFS_KERNEL_PAGES; i++)
 		__atomic_store_n(&c->kernel->pages[i], UINT64_MAX, __ATOMIC_SEQ_CST);
-	for (size_t i = 0; i < CFS_BPF_ATTR_UNTIL; i++)
-		__atomic_store_n(&c->gate->attr_told[i], cfs_bpf_told(cfs_boot_ns()), __ATOMIC_SEQ_CST);
+	cfs_lease_raise(&c->kernel->notify->inherited_until_ns, cfs_boot_ns() + CFS_UNSEEN_REPLY_NS);
 	cfs_kernel_keeps_all(c, until_ns);
 }
 
@@ -273,24 +256,23 @@ void cfs_notify_uncache_attr(struct cfs_client *c, uint64_t ino)
 
 void cfs_notify_attr(struct cfs_client *c, uint64_t ino)
 {
-	uint32_t told;
+	struct cfs_reply_search reply = { .ino = ino };
 	int rc;
 
 	if (cfs_frozen_of(c))
 		return;
 	cfs_kept_listing_drop(c, ino);
 	cfs_size_invalidating(c, ino);
-	if (!c->kernel->se || !cfs_lease_kernel_keeps(__atomic_load_n(attr_until(c, ino), __ATOMIC_SEQ_CST), cfs_boot_ns()))
+	if (!c->kernel->se || !cfs_dcache_kernel_keeps(c->dcache, __atomic_load_n(attr_until(c, ino), __ATOMIC_SEQ_CST)))
 		return;
 	cfs_count(c, inval_inode);
-	/*
-	 * An inode that the kernel meets for the first time is there only when who looked it up runs again; until then it can be
-	 * told nothing of it (ENOENT), and would keep the attributes of the answer that is on its way. Answers that come later know better.
-	 */
-	told = __atomic_load_n(attr_told(c, ino), __ATOMIC_SEQ_CST);
-	do {
-		rc = inval_inode(c, ino, -1, 0);
-	} while (rc == -ENOENT && is_fresh(told) && !nanosleep(&(struct timespec){ .tv_nsec = FRESH_NAP_NS }, NULL));
+	/* A new inode exists only once the thread that looked it up has run. Until then, the kernel can be told nothing of it. */
+	while (cfs_replies_find(c, &reply))
+		while ((reply.forced || inval_inode(c, ino, -1, 0) == -ENOENT) && cfs_reply_pause(c, &reply))
+			;
+	while ((rc = inval_inode(c, ino, -1, 0)) == -ENOENT && c->kernel->notify &&
+	       cfs_boot_ns() < __atomic_load_n(&c->kernel->notify->inherited_until_ns, __ATOMIC_SEQ_CST))
+		usleep(INHERITED_POLL_US);
 	cfs_notify_check("attributes", rc);
 }
 

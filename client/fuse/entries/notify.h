@@ -37,8 +37,6 @@ void cfs_kernel_has_all(struct cfs_client *c, uint64_t until_ns);
 /* whatever names and attributes it has, it may keep until then */
 void cfs_kernel_keeps_all(struct cfs_client *c, uint64_t until_ns);
 
-/* was a reply with these attributes sent so recently that the kernel may not have applied it? */
-bool cfs_kernel_just_told(struct cfs_client *c, uint64_t ino);
 /* until when the kernel may keep attributes that stand under a directory */
 uint64_t cfs_kernel_attrs_until(struct cfs_client *c, uint64_t dir);
 

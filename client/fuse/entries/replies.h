@@ -1,43 +1,54 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * replies.h - LOOKUP replies that the kernel may not have applied yet.
+ * replies.h - the replies with a timeout that the kernel may not have applied yet.
  *
- * fuse_dentry_revalidate() holds no directory lock, and stores the timeout of a reply only when the
- * caller runs again. That would undo an expiry sent in between, so an expiry first waits for the
- * callers that were just given the entry. Thread-safe; the table has a fixed size.
+ * The kernel applies a reply when its caller next runs, and only then starts the timeout. That
+ * would undo an invalidation sent in between. So each such reply stays on record until its thread
+ * is seen to have run, and a reply that cannot be recorded gets no timeout. Thread-safe.
  */
 #ifndef CFS_CLIENT_REPLIES_H
 #define CFS_CLIENT_REPLIES_H
 
-#include <stdint.h>
+#include "client/fuse/caller/task_wait.h"
 
-#define CFS_REPLIES_MAX 256u
-/* Allowed for a reply to be applied when its caller cannot be observed. */
-#define CFS_REPLY_APPLY_NS 100000000ull
+#include <sys/uio.h>
 
+/* Allowed for a reply of a previous daemon, and for a size that is given to an unknown thread. */
+#define CFS_UNSEEN_REPLY_NS 100000000ull
+
+struct cfs_client;
 struct cfs_replies;
-
-struct cfs_reply {
-	uint64_t ino, sent_ns;
-	uint32_t tid;
-};
-
-struct cfs_replies_snapshot {
-	uint64_t taken_ns;
-	unsigned n;
-	struct cfs_reply replies[CFS_REPLIES_MAX];
-};
+struct fuse_in_header;
 
 /* Returns 0 or -ENOMEM. */
 int cfs_replies_create(struct cfs_replies **ret_replies);
 void cfs_replies_destroy(struct cfs_replies *replies);
 
-/* Inside a reply section: thread @tid is about to be given an entry for @ino. */
-void cfs_replies_add(struct cfs_replies *replies, uint32_t tid, uint64_t ino);
-/* After a reply barrier: collect the recent replies. */
-void cfs_replies_snapshot(struct cfs_replies *replies, struct cfs_replies_snapshot *ret_snapshot);
-/* Wait until those for @ino have been applied, but no longer than a second after the snapshot. */
-void cfs_replies_wait(struct cfs_replies *replies, const struct cfs_replies_snapshot *snapshot,
-		      uint64_t ino);
+/* Before a reply is sent; may clear the timeouts in its @body. Returns a ticket for the next call. */
+uint64_t cfs_reply_record(struct cfs_client *c, const struct fuse_in_header *request,
+			  const struct iovec *body);
+void cfs_reply_sent(struct cfs_client *c, uint64_t ticket);
+
+/* A search for the replies that were recorded before a reply barrier. */
+struct cfs_reply_search {
+	uint64_t dir; /* of an entry; 0 for attributes */
+	uint64_t ino; /* under any name; 0: the negative entries of @dir */
+	bool forced; /* the kernel applies the reply that was found even after an invalidation */
+	unsigned next;
+	uint64_t state;
+	struct cfs_task_watch watch;
+};
+
+/* Advances to the next such reply. False if there is none. */
+bool cfs_replies_find(struct cfs_client *c, struct cfs_reply_search *search);
+/* Pauses briefly and returns true, unless the reply that was found has been applied. */
+bool cfs_reply_pause(struct cfs_client *c, struct cfs_reply_search *search);
+
+/*
+ * Frees the records of applied replies, and advances cfs_dcache_kernel_ns(). One thread calls it
+ * every CFS_REPLIES_CHECK_MS. Returns until when timeouts that started late may run, or 0.
+ */
+#define CFS_REPLIES_CHECK_MS 250
+uint64_t cfs_replies_check(struct cfs_client *c);
 
 #endif

@@ -7,7 +7,9 @@
 
 #include "client/core/client.h"
 #include "client/fs/breaks.h"
+#include "client/fs/op.h"
 #include "client/fuse/entries/notify.h"
+#include "client/fuse/entries/replies.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -25,6 +27,7 @@ struct cfs_suspend {
 	struct cfs_client *c;
 	pthread_t thread;
 	int timer_fd, stop_fd;
+	uint64_t forgotten_ns;	/* the result of cfs_replies_check() that was last acted on */
 };
 
 void cfs_suspend_ended(struct cfs_client *c)
@@ -44,6 +47,19 @@ static uint64_t suspended_ns(void)
 	return cfs_boot_ns() - ((uint64_t)ts.tv_sec * CFS_NSEC_PER_SEC + (uint64_t)ts.tv_nsec);
 }
 
+/* A timeout that started late can outlast the leases of a session that is not renewed. */
+static void check_replies(struct cfs_suspend *s)
+{
+	const uint64_t late_ns = cfs_replies_check(s->c);
+	struct cfs_mds *m = late_ns ? s->c->mds : NULL;
+
+	while (m && cfs_op_ttl(s->c, (uint64_t)m->shard << CFS_INO_SHARD_SHIFT).until_ns)
+		m = cfs_mds_next(m);
+	if (m && late_ns != s->forgotten_ns)
+		cfs_breaks_forget_kernel(s->c);
+	s->forgotten_ns = m ? late_ns : 0;
+}
+
 static void *suspend_main(void *arg)
 {
 	struct cfs_suspend *s = arg;
@@ -51,7 +67,8 @@ static void *suspend_main(void *arg)
 	uint64_t before = suspended_ns(), v;
 
 	while (!p[1].revents) {
-		if (poll(p, 2, -1) <= 0 || !p[0].revents || read(s->timer_fd, &v, sizeof(v)) >= 0 || errno != ECANCELED)
+		check_replies(s);
+		if (poll(p, 2, CFS_REPLIES_CHECK_MS) <= 0 || !p[0].revents || read(s->timer_fd, &v, sizeof(v)) >= 0 || errno != ECANCELED)
 			continue;
 		v = suspended_ns();
 		if (v < before + SUSPEND_MIN_NS)

@@ -10,7 +10,7 @@
 struct cfs_client;
 struct cfs_suspend;
 
-/* a thread that waits for the end of a suspend. 0 or -errno */
+/* a thread that waits for the end of a suspend, and meanwhile looks for other late timeouts (replies.h). 0 or -errno */
 int cfs_suspend_create(struct cfs_client *c, struct cfs_suspend **ret_s);
 /* before what sends notifications goes. NULL: nothing */
 void cfs_suspend_destroy(struct cfs_suspend *s);

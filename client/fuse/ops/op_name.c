@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* op_name.c - FUSE handlers for names. */
 #include "client/fuse/adapter.h"
-#include "client/fuse/entries/entries.h"
 #include "client/fuse/snapshot/frozen.h"
 
 static void op_lookup(fuse_req_t req, fuse_ino_t dir, const char *name)
@@ -22,7 +21,6 @@ static void op_lookup(fuse_req_t req, fuse_ino_t dir, const char *name)
 	}
 	cfs_stored_size_offer(op.c, &entry);
 	e = cfs_fuse_entry_param(&op, &entry);
-	cfs_entry_looked_up(op.c, op.tid, &e);
 	if (!op.guarded)
 		cfs_op_finish(&op);
 	fuse_reply_entry(req, &e);

@@ -132,7 +132,7 @@ static bool await_writers(struct cfs_client *c, struct cfs_inode *inode,
 
 	for (unsigned i = 0; i < CFS_PAGE_WRITERS_MAX && known->tids[i]; i++)
 		if (known->tids[i] != caller)
-			left[n++] = cfs_task_watch(known->tids[i]);
+			left[n++] = (struct cfs_task_watch){ .tid = known->tids[i] };
 	do {
 		const uint32_t held = goal == GOAL_BEGUN ? copy_of(inode).held_tid : 0;
 
@@ -143,7 +143,7 @@ static bool await_writers(struct cfs_client *c, struct cfs_inode *inode,
 		if (writes_at(inode, goal) != known->answered_writes ||
 		    (!n && writes_at(inode, GOAL_BEGUN) == known->answered_writes))
 			return true;
-	} while (cfs_task_wait_pause(&wait));
+	} while (cfs_task_wait_pause(&wait, left, n));
 	return false;
 }
 
@@ -185,7 +185,7 @@ static void await_unobserved(struct cfs_client *c, struct cfs_inode *inode,
 	if (since_ns - known->unobserved_ns > CFS_NSEC_PER_SEC)
 		return;
 	while (writes_at(inode, GOAL_BEGUN) == known->answered_writes &&
-	       cfs_boot_ns() - since_ns < UNOBSERVED_WAIT_NS && cfs_task_wait_pause(&wait))
+	       cfs_boot_ns() - since_ns < UNOBSERVED_WAIT_NS && cfs_task_wait_pause(&wait, NULL, 0))
 		;
 }
 
@@ -223,7 +223,7 @@ bool cfs_page_writers_await_resume(const struct cfs_op *op, struct cfs_inode *in
 	if (!copy_of(inode).pauses_due)
 		return false;
 	wait = cfs_task_wait_begin(op->c, op->t);
-	while (copy_of(inode).pauses_due && cfs_task_wait_pause(&wait))
+	while (copy_of(inode).pauses_due && cfs_task_wait_pause(&wait, NULL, 0))
 		;
 	return true;
 }

@@ -39,7 +39,7 @@ void cfs_page_writers_opened(struct cfs_inode *inode, uint32_t tid);
 void cfs_page_writers_written(struct cfs_inode *inode, uint32_t tid);
 /* Around a delay of @tid that may depend on a READ. */
 void cfs_page_writers_hold(struct cfs_inode *inode, uint32_t tid, bool held);
-/* Before a READ for the page cache. Waits for at most a second. */
+/* Before a READ for the page cache. Waits as task_wait.h says. */
 void cfs_page_writers_wait(struct cfs_op *op, struct cfs_inode *inode);
 /* Before the size is raised: waits as long for the end of a write, which may have zeroed bytes. */
 void cfs_page_writers_await_idle(struct cfs_client *c, struct cfs_inode *inode);
@@ -49,7 +49,7 @@ void cfs_page_writers_await_idle(struct cfs_client *c, struct cfs_inode *inode);
  */
 uint32_t cfs_page_writers_pause(struct cfs_client *c, struct cfs_inode *inode);
 void cfs_page_writers_resume(struct cfs_inode *inode, uint32_t ticket);
-/* After cfs_page_writers_written(): waits for at most a second. False if there was no pause. */
+/* After cfs_page_writers_written(): waits for the end of a pause. False if there was none. */
 bool cfs_page_writers_await_resume(const struct cfs_op *op, struct cfs_inode *inode);
 
 #endif

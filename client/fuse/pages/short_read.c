@@ -7,6 +7,7 @@
 #include "client/fuse/adapter.h"
 #include "client/fuse/pages/size_probe.h"
 #include "client/fuse/caller/task.h"
+#include "client/fuse/caller/task_wait.h"
 
 #include <inttypes.h>
 #include <unistd.h>
@@ -97,8 +98,11 @@ int64_t cfs_read_pages(struct cfs_op *op, struct cfs_fh *fh, void *buf, size_t s
 		since_ns = since_ns ? since_ns : cfs_boot_ns();
 		read_ahead = read_ahead || cfs_task_awaits_page(op->tid);
 		if (cfs_boot_ns() - since_ns >
-		    (read_ahead ? READ_AHEAD_GIVE_UP_MS : GIVE_UP_MS) * CFS_NSEC_PER_MSEC)
-			break;
+		    (read_ahead ? READ_AHEAD_GIVE_UP_MS : GIVE_UP_MS) * CFS_NSEC_PER_MSEC) {
+			if (read_ahead || !cfs_tasks_were_starved(0))
+				break;
+			since_ns = 0;
+		}
 		usleep(pause_us);
 	}
 	if (!read_ahead)

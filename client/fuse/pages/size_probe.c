@@ -14,7 +14,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define POLL_US 50u
+#define PAUSE_MIN_US 50u
+#define PAUSE_MAX_US 10000u
 
 static enum cfs_own_result compare(int fd, uint64_t size, uint64_t *ret_cached)
 {
@@ -37,9 +38,9 @@ static void *refresh_main(void *arg)
 
 static enum cfs_own_result lower_to(struct cfs_own_call *call, int fd, uint64_t size)
 {
-	const uint64_t deadline_ns = cfs_boot_ns() + CFS_OWN_CALL_TIMEOUT_MS * CFS_NSEC_PER_MSEC;
 	uint64_t before = 0, now = 0;
 	enum cfs_own_result result = compare(fd, size, &before);
+	unsigned pause_us = PAUSE_MIN_US;
 	void *succeeded = NULL;
 	pthread_t thread;
 
@@ -47,12 +48,13 @@ static enum cfs_own_result lower_to(struct cfs_own_call *call, int fd, uint64_t 
 		return result;
 	while (pthread_tryjoin_np(thread, &succeeded)) {
 		result = compare(fd, size, &now);
-		if (result != CFS_OWN_NOT_DONE || now != before || cfs_boot_ns() >= deadline_ns) {
+		if (result != CFS_OWN_NOT_DONE || now != before) {
 			cfs_own_call_answer(call, result);
 			pthread_join(thread, NULL);
 			return result;
 		}
-		usleep(POLL_US);
+		usleep(pause_us);
+		pause_us = cfs_min(pause_us + pause_us / 8, PAUSE_MAX_US);
 	}
 	return succeeded ? compare(fd, size, &now) : CFS_OWN_UNREACHABLE;
 }

@@ -139,7 +139,7 @@ static bool may_be_applying(const struct cfs_size_reply *reply)
 	if (reply->reserved)
 		return true;
 	if (!reply->tid)
-		return cfs_boot_ns() - reply->sent_ns < CFS_REPLY_APPLY_NS;
+		return cfs_boot_ns() - reply->sent_ns < CFS_UNSEEN_REPLY_NS;
 	state = cfs_task_state(reply->tid);
 	return state == CFS_TASK_RUNNABLE ||
 	       (state == CFS_TASK_BLOCKED && cfs_task_may_drop_pages(reply->tid));
@@ -166,7 +166,7 @@ static void await_threads(struct cfs_client *c, struct cfs_inode *inode,
 	struct cfs_task_watch watches[CFS_SIZE_REPLIES_MAX];
 
 	for (unsigned i = 0; i < n; i++)
-		watches[i] = cfs_task_watch(left[i].tid);
+		watches[i] = (struct cfs_task_watch){ .tid = left[i].tid };
 	do {
 		for (unsigned i = n; i-- > 0;) {
 			const bool has_run = cfs_task_has_run(&watches[i]);
@@ -178,7 +178,7 @@ static void await_threads(struct cfs_client *c, struct cfs_inode *inode,
 			left[i] = left[--n];
 			watches[i] = watches[n];
 		}
-	} while (n && cfs_task_wait_pause(&wait));
+	} while (n && cfs_task_wait_pause(&wait, watches, n));
 	for (unsigned i = 0; i < n; i++)
 		forget(inode, &left[i]);
 }
@@ -339,13 +339,12 @@ void cfs_size_replies_await_forced(struct cfs_client *c, struct cfs_inode *inode
 	copy = *replies_of(inode);
 	pthread_mutex_unlock(&inode->lock);
 	for (struct cfs_size_reply *reply = copy.sent; reply < copy.sent + copy.count; reply++) {
-		struct cfs_task_watch watch;
+		struct cfs_task_watch watch = { .tid = reply->tid };
 
 		if (reply->forced_size <= end)
 			continue;
-		watch = cfs_task_watch(reply->tid);
 		while (refresh(inode, reply) && may_set_size(reply) && !cfs_task_has_run(&watch))
-			if (!cfs_task_wait_pause(&wait))
+			if (!cfs_task_wait_pause(&wait, &watch, 1))
 				return;
 	}
 }

@@ -47,7 +47,7 @@ void cfs_size_replies_release(struct cfs_inode *inode, uint32_t tid);
 bool cfs_size_replies_needed(struct cfs_inode *inode);
 /* Whether a thread other than @tid may still be applying a size below @size. Does not block. */
 bool cfs_size_replies_pending(struct cfs_inode *inode, uint32_t tid, uint64_t size);
-/* Waits until the replies with a size below @size are applied, for a second at most. */
+/* Waits until the replies with a size below @size are applied, as task_wait.h says. */
 void cfs_size_replies_wait(struct cfs_client *c, struct cfs_inode *inode, uint64_t size);
 /* The same, followed by cfs_size_replies_notify(). */
 uint64_t cfs_size_replies_raise(struct cfs_client *c, struct cfs_inode *inode, uint64_t size);

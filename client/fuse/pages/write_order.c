@@ -5,6 +5,7 @@
 #include "base/cond.h"
 #include "client/core/client.h"
 #include "client/core/persist.h"
+#include "client/fuse/caller/task_wait.h"
 #include "client/fuse/kernel.h"
 
 #include <errno.h>
@@ -86,6 +87,8 @@ static void await_arrivals(struct cfs_write_order *order, uint64_t unique, uint6
 		while (!has_arrived(order, unique)) {
 			if (cfs_boot_ns() < deadline_ns)
 				usleep(ARRIVAL_POLL_US);
+			else if (cfs_tasks_were_starved(0)) /* a worker may have the request */
+				deadline_ns = cfs_boot_ns() + ARRIVAL_MS * CFS_NSEC_PER_MSEC;
 			else
 				cfs_write_order_skip(order, unique);
 		}

@@ -15,8 +15,6 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define DOUBT_NS (5 * CFS_NSEC_PER_SEC) /* from a changed size to the arrival of a WRITE */
-
 enum { COMPARE_BYTES = 4096 };
 
 static struct cfs_cuts *lock_cuts(struct cfs_inode *inode)
@@ -100,7 +98,7 @@ static struct cfs_cuts copy_cuts(struct cfs_inode *inode)
 
 static bool is_doubtful(const struct cfs_page_cut *cut)
 {
-	return !cut->awaited && cut->changed_ns && cfs_boot_ns() - cut->changed_ns <= DOUBT_NS;
+	return !cut->awaited && cut->changed_ns;
 }
 
 static bool any_doubtful(const struct cfs_cuts *cuts)

@@ -27,6 +27,7 @@
 #define SEC_NS	1000000000ull
 #define DIR	2ull
 #define FILE_INO 7ull
+#define CALLER	42u
 
 /* ---- the maps: a few elements each ----------------------------------------------------------------------- */
 #define N 4
@@ -59,6 +60,7 @@ static struct {
 	unsigned recall_after;		/* find_dir() calls: then the directory is recalled */
 	bool others;			/* and somebody else notes in the gate what he was answered, after the recall has read it */
 	bool root_hidden;
+	uint32_t caller;
 } w;
 
 static void *twin_key(const struct cfs_fuse_req *req, size_t size)
@@ -115,7 +117,7 @@ static const struct cfs_bpf_dir *twin_find_dir(uint64_t ino)
 	if (w.recall_after && !--w.recall_after) {
 		w.n_dirs = 0;
 		if (w.others)
-			memset(&w.gate.name_until, 0x7f, sizeof(w.gate) - sizeof(w.gate.busy));
+			memset(&w.gate.name_until, 0x7f, offsetof(struct cfs_bpf_gate, replies) - sizeof(w.gate.busy));
 	}
 	return &found;
 }
@@ -124,6 +126,7 @@ static const struct cfs_bpf_dir *twin_find_dir(uint64_t ino)
 #define CFS_ANSWER_INLINE static inline
 #define cfs_root_hidden w.root_hidden
 #define cfs_now() w.now
+#define cfs_caller() w.caller
 #define cfs_load(p) __atomic_load_n(p, __ATOMIC_ACQUIRE)
 #define cfs_key(req, size) twin_key(req, size)
 #define cfs_room(req, size) twin_room(req, size)
@@ -192,6 +195,7 @@ static int setup(void **state)
 	memset(&w, 0, sizeof(w));
 	memset(long_name, 'n', 255);
 	w.now = 100 * SEC_NS;
+	w.caller = CALLER;
 	w.ctl = (struct cfs_bpf_ctl){ .answering = 1, .shards[0] = { .deadline_ns = 110 * SEC_NS, .until_ns = 109 * SEC_NS, .floor = 4 } };
 	put_dir(DIR, 5);
 	put_name(DIR, "file", FILE_INO, 5);
@@ -318,6 +322,39 @@ static void test_hidden_root(void **state)
 	assert_int_equal(ask(FUSE_LOOKUP, CFS_ROOT_NODE, "top", size), 0);
 }
 
+static uint64_t timeouts_of_lookup(const char *name)
+{
+	const struct fuse_entry_out *e = (const void *)w.reply;
+
+	assert_int_equal(lookup(name), 0);
+	return e->entry_valid + e->entry_valid_nsec + e->attr_valid + e->attr_valid_nsec;
+}
+
+/* An answer with a timeout is on record for its caller; any other caller gets none. */
+static void test_record(void **state)
+{
+	const struct cfs_bpf_reply *record = &w.gate.replies[CALLER];
+	uint64_t first;
+
+	(void)state;
+	assert_true(timeouts_of_lookup("file"));
+	first = record->state;
+	assert_int_equal(cfs_bpf_reply_tid(first), CALLER);
+	assert_int_equal(record->dir, DIR);
+	assert_int_equal(record->ino, FILE_INO);
+	assert_true(timeouts_of_lookup("absent"));
+	assert_int_not_equal(record->state, first);
+	assert_int_equal(record->ino, 0);
+	assert_int_equal(getattr(), 0);
+	assert_int_equal(record->dir, 0);
+	w.caller = CALLER + CFS_BPF_REPLIES;
+	assert_false(timeouts_of_lookup("file"));
+	assert_int_equal(cfs_bpf_reply_tid(record->state), CALLER);
+	w.caller = 0;
+	assert_false(timeouts_of_lookup("file"));
+	assert_int_equal(lookup("absent"), -ENOENT);
+}
+
 /* what the kernel is told to keep is in the gate; nothing is to be kept behind until_ns, and nothing is noted then */
 static void test_gate(void **state)
 {
@@ -325,22 +362,20 @@ static void test_gate(void **state)
 	uint64_t *name_until = &w.gate.name_until[cfs_bpf_hash(DIR) % CFS_BPF_BUSY];
 	uint64_t *home_until = &w.gate.home_until[cfs_bpf_hash(DIR) % CFS_BPF_BUSY];
 	uint64_t *attr_until = &w.gate.attr_until[cfs_bpf_hash(FILE_INO) % CFS_BPF_ATTR_UNTIL];
-	uint32_t *told = &w.gate.attr_told[cfs_bpf_hash(FILE_INO) % CFS_BPF_ATTR_UNTIL];
 
 	(void)state;
 	w.now = 109 * SEC_NS + 1;
 	assert_int_equal(lookup("file"), 0);
 	assert_int_equal(e->entry_valid + e->entry_valid_nsec + e->attr_valid + e->attr_valid_nsec, 0);
 	assert_int_equal(lookup("absent"), -ENOENT);
-	assert_int_equal(*name_until | *attr_until | *home_until | *told, 0);
+	assert_int_equal(*name_until | *attr_until | *home_until, 0);
 	w.now = 100 * SEC_NS;
 	assert_int_equal(getattr(), 0);
 	assert_int_equal(*attr_until, 109 * SEC_NS);
 	assert_int_equal(*home_until, 109 * SEC_NS);
-	assert_int_equal(*name_until | *told, 0); /* who asks for attributes has the inode */
+	assert_int_equal(*name_until, 0);
 	assert_int_equal(lookup("file"), 0);
 	assert_int_equal(*name_until, 109 * SEC_NS);
-	assert_int_equal(*told, cfs_bpf_told(100 * SEC_NS));
 	/* never lowered: the kernel may still have what it was told before */
 	w.ctl.shards[0].until_ns = 108 * SEC_NS;
 	assert_int_equal(lookup("file"), 0);
@@ -560,6 +595,7 @@ int main(void)
 		cmocka_unit_test_setup(test_answers, setup),
 		cmocka_unit_test_setup(test_hidden_root, setup),
 		cmocka_unit_test_setup(test_gate, setup),
+		cmocka_unit_test_setup(test_record, setup),
 		cmocka_unit_test_setup(test_recall_in_between, setup),
 		cmocka_unit_test_setup(test_kill_switch, setup),
 		cmocka_unit_test_setup(test_deadline, setup),

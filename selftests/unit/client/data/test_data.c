@@ -816,6 +816,7 @@ static void test_drop_under_way(void **state)
 	unsigned n;
 
 	(void)state;
+	assert_int_equal(cfs_data_open(d, O_RDWR), 0);
 	must_write(d, "old", 3, 0);
 	drop_all(d);
 	must_read(d, "old", 3, 0);
@@ -827,6 +828,7 @@ static void test_drop_under_way(void **state)
 	/* now they are all gone */
 	must_write(d, "NEW", 3, 0);
 	assert_int_equal(invals, n + 1);
+	cfs_data_release(d, O_RDWR);
 	cfs_data_put(d);
 }
 

@@ -84,13 +84,16 @@ static void a_delayed_write_drops_the_page_that_was_read_meanwhile(void **state)
 	pthread_t reader;
 
 	(void)state;
-	cfs_data_page_write_arrives(file, 5);
-	file->pages.dropped_ms = 1; /* long ago */
+	assert_int_equal(cfs_data_open(file, O_RDWR), 0);
+	file->pages.dropped = true; /* however long ago */
 	assert_int_equal(pthread_create(&reader, NULL, read_page, NULL), 0);
 	pthread_join(reader, NULL);
+	cfs_data_page_write_arrives(file, 5);
 	assert_int_equal(cfs_data_write(file, "newer", 5, 0, 0), 5);
 	cfs_data_page_write_leaves(file);
 	assert_int_equal(file->pages.write_drops_begun, 1);
+	assert_false(file->pages.dropped);
+	cfs_data_release(file, O_RDWR);
 }
 
 static void *grant_leases_late(void *arg)
