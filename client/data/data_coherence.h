@@ -69,6 +69,8 @@ void cfs_data_drop_refused(struct cfs_data *d, uint64_t off, uint64_t end);
  */
 void cfs_data_page_write_arrives(struct cfs_data *d, uint64_t end);
 void cfs_data_page_write_leaves(struct cfs_data *d);
+/* Has all pages dropped without waiting, for a request that may hold one locked. */
+void cfs_data_drop_pages_later(struct cfs_client *c, uint64_t ino);
 /* Waits as long for the drops that follow writes. Until then, a page may lack appended bytes. */
 void cfs_data_await_drops(struct cfs_data *d);
 

@@ -144,17 +144,18 @@ int cfs_kernel_create(struct cfs_client *c)
 	c->kernel = k;
 	if (!k || cfs_holds_create(&k->holds) || cfs_pins_create(&k->pins) ||
 	    cfs_write_order_create(&k->write_order) || cfs_kept_listings_create(&k->listings) ||
-	    cfs_replies_create(&k->replies))
+	    cfs_replies_create(&k->replies) || cfs_entries_create(&k->entries) ||
+	    cfs_follow_create(&k->follow))
 		return -ENOMEM;
-	return cfs_notify_create(c, &k->notify);
+	return cfs_expire_create(c, &k->expire);
 }
 
 void cfs_kernel_stop(struct cfs_client *c)
 {
 	if (!c->kernel)
 		return;
-	cfs_notify_destroy(c->kernel->notify);
-	c->kernel->notify = NULL;
+	cfs_expire_destroy(c->kernel->expire);
+	c->kernel->expire = NULL;
 }
 
 void cfs_kernel_destroy(struct cfs_client *c)
@@ -165,6 +166,8 @@ void cfs_kernel_destroy(struct cfs_client *c)
 		return;
 	cfs_kernel_stop(c);
 	cfs_write_order_destroy(k->write_order);
+	cfs_follow_destroy(k->follow);
+	free(k->entries);
 	cfs_replies_destroy(k->replies);
 	cfs_frozen_destroy(k->frozen);
 	cfs_kept_listings_destroy(k->listings);

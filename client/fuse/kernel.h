@@ -18,7 +18,10 @@ struct cfs_kernel {
 	enum cfs_root_state root; /* atomic */
 	struct cfs_offered *offered; /* after a takeover, else NULL */
 	struct cfs_frozen *frozen; /* atomic; NULL unless the mount declines opens */
-	struct cfs_notify *notify;
+	struct cfs_entries *entries;
+	struct cfs_expire *expire;
+	struct cfs_follow *follow;
+	uint64_t inherited_until_ns; /* atomic: a previous daemon's replies get that long */
 	struct cfs_replies *replies;
 	struct cfs_suspend *suspend;
 	struct cfs_kept_listings *listings;

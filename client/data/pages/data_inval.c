@@ -182,6 +182,14 @@ void cfs_pages_drop_later(struct cfs_data *d, uint64_t off, uint64_t end)
 	d->pages.inval.queued = true;
 }
 
+void cfs_data_drop_pages_later(struct cfs_client *c, uint64_t ino)
+{
+	CFS_DATA_FIND_LOCKED(d, c, ino);
+
+	if (d)
+		cfs_pages_drop_later(d, 0, UINT64_MAX);
+}
+
 struct cfs_data_inval *cfs_pages_drop_post(struct cfs_data *d, uint64_t off, uint64_t end)
 {
 	struct cfs_data_ctx *g = d->g;

@@ -39,11 +39,6 @@ int cfs_entries_create(struct cfs_entries **ret_entries)
 	return 0;
 }
 
-void cfs_entries_destroy(struct cfs_entries *entries)
-{
-	free(entries);
-}
-
 static void sleep_until(const struct cfs_client *c, uint64_t until_ns)
 {
 	while (cfs_boot_ns() < until_ns && !__atomic_load_n(&c->stopping, __ATOMIC_ACQUIRE))
@@ -52,7 +47,7 @@ static void sleep_until(const struct cfs_client *c, uint64_t until_ns)
 
 static bool can_expire(struct cfs_client *c)
 {
-	enum support *known = &cfs_notify_entries(c)->expire_only;
+	enum support *known = &c->kernel->entries->expire_only;
 
 	if (__atomic_load_n(known, __ATOMIC_RELAXED) == SUPPORT_UNKNOWN) {
 		/* No inode has number 0, so the probe takes no lock. */
@@ -65,7 +60,7 @@ static bool can_expire(struct cfs_client *c)
 
 static uint64_t *dir_until_ns(const struct cfs_client *c, uint64_t ino)
 {
-	return &cfs_notify_entries(c)->dir_until_ns[cfs_hash_u64(ino) % DIR_SLOTS];
+	return &c->kernel->entries->dir_until_ns[cfs_hash_u64(ino) % DIR_SLOTS];
 }
 
 void cfs_entry_limit(struct cfs_client *c, struct fuse_entry_param *e)
@@ -85,7 +80,7 @@ uint64_t cfs_entries_shorten(struct cfs_client *c, uint64_t given_ns)
 {
 	const uint64_t lease_ns =
 		__atomic_load_n(&c->lease_ms, __ATOMIC_RELAXED) * CFS_NSEC_PER_MSEC;
-	uint64_t *long_until_ns = &cfs_notify_entries(c)->long_until_ns;
+	uint64_t *long_until_ns = &c->kernel->entries->long_until_ns;
 	const uint64_t now_ns = cfs_boot_ns();
 
 	if (now_ns + lease_ns >= __atomic_load_n(&c->short_entries_ns, __ATOMIC_SEQ_CST))
@@ -98,7 +93,7 @@ uint64_t cfs_entries_shorten(struct cfs_client *c, uint64_t given_ns)
 bool cfs_entries_are_short(const struct cfs_client *c)
 {
 	return cfs_dcache_kernel_ns(c->dcache) >=
-	       __atomic_load_n(&cfs_notify_entries(c)->long_until_ns, __ATOMIC_SEQ_CST);
+	       __atomic_load_n(&c->kernel->entries->long_until_ns, __ATOMIC_SEQ_CST);
 }
 
 static void drop(struct cfs_client *c, uint64_t dir, const char *name)

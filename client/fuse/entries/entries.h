@@ -28,9 +28,8 @@ struct cfs_stale_entry {
 	char name[];
 };
 
-/* Returns 0 or -ENOMEM. */
+/* Returns 0 or -ENOMEM. The caller frees the result. */
 int cfs_entries_create(struct cfs_entries **ret_entries);
-void cfs_entries_destroy(struct cfs_entries *entries);
 
 /* Inside a reply section, for every entry that is given to the kernel: limit its timeout. */
 void cfs_entry_limit(struct cfs_client *c, struct fuse_entry_param *e);

@@ -9,6 +9,7 @@
 #include "base/htable.h"
 #include "client/core/chan.h"
 #include "client/core/client.h"
+#include "client/core/jobs.h"
 #include "client/core/persist.h"
 #include "client/fuse/kernel.h"
 #include "client/fuse/snapshot/frozen.h"
@@ -45,14 +46,13 @@ struct queue {
 struct cfs_expire {
 	struct cfs_client *c;
 	pthread_mutex_t lock;
-	pthread_cond_t work, done;
+	pthread_cond_t done;
 	struct cfs_list ready;
 	struct cfs_htable queues;
 	uint64_t sequence;
-	unsigned n_threads, n_waiters;
+	unsigned n_jobs, n_waiters;
 	unsigned n_blocked; /* also read without the lock */
-	bool stop;
-	pthread_t threads[THREADS_MAX];
+	struct cfs_jobs *jobs;
 };
 
 static struct queue *find_queue(struct cfs_expire *x, uint64_t dir)
@@ -108,19 +108,15 @@ static void serve(struct cfs_expire *x, struct queue *q)
 	pthread_cond_broadcast(&x->done);
 }
 
-static void *expire_main(void *arg)
+static void serve_ready(struct cfs_client *c, void *arg)
 {
 	struct cfs_expire *x = arg;
 
+	(void)c;
 	pthread_mutex_lock(&x->lock);
-	while (!x->stop || !cfs_list_empty(&x->ready)) {
-		struct queue *q;
+	while (!cfs_list_empty(&x->ready)) {
+		struct queue *q = cfs_list_first(&x->ready, struct queue, ready_link);
 
-		if (cfs_list_empty(&x->ready)) {
-			pthread_cond_wait(&x->work, &x->lock);
-			continue;
-		}
-		q = cfs_list_first(&x->ready, struct queue, ready_link);
 		cfs_list_del(&q->ready_link);
 		serve(x, q);
 		if (q->done < q->added) {
@@ -131,19 +127,20 @@ static void *expire_main(void *arg)
 		cfs_htable_del(&x->queues, &q->node);
 		free(q);
 	}
+	x->n_jobs--;
 	pthread_mutex_unlock(&x->lock);
-	return NULL;
 }
 
 int cfs_expire_create(struct cfs_client *c, struct cfs_expire **ret_x)
 {
 	struct cfs_expire *x = calloc(1, sizeof(*x));
 
-	if (!x)
+	if (!x || cfs_jobs_create_with(c, THREADS_MAX, &x->jobs)) {
+		free(x);
 		return -ENOMEM;
+	}
 	x->c = c;
 	pthread_mutex_init(&x->lock, NULL);
-	cfs_cond_init(&x->work);
 	cfs_cond_init(&x->done);
 	cfs_list_init(&x->ready);
 	*ret_x = x;
@@ -154,14 +151,8 @@ void cfs_expire_destroy(struct cfs_expire *x)
 {
 	if (!x)
 		return;
-	pthread_mutex_lock(&x->lock);
-	x->stop = true;
-	pthread_cond_broadcast(&x->work);
-	pthread_mutex_unlock(&x->lock);
-	while (x->n_threads)
-		pthread_join(x->threads[--x->n_threads], NULL);
-	expire_main(x); /* frees the queues if no thread could be started */
-	pthread_cond_destroy(&x->work);
+	cfs_jobs_destroy(x->jobs);
+	serve_ready(x->c, x); /* frees the queues if no thread could be started */
 	pthread_cond_destroy(&x->done);
 	pthread_mutex_destroy(&x->lock);
 	cfs_htable_free(&x->queues);
@@ -180,18 +171,17 @@ static struct queue *get_queue(struct cfs_expire *x, uint64_t dir)
 		cfs_list_init(&q->entries);
 		cfs_htable_add(&x->queues, &q->node, dir);
 		cfs_list_add_tail(&x->ready, &q->ready_link);
-		pthread_cond_signal(&x->work);
 	}
-	if (x->n_threads < cfs_min(x->queues.n, THREADS_MAX) &&
-	    !pthread_create(&x->threads[x->n_threads], NULL, expire_main, x))
-		x->n_threads++;
+	if (x->n_jobs < cfs_min(x->queues.n, THREADS_MAX) &&
+	    !cfs_jobs_submit(x->jobs, serve_ready, x))
+		x->n_jobs++;
 	return q;
 }
 
 void cfs_expire_add(struct cfs_client *c, uint64_t dir, const struct cfs_dcache_item *item,
 		    enum cfs_entry_action action)
 {
-	struct cfs_expire *x = cfs_notify_expire(c);
+	struct cfs_expire *x = c->kernel->expire;
 	struct cfs_reply_search reply = { .dir = item->dir, .ino = item->ino };
 	struct cfs_stale_entry *e;
 	struct queue *q;
@@ -225,7 +215,7 @@ void cfs_expire_add(struct cfs_client *c, uint64_t dir, const struct cfs_dcache_
 
 bool cfs_expire_pending(struct cfs_client *c, uint64_t dir)
 {
-	struct cfs_expire *x = cfs_notify_expire(c);
+	struct cfs_expire *x = c->kernel->expire;
 	bool pending;
 
 	pthread_mutex_lock(&x->lock);
@@ -236,7 +226,7 @@ bool cfs_expire_pending(struct cfs_client *c, uint64_t dir)
 
 static void flush_until(struct cfs_client *c, uint64_t dir, uint64_t deadline_ns)
 {
-	struct cfs_expire *x = cfs_notify_expire(c);
+	struct cfs_expire *x = c->kernel->expire;
 	struct queue *q;
 	uint64_t last;
 
@@ -269,7 +259,7 @@ void cfs_expire_flush(struct cfs_client *c, uint64_t dir)
 void cfs_expire_flush_all(struct cfs_client *c)
 {
 	const uint64_t deadline_ns = cfs_boot_ns() + FLUSH_MS * CFS_NSEC_PER_MSEC;
-	struct cfs_expire *x = cfs_notify_expire(c);
+	struct cfs_expire *x = c->kernel->expire;
 	uint64_t *dirs;
 	size_t n = 0;
 
@@ -318,7 +308,7 @@ static void set_waiting(struct cfs_client *c, bool begin)
 
 int cfs_expire_admit(struct cfs_client *c, uint64_t ino, uint32_t tid)
 {
-	struct cfs_expire *x = cfs_notify_expire(c);
+	struct cfs_expire *x = c->kernel->expire;
 	struct waiter w = { .tid = tid };
 	uint64_t last, until_ns, start_ns;
 	bool admit = false;

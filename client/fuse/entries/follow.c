@@ -8,6 +8,7 @@
 #include "client/fs/op.h"
 #include "client/fuse/caller/mounts.h"
 #include "client/fuse/entries/notify.h"
+#include "client/fuse/kernel.h"
 #include "client/fuse/caller/task.h"
 #include "client/fs/junction.h"
 
@@ -236,7 +237,7 @@ void cfs_follow_start(struct cfs_client *c, const struct cfs_dcache_item *from,
 	struct move *m;
 
 	cfs_notify_prune(c, from->ino);
-	m = cfs_kernel_has_inode(c, from->ino) ? claim(cfs_notify_follow(c), from->dir) : NULL;
+	m = cfs_kernel_has_inode(c, from->ino) ? claim(c->kernel->follow, from->dir) : NULL;
 	if (!m)
 		return;
 	m->c = c;
@@ -272,7 +273,7 @@ static void wait_for_move(const struct move *m, uint64_t parent, uint32_t tid, u
 
 void cfs_follow_admit(struct cfs_client *c, uint64_t ino, uint32_t tid)
 {
-	const struct cfs_follow *follow = cfs_notify_follow(c);
+	const struct cfs_follow *follow = c->kernel->follow;
 	uint64_t start_ns = 0;
 
 	for (const struct move *m = follow->moves; m < follow->moves + MOVES_MAX; m++) {

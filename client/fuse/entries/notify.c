@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: MIT
-/*
- * notify.c - see notify.h. The queue belongs to the notifier threads.
- * More threads are started while all are held up, up to NOTIFIERS_MAX.
- */
+/* notify.c - see notify.h. */
 #define FUSE_USE_VERSION FUSE_MAKE_VERSION(3, 18)
 #include "client/fuse/entries/notify.h"
 
@@ -11,8 +8,6 @@
 #include "claudefs/bpf_shared.h"
 #include "client/core/baseline.h"
 #include "client/core/client.h"
-#include "client/fuse/entries/expire.h"
-#include "client/fuse/entries/follow.h"
 #include "client/fuse/entries/kept_listings.h"
 #include "client/fuse/kernel.h"
 #include "client/fuse/entries/replies.h"
@@ -21,34 +16,12 @@
 #include <errno.h>
 #include <fuse3/fuse_lowlevel.h>
 #include <linux/fuse.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
-#define NOTIFIERS_MAX	16u
-#define QUEUED_MAX	4096u
 #define NOTIFY_PRUNE	9		/* enum fuse_notify_code; libfuse lacks it */
 #define INHERITED_POLL_US 200u
-
-struct note_job {
-	struct cfs_list link;
-	uint64_t ino;
-};
-
-struct cfs_notify {
-	struct cfs_client *c;
-	struct cfs_entries *entries;
-	struct cfs_expire *expire;
-	struct cfs_follow *follow;
-	uint64_t inherited_until_ns;	/* atomic: a previous daemon's replies get that long */
-	pthread_mutex_t lock;
-	pthread_cond_t work;
-	struct cfs_list queue;
-	unsigned n_queued, n_threads, n_idle;
-	bool stop;
-	pthread_t threads[NOTIFIERS_MAX];
-};
 
 static uint64_t *attr_until(struct cfs_client *c, uint64_t ino)
 {
@@ -101,12 +74,7 @@ void cfs_kernel_has_all(struct cfs_client *c, uint64_t until_ns)
 {
 	for (size_t i = 0; i < CFS_KERNEL_PAGES; i++)
 		__atomic_store_n(&c->kernel->pages[i], UINT64_MAX, __ATOMIC_SEQ_CST);
-	cfs_lease_raise(&c->kernel->notify->inherited_until_ns, cfs_boot_ns() + CFS_UNSEEN_REPLY_NS);
-	cfs_kernel_keeps_all(c, until_ns);
-}
-
-void cfs_kernel_keeps_all(struct cfs_client *c, uint64_t until_ns)
-{
+	cfs_lease_raise(&c->kernel->inherited_until_ns, cfs_boot_ns() + CFS_UNSEEN_REPLY_NS);
 	for (size_t i = 0; i < CFS_BPF_ATTR_UNTIL; i++)
 		cfs_lease_raise(&c->gate->attr_until[i], until_ns);
 	for (size_t i = 0; i < CFS_BPF_BUSY; i++) {
@@ -120,101 +88,6 @@ void cfs_notify_check(const char *what, int rc)
 	/* ENOENT: the kernel does not have it; ENOTDIR: not a directory any more; ENOTCONN, ENODEV: unmounted */
 	if (rc && rc != -ENOENT && rc != -ENOTDIR && rc != -ENOTCONN && rc != -ENODEV && rc != -ENOSYS)
 		cfs_warn("the kernel refused to forget %s: %s", what, strerror(-rc));
-}
-
-static void *notify_main(void *arg)
-{
-	struct cfs_notify *n = arg;
-
-	pthread_mutex_lock(&n->lock);
-	for (;;) {
-		struct note_job *j;
-
-		if (cfs_list_empty(&n->queue)) {
-			if (n->stop)
-				break;
-			n->n_idle++;
-			pthread_cond_wait(&n->work, &n->lock);
-			n->n_idle--;
-			continue;
-		}
-		j = cfs_list_first(&n->queue, struct note_job, link);
-		cfs_list_del(&j->link);
-		n->n_queued--;
-		pthread_mutex_unlock(&n->lock);
-		cfs_notify_pages(n->c, j->ino, 0, 0);
-		free(j);
-		pthread_mutex_lock(&n->lock);
-	}
-	pthread_mutex_unlock(&n->lock);
-	return NULL;
-}
-
-int cfs_notify_create(struct cfs_client *c, struct cfs_notify **ret_n)
-{
-	struct cfs_notify *n = calloc(1, sizeof(*n));
-
-	if (!n)
-		return -ENOMEM;
-	n->c = c;
-	cfs_list_init(&n->queue);
-	pthread_mutex_init(&n->lock, NULL);
-	pthread_cond_init(&n->work, NULL);
-	if (cfs_entries_create(&n->entries) || cfs_expire_create(c, &n->expire) || cfs_follow_create(&n->follow)) {
-		cfs_notify_destroy(n);
-		return -ENOMEM;
-	}
-	*ret_n = n;
-	return 0;
-}
-
-void cfs_notify_destroy(struct cfs_notify *n)
-{
-	if (!n)
-		return;
-	pthread_mutex_lock(&n->lock);
-	n->stop = true;
-	pthread_cond_broadcast(&n->work);
-	pthread_mutex_unlock(&n->lock);
-	for (unsigned i = 0; i < n->n_threads; i++)
-		pthread_join(n->threads[i], NULL);
-	cfs_follow_destroy(n->follow);
-	cfs_expire_destroy(n->expire);
-	cfs_entries_destroy(n->entries);
-	pthread_cond_destroy(&n->work);
-	pthread_mutex_destroy(&n->lock);
-	free(n);
-}
-
-/* the lock is held; false: the queue is full, or there is no thread */
-static bool enqueue(struct cfs_notify *n, struct note_job *j)
-{
-	if (n->n_queued >= QUEUED_MAX || n->stop)
-		return false;
-	if (n->n_idle <= n->n_queued && n->n_threads < NOTIFIERS_MAX &&
-	    !pthread_create(&n->threads[n->n_threads], NULL, notify_main, n))
-		n->n_threads++;
-	if (!n->n_threads)
-		return false;
-	cfs_list_add_tail(&n->queue, &j->link);
-	n->n_queued++;
-	pthread_cond_signal(&n->work);
-	return true;
-}
-
-struct cfs_entries *cfs_notify_entries(const struct cfs_client *c)
-{
-	return c->kernel->notify->entries;
-}
-
-struct cfs_expire *cfs_notify_expire(const struct cfs_client *c)
-{
-	return c->kernel->notify->expire;
-}
-
-struct cfs_follow *cfs_notify_follow(const struct cfs_client *c)
-{
-	return c->kernel->notify->follow;
 }
 
 bool cfs_notify_prune(struct cfs_client *c, uint64_t ino)
@@ -270,8 +143,8 @@ void cfs_notify_attr(struct cfs_client *c, uint64_t ino)
 	while (cfs_replies_find(c, &reply))
 		while ((reply.forced || inval_inode(c, ino, -1, 0) == -ENOENT) && cfs_reply_pause(c, &reply))
 			;
-	while ((rc = inval_inode(c, ino, -1, 0)) == -ENOENT && c->kernel->notify &&
-	       cfs_boot_ns() < __atomic_load_n(&c->kernel->notify->inherited_until_ns, __ATOMIC_SEQ_CST))
+	while ((rc = inval_inode(c, ino, -1, 0)) == -ENOENT &&
+	       cfs_boot_ns() < __atomic_load_n(&c->kernel->inherited_until_ns, __ATOMIC_SEQ_CST))
 		usleep(INHERITED_POLL_US);
 	cfs_notify_check("attributes", rc);
 }
@@ -312,18 +185,4 @@ void cfs_notify_pages(struct cfs_client *c, uint64_t ino, int64_t off, int64_t l
 	cfs_count(c, inval_inode);
 	cfs_size_invalidating(c, ino);
 	cfs_notify_check("pages", inval_inode(c, ino, off, len));
-}
-
-void cfs_notify_pages_later(struct cfs_client *c, uint64_t ino)
-{
-	struct cfs_notify *n = c->kernel->notify;
-	struct note_job *j = c->kernel->se && n ? malloc(sizeof(*j)) : NULL;
-
-	if (!j)
-		return;
-	j->ino = ino;
-	pthread_mutex_lock(&n->lock);
-	if (!enqueue(n, j))
-		free(j);
-	pthread_mutex_unlock(&n->lock);
 }

@@ -14,10 +14,6 @@
 
 struct cfs_attr;
 struct cfs_client;
-struct cfs_entries;
-struct cfs_expire;
-struct cfs_follow;
-struct cfs_notify;
 
 /*
  * What the kernel has. An invalidation makes it throw away the answer to a GETATTR that is on its way, and go on with the
@@ -34,19 +30,10 @@ void cfs_kernel_has_acl(struct cfs_client *c, uint64_t ino);
 bool cfs_kernel_may_have_old_acl(struct cfs_client *c, const struct cfs_attr *attr);
 /* it may have anything, until then: another process told it (takeover.h) */
 void cfs_kernel_has_all(struct cfs_client *c, uint64_t until_ns);
-/* whatever names and attributes it has, it may keep until then */
-void cfs_kernel_keeps_all(struct cfs_client *c, uint64_t until_ns);
 
 /* until when the kernel may keep attributes that stand under a directory */
 uint64_t cfs_kernel_attrs_until(struct cfs_client *c, uint64_t dir);
 
-int cfs_notify_create(struct cfs_client *c, struct cfs_notify **ret_n);
-void cfs_notify_destroy(struct cfs_notify *n);
-
-/* the state of entries.c, expire.c and follow.c, which lives as long as c->kernel->notify */
-struct cfs_entries *cfs_notify_entries(const struct cfs_client *c);
-struct cfs_expire *cfs_notify_expire(const struct cfs_client *c);
-struct cfs_follow *cfs_notify_follow(const struct cfs_client *c);
 /* log the result of a notification if it is an unexpected error */
 void cfs_notify_check(const char *what, int rc);
 
@@ -67,7 +54,5 @@ bool cfs_kernel_has_inode(struct cfs_client *c, uint64_t ino);
 void cfs_notify_grown(struct cfs_client *c, uint64_t ino, uint64_t size);
 /* [off, off+len), len 0: to the end */
 void cfs_notify_pages(struct cfs_client *c, uint64_t ino, int64_t off, int64_t len);
-/* the same from a thread that serves a request, which must not block: done later */
-void cfs_notify_pages_later(struct cfs_client *c, uint64_t ino);
 
 #endif

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: MIT
 /*
- * suspend.c - see suspend.h. The kernel wakes who waits for a timer of the real-time clock that is to be cancelled when that clock jumps:
- * at the end of a suspend, and when somebody sets it. The two are told apart by the clocks that do and do not count suspend.
+ * suspend.c - see suspend.h. The kernel wakes who waits for a timer of the real-time clock that is to be cancelled when that clock jumps,
+ * as it does at the end of a suspend.
  */
 #include "client/fuse/entries/suspend.h"
 
+#include "base/log.h"
 #include "client/core/client.h"
 #include "client/fs/breaks.h"
 #include "client/fs/op.h"
-#include "client/fuse/entries/notify.h"
 #include "client/fuse/entries/replies.h"
 
 #include <errno.h>
@@ -21,7 +21,6 @@
 #include <unistd.h>
 
 #define NEVER_S		(1ll << 40)
-#define SUSPEND_MIN_NS	(10 * CFS_NSEC_PER_MSEC)	/* less is a thread that was preempted between the clocks */
 
 struct cfs_suspend {
 	struct cfs_client *c;
@@ -29,23 +28,6 @@ struct cfs_suspend {
 	int timer_fd, stop_fd;
 	uint64_t forgotten_ns;	/* the result of cfs_replies_check() that was last acted on */
 };
-
-void cfs_suspend_ended(struct cfs_client *c)
-{
-	/* no timeout is longer than a lease, and none ran meanwhile */
-	cfs_kernel_keeps_all(c, cfs_boot_ns() + (uint64_t)__atomic_load_n(&c->lease_ms, __ATOMIC_RELAXED) * CFS_NSEC_PER_MSEC);
-	cfs_breaks_forget_kernel(c);
-	cfs_session_kick_all(c);
-}
-
-/* how long the machine has been suspended since it was started */
-static uint64_t suspended_ns(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return cfs_boot_ns() - ((uint64_t)ts.tv_sec * CFS_NSEC_PER_SEC + (uint64_t)ts.tv_nsec);
-}
 
 /* A timeout that started late can outlast the leases of a session that is not renewed. */
 static void check_replies(struct cfs_suspend *s)
@@ -55,8 +37,10 @@ static void check_replies(struct cfs_suspend *s)
 
 	while (m && cfs_op_ttl(s->c, (uint64_t)m->shard << CFS_INO_SHARD_SHIFT).until_ns)
 		m = cfs_mds_next(m);
-	if (m && late_ns != s->forgotten_ns)
+	if (m && late_ns != s->forgotten_ns) {
+		cfs_session_kick_all(s->c);
 		cfs_breaks_forget_kernel(s->c);
+	}
 	s->forgotten_ns = m ? late_ns : 0;
 }
 
@@ -64,17 +48,12 @@ static void *suspend_main(void *arg)
 {
 	struct cfs_suspend *s = arg;
 	struct pollfd p[2] = { { .fd = s->timer_fd, .events = POLLIN }, { .fd = s->stop_fd, .events = POLLIN } };
-	uint64_t before = suspended_ns(), v;
+	uint64_t v;
 
 	while (!p[1].revents) {
 		check_replies(s);
-		if (poll(p, 2, CFS_REPLIES_CHECK_MS) <= 0 || !p[0].revents || read(s->timer_fd, &v, sizeof(v)) >= 0 || errno != ECANCELED)
-			continue;
-		v = suspended_ns();
-		if (v < before + SUSPEND_MIN_NS)
-			continue;
-		before = v;
-		cfs_suspend_ended(s->c);
+		if (poll(p, 2, CFS_REPLIES_CHECK_MS) > 0 && p[0].revents && read(s->timer_fd, &v, sizeof(v)) < 0)
+			cfs_debug("the real-time clock has jumped");
 	}
 	cfs_thread_drop(s->c);
 	return NULL;

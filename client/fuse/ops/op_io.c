@@ -203,11 +203,11 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 	if (w.io.how & CFS_DATA_APPEND)
 		cfs_persist_append_done(op.c->persist, w.turn.unique);
 	if (n < 0 && fi->writepage) /* the kernel keeps the refused page, as a clean one */
-		cfs_notify_pages_later(op.c, ino);
+		cfs_data_drop_pages_later(op.c, ino);
 	/* A buffered append left its page where the kernel assumed the end. */
 	if (n > 0 && !w.direct &&
 	    (w.io.how & (CFS_DATA_APPEND | CFS_DATA_AT_END)) == CFS_DATA_APPEND)
-		cfs_notify_pages_later(op.c, ino);
+		cfs_data_drop_pages_later(op.c, ino);
 }
 
 static void op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)

@@ -5,6 +5,7 @@
  * reads, writes, truncations, fsyncs, recalls and evictions on a few files and are compared with plain byte arrays, also
  * while targets fail and leases are refused; and that each promise of data.h about requests, errors and limits holds.
  */
+#include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* lane: gate */
 /* What happens to dirty data and to the kernel's pages when requests wait long, or are refused. */
+#include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
