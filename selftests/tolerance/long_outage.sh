@@ -58,7 +58,8 @@ try "a directory is erasure-coded" claudefs layout set a/coded 2+1
 try "a volume is created" claudefs volume create a/volume
 try "the cluster settles" wait_for 120 nodes_settled
 for file in stored stored_cto coded/stored faulted; do cp data "a/$file"; done
-head -c 2M /dev/zero | tee a/replaced >a/stores
+head -c 2M /dev/zero >a/replaced
+truncate -s 2M a/stores # a store into a hole needs no read
 cp /bin/true a/program
 cluster_umount a
 for name in a b; do cluster_mount $name; done
@@ -66,7 +67,6 @@ cluster_mount small dirtysize=8M
 cluster_mount cto cache=cto
 cluster_mount soft softerr,timeo=5
 cluster_mount leaving umount_timeo=2
-cat a/stores >/dev/null # it is cached, so that the stores need no read
 
 servers_stop 4 5 6
 try "the targets are out" wait_for 60 node_is 6 out
