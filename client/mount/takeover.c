@@ -31,8 +31,9 @@
 
 #include "base/compat.h"
 #include "client/data/data_coherence.h"
+#include "client/fuse/caller/task_wait.h"
 
-#define SETTLE_MIN_MS	1000u	/* from reading a request to claiming its slot, far more than that takes */
+#define SETTLE_MIN_MS	1000u	/* from reading a request to claiming its slot, unless the worker is starved */
 #define SETTLE_MAX_MS	10000u	/* under a load that never lets the queue of the kernel run empty */
 #define LATE_RETURN_MS	250u	/* a LEASE_RETURN of the one before may still be in the server's socket */
 
@@ -207,9 +208,14 @@ static void await_resent(struct cfs_takeover *t)
 
 		if (!read_at && (poll(&p, 1, 0) <= 0 || now - begin >= SETTLE_MAX_MS * CFS_NSEC_PER_MSEC))
 			read_at = now;
-		if (__atomic_load_n(&t->stop, __ATOMIC_ACQUIRE) ||
-		    (read_at && now - read_at >= SETTLE_MIN_MS * CFS_NSEC_PER_MSEC))
+		if (__atomic_load_n(&t->stop, __ATOMIC_ACQUIRE))
 			return;
+		if (read_at && now - read_at >= SETTLE_MIN_MS * CFS_NSEC_PER_MSEC) {
+			if (!cfs_tasks_were_starved(0))
+				return;
+			begin = cfs_boot_ns();
+			read_at = 0;
+		}
 		poll(NULL, 0, 10);
 	}
 }

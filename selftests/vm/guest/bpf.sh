@@ -42,6 +42,11 @@ is_absent a/d/"${long}x"
 getfattr -n user.none a/d/f1 >/dev/null 2>&1
 sleep 1
 quiet a "names and attributes" stat a/d/f{1..40} a/d/sub a/d/link
+cold
+stat a/d/f1 >/dev/null
+before=$(hits a)
+stat a/d/f1{,,,,,,,,,}{,,,,,,,,,} >/dev/null
+try "the program knows its caller, so the kernel caches its answers" test $(($(hits a) - before)) -lt 50
 quiet a "birth time (statx)" stat -c %w a/d/f{1..40}
 quiet a "a name of 250 bytes" stat "a/d/$long"
 quiet a "an absent name" is_absent a/d/nothing
