@@ -17,6 +17,9 @@
 #include "base/crc32c.h"
 
 static struct sockaddr_in server;
+/* For an answer that must come. It only detects a hang. */
+#define ANSWER_MS ((int)slow(30000))
+
 static uint64_t rng;
 static uint8_t body[CFS_BODY_MAX + 4096], reply_body[CFS_BODY_MAX];
 static unsigned replies, closes, silences;
@@ -124,7 +127,7 @@ static bool hello(int fd, unsigned role, uint64_t session, struct cfs_msg_hdr *h
 	*h = header(CFS_OP_HELLO);
 	h->session = cfs_cpu_to_le64(session);
 	memcpy(body, &q, sizeof(q));
-	return send_msg(fd, h, sizeof(q)) && answer(fd, h, 5000);
+	return send_msg(fd, h, sizeof(q)) && answer(fd, h, ANSWER_MS);
 }
 
 static void alive(void)
@@ -135,7 +138,7 @@ static void alive(void)
 	EXPECT(hello(fd, CFS_ROLE_ADMIN, 0, &h));
 	IS(cfs_le32_to_cpu(h.status), 0);
 	h = header(CFS_OP_STATUS);
-	EXPECT(send_msg(fd, &h, 0) && answer(fd, &h, 5000));
+	EXPECT(send_msg(fd, &h, 0) && answer(fd, &h, ANSWER_MS));
 	IS(cfs_le32_to_cpu(h.status), 0);
 	EXPECT(cfs_le32_to_cpu(h.body_len) > 2 && reply_body[0] == '{');
 	close(fd);
@@ -147,10 +150,10 @@ static void refused(int fd)
 	struct cfs_msg_hdr h;
 	unsigned before = replies;
 
-	while (answer(fd, &h, replies > before ? 300 : 5000))
+	while (answer(fd, &h, replies > before ? 300 : ANSWER_MS))
 		EXPECT(cfs_le32_to_cpu(h.status) != 0);
 	if (replies == before && silences)
-		die("neither an answer nor an end within 5 s");
+		die("neither an answer nor an end");
 	silences = 0;
 	close(fd);
 }
@@ -354,7 +357,7 @@ CHECK(in_session, "1500 well-formed frames with nasty bodies within an open sess
 	memcpy(body, &q, sizeof(q));
 	memcpy(body + sizeof(q), "hostile", 7);
 	h = header(CFS_OP_SESSION_OPEN);
-	EXPECT(send_msg(fd, &h, sizeof(q) + 7) && answer(fd, &h, 5000));
+	EXPECT(send_msg(fd, &h, sizeof(q) + 7) && answer(fd, &h, ANSWER_MS));
 	IS(cfs_le32_to_cpu(h.status), 0);
 	EXPECT(cfs_le32_to_cpu(h.body_len) >= sizeof(rep));
 	memcpy(&rep, reply_body, sizeof(rep));
