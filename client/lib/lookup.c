@@ -24,6 +24,11 @@ int cfs_lib_stat(struct cfs_lib_call *call, uint64_t ino, struct cfs_attr *ret_a
 	struct cfs_entry entry = { .attr_timeout = 0 };
 	const int err = ino ? cfs_fs_resolve(&call->op, ino, &entry) : ESTALE;
 
+	/* No recall announces that a removed file has been freed, so its attributes are not kept. */
+	if (!err && !entry.attr.nlink) {
+		cfs_dcache_drop_attr(call->fs->c->dcache, ino);
+		entry.attr_timeout = 0;
+	}
 	if (!err) {
 		cfs_upcall_store(call, 0, NULL, &entry);
 		*ret_attr = entry.attr;

@@ -55,8 +55,23 @@ def handles():
     check(other.read(handle), b"text", "and after a rename and a restart")
     check(status(mds.read, handle[:21] + b"\xff" * 8 + handle[29:]), nfs41.STALE,
          "one with another generation is stale")
+    check(other.links(handle), 1, "it has a link")
     os.unlink("a/renamed")
-    check([status(mds.read, handle), status(other.change, handle)], [nfs41.STALE] * 2, "a deleted file is stale")
+    check(status(mds.read, handle), nfs41.STALE, "a deleted file is stale")
+    # The inode remains, without a link, until the killed gateway's session has been closed.
+    try:
+        links = other.links(handle)
+    except nfs41.Refused as refusal:
+        links = 0 if refusal.args[0] == nfs41.STALE else refusal
+    check(links, 0, "another gateway shows no link at once")
+    check(eventually(lambda: status(other.change, handle) == nfs41.STALE), True, "and then no attributes")
+
+    handle = native("held", "text")
+    other.read(handle)  # under its lease, the gateway may cache the attributes
+    with open("a/held"):
+        os.unlink("a/held")
+        check(other.links(handle), 0, "a deleted file that is open elsewhere has attributes")
+    check(eventually(lambda: status(other.change, handle) == nfs41.STALE), True, "until it is closed")
 
 
 def coherence():

@@ -126,6 +126,11 @@ class Client:
         reply.take(4 * reply.word())
         return reply.opaque()
 
+    def links(self, handle):
+        reply = self.on(handle, words(9, 2, 0, 1 << 3))
+        reply.take(4 * reply.word())
+        return int.from_bytes(reply.opaque(), "big")
+
     def open(self, handle, access, deny=0, owner=b"owner"):
         """Returns the stateid. access and deny: 1 for reading, 2 for writing."""
         return self.on(handle, words(18, 0, access, deny) + self.id + opaque(owner) + words(0, 4)).take(16)
