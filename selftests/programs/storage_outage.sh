@@ -4,7 +4,7 @@
 # 15 minutes with T_LONG=1.
 # lane: long
 # parallel: yes
-# timeout: 600
+# timeout: 1500
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/tolerance/lib.sh
