@@ -61,6 +61,7 @@ void cfs_interrupt_watch(struct cfs_thread *t, uint64_t unique)
 {
 	t->sent_change = false;
 	t->stall = (struct cfs_call_stall){ 0 };
+	__atomic_store_n(&t->fills_pages, false, __ATOMIC_RELAXED);
 	__atomic_store_n(&t->serves, unique, __ATOMIC_SEQ_CST);
 	if (cfs_unlikely(cfs_interrupt_came(t->c, unique)))
 		cfs_interrupt_tell(t, unique);

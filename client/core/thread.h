@@ -84,6 +84,7 @@ struct cfs_thread {
 	struct cfs_call_stall stall;
 	/* standin.c */
 	uint32_t pid;			/* atomic: who waits for the request */
+	bool fills_pages;		/* atomic: the request is a READ for the page cache */
 	uint64_t seen;			/* the stand-in's: `serves` when it last looked */
 	uint64_t heard_ns;		/* atomic: when a call of this thread was last answered */
 	uint32_t standin;		/* atomic: may somebody else answer the request? */

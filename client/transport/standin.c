@@ -45,6 +45,7 @@ struct waiting_caller {
 	uint64_t unique;
 	uint64_t interrupted_ns; /* 0: it was not */
 	uint32_t pid;
+	bool fills_pages;
 };
 
 static struct waiting_caller caller_of(const struct cfs_thread *t, uint64_t unique)
@@ -53,7 +54,19 @@ static struct waiting_caller caller_of(const struct cfs_thread *t, uint64_t uniq
 	const uint64_t since_ns = __atomic_load_n(&t->interrupted_ns, __ATOMIC_SEQ_CST);
 
 	return (struct waiting_caller){ unique, interrupted ? since_ns : 0,
-					__atomic_load_n(&t->pid, __ATOMIC_SEQ_CST) };
+					__atomic_load_n(&t->pid, __ATOMIC_SEQ_CST),
+					__atomic_load_n(&t->fills_pages, __ATOMIC_SEQ_CST) };
+}
+
+/*
+ * Only read-ahead outlives its thread. It keeps pages locked, for which other calls wait
+ * unkillably, and the kernel repeats it if they are still needed. After a takeover, the requests
+ * may name threads of another PID namespace.
+ */
+static bool is_orphaned(const struct cfs_client *c, const struct waiting_caller *caller)
+{
+	return caller->fills_pages && c->sees_callers && !c->takeover &&
+	       cfs_caller_is_gone(caller->pid);
 }
 
 /* Returns their number, which is 0 without memory. The caller frees *@ret_callers. */
@@ -110,7 +123,8 @@ static void poll_callers(struct cfs_standin *s)
 	s->looked_ns = cfs_boot_ns();
 	n = list_waiting(c, &callers);
 	for (size_t i = 0; i < n; i++)
-		if (cfs_caller_gives_up(callers[i].pid, callers[i].interrupted_ns))
+		if (is_orphaned(c, &callers[i]) ||
+		    cfs_caller_gives_up(callers[i].pid, callers[i].interrupted_ns))
 			abandon(c, callers[i].unique);
 	free(callers);
 	cfs_locks_look(c->fs->locks, cfs_caller_gives_up);

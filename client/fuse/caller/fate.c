@@ -66,3 +66,8 @@ bool cfs_caller_gives_up(uint32_t tid, uint64_t interrupted_ns)
 	fclose(status);
 	return dying || is_exiting(tid, interrupted_ns);
 }
+
+bool cfs_caller_is_gone(uint32_t tid)
+{
+	return tid && kill((pid_t)tid, 0) && errno == ESRCH;
+}

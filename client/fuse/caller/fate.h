@@ -15,4 +15,7 @@
  */
 bool cfs_caller_gives_up(uint32_t tid, uint64_t interrupted_ns);
 
+/* True if thread @tid has ended. False for 0, which is a caller outside the PID namespace. */
+bool cfs_caller_is_gone(uint32_t tid);
+
 #endif

@@ -54,6 +54,7 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 	/* Before the lease is checked: a recall during this READ must wait for its pages. */
 	cfs_kernel_has_pages(op.c, ino);
 	if (!fi->lock_owner) {
+		__atomic_store_n(&op.t->fills_pages, true, __ATOMIC_RELEASE);
 		note_page_read(fh->i, (uint64_t)off + size);
 		cfs_data_pages_locked(fh->i->data, (uint64_t)off, (uint64_t)off + size, true);
 		cfs_page_writers_wait(&op, fh->i);
