@@ -20,8 +20,9 @@ LDLIBS_ALL = $(DEPS_LIBS) $(DEPS_LMDB) -lisal -lxxhash -linih -ljansson -lgnutls
 
 # The packages contain this variant, so the tests run it with the same hardening.
 FLAGS_release := -O2 $(if $(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
-# -g1 keeps the line numbers of reports. For a debugger, build with CFLAGS=-g2.
-FLAGS_asan := -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all
+# -g1 keeps the line numbers of reports. For a debugger, build with CFLAGS=-g2. With sanitizers, -Og
+# compiles a third faster than -O1, and the gate spends more time compiling this variant than running it.
+FLAGS_asan := -Og -g1 -fsanitize=address,undefined -fno-sanitize-recover=all
 FLAGS_tsan := -O1 -fsanitize=thread
 FLAGS_fuzz := -O1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all
 ifeq ($(FLAGS_$(VARIANT)),)
@@ -93,7 +94,11 @@ $(O)/obj/%.o: %.c $(DEPS)/stamp-libs scripts/mk/build.mk
 	$(Q)mkdir -p $(@D) && $(CC) $(CPPFLAGS_ALL) $(CFLAGS_ALL) -MMD -MP -c $< -o $@
 $(DEPS)/stamp-libs: ;
 # The long functions of unit tests compile a third faster this way.
-$(B)/asan/obj/selftests/unit/%.o: private FLAGS_asan += -Og
+$(B)/asan/obj/selftests/unit/%.o: private FLAGS_asan += -O0
+# xxhash.h forces the inlining of calls through pointers, which gcc cannot do with -Og.
+SRC_xxhash := user/base/hash.c client/lib/xxhash.c client/data/cachefile/cache_record.c \
+	client/data/passthrough/blocksums.c
+$(call obj,$(SRC_xxhash)): private FLAGS_asan += -O1
 
 # An archive is made anew, and also when its list of objects changes: a deleted source must not live on in it.
 # `q` and not `r`: two objects may have the same base name.
