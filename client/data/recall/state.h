@@ -6,14 +6,14 @@
 #include "client/core/rpc.h"
 
 /* Of the latest truncation that the server has to apply. */
-enum cfs_cut {
+enum cfs_cut_state {
 	CFS_CUT_STORED, /* it removes only stored data */
 	CFS_CUT_DIRTY, /* it has discarded dirty data */
 	CFS_CUT_OVERTAKEN, /* the same, and a snapshot's recall has not waited for it */
 };
 
 struct cfs_data_recall {
-	enum cfs_cut cut : 8;
+	enum cfs_cut_state cut : 8;
 	bool asked; /* another client wants the size: return EXCL soon after the close */
 };
 

@@ -11,7 +11,6 @@
 #include "client/core/placement.h"
 
 #define SESSION_TRIES	3u
-#define RECALL_FAILING_MS 60000u	/* another client waits so long for a write-back that the cluster refuses */
 #define PART_BYTES	(16ull << 20)	/* of a file whose write-back goes on */
 
 /* what has been written of a long file is committed while more is on its way, so that the way is never empty */
@@ -221,16 +220,6 @@ int cfs_writeback_locked(struct cfs_data *d, bool for_break)
 	rc = pending && cfs_data_may_detach(d) ? cfs_data_detach(d, &work) : flush_inode(d);
 	cfs_data_lock(d);
 	return rc ? rc : call.rc;
-}
-
-bool cfs_writeback_is_hopeless(const struct cfs_data *d, struct cfs_recall_limit *limit, int rc)
-{
-	const uint64_t now_ms = cfs_data_now_ms();
-
-	if (rc != -EHOSTUNREACH)
-		limit->failing_ms += now_ms - limit->tried_ms;
-	limit->tried_ms = now_ms;
-	return limit->failing_ms > RECALL_FAILING_MS || cfs_client_stopping(d->g->c);
 }
 
 void cfs_writeback_most(struct cfs_data *d)

@@ -8,7 +8,7 @@
 #include <linux/module.h>
 #include <linux/string.h>
 
-#include "fuse_args.h"
+#include <fuse_args.h>
 
 #define EXTRA_BYTES 8
 #define CALLS_MAX 1024
