@@ -1,6 +1,6 @@
 #!/bin/bash
 # When a cluster gains racks, its data, its shards and the votes of shard 0 move there.
-# lane: ci
+# lane: long
 # parallel: yes
 # timeout: 240
 # shellcheck source=selftests/lib/tap.sh

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* lane: ci */
+/* lane: long */
 /*
  * test_shards.c - added shards on simulated nodes: their life cycle under power cuts and lost disks,
  * and that their members behave like those of shard 0.

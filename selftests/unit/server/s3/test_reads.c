@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* lane: ci */
+/* lane: long */
 /* What reads of evicted data fetch, what the cache holds for them, and what counts as a repeat. */
 #include "server/s3/read/pattern.h"
 #include "server/s3/read/window.h"

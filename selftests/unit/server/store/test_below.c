@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* lane: ci */
+/* lane: long */
 /*
  * test_below.c - a target on a sparse file whose file system runs full (user/sim/sparse.h models it as ext4 and XFS do).
  *

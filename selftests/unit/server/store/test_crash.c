@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* lane: ci */
+/* lane: long */
 /*
  * timeout: 900
  * Proves: after a power cut at any moment of a busy life (objects written and deleted, segments

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* lane: ci */
+/* lane: long */
 /*
  * Proves: on a target that users have filled, the journal may fill up as often as it likes: the next checkpoint finds the room
  * that is kept for it, and gives the journal's back; users never get that room, nor does a restart cost any. Deletions on a full

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* lane: ci */
+/* lane: long */
 /*
  * timeout: 900
  * Proves of a store on zones what the tests that run on every kind of device do not ask: it can be filled to
