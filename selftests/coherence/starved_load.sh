@@ -51,7 +51,7 @@ for how in nice idle cgroup; do
 		session=$(cluster_session a)
 		[ $whom != client ] || starve $how "$(cluster_pid a)"
 		loops=()
-		[ $how = cgroup ] || for ((i = 1; i < $(nproc); i++)); do
+		[ $how = cgroup ] || for ((i = $(nproc); i > 0; i--)); do
 			sh -c 'while :; do :; done' &
 			loops+=($!)
 		done
