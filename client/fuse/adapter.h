@@ -8,6 +8,7 @@
 #define CFS_CLIENT_ADAPTER_H
 
 #define FUSE_USE_VERSION FUSE_MAKE_VERSION(3, 18)
+#include "base/cond.h"
 #include "client/fs/fs.h"
 #include "client/fuse/pages/access.h"
 #include "client/fuse/pages/append.h"

@@ -6,10 +6,8 @@
 #include "client/fuse/adapter.h"
 #include "client/fuse/caller/caller.h"
 #include "client/fuse/entries/expire.h"
-#include "client/fuse/entries/follow.h"
 #include "client/fuse/ops/fuse_fh.h"
 #include "client/fuse/entries/holds.h"
-#include "client/fuse/entries/kept_listings.h"
 #include "client/fuse/entries/inherited.h"
 #include "client/fuse/entries/notify.h"
 #include "client/fuse/entries/replies.h"
@@ -143,9 +141,7 @@ int cfs_kernel_create(struct cfs_client *c)
 
 	c->kernel = k;
 	if (!k || cfs_holds_create(&k->holds) || cfs_pins_create(&k->pins) ||
-	    cfs_write_order_create(&k->write_order) || cfs_kept_listings_create(&k->listings) ||
-	    cfs_replies_create(&k->replies) || cfs_entries_create(&k->entries) ||
-	    cfs_follow_create(&k->follow))
+	    cfs_write_order_create(&k->write_order) || cfs_replies_create(&k->replies))
 		return -ENOMEM;
 	return cfs_expire_create(c, &k->expire);
 }
@@ -166,11 +162,8 @@ void cfs_kernel_destroy(struct cfs_client *c)
 		return;
 	cfs_kernel_stop(c);
 	cfs_write_order_destroy(k->write_order);
-	cfs_follow_destroy(k->follow);
-	free(k->entries);
 	cfs_replies_destroy(k->replies);
 	cfs_frozen_destroy(k->frozen);
-	cfs_kept_listings_destroy(k->listings);
 	cfs_pins_destroy(k->pins);
 	cfs_holds_destroy(k->holds);
 	free(k);

@@ -6,6 +6,9 @@
 #include "client/fs/front.h"
 #include "client/fuse/caller/knfsd.h"
 #include "client/fuse/entries/dir_access.h"
+#include "client/fuse/entries/entries.h"
+#include "client/fuse/entries/follow.h"
+#include "client/fuse/entries/kept_listings.h"
 #include "client/fuse/hidden_root.h"
 #include "client/fuse/ops/stored_size.h"
 #include "client/fuse/pages/short_read.h"
@@ -18,13 +21,13 @@ struct cfs_kernel {
 	enum cfs_root_state root; /* atomic */
 	struct cfs_offered *offered; /* after a takeover, else NULL */
 	struct cfs_frozen *frozen; /* atomic; NULL unless the mount declines opens */
-	struct cfs_entries *entries;
+	struct cfs_entries entries;
 	struct cfs_expire *expire;
-	struct cfs_follow *follow;
+	struct cfs_dir_move moves[CFS_MOVES_MAX];
 	uint64_t inherited_until_ns; /* atomic: a previous daemon's replies get that long */
 	struct cfs_replies *replies;
 	struct cfs_suspend *suspend;
-	struct cfs_kept_listings *listings;
+	struct cfs_kept_listing listings[CFS_KEPT_LISTINGS];
 	struct cfs_holds *holds;
 	struct cfs_pins *pins;
 	struct cfs_write_order *write_order;

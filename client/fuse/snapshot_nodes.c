@@ -2,6 +2,7 @@
 /* snapshot_nodes.c - see snapshot_nodes.h. It remembers 65,536 directories, and prefers roots. */
 #include "client/fuse/snapshot_nodes.h"
 
+#include "base/cond.h"
 #include "base/hash.h"
 
 #include <claudefs/wire_volume.h>
@@ -67,13 +68,10 @@ bool cfs_snapshot_node_is_stale(const struct cfs_attr *attr)
 {
 	const struct set *set = set_of(attr);
 	unsigned way;
-	bool stale;
 
 	if (!set)
 		return false;
-	pthread_mutex_lock(&lock);
+	CFS_LOCKED(&lock);
 	way = find(set, attr);
-	stale = way < WAYS && set->nodes[way].gen != cfs_le64_to_cpu(attr->gen);
-	pthread_mutex_unlock(&lock);
-	return stale;
+	return way < WAYS && set->nodes[way].gen != cfs_le64_to_cpu(attr->gen);
 }

@@ -16,4 +16,7 @@
  */
 bool cfs_proc_status(uint32_t tid, const char *key, char *value, size_t len);
 
+/* Reads up to @size - 1 bytes of the thread's own @file in proc(5) as a string. False if none. */
+bool cfs_proc_read(uint32_t tid, const char *file, char *buf, size_t size);
+
 #endif

@@ -5,6 +5,7 @@
 #include "base/proc.h"
 #include "client/cache/numbering.h"
 #include "client/core/client.h"
+#include "client/fuse/caller/task.h"
 #include "client/fuse/caller/task_wait.h"
 
 #include <dirent.h>
@@ -26,28 +27,12 @@
 enum { TEXT_MAX = 256, GROUPS_TEXT_MAX = 16384, YIELDS = 4, PAUSE_US = 50 };
 enum { STARVED_PAUSE_US = 1000 };
 
-static bool read_proc(uint32_t tid, const char *name, char text[TEXT_MAX])
-{
-	char path[64];
-	ssize_t n;
-	int fd;
-
-	snprintf(path, sizeof(path), "/proc/%u/%s", tid, name);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
-		return false;
-	n = read(fd, text, TEXT_MAX - 1);
-	close(fd);
-	text[n > 0 ? n : 0] = 0;
-	return n > 0;
-}
-
 int cfs_caller_peek_syscall(uint32_t tid, struct cfs_syscall *ret_call)
 {
 	struct cfs_syscall call;
 	char text[TEXT_MAX], *at;
 
-	if (!read_proc(tid, "syscall", text))
+	if (!cfs_proc_read(tid, "syscall", text, sizeof(text)))
 		return -ESRCH;
 	if (!strcmp(text, "running\n"))
 		return -EAGAIN;
@@ -94,13 +79,21 @@ bool cfs_caller_read(uint32_t tid, unsigned long address, void *buf, size_t size
 	return process_vm_readv((pid_t)tid, &local, 1, &remote, 1, 0) == (ssize_t)size;
 }
 
-bool cfs_caller_has_open(uint32_t tid, unsigned fd, uint64_t ino)
+/* Reads the fdinfo of descriptor @fd. False unless its inode has the number @ino. */
+static bool read_fdinfo(uint32_t tid, unsigned fd, uint64_t ino, char text[TEXT_MAX])
 {
-	char name[32], text[TEXT_MAX], line[40];
+	char name[32], line[40];
 
 	snprintf(name, sizeof(name), "fdinfo/%u", fd);
 	snprintf(line, sizeof(line), "\nino:\t%llu\n", (unsigned long long)cfs_reported_ino(ino));
-	return read_proc(tid, name, text) && strstr(text, line);
+	return cfs_proc_read(tid, name, text, TEXT_MAX) && strstr(text, line);
+}
+
+bool cfs_caller_has_open(uint32_t tid, unsigned fd, uint64_t ino)
+{
+	char text[TEXT_MAX];
+
+	return read_fdinfo(tid, fd, ino, text);
 }
 
 bool cfs_caller_has_open_on(uint32_t tid, unsigned fd, uint32_t device, uint64_t ino)
@@ -114,13 +107,12 @@ bool cfs_caller_has_open_on(uint32_t tid, unsigned fd, uint32_t device, uint64_t
 	       (attr.stx_dev_major << 20 | attr.stx_dev_minor) == device;
 }
 
-bool cfs_caller_position(uint32_t tid, unsigned fd, uint64_t *ret_position, int *ret_flags)
+bool cfs_caller_position(uint32_t tid, unsigned fd, uint64_t ino, uint64_t *ret_position,
+			 int *ret_flags)
 {
-	char name[32], text[TEXT_MAX];
-	const char *flags;
+	char text[TEXT_MAX];
+	const char *flags = read_fdinfo(tid, fd, ino, text) ? strstr(text, "\nflags:") : NULL;
 
-	snprintf(name, sizeof(name), "fdinfo/%u", fd);
-	flags = read_proc(tid, name, text) ? strstr(text, "\nflags:") : NULL;
 	if (!flags || strncmp(text, "pos:", strlen("pos:")))
 		return false;
 	*ret_position = strtoull(text + strlen("pos:"), NULL, 10);
@@ -153,29 +145,19 @@ int cfs_caller_find_open(uint32_t tid, uint32_t device, uint64_t ino)
 long cfs_caller_ioctl_mount(uint32_t tid, uint64_t ino)
 {
 	static const char key[] = "\nmnt_id:";
-	char name[32], text[TEXT_MAX], line[40];
+	char text[TEXT_MAX];
 	struct cfs_syscall call;
 	const char *id;
 
 	if (!cfs_caller_syscall(tid, CFS_CALLER_SLEEP_MS, &call) || call.number != SYS_ioctl)
 		return -1;
-	snprintf(name, sizeof(name), "fdinfo/%u", (unsigned)call.args[0]);
-	snprintf(line, sizeof(line), "\nino:\t%llu\n", (unsigned long long)cfs_reported_ino(ino));
-	id = read_proc(tid, name, text) && strstr(text, line) ? strstr(text, key) : NULL;
+	id = read_fdinfo(tid, (unsigned)call.args[0], ino, text) ? strstr(text, key) : NULL;
 	return id ? strtol(id + strlen(key), NULL, 10) : -1;
 }
 
 bool cfs_caller_is_kernel(uint32_t tid)
 {
-	char text[TEXT_MAX];
-	const char *fields;
-	unsigned flags;
-
-	if (!tid || getpgid((pid_t)tid) || !read_proc(tid, "stat", text))
-		return false;
-	fields = strrchr(text, ')');
-	return fields && sscanf(fields, ") %*c %*d %*d %*d %*d %*d %u", &flags) == 1 &&
-	       (flags & PF_KTHREAD);
+	return tid && !getpgid((pid_t)tid) && (cfs_task_flags(tid) & PF_KTHREAD);
 }
 
 bool cfs_caller_capable(uint32_t tid, unsigned capability)

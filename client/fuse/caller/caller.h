@@ -40,8 +40,9 @@ bool cfs_caller_has_open(uint32_t tid, unsigned fd, uint64_t ino);
 /* The same on @device (major << 20 | minor): other mounts use the same inode numbers. */
 bool cfs_caller_has_open_on(uint32_t tid, unsigned fd, uint32_t device, uint64_t ino);
 
-/* The position and open(2) flags of descriptor @fd of @tid. False if unknown. */
-bool cfs_caller_position(uint32_t tid, unsigned fd, uint64_t *ret_position, int *ret_flags);
+/* The position and open(2) flags of descriptor @fd of @tid. False unless it refers to @ino. */
+bool cfs_caller_position(uint32_t tid, unsigned fd, uint64_t ino, uint64_t *ret_position,
+			 int *ret_flags);
 
 /* A descriptor of @tid for @ino on @device, among its first 4,096, or -1. */
 int cfs_caller_find_open(uint32_t tid, uint32_t device, uint64_t ino);

@@ -10,7 +10,8 @@
 
 #include "base/cond.h"
 #include "client/cache/numbering.h"
-#include "client/core/client.h"
+#include "client/core/chan.h"
+#include "client/fs/op.h"
 #include "client/fuse/caller/caller.h"
 #include "client/fuse/kernel.h"
 #include "client/fuse/caller/mounts.h"
@@ -189,12 +190,17 @@ static enum cfs_own_result call_by(const struct cfs_client *c, const struct cfs_
 	return answer;
 }
 
-enum cfs_own_result cfs_own_call(const struct cfs_client *c, const struct cfs_own_file *file,
+enum cfs_own_result cfs_own_call(const struct cfs_op *op, const struct cfs_own_file *file,
 				 cfs_own_fn *fn, uint64_t arg)
 {
-	const enum cfs_own_result answer = call_by(c, file, fn, arg, ROUTE_HANDLE);
+	enum cfs_own_result answer;
 
-	return answer == CFS_OWN_UNREACHABLE ? call_by(c, file, fn, arg, ROUTE_DESCRIPTOR) : answer;
+	cfs_chan_waiting(op->t->chan, true);
+	answer = call_by(op->c, file, fn, arg, ROUTE_HANDLE);
+	if (answer == CFS_OWN_UNREACHABLE)
+		answer = call_by(op->c, file, fn, arg, ROUTE_DESCRIPTOR);
+	cfs_chan_waiting(op->t->chan, false);
+	return answer;
 }
 
 void cfs_own_call_answer(struct cfs_own_call *call, enum cfs_own_result result)

@@ -12,7 +12,7 @@
 
 #define CFS_OWN_CALL_TIMEOUT_MS 2000u
 
-struct cfs_client;
+struct cfs_op;
 struct cfs_own_call;
 
 struct cfs_own_file {
@@ -30,7 +30,7 @@ enum cfs_own_result {
 typedef enum cfs_own_result cfs_own_fn(struct cfs_own_call *call, int fd, uint64_t arg);
 
 /* Needs another FUSE worker. The timeout applies to each way to the file, unless threads starve. */
-enum cfs_own_result cfs_own_call(const struct cfs_client *c, const struct cfs_own_file *file,
+enum cfs_own_result cfs_own_call(const struct cfs_op *op, const struct cfs_own_file *file,
 				 cfs_own_fn *fn, uint64_t arg);
 /* Lets the caller continue before the function returns. */
 void cfs_own_call_answer(struct cfs_own_call *call, enum cfs_own_result result);

@@ -3,11 +3,11 @@
 #include "client/fuse/caller/task.h"
 
 #include "base/base.h"
+#include "base/proc.h"
 #include "client/fuse/caller/caller.h"
 
 #include <fcntl.h>
 #include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
@@ -16,22 +16,6 @@
 #define STAT_FIELD_NAME 2
 #define STAT_FIELD_FLAGS 9
 #define STAT_FIELD_UTIME 14 /* followed by stime */
-
-static bool read_task_file(uint32_t tid, const char *file, char *buf, size_t size)
-{
-	char path[64];
-	ssize_t n;
-	int fd;
-
-	snprintf(path, sizeof(path), "/proc/%u/task/%u/%s", tid, tid, file);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
-		return false;
-	n = read(fd, buf, size - 1);
-	close(fd);
-	buf[n > 0 ? n : 0] = '\0';
-	return n > 0;
-}
 
 static bool in_read_only_call(uint32_t tid)
 {
@@ -65,7 +49,7 @@ enum cfs_task_activity cfs_task_activity(uint32_t tid)
 {
 	char stack[4096];
 
-	if (!read_task_file(tid, "stack", stack, sizeof(stack)))
+	if (!cfs_proc_read(tid, "stack", stack, sizeof(stack)))
 		return in_read_only_call(tid) ? CFS_TASK_WALKING : CFS_TASK_UNKNOWN;
 	/* The stack of a thread that has not gone to sleep yet is empty or incomplete. */
 	if (!strstr(stack, " fuse_"))
@@ -80,7 +64,7 @@ enum cfs_task_activity cfs_task_activity(uint32_t tid)
 static uint64_t sum_fields(uint32_t tid, int first, int n)
 {
 	char stat[512];
-	char *at = read_task_file(tid, "stat", stat, sizeof(stat)) ? strrchr(stat, ')') : NULL;
+	char *at = cfs_proc_read(tid, "stat", stat, sizeof(stat)) ? strrchr(stat, ')') : NULL;
 	uint64_t sum = 0;
 
 	for (int field = STAT_FIELD_NAME; at && field < first; field++)
@@ -101,7 +85,7 @@ enum cfs_task_state cfs_task_state(uint32_t tid)
 	static const char key[] = "\nState:\t";
 	char status[256];
 	const char *line =
-		read_task_file(tid, "status", status, sizeof(status)) ? strstr(status, key) : NULL;
+		cfs_proc_read(tid, "status", status, sizeof(status)) ? strstr(status, key) : NULL;
 
 	switch (line ? line[strlen(key)] : '\0') {
 	case 'R':
@@ -137,7 +121,7 @@ bool cfs_task_awaits_page(uint32_t tid)
 {
 	char stack[4096];
 
-	return read_task_file(tid, "stack", stack, sizeof(stack)) && strstr(stack, "_bit_common") &&
+	return cfs_proc_read(tid, "stack", stack, sizeof(stack)) && strstr(stack, "_bit_common") &&
 	       !strstr(stack, " filemap_read_folio");
 }
 
@@ -145,7 +129,7 @@ bool cfs_task_awaits_cache(uint32_t tid)
 {
 	char stack[4096];
 
-	return read_task_file(tid, "stack", stack, sizeof(stack)) && strstr(stack, " fuse_") &&
+	return cfs_proc_read(tid, "stack", stack, sizeof(stack)) && strstr(stack, " fuse_") &&
 	       (strstr(stack, " d_alloc_parallel") || strstr(stack, " iget5_locked") ||
 		strstr(stack, " try_to_free_"));
 }
@@ -155,7 +139,7 @@ bool cfs_task_may_drop_pages(uint32_t tid)
 	char stack[4096];
 
 	/* The stack of a thread that has woken up is empty or incomplete. */
-	return !read_task_file(tid, "stack", stack, sizeof(stack)) || strstr(stack, " truncate_") ||
+	return !cfs_proc_read(tid, "stack", stack, sizeof(stack)) || strstr(stack, " truncate_") ||
 	       strstr(stack, " invalidate_inode_pages2") ||
 	       cfs_task_state(tid) == CFS_TASK_RUNNABLE;
 }
@@ -164,7 +148,7 @@ uint64_t cfs_task_cpu_ns(uint32_t tid)
 {
 	char text[96];
 
-	if (read_task_file(tid, "schedstat", text, sizeof(text)) && text[0] != '0')
+	if (cfs_proc_read(tid, "schedstat", text, sizeof(text)) && text[0] != '0')
 		return strtoull(text, NULL, 10);
 	return sum_fields(tid, STAT_FIELD_UTIME, 2) *
 	       (CFS_NSEC_PER_SEC / (uint64_t)sysconf(_SC_CLK_TCK));

@@ -135,8 +135,7 @@ bool cfs_write_call_read(uint32_t tid, uint64_t ino, uint64_t off, void *buf, si
 	int flags;
 
 	if (!sleeps_in_write(tid, CFS_CALLER_SLEEP_MS, &sys) ||
-	    !cfs_caller_has_open(tid, (unsigned)sys.args[ARG_FD], ino) ||
-	    !cfs_caller_position(tid, (unsigned)sys.args[ARG_FD], &start, &flags) ||
+	    !cfs_caller_position(tid, (unsigned)sys.args[ARG_FD], ino, &start, &flags) ||
 	    appends(&sys, flags & O_APPEND))
 		return false;
 	/* The descriptor's position moves only when the call returns. */

@@ -3,7 +3,6 @@
 #include "client/fuse/entries/dir_access.h"
 
 #include "base/hash.h"
-#include "client/core/chan.h"
 #include "client/fuse/adapter.h"
 #include "client/fuse/caller/own_call.h"
 #include "client/fuse/caller/task.h"
@@ -71,10 +70,8 @@ bool cfs_dir_access_refresh(struct cfs_op *op, const struct cfs_attr *attr)
 	    cfs_task_is_own(op->tid))
 		return false;
 	cfs_op_unguard(op);
-	cfs_chan_waiting(op->t->chan, true);
-	if (cfs_own_call(op->c, &file, stat_until_applied, 0) != CFS_OWN_DONE)
+	if (cfs_own_call(op, &file, stat_until_applied, 0) != CFS_OWN_DONE)
 		cfs_count(op->c, access_refresh_failed);
-	cfs_chan_waiting(op->t->chan, false);
 	cfs_dir_access_told(op->c, attr, true);
 	return true;
 }

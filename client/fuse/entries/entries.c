@@ -18,26 +18,7 @@
 #define DIR_TIMEOUT_MS 50u /* of entries for directories, without FUSE_EXPIRE_ONLY */
 #define ROUNDING_MS 20u /* a timeout lasts up to two ticks longer; HZ is at least 100 */
 #define SHORT_FOR_NS (600 * CFS_NSEC_PER_SEC)
-#define DIR_SLOTS 4096u
 #define POLL_US 2000u
-
-enum support { SUPPORT_UNKNOWN, SUPPORT_NO, SUPPORT_YES };
-
-struct cfs_entries {
-	enum support expire_only;
-	uint64_t long_until_ns; /* the end of the timeouts given before cfs_entries_shorten() */
-	uint64_t dir_until_ns[DIR_SLOTS]; /* by hash of the inode: the end of DIR_TIMEOUT_MS */
-};
-
-int cfs_entries_create(struct cfs_entries **ret_entries)
-{
-	struct cfs_entries *entries = calloc(1, sizeof(*entries));
-
-	if (!entries)
-		return -ENOMEM;
-	*ret_entries = entries;
-	return 0;
-}
 
 static void sleep_until(const struct cfs_client *c, uint64_t until_ns)
 {
@@ -47,20 +28,21 @@ static void sleep_until(const struct cfs_client *c, uint64_t until_ns)
 
 static bool can_expire(struct cfs_client *c)
 {
-	enum support *known = &c->kernel->entries->expire_only;
+	enum cfs_support *known = &c->kernel->entries.expire_only;
 
-	if (__atomic_load_n(known, __ATOMIC_RELAXED) == SUPPORT_UNKNOWN) {
+	if (__atomic_load_n(known, __ATOMIC_RELAXED) == CFS_SUPPORT_UNKNOWN) {
 		/* No inode has number 0, so the probe takes no lock. */
 		int rc = fuse_lowlevel_notify_expire_entry(c->kernel->se, 0, ".", 1);
 
-		__atomic_store_n(known, rc == -ENOSYS ? SUPPORT_NO : SUPPORT_YES, __ATOMIC_RELAXED);
+		__atomic_store_n(known, rc == -ENOSYS ? CFS_SUPPORT_NO : CFS_SUPPORT_YES,
+				 __ATOMIC_RELAXED);
 	}
-	return __atomic_load_n(known, __ATOMIC_RELAXED) == SUPPORT_YES;
+	return __atomic_load_n(known, __ATOMIC_RELAXED) == CFS_SUPPORT_YES;
 }
 
 static uint64_t *dir_until_ns(const struct cfs_client *c, uint64_t ino)
 {
-	return &c->kernel->entries->dir_until_ns[cfs_hash_u64(ino) % DIR_SLOTS];
+	return &c->kernel->entries.dir_until_ns[cfs_hash_u64(ino) % CFS_ENTRY_DIR_SLOTS];
 }
 
 void cfs_entry_limit(struct cfs_client *c, struct fuse_entry_param *e)
@@ -80,7 +62,7 @@ uint64_t cfs_entries_shorten(struct cfs_client *c, uint64_t given_ns)
 {
 	const uint64_t lease_ns =
 		__atomic_load_n(&c->lease_ms, __ATOMIC_RELAXED) * CFS_NSEC_PER_MSEC;
-	uint64_t *long_until_ns = &c->kernel->entries->long_until_ns;
+	uint64_t *long_until_ns = &c->kernel->entries.long_until_ns;
 	const uint64_t now_ns = cfs_boot_ns();
 
 	if (now_ns + lease_ns >= __atomic_load_n(&c->short_entries_ns, __ATOMIC_SEQ_CST))
@@ -93,7 +75,7 @@ uint64_t cfs_entries_shorten(struct cfs_client *c, uint64_t given_ns)
 bool cfs_entries_are_short(const struct cfs_client *c)
 {
 	return cfs_dcache_kernel_ns(c->dcache) >=
-	       __atomic_load_n(&c->kernel->entries->long_until_ns, __ATOMIC_SEQ_CST);
+	       __atomic_load_n(&c->kernel->entries.long_until_ns, __ATOMIC_SEQ_CST);
 }
 
 static void drop(struct cfs_client *c, uint64_t dir, const char *name)

@@ -15,8 +15,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#define CFS_ENTRY_DIR_SLOTS 4096u
+
 struct cfs_client;
-struct cfs_entries;
 struct fuse_entry_param;
 
 struct cfs_stale_entry {
@@ -28,8 +29,12 @@ struct cfs_stale_entry {
 	char name[];
 };
 
-/* Returns 0 or -ENOMEM. The caller frees the result. */
-int cfs_entries_create(struct cfs_entries **ret_entries);
+/* Starts as zeros. */
+struct cfs_entries {
+	enum cfs_support { CFS_SUPPORT_UNKNOWN, CFS_SUPPORT_NO, CFS_SUPPORT_YES } expire_only;
+	uint64_t long_until_ns; /* the end of the timeouts given before cfs_entries_shorten() */
+	uint64_t dir_until_ns[CFS_ENTRY_DIR_SLOTS]; /* by inode hash: the end of a short timeout */
+};
 
 /* Inside a reply section, for every entry that is given to the kernel: limit its timeout. */
 void cfs_entry_limit(struct cfs_client *c, struct fuse_entry_param *e);

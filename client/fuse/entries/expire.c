@@ -216,12 +216,9 @@ void cfs_expire_add(struct cfs_client *c, uint64_t dir, const struct cfs_dcache_
 bool cfs_expire_pending(struct cfs_client *c, uint64_t dir)
 {
 	struct cfs_expire *x = c->kernel->expire;
-	bool pending;
 
-	pthread_mutex_lock(&x->lock);
-	pending = find_queue(x, dir) != NULL;
-	pthread_mutex_unlock(&x->lock);
-	return pending;
+	CFS_LOCKED(&x->lock);
+	return find_queue(x, dir) != NULL;
 }
 
 static void flush_until(struct cfs_client *c, uint64_t dir, uint64_t deadline_ns)

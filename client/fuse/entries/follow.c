@@ -13,15 +13,12 @@
 #include "client/fs/junction.h"
 
 #include <fcntl.h>
-#include <limits.h>
 #include <linux/openat2.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define MOVES_MAX 8u
 #define FOLLOW_MS 1000u
 #define UNKNOWN_CALLER_MS 150u /* it may hold a lock that the move needs */
 #define POLL_US 500u
@@ -29,37 +26,8 @@
 #define LISTING_BYTES 65536u
 #define LISTINGS_MAX 16u /* replies searched for a name: some 25,000 entries */
 
-struct move {
-	uint64_t parent; /* atomic; 0: the slot is free */
-	uint64_t deadline_ns; /* atomic */
-	struct cfs_client *c;
-	uint64_t ino;
-	char old_name[CFS_NAME_MAX + 1], guess[CFS_NAME_MAX + 1];
-	char *path; /* the new one within the file system; it grows backwards in buf */
-	char buf[PATH_MAX];
-};
-
-struct cfs_follow {
-	struct move moves[MOVES_MAX];
-};
-
-int cfs_follow_create(struct cfs_follow **ret_follow)
-{
-	struct cfs_follow *follow = calloc(1, sizeof(*follow));
-
-	if (!follow)
-		return -ENOMEM;
-	*ret_follow = follow;
-	return 0;
-}
-
-void cfs_follow_destroy(struct cfs_follow *follow)
-{
-	free(follow);
-}
-
 /* As cfs_op_call_want(), until the deadline. */
-static int request(const struct move *m, struct cfs_op_req *r, size_t want)
+static int request(const struct cfs_dir_move *m, struct cfs_op_req *r, size_t want)
 {
 	struct cfs_op op = { .c = m->c, .t = cfs_thread_self(m->c) };
 
@@ -67,7 +35,7 @@ static int request(const struct move *m, struct cfs_op_req *r, size_t want)
 	return cfs_boot_ns() < m->deadline_ns ? cfs_op_call_want(&op, r, want) : -ETIMEDOUT;
 }
 
-static bool leads_to(const struct move *m, uint64_t dir, const char *name, uint64_t ino,
+static bool leads_to(const struct cfs_dir_move *m, uint64_t dir, const char *name, uint64_t ino,
 		     struct cfs_entry_rep *rep)
 {
 	const struct cfs_lookup_req body = { .dir = cfs_cpu_to_le64(dir),
@@ -83,7 +51,7 @@ static bool leads_to(const struct move *m, uint64_t dir, const char *name, uint6
 }
 
 /* Returns 0 on failure. */
-static uint64_t parent_of(const struct move *m, uint64_t ino)
+static uint64_t parent_of(const struct cfs_dir_move *m, uint64_t ino)
 {
 	const struct cfs_ino_req body = { .ino = cfs_cpu_to_le64(ino) };
 	struct cfs_attr_rep rep;
@@ -96,7 +64,7 @@ static uint64_t parent_of(const struct move *m, uint64_t ino)
 	return request(m, &r, sizeof(rep)) ? 0 : cfs_le64_to_cpu(rep.attr.dotdot);
 }
 
-static bool search(const struct move *m, uint64_t dir, uint64_t ino, char *name)
+static bool search(const struct cfs_dir_move *m, uint64_t dir, uint64_t ino, char *name)
 {
 	struct cfs_readdir_req body = { .dir = cfs_cpu_to_le64(dir),
 					.max_bytes = cfs_cpu_to_le32(LISTING_BYTES) };
@@ -126,7 +94,7 @@ static bool search(const struct move *m, uint64_t dir, uint64_t ino, char *name)
 }
 
 /* The name of @ino in @dir, which may be stored in @known, or NULL. */
-static const char *name_of(const struct move *m, uint64_t dir, uint64_t ino,
+static const char *name_of(const struct cfs_dir_move *m, uint64_t dir, uint64_t ino,
 			   struct cfs_path_entry *known)
 {
 	struct cfs_entry_rep rep;
@@ -139,7 +107,7 @@ static const char *name_of(const struct move *m, uint64_t dir, uint64_t ino,
 	return search(m, dir, ino, known->name) ? known->name : NULL;
 }
 
-static bool find_path(struct move *m)
+static bool find_path(struct cfs_dir_move *m)
 {
 	m->path = &m->buf[sizeof(m->buf) - 1];
 	for (uint64_t ino = m->ino; ino != CFS_INO_ROOT;) {
@@ -174,7 +142,7 @@ static void *resolve_main(void *path)
 static bool resolve_below(void *arg, const char *root, const char *target)
 {
 	const size_t len = strcmp(root, "/") ? strlen(root) : 0;
-	const struct move *m = arg;
+	const struct cfs_dir_move *m = arg;
 	pthread_t thread;
 	char *path;
 
@@ -191,7 +159,7 @@ static bool resolve_below(void *arg, const char *root, const char *target)
 }
 
 /* The server grants no lease on the entry or on the inode while a rename of it is in progress. */
-static bool wait_for_rename(const struct move *m, uint64_t parent)
+static bool wait_for_rename(const struct cfs_dir_move *m, uint64_t parent)
 {
 	struct cfs_entry_rep rep;
 
@@ -204,7 +172,7 @@ static bool wait_for_rename(const struct move *m, uint64_t parent)
 	return true;
 }
 
-static void finish(struct cfs_client *c, struct move *m)
+static void finish(struct cfs_client *c, struct cfs_dir_move *m)
 {
 	cfs_dcache_refuse_attr(c->dcache, __atomic_exchange_n(&m->parent, 0, __ATOMIC_SEQ_CST),
 			       false);
@@ -212,16 +180,16 @@ static void finish(struct cfs_client *c, struct move *m)
 
 static void follow_job(struct cfs_client *c, void *arg)
 {
-	struct move *m = arg;
+	struct cfs_dir_move *m = arg;
 
 	if (wait_for_rename(m, __atomic_load_n(&m->parent, __ATOMIC_SEQ_CST)) && find_path(m))
 		cfs_mounts_walk(c, resolve_below, m);
 	finish(c, m);
 }
 
-static struct move *claim(struct cfs_follow *follow, uint64_t parent)
+static struct cfs_dir_move *claim(struct cfs_dir_move *moves, uint64_t parent)
 {
-	for (struct move *m = follow->moves; m < follow->moves + MOVES_MAX; m++) {
+	for (struct cfs_dir_move *m = moves; m < moves + CFS_MOVES_MAX; m++) {
 		uint64_t none = 0;
 
 		if (__atomic_compare_exchange_n(&m->parent, &none, parent, false, __ATOMIC_SEQ_CST,
@@ -234,10 +202,10 @@ static struct move *claim(struct cfs_follow *follow, uint64_t parent)
 void cfs_follow_start(struct cfs_client *c, const struct cfs_dcache_item *from,
 		      const struct cfs_dcache_item *to)
 {
-	struct move *m;
+	struct cfs_dir_move *m;
 
 	cfs_notify_prune(c, from->ino);
-	m = cfs_kernel_has_inode(c, from->ino) ? claim(c->kernel->follow, from->dir) : NULL;
+	m = cfs_kernel_has_inode(c, from->ino) ? claim(c->kernel->moves, from->dir) : NULL;
 	if (!m)
 		return;
 	m->c = c;
@@ -252,7 +220,8 @@ void cfs_follow_start(struct cfs_client *c, const struct cfs_dcache_item *from,
 		finish(c, m);
 }
 
-static void wait_for_move(const struct move *m, uint64_t parent, uint32_t tid, uint64_t start_ns)
+static void wait_for_move(const struct cfs_dir_move *m, uint64_t parent, uint32_t tid,
+			  uint64_t start_ns)
 {
 	const uint64_t deadline_ns = __atomic_load_n(&m->deadline_ns, __ATOMIC_SEQ_CST);
 	enum cfs_task_activity activity = CFS_TASK_UNKNOWN;
@@ -273,13 +242,13 @@ static void wait_for_move(const struct move *m, uint64_t parent, uint32_t tid, u
 
 void cfs_follow_admit(struct cfs_client *c, uint64_t ino, uint32_t tid)
 {
-	const struct cfs_follow *follow = c->kernel->follow;
+	const struct cfs_dir_move *moves = c->kernel->moves;
 	uint64_t start_ns = 0;
 
-	for (const struct move *m = follow->moves; m < follow->moves + MOVES_MAX; m++) {
+	for (const struct cfs_dir_move *m = moves; m < moves + CFS_MOVES_MAX; m++) {
 		if (cfs_likely(__atomic_load_n(&m->parent, __ATOMIC_SEQ_CST) != ino))
 			continue;
-		if (!tgkill(getpid(), (pid_t)tid, 0))
+		if (cfs_task_is_own(tid))
 			return; /* resolve_main() */
 		start_ns = start_ns ? start_ns : cfs_boot_ns();
 		wait_for_move(m, ino, tid, start_ns);

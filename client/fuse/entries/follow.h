@@ -12,12 +12,19 @@
 
 #include "client/cache/dcache.h"
 
-struct cfs_client;
-struct cfs_follow;
+#include <limits.h>
 
-/* Returns 0 or -ENOMEM. */
-int cfs_follow_create(struct cfs_follow **ret_follow);
-void cfs_follow_destroy(struct cfs_follow *follow);
+#define CFS_MOVES_MAX 8u
+
+struct cfs_dir_move {
+	uint64_t parent; /* atomic; 0: the slot is free */
+	uint64_t deadline_ns; /* atomic */
+	struct cfs_client *c;
+	uint64_t ino;
+	char old_name[CFS_NAME_MAX + 1], guess[CFS_NAME_MAX + 1];
+	char *path; /* the new one within the file system; it grows backwards in buf */
+	char buf[PATH_MAX];
+};
 
 /*
  * Before a recall is answered: the directory at the expired entry @from may be about to move.

@@ -2,6 +2,7 @@
 /* holds.c - see holds.h. Mount sources are matched by a hash of their last component. */
 #include "client/fuse/entries/holds.h"
 
+#include "base/cond.h"
 #include "base/mount_table.h"
 #include "client/cache/paths.h"
 #include "client/fs/op.h"
@@ -144,7 +145,6 @@ static bool worth_a_guess(struct cfs_client *c, uint64_t ino)
 	struct timespec now;
 	struct cfs_attr attr;
 	time_t born_s;
-	bool allowed;
 
 	if (!cfs_dcache_attr(c->dcache, ino, &attr))
 		return false;
@@ -155,13 +155,11 @@ static bool worth_a_guess(struct cfs_client *c, uint64_t ino)
 	    cfs_le64_to_cpu(attr.size) > SMALL_BYTES ||
 	    born_s >= now.tv_sec - (now.tv_nsec < cfs_le32_to_cpu(attr.btime.nsec)))
 		return false;
-	pthread_mutex_lock(&holds->lock);
+	CFS_LOCKED(&holds->lock);
 	if (holds->second != now.tv_sec)
 		holds->guesses = 0;
 	holds->second = now.tv_sec;
-	allowed = holds->guesses++ < GUESSES_PER_S;
-	pthread_mutex_unlock(&holds->lock);
-	return allowed;
+	return holds->guesses++ < GUESSES_PER_S;
 }
 
 bool cfs_hold_local(struct cfs_client *c, uint64_t ino, const char *name)

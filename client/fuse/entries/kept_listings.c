@@ -8,47 +8,15 @@
 
 #include <fcntl.h>
 #include <linux/fuse.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-
-#define SLOTS 65536u /* by inode hash; a directory that loses its slot is listed again */
-
-/* All fields are atomic. The file that sets open_dir owns the others. */
-struct cfs_kept_listing {
-	uint64_t open_dir; /* 0 if no file uses the slot */
-	uint64_t dir;
-	uint64_t stamp; /* cfs_op_stamp() of everything in the copy; 0 if it must not be used */
-	uint64_t until_ns; /* when the entries that came with it time out */
-	uint64_t end_cookie; /* of the copy's last entry */
-	uint64_t tail_bytes; /* in the copy's last page */
-};
-
-struct cfs_kept_listings {
-	struct cfs_kept_listing slots[SLOTS];
-};
 
 #define LOAD(field) __atomic_load_n(&(field), __ATOMIC_SEQ_CST)
 #define STORE(field, value) __atomic_store_n(&(field), value, __ATOMIC_SEQ_CST)
 
-int cfs_kept_listings_create(struct cfs_kept_listings **ret_listings)
-{
-	struct cfs_kept_listings *listings = calloc(1, sizeof(*listings));
-
-	if (!listings)
-		return -ENOMEM;
-	*ret_listings = listings;
-	return 0;
-}
-
-void cfs_kept_listings_destroy(struct cfs_kept_listings *listings)
-{
-	free(listings);
-}
-
 static struct cfs_kept_listing *slot_of(const struct cfs_client *c, uint64_t dir)
 {
-	return &c->kernel->listings->slots[cfs_hash_u64(dir) % SLOTS];
+	return &c->kernel->listings[cfs_hash_u64(dir) % CFS_KEPT_LISTINGS];
 }
 
 /*

@@ -10,16 +10,23 @@
 
 #include <stdint.h>
 
+#define CFS_KEPT_LISTINGS \
+	65536u /* by inode hash; a directory that loses its slot is listed again */
+
 struct cfs_client;
-struct cfs_kept_listing;
-struct cfs_kept_listings;
 struct cfs_listed;
 struct cfs_listing;
 struct fuse_file_info;
 
-/* Returns 0 or -ENOMEM. */
-int cfs_kept_listings_create(struct cfs_kept_listings **ret_listings);
-void cfs_kept_listings_destroy(struct cfs_kept_listings *listings);
+/* All fields are atomic. The file that sets open_dir owns the others. */
+struct cfs_kept_listing {
+	uint64_t open_dir; /* 0 if no file uses the slot */
+	uint64_t dir;
+	uint64_t stamp; /* cfs_op_stamp() of everything in the copy; 0 if it must not be used */
+	uint64_t until_ns; /* when the entries that came with it time out */
+	uint64_t end_cookie; /* of the copy's last entry */
+	uint64_t tail_bytes; /* in the copy's last page */
+};
 
 /* Sets the cache flags of the reply to OPENDIR. Returns NULL if the file bypasses the copy. */
 struct cfs_kept_listing *cfs_kept_listing_open(struct cfs_client *c, uint64_t dir,

@@ -1,31 +1,24 @@
 // SPDX-License-Identifier: MIT
-/*
- * suspend.c - see suspend.h. The kernel wakes who waits for a timer of the real-time clock that is to be cancelled when that clock jumps,
- * as it does at the end of a suspend.
- */
+/* suspend.c - see suspend.h. A timer of the boot-time clock also expires at the end of a suspend. */
 #include "client/fuse/entries/suspend.h"
 
-#include "base/log.h"
 #include "client/core/client.h"
 #include "client/fs/breaks.h"
 #include "client/fs/op.h"
 #include "client/fuse/entries/replies.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <pthread.h>
 #include <stdlib.h>
-#include <sys/eventfd.h>
 #include <sys/timerfd.h>
 #include <time.h>
 #include <unistd.h>
 
-#define NEVER_S		(1ll << 40)
-
 struct cfs_suspend {
 	struct cfs_client *c;
 	pthread_t thread;
-	int timer_fd, stop_fd;
+	int timer_fd;
+	bool stop;		/* atomic */
 	uint64_t forgotten_ns;	/* the result of cfs_replies_check() that was last acted on */
 };
 
@@ -44,43 +37,42 @@ static void check_replies(struct cfs_suspend *s)
 	s->forgotten_ns = m ? late_ns : 0;
 }
 
+static void set_timer(const struct cfs_suspend *s, long first_ns)
+{
+	const struct itimerspec times = { .it_value.tv_nsec = first_ns,
+					  .it_interval.tv_nsec = CFS_REPLIES_CHECK_MS * CFS_NSEC_PER_MSEC };
+
+	CFS_ASSERT(!timerfd_settime(s->timer_fd, 0, &times, NULL));
+}
+
 static void *suspend_main(void *arg)
 {
 	struct cfs_suspend *s = arg;
-	struct pollfd p[2] = { { .fd = s->timer_fd, .events = POLLIN }, { .fd = s->stop_fd, .events = POLLIN } };
-	uint64_t v;
+	uint64_t ticks;
 
-	while (!p[1].revents) {
+	do {
 		check_replies(s);
-		if (poll(p, 2, CFS_REPLIES_CHECK_MS) > 0 && p[0].revents && read(s->timer_fd, &v, sizeof(v)) < 0)
-			cfs_debug("the real-time clock has jumped");
-	}
+		CFS_ASSERT(read(s->timer_fd, &ticks, sizeof(ticks)) > 0 || errno == EINTR);
+	} while (!__atomic_load_n(&s->stop, __ATOMIC_ACQUIRE));
 	cfs_thread_drop(s->c);
 	return NULL;
 }
 
 int cfs_suspend_create(struct cfs_client *c, struct cfs_suspend **ret_s)
 {
-	const struct itimerspec never = { .it_value.tv_sec = NEVER_S };
 	struct cfs_suspend *s = calloc(1, sizeof(*s));
-	int rc = 0;
+	int rc;
 
 	if (!s)
 		return -ENOMEM;
 	s->c = c;
-	s->stop_fd = eventfd(0, EFD_CLOEXEC);
-	s->timer_fd = timerfd_create(CLOCK_REALTIME, TFD_CLOEXEC | TFD_NONBLOCK);
-	if (s->stop_fd < 0 || s->timer_fd < 0 ||
-	    timerfd_settime(s->timer_fd, TFD_TIMER_ABSTIME | TFD_TIMER_CANCEL_ON_SET, &never, NULL))
-		rc = -errno;
-	if (!rc)
-		rc = -pthread_create(&s->thread, NULL, suspend_main, s);
+	s->timer_fd = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC);
+	rc = s->timer_fd < 0 ? -errno : -pthread_create(&s->thread, NULL, suspend_main, s);
 	if (!rc) {
+		set_timer(s, CFS_REPLIES_CHECK_MS * CFS_NSEC_PER_MSEC);
 		*ret_s = s;
 		return 0;
 	}
-	if (s->stop_fd >= 0)
-		close(s->stop_fd);
 	if (s->timer_fd >= 0)
 		close(s->timer_fd);
 	free(s);
@@ -89,13 +81,11 @@ int cfs_suspend_create(struct cfs_client *c, struct cfs_suspend **ret_s)
 
 void cfs_suspend_destroy(struct cfs_suspend *s)
 {
-	uint64_t one = 1;
-
 	if (!s)
 		return;
-	CFS_ASSERT(write(s->stop_fd, &one, sizeof(one)) == sizeof(one));
+	__atomic_store_n(&s->stop, true, __ATOMIC_RELEASE);
+	set_timer(s, 1);
 	pthread_join(s->thread, NULL);
-	close(s->stop_fd);
 	close(s->timer_fd);
 	free(s);
 }

@@ -35,19 +35,16 @@ static void record(struct cfs_client *c, uint64_t ino)
 static bool keep_if_open(struct cfs_inode *inode, struct cfs_attr *attr)
 {
 	const struct cfs_fuse_inode *fuse = cfs_fuse_inode(inode);
-	bool is_open;
+	const uint64_t stored = cfs_le64_to_cpu(attr->size);
 
-	pthread_mutex_lock(&inode->lock);
-	is_open = fuse->io.mode != CFS_IO_CLOSED;
-	if (is_open) {
-		const uint64_t known = cfs_max(fuse->kernel_size, fuse->tail.known_size);
-
-		attr->size = cfs_cpu_to_le64(cfs_max(cfs_le64_to_cpu(attr->size), known));
-		if (fuse->told)
-			attr->mtime = fuse->told_mtime;
-	}
-	pthread_mutex_unlock(&inode->lock);
-	return is_open;
+	CFS_LOCKED(&inode->lock);
+	if (fuse->io.mode == CFS_IO_CLOSED)
+		return false;
+	if (fuse->kernel_size > stored || fuse->tail.known_size > stored)
+		attr->size = cfs_cpu_to_le64(cfs_max(fuse->kernel_size, fuse->tail.known_size));
+	if (fuse->told)
+		attr->mtime = fuse->told_mtime;
+	return true;
 }
 
 void cfs_stored_size_offer(struct cfs_client *c, struct cfs_entry *entry)

@@ -2,7 +2,6 @@
 /* access.c - see access.h. */
 #include "client/fuse/pages/access.h"
 
-#include "client/core/chan.h"
 #include "client/fuse/adapter.h"
 #include "client/fuse/caller/caller.h"
 #include "client/fuse/caller/own_call.h"
@@ -39,12 +38,11 @@ bool cfs_told_access_is_new(struct cfs_inode *inode, const struct cfs_attr *attr
 	struct cfs_told_access *told = &cfs_fuse_inode(inode)->access;
 	bool is_new;
 
-	pthread_mutex_lock(&inode->lock);
+	CFS_LOCKED(&inode->lock);
 	observe(told, attr);
 	is_new = told->changed_ns &&
 		 (told->replies_due || cfs_boot_ns() - told->changed_ns < SETTLE_NS);
 	told->replies_due -= counts && told->replies_due;
-	pthread_mutex_unlock(&inode->lock);
 	return is_new;
 }
 
@@ -121,9 +119,7 @@ static bool refresh(struct cfs_op *op, struct cfs_inode *inode, const struct cfs
 	cfs_op_unguard(op);
 	if (holds_inode_lock(op->tid))
 		return true;
-	cfs_chan_waiting(op->t->chan, true);
-	done = cfs_own_call(op->c, &file, set_atime, 0) == CFS_OWN_DONE;
-	cfs_chan_waiting(op->t->chan, false);
+	done = cfs_own_call(op, &file, set_atime, 0) == CFS_OWN_DONE;
 	if (!done)
 		cfs_count(op->c, access_refresh_failed);
 	pthread_mutex_lock(&inode->lock);

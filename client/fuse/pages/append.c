@@ -25,12 +25,11 @@ static struct view view_of(struct cfs_inode *inode)
 	struct view v = { .size = 0 };
 
 	v.exclusive = cfs_data_exclusive_size(inode->data, &v.size);
-	pthread_mutex_lock(&inode->lock);
+	CFS_LOCKED(&inode->lock);
 	v.in_step = v.exclusive && v.size == cfs_fuse_inode(inode)->append.local_size;
 	if (!v.in_step)
 		cfs_fuse_inode(inode)->append.size_confirmed = false;
 	v.state = cfs_fuse_inode(inode)->append;
-	pthread_mutex_unlock(&inode->lock);
 	return v;
 }
 
@@ -127,12 +126,11 @@ static int64_t store(struct cfs_write *w, unsigned how)
 		w->io.how |= how;
 	if (n <= 0)
 		return n;
-	pthread_mutex_lock(&w->inode->lock);
+	CFS_LOCKED(&w->inode->lock);
 	if ((how & CFS_DATA_APPEND) || w->io.off + (uint64_t)n > state->local_size)
 		state->local_size = w->io.off + (uint64_t)n;
 	if (how & CFS_DATA_AT_END)
 		state->size_confirmed = true;
-	pthread_mutex_unlock(&w->inode->lock);
 	return n;
 }
 
@@ -181,7 +179,7 @@ static bool examine_call(const struct cfs_op *op, const struct cfs_write *w,
 	const bool known =
 		cfs_write_call_get(tid, sleeps ? CFS_CALLER_SLEEP_MS : 0, w->o_append, ret_call);
 
-	pthread_mutex_lock(&w->inode->lock);
+	CFS_LOCKED(&w->inode->lock);
 	state->sampled |= may_continue(w);
 	if (!known)
 		state->async_tid = tid;
@@ -191,7 +189,6 @@ static bool examine_call(const struct cfs_op *op, const struct cfs_write *w,
 		      (ret_call->append &&
 		       (ret_call->total_bytes > w->io.size || (v.exclusive && !v.in_step)))))
 		state->examine = true;
-	pthread_mutex_unlock(&w->inode->lock);
 	return known;
 }
 
@@ -236,12 +233,11 @@ static int64_t append_for_call(const struct cfs_op *op, struct cfs_write *w,
 	n = append_in_place(w, &v, more ? CFS_DATA_MORE : 0);
 	if (n == -EAGAIN)
 		n = store(w, CFS_DATA_APPEND | (more ? CFS_DATA_MORE : 0));
-	pthread_mutex_lock(&w->inode->lock);
+	CFS_LOCKED(&w->inode->lock);
 	state->split.tid = more && n == (int64_t)w->io.size ? call->tid : 0;
 	state->split.next_off = w->io.off + w->io.size;
 	state->split.done_bytes = done_bytes;
 	state->split.inherited = false;
-	pthread_mutex_unlock(&w->inode->lock);
 	return n;
 }
 
@@ -286,9 +282,8 @@ void cfs_append_truncated(struct cfs_client *c, uint64_t ino, uint64_t size)
 
 void cfs_append_extended(struct cfs_inode *inode, uint64_t size)
 {
-	pthread_mutex_lock(&inode->lock);
+	CFS_LOCKED(&inode->lock);
 	cfs_fuse_inode(inode)->append.local_size =
 		cfs_max(cfs_fuse_inode(inode)->append.local_size, size);
 	cfs_fuse_inode(inode)->append.size_confirmed = false;
-	pthread_mutex_unlock(&inode->lock);
 }

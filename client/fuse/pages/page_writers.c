@@ -32,14 +32,13 @@ void cfs_page_writers_opened(struct cfs_inode *inode, uint32_t tid)
 	struct cfs_page_writers *writers = &cfs_fuse_inode(inode)->writers;
 	const struct cfs_page_events events = cfs_data_page_events(inode->data);
 
-	pthread_mutex_lock(&inode->lock);
+	CFS_LOCKED(&inode->lock);
 	if (!writers->any) {
 		writers->any = true;
 		writers->answered_writes = events.writes;
 		writers->checked_drops = events.drops_ended;
 	}
 	remember(writers, tid);
-	pthread_mutex_unlock(&inode->lock);
 }
 
 void cfs_page_writers_written(struct cfs_inode *inode, uint32_t tid)
@@ -47,7 +46,7 @@ void cfs_page_writers_written(struct cfs_inode *inode, uint32_t tid)
 	struct cfs_page_writers *writers = &cfs_fuse_inode(inode)->writers;
 	struct cfs_page_events events;
 
-	pthread_mutex_lock(&inode->lock);
+	CFS_LOCKED(&inode->lock);
 	events = cfs_data_page_events(inode->data);
 	if (writers->answered_writes != events.writes) {
 		writers->pauses_due += writers->pauses_asked;
@@ -60,20 +59,18 @@ void cfs_page_writers_written(struct cfs_inode *inode, uint32_t tid)
 	if (tid)
 		writers->checked_drops = events.drops_ended;
 	remember(writers, tid);
-	pthread_mutex_unlock(&inode->lock);
 }
 
 void cfs_page_writers_hold(struct cfs_inode *inode, uint32_t tid, bool held)
 {
 	struct cfs_page_writers *writers = &cfs_fuse_inode(inode)->writers;
 
-	pthread_mutex_lock(&inode->lock);
+	CFS_LOCKED(&inode->lock);
 	for (unsigned i = 0; held && i < CFS_PAGE_WRITERS_MAX && writers->tids[i]; i++)
 		if (writers->tids[i] == tid)
 			writers->held_tid = tid;
 	if (!held && writers->held_tid == tid)
 		writers->held_tid = 0;
-	pthread_mutex_unlock(&inode->lock);
 }
 
 enum goal {
@@ -104,12 +101,8 @@ static bool may_be_writing(struct cfs_task_watch *writer, enum goal goal, uint32
 
 static struct cfs_page_writers copy_of(struct cfs_inode *inode)
 {
-	struct cfs_page_writers copy;
-
-	pthread_mutex_lock(&inode->lock);
-	copy = cfs_fuse_inode(inode)->writers;
-	pthread_mutex_unlock(&inode->lock);
-	return copy;
+	CFS_LOCKED(&inode->lock);
+	return cfs_fuse_inode(inode)->writers;
 }
 
 static uint32_t writes_at(struct cfs_inode *inode, enum goal goal)
@@ -161,10 +154,9 @@ void cfs_page_writers_wait(struct cfs_op *op, struct cfs_inode *inode)
 	if (events.drops_begun == known.checked_drops || events.writes != known.answered_writes)
 		return;
 	in_time = await_writers(op->c, inode, &known, GOAL_BEGUN);
-	pthread_mutex_lock(&inode->lock);
+	CFS_LOCKED(&inode->lock);
 	writers->checked_drops = events.drops_ended;
 	writers->timed_out |= !in_time && writers->answered_writes == known.answered_writes;
-	pthread_mutex_unlock(&inode->lock);
 }
 
 void cfs_page_writers_await_idle(struct cfs_client *c, struct cfs_inode *inode)
@@ -208,12 +200,11 @@ void cfs_page_writers_resume(struct cfs_inode *inode, uint32_t ticket)
 {
 	struct cfs_page_writers *writers = &cfs_fuse_inode(inode)->writers;
 
-	pthread_mutex_lock(&inode->lock);
+	CFS_LOCKED(&inode->lock);
 	if (ticket == writers->pause_seq)
 		writers->pauses_asked--;
 	else
 		writers->pauses_due--;
-	pthread_mutex_unlock(&inode->lock);
 }
 
 bool cfs_page_writers_await_resume(const struct cfs_op *op, struct cfs_inode *inode)

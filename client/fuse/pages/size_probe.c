@@ -7,7 +7,6 @@
  */
 #include "client/fuse/pages/size_probe.h"
 
-#include "client/core/chan.h"
 #include "client/fuse/adapter.h"
 
 #include <fcntl.h>
@@ -71,15 +70,11 @@ static enum cfs_own_result probe(const struct cfs_op *op, struct cfs_inode *inod
 				 uint64_t size)
 {
 	struct cfs_own_file file = { .ino = inode->ino, .tid = op->tid };
-	enum cfs_own_result result;
 
 	pthread_mutex_lock(&inode->lock);
 	file.generation = cfs_fuse_inode(inode)->size_check.generation;
 	pthread_mutex_unlock(&inode->lock);
-	cfs_chan_waiting(op->t->chan, true);
-	result = cfs_own_call(op->c, &file, fn, size);
-	cfs_chan_waiting(op->t->chan, false);
-	return result;
+	return cfs_own_call(op, &file, fn, size);
 }
 
 enum cfs_own_result cfs_size_probe(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size)

@@ -41,12 +41,8 @@ static bool is_needed(struct cfs_inode *inode)
 
 bool cfs_size_replies_needed(struct cfs_inode *inode)
 {
-	bool needed;
-
-	pthread_mutex_lock(&inode->lock);
-	needed = is_needed(inode);
-	pthread_mutex_unlock(&inode->lock);
-	return needed;
+	CFS_LOCKED(&inode->lock);
+	return is_needed(inode);
 }
 
 /* Replaces the thread's record, unless that is reserved. */
@@ -86,9 +82,8 @@ void cfs_size_replies_add(struct cfs_client *c, struct cfs_inode *inode, uint32_
 
 void cfs_size_replies_add_unobserved(struct cfs_inode *inode, uint64_t size)
 {
-	pthread_mutex_lock(&inode->lock);
+	CFS_LOCKED(&inode->lock);
 	record(inode, (struct cfs_size_reply){ .size = size });
-	pthread_mutex_unlock(&inode->lock);
 }
 
 static unsigned find_smaller(struct cfs_inode *inode, uint64_t size,
@@ -97,11 +92,10 @@ static unsigned find_smaller(struct cfs_inode *inode, uint64_t size,
 	const struct cfs_size_replies *replies = replies_of(inode);
 	unsigned n = 0;
 
-	pthread_mutex_lock(&inode->lock);
+	CFS_LOCKED(&inode->lock);
 	for (unsigned i = 0; i < replies->count; i++)
 		if (replies->sent[i].size < size)
 			ret_found[n++] = replies->sent[i];
-	pthread_mutex_unlock(&inode->lock);
 	return n;
 }
 
@@ -109,27 +103,25 @@ static unsigned find_smaller(struct cfs_inode *inode, uint64_t size,
 static bool refresh(struct cfs_inode *inode, struct cfs_size_reply *reply)
 {
 	const struct cfs_size_replies *replies = replies_of(inode);
-	bool listed = false;
 
-	pthread_mutex_lock(&inode->lock);
-	for (unsigned i = 0; i < replies->count && !listed; i++) {
-		listed = replies->sent[i].serial == reply->serial;
-		if (listed)
+	CFS_LOCKED(&inode->lock);
+	for (unsigned i = 0; i < replies->count; i++) {
+		if (replies->sent[i].serial == reply->serial) {
 			*reply = replies->sent[i];
+			return true;
+		}
 	}
-	pthread_mutex_unlock(&inode->lock);
-	return listed;
+	return false;
 }
 
 static void forget(struct cfs_inode *inode, const struct cfs_size_reply *reply)
 {
 	struct cfs_size_replies *replies = replies_of(inode);
 
-	pthread_mutex_lock(&inode->lock);
+	CFS_LOCKED(&inode->lock);
 	for (unsigned i = replies->count; i-- > 0;)
 		if (replies->sent[i].serial == reply->serial)
 			remove_at(replies, i);
-	pthread_mutex_unlock(&inode->lock);
 }
 
 static bool may_be_applying(const struct cfs_size_reply *reply)
@@ -211,7 +203,7 @@ void cfs_size_replies_release(struct cfs_inode *inode, uint32_t tid)
 {
 	struct cfs_size_replies *replies = replies_of(inode);
 
-	pthread_mutex_lock(&inode->lock);
+	CFS_LOCKED(&inode->lock);
 	/* The oldest: the thread may have sent its next request already. */
 	for (unsigned i = 0; i < replies->count; i++) {
 		if (replies->sent[i].tid == tid && replies->sent[i].reserved) {
@@ -220,7 +212,6 @@ void cfs_size_replies_release(struct cfs_inode *inode, uint32_t tid)
 			break;
 		}
 	}
-	pthread_mutex_unlock(&inode->lock);
 }
 
 /* Under the inode's lock, once the size is on record. */
@@ -314,12 +305,11 @@ uint64_t cfs_size_replies_force(struct cfs_inode *inode, uint64_t size)
 {
 	struct cfs_size_replies *replies = replies_of(inode);
 
-	pthread_mutex_lock(&inode->lock);
+	CFS_LOCKED(&inode->lock);
 	size = limit_by_lease(inode, size);
 	for (unsigned i = 0; i < replies->count; i++)
 		if (replies->sent[i].reserved)
 			replies->sent[i].forced_size = size;
-	pthread_mutex_unlock(&inode->lock);
 	return size;
 }
 

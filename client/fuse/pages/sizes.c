@@ -25,13 +25,12 @@ static struct view view_of(struct cfs_inode *inode)
 	const bool shared = cfs_size_replies_needed(inode);
 	struct view view;
 
-	pthread_mutex_lock(&inode->lock);
+	CFS_LOCKED(&inode->lock);
 	view.open = fuse->io.mode != CFS_IO_CLOSED;
 	view.cached = fuse->io.mode == CFS_IO_CACHED;
 	view.written = fuse->writers.any;
 	view.inherited = fuse->cuts.inherited;
 	view.size = cfs_max(fuse->kernel_size, shared && view.written ? 0 : fuse->tail.known_size);
-	pthread_mutex_unlock(&inode->lock);
 	return view;
 }
 

@@ -18,13 +18,12 @@ void cfs_tail_page_read(struct cfs_inode *inode, uint64_t end)
 {
 	struct cfs_tail_page *tail = &cfs_fuse_inode(inode)->tail;
 
-	pthread_mutex_lock(&inode->lock);
+	CFS_LOCKED(&inode->lock);
 	/* The kernel asks for no page beyond its size. */
 	if (end > tail->known_size && end > tail->end) {
 		tail->off = cfs_align_down(end - 1, (uint64_t)getpagesize());
 		tail->end = end;
 	}
-	pthread_mutex_unlock(&inode->lock);
 }
 
 void cfs_tail_page_extended(struct cfs_inode *inode, uint64_t off, uint64_t end, bool by_write)

@@ -2,6 +2,7 @@
 /* node_handles.c - see node_handles.h. A set-associative table; each set replaces its oldest. */
 #include "client/fuse/snapshot/node_handles.h"
 
+#include "base/cond.h"
 #include "base/hash.h"
 #include "client/fs/fs.h"
 
@@ -64,12 +65,9 @@ static struct cfs_fh *get_from(struct set *set, uint64_t ino, bool is_dir)
 struct cfs_fh *cfs_node_handles_get(struct cfs_node_handles *table, uint64_t ino, bool is_dir)
 {
 	struct set *set = set_of(table, ino);
-	struct cfs_fh *fh;
 
-	pthread_mutex_lock(&set->lock);
-	fh = get_from(set, ino, is_dir);
-	pthread_mutex_unlock(&set->lock);
-	return fh;
+	CFS_LOCKED(&set->lock);
+	return get_from(set, ino, is_dir);
 }
 
 /* Takes @opened, and returns a reference to it, or to the handle of a thread that was faster. */
