@@ -126,8 +126,8 @@ void status_print_storage_wait(const json_t *root)
 	if (!reads && !writes)
 		return;
 	if (!json_array_size(targets)) {
-		printf("! %s have just waited for targets that are up now: if that lasts, check the "
-		       "network\n",
+		printf("! %s have just waited for targets that are now up or removed: if they go "
+		       "on waiting, check the network\n",
 		       calls);
 		return;
 	}

@@ -107,7 +107,8 @@ static int note_unreadable(struct cfs_data *d, struct cfs_read_cursor *at,
 					     &at->wait.since_ns);
 	at->wait.oid = f->ext.oid;
 	at->wait.tried_ns = rc == -EHOSTUNREACH ? tried_ns : 0;
-	if (rc == -EIO)
+	/* An unmount also ends the wait for a holder, and that says nothing about the copies. */
+	if (rc == -EIO && (f->bucket_failed || !cfs_target_may_return(d->g->c, &f->ext.oid)))
 		log_unreadable(d, f);
 	if (!rc)
 		at->looks = 0;
