@@ -1,9 +1,10 @@
 #!/bin/bash
-# nfs-ganesha.sh start DIR SERVERS [PORT] | stop DIR
+# nfs-ganesha.sh start|configure DIR SERVERS [PORT] | stop DIR
 #
 # Runs NFS-Ganesha with the ClaudeFS FSAL on 127.0.0.1:PORT (2049), for tests and trials, and prints
 # the mount command. DIR holds the configuration, the log (ganesha.log), the process id (pid) and the
 # cache. The first start installs Ganesha. SERVERS is HOST[:PORT],... See docs/guide/pnfs.md.
+# `configure` only writes DIR/ganesha.conf, and needs NFS_PLUGINS.
 # Read at each start:
 #   NFS_DATA_SERVERS  ADDRESS:PORT,... of other gateways, for pNFS layouts
 #   NFS_SQUASH        root (the default) or none
@@ -21,7 +22,7 @@ directory_delegations=/sys/module/nfsv4/parameters/directory_delegations
 
 say() { echo "nfs-ganesha: $*" >&2; }
 die() { say "$@"; exit 1; }
-usage() { echo "usage: scripts/nfs-ganesha.sh start DIR SERVERS [PORT] | stop DIR" >&2; exit 2; }
+usage() { echo "usage: scripts/nfs-ganesha.sh start|configure DIR SERVERS [PORT] | stop DIR" >&2; exit 2; }
 # shellcheck source=scripts/packages.sh
 . "$top/scripts/packages.sh"
 
@@ -127,7 +128,7 @@ start() { # SERVERS PORT
 	echo "mount -t nfs -o vers=4.2,port=$2 127.0.0.1:/ MOUNTPOINT"
 }
 
-case ${1-}:$# in start:3 | start:4 | stop:2) ;; *) usage ;; esac
+case ${1-}:$# in start:[34] | configure:[34] | stop:2) ;; *) usage ;; esac
 dir=$(realpath -m -- "$2")
 conf=$dir/ganesha.conf log=$dir/ganesha.log port=${4:-2049} grace_s=${NFS_GRACE_S:-30}
 if [ "$1" = stop ]; then
@@ -148,6 +149,8 @@ exec 9>"$dir/lock"
 flock -w "$timeout_s" 9 || die "another nfs-ganesha.sh is working on $dir"
 if [ "$1" = stop ]; then
 	stop
+elif [ "$1" = configure ]; then
+	configure "$3" "$port" "${NFS_PLUGINS:?}"
 else
 	! pid >/dev/null || die "a gateway is running in $dir"
 	start "$3" "$port"

@@ -48,20 +48,25 @@ class Reply:
 
 
 class Client:
-    def __init__(self, port, minor=2):
+    def __init__(self, port, minor=2, name=None, reclaiming=False):
         self.stream = socket.create_connection(("127.0.0.1", port))
         self.stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.buffer = memoryview(bytearray(2 << 20))
         self.uid, self.groups, self.sequence = 0, [], 0
         self.minor, self.fragment_bytes = minor, 0
+        self.name, self.reclaiming = name or os.urandom(8), reclaiming
         self.register()
 
     def register(self):
-        reply = self.compound(words(42) + bytes(8) + opaque(os.urandom(8)) + words(0, 0, 0))
+        reply = self.compound(words(42) + bytes(8) + opaque(self.name) + words(0, 0, 0))
         self.id, sequence = reply.take(8), reply.take(4)
         channel = words(0, 2 << 20, 2 << 20, 4096, 16, 1, 0)
         self.session = self.compound(words(43) + self.id + sequence + words(0) + 2 * channel + words(0, 1, 0)).take(16)
-        self.call(words(58, 0))  # RECLAIM_COMPLETE
+        if not self.reclaiming:
+            self.reclaim_complete()
+
+    def reclaim_complete(self):
+        self.call(words(58, 0))
 
     def receive(self, into):
         while into:

@@ -6,6 +6,7 @@ Without an upstream it serves s3_store.py from DIR. It writes "PROXY_PORT DIRECT
 and reuses those ports if DIR/ports.old has them. The direct port has no faults and no log.
 Bodies are buffered whole. Each request appends "VERB KEY [FAULT...]" to DIR/requests on arrival,
 and "begin ID VERB KEY" and later "end ID VERB KEY BYTES" to DIR/transfers.
+In a test's own network namespace, S3_LISTEN can name another address to listen on.
 POST /_fault adds a fault and POST /_clear removes all; s3.sh describes them.
 """
 import base64
@@ -15,6 +16,7 @@ import functools
 import http.client
 import http.server
 import itertools
+import os
 import pathlib
 import re
 import select
@@ -220,7 +222,7 @@ class Server(socketserver.ThreadingTCPServer):
     request_queue_size = 512
 
     def __init__(self, port: int, backend: Backend, injector: Injector | None) -> None:
-        super().__init__(("127.0.0.1", port), Handler)
+        super().__init__((os.environ.get("S3_LISTEN", "127.0.0.1"), port), Handler)
         self.backend, self.injector = backend, injector
 
 

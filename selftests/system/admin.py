@@ -1,0 +1,155 @@
+"""What an administrator does, by docs/guide/operations.md."""
+
+import asyncio
+import contextlib
+import shutil
+import time
+from collections.abc import AsyncIterator
+from random import Random
+
+from cluster import RETRY_S, TARGET_SIZE, Server
+from faults import traits_of_absence
+from history import Kind, View, Violation
+from hosts import Host
+from machines import Failure, Machine, Result, run
+from traits import Trait
+from world import Skipped, World
+
+JOINED_NODES_MAX = 2
+
+
+@contextlib.asynccontextmanager
+async def procedure(world: World, name: str, traits: list[Trait], *claims: Host) -> AsyncIterator[None]:
+    async with world.event(name, traits, claims):
+        with world.period(Kind.COMMAND, " ".join([name, *(host.name for host in claims)]), lingers_s=0):
+            yield
+
+
+def accept(world: World, begin: float, result: Result) -> str:
+    """A command may fail during a fault, or beside another command. Its procedure then ends."""
+    others = [period for period in world.periods if period.overlaps(begin, time.monotonic())]
+    if result.status and len(others) > 1:
+        raise Skipped
+    if result.status:
+        raise Failure(f"a command exits with {result.status} although nothing else happens: {result.output}")
+    return result.output
+
+
+async def attempt(world: World, *arguments: object, on: Machine | None = None) -> str:
+    begin = time.monotonic()
+    return accept(world, begin, await world.cluster.command(*arguments, on=on))
+
+
+async def snapshot(world: World, _: Random) -> None:
+    path = world.admin.volume / ".snap" / str(next(world.numbers))
+    async with procedure(world, "snapshot", []):
+        begin = time.monotonic()
+        accept(world, begin, await run("mkdir", path))
+        await world.inspect(View.COPY, path, begin, time.monotonic())
+        accept(world, begin, await run("rmdir", path))
+
+
+async def sync_mirror(world: World, _: Random) -> None:
+    if not world.mirror:
+        raise Skipped
+    async with procedure(world, "sync-mirror", []):
+        begin = time.monotonic()
+        await attempt(world, "mirror", "sync", world.admin.volume)
+        await world.inspect(View.COPY, world.mirror.mount.volume, begin)
+
+
+async def backup(world: World, _: Random) -> None:
+    path = world.directory / f"backup{next(world.numbers)}"
+    async with procedure(world, "backup", []):
+        begin = time.monotonic()
+        await attempt(world, "meta", "backup", path, world.cluster.address)
+        world.backup = path, begin
+
+
+async def list_lost(world: World, _: Random) -> None:
+    """No event destroys all copies of any data."""
+    async with procedure(world, "list-lost", []):
+        output = (await world.cluster.command("meta", "lost", world.cluster.address)).output
+        if lost := [line for line in output.splitlines() if line.startswith("lost:")]:
+            world.violations.append(Violation(f"meta lost names {len(lost)} files, such as '{lost[0]}'"))
+
+
+async def evict_client(world: World, choice: Random) -> None:
+    client = choice.choice(world.clients)
+    async with procedure(world, "evict-client", []):
+        sessions = await world.cluster.document("client", "ls")
+        for session in (session for session in sessions if f"/{client.name}/" in f"{session['name']}/"):
+            with world.period(Kind.LOSS, f"eviction of {client.name}", client.name):
+                await attempt(world, "client", "evict", session["id"], world.cluster.address)
+
+
+async def evict_to_bucket(world: World, _: Random) -> None:
+    if not world.bucket:
+        raise Skipped
+    async with procedure(world, "evict-to-bucket", []):
+        await world.cluster.command("s3", "evict", world.admin.volume)  # it fails if files keep changing
+
+
+async def set_quota(world: World, choice: Random) -> None:
+    async with procedure(world, "set-quota", []):
+        await attempt(world, "quota", "set", world.admin.volume, "--bytes", choice.choice(("100G", "1T")))
+
+
+async def maintain(world: World, choice: Random) -> None:
+    """Takes a node down, and checks it or empties its state directory."""
+    cluster, server = world.cluster, choice.choice(world.cluster.servers)
+    async with procedure(world, "maintain", traits_of_absence(server), server):
+        await cluster.command("node", "ok-to-stop", server.endpoint, cluster.address)
+        with world.period(Kind.FAULT, f"stop of {server.name}"):
+            has_stopped_well = not await server.service.stop()
+            if choice.getrandbits(1):
+                for entry in server.state.iterdir():
+                    shutil.rmtree(entry) if entry.is_dir() else entry.unlink()
+            elif has_stopped_well:
+                result = await cluster.command("fsck", "--config", server.config, on=server.machine)
+                if result.status:
+                    world.violations.append(Violation(f"fsck of {server.name} finds errors: {result.output}"))
+            await server.start()
+
+
+async def add_disk(world: World, choice: Random) -> None:
+    server = choice.choice(data_nodes(world))
+    disk = server.directory / f"{next(world.numbers) + 1}.img"
+    async with procedure(world, "add-disk", [], server):
+        add = "target", "add", "--config", server.config, "--size", TARGET_SIZE, disk
+        await world.cluster.insist(*add, on=server.machine)
+
+
+def data_nodes(world: World) -> list[Server]:
+    has_storage_nodes = world.plan.has(Trait.STORAGE_NODES)
+    return [server for server in world.cluster.servers if not (has_storage_nodes and server.is_voter)]
+
+
+async def join_node(world: World, _: Random) -> None:
+    cluster = world.cluster
+    if world.reached["join-node"] >= JOINED_NODES_MAX or world.plan.has(Trait.SINGLE_SERVER):
+        raise Skipped
+    async with procedure(world, "join-node", [Trait.JOIN]):
+        server = await cluster.new_server(f"new{next(world.numbers)}", is_voter=False)
+        tls = await cluster.credentials("server", server.name)
+        options = ["--storage", "--listen", server.endpoint, "--config", server.config, "--state-dir", server.state]
+        options += ["--size", TARGET_SIZE, *(["--tls", tls] if tls else [])]
+        await cluster.insist("cluster", "join", *options, cluster.address, server.journal, on=server.machine)
+        await server.start()
+        await asyncio.sleep(RETRY_S)
+        await cluster.insist("node", "add", server.endpoint, cluster.address)
+        cluster.servers.append(server)
+
+
+PROCEDURES = {
+    "snapshot": snapshot,
+    "sync-mirror": sync_mirror,
+    "backup": backup,
+    "list-lost": list_lost,
+    "evict-client": evict_client,
+    "evict-to-bucket": evict_to_bucket,
+    "set-quota": set_quota,
+    "maintain": maintain,
+    "add-disk": add_disk,
+    "join-node": join_node,
+}

@@ -1,0 +1,29 @@
+"""Combinations that trigger known faults. The search avoids them, except for those that --allow names.
+
+Remove an entry together with its fault.
+"""
+
+from traits import Trait
+
+EXCLUSIONS: dict[str, tuple[Trait, ...]] = {
+    # A new leader does not know the dirty files of a client that is away.
+    "failover-of-dirty-files": (Trait.CLIENT_AWAY, Trait.FAILOVER),
+    # A silent client can lose a shared lock to another shared lock.
+    "revoked-shared-lock": (Trait.CLIENT_AWAY, Trait.SHARED_LOCKS),
+    # A gateway grants a reclaim although a mount has held the lock meanwhile.
+    "reclaimed-lock": (Trait.GATEWAY_RESTART, Trait.GATEWAY_LOCKS),
+    # A gateway that starts before the servers runs without its export.
+    "early-gateway": (Trait.GATEWAY_RESTART, Trait.FAILOVER),
+    # A gateway refuses locks in snapshots.
+    "gateway-lock-in-snapshot": (Trait.GATEWAY_LOCKS, Trait.SNAPSHOT_LOCKS),
+    # One ID that is not in the map stops the whole mirror.
+    "unmapped-id": (Trait.ID_MAP, Trait.ACLS),
+    # The state directory has no checksums.
+    "damaged-state": (Trait.DAMAGED_STATE,),
+    # A server with a damaged journal cannot be repaired.
+    "damaged-journal": (Trait.DAMAGED_JOURNAL,),
+    # A member of an added shard that has failed does not start again.
+    "failed-member": (Trait.FULL_SYSTEM_DISK, Trait.SHARD),
+    # Nodes that join together choose the same ID.
+    "parallel-joins": (Trait.JOIN, Trait.JOIN),
+}

@@ -1,0 +1,285 @@
+"""The faults. Each chooses its victims and its length freely, and undoes itself."""
+
+import asyncio
+import contextlib
+import mmap
+import os
+import re
+import signal
+from collections.abc import Iterator
+from pathlib import Path
+from random import Random
+
+import tree
+from clients import Client, Gateway, Library, Mount
+from cluster import DOWN_OUT_S, Bucket, Server
+from history import Kind
+from hosts import Host
+from machines import both_ways, send
+from traits import Trait
+from world import RETURN_S, Skipped, World
+
+LENGTHS_S = (0.2, 1, 1, 3, 3, 6, 6, 10, 15, 22, 35)
+BUCKET_RETURN_S = 30  # a server pauses after its requests have failed
+BLOCK_BYTES = 4096
+
+
+def length(choice: Random) -> float:
+    return choice.choice(LENGTHS_S) * choice.uniform(0.8, 1.2)
+
+
+def any_host(world: World, choice: Random) -> Host:
+    return choice.choice(choice.choice([world.cluster.servers, world.clients, world.hosts()]))
+
+
+def traits_of_absence(host: Host) -> list[Trait]:
+    if isinstance(host, Client):
+        return [Trait.CLIENT_AWAY]
+    return [Trait.FAILOVER] if isinstance(host, Server) and host.has_metadata else []
+
+
+def traits_of_restart(host: Host) -> list[Trait]:
+    if isinstance(host, Client):
+        return [Trait.GATEWAY_RESTART] if isinstance(host, Gateway) else []
+    return traits_of_absence(host)
+
+
+@contextlib.contextmanager
+def suffering(world: World, host: Host, what: str, client_kind: Kind) -> Iterator[None]:
+    what = f"{what} of {host.name}"
+    if isinstance(host, Client):
+        period = world.period(client_kind, what, host.name, RETURN_S if client_kind == Kind.AWAY else 0)
+    elif isinstance(host, Bucket):
+        period = world.period(Kind.NO_BUCKET, what, lingers_s=BUCKET_RETURN_S)
+    else:
+        period = world.period(Kind.FAULT, what)
+    with period:
+        yield
+
+
+async def start_again(host: Host) -> None:
+    await (host.restart() if isinstance(host, Client) else host.start())
+
+
+async def switch_off(world: World, host: Host, seconds: float) -> None:
+    with suffering(world, host, "power cut", Kind.CRASH):
+        cut = await world.network.isolate(host.machine)
+        await host.kill()
+        host.forget_boot()
+        await asyncio.sleep(seconds)
+        await world.network.mend(cut)
+        await start_again(host)
+
+
+async def power_off(world: World, name: str, outages_s: dict[Host, float]) -> None:
+    traits = {trait for host in outages_s for trait in traits_of_restart(host)}
+    async with world.event(name, traits, outages_s):
+        await asyncio.gather(*(switch_off(world, host, seconds) for host, seconds in outages_s.items()))
+
+
+async def kill(world: World, choice: Random) -> None:
+    host = any_host(world, choice)
+    async with world.event("kill", traits_of_restart(host), [host]):
+        with suffering(world, host, "kill", Kind.CRASH):
+            await host.kill()
+            await asyncio.sleep(choice.choice((0, 1, 5)))
+            await start_again(host)
+
+
+async def restart(world: World, choice: Random) -> None:
+    host = choice.choice([host for host in world.hosts() if not isinstance(host, Mount | Library)])
+    service = choice.choice([service for service in host.services if service.log.stem != "mounter"])
+    async with world.event("restart", traits_of_restart(host), [host]):
+        with suffering(
+            world, host, f"restart of {service.log.stem}", Kind.CRASH if traits_of_restart(host) else Kind.FAULT
+        ):
+            await service.stop()
+            await asyncio.sleep(choice.choice((0, 1, 5)))
+            await service.start()
+
+
+async def takeover(world: World, choice: Random) -> None:
+    """The daemon of a persistent mount dies, or is replaced."""
+    mount = next((host for host in world.clients if isinstance(host, Mount) and Trait.PERSIST in host.traits), None)
+    if not mount:
+        raise Skipped
+    async with world.event("takeover", [Trait.CLIENT_AWAY], [mount]):
+        with suffering(world, mount, "takeover", Kind.AWAY):
+            if choice.getrandbits(1):
+                await world.cluster.command("upgrade", mount.point, on=mount.machine)
+            else:
+                send([pid for pid in mount.daemon_pids() if pid not in mount.service.pids()], signal.SIGKILL)
+
+
+async def power_cut(world: World, choice: Random) -> None:
+    """The machines return in any order."""
+    share = choice.choice((0.2, 0.6, 1))
+    hosts = [host for host in world.hosts() if choice.random() < share] or [any_host(world, choice)]
+    if not world.plan.admits(trait for host in hosts for trait in traits_of_restart(host)):
+        hosts = [host for host in hosts if not isinstance(host, Gateway)]
+    await power_off(world, "power-cut", {host: length(choice) for host in hosts})
+
+
+async def old_machine(world: World, choice: Random) -> None:
+    """It returns after the cluster has begun to do without it."""
+    await power_off(world, "old-machine", {any_host(world, choice): DOWN_OUT_S * choice.uniform(1.5, 3)})
+
+
+async def storage_outage(world: World, choice: Random) -> None:
+    nodes = [server for server in world.cluster.servers if not server.is_voter]
+    if not nodes:
+        raise Skipped
+    seconds, world.long_outage_s = world.long_outage_s or length(choice), 0
+    await power_off(world, "storage-outage", {node: seconds + choice.uniform(0, 3) for node in nodes})
+
+
+async def partition(world: World, choice: Random) -> None:
+    host = any_host(world, choice)
+    servers = [server for server in world.cluster.servers if server is not host]
+    if not servers:
+        raise Skipped
+    some = choice.sample(servers, choice.randint(1, len(servers)))
+    others = [None] if choice.getrandbits(1) else [server.machine for server in some]
+    directions = list(both_ways(host.machine, others))[choice.choice((slice(None), slice(None), slice(0, None, 2)))]
+    traits = traits_of_absence(host) or [trait for server in some for trait in traits_of_absence(server)][:1]
+    async with world.event("partition", traits):
+        names = "all" if others == [None] else ", ".join(server.name for server in some)
+        way = "from" if len(directions) > len(others) else "towards"
+        with suffering(world, host, f"partition {way} {names},", Kind.AWAY):
+            cut = await world.network.cut(directions)
+            await asyncio.sleep(length(choice))
+            await world.network.mend(cut)
+
+
+async def slow_link(world: World, choice: Random) -> None:
+    """A server's link stays fast enough for heartbeats, because all clients would be away otherwise."""
+    host = any_host(world, choice)
+    kbits, queue_ms = (choice.choice((200, 2000)), 2000) if isinstance(host, Client) else (8000, 100)
+    async with world.event("slow-link", traits_of_absence(host), [host]):
+        with suffering(world, host, f"link at {kbits} kbit/s", Kind.AWAY):
+            await world.network.throttle(host.machine, kbits, queue_ms)
+            await asyncio.sleep(length(choice))
+            await world.network.throttle(host.machine, 0, 0)
+
+
+async def stall(world: World, choice: Random) -> None:
+    """A daemon gets no processor, once or again and again as under a CPU limit."""
+    host = any_host(world, choice)
+    seconds, pieces = length(choice), choice.choice((1, 1, 20))
+    async with world.event("stall", traits_of_absence(host), [host]):
+        with suffering(world, host, f"stall in {pieces} pieces", Kind.AWAY):
+            pids = host.daemon_pids() if isinstance(host, Client) else host.pids()
+            for _ in range(pieces):
+                send(pids, signal.SIGSTOP)
+                await asyncio.sleep(seconds / pieces)
+                send(pids, signal.SIGCONT)
+                await asyncio.sleep(0.02)
+
+
+def schedule(pids: list[int], processors: set[int], policy: int) -> None:
+    for pid in pids:
+        with contextlib.suppress(ProcessLookupError):
+            os.sched_setaffinity(pid, processors)
+            os.sched_setscheduler(pid, policy, os.sched_param(0))
+
+
+async def starve_jobs(world: World, choice: Random) -> None:
+    client = choice.choice([client for client in world.clients if not isinstance(client, Library)])
+    processors = os.sched_getaffinity(0)
+    async with world.event("starve-jobs", [Trait.STARVED_JOBS], [client]):
+        with world.period(Kind.STARVED, f"starved users of {client.name}", client.name, lingers_s=1):
+            loop = await asyncio.create_subprocess_exec("sh", "-c", "while :; do :; done")
+            schedule([loop.pid], {max(processors)}, os.SCHED_OTHER)
+            for _ in range(choice.randint(5, 15)):
+                schedule(client.user_pids(), {max(processors)}, os.SCHED_IDLE)
+                await asyncio.sleep(choice.uniform(0.2, 1))
+                schedule(client.user_pids(), processors, os.SCHED_OTHER)
+                await asyncio.sleep(0.1)
+            loop.kill()
+            await loop.wait()
+
+
+async def full_system_disk(world: World, choice: Random) -> None:
+    """A runaway log fills the disk, perhaps while its machine boots."""
+
+    async def fill(server: Server, reboots: bool, seconds: float) -> None:
+        with suffering(world, server, "full system disk", Kind.FAULT):
+            if reboots:
+                await server.kill()
+                server.forget_boot()
+                await server.start()
+            with (server.state / "runaway.log").open("wb", buffering=0) as log:
+                for _ in range(int(seconds * 20)):
+                    free = os.statvfs(server.state)
+                    with contextlib.suppress(OSError):
+                        os.posix_fallocate(log.fileno(), os.fstat(log.fileno()).st_size, free.f_bfree * free.f_bsize)
+                    await asyncio.sleep(0.05)
+            (server.state / "runaway.log").unlink()
+
+    servers = choice.sample(world.cluster.servers, choice.randint(1, len(world.cluster.servers)))
+    async with world.event("full-system-disk", [Trait.FULL_SYSTEM_DISK, Trait.FAILOVER], servers):
+        await asyncio.gather(*(fill(server, choice.random() < 0.5, choice.uniform(2, 10)) for server in servers))
+
+
+def spoil(path: Path, choice: Random) -> None:
+    """Changes a bit or a whole block that has metadata, which it recognizes by the name of a result."""
+    with path.open("r+b") as file, mmap.mmap(file.fileno(), 0) as image:
+        places, end = [], 0
+        with contextlib.suppress(OSError):  # ENXIO after the last extent
+            while True:
+                start = os.lseek(file.fileno(), end, os.SEEK_DATA)
+                end = os.lseek(file.fileno(), start, os.SEEK_HOLE)
+                names = re.compile(rb"(?<!" + tree.RESULTS.encode() + rb"/)(first|second)\.\d+-\d+(?![\d\n])")
+                places += [match.start() for match in names.finditer(image, start, end)]
+        if not places:
+            raise Skipped
+        place = choice.choice(places)
+        if choice.getrandbits(1):
+            image[place + choice.randint(-64, 64)] ^= 1 << choice.randrange(8)
+        else:
+            place -= place % BLOCK_BYTES
+            image[place : place + BLOCK_BYTES] = choice.randbytes(BLOCK_BYTES)
+
+
+def server_to_damage(world: World, choice: Random) -> Server:
+    """Only one copy is damaged in a seed."""
+    if world.reached["damaged-state"] or world.reached["damaged-journal"]:
+        raise Skipped
+    return choice.choice(world.cluster.voters)
+
+
+async def damaged_state(world: World, choice: Random) -> None:
+    server = server_to_damage(world, choice)
+    async with world.event("damaged-state", [Trait.DAMAGED_STATE, Trait.FAILOVER], [server]):
+        with suffering(world, server, "damaged state", Kind.FAULT):
+            spoil(choice.choice(sorted(server.state.rglob("data.mdb"))), choice)
+
+
+async def damaged_journal(world: World, choice: Random) -> None:
+    """The server finds the damage at its next start. The administrator then runs fsck."""
+    server = server_to_damage(world, choice)
+    async with world.event("damaged-journal", [Trait.DAMAGED_JOURNAL, Trait.FAILOVER], [server]):
+        with suffering(world, server, "damaged journal", Kind.FAULT):
+            await server.kill()
+            server.forget_boot()
+            with contextlib.suppress(Skipped):
+                spoil(server.journal, choice)
+            await world.cluster.command("fsck", "--repair", "--config", server.config, on=server.machine)
+            await server.start()
+
+
+FAULTS = {
+    "kill": kill,
+    "restart": restart,
+    "takeover": takeover,
+    "power-cut": power_cut,
+    "old-machine": old_machine,
+    "storage-outage": storage_outage,
+    "partition": partition,
+    "slow-link": slow_link,
+    "stall": stall,
+    "starve-jobs": starve_jobs,
+    "full-system-disk": full_system_disk,
+    "damaged-state": damaged_state,
+    "damaged-journal": damaged_journal,
+}

@@ -1,0 +1,109 @@
+"""The system search: docs/internals/system-search.md. It prints TAP, and must run as a case of run.sh."""
+
+import argparse
+import asyncio
+import collections
+import json
+import os
+import shutil
+import sys
+import time
+from pathlib import Path
+
+from exclusions import EXCLUSIONS
+from machines import must, run
+from plan import Plan, Wishes
+from seed import EVENTS, Seed
+from traits import FEATURES
+from world import World
+
+# The shell is process 1, which collects orphans. When it ends, the kernel kills everything else.
+ISOLATE = ["unshare", "--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child"]
+INIT = ["bash", "-c", '"$@"; exit $?', "init"]
+ALL_REACHED_SEEDS = 40  # so many seeds must reach every event that is not excluded
+
+
+def parse() -> argparse.Namespace:
+    names = [*FEATURES, *EVENTS]
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--start", type=int, default=1, metavar="SEED")
+    parser.add_argument("--seeds", type=int, default=1, metavar="COUNT")
+    parser.add_argument("--parallel", type=int, default=1, metavar="COUNT")
+    parser.add_argument("--seconds", type=float, default=20, help="in which events begin")
+    parser.add_argument("--long-outage", type=float, default=0, metavar="SECONDS", help="of the first storage outage")
+    for option, target, choices in ("with", "included", names), ("without", "omitted", names):
+        parser.add_argument(f"--{option}", dest=target, action="extend", nargs="+", default=[], choices=choices)
+    parser.add_argument("--only", action="store_true", help="nothing but what --with names")
+    parser.add_argument("--allow", action="extend", nargs="+", default=[], choices=list(EXCLUSIONS))
+    parser.add_argument("--inside", type=int, help=argparse.SUPPRESS)
+    return parser.parse_args()
+
+
+def plan_of(options: argparse.Namespace, seed: int) -> Plan:
+    wishes = Wishes(frozenset(options.included), frozenset(options.omitted), options.only, frozenset(options.allow))
+    return Plan(seed, wishes, list(EVENTS))
+
+
+def directory_of(seed: int) -> Path:
+    return Path(os.environ["T_DIR"], str(seed))
+
+
+async def run_inside(options: argparse.Namespace, seed: int) -> None:
+    await must("mount", "-t", "tmpfs", "-o", "mode=755", "run", "/run")
+    await run("mount", "-t", "bpf", "bpf", "/sys/fs/bpf")  # for the pins of killed clients
+    await must("ip", "link", "set", "lo", "up")
+    world = World(seed, plan_of(options, seed), directory_of(seed), Path(os.environ["T_BIN"]), options.long_outage)
+    lines = await Seed(world, options.seconds).run()
+    (world.directory / "verdict").write_text(json.dumps({"lines": lines, "reached": world.reached}))
+    os._exit(0)  # without waiting for the processes that a failure has left
+
+
+class Search:
+    def __init__(self, options: argparse.Namespace) -> None:
+        self.options = options
+        self.slots = asyncio.Semaphore(options.parallel)
+        self.reached: collections.Counter[str] = collections.Counter()
+        self.results = self.failures = 0
+
+    def report(self, what: str, problems: list[str]) -> None:
+        self.results += 1
+        self.failures += bool(problems)
+        lines = [f"# {line}" for problem in problems for line in problem.splitlines()]
+        print(f"{'not ok' if problems else 'ok'} {self.results} - {what}", *lines, sep="\n", flush=True)
+
+    async def run_seed(self, seed: int) -> None:
+        directory, plan = directory_of(seed), plan_of(self.options, seed)
+        async with self.slots:
+            directory.mkdir()
+            begin = time.monotonic()
+            result = await run(*ISOLATE, *INIT, sys.executable, "-B", *sys.argv, "--inside", seed)
+        if (directory / "verdict").exists():
+            verdict = json.loads((directory / "verdict").read_text())
+        else:
+            verdict = {"lines": ["the search itself has failed", result.output], "reached": {}}
+        self.reached.update(verdict["reached"])
+        self.reached.update(plan.features)
+        summary = f"{verdict['reached'].get('calls', 0)} calls in {time.monotonic() - begin:.0f} s"
+        self.report(f"seed {seed}, {summary}: {' '.join([*sorted(plan.features), *plan.events])}", verdict["lines"])
+        if not verdict["lines"] and not os.environ.get("KEEP"):
+            shutil.rmtree(directory)
+        for image in directory.glob("*/*.img") if self.failures > 1 else []:
+            image.unlink()
+
+    async def run(self) -> None:
+        options = self.options
+        await asyncio.gather(*map(self.run_seed, range(options.start, options.start + options.seeds)))
+        pairs = [name for name in self.reached if " + " in name]
+        counts = ", ".join(f"{name} {count}" for name, count in sorted(self.reached.items()) if name not in pairs)
+        print(f"# reached: {counts}; {len(pairs)} pairs of overlapping events")
+        if options.seeds >= ALL_REACHED_SEEDS and not options.only:
+            expected = {*FEATURES, *EVENTS} - {*options.omitted, *EXCLUSIONS}
+            missed = sorted(name for name in expected if not self.reached[name])
+            self.report("the seeds reach every feature and event", [f"never reached: {name}" for name in missed])
+        print(f"1..{self.results}")
+        sys.exit(bool(self.failures))
+
+
+if __name__ == "__main__":
+    arguments = parse()
+    asyncio.run(Search(arguments).run() if arguments.inside is None else run_inside(arguments, arguments.inside))

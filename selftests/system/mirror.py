@@ -1,0 +1,40 @@
+"""A second site that keeps a replica of the users' volume."""
+
+import tree
+from clients import Mount
+from cluster import Cluster
+from hosts import Host
+
+PORT = 9530
+INTERVAL = "5s"
+ID_MAP = "0 0 10000\n"  # the users keep their IDs
+
+
+class Mirror:
+    def __init__(self, primary: Cluster) -> None:
+        self.primary = primary
+        self.site = Cluster("remote", primary.directory, primary.network, primary.console)
+        self.agents: list[Host] = []
+
+    async def add_agent(self, cluster: Cluster) -> Host:
+        agent = Host(await cluster.network.add(f"{cluster.name}-agent"), cluster.directory)
+        tls = await cluster.credentials("client", agent.name)
+        options = ["--listen", f"{agent.machine.address}:{PORT}", *(["--tls", tls] if tls else [])]
+        agent.add_service("agent", ["claudefs-mirror", *options, cluster.address])
+        await agent.start()
+        self.agents.append(agent)
+        return agent
+
+    async def start(self, source: Mount, maps_ids: bool) -> None:
+        await self.site.found(voters=1, storage_nodes=0)
+        await self.add_agent(self.primary)
+        receiver = await self.add_agent(self.site)
+        self.mount = Mount(await self.site.network.add("replica"), self.site, 0, [])
+        await self.mount.prepare()
+        await self.mount.start()
+        token, id_map = self.mount.directory / "token", self.mount.directory / "ids"
+        add = "mirror", "add", self.mount.point / tree.VOLUME, "--replica", "--address", receiver.machine.address
+        token.write_text(await self.site.insist(*add))
+        id_map.write_text(ID_MAP)
+        maps = ["--uid-map", id_map, "--gid-map", id_map] if maps_ids else []
+        await self.primary.insist("mirror", "add", source.volume, "--to", token, "--interval", INTERVAL, *maps)

@@ -1,0 +1,175 @@
+"""One seed from start to end: the events, the return to calm, the last inspections, and the verdict."""
+
+import asyncio
+import collections
+import math
+import os
+import time
+from collections.abc import Awaitable, Callable, Coroutine
+from random import Random
+from typing import Any
+
+import history
+from admin import PROCEDURES
+from check import Checker
+from cluster import LEASE_S
+from excuses import Excuses
+from faults import FAULTS
+from history import Call, Op, Period, View, Violation
+from machines import Failure
+from traits import Trait
+from world import World
+
+EVENTS: dict[str, Callable[[World, Random], Coroutine[Any, Any, None]]] = FAULTS | PROCEDURES
+FAULT_LANES, ADMINISTRATORS = 2, 2
+TWICE_SHARE = 0.2  # of the procedures run twice at once
+# A part that has failed repeatedly stays out of service for up to 320 s.
+HANG_S = int(os.environ.get("T_HANG_S", "420")) * int(os.environ.get("T_SLOW", "1"))
+SHOWN_OF_A_KIND = 2
+SHOWN_PERIODS = 12
+
+
+class Seed:
+    def __init__(self, world: World, seconds: float) -> None:
+        self.world, self.seconds = world, seconds
+        self.reporters: set[str] = set()  # the clients that have reported a loss
+        self.start = time.monotonic()
+
+    async def lane(self, name: str, events: list[str], end: float) -> None:
+        choice = Random(f"{name} {self.world.seed}")
+        while events:
+            await asyncio.sleep(choice.uniform(0.2, 3))
+            if time.monotonic() > end:
+                return
+            event = choice.choice(events)
+            times = 1 + (event in PROCEDURES and choice.random() < TWICE_SHARE)
+            work = [EVENTS[event](self.world, Random(choice.random())) for _ in range(times)]
+            await asyncio.wait([self.world.spawn(one, event) for one in work], timeout=end - time.monotonic())
+
+    async def disturb(self) -> None:
+        for client in self.world.clients:
+            await client.start_users()
+        end, events = time.monotonic() + self.seconds, self.world.plan.events
+        faults, procedures = [name for name in events if name in FAULTS], [n for n in events if n in PROCEDURES]
+        lanes = [self.lane(f"faults {number}", faults, end) for number in range(FAULT_LANES)]
+        lanes += [self.lane(f"administrator {number}", procedures, end) for number in range(ADMINISTRATORS)]
+        await asyncio.gather(asyncio.sleep(self.seconds), *lanes)
+
+    async def calm(self) -> None:
+        while pending := [task for task in self.world.tasks if not task.done()]:
+            await asyncio.wait(pending)
+        for task in self.world.tasks:
+            task.result()
+
+    async def end_clients(self) -> None:
+        (self.world.directory / "stop").touch()
+        for client in self.world.clients:
+            for user in client.users:
+                await user.ended()
+        for client in self.world.clients:
+            if not await client.end() or client.has_saved_data():
+                self.reporters.add(client.name)
+
+    async def inspect_all(self) -> None:
+        world = self.world
+        if world.mirror:
+            begin = time.monotonic()
+            await world.cluster.insist("mirror", "sync", world.admin.volume)
+            await world.inspect(View.COPY, world.mirror.mount.volume, begin)
+        await world.cluster.insist("health", world.cluster.address)
+        await world.admin.end()
+        await self.inspect_through_new_mount(View.FINAL)
+
+    async def inspect_through_new_mount(self, view: View, *as_of: float) -> None:
+        mount = await self.world.new_mount(view)
+        await self.world.inspect(view, mount.volume, *as_of)
+        await mount.end()
+
+    async def restore(self) -> None:
+        """Follows "Restore the metadata" of docs/guide/operations.md, which covers one shard and no bucket."""
+        world, cluster = self.world, self.world.cluster
+        if not world.backup or world.plan.has(Trait.SHARD) or world.bucket:
+            return
+        path, begin = world.backup
+        for server in cluster.voters:
+            await server.service.stop()
+        for server in cluster.voters:
+            verb = ["meta", "restore", path] if server is cluster.voters[0] else ["cluster", "rejoin"]
+            await cluster.insist(*verb, "--yes", "--config", server.config, on=server.machine)
+            await server.start()
+        await self.inspect_through_new_mount(View.BACKUP, begin)
+
+    async def check_servers(self) -> None:
+        cluster = self.world.cluster
+        statuses = await asyncio.gather(*(server.service.stop() for server in cluster.servers))
+        for server, status in zip(cluster.servers, statuses):
+            result = await cluster.command("fsck", "--config", server.config, on=server.machine)
+            if status or result.status:
+                raise Failure(f"{server.name} ends with {status}, and its fsck with {result.status}: {result.output}")
+
+    async def step(self, what: str, work: Callable[[], Awaitable[None]], extra_s: float = 0) -> None:
+        task = asyncio.ensure_future(work())
+        task.set_name(what)
+        await asyncio.wait([task], timeout=HANG_S + extra_s)
+        if not task.done():
+            stuck = sorted({other.get_name() for other in [task, *self.world.tasks] if not other.done()} - {what})
+            raise Failure("; ".join([f"{what} does not end", *stuck]))
+        task.result()
+
+    async def run(self) -> list[str]:
+        """Returns the lines that describe the violations."""
+        outage_s = self.world.long_outage_s
+        try:
+            await self.step("the set-up", self.world.build)
+            await self.step("the work", self.disturb, self.seconds)
+            await self.step("an event", self.calm, outage_s)
+            await self.step("the clients' work", self.end_clients)
+            await self.step("the return to health", self.inspect_all)
+            await self.step("the restore", self.restore)
+            await self.step("the servers' stop", self.check_servers)
+        except Failure as failure:
+            self.world.violations.append(Violation(str(failure)))
+        return self.describe(self.judge())
+
+    def judge(self) -> list[Violation]:
+        world = self.world
+        calls = history.load(world.directory / "history")
+        world.reached["calls"] = len(calls)
+        world.reached.update(f"calls through {call.client}" for call in calls if call.view == View.LIVE)
+        self.reporters |= {call.client for call in calls if call.error == "EIO"}
+        excuses = Excuses(world.periods, LEASE_S, self.reporters)
+        self.periods = excuses.periods
+        nowsync = {client.name for client in world.clients if Trait.NOWSYNC in client.traits}
+        found = [*world.violations, *Checker(calls, excuses, nowsync).violations()]
+        for client in world.clients:
+            if client.name in self.reporters and not excuses.during(0, math.inf, history.Kind.LOSS, client=client.name):
+                found += [Violation(f"{client.name} has lost dirty data")] if client.has_saved_data() else []
+        services = [service for host in world.hosts() for service in host.services]
+        for service in [*services, *(user for client in world.clients for user in client.users)]:
+            found += [Violation(f"a program ends with {status}: {service.last_words()}") for status in service.crashes]
+        return found
+
+    def describe_call(self, call: Call) -> str:
+        value = f"{call.value.count(chr(10))} records" if call.op == Op.READ_LOG else call.value
+        notes = [call.detail, "durable" * call.durable, "locked" * bool(call.locked_at)]
+        text = " ".join([call.user, call.op, call.key, value, *(f"({note})" for note in notes if note)])
+        return f"  {call.begin - self.start:8.3f} to {call.end - self.start:8.3f}  {text}"
+
+    def describe_period(self, period: Period) -> str:
+        return f"  {period.begin - self.start:8.3f} to {period.end - self.start:8.3f}  {period.kind}: {period.what}"
+
+    def describe(self, violations: list[Violation]) -> list[str]:
+        (self.world.directory / "events.log").write_text("\n".join(map(self.describe_period, self.periods)) + "\n")
+        by_kind = collections.defaultdict(list)
+        for violation in violations:
+            by_kind[violation.what].append(violation)
+        lines = []
+        for what, same in by_kind.items():
+            for violation in same[:SHOWN_OF_A_KIND]:
+                lines += [what if len(same) == 1 else f"{what} (one of {len(same)})"]
+                lines += map(self.describe_call, violation.calls)
+        if lines:
+            first = min((call.end for violation in violations for call in violation.calls[-1:]), default=math.inf)
+            earlier = [period for period in self.periods if period.begin < first]
+            lines += ["events:", *map(self.describe_period, earlier[-SHOWN_PERIODS:])]
+        return lines

@@ -1,0 +1,53 @@
+"""The features of a seed, and the properties of its events."""
+
+import enum
+
+
+class Trait(enum.StrEnum):
+    """A feature holds for a whole seed, and the other traits while an event lasts."""
+
+    SINGLE_SERVER = enum.auto()
+    STORAGE_NODES = enum.auto()  # two of them hold all file data
+    TLS = enum.auto()
+    S3 = enum.auto()
+    SHARD = enum.auto()  # the users' volume is on an added shard
+    ERASURE = enum.auto()
+    LATENCY = enum.auto()  # on the links of the clients
+    MIRROR = enum.auto()
+    ID_MAP = enum.auto()  # of the mirror
+    PERSIST = enum.auto()
+    NOWSYNC = enum.auto()
+    LIBRARY = enum.auto()
+    GATEWAY = enum.auto()
+    POD = enum.auto()
+    GATEWAY_LOCKS = enum.auto()
+    SHARED_LOCKS = enum.auto()
+    SNAPSHOT_LOCKS = enum.auto()
+    ACLS = enum.auto()
+
+    CLIENT_AWAY = enum.auto()  # a living client may be silent
+    FAILOVER = enum.auto()  # a leader may change or restart
+    GATEWAY_RESTART = enum.auto()
+    STARVED_JOBS = enum.auto()
+    FULL_SYSTEM_DISK = enum.auto()
+    DAMAGED_STATE = enum.auto()
+    DAMAGED_JOURNAL = enum.auto()
+    JOIN = enum.auto()
+
+
+FEATURES = list(Trait)[: list(Trait).index(Trait.CLIENT_AWAY)]
+
+# A feature is chosen only with those that it refines.
+PREREQUISITES = {
+    Trait.ID_MAP: Trait.MIRROR,
+    Trait.GATEWAY_LOCKS: Trait.GATEWAY,
+    Trait.SNAPSHOT_LOCKS: Trait.SHARED_LOCKS,
+}
+
+# These combinations are impossible, or exceptions of the contract.
+IMPOSSIBLE = [
+    (Trait.SINGLE_SERVER, Trait.STORAGE_NODES),
+    (Trait.SINGLE_SERVER, Trait.ERASURE),
+    (Trait.STORAGE_NODES, Trait.ERASURE),
+    (Trait.CLIENT_AWAY, Trait.STARVED_JOBS),
+]
