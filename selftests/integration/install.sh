@@ -12,7 +12,7 @@ cluster_real || skip_all "no process stands behind a bind mount"
 [ "$T_ISOLATED" ] || skip_all "no mount namespace to install into"
 cluster_need
 root=$T_DIR/root mnt=$T_DIR/mnt
-install_it() { (unset MAKEFLAGS MFLAGS MAKELEVEL && make -C "$T_TOP" B="${T_BIN%/release/bin}" DESTDIR="$root" install); }
+install_it() { (unset MAKEFLAGS MFLAGS MAKELEVEL && make -C "$T_TOP" B="${T_BIN%/release/bin}" DESTDIR="$root" PREFIX=/usr/local install); }
 try "make install" install_it || exit
 fails "no place is left open in what was installed" "" grep -rl '@[A-Z]*DIR@' "$root"
 # the machine's /usr with ours over it, seen by this case alone

@@ -19,12 +19,13 @@ def overlap(first: Call, second: Call) -> bool:
 
 
 class Checker:
-    def __init__(self, calls: list[Call], excuses: Excuses, nowsync_clients: set[str]) -> None:
+    def __init__(self, calls: list[Call], excuses: Excuses, nowsync_clients: set[str], hung_before: float) -> None:
+        self.hung_before = hung_before
         self.calls, self.excuses, self.nowsync_clients = calls, excuses, nowsync_clients
         self.by_path: dict[str, list[Call]] = collections.defaultdict(list)
         for call in calls:
             self.by_path[call.path].append(call)
-        # When another client first saw each value, which proves that it was stored.
+        # The reads of each value. One by another client proves that the value was stored.
         self.seen: dict[tuple[str, str], list[Call]] = collections.defaultdict(list)
         for call in calls:
             if call.op == Op.READ and call.succeeded and call.view == View.LIVE:
@@ -126,9 +127,9 @@ class Checker:
     def check_failure(self, call: Call) -> Iterator[Violation]:
         if self.excuses.during(call.locked_at or call.begin, call.end, Kind.CRASH, client=call.client):
             return
-        if call.end == math.inf:
+        if call.end == math.inf and call.begin < self.hung_before:
             yield Violation("a call does not end", [call])
-        elif not self.may_fail(call):
+        elif call.error and not self.may_fail(call):
             yield Violation(f"a call fails with {call.error}", [call])
 
     def may_fail(self, call: Call) -> bool:

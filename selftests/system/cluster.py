@@ -61,7 +61,7 @@ class Cluster:
     async def enable_tls(self) -> None:
         self.ca = self.directory / "ca"
         await must("claudefs", "cert", "init", self.ca)
-        self.env["CLAUDEFS_TLS"] = await self.credentials("admin", "admin")
+        self.env["CLAUDEFS_TLS"] = await self.credentials("admin", "operator")
 
     async def credentials(self, role: str, name: str, *restrictions: str) -> str:
         """Returns their directory, or an empty string without TLS."""
@@ -85,7 +85,7 @@ class Cluster:
             lines.append(f"join = {self.address.replace(',', ' ')}")
         elif len(self.voters) > 1:
             lines.append(f"members = {members}")
-        lines += [f"[target.{server.id}]", f"path = {server.journal}", self.last_section]
+        lines += ["[target.0]", f"path = {server.journal}", self.last_section]
         server.config.write_text("\n".join(lines))
         identity = "--cluster", self.uuid, "--target-id", server.id
         await must("claudefs", "format", "--size", TARGET_SIZE, *identity, server.journal)
@@ -98,6 +98,8 @@ class Cluster:
         for server in self.servers:
             await self.configure(server)
             await server.start()
+        for server in self.servers:
+            await server.service.started()
         for server in self.servers[voters:]:
             await self.insist("node", "add", server.endpoint, self.address)
         for server in self.voters if storage_nodes else []:

@@ -91,8 +91,8 @@ class Seed:
         if not world.backup or world.plan.has(Trait.SHARD) or world.bucket:
             return
         path, begin = world.backup
-        for server in cluster.voters:
-            await server.service.stop()
+        for server in cluster.servers[len(cluster.voters) :]:
+            await server.start()
         for server in cluster.voters:
             verb = ["meta", "restore", path] if server is cluster.voters[0] else ["cluster", "rejoin"]
             await cluster.insist(*verb, "--yes", "--config", server.config, on=server.machine)
@@ -125,8 +125,8 @@ class Seed:
             await self.step("an event", self.calm, outage_s)
             await self.step("the clients' work", self.end_clients)
             await self.step("the return to health", self.inspect_all)
-            await self.step("the restore", self.restore)
             await self.step("the servers' stop", self.check_servers)
+            await self.step("the restore", self.restore)
         except Failure as failure:
             self.world.violations.append(Violation(str(failure)))
         return self.describe(self.judge())
@@ -140,7 +140,8 @@ class Seed:
         excuses = Excuses(world.periods, LEASE_S, self.reporters)
         self.periods = excuses.periods
         nowsync = {client.name for client in world.clients if Trait.NOWSYNC in client.traits}
-        found = [*world.violations, *Checker(calls, excuses, nowsync).violations()]
+        hung_before = time.monotonic() - HANG_S / 2  # after a failed step, users are still at work
+        found = [*world.violations, *Checker(calls, excuses, nowsync, hung_before).violations()]
         for client in world.clients:
             if client.name in self.reporters and not excuses.during(0, math.inf, history.Kind.LOSS, client=client.name):
                 found += [Violation(f"{client.name} has lost dirty data")] if client.has_saved_data() else []

@@ -61,7 +61,7 @@ class World:
             for server in members:
                 server.has_metadata = True
             nodes = ",".join(str(server.id) for server in members)
-            await cluster.insist("shard", "add", "--members", len(members), "--nodes", nodes, cluster.address)
+            await cluster.insist("shard", "add", *(["--nodes", nodes] if len(members) > 1 else []), cluster.address)
 
     async def new_mount(self, name: str) -> Mount:
         mount = Mount(await self.network.add(name), self.cluster, self.seed, [])
