@@ -96,8 +96,8 @@ $(DEPS)/stamp-libs: ;
 # The long functions of unit tests compile a third faster this way.
 $(B)/asan/obj/selftests/unit/%.o: private FLAGS_asan += -O0
 ifeq ($(findstring clang,$(CC)),)
-# ASan's checks compile a fifth faster as calls. Those of user/ stay inline, because its loops are hot.
-$(addprefix $(B)/asan/obj/,client/%.o server/%.o tools/%.o selftests/unit/%.o): \
+# The checks of ASan compile a fifth faster as calls. They stay inline where tests spend their time.
+$(addprefix $(B)/asan/obj/,client/%.o tools/%.o selftests/unit/%.o): \
 	private FLAGS_asan += --param asan-instrumentation-with-call-threshold=0
 endif
 # xxhash.h forces the inlining of calls through pointers, which gcc cannot do with -Og.
