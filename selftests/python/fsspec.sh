@@ -1,6 +1,6 @@
 #!/bin/bash
-# The installed Python package: fsspec's abstract suite, files, forks and killed readers.
-# lane: gate
+# The installed Python package: fsspec's abstract suite and files; in the long lane also forks.
+# lane: gate,long
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
@@ -14,7 +14,9 @@ python_use gate
 python_install
 LEASE_MS=300000 # a test that waits for a full lease times out
 cluster_start
-python_test abi.py abstract.py filesystem.py file.py job_label.py links.py processes.py
+tests=(abi.py abstract.py file.py job_label.py links.py)
+in_gate || tests+=(filesystem.py processes.py)
+python_test "${tests[@]}"
 is "$(find tmp -name 'claudefs-*')" "" "no cache directory is left"
 cluster_end
 done_testing

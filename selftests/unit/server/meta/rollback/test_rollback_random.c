@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: MIT
-/* lane: gate */
+/* lane: gate,long */
 /*
  * After random changes in and around a tree, a rollback gives the snapshot's names, data, attributes
  * and hard links, and leaves the rest of the volume alone. A second one changes nothing, and the
  * backup undoes the first. Steps are small, and some actions are lost.
  */
+#include "selftests/lib/c/lane.h"
 #include "selftests/unit/server/meta/rollback/rollback_test.h"
 
 #include <linux/fs.h>
@@ -224,7 +225,7 @@ static void test_random(void **state)
 	const char *count = getenv("ROLLBACK_SEEDS");
 
 	(void)state;
-	for (uint64_t n = count ? strtoull(count, NULL, 10) : 30; n; n--)
+	for (uint64_t n = count ? strtoull(count, NULL, 10) : by_lane(10, 30); n; n--)
 		run_seed(n);
 	for (size_t i = 0; i < CFS_ARRAY_SIZE(rare); i++)
 		run_seed(rare[i]);
