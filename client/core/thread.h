@@ -82,9 +82,13 @@ struct cfs_thread {
 	bool heeds_signals;		/* cfs_interrupt_heed() */
 	bool sent_change;		/* the request being served may have changed something */
 	struct cfs_call_stall stall;
+	/* While it fetches a file's data: whether a recall waits for that. Otherwise NULL. */
+	bool (*holds_up_recall)(struct cfs_client *c, uint64_t ino);
+	uint64_t fetched_ino;
 	/* standin.c */
 	uint32_t pid;			/* atomic: who waits for the request */
 	bool fills_pages;		/* atomic: the request is a READ for the page cache */
+	bool writes_pages;		/* atomic: it is the write-back of a mapping, which is nobody's call */
 	uint64_t seen;			/* the stand-in's: `serves` when it last looked */
 	uint64_t heard_ns;		/* atomic: when a call of this thread was last answered */
 	uint32_t standin;		/* atomic: may somebody else answer the request? */

@@ -85,7 +85,8 @@ static size_t list_waiting(struct cfs_client *c, struct waiting_caller **ret_cal
 		struct cfs_thread *t = cfs_list_entry(pos, struct cfs_thread, link);
 		const uint64_t unique = __atomic_load_n(&t->serves, __ATOMIC_SEQ_CST);
 
-		if (unique && unique == t->seen && !is_abandoned(t, unique))
+		if (unique && unique == t->seen && !is_abandoned(t, unique) &&
+		    !__atomic_load_n(&t->writes_pages, __ATOMIC_SEQ_CST))
 			(*ret_callers)[n++] = caller_of(t, unique);
 		t->seen = unique;
 	}

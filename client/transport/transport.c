@@ -335,6 +335,12 @@ static void serve_sync(struct cfs_thread *t, const struct fuse_in_header *in)
 	io_writev(fuse_session_fd(t->c->kernel->se), &(struct iovec){ &out, sizeof(out) }, 1, t->c);
 }
 
+/* Such a WRITE names the thread that began the write-back. If it failed, the kernel would drop other programs' stores. */
+static bool writes_pages(const struct fuse_in_header *in)
+{
+	return in->opcode == FUSE_WRITE && ((const struct fuse_write_in *)(in + 1))->write_flags & FUSE_WRITE_CACHE;
+}
+
 bool cfs_transport_serve(struct cfs_client *c, struct cfs_chan *chan, char *bytes, size_t len)
 {
 	struct cfs_thread *t = cfs_thread_self(c);
@@ -355,6 +361,7 @@ bool cfs_transport_serve(struct cfs_client *c, struct cfs_chan *chan, char *byte
 	t->in_len = len;
 	t->answered = false;
 	__atomic_store_n(&t->pid, in->pid, __ATOMIC_RELAXED);
+	__atomic_store_n(&t->writes_pages, writes_pages(in), __ATOMIC_SEQ_CST);
 	cfs_interrupt_watch(t, in->unique);
 	if (cfs_unlikely(in->unique & CFS_UNIQUE_RESENT) && c->takeover)
 		cfs_fh_refused(c, in->unique & ~CFS_UNIQUE_RESENT);
@@ -461,7 +468,7 @@ static bool can_forsake(const struct queued *q)
 	case FUSE_DESTROY:
 		return false;
 	}
-	return true;
+	return !writes_pages(header(q));
 }
 
 static void forsake_queued(struct queued *q)

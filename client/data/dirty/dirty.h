@@ -95,9 +95,10 @@ void cfs_dirty_stream(struct cfs_data *d);
 /*
  * Waits until @size more bytes may become dirty. The caller holds no lock. 0, -errno, or
  * CFS_THROTTLE_RECALLED: flushers skip the file, and its recall may wait for the caller's pages.
+ * The write-back of @mapped pages does not wait during an outage; the cache's size then bounds it.
  */
 #define CFS_THROTTLE_RECALLED 1
-int cfs_dirty_throttle(struct cfs_data *d, uint64_t size);
+int cfs_dirty_throttle(struct cfs_data *d, uint64_t size, bool mapped);
 /* Between these two, and a little longer, writers go at half the speed of write-back. */
 void cfs_dirty_pace_begin(struct cfs_data *d);
 void cfs_dirty_pace_end(struct cfs_data *d);

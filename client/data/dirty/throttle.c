@@ -46,7 +46,16 @@ static bool follows_outage(const struct cfs_data *d)
 				      cfs_boot_ns() - STUCK_MS * CFS_NSEC_PER_MSEC);
 }
 
-int cfs_dirty_throttle(struct cfs_data *d, uint64_t size)
+/* The kernel waits unkillably for such a write, and drops its pages if it fails. */
+static bool passes_limit(const struct cfs_data *d, bool mapped)
+{
+	struct cfs_client *c = d->g->c;
+
+	return mapped &&
+	       (cfs_stall_is_on(c, CFS_STALL_WRITE) || !cfs_mds_responsive(cfs_mds_of(c, d->ino)));
+}
+
+int cfs_dirty_throttle(struct cfs_data *d, uint64_t size, bool mapped)
 {
 	struct cfs_data_ctx *g = d->g;
 	struct cfs_dirty_queue *q = cfs_dirty_queue_of(g, d->ino);
@@ -61,7 +70,7 @@ int cfs_dirty_throttle(struct cfs_data *d, uint64_t size)
 	CFS_LOCKED(&g->dirty.lock);
 	while (!rc) {
 		rc = cfs_lease_is_recalled(d) ? CFS_THROTTLE_RECALLED : 0;
-		if (rc || cfs_dirty_fits(d, size, g->p.dirty_bytes))
+		if (rc || cfs_dirty_fits(d, size, g->p.dirty_bytes) || passes_limit(d, mapped))
 			break;
 		dirty = __atomic_load_n(&q->dirty_bytes, __ATOMIC_RELAXED);
 		if (__atomic_load_n(&q->last_error, __ATOMIC_RELAXED) == -EHOSTUNREACH) {
@@ -81,7 +90,7 @@ int cfs_dirty_throttle(struct cfs_data *d, uint64_t size)
 		cfs_dirty_kick_locked(g);
 		rc = cfs_data_wait_on(g, &g->dirty.throttle_cond, &g->dirty.lock, &since);
 	}
-	return rc;
+	return mapped && rc == -ETIMEDOUT ? 0 : rc;
 }
 
 void cfs_dirty_await_progress(struct cfs_data_ctx *g, uint32_t ms)

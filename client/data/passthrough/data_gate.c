@@ -130,7 +130,7 @@ static void serve(struct cfs_data *d, struct turn *turn)
 		if (cfs_dirty_ranges(d)->n >= CFS_DATA_DIRTY_RANGES)
 			cfs_writeback_locked(d, false);	/* an error is the next fsync's */
 		cfs_data_unlock(d);
-		rc = cfs_min(cfs_dirty_throttle(d, 0), 0);
+		rc = cfs_min(cfs_dirty_throttle(d, 0, false), 0);
 		cfs_data_lock(d);
 		rc = rc ? rc : -EAGAIN;
 	}

@@ -290,7 +290,7 @@ int64_t cfs_data_write_payload(struct cfs_data *d, struct cfs_payload *payload, 
 	if (!(how & CFS_DATA_APPEND) && off >= CFS_FILE_SIZE_MAX)
 		return -EFBIG;
 	w.needs_lease = how & (CFS_DATA_MAPPED | CFS_DATA_AT_END | CFS_DATA_MORE);
-	rc = cfs_dirty_throttle(d, size);
+	rc = cfs_dirty_throttle(d, size, how & CFS_DATA_MAPPED);
 	if (rc >= 0) {
 		const bool over_limit = rc == CFS_THROTTLE_RECALLED;
 		CFS_DATA_LOCKED(d);
