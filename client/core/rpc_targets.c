@@ -42,6 +42,12 @@ static uint64_t ms_since(uint64_t start_ns)
 	return (cfs_boot_ns() - start_ns) / CFS_NSEC_PER_MSEC;
 }
 
+/* Such a read waits only briefly for a target that does not answer. It goes on after the recall. */
+static bool holds_up_recall(const struct cfs_flight *f)
+{
+	return f->t->holds_up_recall && f->t->holds_up_recall(f->c, f->t->fetched_ino);
+}
+
 struct flight_watch {
 	struct cfs_direct_watch watch;
 	const struct cfs_flight *f;
@@ -81,6 +87,8 @@ static int flight_quiet(struct cfs_direct_watch *watch, uint64_t quiet_ns)
 	}
 	if (quiet_ns >= CFS_DOUBT_MS * CFS_NSEC_PER_MSEC)
 		cfs_node_doubt(f->c, w->mux->nc.node);
+	if (has_peers && quiet_ns >= CFS_DOUBT_MS * CFS_NSEC_PER_MSEC && cfs_node_silent(f->c, w->mux->nc.node) && holds_up_recall(f))
+		return -ETIMEDOUT;
 	if (has_peers && gives_way(w))
 		return -ETIME;
 	if (quiet_ns >= CFS_QUIET_MS * CFS_NSEC_PER_MSEC && cfs_stall_count(f->c, quiet_ns / CFS_NSEC_PER_MSEC))
@@ -134,7 +142,7 @@ static int connection(struct cfs_flight *f, const struct cfs_call *call, const s
 	if (!route->has_peers || (rc != -ETIMEDOUT && rc != -ECONNREFUSED && rc != -EHOSTUNREACH && rc != -ENETUNREACH))
 		return rc;
 	if (!cfs_stall_left_ms(f->c) || !fails_over(f->c, call, route->node))
-		return rc == -ETIMEDOUT ? open_connection(f->c, &key, f->deadline, ret_mux) : rc;
+		return rc == -ETIMEDOUT && !holds_up_recall(f) ? open_connection(f->c, &key, f->deadline, ret_mux) : rc;
 	if (rc == -ETIMEDOUT)
 		cfs_node_mark_silent(f->c, route->node);
 	return -EHOSTDOWN;
@@ -370,7 +378,7 @@ static int insist(struct cfs_client *c, struct cfs_thread *t, uint32_t target, s
 			return -ETIMEDOUT;
 		if (call->opcode == CFS_OP_OBJ_READ && rc > 0 && cfs_obj_read_is_waiting((uint32_t)rc, call->rep_len))
 			waited_ms = spent_ms;
-		if (patience && spent_ms - waited_ms >= patience)
+		if (patience && (spent_ms - waited_ms >= patience || (rc == -ETIMEDOUT && holds_up_recall(&f))))
 			return rc < 0 && !cfs_given_up(rc) ? rc : -EHOSTUNREACH;
 		if (interrupted && spent_ms >= CFS_SILENT_MS)
 			return -EINTR;

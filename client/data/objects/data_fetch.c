@@ -224,10 +224,14 @@ static void await_targets(struct cfs_data_ctx *g, uint64_t ino, struct cfs_data_
 static void fetch_ranges(struct cfs_data_ctx *g, uint64_t ino, struct cfs_data_fetch *f, unsigned n)
 {
 	const uint64_t since_ns = cfs_boot_ns();
+	struct cfs_thread *self = cfs_thread_self(g->c);
 
+	self->holds_up_recall = cfs_target_holds_up_recall;
+	self->fetched_ino = ino;
 	fetch_once(g, ino, f, n);
 	for (unsigned i = 0; i < n; i++)
 		await_targets(g, ino, &f[i], since_ns);
+	self->holds_up_recall = NULL;
 }
 
 /* every copy is damaged, but perhaps not in the same block */

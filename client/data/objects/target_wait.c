@@ -33,7 +33,7 @@ bool cfs_target_is_out_of_reach(struct cfs_client *c, uint32_t target, int rc)
 	}
 }
 
-static bool is_recalled(struct cfs_client *c, uint64_t ino)
+bool cfs_target_holds_up_recall(struct cfs_client *c, uint64_t ino)
 {
 	CFS_DATA_FIND_LOCKED(d, c, ino);
 
@@ -86,7 +86,7 @@ bool cfs_target_await_store(struct cfs_client *c, int *rc, uint64_t *since_ns)
 
 bool cfs_target_await_read(struct cfs_client *c, uint64_t ino, int *rc, uint64_t *since_ns)
 {
-	if (!keeps_waiting(c, CFS_STALL_READ, rc, since_ns) || is_recalled(c, ino))
+	if (!keeps_waiting(c, CFS_STALL_READ, rc, since_ns) || cfs_target_holds_up_recall(c, ino))
 		return false;
 	usleep(PAUSE_US);
 	return true;

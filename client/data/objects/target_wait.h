@@ -25,7 +25,9 @@ int cfs_target_check_writable(struct cfs_client *c);
  * Return: true if the caller should try again.
  */
 bool cfs_target_await_store(struct cfs_client *c, int *rc, uint64_t *since_ns);
-/* The same for a read. A recall of the file ends its wait, because the recall waits for the read. */
+/* True if a recall of the file waits for its reads. */
+bool cfs_target_holds_up_recall(struct cfs_client *c, uint64_t ino);
+/* As cfs_target_await_store(), for a read. A recall of the file ends its wait. */
 bool cfs_target_await_read(struct cfs_client *c, uint64_t ino, int *rc, uint64_t *since_ns);
 
 /**
