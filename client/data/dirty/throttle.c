@@ -2,6 +2,7 @@
 /* throttle.c - delays writers: at the mount's limit of dirty bytes, and during a snapshot. */
 #include "client/data/dirty/dirty_i.h"
 
+#include "client/core/client.h"
 #include "client/core/stall.h"
 
 #define STUCK_MS 10000u /* writers fail when write-back fails, and nothing moved for that long */
