@@ -4,6 +4,7 @@
 #include "client/core/client.h"
 #include "client/core/failover.h"
 #include "client/core/interrupt.h"
+#include "client/core/recalled_read.h"
 #include "client/core/route.h"
 #include "net/direct.h"
 
@@ -40,6 +41,14 @@ static bool abandons(struct cfs_client *c, const struct cfs_call *call, const st
 static uint64_t ms_since(uint64_t start_ns)
 {
 	return (cfs_boot_ns() - start_ns) / CFS_NSEC_PER_MSEC;
+}
+
+void cfs_fetch_yields_to(struct cfs_client *c, cfs_is_recalled_fn *is_recalled, uint64_t ino)
+{
+	struct cfs_thread *t = cfs_thread_self(c);
+
+	t->holds_up_recall = is_recalled;
+	t->fetched_ino = ino;
 }
 
 /* Such a read waits only briefly for a target that does not answer. It goes on after the recall. */

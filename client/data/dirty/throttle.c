@@ -2,7 +2,6 @@
 /* throttle.c - delays writers: at the mount's limit of dirty bytes, and during a snapshot. */
 #include "client/data/dirty/dirty_i.h"
 
-#include "client/core/client.h"
 #include "client/core/stall.h"
 
 #define STUCK_MS 10000u /* writers fail when write-back fails, and nothing moved for that long */
@@ -53,7 +52,7 @@ static bool passes_limit(const struct cfs_data *d, bool mapped)
 	struct cfs_client *c = d->g->c;
 
 	return mapped &&
-	       (cfs_stall_is_on(c, CFS_STALL_WRITE) || !cfs_mds_responsive(cfs_mds_of(c, d->ino)));
+	       (cfs_stall_is_on(c, CFS_STALL_WRITE) || cfs_client_was_cut_off(c, d->ino, UINT64_MAX));
 }
 
 int cfs_dirty_throttle(struct cfs_data *d, uint64_t size, bool mapped)

@@ -8,6 +8,7 @@
  * the bytes, or more than those, sets f->blk_off and f->blk_len and finds that range in f->bounce.
  * A server without CFS_FEAT_EXACT_READ sends whole blocks, which also go to f->bounce.
  */
+#include "client/core/recalled_read.h"
 #include "client/data/objects/local.h"
 #include "client/data/objects/target_wait.h"
 
@@ -224,14 +225,12 @@ static void await_targets(struct cfs_data_ctx *g, uint64_t ino, struct cfs_data_
 static void fetch_ranges(struct cfs_data_ctx *g, uint64_t ino, struct cfs_data_fetch *f, unsigned n)
 {
 	const uint64_t since_ns = cfs_boot_ns();
-	struct cfs_thread *self = cfs_thread_self(g->c);
 
-	self->holds_up_recall = cfs_target_holds_up_recall;
-	self->fetched_ino = ino;
+	cfs_fetch_yields_to(g->c, cfs_target_holds_up_recall, ino);
 	fetch_once(g, ino, f, n);
 	for (unsigned i = 0; i < n; i++)
 		await_targets(g, ino, &f[i], since_ns);
-	self->holds_up_recall = NULL;
+	cfs_fetch_yields_to(g->c, NULL, 0);
 }
 
 /* every copy is damaged, but perhaps not in the same block */

@@ -13,6 +13,7 @@
 #include "base/base.h"
 #include "base/crc32c.h"
 #include "base/hash.h"
+#include "client/core/recalled_read.h"
 #include "client/data/data.h"
 #include "client/core/grant.h"
 #include "client/core/placement.h"
@@ -235,6 +236,11 @@ uint32_t cfs_stall_left_ms(struct cfs_client *c)
 void cfs_stall_shorten(struct cfs_client *c, uint32_t left_ms)
 {
 	(void)c, (void)left_ms;
+}
+
+void cfs_fetch_yields_to(struct cfs_client *c, cfs_is_recalled_fn *is_recalled, uint64_t ino)
+{
+	(void)c, (void)is_recalled, (void)ino;
 }
 
 void cfs_stall_end(struct cfs_client *c)
