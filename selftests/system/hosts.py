@@ -1,9 +1,22 @@
 """What an event can switch off: a machine with its programs."""
 
+import contextlib
 import signal
 from pathlib import Path
 
 from machines import Machine, Service, send, until
+
+FUSE_CONNECTIONS = Path("/sys/fs/fuse/connections")
+
+
+def abort_mounts(directory: Path) -> None:
+    """Ends their FUSE connections, as a reboot would. A killed daemon can otherwise wait for itself."""
+    for line in Path("/proc/self/mountinfo").read_text().splitlines():
+        _, _, device, _, point, *_ = line.split()
+        if " - fuse" in line and Path(point).is_relative_to(directory):
+            major, minor = map(int, device.split(":"))
+            with contextlib.suppress(OSError):
+                (FUSE_CONNECTIONS / str(major << 20 | minor) / "abort").write_text("1")
 
 
 class Host:
@@ -28,6 +41,7 @@ class Host:
         def all_are_dead() -> bool:
             pids = self.pids()
             send(pids, signal.SIGKILL)
+            abort_mounts(self.directory)
             return not pids and all(service.has_ended() for service in self.services)
 
         for service in self.services:

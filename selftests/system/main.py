@@ -11,6 +11,7 @@ import time
 from pathlib import Path
 
 from exclusions import EXCLUSIONS
+from hosts import FUSE_CONNECTIONS, abort_mounts
 from machines import must, run
 from plan import Plan, Wishes
 from seed import EVENTS, Seed
@@ -51,9 +52,13 @@ def directory_of(seed: int) -> Path:
 async def run_inside(options: argparse.Namespace, seed: int) -> None:
     await must("mount", "-t", "tmpfs", "-o", "mode=755", "run", "/run")
     await run("mount", "-t", "bpf", "bpf", "/sys/fs/bpf")  # for the pins of killed clients
+    await run("mount", "-t", "fusectl", "fusectl", FUSE_CONNECTIONS)
     await must("ip", "link", "set", "lo", "up")
     world = World(seed, plan_of(options, seed), directory_of(seed), Path(os.environ["T_BIN"]), options.long_outage)
-    lines = await Seed(world, options.seconds).run()
+    try:
+        lines = await Seed(world, options.seconds).run()
+    finally:
+        abort_mounts(world.directory)
     (world.directory / "verdict").write_text(json.dumps({"lines": lines, "reached": world.reached}))
     os._exit(0)  # without waiting for the processes that a failure has left
 
