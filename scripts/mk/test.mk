@@ -10,7 +10,7 @@ define prepare_tests
 	+@$(deps_sh) $(or $(3),test) && $(MAKE) --no-print-directory tests-build TEST_VARIANTS='$(1)' || \
 		{ echo "the build failed"; echo "0 passed, 1 failed, 0 skipped"; exit 1; }
 	$(if $(findstring long,$(2))$(findstring csi,$(T)),@scripts/kubernetes.sh fetch || echo "the csi cases are skipped")
-	+$(if $(or $(filter gate ci,$(2)),$(findstring ganesha,$(T))),@$(call build_phase,fsal) || true)
+	+$(if $(or $(filter gate ci long,$(2)),$(findstring ganesha,$(T)),$(findstring system,$(T))),@$(call build_phase,fsal) || true)
 endef
 
 # $(call run_tests,BUILDS,OPTIONS[,PACKAGES]): the last line is always "N passed, N failed, N skipped".

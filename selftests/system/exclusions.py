@@ -1,6 +1,6 @@
 """Combinations that trigger known faults. The search avoids them, except for those that --allow names.
 
-Remove an entry together with its fault.
+An entry for a whole event has the name of that event. Remove an entry together with its fault.
 """
 
 from traits import Trait

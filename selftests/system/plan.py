@@ -40,7 +40,7 @@ class Plan:
             needed = PREREQUISITES.get(feature)
             if is_chosen(feature, share) and (not needed or self.has(needed)) and self.admits([feature]):
                 self.features.append(feature)
-        self.events = [name for name in event_names if is_chosen(name, EVENT_SHARE)]
+        self.events = [name for name in event_names if is_chosen(name, EVENT_SHARE) and name not in self.exclusions]
 
     def has(self, feature: Trait) -> bool:
         return feature in self.features
