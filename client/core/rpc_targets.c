@@ -4,7 +4,6 @@
 #include "client/core/client.h"
 #include "client/core/failover.h"
 #include "client/core/interrupt.h"
-#include "client/core/recalled_read.h"
 #include "client/core/route.h"
 #include "net/direct.h"
 

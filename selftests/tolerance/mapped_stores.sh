@@ -62,7 +62,7 @@ sleep 5 # the client looks at its callers once a second, and gives their request
 for i in 4 5; do server_start $i; done
 wait "${waiters[@]}" 2>/dev/null
 if [ "${reader-}" ]; then
-	wait $reader
+	wait "$reader"
 	is $? 0 "replaced: the mount that has waited reads the stores"
 fi
 try "the cluster settles" wait_for 120 nodes_settled

@@ -51,8 +51,8 @@ static bool passes_limit(const struct cfs_data *d, bool mapped)
 {
 	struct cfs_client *c = d->g->c;
 
-	return mapped &&
-	       (cfs_stall_is_on(c, CFS_STALL_WRITE) || cfs_client_was_cut_off(c, d->ino, UINT64_MAX));
+	return mapped && (cfs_stall_is_on(c, CFS_STALL_WRITE) ||
+			  cfs_client_was_cut_off(c, d->ino, UINT64_MAX));
 }
 
 int cfs_dirty_throttle(struct cfs_data *d, uint64_t size, bool mapped)

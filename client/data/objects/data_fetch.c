@@ -8,7 +8,7 @@
  * the bytes, or more than those, sets f->blk_off and f->blk_len and finds that range in f->bounce.
  * A server without CFS_FEAT_EXACT_READ sends whole blocks, which also go to f->bounce.
  */
-#include "client/core/recalled_read.h"
+#include "client/core/failover.h"
 #include "client/data/objects/local.h"
 #include "client/data/objects/target_wait.h"
 

@@ -13,7 +13,7 @@
 #include "base/base.h"
 #include "base/crc32c.h"
 #include "base/hash.h"
-#include "client/core/recalled_read.h"
+#include "client/core/failover.h"
 #include "client/data/data.h"
 #include "client/core/grant.h"
 #include "client/core/placement.h"
