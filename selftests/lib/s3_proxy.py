@@ -181,7 +181,7 @@ def substitute(faults: dict[str, Fault]) -> Reply | None:
 
 def shorten_page(body: bytes, limit: int, is_minio: bool) -> bytes:
     """Edits the reply, because max-keys is signed."""
-    entries = re.findall(r"<Contents>.*?</Contents>", body.decode(), re.S)
+    entries = re.findall(r"<Contents>.*?</Contents>", body.decode(), re.DOTALL)
     if len(entries) <= limit:
         return body
     last_key = urllib.parse.unquote_plus(entries[limit - 1].split("<Key>")[1].split("</Key>")[0])
