@@ -101,6 +101,12 @@ bool cfs_data_take_unchecked_write(struct cfs_data *d);
  * inherited lease, and drops must then skip its pages. They hold no data yet.
  */
 void cfs_data_pages_locked(struct cfs_data *d, uint64_t off, uint64_t end, bool locked);
+/*
+ * From when such a READ has its bytes until its reply has unlocked the pages. A drop must not take
+ * that lock for a write's. If the first function returns false, the second is not needed.
+ */
+bool cfs_data_answer_begins(struct cfs_data *d, uint64_t off, uint64_t end);
+void cfs_data_answer_ends(struct cfs_client *c, uint64_t ino, uint64_t off, uint64_t end);
 
 /*
  * The kernel's pages have no timeout, and are read without asking the client. So those of open files

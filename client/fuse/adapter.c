@@ -214,7 +214,6 @@ void cfs_fuse_told(const struct cfs_op *op, const struct cfs_attr *attr)
 
 void cfs_fuse_told_size(struct cfs_inode *inode, uint64_t size)
 {
-	pthread_mutex_lock(&inode->lock);
+	CFS_LOCKED(&inode->lock);
 	lower_size(cfs_fuse_inode(inode), size);
-	pthread_mutex_unlock(&inode->lock);
 }

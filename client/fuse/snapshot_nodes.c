@@ -55,13 +55,12 @@ void cfs_snapshot_node_given(const struct cfs_attr *attr)
 
 	if (!set)
 		return;
-	pthread_mutex_lock(&lock);
+	CFS_LOCKED(&lock);
 	way = find(set, attr);
 	if (way == WAYS)
 		way = evict(set);
 	set->nodes[way] = (struct node){ cfs_le64_to_cpu(attr->ino), cfs_le64_to_cpu(attr->gen) };
 	set->roots = (uint8_t)((set->roots & ~(1u << way)) | (unsigned)is_root << way);
-	pthread_mutex_unlock(&lock);
 }
 
 bool cfs_snapshot_node_is_stale(const struct cfs_attr *attr)

@@ -10,7 +10,7 @@
 
 #define THROUGH_MS 1000u /* for the pages of a write-through: longer only if the kernel is stuck */
 #define STUCK_MS 3u /* the same if a READ that waits for the write may hold one */
-#define HELD_MS 2u /* a page that is locked for longer belongs to a request */
+#define HELD_MS 2u /* a page that no READ has, and that is locked for longer, is the write's */
 
 void cfs_pages_blocked_begin(struct cfs_data *d, uint64_t off, uint64_t end, bool mapped)
 {
@@ -53,9 +53,11 @@ bool cfs_pages_drop_held(struct cfs_data *d, uint64_t off, cfs_data_patience *pa
 
 	if (!iv)
 		return false;
-	while (!settled && patience(d, arg)) {
+	while (!settled && (patience(d, arg) || cfs_pages_drop_advances(iv))) {
 		cfs_data_sleep_ms(d, 1);
-		if (iv->done || !d->g->p.is_blocked(__atomic_load_n(&iv->tid, __ATOMIC_RELAXED)))
+		if (cfs_pages_drop_advances(iv) ||
+		    !d->g->p.is_blocked(__atomic_load_n(&iv->tid, __ATOMIC_RELAXED)) ||
+		    cfs_rangeset_covers(&d->pages.locked_reads, off, end))
 			unblocked_ms = cfs_data_now_ms();
 		settled = iv->done || cfs_data_now_ms() - unblocked_ms >= HELD_MS;
 	}

@@ -231,14 +231,15 @@ uint32_t cfs_pages_until_deadline(const struct cfs_data *d, const void *deadline
 	return cfs_data_ms_until(*(const uint64_t *)deadline_ms);
 }
 
-/* A wait is given up to avoid a deadlock, so never for a drop that is only slow or starved. */
-static bool is_advancing(const struct cfs_data_inval *iv)
+bool cfs_pages_drop_advances(const struct cfs_data_inval *iv)
 {
 	struct cfs_data_ctx *g = iv->d->g;
 	const uint32_t tid = __atomic_load_n(&iv->tid, __ATOMIC_RELAXED);
 
 	if (iv->done || !g->p.is_blocked)
 		return false;
+	if (cfs_rangeset_within(&iv->d->pages.answering, iv->off, iv->end, &(struct cfs_range){ 0 }))
+		return true;
 	if (tid)
 		return tid != UNKNOWN_TID && !g->p.is_blocked(tid);
 	CFS_LOCKED(&g->pages.inval_lock);
@@ -258,7 +259,7 @@ bool cfs_pages_drop_finish(struct cfs_data_inval *iv, cfs_data_patience *patienc
 		else
 			cfs_data_sleep_ms(iv->d, ms);
 	}
-	while (is_advancing(iv))
+	while (cfs_pages_drop_advances(iv))
 		cfs_data_sleep_ms(iv->d, 1);
 	done = iv->done;
 	cfs_pages_drop_put(iv);

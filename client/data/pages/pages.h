@@ -64,7 +64,9 @@ struct cfs_data_inval *cfs_pages_drop_post(struct cfs_data *d, uint64_t off, uin
 void cfs_pages_drop_put(struct cfs_data_inval *iv);
 /* Waits, asking @patience at each wake-up. False: the drop continues on its own. */
 bool cfs_pages_drop_finish(struct cfs_data_inval *iv, cfs_data_patience *patience, const void *arg);
-/* Does both. */
+/* True if it only lacks a CPU, or waits for a READ's reply. No wait for it is given up then. */
+bool cfs_pages_drop_advances(const struct cfs_data_inval *iv);
+/* Posts a drop, and finishes it. */
 bool cfs_pages_drop_wait(struct cfs_data *d, uint64_t off, uint64_t end,
 			 cfs_data_patience *patience, const void *arg);
 /* A recall leaves pages in the kernel, because a write-back waits for the lease. */

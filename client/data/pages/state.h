@@ -67,6 +67,7 @@ struct cfs_data_pages {
 	struct cfs_page_users overtaking;
 	struct cfs_rangeset waiting_reads; /* of READs that wait for a write or a recall */
 	struct cfs_rangeset locked_reads; /* of all READs */
+	struct cfs_rangeset answering; /* of READs that have their bytes, until the reply is sent */
 	uint32_t waiting_reads_seq, locked_reads_seq;
 
 	/* A recall drops the pages in rounds. */

@@ -182,13 +182,6 @@ static bool get_fs_id(uint32_t tid, const char *key, uint32_t *ret_id)
 	       sscanf(text, "%*u %*u %*u %u", ret_id) == 1;
 }
 
-static bool has_fs_id(uint32_t tid, const char *key, uint32_t id)
-{
-	uint32_t fs_id;
-
-	return get_fs_id(tid, key, &fs_id) && fs_id == id;
-}
-
 bool cfs_caller_ids(uint32_t tid, uint32_t *ret_uid, uint32_t *ret_gid)
 {
 	return get_fs_id(tid, "Uid:", ret_uid) && get_fs_id(tid, "Gid:", ret_gid);
@@ -214,14 +207,17 @@ int cfs_caller_groups(uint32_t tid, uint32_t *ret_groups, unsigned max)
 
 bool cfs_caller_is_user(uint32_t tid, uint32_t uid)
 {
-	return has_fs_id(tid, "Uid:", uid);
+	uint32_t fs_uid;
+
+	return get_fs_id(tid, "Uid:", &fs_uid) && fs_uid == uid;
 }
 
 bool cfs_caller_in_group(uint32_t tid, uint32_t gid)
 {
 	char text[GROUPS_TEXT_MAX], *end;
+	uint32_t fs_gid;
 
-	if (has_fs_id(tid, "Gid:", gid))
+	if (get_fs_id(tid, "Gid:", &fs_gid) && fs_gid == gid)
 		return true;
 	if (!cfs_proc_status(tid, "Groups:", text, sizeof(text)))
 		return false;

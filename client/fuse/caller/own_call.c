@@ -63,13 +63,12 @@ static void call_put(struct cfs_own_call *call)
 
 static void report(struct cfs_own_call *call, enum cfs_own_result answer, bool done)
 {
-	pthread_mutex_lock(&call->lock);
+	CFS_LOCKED(&call->lock);
 	if (!call->done) {
 		call->answer = answer;
 		call->done = done;
 	}
 	pthread_cond_signal(&call->answered);
-	pthread_mutex_unlock(&call->lock);
 }
 
 /* False unless @fd is in this file system. Sends no request. */
@@ -147,12 +146,11 @@ static bool await_answer(struct cfs_own_call *call, enum cfs_own_result *ret_ans
 	const struct timespec until = cfs_cond_after(CFS_OWN_CALL_TIMEOUT_MS);
 	bool done;
 
-	pthread_mutex_lock(&call->lock);
+	CFS_LOCKED(&call->lock);
 	while (!call->done && cfs_cond_wait(&call->answered, &call->lock, &until))
 		;
 	*ret_answer = call->answer;
 	done = call->done;
-	pthread_mutex_unlock(&call->lock);
 	return done;
 }
 

@@ -113,7 +113,7 @@ static void serve_ready(struct cfs_client *c, void *arg)
 	struct cfs_expire *x = arg;
 
 	(void)c;
-	pthread_mutex_lock(&x->lock);
+	CFS_LOCKED(&x->lock);
 	while (!cfs_list_empty(&x->ready)) {
 		struct queue *q = cfs_list_first(&x->ready, struct queue, ready_link);
 
@@ -128,7 +128,6 @@ static void serve_ready(struct cfs_client *c, void *arg)
 		free(q);
 	}
 	x->n_jobs--;
-	pthread_mutex_unlock(&x->lock);
 }
 
 int cfs_expire_create(struct cfs_client *c, struct cfs_expire **ret_x)
@@ -192,7 +191,7 @@ void cfs_expire_add(struct cfs_client *c, uint64_t dir, const struct cfs_dcache_
 	while (cfs_replies_find(c, &reply))
 		while (cfs_reply_pause(c, &reply))
 			;
-	pthread_mutex_lock(&x->lock);
+	CFS_LOCKED(&x->lock);
 	q = get_queue(x, dir);
 	q->added = ++x->sequence;
 	q->added_ns = cfs_boot_ns();
@@ -210,7 +209,6 @@ void cfs_expire_add(struct cfs_client *c, uint64_t dir, const struct cfs_dcache_
 	} else {
 		q->incomplete = true;
 	}
-	pthread_mutex_unlock(&x->lock);
 }
 
 bool cfs_expire_pending(struct cfs_client *c, uint64_t dir)

@@ -5,6 +5,7 @@
  */
 #include "client/fuse/entries/replies.h"
 
+#include "base/cond.h"
 #include "client/core/client.h"
 #include "client/fuse/caller/task.h"
 #include "client/fuse/kernel.h"
@@ -127,10 +128,9 @@ static void note_listing(struct cfs_client *c, const struct iovec *body,
 	}
 	if (!listing)
 		return;
-	pthread_mutex_lock(&replies->lock);
+	CFS_LOCKED(&replies->lock);
 	free(replies->listings[record - c->gate->replies]);
 	replies->listings[record - c->gate->replies] = listing;
-	pthread_mutex_unlock(&replies->lock);
 }
 
 enum reply_kind { REPLY_OTHER, REPLY_ATTR, REPLY_SETATTR, REPLY_LOOKUP, REPLY_MADE, REPLY_LISTING };
@@ -190,12 +190,11 @@ static bool lists(struct cfs_replies *replies, unsigned index, uint64_t ino, uin
 	const struct listing *listing;
 	bool found = false;
 
-	pthread_mutex_lock(&replies->lock);
+	CFS_LOCKED(&replies->lock);
 	listing = replies->listings[index];
 	for (size_t i = 0; listing && i < listing->n && !found; i++)
 		found = listing->inos[i] == ino;
 	*ret_cpu_ns = listing ? listing->n * ENTRY_CPU_NS : 0;
-	pthread_mutex_unlock(&replies->lock);
 	return found;
 }
 

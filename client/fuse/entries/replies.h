@@ -16,7 +16,6 @@
 /* Allowed for a reply of a previous daemon, and for a size that is given to an unknown thread. */
 #define CFS_UNSEEN_REPLY_NS 100000000ull
 
-struct cfs_client;
 struct cfs_replies;
 struct fuse_in_header;
 

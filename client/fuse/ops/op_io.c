@@ -43,6 +43,7 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 	struct cfs_fh *fh = cfs_fuse_file(&op, fi);
 	char *buf = cfs_thread_io_buf(op.t);
 	struct cfs_data_loan loan;
+	bool answers = false;
 	int64_t n;
 
 	if (!fh)
@@ -67,8 +68,10 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		n = cfs_fs_read(&op, fh, buf, size, (uint64_t)off, fi->flags & O_DIRECT);
 	else
 		n = cfs_read_pages(&op, fh, buf, size, (uint64_t)off);
-	if (!fi->lock_owner)
+	if (!fi->lock_owner) {
+		answers = cfs_data_answer_begins(fh->i->data, (uint64_t)off, (uint64_t)off + size);
 		cfs_data_pages_locked(fh->i->data, (uint64_t)off, (uint64_t)off + size, false);
+	}
 	n = checked(&op, ino, n);
 	if (n > 0 && !fi->lock_owner)
 		cfs_tail_page_read(fh->i, (uint64_t)(off + n));
@@ -79,6 +82,8 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		fuse_reply_err(req, (int)-n);
 	else
 		fuse_reply_buf(req, loan.bytes, (size_t)n);
+	if (answers)
+		cfs_data_answer_ends(op.c, ino, (uint64_t)off, (uint64_t)off + size);
 	cfs_data_loan_end(&loan);
 	cfs_op_end(&op);
 }

@@ -216,11 +216,10 @@ static bool park(struct cfs_fuse_fh *fh)
 
 	if (fh->io != CFS_IO_PASSTHROUGH)
 		return false;
-	pthread_mutex_lock(&base->lock);
+	CFS_LOCKED(&base->lock);
 	needed = !inode->parked && cfs_data_gate_mapped(base->data);
 	if (needed)
 		inode->parked = fh;
-	pthread_mutex_unlock(&base->lock);
 	return needed;
 }
 

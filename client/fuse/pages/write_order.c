@@ -74,10 +74,9 @@ void cfs_write_order_enter(struct cfs_write_order *order, struct cfs_write_turn 
 
 void cfs_write_order_leave(struct cfs_write_order *order, struct cfs_write_turn *turn)
 {
-	pthread_mutex_lock(&order->lock);
+	CFS_LOCKED(&order->lock);
 	cfs_list_del(&turn->link);
 	pthread_cond_broadcast(&order->left);
-	pthread_mutex_unlock(&order->lock);
 }
 
 static void await_arrivals(struct cfs_write_order *order, uint64_t unique, uint64_t deadline_ns)
@@ -116,12 +115,11 @@ int cfs_write_order_wait(struct cfs_client *c, const struct cfs_write_turn *turn
 	int rc = 0;
 
 	await_arrivals(order, turn->unique, start_ns + ARRIVAL_MS * CFS_NSEC_PER_MSEC);
-	pthread_mutex_lock(&order->lock);
+	CFS_LOCKED(&order->lock);
 	while (!rc && has_predecessor(order, turn)) {
 		cfs_cond_wait_ms(&order->left, &order->lock, INTERRUPT_POLL_MS);
 		if (cfs_call_interrupted(c, (cfs_boot_ns() - start_ns) / CFS_NSEC_PER_MSEC))
 			rc = -EINTR;
 	}
-	pthread_mutex_unlock(&order->lock);
 	return rc;
 }

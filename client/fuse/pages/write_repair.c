@@ -25,31 +25,26 @@ static struct cfs_cuts *lock_cuts(struct cfs_inode *inode)
 
 void cfs_cuts_set(struct cfs_inode *inode, uint64_t size)
 {
-	struct cfs_cuts *cuts = lock_cuts(inode);
-
-	cuts->size = size;
-	cuts->inherited = false;
-	pthread_mutex_unlock(&inode->lock);
+	CFS_LOCKED(&inode->lock);
+	cfs_fuse_inode(inode)->cuts.size = size;
+	cfs_fuse_inode(inode)->cuts.inherited = false;
 }
 
 void cfs_cuts_raise(struct cfs_inode *inode, uint64_t size)
 {
-	struct cfs_cuts *cuts = lock_cuts(inode);
-
-	cuts->size = cfs_max(cuts->size, size);
-	pthread_mutex_unlock(&inode->lock);
+	CFS_LOCKED(&inode->lock);
+	cfs_fuse_inode(inode)->cuts.size = cfs_max(cfs_fuse_inode(inode)->cuts.size, size);
 }
 
 void cfs_cuts_verify(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size)
 {
-	struct cfs_cuts *cuts;
+	struct cfs_cuts *cuts = &cfs_fuse_inode(inode)->cuts;
 
 	if (!cfs_size_is_at_most(op, inode, size))
 		return;
-	cuts = lock_cuts(inode);
+	CFS_LOCKED(&inode->lock);
 	cuts->size = cfs_max(cuts->size, size);
 	cuts->inherited = false;
-	pthread_mutex_unlock(&inode->lock);
 }
 
 static struct cfs_page_cut *cut_at(struct cfs_cuts *cuts, uint64_t size)
@@ -90,10 +85,8 @@ bool cfs_cuts_add(struct cfs_client *c, struct cfs_inode *inode, uint64_t size, 
 
 static struct cfs_cuts copy_cuts(struct cfs_inode *inode)
 {
-	const struct cfs_cuts copy = *lock_cuts(inode);
-
-	pthread_mutex_unlock(&inode->lock);
-	return copy;
+	CFS_LOCKED(&inode->lock);
+	return cfs_fuse_inode(inode)->cuts;
 }
 
 static bool is_doubtful(const struct cfs_page_cut *cut)
@@ -113,16 +106,15 @@ static bool any_doubtful(const struct cfs_cuts *cuts)
 static void await_replies(struct cfs_client *c, struct cfs_inode *inode, uint64_t since_ns,
 			  bool taken)
 {
-	struct cfs_cuts *cuts;
+	struct cfs_cuts *cuts = &cfs_fuse_inode(inode)->cuts;
 
 	cfs_size_replies_wait(c, inode, UINT64_MAX);
-	cuts = lock_cuts(inode);
+	CFS_LOCKED(&inode->lock);
 	for (struct cfs_page_cut *cut = cuts->recent; cut < cuts->recent + CFS_CUTS_MAX; cut++) {
 		cut->awaited |= cut->sent_ns <= since_ns;
 		if (taken && cut->changed_ns <= since_ns)
 			cut->changed_ns = 0;
 	}
-	pthread_mutex_unlock(&inode->lock);
 }
 
 void cfs_cuts_await(const struct cfs_op *op, struct cfs_inode *inode)

@@ -51,6 +51,17 @@ static const uint64_t base_of[FILES] = { 0, 3000ull * 4, 1 << 20 };
 static bool contended;		/* this run's files are, now and then */
 static uint64_t n_hits;
 
+/* One thread at a time can lose its CPU, for longer than any timer of the page cache runs. */
+enum starved { NOBODY, ANSWERING_READ, DROP };
+#define STARVED_US	300000u
+static enum starved starved;	/* atomic: the next to lose it */
+
+static void lose_cpu(enum starved who)
+{
+	if (__atomic_compare_exchange_n(&starved, &who, NOBODY, false, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST))
+		usleep(STARVED_US);
+}
+
 static uint64_t page_off(unsigned f, unsigned p)
 {
 	return base_of[f] / PAGE * PAGE + p * PAGE;
@@ -109,6 +120,7 @@ static void inval(void *arg, uint64_t ino, int64_t off, int64_t len)
 
 	if (off < 0)	/* attributes */
 		return;
+	lose_cpu(DROP);
 	for (unsigned p = 0; p < PAGES; p++) {
 		struct page *pg = &k->pages[ino - 1][p];
 		uint64_t at = page_off((unsigned)ino - 1, p);
@@ -149,6 +161,7 @@ static uint64_t kernel_read(struct kernel *k, unsigned f, unsigned p)
 {
 	struct page *pg = &k->pages[f][p];
 	static __thread uint64_t buf[PAGE / 8];
+	bool answers = false;
 	int64_t rc;
 
 	__atomic_add_fetch(&n_reads, 1, __ATOMIC_RELAXED);
@@ -161,12 +174,16 @@ static uint64_t kernel_read(struct kernel *k, unsigned f, unsigned p)
 		memset(buf, 0, sizeof(buf));
 		cfs_data_pages_locked(k->d[f], page_off(f, p), page_off(f, p + 1), true);
 		rc = cfs_data_read(k->d[f], buf, PAGE, page_off(f, p));
+		answers = cfs_data_answer_begins(k->d[f], page_off(f, p), page_off(f, p + 1));
 		cfs_data_pages_locked(k->d[f], page_off(f, p), page_off(f, p + 1), false);
+		lose_cpu(ANSWERING_READ);
 		if (rc < 0)
 			FAKE_FATAL("read: %lld", (long long)rc);
 		page_fill(pg, buf, false);
 	}
 	page_unlock(pg);
+	if (answers)
+		cfs_data_answer_ends(&fake.clients[k - kernels], f + 1, page_off(f, p), page_off(f, p + 1));
 	return buf[0];
 }
 
@@ -246,10 +263,8 @@ static bool enough(void)
 	       (!contended || __atomic_load_n(&fake.n_through, __ATOMIC_RELAXED) > 10);
 }
 
-static void run(unsigned refuse_pct, unsigned delay_us, bool through)
+static void start(unsigned refuse_pct, unsigned delay_us, bool through)
 {
-	void *(*const fn[])(void *) = { reader, reader, writer, writer, other };
-	pthread_t t[CLIENTS][CFS_ARRAY_SIZE(fn)];
 	struct cfs_data_params params = {
 		.cache_bytes = 32 * CFS_MIB, .dirty_bytes = 8 * CFS_MIB, .flush_ms = 20, .inval_pages = inval,
 		.is_blocked = is_blocked,
@@ -275,6 +290,24 @@ static void run(unsigned refuse_pct, unsigned delay_us, bool through)
 			kernels[c].d[f] = fake_get(c, f + 1);
 		}
 	}
+}
+
+static void finish(void)
+{
+	for (unsigned c = 0; c < CLIENTS; c++) {
+		for (unsigned f = 0; f < FILES; f++)
+			cfs_data_put(kernels[c].d[f]);
+		fake_stop(c, 0);
+	}
+	fake_reset();
+}
+
+static void run(unsigned refuse_pct, unsigned delay_us, bool through)
+{
+	void *(*const fn[])(void *) = { reader, reader, writer, writer, other };
+	pthread_t t[CLIENTS][CFS_ARRAY_SIZE(fn)];
+
+	start(refuse_pct, delay_us, through);
 	for (unsigned c = 0; c < CLIENTS; c++)
 		for (unsigned i = 0; i < CFS_ARRAY_SIZE(fn); i++)
 			assert_int_equal(pthread_create(&t[c][i], NULL, fn[i], &kernels[c]), 0);
@@ -291,12 +324,7 @@ static void run(unsigned refuse_pct, unsigned delay_us, bool through)
 	assert_true(n_hits > 50 && enough());
 	assert_true(contended || !fake.n_through);
 	check_stamps(CLIENTS);
-	for (unsigned c = 0; c < CLIENTS; c++) {
-		for (unsigned f = 0; f < FILES; f++)
-			cfs_data_put(kernels[c].d[f]);
-		fake_stop(c, 0);
-	}
-	fake_reset();
+	finish();
 }
 
 static void test_coherent(void **state)
@@ -318,9 +346,55 @@ static void test_coherent_through(void **state)
 	run(5, 3000, true);
 }
 
+static void *read_first_page(void *kernel)
+{
+	fake_serves = true;
+	kernel_read(kernel, 0, 0);
+	return NULL;
+}
+
+/* A page is dropped and read again before the WRITE of its first bytes arrives. Its old bytes must be gone when that returns. */
+static void reread_before_write(enum starved who)
+{
+	struct kernel *k = &kernels[0];
+	struct page *pg = &k->pages[0][0];
+	uint64_t buf[PAGE / 8] = { 1 };
+	pthread_t thread;
+
+	start(0, 0, false);
+	assert_int_equal(cfs_data_write(k->d[0], buf, PAGE, 0, 0), PAGE);
+	cfs_data_drop_pages(k->d[0], 0, PAGE, false);
+	__atomic_store_n(&starved, who, __ATOMIC_SEQ_CST);
+	assert_int_equal(pthread_create(&thread, NULL, read_first_page, k), 0);
+	while (who == DROP ? !page_hit(pg, buf) : __atomic_load_n(&starved, __ATOMIC_SEQ_CST) != NOBODY)
+		usleep(1000);
+	buf[0] = 2;
+	assert_int_equal(cfs_data_write(k->d[0], buf, sizeof(buf[0]), 0, 0), sizeof(buf[0]));
+	pthread_mutex_lock(&pg->bytes_lock);
+	assert_false(pg->locked || pg->uptodate);
+	pthread_mutex_unlock(&pg->bytes_lock);
+	pthread_join(thread, NULL);
+	assert_int_equal(kernel_read(k, 0, 0), 2);
+	finish();
+}
+
+static void test_starved_read(void **state)
+{
+	(void)state;
+	reread_before_write(ANSWERING_READ);
+}
+
+static void test_starved_drop(void **state)
+{
+	(void)state;
+	reread_before_write(DROP);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_starved_read),
+		cmocka_unit_test(test_starved_drop),
 		cmocka_unit_test(test_coherent),
 		cmocka_unit_test(test_coherent_slow),
 		cmocka_unit_test(test_coherent_through),
