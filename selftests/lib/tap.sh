@@ -24,6 +24,7 @@
 #   by_lane GATE FULL             prints GATE in the gate, otherwise FULL
 #   by_kernel FULL GATE OLDEST    prints FULL, or in the gate GATE, or there with CLAUDEFS_TEST_KERNEL OLDEST
 #   tap_from COMMAND...           the TAP results of COMMAND become ours; fails unless it exits 0 and meets its plan
+#   tap_seeds FOLDER              tap_from for each line of selftests/FOLDER/gate.seeds, which choose_seeds.py writes
 #   stop_pid PID [SECONDS]        TERM, wait, then KILL (returns 1 if it came to that)
 #   suspend_pid PID...            STOP, and waits until it has taken effect: kill(2) returns while other threads still run
 #   json_print NAME EXPRESSION    prints a Python expression over the JSON document on standard input, which is called NAME
@@ -188,6 +189,14 @@ tap_from() { # several plans add up: a guest that restarts prints one for each b
 	elif [ "$planned" != "$seen" ] || [ "$seen" = 0 ]; then
 		not_ok "${1##*/} ran all its tests" "planned ${planned:-nothing}, reported $seen"
 	fi
+}
+tap_seeds() {
+	local file=$T_TOP/selftests/$1/gate.seeds before=$tap_count words
+	while read -ra words; do
+		[[ ${words[0]-#} != '#'* ]] || continue
+		TMPDIR=$T_DIR tap_from "$T_PROGS/../${words[0]}" "${words[@]:1}" </dev/null || diag "to repeat: ${words[*]}"
+	done <"$file"
+	[ "$tap_count" != "$before" ] || not_ok "$file names a run"
 }
 tap_exit() {
 	local rc=$? i
