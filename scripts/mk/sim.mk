@@ -1,6 +1,11 @@
 # sim.mk: the simulator listens in on every log entry that a replica applies, and sets a limit of its state (selftests/sim/witness.c).
 $(SIM): LDFLAGS_ALL += -Wl,--wrap=cfs_meta_apply,--wrap=cfs_meta_open
 
+# Both simulators check Raft's promises (selftests/lib/c/raft_check.h).
+RAFT_CHECK_WRAPS := cfs_raft_log_create cfs_raft_encode raft_step \
+	$(addprefix cfs_remote_journal_,append snapshot truncate set_vote)
+$(SIM) $(FLEET): private LDFLAGS_ALL += $(addprefix -Xlinker --wrap=,$(RAFT_CHECK_WRAPS))
+
 # The fleet simulator notices when a corrupt replica is written anew (selftests/fleet/truth.c),
 # and when a request reaches the shard (collision.c). It fills state directories (search/outages.c),
 # and follows compaction (search/compaction.c).

@@ -2,6 +2,8 @@
 /* world.c - creates a simulated cluster, advances its time, and counts its messages. */
 #include "bucket.h"
 
+#include "selftests/lib/c/raft_check.h"
+
 #include <stdarg.h>
 
 #define SCRUB_MS 10000u
@@ -128,6 +130,8 @@ void world_create(uint64_t seed, const struct shape *shape)
 	trace("%u nodes, %u with metadata, %u copies, %u racks", shape->nodes, shape->metadata,
 	      shape->copies, shape->racks);
 	cfs_sim_net_tap(world->sim, count_message);
+	if (shape->search)
+		cfs_raft_check_begin(&(struct cfs_raft_observer){ .fail = fail });
 	for (unsigned i = 0; i < shape->nodes; i++)
 		server_create();
 }
@@ -151,6 +155,7 @@ bool world_end(void)
 	for (unsigned i = 0; i < CLIENTS; i++)
 		client_reset(&world->clients[i]);
 	for_each_server(s) server_destroy(s);
+	cfs_raft_check_end();
 	cfs_sim_destroy(world->sim);
 	bucket_free(world->bucket);
 	cfs_map_put(world->map);

@@ -5,6 +5,7 @@
  * what the witness has seen, and nothing else.
  */
 #include "sim_i.h"
+#include "selftests/lib/c/raft_check.h"
 #include "server/cluster/nodes/mark_file.h"
 #include "server/meta/db/proof.h"
 
@@ -923,6 +924,7 @@ static void begin(uint64_t seed, const struct options *o)
 	W->pieces = seed % 3 == 2 && o->servers == 1;
 	W->staging = seed % 7 < 5;
 	witness_init();
+	cfs_raft_check_begin(&(struct cfs_raft_observer){ .fail = fail });
 	if (o->volumes)
 		volumes_begin();
 	for (unsigned i = 0; i < W->n_servers; i++) {
@@ -971,6 +973,7 @@ static void end(void)
 		unlink(shard);
 		rmdir(s->dir);
 	}
+	cfs_raft_check_end();
 	cfs_sim_destroy(W->sim);
 	cfs_map_put(W->map);
 	witness_fini();
