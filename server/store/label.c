@@ -196,6 +196,12 @@ static bool is_ours(const struct cfs_store *st, const struct cfs_disk_super *sb)
 	       cfs_le64_to_cpu(sb->seq) + 2 >= st->label.probed_seq;
 }
 
+/* Whatever overwrites a superblock does not leave this store's format ID in it. */
+static bool is_misread(const struct cfs_store *st, const struct cfs_disk_super *sb)
+{
+	return !cfs_disk_crc_ok(sb, sizeof(*sb)) && sb->format_id == st->sb.format_id;
+}
+
 static void overwritten(struct cfs_store *st)
 {
 	cfs_err("store: target %u has been overwritten while in use; no more writes are accepted",
@@ -219,7 +225,7 @@ static void probed(struct cfs_dev_req *req)
 		write_beside(st, seq);
 		return;
 	}
-	w->unreadable |= req->result < 0;
+	w->unreadable |= req->result < 0 || is_misread(st, w->super);
 	if (++w->probes < PROBES) {
 		submit(st, CFS_DEV_READ, seq - 1, probed);
 		return;
