@@ -1,5 +1,7 @@
 # sim.mk: the simulator listens in on every log entry that a replica applies, and sets a limit of its state (selftests/sim/witness.c).
 $(SIM): LDFLAGS_ALL += -Wl,--wrap=cfs_meta_apply,--wrap=cfs_meta_open
+# It also delays compaction (selftests/sim/extras.c).
+$(SIM): LDFLAGS_ALL += -Wl,--wrap=cfs_copy_read
 
 # Both simulators check Raft's promises (selftests/lib/c/raft_check.h).
 RAFT_CHECK_WRAPS := cfs_raft_log_create cfs_raft_encode raft_step \

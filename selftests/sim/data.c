@@ -396,6 +396,14 @@ static void object_read(struct client_s *c, unsigned t, struct cfs_msg *msg)
 
 /* ---- flushing ---------------------------------------------------------------------------------------------------- */
 
+/* how many extents name the thread's object; a staged one leaves little room for them in the request */
+static uint32_t count_pieces(const struct thread *th)
+{
+	if (W->extras.with[EXTRA_EXTENTS])
+		return 1 + pick(cfs_min(th->stage ? 6u : 16u, 1 + (uint32_t)th->len / 128));
+	return W->seed % 2 && !th->through ? 6 : 1;
+}
+
 static void commit(struct client_s *c, unsigned t)
 {
 	struct thread *th = &c->th[t];
@@ -406,7 +414,7 @@ static void commit(struct client_s *c, unsigned t)
 	th->r.payload = NULL;
 	th->r.payload_len = 0;
 	if (th->has_obj) {
-		uint32_t size = (uint32_t)th->len, pieces = W->seed % 2 && !th->through ? 6 : 1, n = 0;
+		uint32_t size = (uint32_t)th->len, pieces = count_pieces(th), n = 0;
 
 		if (th->stage) {
 			it.flags = cfs_cpu_to_le32(CFS_CI_STAGE);
@@ -586,7 +594,7 @@ bool flush_start(struct client_s *c, unsigned t, struct file_ent *f)
 		th->off = f->from;
 		th->len = f->to - f->from;
 	}
-	if (f->size > CFS_INLINE_MAX || f->in_objects || W->pieces || !pick(5))
+	if (f->size > CFS_INLINE_MAX || f->in_objects || W->pieces || W->extras.with[EXTRA_EXTENTS] || !pick(5))
 		send_object(c, t);
 	else
 		commit(c, t);

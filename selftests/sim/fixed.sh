@@ -1,5 +1,5 @@
 #!/bin/bash
-# All fixed seeds of the simulator, optimized. The gate runs the first few with sanitizers.
+# All fixed seeds of the simulator, optimized. The gate runs three of them with sanitizers.
 # lane: ci
 # needs: nothing
 # timeout: 900

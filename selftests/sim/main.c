@@ -12,15 +12,16 @@
 #include <getopt.h>
 #include <time.h>
 
-#define DEFAULT_SEEDS	by_lane(6, 60)
-#define FULL_SEEDS	by_lane(1, 6)
-#define CLUSTER_SEEDS	by_lane(1, 8)	/* of three servers */
+/* The gate runs these with sanitizers, and the seeds of gate.seeds without. */
+#define DEFAULT_SEEDS	by_lane(1, 60)
+#define FULL_SEEDS	by_lane(0, 6)
+#define CLUSTER_SEEDS	by_lane(0, 8)	/* of three servers */
 #define SNAPSHOT_SEEDS	by_lane(1, 6)	/* one for each fault of liveness.c */
 #define SNAPSHOT_MS	500u
 #define VOLUME_SEEDS	by_lane(1, 6)
 #define VOLUME_MS	1500u
 #define VOLUME_COVERAGE	200u	/* so many seeds must reach every event of volumes.h */
-#define POWERCUT_SEEDS	by_lane(1, 4)
+#define POWERCUT_SEEDS	by_lane(0, 4)
 #define POWERCUT_MS	2000u
 
 static double seconds(void)
@@ -45,6 +46,7 @@ static void usage(FILE *f)
 	      "      --snapshots   aim a fault at a snapshot transfer; needs --nodes 3 or more\n"
 	      "      --volumes     add xattrs, COPY, FALLOCATE, snapshots, volumes, quotas, clones and trash\n"
 	      "      --disk KIND   plain, zoned or atomic (default: by the seed)\n"
+	      "      --basic       none of the optional faults and workloads, which the seed chooses otherwise\n"
 	      "      --trace       tell everything\n", f);
 }
 
@@ -55,6 +57,7 @@ static const struct option opts[] = {
 	{ "steps", required_argument, NULL, 'm' }, { "full", no_argument, NULL, 'f' },
 	{ "powercut", no_argument, NULL, 'p' }, { "disk", required_argument, NULL, 'd' },
 	{ "snapshots", no_argument, NULL, 'S' }, { "volumes", no_argument, NULL, 'V' },
+	{ "basic", no_argument, NULL, 'B' },
 	{ "trace", no_argument, NULL, 't' }, { "help", no_argument, NULL, 'h' }, { 0 },
 };
 
@@ -101,7 +104,7 @@ static bool one(unsigned test, uint64_t seed, const struct options *o, struct st
 			printf(" --ms %u", o->ms);
 		if (o->disk)
 			printf(" --disk %s", disk_kind_names[o->disk]);
-		printf("%s%s%s%s\"\n", o->volumes ? " --volumes" : "", o->full ? " --full" : "", o->powercut ? " --powercut" : "", o->snapshots ? " --snapshots" : "");
+		printf("%s%s%s%s%s\"\n", o->basic ? " --basic" : "", o->volumes ? " --volumes" : "", o->full ? " --full" : "", o->powercut ? " --powercut" : "", o->snapshots ? " --snapshots" : "");
 	}
 	fflush(stdout);
 	return ok;
@@ -136,6 +139,7 @@ int main(int argc, char **argv)
 		case 'p': o.powercut = true; break;
 		case 'S': o.snapshots = true; break;
 		case 'V': o.volumes = true; break;
+		case 'B': o.basic = true; break;
 		case 't': o.trace = true; break;
 		case 'h': usage(stdout); return 0;
 		default: usage(stderr); return 2;

@@ -11,6 +11,8 @@
  *   data.c    file contents: reading, writing under exclusive leases, flushing
  *   intents.c `nowsync` clients; intents_check.c checks their guarantees
  *   staged.c  objects that travel inside a COMMIT: their model and coverage
+ *   extras.c  the optional faults of a seed; reach.c its rare states
+ *   extents.c checks after truncations and compactions
  *   volumes.h lists the files of --volumes
  *   witness.c the order of things: every log entry as it is applied, against a model that knows POSIX, and histories
  *
@@ -35,7 +37,9 @@
 #include "client/fs/locktab.h"
 #include "rpc/codec.h"
 #include "selftests/lib/c/shard_world.h"
+#include "selftests/sim/extras.h"
 #include "selftests/sim/intents.h"
+#include "selftests/sim/reach.h"
 #include "selftests/sim/staged.h"
 #include "selftests/sim/volumes.h"
 #include "server/node/node_i.h"
@@ -340,7 +344,10 @@ struct simworld {
 	unsigned n_entries, cap_entries;
 	struct intent_history intents;
 	struct volumes volumes;
+	struct extras_state extras;
+	bool extents_rearranged;	/* by the entry that is being applied */
 	struct stats st;
+	uint64_t reached[RARE_STATES];
 	uint64_t hot;			/* an inode that is written through: more of that. 0: none */
 };
 extern struct simworld *W;
@@ -366,14 +373,17 @@ extern const char *const disk_kind_names[DISK_KINDS];
 struct options {
 	unsigned clients, servers;	/* clients 0: by the seed */
 	unsigned ms;			/* of virtual time with faults; 0: by the seed */
-	bool trace, full, powercut, snapshots, volumes;
+	bool trace, full, powercut, snapshots, volumes, basic;
 	enum disk_kind disk;
 };
 /* false: failed, and said so */
 bool world_run(uint64_t seed, const struct options *o, struct stats *sum, uint64_t *ret_trace);
 void server_start(struct server *s);
 void server_crash(struct server *s, enum cfs_sim_crash how);
+/* replaces its disk by an empty one, unless that could destroy the last copy of an object */
+void server_lose_disk(struct server *s);
 struct server *leader(void);	/* NULL: none */
+void check_contents(struct cfs_meta *m);
 
 /* liveness.c */
 void liveness_check(const char *after);

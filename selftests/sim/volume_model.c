@@ -7,6 +7,7 @@
  */
 #include "witness.h"
 
+#include "selftests/lib/c/states.h"
 #include "server/meta/cover/cover.h"
 
 #include <time.h>
@@ -45,12 +46,15 @@ bool volumes_report(void)
 		[EV_RECLAIMED] = "reclaimed",
 		[EV_EMPTIED] = "emptied file systems",
 	};
+	char state[64];
 	bool all = true;
 
 	printf("# volumes:");
 	for (enum event e = 0; e < EVENTS; e++) {
 		printf(" %" PRIu64 " %s%c", events[e], names[e], e + 1 < EVENTS ? ',' : '\n');
 		all &= events[e] != 0;
+		snprintf(state, sizeof(state), "volumes: %s", names[e]);
+		cfs_state_reached(state, events[e]);
 	}
 	return all;
 }

@@ -446,8 +446,10 @@ static void do_setattr(struct apply *a, struct errs *e)
 	if (valid & CFS_SA_GID)
 		in->extras.gid = cfs_le32_to_cpu(q->gid);
 	if (valid & CFS_SA_SIZE) {
-		if (size < in->size)
+		if (size < in->size) {
+			extents_shortened(a, in, size);
 			memset(content(in) + size, 0, in->size - size);
+		}
 		in->size = size;
 		bytes_changed(in);
 	}
@@ -729,6 +731,7 @@ static void do_relocate(struct apply *a)
 			return;
 		}
 		memcpy(bytes + len, o->bytes + cfs_le32_to_cpu(p[i].obj_off), n);
+		extents_relocated(cfs_le64_to_cpu(q->ino), cfs_le64_to_cpu(p[i].file_off), bytes + len, n);
 		len += n;
 		like.rotten |= o->rotten;
 		like.lost |= o->lost;
@@ -1073,17 +1076,20 @@ static void new_entry(struct cfs_meta *m, uint64_t index, const uint8_t *entry, 
 		}
 	}
 	staged_compare(m);
+	if (W->extents_rearranged && !W->failed)
+		extents_check(m, index);
+	W->extents_rearranged = false;
 	if (W->volumes.on && !W->failed)
 		volumes_entry_applied(m, index);
 	(void)len;
 }
 
-/* half of the seeds: an entry frees one extent, so that files here, too, are truncated in several */
+/* in most seeds an entry frees few extents, so that files here, too, are truncated in several */
 int __wrap_cfs_meta_open(const struct cfs_meta_params *p, struct cfs_meta **ret_meta, char *errbuf, size_t errlen)
 {
 	struct cfs_meta_params few = *p;
 
-	few.entry_extents = W->seed % 2 ? 1 : 0;
+	few.entry_extents = W->extras.entry_extents;
 	return __real_cfs_meta_open(&few, ret_meta, errbuf, errlen);
 }
 

@@ -47,4 +47,9 @@ void compare_inode(struct cfs_meta *m, struct inode *in, uint64_t index);
 /* When the record's request was first sent; 0 if its client has forgotten it. */
 uint64_t requested_ns(const struct apply *a);
 
+/* extents.c: the first two set W->extents_rearranged if the entry deserves the third */
+void extents_shortened(const struct apply *a, const struct inode *in, uint64_t size);
+void extents_relocated(uint64_t ino, uint64_t off, const uint8_t *bytes, uint32_t len);
+void extents_check(struct cfs_meta *m, uint64_t index);
+
 #endif

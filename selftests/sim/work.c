@@ -336,6 +336,13 @@ static bool flush_some(struct client_s *c, unsigned t)
 	return false;
 }
 
+static uint64_t new_size(uint64_t ino)
+{
+	if (W->extras.with[EXTRA_EXTENTS] && pick(4))
+		return pick((unsigned)inode_of(ino)->size + 1);
+	return pick(3) ? 0 : pick(9000);
+}
+
 static void truncate_to(struct client_s *c, unsigned t, uint64_t ino)
 {
 	struct thread *th = &c->th[t];
@@ -349,7 +356,7 @@ static void truncate_to(struct client_s *c, unsigned t, uint64_t ino)
 	}
 	th->dir = 0;
 	th->ino = ino;
-	mutate(c, t, CFS_OP_SETATTR, body_truncate(th->r.body, ino, pick(3) ? 0 : pick(9000)));
+	mutate(c, t, CFS_OP_SETATTR, body_truncate(th->r.body, ino, new_size(ino)));
 }
 
 static void busy(struct client_s *c, unsigned t)
@@ -368,6 +375,12 @@ static void busy(struct client_s *c, unsigned t)
 	th->cancelled = false;		/* and again, should it get lost */
 }
 
+/* a file that is rewritten for compaction mostly has one user, as that of a database has */
+static bool may_use(const struct client_s *c, uint64_t ino)
+{
+	return !W->extras.with[EXTRA_COMPACTION] || ino % W->n_clients == c->i || !pick(50);
+}
+
 static void choose(struct client_s *c, unsigned t)
 {
 	struct thread *th = &c->th[t];
@@ -376,6 +389,10 @@ static void choose(struct client_s *c, unsigned t)
 
 	if (W->pieces && pick(6))
 		dice = 72 + pick(21);
+	if (W->extras.with[EXTRA_EXTENTS] && pick(2))
+		dice = 70 + pick(23);	/* from truncations to flushes */
+	if (W->extras.with[EXTRA_COMPACTION] && some_file() && pick(20))
+		dice = 79 + pick(14);	/* writes and flushes: files must live long enough to become fragmented */
 	if (dice < 18) {
 		lookup(c, t);
 	} else if (dice < 28) {
@@ -409,7 +426,7 @@ static void choose(struct client_s *c, unsigned t)
 	} else if (dice < 88) {
 		th->dir = 0;
 		ino = some_file();
-		if (ino)
+		if (ino && may_use(c, ino))
 			data_start(c, t, W->hot && pick(2) ? W->hot : ino, dice >= 79);
 	} else if (dice < 93) {
 		flush_some(c, t);

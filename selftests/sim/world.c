@@ -5,7 +5,6 @@
  * what the witness has seen, and nothing else.
  */
 #include "sim_i.h"
-#include "selftests/lib/c/raft_check.h"
 #include "server/cluster/nodes/mark_file.h"
 #include "server/meta/db/proof.h"
 
@@ -193,6 +192,8 @@ void server_crash(struct server *s, enum cfs_sim_crash how)
 	if (!s->node)
 		return;
 	note_cuts(s);
+	reach_if(!W->over && W->n_staged, RARE_CRASH_WHILE_STAGED);
+	reach_if(s->started && s->node->root->restoring, RARE_CRASH_WHILE_RESTORING);
 	trace("server %u %s", s->i, how == CFS_SIM_POWER ? "loses power" : "is killed");
 	cfs_sim_node_crash(s->sn, how);
 	cfs_node_stop(s->node, on_stopped);
@@ -406,7 +407,7 @@ static bool a_copy_is_lost(void)
 }
 
 /* a server of several gets an empty disk in the place of its own: once, as each object has two copies */
-static void disk_lost(struct server *s)
+void server_lose_disk(struct server *s)
 {
 	if (a_copy_is_lost())
 		return;
@@ -489,7 +490,7 @@ static void weather(void *arg)
 		if (W->n_servers == 1 || (pick(3) && !a_copy_is_lost()))
 			rot(s);
 		else if (!W->full && s->zones_failed == 0)
-			disk_lost(s);
+			server_lose_disk(s);
 	} else if (dice < 94) {
 		if (s->node && s->started && cfs_sim_node_alive(s->sn))
 			cfs_node_checkpoint(s->node);
@@ -599,6 +600,7 @@ static bool change_done(void *arg)
 static void clear_up(void)
 {
 	W->calm_down = true;
+	extras_end();
 	for (unsigned i = 0; i < W->n_servers; i++) {
 		cfs_sim_net_isolate(W->servers[i].sn, false);
 		cfs_sim_disk_faults(W->servers[i].disk, &(struct cfs_sim_faults){ 0 });
@@ -743,7 +745,7 @@ static void check_objects(const struct server *s)
 }
 
 /* what the state says of a file's bytes is what the model has */
-static void check_contents(struct cfs_meta *m)
+void check_contents(struct cfs_meta *m)
 {
 	static uint8_t out[CFS_BODY_MAX] __attribute__((aligned(8)));
 	static uint8_t data[FILE_MAX];
@@ -755,7 +757,7 @@ static void check_contents(struct cfs_meta *m)
 		const uint8_t *p = out + sizeof(rep);
 		uint32_t len = 0;
 
-		if (!in->exists || !S_ISREG(in->mode))
+		if (!in->exists || !S_ISREG(in->mode) || !in->nlink)	/* only its holders can open an orphan */
 			continue;
 		if (cfs_meta_read(m, CFS_OP_OPEN, 0, &q, sizeof(q), out, &len)) {
 			fail("inode %" PRIu64 " cannot be opened", in->ino);
@@ -924,7 +926,8 @@ static void begin(uint64_t seed, const struct options *o)
 	W->pieces = seed % 3 == 2 && o->servers == 1;
 	W->staging = seed % 7 < 5;
 	witness_init();
-	cfs_raft_check_begin(&(struct cfs_raft_observer){ .fail = fail });
+	extras_choose(o->basic);
+	cfs_raft_check_begin(&(struct cfs_raft_observer){ .fail = fail, .promised = extras_promised });
 	if (o->volumes)
 		volumes_begin();
 	for (unsigned i = 0; i < W->n_servers; i++) {
@@ -995,6 +998,7 @@ bool world_run(uint64_t seed, const struct options *o, struct stats *sum, uint64
 	}
 	until = now() + (o->ms ? o->ms : 3000 + pick(6000)) * MS;
 	cfs_sim_at(W->sim, now() + (o->powercut ? 100 : 1000) * MS, weather, NULL);
+	extras_start();
 	if (W->change != CHANGE_DONE)
 		cfs_sim_at(W->sim, now() + cfs_sim_between(W->sim, 0, 4000 * MS), administer, NULL);
 	while (now() < until && !W->failed && cfs_sim_step(W->sim))
@@ -1002,6 +1006,7 @@ bool world_run(uint64_t seed, const struct options *o, struct stats *sum, uint64
 	if (!W->failed)
 		finish();
 	ok = !W->failed;
+	reach_report();
 	*sum = W->st;
 	*ret_trace = cfs_sim_trace(W->sim);
 	end();

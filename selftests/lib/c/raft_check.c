@@ -27,6 +27,7 @@ enum rare_state {
 	RARE_LEADER_WITH_UNCOMMITTED,
 	RARE_DISK_LOST,
 	RARE_ELECTION_AFTER_LOSS,
+	RARE_ELECTION_DURING_CATCH_UP,
 	RARE_RESTART_AFTER_LOSS,
 	RARE_STATES
 };
@@ -43,6 +44,7 @@ static const char *const rare_names[RARE_STATES] = {
 	[RARE_LEADER_WITH_UNCOMMITTED] = "raft: a new leader inherits uncommitted entries",
 	[RARE_DISK_LOST] = "raft: committed entries are lost with a disk",
 	[RARE_ELECTION_AFTER_LOSS] = "raft: a member is asked to vote after losing its disk",
+	[RARE_ELECTION_DURING_CATCH_UP] = "raft: it is asked with a part of its log restored",
 	[RARE_RESTART_AFTER_LOSS] = "raft: a second crash after a lost disk",
 };
 
@@ -260,7 +262,7 @@ static void check_acknowledgement(struct member *m, uint64_t index)
 	if (index > m->acknowledged) {
 		checker.reached[RARE_ACKNOWLEDGEMENT_WHILE_WRITING] +=
 			index < cfs_raft_log_last(m->log);
-		announce(m, CFS_PROMISE_ACKNOWLEDGEMENT);
+		announce(m, m->owed ? CFS_PROMISE_PARTIAL_LOG : CFS_PROMISE_ACKNOWLEDGEMENT);
 	}
 	m->acknowledged = index;
 }
@@ -305,10 +307,12 @@ static void check_candidacy(struct member *m, uint64_t to, const struct raft_req
 
 	checker.reached[RARE_STALE_CANDIDATE] +=
 		is_behind(log_of(request), checker.groups[m->group].commit);
-	if (request->pre_vote)
-		return;
-	checker.reached[RARE_ELECTION_AFTER_LOSS] += voter && voter->owed;
-	check_vote(m, (struct vote){ request->term, m->id }, log_of(request));
+	if (voter && voter->owed)
+		checker.reached[cfs_raft_disk_last(&voter->disk).index ?
+					RARE_ELECTION_DURING_CATCH_UP :
+					RARE_ELECTION_AFTER_LOSS]++;
+	if (!request->pre_vote)
+		check_vote(m, (struct vote){ request->term, m->id }, log_of(request));
 }
 
 static void check_message(struct member *m, const struct raft_message *message)
@@ -476,11 +480,12 @@ WRAP(int, raft_step, struct raft *raft, struct raft_event *event, struct raft_up
 	const bool has_led = raft_state(raft) == RAFT_LEADER;
 	int rc;
 
-	if (m && cfs_raft_log_last(m->log) >= m->owed)
-		m->owed = 0;
 	if (m && event->type == RAFT_RECEIVE && event->receive.message->type == RAFT_REQUEST_VOTE)
 		m->candidate_log = log_of(&event->receive.message->request_vote);
 	rc = __real_raft_step(raft, event, update);
+	/* Its own copy need not be durable yet: a quorum without it has those entries again. */
+	if (m && raft->commit_index >= m->owed)
+		m->owed = 0;
 	if (!m || raft_state(raft) != RAFT_LEADER)
 		return rc;
 	if (!has_led)

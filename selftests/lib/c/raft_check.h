@@ -15,6 +15,7 @@
 
 enum cfs_raft_promise {
 	CFS_PROMISE_ACKNOWLEDGEMENT, /* a follower reports new entries as stored */
+	CFS_PROMISE_PARTIAL_LOG, /* the same, while it still lacks entries that it has lost */
 	CFS_PROMISE_COMMIT, /* a leader is about to apply entries, and to answer their requests */
 	CFS_PROMISE_VOTE,
 	CFS_PROMISES
