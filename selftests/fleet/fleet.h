@@ -86,6 +86,7 @@ struct object {
 	bool written_in_isolation; /* to a server that a fault had already made unreachable */
 	bool misread; /* a drive has been made to misread it */
 	bool relocated; /* compaction may have replaced it */
+	bool staged; /* the log has it, and its targets need not */
 	bool doomed; /* more of it has been destroyed than its redundancy covers */
 };
 
@@ -369,6 +370,7 @@ void scenario_uncommitted_replica(uint64_t seed);
 void scenario_fill(uint64_t seed);
 
 /* search/course.c: @nodes as above */
+extern bool search_stays_basic; /* no seed has a feature from BASIC_FEATURES on */
 void scenario_search(uint64_t seed, unsigned nodes);
 /* search/record.c: the rare states that the seeds so far have reached */
 void search_print_reached(void);

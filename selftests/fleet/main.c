@@ -11,7 +11,7 @@
 static const char usage[] =
 	"usage: fleet [options]\n"
 	"  --start N    the first seed (1)\n"
-	"  --seeds N    how many seeds to run with faults (1, or 0 with the last three options)\n"
+	"  --seeds N    how many seeds to run with faults (1, or 0 with the last four options)\n"
 	"  --nodes N    3 to 50 nodes; by default the seed chooses\n"
 	"  --s3         with an S3 tier; from 60 seeds on, each of its steps must see a crash\n"
 	"  --operator   make mistakes with disks and state directories; fill disks every fourth seed\n"
@@ -21,16 +21,18 @@ static const char usage[] =
 	"  --split      split the placement groups meanwhile\n"
 	"  --search     the operations search, on 1 to 24 nodes; from 1000 seeds, it must reach\n"
 	"               every rare state\n"
+	"  --basic      search without staging, slow links, repeated questions and lost journals\n"
 	"  --plain      never encrypt the bucket, as half of the seeds do\n"
 	"  --replay     run each seed twice, and compare the events\n"
 	"  --trace      print every event, and the servers' logs\n"
 	"  --directed   run the directed tests of recovery\n"
+	"  --scrub      run only those of the scrub\n"
 	"  --costs      test that costs do not grow from 5 to 50 nodes\n"
 	"  --report     the same, and print them\n";
 
 struct options {
 	uint64_t start, seeds, nodes;
-	bool s3, mistakes, fill, split, gray, search, replay, directed, costs, report;
+	bool s3, mistakes, fill, split, gray, search, replay, directed, scrub, costs, report;
 };
 
 static unsigned tests, failures;
@@ -70,12 +72,13 @@ static void run_seed(uint64_t seed, const struct options *o)
 		 o->gray     ? gray_summary() :
 			       "");
 	if (world->failed)
-		printf("# to replay: fleet --trace --start %" PRIu64 " --nodes %u%s%s%s\n", seed,
+		printf("# to replay: fleet --trace --start %" PRIu64 " --nodes %u%s%s%s%s\n", seed,
 		       world->shape.nodes, o->s3 ? " --s3" : "", o->mistakes ? " --operator" : "",
 		       o->search ? " --search" :
 		       o->gray	 ? " --gray" :
 		       o->split	 ? " --split" :
-				   "");
+				   "",
+		       search_stays_basic ? " --basic" : "");
 	result(world_end(), text);
 	if (!o->replay)
 		return;
@@ -109,8 +112,6 @@ static void run_move_tests(uint64_t seed)
 	result(world_end(), "a group that is cleaned and moved at once leaves no stray");
 	scenario_uncommitted_replica(seed);
 	result(world_end(), "health waits for the replicas of uncommitted objects");
-	scenario_scrub_after_fill(seed);
-	result(world_end(), "the scrub of a target that has just been filled goes on");
 	scenario_misread_during_drain(seed, true);
 	result(world_end(), "a drain goes on around an unreadable object, and keeps it");
 	scenario_misread_during_drain(seed, false);
@@ -125,6 +126,14 @@ static void run_move_tests(uint64_t seed)
 	result(world_end(), "health says that a backup has aged out after eight days");
 	scenario_repeated_pull(seed);
 	result(world_end(), "failed pulls are repeated while their group's repair goes on");
+}
+
+static void run_scrub_tests(uint64_t seed)
+{
+	scenario_scrub_after_fill(seed);
+	result(world_end(), "the scrub of a target that has just been filled goes on");
+	scenario_drive_budget(seed);
+	result(world_end(), "each drive scrubs within its budget, and health reports a delay");
 }
 
 static bool parse_number(const char *text, uint64_t min, uint64_t max, uint64_t *ret)
@@ -152,9 +161,11 @@ static bool parse_options(int argc, char **argv, struct options *o)
 						 { "gray", no_argument, NULL, 'g' },
 						 { "search", no_argument, NULL, 'O' },
 						 { "plain", no_argument, NULL, 'P' },
+						 { "basic", no_argument, NULL, 'B' },
 						 { "replay", no_argument, NULL, 'p' },
 						 { "trace", no_argument, NULL, 't' },
 						 { "directed", no_argument, NULL, 'd' },
+						 { "scrub", no_argument, NULL, 'u' },
 						 { "costs", no_argument, NULL, 'c' },
 						 { "report", no_argument, NULL, 'r' },
 						 { "help", no_argument, NULL, 'h' },
@@ -178,9 +189,11 @@ static bool parse_options(int argc, char **argv, struct options *o)
 		o->search |= c == 'O';
 		o->replay |= c == 'p';
 		o->directed |= c == 'd';
+		o->scrub |= c == 'u';
 		o->costs |= c == 'c' || c == 'r';
 		o->report |= c == 'r';
 		bucket_stays_plain |= c == 'P';
+		search_stays_basic |= c == 'B';
 		tracing |= c == 't';
 	}
 	if (optind < argc)
@@ -201,7 +214,7 @@ int main(int argc, char **argv)
 
 	if (!parse_options(argc, argv, &o))
 		return 2;
-	if (!o.seeds && !o.directed && !o.costs)
+	if (!o.seeds && !o.directed && !o.scrub && !o.costs)
 		o.seeds = 1;
 	cfs_log_init("fleet", tracing ? NULL : "/dev/null", CFS_LOG_INFO);
 	for (uint64_t i = 0; i < o.seeds; i++) {
@@ -229,12 +242,11 @@ int main(int argc, char **argv)
 		scenario_collision(o.start);
 		result(world_end(), "a map's log entry is not taken for a client's");
 		run_move_tests(o.start);
-		scenario_drive_budget(o.start);
-		result(world_end(),
-		       "each drive scrubs within its budget, and health reports a delay");
 		scenario_rebuild_first(o.start);
 		result(world_end(), "a drain waits for a rebuild");
 	}
+	if (o.directed || o.scrub)
+		run_scrub_tests(o.start);
 	if (o.costs)
 		result(measure_costs(o.report), "costs do not grow with the cluster");
 	printf("1..%u\n", tests);

@@ -7,7 +7,7 @@
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
-search() { tap_from "$T_PROGS/../fleet/fleet" --search --plain --start "$1"; } # SEED
+search() { tap_from "$T_PROGS/../fleet/fleet" --search --basic --plain --start "$1"; } # SEED
 # These have met a repair across an election, a reservation during a drain, a drain that
 # ends the tolerance of a rack, and a bad block whose object is in the bucket.
 for seed in 1101 853 1347 1779; do search $seed; done

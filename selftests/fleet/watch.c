@@ -64,15 +64,18 @@ static bool is_beyond_map(const struct object *o)
 	       !cfs_map_locate(world->map, cfs_map_group(world->map, &o->oid), &group);
 }
 
-/* The search follows the trash at its own pace, and decides itself whether an expiry was right. */
-static bool has_just_expired(const struct object *o)
+/*
+ * The search follows the trash and the uploads of added shards at its own pace, and decides itself
+ * whether an expiry was right.
+ */
+static bool was_just_released(const struct object *o)
 {
 	const uint32_t shard = cfs_oid_shard(&o->oid);
 	const struct server *s = world->shape.search ? leader_of(shard) : NULL;
 	struct cfs_object_info info;
 
 	return s && (cfs_meta_object(member_of(s, shard)->replica.meta, &o->oid, &info) ||
-		     !info.referenced);
+		     !info.referenced || info.entry.blob);
 }
 
 void watch_now(void)
@@ -83,8 +86,8 @@ void watch_now(void)
 	bucket_watch();
 	for_each_object(o)
 	{
-		if (o->state == OBJECT_LIVE && !o->blob && !is_beyond_map(o) && check_object(o) &&
-		    !has_just_expired(o))
+		if (o->state == OBJECT_LIVE && !o->blob && !o->staged && !is_beyond_map(o) &&
+		    check_object(o) && !was_just_released(o))
 			overdue = o;
 	}
 	for_each_server(s)

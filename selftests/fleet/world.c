@@ -130,8 +130,6 @@ void world_create(uint64_t seed, const struct shape *shape)
 	trace("%u nodes, %u with metadata, %u copies, %u racks", shape->nodes, shape->metadata,
 	      shape->copies, shape->racks);
 	cfs_sim_net_tap(world->sim, count_message);
-	if (shape->search)
-		cfs_raft_check_begin(&(struct cfs_raft_observer){ .fail = fail });
 	for (unsigned i = 0; i < shape->nodes; i++)
 		server_create();
 }

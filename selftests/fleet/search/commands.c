@@ -7,6 +7,7 @@
 #define JOBS_MAX 6U
 #define REPEAT_NS (50 * MS)
 #define ANSWER_LIMIT_NS (40 * SECOND) /* without faults */
+#define CRAWLING_RATE (2 * CFS_KIB)
 #define SHARD_ACTION(action) ((enum cfs_member_action)(action))
 
 static struct job {
@@ -97,9 +98,10 @@ static void tick(void *arg)
 	update_join_lines();
 	for_each_server(s)
 	{
+		const uint64_t rate = s == search.crawling ? CRAWLING_RATE : search.drive_rate;
+
 		if (s->node)
-			cfs_tasks_set_rates(&s->node->tasks, 0,
-					    search.resting ? 0 : search.drive_rate);
+			cfs_tasks_set_rates(&s->node->tasks, 0, search.resting ? 0 : rate);
 	}
 	for (struct job *job = jobs; job < jobs + JOBS_MAX; job++)
 		if (job->name && now() >= job->due_ns)

@@ -37,6 +37,8 @@ int __wrap_cfs_shard_propose(struct cfs_shard *s, uint16_t opcode, const void *b
 {
 	if (opcode == CFS_LOG_RELOCATE)
 		note_relocation(body);
+	if (opcode == CFS_LOG_DESTAGED)
+		staging_check_release(body, len / sizeof(struct cfs_oid));
 	return __real_cfs_shard_propose(s, opcode, body, len);
 }
 // NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)

@@ -9,7 +9,12 @@
 
 #define ALWAYS FEATURES
 
+/* A leader stages only while the cluster has space for the most that can be staged. */
+#define STAGING_DISK_BYTES (96 * CFS_MIB)
+#define STAGING_FILES 12U /* such a cluster starts nearly empty */
+
 struct search search;
+bool search_stays_basic;
 
 static const struct {
 	const char *name;
@@ -31,6 +36,10 @@ static const struct {
 	[WITH_DESTRUCTION] = { "destruction", 50 },
 	[WITH_PROBES] = { "probes", 50 },
 	[WITH_COMPACTION] = { "compaction", 40 },
+	[WITH_STAGING] = { "staging", 20 },
+	[WITH_SLOW_LINKS] = { "slow-links", 30 },
+	[WITH_QUESTIONS] = { "questions", 40 },
+	[WITH_LOST_JOURNALS] = { "lost-journals", 25 },
 };
 
 #define WEIGHT_MAX 8U
@@ -62,6 +71,10 @@ static const struct event {
 	{ event_absence, WITH_OUTAGES, 2 },
 	{ event_fragment, WITH_COMPACTION, 6 },
 	{ event_abandon, WITH_DESTRUCTION, 2 },
+	{ event_stage, WITH_STAGING, 8 },
+	{ event_slow_link, WITH_SLOW_LINKS, 6 },
+	{ event_question_recovery, WITH_QUESTIONS, 6 },
+	{ event_election_after_loss, WITH_LOST_JOURNALS, 4 },
 };
 
 static unsigned below(struct cfs_rng *rng, unsigned n)
@@ -89,6 +102,12 @@ static struct cfs_s3_policy choose_policy(struct cfs_rng *rng)
 	return policy;
 }
 
+static void choose_features(struct cfs_rng *rng, enum feature first, enum feature end)
+{
+	for (enum feature feature = first; feature < end; feature++)
+		search.with[feature] = below(rng, 100) < features[feature].percent;
+}
+
 static void create_world(uint64_t seed, unsigned nodes)
 {
 	static struct cfs_s3_policy policy;
@@ -97,8 +116,7 @@ static void create_world(uint64_t seed, unsigned nodes)
 	unsigned dice;
 
 	cfs_rng_seed(&rng, seed);
-	for (enum feature feature = 0; feature < FEATURES; feature++)
-		search.with[feature] = below(&rng, 100) < features[feature].percent;
+	choose_features(&rng, 0, BASIC_FEATURES);
 	policy = choose_policy(&rng);
 	shape.s3 = search.with[WITH_S3] ? &policy : NULL;
 	shape.compacts = search.with[WITH_COMPACTION];
@@ -113,7 +131,13 @@ static void create_world(uint64_t seed, unsigned nodes)
 	shape.disk_bytes = (shape.uniform && shape.nodes < 8 ? 20 : 16) * CFS_MIB;
 	if (search.with[WITH_SHARDS])
 		shape.disk_bytes += 4 * CFS_MIB;
+	if (!search_stays_basic)
+		choose_features(&rng, BASIC_FEATURES, FEATURES);
+	if (search.with[WITH_STAGING])
+		shape.disk_bytes = STAGING_DISK_BYTES;
 	world_create(seed, &shape);
+	cfs_raft_check_begin(
+		&(struct cfs_raft_observer){ .fail = fail, .promised = election_promised });
 	world->outage = true; /* damage.c decides what may be lost */
 	world->down_out_ms = pick(2) ? 3000 + pick(5000) : 600000;
 	world->scrub_ms = pick(4) ? 0 : 30000;
@@ -193,14 +217,41 @@ static void populate(void)
 		fail("a new cluster takes no volume");
 		return;
 	}
-	space_fill_leaving(3 + pick(pick(3) ? 88 : 28));
+	for (unsigned i = 0; i < STAGING_FILES && search.with[WITH_STAGING]; i++)
+		files_write(&search.volumes[pick(search.n_volumes)], files_any_pool(),
+			    FILE_OBJECTS_MAX, WRITE_UNCOVERED);
+	if (!search.with[WITH_STAGING])
+		space_fill_leaving(3 + pick(pick(3) ? 88 : 28));
 	event_remove();
+}
+
+static bool is_basic(const struct event *e)
+{
+	return e->feature == ALWAYS || e->feature < BASIC_FEATURES;
+}
+
+/* The basic events come first in the table. */
+static unsigned count_events(void)
+{
+	unsigned count = 0;
+
+	for (const struct event *e = events; e < events + CFS_ARRAY_SIZE(events); e++)
+		count += !search_stays_basic || is_basic(e);
+	return count;
+}
+
+static void pause_for(uint64_t ns)
+{
+	if (search.with[WITH_QUESTIONS])
+		questions_ask_for(ns);
+	else
+		run_for(ns);
 }
 
 static void run_event(void)
 {
 	for (;;) {
-		const struct event *e = &events[pick(CFS_ARRAY_SIZE(events))];
+		const struct event *e = &events[pick(count_events())];
 
 		if ((e->feature == ALWAYS || search.with[e->feature]) &&
 		    pick(WEIGHT_MAX) < e->weight) {
@@ -220,6 +271,7 @@ void scenario_search(uint64_t seed, unsigned nodes)
 	record_begin();
 	io_begin();
 	damage_begin();
+	staging_begin();
 	create_world(seed, nodes);
 	arrange_racks();
 	describe();
@@ -227,7 +279,7 @@ void scenario_search(uint64_t seed, unsigned nodes)
 	if (start_cluster())
 		populate();
 	for (unsigned left = 8 + pick(16); left && !world->failed; left--) {
-		run_for(pick(pick(2) ? 100 : 3000) * MS);
+		pause_for(pick(pick(2) ? 100 : 3000) * MS);
 		run_event();
 	}
 	if (!world->failed && search.with[WITH_TRASH])
@@ -236,4 +288,5 @@ void scenario_search(uint64_t seed, unsigned nodes)
 		rest_and_verify();
 	if (world->failed)
 		record_print();
+	record_report_states();
 }

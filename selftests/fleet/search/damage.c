@@ -131,7 +131,8 @@ uint32_t damage_count_good(const struct object *o, struct drives without)
 
 bool damage_is_readable(const struct object *o, struct drives without)
 {
-	return o->blob || damage_count_good(o, without) >= cfs_pool_code(pool_of(o)).data;
+	return o->blob || o->staged ||
+	       damage_count_good(o, without) >= cfs_pool_code(pool_of(o)).data;
 }
 
 /* A move may end before new damage is noticed, so a slot counts only if no holder has any. */
@@ -161,6 +162,7 @@ void damage_replace_drive(uint32_t target, uint64_t down_ns)
 	outage_of_node(server_of(target), down_ns);
 	server_crash(server_of(target), CFS_SIM_POWER);
 	server_format(server_of(target), target / DISK_ID_STEP);
+	files_note_degraded();
 }
 
 static void spoil(struct object *o, const struct cfs_holder *h, struct spot spot)

@@ -148,28 +148,22 @@ static void give_up(struct user_file *f)
 	files_set_state(f, FILE_GONE);
 }
 
-static uint32_t commit(struct user_file *f)
+static struct cfs_extent extent_of(const struct user_file *f, uint64_t index)
 {
-	struct {
-		struct cfs_commit_req head;
-		struct cfs_commit_item item;
-		struct cfs_extent extents[FILE_OBJECTS_MAX];
-	} req = { .head.n = cfs_cpu_to_le32(1),
-		  .item = { .ino = cfs_cpu_to_le64(f->ino),
-			    .flags = cfs_cpu_to_le32(f->granted_bytes ? CFS_CI_COVERED : 0),
-			    .n_extents = cfs_cpu_to_le32(f->n_objects) } };
-	const size_t len = sizeof(req) - (FILE_OBJECTS_MAX - f->n_objects) * sizeof(req.extents[0]);
+	return (struct cfs_extent){ .file_off = cfs_cpu_to_le64(index * OBJECT_BYTES_MAX),
+				    .oid = f->objects[index]->oid,
+				    .len = cfs_cpu_to_le32(f->objects[index]->len),
+				    .obj_len = cfs_cpu_to_le32(f->objects[index]->len) };
+}
+
+/* @req: a COMMIT with one item. */
+static uint32_t send_commit(struct user_file *f, const void *req, size_t len)
+{
 	struct client *c = client_of(f->volume);
 	uint32_t status = ESTALE;
 
-	for (uint64_t i = 0; i < f->n_objects; i++)
-		req.extents[i] =
-			(struct cfs_extent){ .file_off = cfs_cpu_to_le64(i * OBJECT_BYTES_MAX),
-					     .oid = f->objects[i]->oid,
-					     .len = cfs_cpu_to_le32(f->objects[i]->len),
-					     .obj_len = cfs_cpu_to_le32(f->objects[i]->len) };
 	if (script_take_over(c) && c->session == cfs_le64_to_cpu(f->objects[0]->oid.owner))
-		status = script_ask(c, CFS_OP_COMMIT, &req, len);
+		status = script_ask(c, CFS_OP_COMMIT, req, len);
 	if (!status)
 		status = cfs_get_le32((const uint8_t *)script_reply() +
 				      sizeof(struct cfs_commit_rep));
@@ -184,6 +178,54 @@ static uint32_t commit(struct user_file *f)
 	return 0;
 }
 
+static uint32_t commit(struct user_file *f)
+{
+	struct {
+		struct cfs_commit_req head;
+		struct cfs_commit_item item;
+		struct cfs_extent extents[FILE_OBJECTS_MAX];
+	} req = { .head.n = cfs_cpu_to_le32(1),
+		  .item = { .ino = cfs_cpu_to_le64(f->ino),
+			    .flags = cfs_cpu_to_le32(f->granted_bytes ? CFS_CI_COVERED : 0),
+			    .n_extents = cfs_cpu_to_le32(f->n_objects) } };
+	const size_t len = sizeof(req) - (FILE_OBJECTS_MAX - f->n_objects) * sizeof(req.extents[0]);
+
+	for (uint64_t i = 0; i < f->n_objects; i++)
+		req.extents[i] = extent_of(f, i);
+	return send_commit(f, &req, len);
+}
+
+uint32_t files_stage(struct volume *v)
+{
+	static struct {
+		struct cfs_commit_req head;
+		struct cfs_commit_item item;
+		uint8_t bytes[OBJECT_BYTES_MAX];
+		struct cfs_extent extent;
+	} req;
+	struct user_file *f = NULL;
+	uint32_t status = create(v, &f);
+
+	if (status)
+		return status;
+	f->objects[0] = io_new_object(client_of(v), OBJECT_BYTES_MAX);
+	if (!f->objects[0])
+		return ENODEV;
+	f->n_objects = 1;
+	search.written_bytes += OBJECT_BYTES_MAX;
+	req.head = (struct cfs_commit_req){ .n = cfs_cpu_to_le32(1) };
+	req.item = (struct cfs_commit_item){ .ino = cfs_cpu_to_le64(f->ino),
+					     .flags = cfs_cpu_to_le32(CFS_CI_STAGE),
+					     .inline_len = cfs_cpu_to_le32(OBJECT_BYTES_MAX),
+					     .n_extents = cfs_cpu_to_le32(1) };
+	truth_bytes(f->objects[0], 0, req.bytes);
+	req.extent = extent_of(f, 0);
+	status = send_commit(f, &req, sizeof(req));
+	if (!status)
+		staging_follow(f->objects[0]);
+	return status;
+}
+
 static uint32_t first_target(const struct user_file *f)
 {
 	struct cfs_placement group;
@@ -193,9 +235,27 @@ static uint32_t first_target(const struct user_file *f)
 	return group.holders[0].target;
 }
 
+static bool lacks_replicas(const struct user_file *f)
+{
+	for (uint32_t i = 0; i < f->n_objects; i++)
+		if (damage_count_good(f->objects[i], NO_DRIVES) <
+		    world->map->pools[pool_of(f->objects[i])].width)
+			return true;
+	return false;
+}
+
+void files_note_degraded(void)
+{
+	for_each_file(f) f->degraded |= f->state == FILE_WRITTEN && lacks_replicas(f);
+}
+
 void files_commit(struct user_file *f)
 {
-	reach_if(!commit(f) && first_target(f) != f->first_target, RARE_COMMIT_AFTER_MOVE);
+	if (commit(f))
+		return;
+	reach_if(first_target(f) != f->first_target, RARE_COMMIT_AFTER_MOVE);
+	reach_if(f->degraded,
+		 lacks_replicas(f) ? RARE_COMMIT_BEFORE_REPAIR : RARE_COMMIT_AFTER_REPAIR);
 }
 
 /* A fault may take away the space that a grant has counted on, unless it came before the grant. */
@@ -253,6 +313,7 @@ uint32_t files_write(struct volume *v, enum cfs_pool_id pool, uint32_t n_objects
 	}
 	f->state = FILE_WRITTEN;
 	f->first_target = first_target(f);
+	f->degraded = lacks_replicas(f);
 	return mode == WRITE_UNCOMMITTED ? 0 : commit(f);
 }
 

@@ -66,14 +66,33 @@ static bool has_map(struct client *c)
 	return script_take_over(c) && (c->heard_epoch <= c->map->epoch || !script_fetch_map(c));
 }
 
+static void name_object(struct client *c, struct object *o, uint32_t pg)
+{
+	c->oid_seq++;
+	o->oid.owner = cfs_cpu_to_le64(c->session);
+	o->oid.seq = cfs_cpu_to_le64(pg * (1ULL << CFS_OID_PG_SHIFT) | c->oid_seq);
+}
+
+struct object *io_new_object(struct client *c, uint32_t len)
+{
+	struct object *o = &world->objects[world->n_objects];
+	uint32_t pg = 0;
+
+	CFS_ASSERT(world->n_objects < OBJECTS_MAX);
+	if (!has_map(c) || !choose_group(c->map, CFS_POOL_REPLICATED, &pg))
+		return NULL;
+	*o = (struct object){ .len = len, .state = OBJECT_UNSURE };
+	name_object(c, o, pg);
+	world->n_objects++;
+	return o;
+}
+
 static uint32_t write_to_group(struct client *c, struct object *o, uint32_t pg)
 {
 	struct cfs_placement group;
 
 	CFS_ASSERT(cfs_map_locate(c->map, pg, &group));
-	c->oid_seq++;
-	o->oid.owner = cfs_cpu_to_le64(c->session);
-	o->oid.seq = cfs_cpu_to_le64(pg * (1ULL << CFS_OID_PG_SHIFT) | c->oid_seq);
+	name_object(c, o, pg);
 	for (const struct cfs_holder *h = group.holders; h < group.holders + group.width; h++) {
 		uint32_t status = h->up ? script_write_replica(c, o, h) : 0;
 

@@ -12,7 +12,7 @@
 /* When each fault ends; 0: there is none. A node's own outage ends at its `back_ns`. */
 static struct {
 	struct node_faults {
-		uint64_t drive_ns[DISKS_MAX], absent_drive_ns, full_state_ns;
+		uint64_t drive_ns[DISKS_MAX], absent_drive_ns, full_state_ns, slow_link_ns;
 	} nodes[SERVERS_MAX];
 	uint64_t bucket_ns;
 } ends;
@@ -81,6 +81,10 @@ static void end_node_faults(struct server *s, uint64_t by_ns)
 	struct node_faults *faults = &ends.nodes[s->index];
 
 	has_ended(&faults->full_state_ns, by_ns);
+	if (has_ended(&faults->slow_link_ns, by_ns)) {
+		cfs_sim_net_lag(s->machine, 0);
+		cfs_sim_net_port(s->machine, &(struct cfs_sim_port){ 0 });
+	}
 	for (unsigned disk = 0; disk < s->n_disks; disk++)
 		if (has_ended(&faults->drive_ns[disk], by_ns))
 			cfs_sim_disk_faults(s->disks[disk], &(struct cfs_sim_faults){ 0 });
@@ -212,5 +216,25 @@ void event_shortage(void)
 	} else {
 		note("the state directory of node %u is full for %u ms", s->index, ms);
 		faults->full_state_ns = begin_fault(ms * MS);
+	}
+}
+
+void event_slow_link(void)
+{
+	const struct server *s = !pick(3) && leader() ? leader() : any_server();
+	const uint32_t ms = any_duration_ms(), lag_ms = pick(pick(3) ? 50 : 700);
+	const struct cfs_sim_port port = { .bytes_per_s = 256 * CFS_KIB << pick(4),
+					   .loss_ppm = pick(30000) };
+
+	reach_if(s == leader(), RARE_SLOW_LEADER);
+	reach_if(world->map->n_moves, RARE_SLOW_LINK_WHILE_MOVING);
+	ends.nodes[s->index].slow_link_ns = begin_fault(ms * MS);
+	if (pick(2)) {
+		note("the messages of node %u take %u ms longer, for %u ms", s->index, lag_ms, ms);
+		cfs_sim_net_lag(s->machine, lag_ms * MS);
+	} else {
+		note("the port of node %u passes %" PRIu64 " KiB/s and loses packets, for %u ms",
+		     s->index, port.bytes_per_s >> 10, ms);
+		cfs_sim_net_port(s->machine, &port);
 	}
 }

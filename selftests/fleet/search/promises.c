@@ -36,6 +36,13 @@ static struct drives drives_of(uint64_t nodes)
 	return (struct drives){ { nodes, nodes } };
 }
 
+/* Trash may just have expired, and objects may just have been uploaded. */
+static void refresh_model(void)
+{
+	space_observe();
+	bucket_watch();
+}
+
 /* An object of these pools that is readable only with those drives, or NULL. */
 static const struct object *find_victim(uint32_t pools, struct drives drives)
 {
@@ -45,8 +52,8 @@ static const struct object *find_victim(uint32_t pools, struct drives drives)
 		if (!is_promised(o) || !(pools >> pool_of(o) & 1) ||
 		    damage_is_readable(o, drives) || !damage_is_readable(o, NO_DRIVES))
 			continue;
-		space_observe(); /* its trash may just have expired */
-		if (is_promised(o))
+		refresh_model();
+		if (is_promised(o) && !damage_is_readable(o, drives))
 			return o;
 	}
 	return NULL;
@@ -181,8 +188,7 @@ static bool may_replace(uint32_t target)
 	return !admin_attempt(&question, why);
 }
 
-/* ok-to-stop approves a node that the cluster takes for down, because nobody uses it anyway. */
-static bool is_in_service(const struct server *s)
+bool promises_is_in_service(const struct server *s)
 {
 	follow_map();
 	for_each_target(t)
@@ -193,22 +199,66 @@ static bool is_in_service(const struct server *s)
 	return is_reachable(s);
 }
 
+const struct object *promises_find_dependant(const struct server *s)
+{
+	return find_victim(ALL_POOLS, drives_of(1ULL << s->index));
+}
+
+/* Moves are no obstacle to a stop. */
+static bool is_catching_up(const struct object *o, const struct server *s)
+{
+	struct cfs_placement group;
+	bool holds = false, lacks = false;
+
+	if (!is_promised(o) || o->blob || o->staged)
+		return false;
+	CFS_ASSERT(cfs_map_locate(world->map, cfs_oid_pg(&o->oid), &group));
+	for (const struct cfs_holder *h = group.holders; h < group.holders + group.width; h++) {
+		const struct cfs_oid stored = cfs_oid_stored(&o->oid, h->slot);
+		struct cfs_store *store = h->up ? store_of(h->target) : NULL;
+
+		if (server_of(h->target) == s)
+			holds = store && cfs_store_has(store, &stored);
+		else
+			lacks |= store && !cfs_store_has(store, &stored);
+	}
+	return holds && lacks && group.n_holders == group.width;
+}
+
+const struct object *promises_find_catching_up(const struct server *s)
+{
+	follow_map();
+	for_each_object(o)
+	{
+		if (!is_catching_up(o, s))
+			continue;
+		refresh_model();
+		if (is_catching_up(o, s))
+			return o;
+	}
+	return NULL;
+}
+
+static bool may_stop(const struct server *s)
+{
+	return is_reachable(s) && is_approved(s) && questions_check_approval(s);
+}
+
+bool promises_may_destroy(uint32_t target)
+{
+	return may_stop(server_of(target)) && may_replace(target);
+}
+
 void event_ok_to_stop(void)
 {
 	struct server *s = any_server();
 	const uint32_t target = s->index + pick(s->n_disks) * DISK_ID_STEP;
-	const struct object *victim;
 
-	if (!is_reachable(s) || !is_approved(s) || !is_in_service(s) ||
-	    now() < world->harmed_ns + NOTICE_NS)
+	if (!may_stop(s))
 		return;
 	note("ok-to-stop approves node %u, which stops", s->index);
 	world->counts.approved_stops++;
 	reach_if(world->map->n_moves, RARE_STOP_WHILE_MOVING);
-	victim = find_victim(ALL_POOLS, drives_of(1ULL << s->index));
-	if (victim)
-		fail("ok-to-stop approves node %u, which " OID_FORMAT " needs", s->index,
-		     OID_ARGS(victim->oid));
 	if (search.with[WITH_DESTRUCTION] && pick(2) && may_replace(target)) {
 		const bool for_good = s->n_disks == 1 && !is_metadata(s) && pick(2);
 

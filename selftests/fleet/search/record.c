@@ -2,6 +2,8 @@
 /* record.c - the short trace of a seed, and the rare states that all seeds have reached. */
 #include "search.h"
 
+#include "selftests/lib/c/states.h"
+
 #include <stdarg.h>
 
 #define LINES_MAX 64U
@@ -38,6 +40,17 @@ static const char *const rare_names[RARE_STATES] = {
 	[RARE_DRIVE_ABANDONED] = "a working drive that is abandoned",
 	[RARE_REBUILD_BLOCKED] = "a rebuild that does not fit",
 	[RARE_EXPIRY_IN_OUTAGE] = "trash that expires during a lasting outage",
+	[RARE_STAGED_WITHOUT_LEADER] = "a staged object whose shard has no leader",
+	[RARE_STAGED_WITH_HOLDER_DOWN] = "a staged object whose target is down",
+	[RARE_STAGED_WHILE_MOVING] = "a staged object while data moves",
+	[RARE_SLOW_LINK_WHILE_MOVING] = "a slow link while data moves",
+	[RARE_SLOW_LEADER] = "a leader behind a slow link",
+	[RARE_APPROVAL_DURING_FAULT] = "an approved stop during a fault",
+	[RARE_QUESTION_DURING_RECOVERY] = "ok-to-stop for a source of a recovery",
+	[RARE_QUESTION_AT_END_OF_RECOVERY] = "ok-to-stop for the last objects of a recovery",
+	[RARE_COMMIT_BEFORE_REPAIR] = "a late commit of an object that lacks a replica",
+	[RARE_COMMIT_AFTER_REPAIR] = "a late commit of an object that has been repaired",
+	[RARE_POINT_KEEPS_DEAD_BLOB] = "a dead blob that a recovery point keeps",
 };
 
 static unsigned seeds_reaching[RARE_STATES];
@@ -91,6 +104,12 @@ void reach_if(bool condition, enum rare_state state)
 {
 	seeds_reaching[state] += condition && !record.reached[state];
 	record.reached[state] |= condition;
+}
+
+void record_report_states(void)
+{
+	for (enum rare_state state = 0; state < RARE_STATES; state++)
+		cfs_state_reached(rare_names[state], record.reached[state]);
 }
 
 void search_print_reached(void)

@@ -172,6 +172,8 @@ static bool is_at_rest(void)
 	follow_map();
 	if (!commands_finish() || now() < search.commanded_ns + NOTICE_NS)
 		return NOT_YET("a command is running");
+	if (!staging_is_drained())
+		return NOT_YET("an object is still staged");
 	return all_are_up() && placement_is_final() && health_is_final();
 }
 

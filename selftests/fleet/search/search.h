@@ -14,6 +14,9 @@
  *   compaction.c files with holes, and the objects that replace theirs
  *   abandon.c    drives and drains that are given up
  *   promises.c   fails what health and ok-to-stop say can fail
+ *   questions.c  asks ok-to-stop at any time, and compares the answers with the truth
+ *   staging.c    files whose data the log holds at first
+ *   election.c   a leader that fails after another server has lost its journal
  *   rest.c       what must hold once the faults have ended
  *
  * An event runs the simulation until its requests are answered. Commands and faults go on in the
@@ -24,6 +27,8 @@
 
 #include "../bucket.h"
 #include "../script.h"
+
+#include "selftests/lib/c/raft_check.h"
 
 #include <claudefs/wire_volume.h>
 #include <jansson.h>
@@ -58,6 +63,11 @@ enum feature {
 	WITH_DESTRUCTION,
 	WITH_PROBES,
 	WITH_COMPACTION,
+	BASIC_FEATURES, /* New ones go below, where they do not alter the seeds of --basic. */
+	WITH_STAGING = BASIC_FEATURES,
+	WITH_SLOW_LINKS,
+	WITH_QUESTIONS,
+	WITH_LOST_JOURNALS,
 	FEATURES
 };
 
@@ -93,6 +103,17 @@ enum rare_state {
 	RARE_DRIVE_ABANDONED,
 	RARE_REBUILD_BLOCKED,
 	RARE_EXPIRY_IN_OUTAGE,
+	RARE_STAGED_WITHOUT_LEADER,
+	RARE_STAGED_WITH_HOLDER_DOWN,
+	RARE_STAGED_WHILE_MOVING,
+	RARE_SLOW_LINK_WHILE_MOVING,
+	RARE_SLOW_LEADER,
+	RARE_APPROVAL_DURING_FAULT,
+	RARE_QUESTION_DURING_RECOVERY,
+	RARE_QUESTION_AT_END_OF_RECOVERY,
+	RARE_COMMIT_BEFORE_REPAIR,
+	RARE_COMMIT_AFTER_REPAIR,
+	RARE_POINT_KEEPS_DEAD_BLOB,
 	RARE_STATES
 };
 
@@ -115,6 +136,7 @@ struct user_file {
 	uint64_t ino;
 	enum file_state state;
 	bool has_holes;
+	bool degraded; /* it has lacked a replica before its commit */
 	bool named; /* it may have a directory entry */
 	enum cfs_pool_id pool;
 	uint32_t snapshots; /* a bit for each one that has it */
@@ -132,6 +154,7 @@ struct search {
 	uint64_t written_bytes; /* in all, including reservations */
 	uint64_t expired_files; /* before their time */
 	uint64_t drive_rate; /* of recovery; a low one lets it last for several events */
+	const struct server *crawling; /* it recovers at a far lower rate still; or NULL */
 	bool resting; /* the rate is not limited meanwhile */
 	uint64_t warnings; /* in the previews of all commands */
 	bool pinned; /* some file may have to stay on flash */
@@ -176,6 +199,8 @@ void record_begin(void);
 /* Adds a line to the short trace. */
 void note(const char *format, ...) CFS_PRINTF(1, 2);
 void record_print(void);
+/* For selftests/choose_seeds.py. */
+void record_report_states(void);
 void reach_if(bool condition, enum rare_state state);
 
 /* io.c */
@@ -184,6 +209,8 @@ void io_begin(void);
 bool io_take_grant(struct client *c, uint64_t bytes);
 /* Tries several groups, as the real client does. Returns the last status. */
 uint32_t io_write(struct client *c, enum cfs_pool_id pool, uint32_t len, struct object **ret);
+/* Names a replicated object, and stores it nowhere. NULL without a session or a writable group. */
+struct object *io_new_object(struct client *c, uint32_t len);
 void io_delete(struct client *c, struct object *o);
 /* Asks each holder once, and fails the seed for wrong bytes. False: too few have answered. */
 bool io_read(const struct object *o);
@@ -204,6 +231,10 @@ enum cfs_pool_id files_any_pool(void);
 /* Returns 0, or the status that has stopped it. */
 uint32_t files_write(struct volume *v, enum cfs_pool_id pool, uint32_t n_objects,
 		     enum write_mode mode);
+/* Writes a file of one object with CFS_CI_STAGE. Returns the same. */
+uint32_t files_stage(struct volume *v);
+/* Marks the uncommitted files that lack a replica now. */
+void files_note_degraded(void);
 void files_commit(struct user_file *f);
 void files_remove(struct user_file *f);
 /* Also tells the file's objects whether anything keeps them. */
@@ -253,6 +284,7 @@ void outage_of_drive(uint32_t target, uint64_t for_ns);
 bool share_rack(const struct server *a, const struct server *b);
 void event_outage(void);
 void event_shortage(void);
+void event_slow_link(void);
 
 /* A set of drives: for each of a node's places, a bit for each node. */
 struct drives {
@@ -315,9 +347,38 @@ void event_abandon(void);
 /* promises.c */
 /* At rest. */
 void promises_check_spread(void);
+/* An object that is readable only with that node, or NULL. */
+const struct object *promises_find_dependant(const struct server *s);
+/* An object of that node which another of its targets has yet to get, or NULL. */
+const struct object *promises_find_catching_up(const struct server *s);
+/* ok-to-stop approves a node that the cluster takes for down, because nobody uses it anyway. */
+bool promises_is_in_service(const struct server *s);
+/* Asks, as an administrator would, whether the target's drive can be replaced at once. */
+bool promises_may_destroy(uint32_t target);
 void event_ok_to_stop(void);
 void event_tolerated_failure(void);
 void event_lone_drain(void);
+
+/* questions.c */
+/* False if the leader may not know of the latest fault yet, so that its answer proves nothing. */
+bool questions_check_approval(const struct server *s);
+/* Runs the simulation for at least that long. */
+void questions_ask_for(uint64_t ns);
+void event_question_recovery(void);
+
+/* staging.c */
+void staging_begin(void);
+/* Marks the object as staged, until its shard's leader no longer has it so. */
+void staging_follow(struct object *o);
+bool staging_is_drained(void);
+/* A leader proposes to drop these objects from its state. */
+void staging_check_release(const struct cfs_oid *oids, size_t count);
+void event_stage(void);
+
+/* election.c */
+/* For struct cfs_raft_observer. */
+void election_promised(uint64_t member, enum cfs_raft_promise promise);
+void event_election_after_loss(void);
 
 /* rest.c */
 /* NULL without a leader. */

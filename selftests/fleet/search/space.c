@@ -248,9 +248,21 @@ void space_observe(void)
 		fail("stored data fills the cluster, but its trash does not expire");
 }
 
+/* bucket_watch() checks the recovery points of shard 0. */
+static bool point_keeps_dead_blob(void)
+{
+	const struct cfs_replica *r = world->bucket ? leading_replica(0) : NULL;
+	struct cfs_blob blob;
+
+	return r && cfs_meta_tier(r->meta)->points[0].id &&
+	       cfs_meta_blobs_in(r->meta, CFS_BLOBS_DEAD, 0, &blob, 1) == 1 &&
+	       blob.since_index > cfs_meta_tier(r->meta)->points[0].index;
+}
+
 static void watch(void *arg)
 {
 	cfs_sim_at(world->sim, now() + WATCH_NS, watch, arg);
+	reach_if(point_keeps_dead_blob(), RARE_POINT_KEEPS_DEAD_BLOB);
 	follow_journals();
 	space_observe();
 }
