@@ -3,12 +3,14 @@
 #include "selftests/drives/fault.h"
 
 #include "base/base.h"
+#include "base/hash.h"
 
 #include <claudefs/disk.h>
 #include <inttypes.h>
 #include <stdio.h>
 
 #define BURST_OPS 7u
+#define HEADER_BYTES 128u /* about so much of a record's first block is in use */
 #define SECONDS_NS (5 * CFS_NSEC_PER_SEC)
 
 bool fault_is_active(const struct fault *f)
@@ -57,6 +59,26 @@ static void trace(const struct fault *f, const struct cfs_crashdev_op *op, bool 
 	       op->len, fails ? " FAILS" : "");
 }
 
+/* A bad block always has the same wrong bit. Otherwise each read has another one. */
+static struct cfs_crashdev_verdict misread(const struct fault *f, const struct cfs_crashdev_op *op)
+{
+	const bool fixed = f->shape->blocks;
+	const uint64_t luck = cfs_hash_u64(f->luck + (fixed ? 0 : f->ops));
+	const uint64_t len = fixed ? CFS_DISK_BLOCK : op->len;
+	const uint64_t at = (luck >> 8) % (luck >> 3 & 3 ? len : HEADER_BYTES);
+
+	return (struct cfs_crashdev_verdict){ .wrong_bits = (uint8_t)(1U << (luck & 7)),
+					      .wrong_offset =
+						      (fixed ? f->offset : op->offset) + at };
+}
+
+static enum harm harm_of(const struct fault_shape *shape, bool reads)
+{
+	if (reads)
+		return shape->silent ? HARM_WRONG_BIT : HARM_READ_ERROR;
+	return shape->applied ? HARM_LOST_COMPLETION : HARM_WRITE_ERROR;
+}
+
 struct cfs_crashdev_verdict fault_judge(void *arg, const struct cfs_crashdev_op *op)
 {
 	const bool reads = op->op == CFS_DEV_READ || op->op == CFS_CRASHDEV_REPORT;
@@ -66,12 +88,16 @@ struct cfs_crashdev_verdict fault_judge(void *arg, const struct cfs_crashdev_op 
 	if (f->ops == f->first_op)
 		begin(f, op);
 	fails = (reads ? f->shape->reads : f->shape->changes) &&
-		fault_touches(f, op->offset, op->len);
+		fault_touches(f, op->offset, op->len) && (!f->shape->silent || op->len);
 	if (f->trace)
 		trace(f, op, fails);
 	f->ops++;
 	f->blocking += op->blocking;
 	f->failed += fails;
 	f->failed_reads += fails && reads;
-	return (struct cfs_crashdev_verdict){ fails ? f->err : 0, f->shape->applied };
+	f->hits[harm_of(f->shape, reads)][f->activity] += fails;
+	if (fails && f->shape->silent)
+		return misread(f, op);
+	return (struct cfs_crashdev_verdict){ .err = fails ? f->err : 0,
+					      .applied = f->shape->applied };
 }

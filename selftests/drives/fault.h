@@ -18,20 +18,42 @@ struct fault_shape {
 	enum fault_span span;
 	bool reads, changes; /* the operations that fail */
 	bool applied; /* a failed change takes effect */
+	bool silent; /* a read does not fail, but has a wrong bit */
 	uint32_t blocks; /* the size of the bad range, or 0 for the whole drive */
 };
 
 /* Where a bad range begins, within the operation. */
 enum fault_place { PLACE_FIRST, PLACE_SECOND, PLACE_MIDDLE, PLACE_LAST, PLACES };
 
+enum harm { HARM_READ_ERROR, HARM_WRITE_ERROR, HARM_LOST_COMPLETION, HARM_WRONG_BIT, HARMS };
+
+/* What the store has been asked to do when a fault strikes. */
+enum activity {
+	ACTIVITY_FORMAT,
+	ACTIVITY_START,
+	ACTIVITY_LOAD,
+	ACTIVITY_VOTE,
+	ACTIVITY_APPEND,
+	ACTIVITY_SNAPSHOT,
+	ACTIVITY_WRITE,
+	ACTIVITY_READ,
+	ACTIVITY_DELETE,
+	ACTIVITY_IDLE,
+	ACTIVITY_STOP,
+	ACTIVITIES
+};
+
 struct fault {
 	const struct fault_shape *shape;
 	uint32_t first_op;
 	enum fault_place place;
 	int err;
+	uint64_t luck; /* it chooses the wrong bits */
 	bool trace;
+	uint64_t (*hits)[ACTIVITIES]; /* by harm */
 
 	struct cfs_clock *clock;
+	enum activity activity;
 	uint32_t ops, failed, failed_reads, blocking; /* counts of operations */
 	bool begun, ended;
 	uint64_t begun_ns, offset;

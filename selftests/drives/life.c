@@ -14,6 +14,7 @@
 #define SEGMENTS 28u
 #define SEGMENT_BYTES (1u << 20)
 #define HANG_NS (600 * CFS_NSEC_PER_SEC)
+#define WRITES_AT_CUT 3u
 #define TURNS_MAX 1000000u
 #define RECOVERY_S 90u /* after a fault, for all space to return */
 
@@ -41,17 +42,23 @@ void life_request_ended(struct life *l, int err)
 	l->err = err;
 }
 
-int life_wait(struct life *l)
+/* Until at most so many requests are pending. */
+static void wait_until(struct life *l, uint32_t pending)
 {
 	const uint64_t limit_ns = cfs_clock_boot_ns(l->fault.clock) + HANG_NS;
 	const uint32_t blocking = l->fault.blocking;
 
-	for (uint32_t turns = 0; l->pending; turns++)
+	for (uint32_t turns = 0; l->pending > pending; turns++)
 		if (!cfs_crashdev_turn(l->cd) || turns == TURNS_MAX ||
 		    cfs_clock_boot_ns(l->fault.clock) > limit_ns)
 			life_fail("a request never ends");
 	if (l->fault.blocking != blocking)
 		life_fail("a device command blocks the store's thread");
+}
+
+int life_wait(struct life *l)
+{
+	wait_until(l, 0);
 	return l->err;
 }
 
@@ -69,6 +76,7 @@ static void idle(struct life *l, uint32_t seconds)
 {
 	struct alarm alarm = { .timer.fn = wake, .life = l };
 
+	l->fault.activity = ACTIVITY_IDLE;
 	l->pending++;
 	cfs_timer_set(l->fault.clock, &alarm.timer,
 		      cfs_clock_boot_ns(l->fault.clock) + seconds * CFS_NSEC_PER_SEC);
@@ -106,6 +114,9 @@ static void prepare(struct life *l)
 	l->pattern = (const uint8_t *)pattern;
 	l->cd = d->cd;
 	l->fault.clock = cfs_crashdev_clock(l->cd);
+	l->fault.hits = l->reached->hits;
+	l->kept_index = 1;
+	cfs_rng_seed(&l->rng, l->seed * DRIVE_KINDS + l->kind);
 	cfs_crashdev_start(l->cd, &d->blank, &d->blank);
 	cfs_crashdev_reseed(l->cd, l->seed);
 	cfs_crashdev_judge(l->cd, fault_judge, &l->fault);
@@ -154,6 +165,7 @@ static void open_store(struct life *l)
 	bool misread;
 	int rc;
 
+	l->fault.activity = ACTIVITY_START;
 	/* The crash device only imitates helper threads, and a start would create real ones. */
 	drives[l->kind].ops.flags = 0;
 	rc = cfs_store_peek(p.dev, &peek, why, sizeof(why));
@@ -168,6 +180,8 @@ static void open_store(struct life *l)
 	l->start_failed_io = l->fault.failed != before.failed;
 	l->unread = !rc && misread && l->st->suspect;
 	l->orphans |= l->unread;
+	if (l->unread && l->fault.shape->silent)
+		objects_forget_torn(l);
 }
 
 static bool start(struct life *l)
@@ -177,13 +191,13 @@ static bool start(struct life *l)
 		log_open(l);
 	l->fault.ended |= l->fault.begun && l->fault.shape->span == SPAN_START;
 	if (!l->st) {
-		l->reached[RARE_START_REFUSED]++;
+		l->reached->states[RARE_START_REFUSED]++;
 		idle(l, RECOVERY_S);
 		return false;
 	}
-	l->reached[RARE_INDEX_LOADED] += l->st->saved.log.chunks != 0;
-	l->reached[RARE_READ_ONLY] += l->st->failed;
-	l->reached[RARE_UNREAD] += l->unread;
+	l->reached->states[RARE_INDEX_LOADED] += l->st->saved.log.chunks != 0;
+	l->reached->states[RARE_READ_ONLY] += l->st->failed;
+	l->reached->states[RARE_UNREAD] += l->unread;
 	if (l->st->failed && (!l->start_failed_io || l->fault.shape->blocks == 1))
 		life_fail("a writable drive is opened read-only");
 	objects_verify(l);
@@ -195,6 +209,12 @@ static bool is_out_of_use(const struct cfs_seg *s)
 	if (s->state == CFS_SS_SEALED)
 		return !cfs_seg_listed(s) || cfs_seg_kept(s) || s->flags & CFS_SF_ACTIVE;
 	return s->state == CFS_SS_BAD || s->state == CFS_SS_BUSY;
+}
+
+/* After a checksum error, the cleaner waits for the repair of the object, or for the next start. */
+static bool awaits_repair(const struct life *l, const struct cfs_seg *s)
+{
+	return l->fault.shape->silent && s->state == CFS_SS_SEALED && s->rot_live;
 }
 
 /* A running store recovers by itself, except from what its start could not read or flush. */
@@ -210,7 +230,7 @@ static void verify_recovery(struct life *l)
 		return;
 	idle(l, RECOVERY_S);
 	for (uint32_t seg = 0; seg < l->st->n_segs; seg++)
-		lost += is_out_of_use(&l->st->segs[seg]);
+		lost += is_out_of_use(&l->st->segs[seg]) && !awaits_repair(l, &l->st->segs[seg]);
 	if (lost > bad_blocks)
 		life_fail("%u segments stay out of use", lost);
 	for (uint32_t tries = 0; tries <= bad_blocks; tries++) {
@@ -221,37 +241,46 @@ static void verify_recovery(struct life *l)
 	life_fail("the store takes no more writes");
 }
 
+static uint32_t pick(struct life *l, uint32_t n)
+{
+	return (uint32_t)cfs_rng_below(&l->rng, n);
+}
+
 static void work(struct life *l)
 {
 	const uint32_t first = l->n_objects;
+	const uint32_t behind = pick(l, 4), trailing = pick(l, 2) ? 0 : pick(l, 4);
 
 	write_label(l);
-	log_append(l, 3);
+	log_append(l, 3 + pick(l, 4));
 	for (uint32_t count = 2; count <= 5; count++) {
 		objects_create(l, count);
 		life_wait(l);
 	}
-	l->reached[RARE_SEGMENT_FAILED] += l->st->n_spoilt != 0;
+	l->reached->states[RARE_SEGMENT_FAILED] += l->st->n_spoilt != 0;
 	objects_delete(l, first, 3);
-	log_snapshot(l);
+	log_snapshot(l, behind, trailing);
 	log_append(l, 2);
 	idle(l, 6);
 	objects_replace(l, l->n_objects - 1);
 	objects_create(l, 2);
 	life_wait(l);
-	l->reached[RARE_MOVED] += l->st->bytes_moved != 0;
+	l->reached->states[RARE_MOVED] += l->st->bytes_moved != 0;
 	verify_recovery(l);
 }
 
-/* The power fails during some writes. */
+/* The power fails during some writes, or as soon as one of them is acknowledged. */
 static void crash(struct life *l)
 {
 	const uint64_t luck = cfs_hash_u64(l->seed << 8 | l->n_objects);
+	const uint32_t unacknowledged = pick(l, 2) ? WRITES_AT_CUT : pick(l, WRITES_AT_CUT);
 	struct cfs_image *cut = &drives[l->kind].cut;
 
-	objects_create(l, 3);
+	objects_create(l, WRITES_AT_CUT);
 	for (uint64_t turns = luck % 3; turns; turns--)
 		cfs_crashdev_turn(l->cd);
+	wait_until(l, unacknowledged);
+	l->reached->states[RARE_CUT_AT_ACKNOWLEDGEMENT] += l->pending < WRITES_AT_CUT && !l->err;
 	objects_note_places(l);
 	cfs_crashdev_image(l->cd, cfs_crashdev_now(l->cd),
 			   (enum cfs_crash_mode)(luck % CFS_CRASH_MODES), luck, cut);
@@ -269,6 +298,7 @@ static void stopped(void *arg)
 
 static void stop(struct life *l)
 {
+	l->fault.activity = ACTIVITY_STOP;
 	l->pending++;
 	cfs_store_stop(l->st, stopped, l);
 	life_wait(l);
@@ -287,7 +317,7 @@ static void verify_space(struct life *l)
 	for (uint32_t tries = 0; tries <= allowed; tries++)
 		objects_delete(l, 0, 0);
 	log_append(l, 1);
-	log_snapshot(l);
+	log_snapshot(l, 0, 0);
 	idle(l, RECOVERY_S);
 	for (const struct cfs_seg *s = l->st->segs; s < l->st->segs + l->st->n_segs; s++)
 		occupied += is_out_of_use(s) || (s->state == CFS_SS_SEALED && !s->tombs);

@@ -6,25 +6,14 @@
 #ifndef CFS_SELFTESTS_DRIVES_LIFE_H
 #define CFS_SELFTESTS_DRIVES_LIFE_H
 
-#include "selftests/drives/fault.h"
+#include "base/rng.h"
+#include "selftests/drives/reach.h"
 #include "server/store/journal_i.h"
 
 #define LIFE_OBJECTS 96u
 #define LIFE_PATTERN_BYTES (1u << 20)
 
 enum drive_kind { DRIVE_PLAIN, DRIVE_INDEXED, DRIVE_ZONED, DRIVE_KINDS };
-
-enum rare_state {
-	RARE_MOVED,
-	RARE_INDEX_LOADED,
-	RARE_START_REFUSED,
-	RARE_JOURNAL_REFUSED,
-	RARE_READ_ONLY,
-	RARE_UNREAD,
-	RARE_SEGMENT_FAILED,
-	RARE_REPAIRED,
-	RARE_STATES
-};
 
 enum object_state { OBJECT_ABSENT, OBJECT_UNCERTAIN, OBJECT_STORED };
 
@@ -45,7 +34,7 @@ struct life {
 	enum drive_kind kind;
 	uint64_t seed;
 	struct fault fault;
-	uint64_t *reached; /* by rare_state */
+	struct reached *reached;
 
 	const uint8_t *pattern; /* all content is a part of it */
 	struct cfs_crashdev *cd;
@@ -59,7 +48,11 @@ struct life {
 	struct object objects[LIFE_OBJECTS];
 	uint32_t n_objects;
 	uint64_t last_index, snapshot_index, term; /* acknowledged */
+	uint64_t vouched_index, vouched_snapshot_index; /* the same before the last record */
+	uint64_t attempted_index; /* of the last snapshot, acknowledged or not */
+	uint64_t kept_index; /* no snapshot has let the journal drop this entry, or a later one */
 	uint64_t loaded_index;
+	struct cfs_rng rng; /* of the requests, which are the same in each life of a seed */
 };
 
 /* Returns the number of operations at which a fault can begin. Exits on a violation. */
@@ -76,13 +69,16 @@ void objects_delete(struct life *l, uint32_t first, uint32_t keep_every);
 /* Deletes an object and writes it again, as a repair from a replica does. */
 void objects_replace(struct life *l, uint32_t number);
 void objects_note_places(struct life *l);
+/* After a start that has reported damage: a wrong bit in the last records looks like a torn write. */
+void objects_forget_torn(struct life *l);
 void objects_verify(struct life *l);
 void objects_damaged(void *arg, const struct cfs_store *st, const struct cfs_oid *oid);
 
 /* Opens the journal and verifies it. It stays closed if the fault justifies a refusal. */
 void log_open(struct life *l);
 void log_append(struct life *l, uint32_t count);
-void log_snapshot(struct life *l);
+/* It lies so many entries behind the log's end, and keeps @trailing entries before that. */
+void log_snapshot(struct life *l, uint32_t behind, uint32_t trailing);
 void log_vote(struct life *l);
 void log_close(struct life *l);
 

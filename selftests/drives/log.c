@@ -18,30 +18,49 @@ static struct cfs_journal_entry entry_at(const struct life *l, uint64_t index)
 static int loaded(void *arg, const struct cfs_journal_entry *e)
 {
 	struct life *l = arg;
-	const struct cfs_journal_entry want = entry_at(l, ++l->loaded_index);
+	/* The journal may still have entries that it was allowed to drop. */
+	const uint64_t index =
+		l->loaded_index ? l->loaded_index + 1 : cfs_min(e->index, l->kept_index);
+	const struct cfs_journal_entry want = entry_at(l, index);
 
 	if (e->index != want.index || e->len != want.len || memcmp(e->data, want.data, e->len) != 0)
 		life_fail("journal entry %" PRIu64 " is wrong or was skipped", want.index);
+	l->loaded_index = index;
 	return 0;
+}
+
+/* Nothing vouches for the last record, so a wrong bit in it looks like a torn write. */
+static void forget_last_record(struct life *l)
+{
+	l->last_index = l->vouched_index;
+	l->snapshot_index = l->vouched_snapshot_index;
+}
+
+static void note_record(struct life *l)
+{
+	l->vouched_index = l->last_index;
+	l->vouched_snapshot_index = l->snapshot_index;
 }
 
 static int load(struct life *l)
 {
-	uint64_t term, vote;
+	uint64_t snapshot_index = 0, term, vote;
 	const void *manifest;
 	uint32_t len;
 	int rc;
 
-	l->loaded_index = 0;
-	cfs_journal_last_snapshot(l->journal, &l->loaded_index, &term, &manifest, &len);
-	if (l->loaded_index < l->snapshot_index)
+	cfs_journal_last_snapshot(l->journal, &snapshot_index, &term, &manifest, &len);
+	if (snapshot_index < l->snapshot_index)
 		life_fail("an acknowledged snapshot is lost");
 	cfs_journal_get_vote(l->journal, &term, &vote);
 	if (term < l->term)
 		life_fail("an acknowledged vote is lost");
+	l->loaded_index = 0;
 	rc = cfs_journal_load(l->journal, loaded, l);
 	if (rc)
 		return rc;
+	if (!l->loaded_index && l->kept_index > snapshot_index)
+		l->loaded_index = snapshot_index;
 	if (l->loaded_index < l->last_index)
 		life_fail("the journal ends before acknowledged entry %" PRIu64, l->last_index);
 	l->last_index = l->loaded_index;
@@ -76,8 +95,12 @@ void log_open(struct life *l)
 {
 	const uint32_t failed_before = l->fault.failed;
 	char why[256];
-	int rc = cfs_journal_open(l->st, GROUP, &l->journal, why, sizeof(why));
+	int rc;
 
+	l->fault.activity = ACTIVITY_LOAD;
+	rc = cfs_journal_open(l->st, GROUP, &l->journal, why, sizeof(why));
+	if (!rc && l->fault.shape->silent && l->fault.failed != failed_before)
+		forget_last_record(l);
 	if (!rc)
 		rc = load(l);
 	if (!rc)
@@ -86,7 +109,7 @@ void log_open(struct life *l)
 		life_fail("a working drive's journal is refused: %s", why);
 	if (l->fault.shape->blocks == 1 && !(l->fault.shape->reads && stream_is_touched(l)))
 		life_fail("the journal is refused, but its records are readable: %s", why);
-	l->reached[RARE_JOURNAL_REFUSED]++;
+	l->reached->states[RARE_JOURNAL_REFUSED]++;
 	log_close(l);
 }
 
@@ -101,12 +124,16 @@ void log_append(struct life *l, uint32_t count)
 		const struct cfs_journal_entry e = entry_at(l, l->last_index + 1);
 		struct cfs_journal_append a = { .entries = &e, .n = 1, .done = appended, .user = l };
 
+		note_record(l);
+		l->fault.activity = ACTIVITY_APPEND;
 		l->pending++;
 		cfs_journal_append(l->journal, &a);
 		if (!life_wait(l))
 			l->last_index++;
 		else if (l->fault.shape->blocks == 1)
 			life_fail("one bad block stops the journal");
+		else
+			l->reached->states[RARE_APPEND_FAILED]++;
 	}
 }
 
@@ -115,14 +142,30 @@ static void snapshot_taken(struct cfs_journal_snapshot *s, int err)
 	life_request_ended(s->user, err);
 }
 
-void log_snapshot(struct life *l)
+static bool ends_segment(const struct cfs_journal *j, uint64_t index)
 {
+	for (uint32_t i = 0; i + 1 < j->n_segs; i++)
+		if (j->segs[i].last_index == index)
+			return true;
+	return false;
+}
+
+void log_snapshot(struct life *l, uint32_t behind, uint32_t trailing)
+{
+	const uint64_t index = l->last_index - cfs_min(l->last_index, (uint64_t)behind);
 	struct cfs_journal_snapshot s = {
-		.index = l->last_index, .term = 1, .done = snapshot_taken, .user = l
+		.index = index, .term = 1, .trailing = trailing, .done = snapshot_taken, .user = l
 	};
 
-	if (!l->journal)
+	if (!l->journal || index < l->attempted_index)
 		return;
+	/* A snapshot that fails may have been stored all the same. */
+	l->attempted_index = index;
+	l->kept_index = cfs_max(l->kept_index, index + 1 - cfs_min(index, (uint64_t)trailing));
+	l->reached->states[RARE_SNAPSHOT_BEHIND] += index < l->last_index;
+	l->reached->states[RARE_SNAPSHOT_AT_BOUNDARY] += ends_segment(l->journal, l->kept_index);
+	note_record(l);
+	l->fault.activity = ACTIVITY_SNAPSHOT;
 	l->pending++;
 	cfs_journal_snapshot(l->journal, &s);
 	if (!life_wait(l))
@@ -133,10 +176,13 @@ void log_vote(struct life *l)
 {
 	if (!l->journal)
 		return;
+	l->fault.activity = ACTIVITY_VOTE;
 	if (!cfs_journal_set_vote(l->journal, l->term + 1, 1))
 		l->term++;
 	else if (l->fault.shape->blocks == 1)
 		life_fail("one bad block prevents a vote");
+	else
+		l->reached->states[RARE_VOTE_FAILED]++;
 }
 
 void log_close(struct life *l)

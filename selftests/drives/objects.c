@@ -32,6 +32,7 @@ static void put(struct life *l, uint32_t number)
 	for (uint32_t at = 0; at < len; at += CFS_CRC_BLOCK)
 		o->crcs[at / CFS_CRC_BLOCK] =
 			cfs_crc32c(0, data + at, cfs_min(len - at, CFS_CRC_BLOCK));
+	l->fault.activity = ACTIVITY_WRITE;
 	l->pending++;
 	cfs_store_write(l->st, &o->write);
 }
@@ -53,6 +54,7 @@ static int delete_oids(struct life *l, const struct cfs_oid *oids, uint32_t coun
 	struct cfs_store_delete d = { .oids = oids, .n = count, .done = deleted, .user = l };
 	int err;
 
+	l->fault.activity = ACTIVITY_DELETE;
 	l->pending++;
 	cfs_store_delete(l->st, &d);
 	err = life_wait(l);
@@ -89,7 +91,7 @@ void objects_damaged(void *arg, const struct cfs_store *st, const struct cfs_oid
 {
 	struct life *l = arg;
 
-	(void)st;
+	l->reached->states[RARE_CLEANER_MISREAD] += l->fault.shape->silent && st->cleaner.rot;
 	l->objects[cfs_le64_to_cpu(oid->seq)].reported = true;
 }
 
@@ -126,6 +128,14 @@ void objects_note_places(struct life *l)
 		find_place(l, o, &o->last_seen);
 }
 
+void objects_forget_torn(struct life *l)
+{
+	for (struct object *o = l->objects; o < l->objects + l->n_objects; o++)
+		if (o->state == OBJECT_STORED && !cfs_store_has(l->st, &o->write.oid) &&
+		    (!l->fault.shape->blocks || is_touched(l, o)))
+			o->state = OBJECT_UNCERTAIN;
+}
+
 static void was_read(struct cfs_store_read *r, int err)
 {
 	life_request_ended(r->user, err);
@@ -138,6 +148,7 @@ static int get(struct life *l, const struct object *o)
 	};
 	int err;
 
+	l->fault.activity = ACTIVITY_READ;
 	l->pending++;
 	cfs_store_read(l->st, &r);
 	err = life_wait(l);
@@ -160,7 +171,7 @@ static void verify_loss(struct life *l, uint32_t number, int err)
 	if (!o->reported && !l->unread && !gone)
 		life_fail("the loss of object %u is not reported", number);
 	objects_replace(l, number);
-	l->reached[RARE_REPAIRED] += o->state == OBJECT_STORED;
+	l->reached->states[RARE_REPAIRED] += o->state == OBJECT_STORED;
 }
 
 static void verify(struct life *l, uint32_t number)

@@ -43,28 +43,23 @@ static const struct fault_shape shapes[] = {
 	{ "an unreadable block", SPAN_EVER, .reads = true, .blocks = 1 },
 	{ "an unwritable block", SPAN_EVER, .changes = true, .blocks = 1 },
 	{ "a dead block", SPAN_EVER, .reads = true, .changes = true, .blocks = 1 },
+	{ "one misread", SPAN_ONCE, .reads = true, .silent = true },
+	{ "seconds of misreads", SPAN_SECONDS, .reads = true, .silent = true },
+	{ "a briefly wrong bit", SPAN_START, .reads = true, .silent = true, .blocks = 1 },
+	{ "a wrong bit", SPAN_EVER, .reads = true, .silent = true, .blocks = 1 },
 };
 
 static const char *const kind_names[DRIVE_KINDS] = { "plain", "indexed", "zoned" };
-static const char *const rare_names[RARE_STATES] = {
-	[RARE_MOVED] = "the cleaner moved objects",
-	[RARE_INDEX_LOADED] = "a start used the saved index",
-	[RARE_START_REFUSED] = "a start was refused",
-	[RARE_JOURNAL_REFUSED] = "a journal was refused",
-	[RARE_READ_ONLY] = "a store opened read-only",
-	[RARE_UNREAD] = "a start reported what it could not read",
-	[RARE_SEGMENT_FAILED] = "a segment could not be opened",
-	[RARE_REPAIRED] = "a lost object was replaced",
-};
 
 /* It is shared with the child that runs the cases, so that the search outlives a violation. */
 struct search {
 	uint64_t seed, every;
 	uint32_t ops[DRIVE_KINDS];
 	uint64_t next, end, runs;
-	uint64_t reached[RARE_STATES];
+	struct reached reached;
 };
 
+#define DENSE_SAMPLE 20U /* with at least one case in so many, rare states are required */
 #define CASES_PER_OP (DRIVE_KINDS * CFS_ARRAY_SIZE(shapes) * CFS_ARRAY_SIZE(errors))
 
 /*
@@ -83,18 +78,19 @@ static bool decode(struct search *s, uint64_t number, struct life *l)
 
 	if (variant >= variants || op >= s->ops[kind])
 		return false;
-	*l = (struct life){ .kind = kind, .seed = s->seed, .reached = s->reached };
+	*l = (struct life){ .kind = kind, .seed = s->seed, .reached = &s->reached };
 	l->fault = (struct fault){ .shape = shape,
 				   .first_op = (uint32_t)op,
 				   .place = variant % PLACES,
-				   .err = -errors[error] };
+				   .err = -errors[error],
+				   .luck = cfs_hash_u64(number) + s->seed };
 	return true;
 }
 
 static void count_operations(struct search *s)
 {
 	for (enum drive_kind kind = 0; kind < DRIVE_KINDS; kind++) {
-		struct life l = { .kind = kind, .seed = s->seed, .reached = s->reached };
+		struct life l = { .kind = kind, .seed = s->seed, .reached = &s->reached };
 
 		l.fault = (struct fault){ .shape = shapes, .first_op = UINT32_MAX };
 		s->ops[kind] = life_run(&l);
@@ -132,6 +128,7 @@ static bool run_cases(struct search *s)
 
 static int run_search(struct search *s)
 {
+	const unsigned required = s->every <= DENSE_SAMPLE ? RARE_SEEDED : 0;
 	unsigned failures = 0;
 	struct life l;
 
@@ -145,12 +142,15 @@ static int run_search(struct search *s)
 	}
 	printf("%sok 1 - %u violations in %" PRIu64 " lives\n", failures ? "not " : "", failures,
 	       s->runs);
-	for (unsigned i = 0; i < RARE_STATES; i++) {
-		printf("%sok %u - %s: %" PRIu64 " times\n", s->reached[i] ? "" : "not ", i + 2,
-		       rare_names[i], s->reached[i]);
-		failures += !s->reached[i];
+	for (unsigned i = 0; i < required; i++) {
+		const uint64_t count = s->reached.states[i];
+
+		printf("%sok %u - %s: %" PRIu64 " times\n", count ? "" : "not ", i + 2,
+		       rare_names[i], count);
+		failures += !count;
 	}
-	printf("1..%u\n", RARE_STATES + 1);
+	printf("1..%u\n", required + 1);
+	reached_report(&s->reached);
 	return failures != 0;
 }
 
