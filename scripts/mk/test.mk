@@ -1,6 +1,6 @@
 # test.mk: the test lanes and the linters; see docs/internals/testing.md.
 .PHONY: test test-repeat test-ci test-vm test-long test-portable test-tiers tests-build
-.PHONY: gate-programs ci-programs lane-programs threaded-units objects check-clang lint lint-changed
+.PHONY: gate-programs lane-programs threaded-units objects check-clang lint lint-changed
 .PHONY: choose-seeds
 
 TEST_VARIANTS := release asan fuzz tsan
@@ -54,7 +54,7 @@ choose-seeds:					## choose the gate's seeds again: SEARCH=fleet/search for one 
 		$(if $(CPU_SECONDS),--seconds $(CPU_SECONDS)) &&) true
 
 build_gate := VARIANT=release CC=gcc gate-programs
-build_ci := $(build_gate) ci-programs
+build_ci := $(build_gate)
 build_release := VARIANT=release CC=gcc everything
 build_asan := VARIANT=asan CC=gcc everything
 build_fuzz := VARIANT=fuzz everything
@@ -71,9 +71,8 @@ build_phase = scripts/build-phase.sh 'building $(or $(title_$(1)),the $(1) varia
 tests-build:
 	+@$(foreach v,$(TEST_VARIANTS),$(call build_phase,$(v)) &&) true
 
-# The gate runs the unit tests and the simulator of the asan variant only.
-gate-programs: all $(LIBS) $(filter-out $(UNITS) $(SIM),$(TEST_PROGRAMS))
-ci-programs: $(SIM)
+# The gate runs the unit tests of the asan variant only.
+gate-programs: all $(LIBS) $(filter-out $(UNITS),$(TEST_PROGRAMS))
 
 # The client's unit tests that start threads, for coherence/client_units.
 threaded-units: $(patsubst %.c,$(O)/%,$(shell grep -rls --include='*.c' pthread_create selftests/unit/client))

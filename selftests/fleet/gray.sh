@@ -9,8 +9,9 @@
 
 simulate() { tap_from "$T_PROGS/../fleet/fleet" --gray "$@"; }
 if in_gate; then
-	simulate --start 1 --seeds 8
+	simulate --start 1 --seeds 2
 else
+	simulate --start 1 --seeds 8
 	simulate --start "$T_SEED" --seeds "$(long 60 1000)"
 	simulate --start "$T_SEED" --seeds 2 --replay
 	simulate --start "$T_SEED" --seeds 2 --nodes 50
