@@ -128,7 +128,8 @@ int cfs_node_conn_open_needed(struct cfs_client *c, struct cfs_node_conn *nc,
 		cfs_reach_note(c, key->node, fresh.conn, rc);
 	if (rc) {
 		cfs_rpc_close(fresh.conn);
-		return rc;
+		/* A damaged reply says nothing about the next connection, so the caller retries. */
+		return rc == -EPROTO ? -ECONNABORTED : rc;
 	}
 	cfs_node_answered(c, key->node);
 	__atomic_add_fetch(&c->nodes.n_conns, 1, __ATOMIC_RELAXED);

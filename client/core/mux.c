@@ -16,6 +16,7 @@
 #include <sys/eventfd.h>
 #include <sys/ioctl.h>
 
+#include "base/log.h"
 #include "client/core/client.h"
 #include "client/core/interrupt.h"
 #include "net/direct.h"
@@ -261,7 +262,16 @@ static void pick(struct cfs_rpc_reply *reply)
 	cfs_transfer_place(transfer, reply);
 }
 
-/* Returns its weight towards RECEIVE_MAX, or -errno. A request whose reply is malformed ends. */
+static bool fits(const struct cfs_rpc_reply *reply)
+{
+	return cfs_le32_to_cpu(reply->hdr.body_len) <= reply->body_max &&
+	       cfs_le32_to_cpu(reply->hdr.payload_len) <= reply->payload_max;
+}
+
+/*
+ * Returns its weight towards RECEIVE_MAX, or -errno. A request whose reply is too long ends. A
+ * message with a wrong bit only breaks the connection, so that its requests are sent again.
+ */
 static int receive_one(struct cfs_mux *m, uint64_t deadline_ns)
 {
 	struct arrival a = { m, NULL };
@@ -271,9 +281,14 @@ static int receive_one(struct cfs_mux *m, uint64_t deadline_ns)
 	unlock(m);
 	rc = cfs_rpc_try_recv(m->nc.conn, &reply, deadline_ns);
 	pthread_mutex_lock(&m->lock);
-	if (rc == -EPROTO && a.request) {
+	if (rc == -EPROTO && a.request && !fits(&reply)) {
 		fail(m, a.request, rc);
 		return rc;
+	}
+	if (rc == -EPROTO) {
+		cfs_warn("%s has sent a damaged message: connecting again",
+			 cfs_rpc_peer(m->nc.conn));
+		rc = -ECONNRESET;
 	}
 	if (!rc && a.request) {
 		a.request->transfer.call->rep_len = reply.body_len;
