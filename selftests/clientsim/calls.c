@@ -10,12 +10,15 @@
 #include "client/fs/locks.h"
 #include "client/fs/parts.h"
 #include "client/fs/volume.h"
+#include "selftests/clientsim/damage.h"
 #include "selftests/clientsim/faults.h"
+#include "selftests/clientsim/progress.h"
 
 static struct cfs_op *begin(struct process *p, const char *call, uint64_t ino)
 {
 	p->call = call;
 	p->asked_ns = now();
+	p->wrong_reads = damage_wrong_reads();
 	p->signalled = false;
 	task_sleep(0);
 	trace("%s of inode %" PRIu64, call, ino);
@@ -38,6 +41,7 @@ static int end(struct process *p, int err)
 	cfs_op_end(&p->op);
 	p->op.t->serves = 0;
 	faults_request_ends(p);
+	progress_check_request(p);
 	if (err == CFS_LOCK_PENDING) {
 		reach(SAW_LOCK_WAIT);
 		while (p->lock_result == CFS_LOCK_PENDING)
@@ -167,6 +171,17 @@ int sys_remove(struct process *p, uint64_t dir, const char *name, bool is_dir)
 		return err ? err : ENOENT;
 	err = cfs_fs_remove(begin_change(p, "remove", dir), dir, name, is_dir);
 	kernel_dentry(dir, name)->until_ns = 0;
+	kernel_drop_attr(kernel_inode(ino));
+	return end_change(p, dir, err);
+}
+
+int sys_link(struct process *p, uint64_t ino, uint64_t dir, const char *name)
+{
+	struct cfs_entry entry;
+	const int err = cfs_fs_link(begin_change(p, "link", dir), ino, dir, name, &entry);
+
+	kernel_dentry(dir, name)->until_ns = 0;
+	kernel_drop_attr(kernel_inode(ino));
 	return end_change(p, dir, err);
 }
 
@@ -195,6 +210,39 @@ int sys_utimes(struct process *p, uint64_t ino, uint64_t time_s)
 
 	return end_change(p, ino,
 			  cfs_fs_setattr(begin_change(p, "utimes", ino), ino, NULL, &set, &entry));
+}
+
+int sys_setattr(struct process *p, uint64_t ino, const struct cfs_setattr *set)
+{
+	struct kernel_inode *inode = kernel_inode(ino);
+	struct cfs_entry entry;
+	const int err = cfs_fs_setattr(begin_change(p, "setattr", ino), ino, NULL, set, &entry);
+
+	if (err || inode->attr_changed_ns >= p->asked_ns)
+		return end_change(p, ino, err);
+	kernel_keep_attr(&entry, p->asked_ns);
+	end(p, 0);
+	pthread_rwlock_unlock(&inode->lock);
+	return 0;
+}
+
+int sys_stat(struct process *p, uint64_t ino, struct cfs_attr *ret_attr)
+{
+	const struct kernel_inode *inode = kernel_inode(ino);
+	struct cfs_entry entry;
+	int err;
+
+	if (now() < inode->attr_until_ns) {
+		reach(SAW_CACHED_STAT);
+		*ret_attr = inode->attr;
+		return 0;
+	}
+	err = cfs_fs_getattr(begin(p, "getattr", ino), ino, NULL, &entry);
+	if (!err) {
+		kernel_keep_attr(&entry, p->asked_ns);
+		*ret_attr = entry.attr;
+	}
+	return end(p, err);
 }
 
 int sys_stored_attr(struct process *p, uint64_t ino, struct cfs_attr *ret_attr)
@@ -398,6 +446,7 @@ static int request_write(const struct open_file *file, const void *bytes, size_t
 	};
 	struct cfs_op *op = begin(file->process, "write", file->inode->ino);
 	const uint32_t loss_mark = cfs_data_loss_mark(file->fh->i->data);
+	const bool sync = file->flags & O_DSYNC;
 	int64_t n;
 
 	if (!bypasses_pages(file))
@@ -409,7 +458,7 @@ static int request_write(const struct open_file *file, const void *bytes, size_t
 		fail("a write of %zu bytes returns %" PRId64, size, n);
 	if (n < 0 && !bypasses_pages(file))
 		cfs_data_drop_refused(file->fh->i->data, off, off + size);
-	return end(file->process, n < 0 ? (int)-n : cfs_fs_written(op, file->fh, false, loss_mark));
+	return end(file->process, n < 0 ? (int)-n : cfs_fs_written(op, file->fh, sync, loss_mark));
 }
 
 /*
@@ -508,6 +557,26 @@ int sys_fallocate(const struct open_file *file, int mode, uint64_t off, uint64_t
 
 	return end_cut(file, off, off + size,
 		       cfs_fs_fallocate(op, file->fh, mode, (off_t)off, (off_t)size));
+}
+
+int sys_copy(const struct open_file *from, uint64_t from_off, const struct open_file *to,
+	     uint64_t to_off, uint64_t size, uint64_t *ret_size)
+{
+	struct cfs_op *op = begin_change(to->process, "copy", to->inode->ino);
+	const int64_t n = cfs_fs_copy(op, from->fh, from_off, to->fh, to_off, size);
+
+	if (n > 0)
+		to->inode->size = cfs_max(to->inode->size, to_off + n);
+	if (n >= 0)
+		*ret_size = n;
+	return end_cut(to, to_off, to_off + size, n < 0 ? (int)-n : 0);
+}
+
+int sys_fsync_unlocked(const struct open_file *file)
+{
+	struct process *p = file->process;
+
+	return end(p, cfs_fs_fsync(begin(p, "fsync", file->inode->ino), file->fh));
 }
 
 int sys_fsync(const struct open_file *file)

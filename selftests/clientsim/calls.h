@@ -25,6 +25,7 @@ struct process {
 	const char *call;
 	uint64_t request; /* 0 once it is answered */
 	uint64_t asked_ns;
+	uint64_t wrong_reads; /* damage_wrong_reads() at that time */
 	int lock_result;
 };
 
@@ -43,6 +44,7 @@ int sys_lookup(struct process *p, uint64_t dir, const char *name, uint64_t *ret_
 int sys_mkdir(struct process *p, uint64_t dir, const char *name, uint64_t *ret_ino);
 int sys_remove(struct process *p, uint64_t dir, const char *name, bool is_dir);
 int sys_rename(struct process *p, uint64_t dir, const char *from, const char *to);
+int sys_link(struct process *p, uint64_t ino, uint64_t dir, const char *name);
 /* The first entries of a directory. */
 #define LISTED_MAX 64u
 struct listed {
@@ -56,6 +58,8 @@ int sys_open(struct process *p, uint64_t ino, int flags, struct open_file *ret_f
 int sys_close(const struct open_file *file);
 int sys_syncfs(struct process *p);
 int sys_utimes(struct process *p, uint64_t ino, uint64_t time_s);
+int sys_setattr(struct process *p, uint64_t ino, const struct cfs_setattr *set);
+int sys_stat(struct process *p, uint64_t ino, struct cfs_attr *ret_attr);
 /* Asks the leader, whatever is cached. */
 int sys_stored_attr(struct process *p, uint64_t ino, struct cfs_attr *ret_attr);
 /* The reply is valid until the next call. */
@@ -70,7 +74,11 @@ void sys_drop_pages(const struct open_file *file);
 int sys_write(const struct open_file *file, const void *bytes, size_t size, uint64_t off);
 int sys_truncate(const struct open_file *file, uint64_t size);
 int sys_fallocate(const struct open_file *file, int mode, uint64_t off, uint64_t size);
+int sys_copy(const struct open_file *from, uint64_t from_off, const struct open_file *to,
+	     uint64_t to_off, uint64_t size, uint64_t *ret_size);
 int sys_fsync(const struct open_file *file);
+/* Without the inode's lock, as the library and gateways do it. */
+int sys_fsync_unlocked(const struct open_file *file);
 /* Locks the whole file. @type is F_RDLCK, F_WRLCK or F_UNLCK. */
 int sys_lock(struct open_file *file, enum lock_call call, short type, bool wait);
 

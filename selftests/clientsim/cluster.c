@@ -4,10 +4,12 @@
 
 #include <sys/stat.h>
 
+#include "selftests/clientsim/damage.h"
 #include "selftests/clientsim/faults.h"
 #include "server/node/node_i.h"
 
 #define DOWN_OUT_MS 600000u /* the default */
+#define COMPACT_MS 3000u
 
 const char *const server_addresses[SERVERS_MAX] = { "127.0.0.1:1", "127.0.0.2:1", "127.0.0.3:1" };
 const char *const storage_addresses[STORAGE_NODES] = { "127.0.0.4:1", "127.0.0.5:1" };
@@ -59,7 +61,7 @@ static void on_stopped(void *arg)
 	(void)arg;
 }
 
-static uint32_t copies(void)
+uint32_t cluster_copies(void)
 {
 	if (uses(USE_ONE_COPY))
 		return 1;
@@ -87,7 +89,8 @@ static void start_server(struct server *server)
 		.n_members = joins ? 0 : n_servers,
 		.join = joins ? server_addresses : NULL,
 		.n_join = joins ? n_servers : 0,
-		.copies = copies(),
+		.copies = cluster_copies(),
+		.compact_ms = uses(USE_COMPACTION) ? COMPACT_MS : 0,
 		.down_out_ms = uses(USE_STORAGE) ? DOWN_OUT_MS : 0,
 		.probe_bytes = 8192,
 		.started = on_state,
@@ -121,11 +124,23 @@ static void create_server(unsigned index)
 	if (cfs_store_format(dev, &format, why, sizeof(why)))
 		fail("cannot format a disk: %s", why);
 	cfs_dev_close(dev);
+	cfs_sim_disk_tap(server->disk, damage_misread);
+}
+
+bool cluster_serves_from(const struct cfs_sim_disk *disk)
+{
+	const struct server *server = servers;
+
+	while (server->disk != disk)
+		server++;
+	return server->serving;
 }
 
 void cluster_start(void)
 {
 	n_servers = uses(USE_SHARDS) || uses(USE_ONE_COPY) || one_in(3) ? SERVERS_MAX : 1;
+	if (uses(USE_DOUBTS) && !one_in(4))
+		n_servers = SERVERS_MAX;
 	for (unsigned i = 0; i < n_servers; i++)
 		create_server(i);
 	for (unsigned i = 0; i < n_servers; i++)
@@ -189,22 +204,48 @@ static void rejoin(void *server)
 	set_parted(server, false);
 }
 
-void cluster_disturb(uint64_t duration_ns)
+static void disturb(struct server *victim, bool by_partition, uint64_t duration_ns)
 {
-	struct server *victim = &servers[pick(n_servers)];
-
-	for (unsigned i = 0; i < n_servers; i++)
-		if (servers[i].serving && cfs_node_is_leader(servers[i].node) && !one_in(3))
-			victim = &servers[i];
 	if (!victim->serving)
 		fail("%s has not started", victim->name);
-	if (n_servers > 1 && one_in(4)) {
+	if (by_partition) {
 		set_parted(victim, true);
 		after(duration_ns, rejoin, victim);
 	} else {
 		crash(victim, one_in(3) ? CFS_SIM_POWER : CFS_SIM_KILL);
 		after(duration_ns, restart, victim);
 	}
+}
+
+static bool leads(const struct server *server)
+{
+	return server->serving && cfs_node_is_leader(server->node);
+}
+
+void cluster_disturb(uint64_t duration_ns)
+{
+	struct server *victim = &servers[pick(n_servers)];
+
+	for (unsigned i = 0; i < n_servers; i++)
+		if (leads(&servers[i]) && !one_in(3))
+			victim = &servers[i];
+	disturb(victim, n_servers > 1 && one_in(4), duration_ns);
+}
+
+void cluster_depose(uint64_t duration_ns)
+{
+	struct server *victim = servers;
+
+	for (unsigned i = 0; i < n_servers; i++)
+		if (leads(&servers[i]))
+			victim = &servers[i];
+	disturb(victim, n_servers > 1 && !one_in(3), duration_ns);
+}
+
+void cluster_reset_connections(const struct mount *mount)
+{
+	for (unsigned i = 0; i < n_servers; i++)
+		cfs_sim_net_cut(mount->machine, servers[i].machine);
 }
 
 /* ---- storage nodes ---- */

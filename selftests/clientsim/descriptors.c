@@ -8,7 +8,10 @@
 #include <sys/eventfd.h>
 
 #include "rpc/opname.h"
+#include "selftests/clientsim/damage.h"
+#include "selftests/clientsim/doubts.h"
 #include "selftests/clientsim/faults.h"
+#include "selftests/clientsim/shards.h"
 #include "selftests/clientsim/task.h"
 
 #define FIRST_FD (1 << 30) /* real system calls refuse these numbers */
@@ -18,12 +21,15 @@
 struct bytes {
 	uint8_t *data;
 	size_t size;
+	size_t lagging; /* the last of those are still on a slow link */
+	uint64_t due_ns; /* when all have passed it */
 };
 
 enum kind { UNUSED, EVENT, CONNECTING, CONNECTED };
 
 static struct descriptor {
 	enum kind kind;
+	uint64_t serial; /* differs for each use */
 	struct mount *mount;
 	const struct pollfd *pollers[POLLERS_MAX]; /* the channels of the tasks that wait */
 	uint64_t count; /* of an eventfd */
@@ -34,6 +40,14 @@ static struct descriptor {
 	bool shut_down, closed;
 } descriptors[DESCRIPTORS_MAX];
 
+/* Whole messages on a slow link. */
+struct lag {
+	struct descriptor *descriptor;
+	uint64_t serial;
+	struct bytes *bytes;
+	size_t size;
+};
+
 static struct descriptor *descriptor_of(int fd)
 {
 	CFS_ASSERT(fd >= FIRST_FD && fd < FIRST_FD + DESCRIPTORS_MAX);
@@ -43,10 +57,14 @@ static struct descriptor *descriptor_of(int fd)
 
 static int open_descriptor(enum kind kind)
 {
+	static uint64_t last_serial;
+
+	last_serial++;
 	for (int i = 0; i < DESCRIPTORS_MAX; i++) {
 		if (descriptors[i].kind == UNUSED) {
-			descriptors[i] =
-				(struct descriptor){ .kind = kind, .mount = current->mount };
+			descriptors[i] = (struct descriptor){ .kind = kind,
+							      .serial = last_serial,
+							      .mount = current->mount };
 			return FIRST_FD + i;
 		}
 	}
@@ -75,7 +93,13 @@ static void append(struct bytes *bytes, const void *data, size_t size)
 	grown = realloc(bytes->data, bytes->size + size);
 	CFS_ASSERT(grown);
 	memcpy(grown + bytes->size, data, size);
-	*bytes = (struct bytes){ grown, bytes->size + size };
+	bytes->data = grown;
+	bytes->size += size;
+}
+
+static size_t ready_size(const struct bytes *bytes)
+{
+	return bytes->size - bytes->lagging;
 }
 
 static void consume(struct bytes *bytes, size_t size)
@@ -85,6 +109,37 @@ static void consume(struct bytes *bytes, size_t size)
 }
 
 /* ---- the network's side ---- */
+
+static void advance(struct descriptor *d);
+
+static void end_lag(void *arg)
+{
+	struct lag *lag = arg;
+	struct descriptor *d = lag->descriptor;
+
+	if (d->serial == lag->serial && !d->mount->crashed) {
+		lag->bytes->lagging -= lag->size;
+		wake_pollers(d);
+		advance(d);
+	}
+	free(lag);
+}
+
+/* If the link is slow, holds back the @size bytes that were appended last. Order is kept. */
+static void pass_link(struct descriptor *d, enum direction direction, size_t size)
+{
+	struct bytes *bytes = direction == TO_MOUNT ? &d->in : &d->out;
+	const uint64_t lag_ns = faults_lag_ns(d->mount, direction);
+	struct lag *lag;
+
+	if (!lag_ns && !bytes->lagging)
+		return;
+	lag = zeroed(sizeof(*lag));
+	*lag = (struct lag){ .descriptor = d, .serial = d->serial, .bytes = bytes, .size = size };
+	bytes->lagging += size;
+	bytes->due_ns = cfs_max(bytes->due_ns, now() + lag_ns);
+	after(bytes->due_ns - now(), end_lag, lag);
+}
 
 static void trace_message(const struct descriptor *d, const char *verb,
 			  const struct cfs_msg_hdr *hdr)
@@ -106,6 +161,8 @@ static void on_close(struct cfs_conn *conn, int err)
 	conn->user = NULL;
 	d->conn = NULL;
 	d->error = -err;
+	if (!d->closed && !d->shut_down)
+		doubts_see_bad_news(d->mount);
 	wake_pollers(d);
 }
 
@@ -118,6 +175,8 @@ static void disconnect(struct cfs_conn *conn, int err)
 static void on_message(struct cfs_conn *conn, struct cfs_msg *msg)
 {
 	struct descriptor *d = conn->user;
+	const uint32_t status = cfs_le32_to_cpu(msg->hdr.status);
+	const size_t start = d->in.size;
 
 	if (faults_lose_message(d->mount)) {
 		trace_message(d, "loses from", &msg->hdr);
@@ -125,11 +184,18 @@ static void on_message(struct cfs_conn *conn, struct cfs_msg *msg)
 		return;
 	}
 	trace_message(d, "gets from", &msg->hdr);
-	if (cfs_le32_to_cpu(msg->hdr.status) == CFS_E_SILENT)
+	faults_see_message(d->mount, TO_MOUNT, &msg->hdr);
+	if (status == CFS_E_SILENT)
 		reach(SAW_SILENCE);
+	if (status == CFS_E_NOTLEADER || status == CFS_E_GRACE)
+		doubts_see_bad_news(d->mount);
 	append(&d->in, &msg->hdr, sizeof(msg->hdr));
 	append(&d->in, msg->body, cfs_le32_to_cpu(msg->hdr.body_len));
 	append(&d->in, msg->payload, cfs_le32_to_cpu(msg->hdr.payload_len));
+	damage_message(d->mount, TO_MOUNT, &msg->hdr, d->in.data + start);
+	pass_link(d, TO_MOUNT, d->in.size - start);
+	if (cfs_le16_to_cpu(msg->hdr.opcode) == CFS_OP_HEARTBEAT && d->in.due_ns > now() + SECOND)
+		reach(SAW_LATE_RENEWAL);
 	wake_pollers(d);
 }
 
@@ -151,8 +217,10 @@ static void transmit(struct descriptor *d)
 	send.body = d->out.data + sizeof(send.hdr);
 	send.payload = d->out.data + sizeof(send.hdr) + send.body_len;
 	size = sizeof(send.hdr) + send.body_len + send.payload_len;
-	CFS_ASSERT(size <= d->out.size);
+	CFS_ASSERT(size <= ready_size(&d->out));
 	trace_message(d, "sends to", &send.hdr);
+	faults_see_message(d->mount, FROM_MOUNT, &send.hdr);
+	damage_message(d->mount, FROM_MOUNT, &send.hdr, d->out.data);
 	if (cfs_conn_send(d->conn, &send))
 		disconnect(d->conn, -ECONNRESET);
 	consume(&d->out, size);
@@ -171,8 +239,10 @@ static void advance(struct descriptor *d)
 	}
 	if (d->conn && d->mount->link == LINK_RECEIVES_ONLY)
 		return;
-	while (d->conn && d->out.size)
+	while (d->conn && ready_size(&d->out))
 		transmit(d);
+	if (d->conn && d->out.size)
+		return;
 	if (d->conn && (d->shut_down || d->closed))
 		disconnect(d->conn, 0);
 	if (d->closed) {
@@ -198,7 +268,11 @@ static bool is_readable(const struct descriptor *d)
 {
 	if (d->kind != CONNECTED)
 		return d->count;
-	return d->shut_down || (d->mount->link != LINK_SENDS_ONLY && (d->in.size || !d->conn));
+	if (d->shut_down)
+		return true;
+	if (d->mount->link == LINK_SENDS_ONLY)
+		return false;
+	return d->in.size ? ready_size(&d->in) : !d->conn;
 }
 
 WRAP(int, socket, int family, int type, int protocol)
@@ -248,6 +322,8 @@ WRAP(ssize_t, sendmsg, int fd, const struct msghdr *msg, int flags)
 		append(&d->out, msg->msg_iov[i].iov_base, msg->msg_iov[i].iov_len);
 		total += msg->msg_iov[i].iov_len;
 	}
+	shards_check_lease(d->mount);
+	pass_link(d, FROM_MOUNT, total);
 	advance(d);
 	return (ssize_t)total;
 }
@@ -260,8 +336,8 @@ WRAP(ssize_t, recvmsg, int fd, const struct msghdr *msg, int flags)
 	(void)flags;
 	if (!is_readable(d))
 		return set_errno(EAGAIN);
-	for (size_t i = 0; i < msg->msg_iovlen && d->in.size && !d->shut_down; i++) {
-		const size_t size = cfs_min(msg->msg_iov[i].iov_len, d->in.size);
+	for (size_t i = 0; i < msg->msg_iovlen && ready_size(&d->in) && !d->shut_down; i++) {
+		const size_t size = cfs_min(msg->msg_iov[i].iov_len, ready_size(&d->in));
 
 		memcpy(msg->msg_iov[i].iov_base, d->in.data, size);
 		consume(&d->in, size);
@@ -345,7 +421,9 @@ static int count_ready(struct pollfd *fds, nfds_t n)
 		int events = d && d->kind != CONNECTING ? POLLOUT : 0;
 
 		if (d && is_readable(d))
-			events |= d->kind == CONNECTED && !d->conn ? POLLIN | POLLRDHUP : POLLIN;
+			events |= d->kind == CONNECTED && !d->conn && !d->in.lagging ?
+					  POLLIN | POLLRDHUP :
+					  POLLIN;
 		fds[i].revents = (short)(fds[i].events & events);
 		ready += fds[i].revents != 0;
 	}

@@ -3,13 +3,19 @@
 #include "selftests/clientsim/faults.h"
 
 #include "selftests/clientsim/cluster.h"
+#include "selftests/clientsim/damage.h"
+#include "selftests/clientsim/doubts.h"
 #include "selftests/clientsim/programs.h"
+#include "selftests/clientsim/shards.h"
 
 #define FAULTS_MAX 12u
 #define AIM_NS (5 * SECOND) /* a fault waits so long for a request to hit */
 #define RECOVERY_NS (15 * SECOND) /* from the end of a fault until all have reconnected */
 #define DORMANT_NS (90 * SECOND)
 #define TCP_TIMEOUT_NS (30 * SECOND)
+#define EVICTION_NS (12 * SECOND) /* from the command until the session has ended */
+#define JITTER_MAX_NS (8 * MS)
+#define OPCODES 128u /* that clients use */
 #define LONG_STALL_NS (900 * SECOND) /* beyond every timer of clients and servers */
 
 /* The shortest outage for each exposure. A lease of 10 s is renewed every 2.5 s. */
@@ -17,9 +23,10 @@ static const uint64_t outage_limits_ns[EXPOSURES] = { 5 * SECOND, 60 * SECOND, 9
 
 static unsigned n_left;
 static unsigned requests_to_skip; /* plus one; 0: no fault is aimed */
+static bool aims_at_message;
 static uint64_t aimed_ns, latest_ns, all_over_ns, failover_end_ns, long_stall_end_ns;
 
-static uint64_t lasting(uint64_t duration_ns)
+uint64_t faults_last(uint64_t duration_ns)
 {
 	all_over_ns = cfs_max(all_over_ns, now() + duration_ns);
 	return duration_ns;
@@ -38,7 +45,7 @@ static void update_exposure(struct mount *mount)
 	const bool failover = lingers(failover_end_ns, mount->outage_begin_ns);
 	unsigned n = 0;
 
-	if (!lingers(mount->outage_end_ns, now()))
+	if (mount->crashed || !lingers(mount->outage_end_ns, now()))
 		return;
 	while (n < EXPOSURES && length_ns >= outage_limits_ns[n])
 		n++;
@@ -51,8 +58,25 @@ static void update_exposure(struct mount *mount)
 	/* A reset that is followed by silence looks like the end of the client's process. */
 	if (n && mount->reset_ns && mount->outage_begin_ns < mount->reset_ns + 3 * SECOND)
 		n = EXPOSURES;
+	if (mount->evicted_ns >= mount->outage_begin_ns)
+		n = EXPOSURES;
 	for (unsigned i = 0; i < n; i++)
 		mount->exposed_until_ns[i] = until_ns;
+}
+
+/* For @length_ns the mount may be unable to renew its lease. */
+static void count_as_outage(struct mount *mount, uint64_t length_ns)
+{
+	if (!lingers(mount->outage_end_ns, now()))
+		mount->outage_begin_ns = now();
+	mount->outage_end_ns = cfs_max(mount->outage_end_ns, now() + faults_last(length_ns));
+	update_exposure(mount);
+}
+
+bool faults_have_spared(const struct mount *mount, uint64_t since_ns)
+{
+	return !lingers(mount->outage_end_ns, since_ns) && !lingers(mount->reset_ns, since_ns) &&
+	       !lingers(failover_end_ns, since_ns);
 }
 
 /* ---- the network ---- */
@@ -88,7 +112,7 @@ static uint64_t outage_length(void)
 		return between(MS, 5 * SECOND);
 	if (percentile < 80)
 		return between(5 * SECOND, percentile < 60 ? 20 * SECOND : 60 * SECOND);
-	if (percentile < 97)
+	if (percentile < 97 || uses(USE_SHORT_OUTAGES))
 		return between(60 * SECOND, 130 * SECOND);
 	return between(700 * SECOND, 1100 * SECOND);
 }
@@ -100,17 +124,16 @@ static void start_outage(struct mount *mount, uint64_t length_ns)
 					     [LINK_RECEIVES_ONLY] = "cannot send" };
 	const enum link_state link = one_in(2) ? LINK_DOWN : LINK_SENDS_ONLY + pick(2);
 
-	if (mount->link != LINK_UP || !mount->ready)
+	if (mount->link != LINK_UP || !mount->ready || mount->crashed)
 		return;
 	note("m%u %s for %.3f s", mount->id, verbs[link], in_seconds(length_ns));
-	if (!lingers(mount->outage_end_ns, now()))
-		mount->outage_begin_ns = now();
-	mount->outage_end_ns = now() + length_ns;
-	update_exposure(mount);
+	if (now() < mount->slow_until_ns)
+		reach(SAW_CUT_SLOW_LINK);
+	count_as_outage(mount, length_ns);
 	set_link(mount, link);
 	if (length_ns > TCP_TIMEOUT_NS)
 		after(between(0, TCP_TIMEOUT_NS), end_one_way, mount);
-	after(lasting(length_ns), end_outage, mount);
+	after(length_ns, end_outage, mount);
 }
 
 static void inject_outage(struct mount *mount)
@@ -123,10 +146,45 @@ static void inject_outage(struct mount *mount)
 			start_outage(mounts[seat], length_ns);
 }
 
+static void cut_slow_link(void *mount)
+{
+	inject_outage(mount);
+}
+
+/* A client takes a slow link for a dead one, so it may cost as much. It often dies in the end. */
+static void inject_slow_link(struct mount *mount)
+{
+	const uint64_t length_ns = between(SECOND, 20 * SECOND);
+	const uint64_t longest_ns = 6 * SECOND >> pick(5);
+	const unsigned spared = pick(DIRECTIONS + 1);
+
+	if (!mount->ready || now() < mount->slow_until_ns)
+		return;
+	for (enum direction direction = 0; direction < DIRECTIONS; direction++)
+		mount->lag_ns[direction] =
+			direction == spared ? 0 : between(longest_ns / 4, longest_ns);
+	note("m%u receives %.3f s and sends %.3f s late, for %.3f s", mount->id,
+	     in_seconds(mount->lag_ns[TO_MOUNT]), in_seconds(mount->lag_ns[FROM_MOUNT]),
+	     in_seconds(length_ns));
+	mount->slow_until_ns = now() + length_ns;
+	count_as_outage(mount, length_ns + longest_ns);
+	if (uses(USE_OUTAGES) && one_in(2))
+		after(between(0, length_ns), cut_slow_link, mount);
+}
+
+uint64_t faults_lag_ns(const struct mount *mount, enum direction direction)
+{
+	const uint64_t lag_ns = mount->lag_ns[direction];
+
+	if (now() < mount->slow_until_ns)
+		return between(lag_ns / 2, lag_ns);
+	return uses(USE_JITTER) && one_in(4) ? between(0, JITTER_MAX_NS) : 0;
+}
+
 static void inject_lost_replies(struct mount *mount)
 {
 	note("m%u loses replies", mount->id);
-	mount->lossy_until_ns = now() + lasting(between(MS, 500 * MS));
+	mount->lossy_until_ns = now() + faults_last(between(MS, 500 * MS));
 }
 
 bool faults_lose_message(struct mount *mount)
@@ -155,14 +213,63 @@ static void inject_failover(struct mount *mount)
 	if (lingers(failover_end_ns, now()))
 		return;
 	faults_leader_changes(length_ns);
-	cluster_disturb(lasting(length_ns));
+	cluster_disturb(faults_last(length_ns));
+}
+
+bool faults_depose_leader(void)
+{
+	const uint64_t length_ns = between(10 * MS, 12 * SECOND);
+
+	if (lingers(failover_end_ns, now()))
+		return false;
+	faults_leader_changes(length_ns);
+	cluster_depose(faults_last(length_ns));
+	return true;
+}
+
+/* Like the administrator's command, it waits for a leader. */
+static void evict(void *arg)
+{
+	struct mount *mount = arg;
+
+	if (!mount->ready || mount->crashed)
+		return;
+	if (!shards_evict(mount)) {
+		if (lingers(failover_end_ns, now()))
+			after(faults_last(SECOND), evict, mount);
+		return;
+	}
+	note("m%u is evicted by the administrator", mount->id);
+	reach(SAW_ADMIN_EVICTION);
+	mount->evicted_ns = now();
+	count_as_outage(mount, EVICTION_NS);
+}
+
+void faults_cut_off(struct mount *mount, bool evicts)
+{
+	const bool outlasts_eviction = evicts && !one_in(4);
+
+	start_outage(mount,
+		     outlasts_eviction ? between(EVICTION_NS, 30 * SECOND) : outage_length());
+	if (evicts)
+		after(faults_last(between(0, 3 * SECOND)), evict, mount);
+}
+
+/* An administrator mostly evicts a client that does not answer. */
+static void inject_eviction(struct mount *mount)
+{
+	if (uses(USE_OUTAGES) && !one_in(3))
+		faults_cut_off(mount, true);
+	else
+		evict(mount);
 }
 
 /* It costs nothing, however long it lasts. A power cut also changes the leader. */
 static void inject_storage_outage(struct mount *mount)
 {
+	const bool is_long = !uses(USE_SHORT_OUTAGES) && one_in(3);
 	const uint64_t length_ns =
-		one_in(3) ? between(LONG_STALL_NS + 30 * SECOND, 1300 * SECOND) : outage_length();
+		is_long ? between(LONG_STALL_NS + 30 * SECOND, 1300 * SECOND) : outage_length();
 	const uint64_t servers_off_ns = between(0, cfs_min(length_ns, 20 * SECOND));
 	const bool power_cut = uses(USE_FAILOVERS) && !lingers(failover_end_ns, now()) && one_in(4);
 
@@ -171,7 +278,7 @@ static void inject_storage_outage(struct mount *mount)
 		return;
 	if (power_cut)
 		faults_leader_changes(servers_off_ns);
-	note("storage is out for up to %.3f s", in_seconds(lasting(length_ns)));
+	note("storage is out for up to %.3f s", in_seconds(faults_last(length_ns)));
 	if (length_ns > LONG_STALL_NS)
 		long_stall_end_ns = now() + length_ns;
 }
@@ -200,7 +307,7 @@ static void inject_crash(struct mount *mount)
 static void inject_full_cache(struct mount *mount)
 {
 	note("m%u has a full cache disk", mount->id);
-	mount->cache_full_until_ns = now() + lasting(between(MS, 20 * SECOND));
+	mount->cache_full_until_ns = now() + faults_last(between(MS, 20 * SECOND));
 }
 
 /* Signals matter while calls wait, so they come in addition to the other faults. */
@@ -229,10 +336,19 @@ static const struct fault {
 	unsigned weight;
 	void (*inject)(struct mount *mount);
 } faults[] = {
-	{ USE_OUTAGES, 6, inject_outage },	   { USE_LOST_REPLIES, 3, inject_lost_replies },
-	{ USE_FAILOVERS, 3, inject_failover },	   { USE_CRASHES, 1, inject_crash },
-	{ USE_FULL_CACHE, 2, inject_full_cache },  { USE_SIGNALS, 1, inject_signals },
+	{ USE_OUTAGES, 6, inject_outage },
+	{ USE_LOST_REPLIES, 3, inject_lost_replies },
+	{ USE_FAILOVERS, 3, inject_failover },
+	{ USE_CRASHES, 1, inject_crash },
+	{ USE_FULL_CACHE, 2, inject_full_cache },
+	{ USE_SIGNALS, 1, inject_signals },
 	{ USE_STORAGE, 6, inject_storage_outage },
+	{ USE_SLOW_LINKS, 5, inject_slow_link },
+	{ USE_EVICTIONS, 2, inject_eviction },
+	{ USE_DOUBTS, 8, doubts_inject },
+	{ USE_WRONG_BITS, 3, damage_inject_noise },
+	{ USE_WRONG_BITS, 2, damage_inject_misreads },
+	{ USE_REFUSED_WRITES, 4, damage_inject_refusals },
 };
 
 static void schedule_next(void);
@@ -266,11 +382,27 @@ void faults_request_begins(struct process *p)
 		after(between(0, 2 * MS), inject, p->mount);
 }
 
+/* A message of a rare kind is hit more often, so that all kinds get the same share of faults. */
+void faults_see_message(struct mount *mount, enum direction direction,
+			const struct cfs_msg_hdr *hdr)
+{
+	static unsigned counts[OPCODES][DIRECTIONS][2];
+	unsigned *count = &counts[cfs_le16_to_cpu(hdr->opcode) % OPCODES][direction][!hdr->status];
+
+	(*count)++;
+	if (!aims_at_message || !one_in(*count))
+		return;
+	aims_at_message = false;
+	reach(SAW_AIMED_FAULT);
+	after(one_in(2) ? 0 : between(0, MS), inject, mount);
+}
+
 static void stop_aiming(void *arg)
 {
 	(void)arg;
-	if (!requests_to_skip || now() < aimed_ns + AIM_NS)
+	if ((!requests_to_skip && !aims_at_message) || now() < aimed_ns + AIM_NS)
 		return;
+	aims_at_message = false;
 	requests_to_skip = 0;
 	inject(mounts[pick(n_seats)]);
 }
@@ -278,13 +410,17 @@ static void stop_aiming(void *arg)
 static void aim(void *arg)
 {
 	aimed_ns = now();
-	requests_to_skip = 1 + pick(60);
+	aims_at_message = uses(USE_AIMED) && !one_in(4);
+	requests_to_skip = aims_at_message ? 0 : 1 + pick(60);
 	after(AIM_NS, stop_aiming, arg);
 }
 
 static void end_faults(void *arg)
 {
-	(void)arg;
+	if (now() < all_over_ns) { /* a fault has had a later step */
+		after(all_over_ns - now(), end_faults, arg);
+		return;
+	}
 	note("the faults are over");
 	world.ending = true;
 }

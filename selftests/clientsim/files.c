@@ -3,8 +3,10 @@
 #include "selftests/clientsim/files.h"
 
 #include "client/data/data.h"
+#include "client/data/data_coherence.h"
 #include "selftests/clientsim/faults.h"
 #include "selftests/clientsim/programs.h"
+#include "selftests/clientsim/stored.h"
 
 #define CELL_WORDS (CELL_BYTES / sizeof(uint64_t))
 #define CALL_CELLS_MAX 12u
@@ -51,7 +53,7 @@ bool file_may_be_lost(const struct file *file)
 static bool writes_back(const char *call)
 {
 	return !strcmp(call, "write") || !strcmp(call, "fsync") || !strcmp(call, "close") ||
-	       !strcmp(call, "fallocate");
+	       !strcmp(call, "fallocate") || !strcmp(call, "copy");
 }
 
 static bool may_fail_writes(void)
@@ -65,9 +67,11 @@ static bool may_fail_writes(void)
 static bool may_fail(const struct handle *h, int err)
 {
 	const struct mount *mount = current->mount;
+	const bool syncs = !strcmp(h->open.process->call, "fsync") ||
+			   (!strcmp(h->open.process->call, "write") && h->open.flags & O_DSYNC);
 
 	/* Lost `nowsync` operations are reported by the next fsync of any file. */
-	if (err == EIO && !strcmp(h->open.process->call, "fsync") && may_lose_intents(0))
+	if (err == EIO && syncs && may_lose_intents(0))
 		return true;
 	if (h->file->removed_ns && h->file->removed_ns < mount->unknown_until_ns)
 		return true;
@@ -79,7 +83,7 @@ static bool may_fail(const struct handle *h, int err)
 	if (h->locked_ns &&
 	    was_exposed(mount, has_rivals(h->file) ? EXPOSED_LOCKS : EXPOSED_SESSION, h->locked_ns))
 		return true;
-	if (!strcmp(h->open.process->call, "write") && !may_fail_writes())
+	if (!strcmp(h->open.process->call, "write") && !syncs && !may_fail_writes())
 		return false;
 	return writes_back(h->open.process->call) && file_may_be_lost(h->file);
 }
@@ -174,7 +178,7 @@ static void check_cells(const struct file *file, const struct observation *seen,
 			      first + i);
 }
 
-static bool check_size(const struct handle *h)
+bool file_stat(const struct handle *h)
 {
 	struct observation seen = { .begin_ns = now() };
 	const struct file *file = h->file;
@@ -198,7 +202,7 @@ bool file_read(const struct handle *h, unsigned first, unsigned n, uint64_t *ret
 
 	/* In an outage, a waiting call keeps old pages readable. fstat is the remedy. */
 	if (h->open.inode->n_dropping && was_exposed(current->mount, EXPOSED_LOCKS, now()) &&
-	    !check_size(h))
+	    !file_stat(h))
 		return false;
 	trace("reads %s[%u+%u]", h->file->name, first, n);
 	if (!file_succeeded(h, sys_read(&h->open, cells, n * CELL_BYTES, first * CELL_BYTES)))
@@ -228,6 +232,21 @@ void file_check_copy(struct process *p, const struct file *file, uint64_t dir,
 	succeeded(p, sys_close(&copy), file->name);
 }
 
+/* Asks no client, so it recalls nothing. */
+static void check_servers(const struct file *file)
+{
+	const struct observation seen = { now(), now(), SEEN_ON_SERVERS };
+	static struct cell cells[CELLS_MAX];
+	const int err = stored_read(file->ino, cells, file->n_cells * CELL_BYTES);
+
+	if (err == EAGAIN || (err == ENOENT && file->kind == FILE_TEMPORARY))
+		return;
+	if (err)
+		fail("the servers cannot read %s after its sync: %s", file->name, strerror(err));
+	reach(SAW_SYNC_CHECKED);
+	check_cells(file, &seen, cells, 0, file->n_cells);
+}
+
 /* ---- changing ---- */
 
 static struct change *begin_change(struct file *file, unsigned cell, uint64_t value)
@@ -242,19 +261,32 @@ static bool end_changes(const struct handle *h, struct change *const *changes, u
 	return file_succeeded(h, err);
 }
 
+static bool end_write(const struct handle *h, struct change *const *changes, unsigned n, int err)
+{
+	if (!end_changes(h, changes, n, err))
+		return false;
+	if (h->open.flags & O_DSYNC) {
+		for (unsigned i = 0; i < n; i++)
+			changes[i]->stored_ns = now();
+		check_servers(h->file);
+	}
+	return true;
+}
+
 bool file_write(const struct handle *h, unsigned first, unsigned n)
 {
 	struct change *changes[CELLS_MAX];
-	struct cell cells[CELLS_MAX] = { 0 };
+	struct cell cells[CELLS_MAX];
 
+	cells[0] = (struct cell){ 0 }; /* gcc cannot tell that @n is positive */
 	trace("writes %" PRIu64 " and up to %s[%u+%u]", last_value + 1, h->file->name, first, n);
 	for (unsigned i = 0; i < n; i++) {
 		last_value++;
 		encode(&cells[i], last_value);
 		changes[i] = begin_change(h->file, first + i, last_value);
 	}
-	return end_changes(h, changes, n,
-			   sys_write(&h->open, cells, n * CELL_BYTES, first * CELL_BYTES));
+	return end_write(h, changes, n,
+			 sys_write(&h->open, cells, n * CELL_BYTES, first * CELL_BYTES));
 }
 
 bool file_append(const struct handle *h)
@@ -269,7 +301,7 @@ bool file_append(const struct handle *h)
 	change = begin_change(file, file->n_records, true);
 	file->n_records++;
 	encode(&cell, file->n_records);
-	return end_changes(h, &change, 1, sys_write(&h->open, &cell, sizeof(cell), 0));
+	return end_write(h, &change, 1, sys_write(&h->open, &cell, sizeof(cell), 0));
 }
 
 /* Truncates the file if the range reaches its last cell, and punches a hole otherwise. */
@@ -289,17 +321,57 @@ static bool erase(const struct handle *h, unsigned first, unsigned n)
 	return end_changes(h, changes, n, err);
 }
 
+bool file_copy(const struct handle *from, unsigned from_first, const struct handle *to,
+	       unsigned to_first, unsigned n)
+{
+	const bool was_dirty = cfs_data_unsaved(from->open.fh->i->data);
+	struct observation seen = { .begin_ns = now() };
+	struct change *changes[CELLS_MAX];
+	unsigned n_copied;
+	uint64_t size = 0;
+	bool declined;
+	int err;
+
+	trace("copies %s[%u+%u] to %s[%u]", from->file->name, from_first, n, to->file->name,
+	      to_first);
+	for (unsigned i = 0; i < n; i++) {
+		changes[i] = begin_change(to->file, to_first + i, 0);
+		changes[i]->source = &from->file->cells[from_first + i];
+	}
+	err = sys_copy(&from->open, from_first * CELL_BYTES, &to->open, to_first * CELL_BYTES,
+		       n * CELL_BYTES, &size);
+	seen.end_ns = now();
+	if (size % CELL_BYTES || size > n * CELL_BYTES)
+		fail("a copy of %u cells returns %" PRIu64, n, size);
+	/* The kernel would go on with reads and writes. */
+	declined = err == EOPNOTSUPP || err == EXDEV;
+	n_copied = err && !declined ? n : size / CELL_BYTES;
+	for (unsigned i = n_copied; i < n; i++)
+		change_cancel(changes[i]);
+	if (declined)
+		return true;
+	if (!err && !size) /* the source ends before the range */
+		history_check(changes[0]->source, &seen, 0, from->file->name, from_first);
+	if (size)
+		reach(from->file == to->file ? SAW_COPY_WITHIN : SAW_COPY);
+	if (size && was_dirty)
+		reach(SAW_COPY_OF_DIRTY);
+	return end_changes(err && may_fail(from, err) ? from : to, changes, n_copied, err);
+}
+
 void file_stored(const struct file *file, uint64_t from_ns, uint64_t to_ns)
 {
 	for (unsigned i = 0; i < file->n_cells; i++)
 		history_stored(&file->cells[i], from_ns, to_ns);
+	check_servers(file);
 }
 
 bool file_sync(const struct handle *h)
 {
 	const uint64_t begin_ns = now();
+	const bool unlocked = uses(USE_SYNCS) && one_in(2);
 
-	if (!file_succeeded(h, sys_fsync(&h->open)))
+	if (!file_succeeded(h, unlocked ? sys_fsync_unlocked(&h->open) : sys_fsync(&h->open)))
 		return false;
 	file_stored(h->file, file_may_be_lost(h->file) ? h->opened_ns : 0, begin_ns);
 	return true;
@@ -313,10 +385,10 @@ bool file_use(const struct handle *h)
 	const bool is_log = h->file->kind == FILE_LOG;
 
 	if (one_in(8))
-		return check_size(h);
+		return file_stat(h);
 	if ((h->open.flags & O_ACCMODE) == O_RDONLY || one_in(3))
 		return is_log ? file_read(h, 0, n_cells, NULL) : file_read(h, first, n, NULL);
-	if (one_in(8))
+	if (one_in(uses(USE_SYNCS) ? 3 : 8))
 		return file_sync(h);
 	if (is_log)
 		return file_append(h);

@@ -49,10 +49,15 @@ bool file_close(const struct handle *h);
 /* Judges the result of any call that depends on @h. */
 bool file_succeeded(const struct handle *h, int err);
 
+/* Checks the size that fstat shows. */
+bool file_stat(const struct handle *h);
 /* @ret_values has room for @n values, or is NULL. A log must be read whole. */
 bool file_read(const struct handle *h, unsigned first, unsigned n, uint64_t *ret_values);
 bool file_write(const struct handle *h, unsigned first, unsigned n);
 bool file_append(const struct handle *h);
+/* Copies up to @n cells with copy_file_range(2). The ranges must not overlap. */
+bool file_copy(const struct handle *from, unsigned from_first, const struct handle *to,
+	       unsigned to_first, unsigned n);
 bool file_sync(const struct handle *h);
 /* One random call that the handle's access mode allows. */
 bool file_use(const struct handle *h);
@@ -62,7 +67,7 @@ void file_check_copy(struct process *p, const struct file *file, uint64_t dir,
 
 /* Whether the faults allow the current mount to have lost dirty data of @file. */
 bool file_may_be_lost(const struct file *file);
-/* The current mount's changes between these times are durable. */
+/* The current mount's changes between these times are durable, so the servers must have them. */
 void file_stored(const struct file *file, uint64_t from_ns, uint64_t to_ns);
 
 #endif

@@ -7,6 +7,8 @@
 
 #define CHANGES_SHOWN 6u
 
+static uint64_t n_queries;
+
 struct change *history_add(struct history *history, uint64_t value, bool contested)
 {
 	struct change *change = zeroed(sizeof(*change));
@@ -32,6 +34,12 @@ void change_end(struct change *change, int err, bool dying)
 		change->end_ns = now();
 }
 
+void change_cancel(struct change *change)
+{
+	change->accepted = false;
+	change->cancelled = true;
+}
+
 void history_stored(const struct history *history, uint64_t from_ns, uint64_t to_ns)
 {
 	for (struct change *c = history->newest; c && c->begin_ns >= from_ns; c = c->older)
@@ -54,20 +62,21 @@ static bool may_lack_lease(const struct change *change)
 }
 
 /* Whether the observation must show this change or a later one. */
-static bool is_binding(const struct change *change, const struct observation *seen)
+static bool is_binding(const struct change *change, const struct mount *reader,
+		       const struct observation *seen)
 {
 	if (!change->accepted || change->end_ns > seen->begin_ns)
 		return false;
 	if (change->stored_ns <= seen->begin_ns)
 		return true;
-	if (seen->where == SEEN_IN_MARKED_SNAPSHOT)
+	if (seen->where == SEEN_IN_MARKED_SNAPSHOT || seen->where == SEEN_ON_SERVERS)
 		return false;
 	if (!may_lack_lease(change))
 		return true;
 	if (change->contested || change->mount->crashed)
 		return false;
 	/* The data is safe on its mount, but the cluster may have stopped waiting for it. */
-	if (change->mount == current->mount)
+	if (change->mount == reader)
 		return true;
 	return seen->where == SEEN_IN_SNAPSHOT &&
 	       !was_exposed(change->mount, EXPOSED_SESSION, change->begin_ns);
@@ -79,30 +88,77 @@ static void note_changes(const struct history *history, uint64_t value)
 
 	for (const struct change *c = history->newest; c; c = c->older, n++)
 		if (n < CHANGES_SHOWN || (value && c->value == value))
-			note("history: m%u set %" PRIu64 " from %.6f to %.6f, stored at %.6f%s",
-			     c->mount->id, c->value, in_seconds(c->begin_ns), in_seconds(c->end_ns),
+			note("history: m%u %s %" PRIu64 " from %.6f to %.6f, stored at %.6f%s",
+			     c->mount->id, c->source ? "copied" : "set", c->value,
+			     in_seconds(c->begin_ns), in_seconds(c->end_ns),
 			     in_seconds(c->stored_ns), c->accepted ? "" : ", with an error");
+}
+
+static const struct change *find_binding(const struct history *history, const struct mount *reader,
+					 const struct observation *seen)
+{
+	const struct change *change = history->newest;
+
+	while (change && !is_binding(change, reader, seen))
+		change = change->older;
+	return change;
+}
+
+static bool is_replaced(const struct change *change, const struct change *binding)
+{
+	if (!binding || change == binding || change->end_ns > binding->begin_ns)
+		return false;
+	return !change->may_be_late || !may_lack_lease(change);
+}
+
+static bool allows(const struct history *history, const struct mount *reader,
+		   const struct observation *seen, uint64_t value);
+
+static bool may_have_set(struct change *change, uint64_t value)
+{
+	const struct observation copying = { .begin_ns = change->begin_ns,
+					     .end_ns = change->end_ns };
+
+	if (change->is_minimum)
+		return value >= change->value;
+	if (!change->source)
+		return change->value == value || (value && change->value == ANY_VALUE);
+	/* Concurrent copies can be each other's sources. */
+	if (change->last_query == n_queries)
+		return false;
+	change->last_query = n_queries;
+	return allows(change->source, change->mount, &copying, value);
+}
+
+static bool allows(const struct history *history, const struct mount *reader,
+		   const struct observation *seen, uint64_t value)
+{
+	const struct change *binding = find_binding(history, reader, seen);
+
+	if (!binding && !value)
+		return true;
+	for (struct change *c = history->newest; c; c = c->older)
+		if (!c->cancelled && !is_replaced(c, binding) && c->begin_ns <= seen->end_ns &&
+		    may_have_set(c, value))
+			return true;
+	return false;
 }
 
 void history_check(const struct history *history, const struct observation *seen, uint64_t value,
 		   const char *what, unsigned index)
 {
-	const struct change *binding = history->newest;
+	static const char *const observers[] = { [SEEN_LIVE] = "a read",
+						 [SEEN_IN_SNAPSHOT] = "a snapshot",
+						 [SEEN_IN_MARKED_SNAPSHOT] = "a marked snapshot",
+						 [SEEN_ON_SERVERS] = "the servers' state" };
+	const struct change *binding;
 
 	cfs_sim_trace_add(world.sim, value);
-	while (binding && !is_binding(binding, seen))
-		binding = binding->older;
-	if (!binding && !value)
+	n_queries++;
+	if (allows(history, current->mount, seen, value))
 		return;
-	for (const struct change *c = history->newest; c; c = c->older) {
-		const bool matches = c->value == value || (value && c->value == ANY_VALUE);
-		const bool replaced = binding && c != binding && c->end_ns <= binding->begin_ns;
-
-		if (matches && !replaced && c->begin_ns <= seen->end_ns)
-			return;
-	}
+	binding = find_binding(history, current->mount, seen);
 	note_changes(history, value);
-	fail("%s at %.6f shows %" PRIu64 " in %s[%u], and not %" PRIu64,
-	     seen->where == SEEN_LIVE ? "a read" : "a snapshot", in_seconds(seen->begin_ns), value,
-	     what, index, binding ? binding->value : 0);
+	fail("%s at %.6f shows %" PRIu64 " in %s[%u], and not %" PRIu64, observers[seen->where],
+	     in_seconds(seen->begin_ns), value, what, index, binding ? binding->value : 0);
 }

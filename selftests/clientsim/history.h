@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * history.h - the consistency contract for one value: a cell of a file, or a directory entry.
+ * history.h - the consistency contract for one value: a cell of a file, an entry or an attribute.
  *
  * A read must return the value of a change that no other change had replaced before the read began.
  * Every history starts with the value 0.
@@ -21,22 +21,29 @@ struct change {
 	uint64_t stored_ns; /* since when the cluster is known to have it, or NEVER */
 	bool accepted; /* its call has succeeded, and no loss was reported since */
 	bool contested; /* another mount may cause its loss */
+	bool cancelled; /* its call has left this value alone */
+	bool is_minimum; /* it may also have set a higher value, as a clock does */
+	bool may_be_late; /* if it loses its lease, it may still replace later changes */
+	const struct history *source; /* of a copy, which sets what a read of that could return */
+	uint64_t last_query; /* private to history.c */
 };
 
 struct history {
 	struct change *newest;
 };
 
-/* A read by the current task's mount, or what a snapshot shows. */
+/* A read by the current task's mount, or what a snapshot shows, or what the servers have stored. */
 struct observation {
 	uint64_t begin_ns, end_ns;
-	enum { SEEN_LIVE, SEEN_IN_SNAPSHOT, SEEN_IN_MARKED_SNAPSHOT } where;
+	enum { SEEN_LIVE, SEEN_IN_SNAPSHOT, SEEN_IN_MARKED_SNAPSHOT, SEEN_ON_SERVERS } where;
 };
 
 /* Before the call that makes the change. */
 struct change *history_add(struct history *history, uint64_t value, bool contested);
 /* After that call. A failed change may have taken effect, or do so later if its caller is dying. */
 void change_end(struct change *change, int err, bool dying);
+/* In place of that, if the call is known to have had no effect. */
+void change_cancel(struct change *change);
 /* The mount's changes that began at @from_ns or later, and ended by @to_ns, are durable. */
 void history_stored(const struct history *history, uint64_t from_ns, uint64_t to_ns);
 /* The mount has reported that it lost changes. */

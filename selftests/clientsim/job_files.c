@@ -49,6 +49,8 @@ static void open_and_use(struct process *p, struct file *file, int flags)
 {
 	struct handle h;
 
+	if (uses(USE_SYNCS) && one_in(5))
+		flags |= O_DSYNC;
 	if (!file_open(p, file, flags, &h))
 		return;
 	use_for_a_while(&h);

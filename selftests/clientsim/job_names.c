@@ -16,6 +16,7 @@ static struct group {
 	uint64_t parent; /* of a directory that is named like the first entry; 0: a common one */
 	uint64_t dir, begin_ns;
 	bool of_dirs;
+	bool is_final; /* its job has ended */
 	char names[NAMES][NAME_BYTES];
 	uint64_t inos[NAMES];
 	struct history histories[NAMES];
@@ -30,6 +31,15 @@ static bool group_succeeded(const struct process *p, const struct group *group, 
 	if (may_be_lost && (err == ENOENT || err == ESTALE || err == EEXIST || err == EIO))
 		return false;
 	return succeeded(p, err, group->names[0]);
+}
+
+/* Whether another mount has begun and finished a change during the lookup. */
+static bool is_overtaken(const struct history *history, const struct observation *seen)
+{
+	const struct change *change = history->newest;
+
+	return change && change->mount != current->mount && change->begin_ns > seen->begin_ns &&
+	       change->end_ns < seen->end_ns;
 }
 
 static bool look_up(struct process *p, const struct group *group, unsigned i)
@@ -47,6 +57,8 @@ static bool look_up(struct process *p, const struct group *group, unsigned i)
 		return false;
 	seen.end_ns = now();
 	history_check(&group->histories[i], &seen, ino, group->names[i], i);
+	if (ino != group->inos[i] && is_overtaken(&group->histories[i], &seen))
+		reach(SAW_OVERTAKEN_LOOKUP);
 	return ino == group->inos[i];
 }
 
@@ -124,21 +136,50 @@ static struct group *add_group(struct process *p)
 	return &groups[n_groups++];
 }
 
+static const struct group *pick_recent(void)
+{
+	return &groups[n_groups - 1 - pick(cfs_min(n_groups, RECENT_GROUPS))];
+}
+
+/* The second lookup shows what the first has left in the caches. */
+static void look_up_twice(struct process *p, const struct group *group, unsigned i)
+{
+	look_up(p, group, i);
+	if (!p->dying)
+		look_up(p, group, i);
+}
+
 static void look_up_recent(struct process *p)
 {
-	const struct group *group = &groups[n_groups - 1 - pick(cfs_min(n_groups, RECENT_GROUPS))];
+	const struct group *group = pick_recent();
 
-	look_up(p, group, pick(NAMES));
+	look_up_twice(p, group, pick(NAMES));
 }
 
 void job_names(struct process *p)
 {
 	struct group *group = add_group(p);
 
-	for (unsigned n = 1 + pick(CALLS_MAX); group && n && think(p); n--) {
+	if (!group)
+		return;
+	for (unsigned n = 1 + pick(CALLS_MAX); n && think(p); n--) {
 		if (one_in(3))
 			look_up_recent(p);
 		else if (!change_entry(p, group))
+			break;
+	}
+	group->is_final = true;
+}
+
+void watch_name(struct process *p)
+{
+	const struct group *group = n_groups ? pick_recent() : NULL;
+	const unsigned i = pick(NAMES);
+	struct watch watch = watch_begin();
+
+	while (group && watch_continues(p, &watch)) {
+		look_up_twice(p, group, i);
+		if (group->is_final && one_in(4))
 			return;
 	}
 }

@@ -44,6 +44,7 @@ void kernel_keep_attr(const struct cfs_entry *entry, uint64_t asked_ns)
 	if (inode->attr_changed_ns >= asked_ns)
 		return;
 	inode->attr_changed_ns = now();
+	inode->attr = entry->attr;
 	inode->size = cfs_le64_to_cpu(entry->attr.size);
 	inode->attr_until_ns = now() + (uint64_t)(entry->attr_timeout * SECOND);
 }

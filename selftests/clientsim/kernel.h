@@ -33,6 +33,7 @@ struct kernel_inode {
 	struct kernel_inode *next;
 	uint64_t ino;
 	pthread_rwlock_t lock; /* i_rwsem */
+	struct cfs_attr attr; /* of the latest reply; local writes change only `size` */
 	uint64_t size, attr_until_ns;
 	uint64_t attr_changed_ns; /* the replies to earlier requests are not cached */
 	unsigned n_dropping; /* invalidations of pages in progress */

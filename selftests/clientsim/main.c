@@ -39,7 +39,7 @@ CFS_NORETURN static void usage(int status)
 	      "features:",
 	      out);
 	for (enum feature feature = 0; feature < FEATURES; feature++)
-		fprintf(out, "%s%s", feature % 7 ? " " : "\n  ", feature_name(feature));
+		fprintf(out, "%s%s", feature % 6 ? " " : "\n  ", feature_name(feature));
 	fputc('\n', out);
 	exit(status);
 }
@@ -54,11 +54,11 @@ static uint64_t parse_number(const char *text)
 	return (uint64_t)number;
 }
 
-static uint32_t parse_feature(const char *name)
+static uint64_t parse_feature(const char *name)
 {
 	for (enum feature feature = 0; feature < FEATURES; feature++)
 		if (!strcmp(name, feature_name(feature)))
-			return 1u << feature;
+			return feature_bit(feature);
 	usage(EXIT_USAGE);
 }
 
@@ -101,7 +101,7 @@ static void parse_options(int argc, char **argv)
 			world.options.without |= parse_feature(optarg);
 			break;
 		case 'o':
-			world.options.without = UINT32_MAX;
+			world.options.without = UINT64_MAX;
 			break;
 		case 'S':
 			world.options.strict = true;
@@ -211,6 +211,7 @@ int main(int argc, char **argv)
 	}
 	if (n > 1)
 		report_states(n);
+	states_export();
 	printf("1..%u\n", n_tests);
 	return n_failed ? EXIT_FAILURE : EXIT_SUCCESS;
 }

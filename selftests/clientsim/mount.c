@@ -130,6 +130,7 @@ void mount_count_states(void)
 	reached[SAW_RECOVERED_FILE] += data.files_recovered;
 	reached[SAW_LOST_FILE] += data.files_lost;
 	reached[SAW_READ_AHEAD] += data.bytes_read_ahead_used != 0;
+	reached[SAW_RETAINED_DATA] += data.bytes_kept != 0;
 	reached[SAW_SENDER] += data.objects_by_senders;
 	reached[SAW_DRAFT] += data.bytes_drafted / CFS_KIB;
 	reached[SAW_INTENT] += client->n.intents;

@@ -11,6 +11,8 @@
 
 enum link_state { LINK_UP, LINK_DOWN, LINK_SENDS_ONLY, LINK_RECEIVES_ONLY };
 
+enum direction { TO_MOUNT, FROM_MOUNT, DIRECTIONS };
+
 /* What the faults allow the cluster to take from a mount. Each includes those before it. */
 enum exposure {
 	EXPOSED_LOCKS, /* the locks that another mount asks for */
@@ -35,6 +37,11 @@ struct mount {
 	uint64_t exposed_until_ns[EXPOSURES];
 	uint64_t unknown_until_ns; /* a new leader may not know which files it has open */
 	uint64_t lossy_until_ns, reset_ns, cache_full_until_ns;
+	uint64_t evicted_ns; /* when the administrator last asked for that */
+	uint64_t slow_until_ns, lag_ns[DIRECTIONS];
+
+	uint64_t noisy_until_ns; /* damage.c */
+	uint64_t in_doubt_until_ns; /* doubts.c: bad news until then may bring another fault */
 };
 
 extern struct mount *mounts[SEATS_MAX];

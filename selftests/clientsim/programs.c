@@ -2,9 +2,10 @@
 /* programs.c - see programs.h. */
 #include "selftests/clientsim/programs.h"
 
+#include "selftests/clientsim/damage.h"
 #include "selftests/clientsim/faults.h"
 
-#define PROCESSES_MAX 128u
+#define PROCESSES_MAX 256u
 #define PROGRAMS_MAX 3u /* of one mount */
 
 struct tree tree;
@@ -62,10 +63,40 @@ static void run_jobs(struct process *p)
 	}
 }
 
+static void repeat(struct process *p, job_fn *job)
+{
+	while (think(p)) {
+		job(p);
+		p->dying = false;
+	}
+}
+
+static void run_watches(struct process *p)
+{
+	repeat(p, job_watch);
+}
+
+static void run_attributes(struct process *p)
+{
+	repeat(p, job_attributes);
+}
+
+static void run_large_files(struct process *p)
+{
+	repeat(p, job_large_files);
+}
+
 void programs_start(struct mount *mount)
 {
 	for (unsigned n = 1 + pick(PROGRAMS_MAX); n; n--)
 		process_start(mount, run_jobs);
+	/* These have their own processes, so that they go on while the other jobs wait. */
+	for (unsigned n = uses(USE_WATCHERS) ? 1 + pick(PROGRAMS_MAX) : 0; n; n--)
+		process_start(mount, run_watches);
+	if (uses(USE_ATTRIBUTES))
+		process_start(mount, run_attributes);
+	if (uses(USE_COPIES) || uses(USE_MANY_EXTENTS))
+		process_start(mount, run_large_files);
 }
 
 struct process *programs_pick(void)
@@ -107,6 +138,8 @@ bool succeeded(const struct process *p, int err, const char *name)
 		reach(SAW_KILLED_CALL);
 	else if (was_short_of_space(err, p->asked_ns))
 		reach(err == ENOSPC ? SAW_ENOSPC : SAW_EDQUOT);
+	else if (err == EIO && damage_explains(p))
+		reach(SAW_DAMAGED_CALL);
 	else
 		fail("%s of %s, called at %.6f, fails: %s", p->call, name, in_seconds(p->asked_ns),
 		     strerror(err));

@@ -28,7 +28,7 @@ const struct process *programs_running(void);
 
 /* Pauses between two calls. Returns false if the process should finish its job. */
 bool think(const struct process *p);
-/* Whether @err is 0. Fails the seed unless a fatal signal or a lack of space explains an error. */
+/* Whether @err is 0. Only a fatal signal, a lack of space or damage excuses an error. */
 bool succeeded(const struct process *p, int err, const char *name);
 /* Whether the current mount may have lost `nowsync` operations since then. */
 bool may_lose_intents(uint64_t since_ns);
@@ -39,10 +39,24 @@ job_fn set_up_files, job_file, job_scan, job_strides, job_append, job_temporary,
 	check_files;
 /* job_atimes.c */
 job_fn job_atime, check_atimes;
+/* job_attributes.c */
+job_fn set_up_attributes, job_attributes, watch_attributes, check_attributes;
+/* job_large_files.c */
+job_fn set_up_large_files, job_large_files;
+/* job_watch.c */
+/* Polls of one value. */
+struct watch {
+	uint64_t end_ns, period_ns, polled_ns;
+	unsigned n_quick; /* polls that are to follow at once */
+};
+job_fn job_watch;
+struct watch watch_begin(void);
+/* Pauses before a poll. Returns false if the watch is over. */
+bool watch_continues(const struct process *p, struct watch *watch);
 /* job_locks.c */
 job_fn set_up_locks, job_transaction;
 /* job_names.c */
-job_fn job_names, check_names;
+job_fn job_names, watch_name, check_names;
 /* job_volumes.c */
 job_fn set_up_dirs, job_snapshot, job_quota, job_fill;
 /* Whether a job has provoked this error, ENOSPC or EDQUOT, since then. */

@@ -34,6 +34,8 @@ simulate --seeds 30 --with files --with failovers --with one-copy
 simulate --seeds 30 --with storage --with files --with strides --with snapshots --with dirty-limit
 # A recall behind a write that waits for its space grant after a power cut evicts nobody.
 simulate --seeds 30 --with storage --with locks --with failovers
+# A wrong bit in a reply's header or body fails no call.
+simulate --seeds 10 --with wrong-bits --with names --with files
 # The reply to a write-back does not replace the cached attributes of a later change.
 TMPDIR=$T_DIR tap_from "$T_PROGS/../clientsim/clientsim" --seed 900248
 done_testing

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* shortcuts.c - leaves out work of the servers that costs much CPU time, and that no client sees. */
+/* shortcuts.c - leaves out costly work of the servers that no client sees. */
 #include <sys/mman.h>
 
 #include "selftests/clientsim/world.h"

@@ -7,7 +7,7 @@
 #include "selftests/clientsim/faults.h"
 #include "selftests/clientsim/programs.h"
 
-#define CHANGING_JOBS ((1u << USE_SNAPSHOTS) - 1) /* their features */
+#define CHANGING_JOBS (feature_bit(USE_SNAPSHOTS) - 1) /* their features */
 #define PHASE_MAX_NS (300 * SECOND)
 
 struct world world;
@@ -42,39 +42,20 @@ static const struct {
 	[USE_ONE_COPY] = { "one-copy", 20 },
 	[USE_ONE_TARGET] = { "one-target", 50 },
 	[USE_STORAGE] = { "storage", 25 },
-};
-
-const char *const state_names[STATES] = {
-	[SAW_CALL] = "requests",
-	[SAW_CACHED_PAGE] = "reads of cached pages",
-	[SAW_CACHED_ENTRY] = "lookups of cached entries",
-	[SAW_BLOCKED_DROP] = "invalidations that met a locked page",
-	[SAW_WRITE_THROUGH] = "writes without a lease",
-	[SAW_RANGE_WRITE] = "writes under a range lease",
-	[SAW_INTENT] = "nowsync operations",
-	[SAW_SECOND_SHARD] = "mounts with two shards",
-	[SAW_LOST_REPLY] = "lost replies",
-	[SAW_RECLAIM] = "reclaims",
-	[SAW_SILENCE] = "returns of silent sessions",
-	[SAW_EVICTION] = "evictions",
-	[SAW_RECOVERED_FILE] = "dirty files that outlived their lease",
-	[SAW_LOST_FILE] = "dirty files that were given up",
-	[SAW_LOCK_WAIT] = "lock waits",
-	[SAW_INTERRUPTED_LOCK] = "interrupted lock waits",
-	[SAW_REVOKED_LOCK] = "revoked locks",
-	[SAW_KILLED_CALL] = "abandoned calls",
-	[SAW_REMOTE_REMOVAL] = "temporary files removed by another process",
-	[SAW_COMPLETE_SNAPSHOT] = "complete snapshots",
-	[SAW_MARKED_SNAPSHOT] = "marked snapshots",
-	[SAW_ACCESS] = "recorded accesses",
-	[SAW_ENOSPC] = "calls on a full cluster",
-	[SAW_EDQUOT] = "calls over a quota",
-	[SAW_FULL_CACHE] = "writes to a full cache disk",
-	[SAW_READ_AHEAD] = "mounts that used prefetched data",
-	[SAW_ADMISSION] = "background writes to the cache disk",
-	[SAW_SENDER] = "objects sent by another thread",
-	[SAW_DRAFT] = "KiB copied without the inode's lock",
-	[SAW_LONG_STALL] = "calls that outlasted 15 minutes without storage",
+	[USE_SHORT_OUTAGES] = { "short-outages", 75 },
+	[USE_AIMED] = { "aimed", 65 },
+	[USE_SLOW_LINKS] = { "slow-links", 35 },
+	[USE_JITTER] = { "jitter", 50 },
+	[USE_DOUBTS] = { "doubts", 40 },
+	[USE_EVICTIONS] = { "evictions", 35 },
+	[USE_WRONG_BITS] = { "wrong-bits", 25 },
+	[USE_REFUSED_WRITES] = { "refused-writes", 20 },
+	[USE_SYNCS] = { "syncs", 35 },
+	[USE_COPIES] = { "copies", 25 },
+	[USE_MANY_EXTENTS] = { "many-extents", 20 },
+	[USE_COMPACTION] = { "compaction", 15 },
+	[USE_ATTRIBUTES] = { "attributes", 25 },
+	[USE_WATCHERS] = { "watchers", 35 },
 };
 
 const char *feature_name(enum feature feature)
@@ -93,17 +74,18 @@ static void choose_features(void)
 {
 	for (enum feature feature = 0; feature < FEATURES; feature++)
 		if (draw_percentile(feature) < features[feature].percent)
-			world.features |= 1u << feature;
+			world.features |= feature_bit(feature);
 	/* Other jobs can hide a fault: their requests find a new leader, or write data back. */
 	if (one_in(3))
-		world.features = (world.features & ~CHANGING_JOBS) | 1u << pick(USE_SNAPSHOTS);
+		world.features =
+			(world.features & ~CHANGING_JOBS) | feature_bit(pick(USE_SNAPSHOTS));
 	world.features = (world.features & ~world.options.without) | world.options.with;
 	if (!(world.features & CHANGING_JOBS))
-		world.features |= 1u << USE_FILES;
+		world.features |= feature_bit(USE_FILES);
 	if (uses(USE_SHARDS))
-		world.features &= ~(1u << USE_STORAGE);
+		world.features &= ~feature_bit(USE_STORAGE);
 	if (!uses(USE_ONE_COPY) || uses(USE_SHARDS) || uses(USE_STORAGE))
-		world.features &= ~(1u << USE_ONE_TARGET);
+		world.features &= ~feature_bit(USE_ONE_TARGET);
 }
 
 static void await_processes(void)
@@ -135,6 +117,8 @@ static void set_up(struct process *p)
 	set_up_dirs(p);
 	set_up_files(p);
 	set_up_locks(p);
+	set_up_large_files(p);
+	set_up_attributes(p);
 }
 
 static void check_all(struct process *p)
@@ -142,6 +126,7 @@ static void check_all(struct process *p)
 	check_files(p);
 	check_names(p);
 	check_atimes(p);
+	check_attributes(p);
 	mount_count_states();
 }
 
@@ -155,8 +140,7 @@ static void run_under_faults(void)
 	while (!world.ending)
 		cfs_sim_step(world.sim);
 	await_processes();
-	/* A leader that reaches no storage node may suspect its own network, and hand over. */
-	if (!uses(USE_FAILOVERS) && !uses(USE_STORAGE) && cluster_term() != term)
+	if (!loses_servers() && cluster_term() != term)
 		fail("the faults of clients have cost shard 0 its leader");
 }
 

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "base/base.h"
+#include "selftests/clientsim/states.h"
 #include "sim/sim.h"
 
 #define US 1000ull
@@ -55,46 +56,25 @@ enum feature {
 	USE_ONE_COPY, /* a server's failure makes some data unreachable */
 	USE_ONE_TARGET, /* with one copy and one shard: it can also stop all writes */
 	USE_STORAGE, /* with one shard: two storage nodes have all data, and suffer outages */
+	USE_SHORT_OUTAGES, /* none lasts for a quarter of an hour, which takes much CPU time */
+	USE_AIMED, /* faults are also aimed at messages */
+	USE_SLOW_LINKS,
+	USE_JITTER, /* messages on different connections overtake each other */
+	USE_DOUBTS, /* faults hit a mutation on its way into the log */
+	USE_EVICTIONS,
+	USE_WRONG_BITS,
+	USE_REFUSED_WRITES, /* by targets */
+	USE_SYNCS, /* programs sync often, and at the same time */
+	USE_COPIES,
+	USE_MANY_EXTENTS, /* a few extents take the paths of thousands */
+	USE_COMPACTION,
+	USE_ATTRIBUTES,
+	USE_WATCHERS,
 	FEATURES,
 };
 
-/* A long search must reach each of these. */
-enum state {
-	SAW_CALL,
-	SAW_CACHED_PAGE,
-	SAW_CACHED_ENTRY,
-	SAW_BLOCKED_DROP,
-	SAW_WRITE_THROUGH,
-	SAW_RANGE_WRITE,
-	SAW_INTENT,
-	SAW_SECOND_SHARD,
-	SAW_LOST_REPLY,
-	SAW_RECLAIM,
-	SAW_SILENCE,
-	SAW_EVICTION,
-	SAW_RECOVERED_FILE,
-	SAW_LOST_FILE,
-	SAW_LOCK_WAIT,
-	SAW_INTERRUPTED_LOCK,
-	SAW_REVOKED_LOCK,
-	SAW_KILLED_CALL,
-	SAW_REMOTE_REMOVAL,
-	SAW_COMPLETE_SNAPSHOT,
-	SAW_MARKED_SNAPSHOT,
-	SAW_ACCESS,
-	SAW_ENOSPC,
-	SAW_EDQUOT,
-	SAW_FULL_CACHE,
-	SAW_READ_AHEAD,
-	SAW_ADMISSION,
-	SAW_SENDER,
-	SAW_DRAFT,
-	SAW_LONG_STALL,
-	STATES,
-};
-
 struct options {
-	uint32_t with, without; /* a bit for each feature that is forced on or off */
+	uint64_t with, without; /* a bit for each feature that is forced on or off */
 	bool strict; /* format level 3 is held to the rules of level 4 */
 	bool trace;
 };
@@ -111,12 +91,11 @@ struct world {
 	struct options options;
 	struct results *results;
 	struct cfs_sim *sim;
-	uint32_t features;
+	uint64_t features;
 	bool ending; /* the faults are over, and programs finish */
 };
 
 extern struct world world;
-extern const char *const state_names[STATES];
 
 const char *feature_name(enum feature feature);
 /* Runs world.seed in the current directory, which must be empty. */
@@ -128,6 +107,11 @@ CFS_PRINTF(1, 2) CFS_NORETURN void fail(const char *format, ...);
 CFS_PRINTF(1, 2) void note(const char *format, ...);
 /* An event that only --trace shows. */
 CFS_PRINTF(1, 2) void trace(const char *format, ...);
+
+static inline uint64_t feature_bit(enum feature feature)
+{
+	return 1ull << feature;
+}
 
 static inline bool uses(enum feature feature)
 {

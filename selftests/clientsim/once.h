@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * once.h - every mutation is applied at most once, also if a repetition would go unnoticed.
+ *
+ * The requests that clients are waiting for are compared with the records that servers apply.
+ */
+#ifndef CFS_CLIENTSIM_ONCE_H
+#define CFS_CLIENTSIM_ONCE_H
+
+#include "server/meta/meta.h"
+
+/* Call it for each log entry, after the first server has applied that to @meta. */
+void once_check_entry(struct cfs_meta *meta, const void *entry, size_t size);
+
+#endif
