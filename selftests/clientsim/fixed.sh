@@ -1,6 +1,6 @@
 #!/bin/bash
 # Real clients keep the contract under faults, and a seed replays exactly.
-# lane: gate,long
+# lane: long
 # timeout: 900
 # needs: nothing
 # parallel: background
@@ -9,6 +9,6 @@
 
 simulate() { TMPDIR=$T_DIR tap_from "$T_PROGS/../clientsim/clientsim" "$@"; }
 
-simulate --seeds "$(by_lane 1 20)" --replay
-simulate --start 21 --seeds "$(by_lane 6 500)"
+simulate --seeds 20 --replay
+simulate --start 21 --seeds 500
 done_testing
