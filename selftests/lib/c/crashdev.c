@@ -45,19 +45,18 @@ struct cfs_crashdev {
 	struct cfs_zone_geometry g; /* n_zones 0: it has none */
 	struct cfs_zones *zones;
 	struct cfs_sparse *sparse; /* NULL: all of it is there */
-	struct realdev *real; /* does the same, or NULL */
-	bool leads; /* and it is this model, the newest, that it follows */
-	struct cfs_image bytes; /* as reads see them */
-	struct cfs_image initial; /* what the medium held at the beginning, */
-	struct cfs_image cached; /* and what reads saw then, if that was more: cfs_crashdev_start() */
-	struct cfs_image
-		firm; /* `initial` after the first n_firm of the log, all durable at firm_at */
+	struct realdev *real;	/* does the same, or NULL */
+	bool leads;		/* and it is this model, the newest, that it follows */
+	struct cfs_image bytes;		/* as reads see them */
+	struct cfs_image initial;	/* what the medium held at the beginning, */
+	struct cfs_image cached;	/* and what reads saw then, if that was more: cfs_crashdev_start() */
+	struct cfs_image firm;		/* `initial` after the first n_firm of the log, all durable at firm_at */
 	uint64_t n_firm, firm_at;
 	struct pending *pending;
 	uint32_t n_pending, cap_pending;
 	struct logged *log;
 	uint64_t n_log, cap_log, events, writes;
-	uint64_t n_settled; /* the log's first ones, durable all */
+	uint64_t n_settled;	/* the log's first ones, durable all */
 	struct cfs_timer *timers[TIMERS_MAX];
 	uint32_t n_timers;
 	uint64_t now_ns, shuffle, random;
@@ -66,7 +65,7 @@ struct cfs_crashdev {
 	int fail_err[CFS_DEV_OPS];
 	cfs_crashdev_judge_fn *judge;
 	void *judge_arg;
-	struct { /* one job at a time */
+	struct {	/* one job at a time */
 		struct cfs_timer timer;
 		void (*work)(void *arg), (*done)(void *arg);
 		void *arg;
@@ -138,8 +137,7 @@ static void log_end(struct cfs_crashdev *cd, uint64_t log)
 	for (uint64_t i = cd->n_settled; i < log && l->op == CFS_DEV_FLUSH; i++)
 		if (cd->log[i].completed < l->submitted && cd->log[i].settled == NEVER)
 			cd->log[i].settled = l->completed;
-	while (cd->n_settled < cd->n_log &&
-	       (cd->log[cd->n_settled].settled != NEVER || cd->log[cd->n_settled].refused))
+	while (cd->n_settled < cd->n_log && (cd->log[cd->n_settled].settled != NEVER || cd->log[cd->n_settled].refused))
 		cd->n_settled++;
 }
 
@@ -150,8 +148,7 @@ static uint64_t mark_off(const struct cfs_crashdev *cd, uint64_t zone)
 	return zone * cd->g.zone_bytes + cd->g.zone_capacity;
 }
 
-static struct zone_mark mark_get(const struct cfs_crashdev *cd, const struct cfs_image *im,
-				 uint64_t zone)
+static struct zone_mark mark_get(const struct cfs_crashdev *cd, const struct cfs_image *im, uint64_t zone)
 {
 	struct zone_mark m;
 
@@ -159,14 +156,12 @@ static struct zone_mark mark_get(const struct cfs_crashdev *cd, const struct cfs
 	return m;
 }
 
-static void mark_set(const struct cfs_crashdev *cd, struct cfs_image *im, uint64_t zone,
-		     struct zone_mark m)
+static void mark_set(const struct cfs_crashdev *cd, struct cfs_image *im, uint64_t zone, struct zone_mark m)
 {
 	uint64_t len = cfs_min(CFS_IMAGE_PAGE, cd->g.zone_bytes - cd->g.zone_capacity);
 
 	/* nothing else is there: what it says is its name */
-	memcpy(cfs_image_change(im, mark_off(cd, zone), len, 1ull << 63 | m.written << 8 | m.state),
-	       &m, sizeof(m));
+	memcpy(cfs_image_change(im, mark_off(cd, zone), len, 1ull << 63 | m.written << 8 | m.state), &m, sizeof(m));
 }
 
 static void mark_put(struct cfs_crashdev *cd, uint64_t zone)
@@ -174,8 +169,7 @@ static void mark_put(struct cfs_crashdev *cd, uint64_t zone)
 	struct cfs_zone z;
 
 	CFS_ASSERT(cfs_zones_report(cd->zones, zone * cd->g.zone_bytes, &z, 1) == 1);
-	mark_set(cd, &cd->bytes, zone,
-		 (struct zone_mark){ cfs_zones_written(cd->zones, (uint32_t)zone), z.state });
+	mark_set(cd, &cd->bytes, zone, (struct zone_mark){ cfs_zones_written(cd->zones, (uint32_t)zone), z.state });
 }
 
 static struct cfs_zones *zones_from(struct cfs_crashdev *cd, const struct cfs_image *im)
@@ -207,8 +201,8 @@ const struct cfs_zone_geometry *cfs_crashdev_zones(const struct cfs_crashdev *cd
 }
 
 /* what the zones say to a request that is carried out; *at: where its bytes go */
-static int zone_step(struct cfs_crashdev *cd, enum cfs_dev_op op, uint64_t off, uint64_t len,
-		     bool ok, uint64_t *at)
+static int zone_step(struct cfs_crashdev *cd, enum cfs_dev_op op, uint64_t off, uint64_t len, bool ok,
+		     uint64_t *at)
 {
 	int rc = -EINVAL;
 
@@ -304,8 +298,7 @@ static bool alive(struct cfs_crashdev *cd, enum cfs_dev_op op, uint64_t offset)
 
 	if (!cd->zones || op == CFS_DEV_FLUSH)
 		return true;
-	CFS_ASSERT(cfs_zones_report(cd->zones, offset / cd->g.zone_bytes * cd->g.zone_bytes, &z,
-				    1) == 1);
+	CFS_ASSERT(cfs_zones_report(cd->zones, offset / cd->g.zone_bytes * cd->g.zone_bytes, &z, 1) == 1);
 	return z.state != CFS_ZONE_OFFLINE && (z.state != CFS_ZONE_READONLY || op == CFS_DEV_READ);
 }
 
@@ -315,8 +308,7 @@ static void hide_unwritten(struct cfs_crashdev *cd, const struct cfs_dev_req *re
 	uint64_t at = req->offset;
 
 	for (uint32_t i = 0; i < req->iovcnt && cd->zones; i++, at += req->iov[i - 1].iov_len)
-		CFS_ASSERT(
-			!cfs_zones_read(cd->zones, at, req->iov[i].iov_base, req->iov[i].iov_len));
+		CFS_ASSERT(!cfs_zones_read(cd->zones, at, req->iov[i].iov_base, req->iov[i].iov_len));
 }
 
 /* much is written again as it was, when a store is opened: nothing has changed then */
@@ -638,15 +630,12 @@ static uint64_t zone_written(void *arg, uint32_t zone, bool *ret_full)
 	return cfs_zones_written(cd->zones, zone);
 }
 
-static struct cfs_crashdev *leader; /* there is one real device, and several models at a time */
+static struct cfs_crashdev *leader;	/* there is one real device, and several models at a time */
 
 static void real_begin(struct cfs_crashdev *cd)
 {
 	const struct realdev_model m = {
-		.g = cd->zones ? &cd->g : NULL,
-		.image = cd->bytes.bytes,
-		.written = zone_written,
-		.arg = cd,
+		.g = cd->zones ? &cd->g : NULL, .image = cd->bytes.bytes, .written = zone_written, .arg = cd,
 		.size_bytes = cd->dev.info.size_bytes,
 	};
 
@@ -720,8 +709,8 @@ struct cfs_crashdev *cfs_crashdev_create(uint64_t size_bytes, const uint8_t *ima
 	return cd;
 }
 
-struct cfs_crashdev *cfs_crashdev_create_zoned(const struct cfs_zone_geometry *g,
-					       const uint8_t *image, uint64_t seed)
+struct cfs_crashdev *cfs_crashdev_create_zoned(const struct cfs_zone_geometry *g, const uint8_t *image,
+					       uint64_t seed)
 {
 	struct cfs_crashdev *cd = create(g->zone_bytes * g->n_zones, image, seed);
 
@@ -764,8 +753,7 @@ void cfs_crashdev_forget(struct cfs_crashdev *cd)
 	log_free(cd);
 }
 
-void cfs_crashdev_start(struct cfs_crashdev *cd, const struct cfs_image *image,
-			const struct cfs_image *medium)
+void cfs_crashdev_start(struct cfs_crashdev *cd, const struct cfs_image *image, const struct cfs_image *medium)
 {
 	ck_cancel(&cd->clock, &cd->offload.timer);
 	CFS_ASSERT(!cd->n_timers);
@@ -841,8 +829,7 @@ static void tear(const struct logged *l, uint64_t luck, struct cfs_image *out)
 
 	for (uint64_t s = 0; s < l->len / SECTOR; s++)
 		if (luck & 1 ? s < cut : next_random(&rnd) & 1)
-			memcpy(cfs_image_change(out, l->off + s * SECTOR, SECTOR, l->id),
-			       l->data + s * SECTOR, SECTOR);
+			memcpy(cfs_image_change(out, l->off + s * SECTOR, SECTOR, l->id), l->data + s * SECTOR, SECTOR);
 }
 
 static void arrive(const struct logged *l, struct cfs_image *out)
@@ -850,20 +837,17 @@ static void arrive(const struct logged *l, struct cfs_image *out)
 	memcpy(cfs_image_change(out, l->off, l->len, l->id), l->data, l->len);
 }
 
-static void zone_end(const struct cfs_crashdev *cd, struct cfs_image *out, uint32_t zone,
-		     uint64_t written, bool full)
+static void zone_end(const struct cfs_crashdev *cd, struct cfs_image *out, uint32_t zone, uint64_t written, bool full)
 {
 	if (mark_get(cd, out, zone).state <= CFS_ZONE_FULL)
-		mark_set(cd, out, zone,
-			 (struct zone_mark){ written, full || written == cd->g.zone_capacity ?
-							      CFS_ZONE_FULL :
-						      written ? CFS_ZONE_CLOSED :
-								CFS_ZONE_EMPTY });
+		mark_set(cd, out, zone, (struct zone_mark){ written, full || written == cd->g.zone_capacity ? CFS_ZONE_FULL :
+								     written				    ? CFS_ZONE_CLOSED :
+												      CFS_ZONE_EMPTY });
 }
 
 /* what is left of one zone: all that was durable, and a beginning of what followed; from entry `from` of the log on */
-static void zone_image(struct cfs_crashdev *cd, uint64_t when, enum cfs_crash_mode mode,
-		       uint64_t *rnd, uint32_t zone, uint64_t from, struct cfs_image *out)
+static void zone_image(struct cfs_crashdev *cd, uint64_t when, enum cfs_crash_mode mode, uint64_t *rnd,
+		       uint32_t zone, uint64_t from, struct cfs_image *out)
 {
 	const uint64_t start = zone * cd->g.zone_bytes, unit = cd->dev.info.write_unit;
 	const struct zone_mark m = mark_get(cd, out, zone);
@@ -897,9 +881,9 @@ static void zone_image(struct cfs_crashdev *cd, uint64_t when, enum cfs_crash_mo
 	for (uint64_t i = since; i < cd->n_log && cd->log[i].submitted <= when; i++) {
 		const struct logged *l = &cd->log[i];
 
-		if (l->data && !l->refused && l->off / cd->g.zone_bytes == zone &&
-		    l->off - start >= firm && l->off - start < cut &&
-		    cut < l->off - start + l->len && (mode == CFS_CRASH_SUBSET || l->atomic))
+		if (l->data && !l->refused && l->off / cd->g.zone_bytes == zone && l->off - start >= firm &&
+		    l->off - start < cut && cut < l->off - start + l->len &&
+		    (mode == CFS_CRASH_SUBSET || l->atomic))
 			cut = l->off - start;
 	}
 	zone_end(cd, out, zone, cut, full);
@@ -942,10 +926,9 @@ static void firm_image(struct cfs_crashdev *cd, uint64_t when)
 			arrive(l, &cd->firm);
 		if (cd->zones)
 			zone_end(cd, &cd->firm, zone,
-				 l->data ? l->off + l->len - zone * cd->g.zone_bytes :
-				 l->op == CFS_DEV_ZONE_RESET ?
-					   0 :
-					   mark_get(cd, &cd->firm, zone).written,
+				 l->data			  ? l->off + l->len - zone * cd->g.zone_bytes :
+				 l->op == CFS_DEV_ZONE_RESET ? 0 :
+								    mark_get(cd, &cd->firm, zone).written,
 				 l->op == CFS_DEV_ZONE_FINISH);
 	}
 }
@@ -971,8 +954,7 @@ void cfs_crashdev_image(struct cfs_crashdev *cd, uint64_t when, enum cfs_crash_m
 
 		if (!l->data || l->refused)
 			continue;
-		if (l->settled <= when || mode == CFS_CRASH_ALL ||
-		    (mode == CFS_CRASH_SUBSET && luck & 1) ||
+		if (l->settled <= when || mode == CFS_CRASH_ALL || (mode == CFS_CRASH_SUBSET && luck & 1) ||
 		    (mode == CFS_CRASH_TORN && l->atomic && luck & 2))
 			arrive(l, out);
 		else if (mode == CFS_CRASH_TORN && !l->atomic)

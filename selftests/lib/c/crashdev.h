@@ -23,8 +23,8 @@ struct cfs_crashdev;
 /* @image: initial bytes (copied), NULL: zeros. @seed: 0 completes in order, else shuffled */
 struct cfs_crashdev *cfs_crashdev_create(uint64_t size_bytes, const uint8_t *image, uint64_t seed);
 /* the same with zones, whose size exceeds their capacity by 4096 bytes at least */
-struct cfs_crashdev *cfs_crashdev_create_zoned(const struct cfs_zone_geometry *g,
-					       const uint8_t *image, uint64_t seed);
+struct cfs_crashdev *cfs_crashdev_create_zoned(const struct cfs_zone_geometry *g, const uint8_t *image,
+					       uint64_t seed);
 /* NULL: it has none */
 const struct cfs_zone_geometry *cfs_crashdev_zones(const struct cfs_crashdev *cd);
 void cfs_crashdev_zone_fail(struct cfs_crashdev *cd, uint32_t zone, enum cfs_zone_state state);
@@ -47,8 +47,7 @@ const struct cfs_image *cfs_crashdev_held(const struct cfs_crashdev *cd);
  * @medium: what has really arrived, where a drive's cache has more, and from now on it is recorded what does; NULL:
  * nobody will ask
  */
-void cfs_crashdev_start(struct cfs_crashdev *cd, const struct cfs_image *image,
-			const struct cfs_image *medium);
+void cfs_crashdev_start(struct cfs_crashdev *cd, const struct cfs_image *image, const struct cfs_image *medium);
 /* do not record writes from now on (long runs) */
 void cfs_crashdev_forget(struct cfs_crashdev *cd);
 /* from now on it is a file with little room; the model stays the caller's, as other devices with the same bytes need it */
@@ -56,11 +55,11 @@ void cfs_crashdev_sparse(struct cfs_crashdev *cd, struct cfs_sparse *sparse);
 /* the next n requests of that kind fail with err */
 void cfs_crashdev_fail(struct cfs_crashdev *cd, enum cfs_dev_op op, uint32_t n, int err);
 
-#define CFS_CRASHDEV_REPORT CFS_DEV_OPS /* the `op` of a zone report */
+#define CFS_CRASHDEV_REPORT CFS_DEV_OPS	/* the `op` of a zone report */
 struct cfs_crashdev_op {
 	enum cfs_dev_op op;
 	uint64_t offset, len;
-	bool blocking; /* the clock's thread waits for it */
+	bool blocking;	/* the clock's thread waits for it */
 };
 struct cfs_crashdev_verdict {
 	int err;
@@ -68,8 +67,7 @@ struct cfs_crashdev_verdict {
 	uint8_t wrong_bits; /* a read that succeeds has these inverted, in the byte at wrong_offset of the device */
 	uint64_t wrong_offset;
 };
-typedef struct cfs_crashdev_verdict cfs_crashdev_judge_fn(void *arg,
-							  const struct cfs_crashdev_op *op);
+typedef struct cfs_crashdev_verdict cfs_crashdev_judge_fn(void *arg, const struct cfs_crashdev_op *op);
 /* From now on judge() decides the outcome of every operation, blocking or not. */
 void cfs_crashdev_judge(struct cfs_crashdev *cd, cfs_crashdev_judge_fn *judge, void *arg);
 /* Resets the time and the random numbers to those of a new device with that seed. */
@@ -80,14 +78,14 @@ void cfs_crashdev_reseed(struct cfs_crashdev *cd, uint64_t seed);
  * "when"
  */
 uint64_t cfs_crashdev_now(const struct cfs_crashdev *cd);
-uint64_t cfs_crashdev_writes(const struct cfs_crashdev *cd); /* write requests so far */
+uint64_t cfs_crashdev_writes(const struct cfs_crashdev *cd);	/* write requests so far */
 
 /* of the writes that were submitted but not durable at the moment of the cut: */
 enum cfs_crash_mode {
-	CFS_CRASH_NONE, /* none has arrived */
-	CFS_CRASH_ALL, /* all have */
-	CFS_CRASH_SUBSET, /* some have */
-	CFS_CRASH_TORN, /* of each, some 512-byte sectors have */
+	CFS_CRASH_NONE,		/* none has arrived */
+	CFS_CRASH_ALL,		/* all have */
+	CFS_CRASH_SUBSET,	/* some have */
+	CFS_CRASH_TORN,		/* of each, some 512-byte sectors have */
 	CFS_CRASH_MODES,
 };
 /* what the medium holds if power fails after event `when`; out has the device's size. Costs little if `when` has grown */
