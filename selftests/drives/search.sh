@@ -1,6 +1,6 @@
 #!/bin/bash
-# The drive search: the samples that `make choose-seeds` has selected in the gate, and every case of
-# one seed in the long lane.
+# The drive search: the samples that `make choose-seeds` has selected and one broad sample in the
+# gate, and every case of one seed in the long lane.
 # lane: gate,long
 # needs: nothing
 # parallel: background
@@ -10,6 +10,7 @@
 
 if in_gate; then
 	tap_seeds drives
+	tap_from "$T_PROGS/../drives/search" 1 300
 else
 	tap_from "$T_PROGS/../drives/search" "$T_SEED" 1
 fi

@@ -7,4 +7,6 @@
 . "$T_TOP/selftests/lib/tap.sh"
 
 tap_seeds sim
+# A write overtakes a compaction, and a client reads that range afterwards.
+tap_from "$T_PROGS/../sim/sim" --basic --seed 5
 done_testing
