@@ -7,5 +7,5 @@
 . "$T_TOP/selftests/lib/tap.sh"
 
 tap_seeds clientsim
-TMPDIR=$T_DIR tap_from "$T_PROGS/../clientsim/clientsim" --seed 1 --replay
+TMPDIR=$T_DIR tap_from "$T_PROGS/../clientsim/clientsim" --seed 46 --with short-outages --replay
 done_testing
