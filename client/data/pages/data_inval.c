@@ -231,6 +231,22 @@ uint32_t cfs_pages_until_deadline(const struct cfs_data *d, const void *deadline
 	return cfs_data_ms_until(*(const uint64_t *)deadline_ms);
 }
 
+bool cfs_data_answer_begins(struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	CFS_DATA_LOCKED(d);
+	if (d->n_writers)
+		cfs_rangeset_add(&d->pages.answering, off, end);
+	return d->n_writers;
+}
+
+void cfs_data_answer_ends(struct cfs_client *c, uint64_t ino, uint64_t off, uint64_t end)
+{
+	CFS_DATA_FIND_LOCKED(d, c, ino);
+
+	if (d)
+		cfs_rangeset_del(&d->pages.answering, off, end);
+}
+
 bool cfs_pages_drop_advances(const struct cfs_data_inval *iv)
 {
 	struct cfs_data_ctx *g = iv->d->g;

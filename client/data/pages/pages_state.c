@@ -20,22 +20,6 @@ void cfs_pages_free(struct cfs_data *d)
 	cfs_rangeset_clear(&d->pages.answering);
 }
 
-bool cfs_data_answer_begins(struct cfs_data *d, uint64_t off, uint64_t end)
-{
-	CFS_DATA_LOCKED(d);
-	if (d->n_writers)
-		cfs_rangeset_add(&d->pages.answering, off, end);
-	return d->n_writers;
-}
-
-void cfs_data_answer_ends(struct cfs_client *c, uint64_t ino, uint64_t off, uint64_t end)
-{
-	CFS_DATA_FIND_LOCKED(d, c, ino);
-
-	if (d)
-		cfs_rangeset_del(&d->pages.answering, off, end);
-}
-
 bool cfs_data_inherited(struct cfs_data *d)
 {
 	bool inherited;
