@@ -7,6 +7,7 @@
  * growing stamps; whoever reads must see at least the last stamp that was complete when he began. In one run the files are
  * contended now and then, so that writes go through, pages of the kernel's and all. coherence/client_units runs it under TSan.
  */
+#include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -288,6 +289,7 @@ static void start(unsigned refuse_pct, unsigned delay_us, bool through)
 				pthread_cond_init(&kernels[c].pages[f][p].cond, NULL);
 			}
 			kernels[c].d[f] = fake_get(c, f + 1);
+			assert_int_equal(cfs_data_open(kernels[c].d[f], O_WRONLY), 0);	/* as before any write(2) */
 		}
 	}
 }
@@ -295,8 +297,10 @@ static void start(unsigned refuse_pct, unsigned delay_us, bool through)
 static void finish(void)
 {
 	for (unsigned c = 0; c < CLIENTS; c++) {
-		for (unsigned f = 0; f < FILES; f++)
+		for (unsigned f = 0; f < FILES; f++) {
+			cfs_data_release(kernels[c].d[f], O_WRONLY);
 			cfs_data_put(kernels[c].d[f]);
+		}
 		fake_stop(c, 0);
 	}
 	fake_reset();
