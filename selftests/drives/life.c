@@ -211,12 +211,6 @@ static bool is_out_of_use(const struct cfs_seg *s)
 	return s->state == CFS_SS_BAD || s->state == CFS_SS_BUSY;
 }
 
-/* After a checksum error, the cleaner waits for the repair of the object, or for the next start. */
-static bool awaits_repair(const struct life *l, const struct cfs_seg *s)
-{
-	return l->fault.shape->silent && s->state == CFS_SS_SEALED && s->rot_live;
-}
-
 /* A running store recovers by itself, except from what its start could not read or flush. */
 static void verify_recovery(struct life *l)
 {
@@ -230,7 +224,7 @@ static void verify_recovery(struct life *l)
 		return;
 	idle(l, RECOVERY_S);
 	for (uint32_t seg = 0; seg < l->st->n_segs; seg++)
-		lost += is_out_of_use(&l->st->segs[seg]) && !awaits_repair(l, &l->st->segs[seg]);
+		lost += is_out_of_use(&l->st->segs[seg]);
 	if (lost > bad_blocks)
 		life_fail("%u segments stay out of use", lost);
 	for (uint32_t tries = 0; tries <= bad_blocks; tries++) {

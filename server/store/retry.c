@@ -3,8 +3,9 @@
  * retry.c - returns segments to use after device errors. State: st->retry, CFS_SF_RETRY.
  *
  * A *spoilt* segment is empty, but its header is unknown: it is free again once a FREE header has
- * been written. A sealed segment that the cleaner could not read or free is offered to it again.
- * Both wait for the next round. The pause between rounds doubles while any segment keeps failing.
+ * been written. A sealed segment that the cleaner could not read, verify or free is offered to it
+ * again. Both wait for the next round. The pause between rounds doubles while any segment keeps
+ * failing.
  */
 #include "server/store/store_i.h"
 

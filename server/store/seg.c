@@ -286,6 +286,11 @@ void cfs_seg_live(struct cfs_store *st, const struct cfs_loc *loc, int sign)
 	s->objects += (uint32_t)sign;
 	s->live = (uint32_t)((int64_t)s->live + blocks);
 	st->live = (uint64_t)((int64_t)st->live + blocks);
+	/* The corrupt object may be gone, so the cleaner need not wait. */
+	if (sign < 0 && s->corrupt_object) {
+		s->corrupt_object = false;
+		s->flags &= (uint16_t)~CFS_SF_RETRY;
+	}
 	count_dead(st, s);
 	cfs_seg_classify(st, loc->seg);
 	if (sign < 0)
@@ -296,9 +301,9 @@ void cfs_seg_set_flag(struct cfs_store *st, uint32_t seg, uint16_t flag, bool on
 {
 	struct cfs_seg *s = &st->segs[seg];
 
-	st->reclaim -= seg_reclaim(st, s);
+	uncount_dead(st, s);
 	s->flags = (uint16_t)(on ? s->flags | flag : s->flags & ~flag);
-	st->reclaim += seg_reclaim(st, s);
+	count_dead(st, s);
 	cfs_seg_classify(st, seg);
 }
 
@@ -375,6 +380,7 @@ void cfs_seg_release(struct cfs_store *st, uint32_t seg)
 	free(s->ents);
 	s->ents = NULL;
 	s->used = s->tombs = s->sum_block = s->sum_blocks = s->rot_live = 0;
+	s->corrupt_object = s->corrupt_summary = false;
 	if (s->flags & CFS_SF_DEAD)
 		s->state = CFS_SS_BAD; /* it was retired */
 	else

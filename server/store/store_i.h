@@ -101,8 +101,10 @@ struct cfs_seg {
 	uint64_t sealed_at;	/* st->n_sealed then: its age */
 	uint32_t n_ents;
 	struct cfs_disk_ent *ents;	/* instead of a summary that could not be written */
-	/* live objects when the cleaner met damage; it waits until some are gone */
+	/* live objects when the cleaner could never move the rest; it waits until some are gone */
 	uint32_t rot_live;
+	/* The cleaner has reported these checksum errors, and does not repeat the report. */
+	bool corrupt_object, corrupt_summary;
 	uint8_t state;
 	uint8_t set;		/* enum cfs_seg_set */
 	uint16_t flags;		/* CFS_SF_* */
@@ -257,6 +259,7 @@ struct cfs_cleaner {
 	bool has_pages;		/* its buffers have been used since it was last idle */
 	bool rot;		/* the victim has a damaged live object */
 	bool unread;		/* it has an unreadable one */
+	bool corrupt;		/* One does not match its checksum. */
 	bool rehearsing; /* the victim's objects are only read, to see whether all can be moved */
 	bool stuck;		/* no segment to move things to */
 	bool retry;		/* no space or slot just now: try the same step again */
@@ -566,8 +569,8 @@ static inline bool cfs_seg_listed(const struct cfs_seg *s)
 	return s->sum_block || s->ents;
 }
 
-/* the cleaner leaves the segment alone: after a device error, or after damage until more of it has
- * been deleted */
+/* the cleaner leaves the segment alone: until its next attempt after an error, or until more of it
+ * has been deleted */
 static inline bool cfs_seg_kept(const struct cfs_seg *s)
 {
 	return s->flags & (CFS_SF_UNREAD | CFS_SF_RETRY) ||

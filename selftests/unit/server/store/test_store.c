@@ -405,6 +405,8 @@ static void test_rot_cleaning(void **state)
 	assert_int_equal(del_obj(&w, 2), 0);
 	world_idle(&w, 10000);
 	assert_int_equal(w.st->segs[loc.seg].state, CFS_SS_FREE);
+	cfs_store_stat(w.st, &s);
+	assert_int_equal(s.stranded_bytes, 0);
 	world_end(&w);
 }
 
