@@ -360,6 +360,18 @@ static void votes_of_root(struct cfs_store *st)
 	}
 }
 
+/* A block with a single bit set counts as blank, because a vote's magic alone has more. */
+static bool vote_is_blank(const uint8_t *block)
+{
+	const uint8_t *last = block + BLK - 1;
+
+	if (cfs_bytes_zero(block, BLK))
+		return true;
+	while (!*last)
+		last--;
+	return __builtin_popcount(*last) == 1 && cfs_bytes_zero(block, (size_t)(last - block));
+}
+
 /* one slot, both copies at `a` */
 static int vote_load(struct cfs_store *st, uint32_t i, const uint8_t *a, const bool bad[2],
 		     bool repair, char *errbuf, size_t errlen)
@@ -371,16 +383,16 @@ static int vote_load(struct cfs_store *st, uint32_t i, const uint8_t *a, const b
 
 	memcpy(&va, a, sizeof(va));
 	memcpy(&vb, b, sizeof(vb));
-	if (!a_ok && bad[1] && (bad[0] || !cfs_bytes_zero(a, BLK))) {
+	if (!a_ok && bad[1] && (bad[0] || !vote_is_blank(a))) {
 		snprintf(errbuf, errlen, "vote slot %u at offset %llu cannot be read", i,
 			 (unsigned long long)vote_off(i, 0));
 		return -EIO;
 	}
 	if (!a_ok && !b_ok) {
-		if (cfs_bytes_zero(a, BLK) && cfs_bytes_zero(b, BLK))
+		if (vote_is_blank(a) && vote_is_blank(b))
 			return 0;
 		/* a first vote torn in its first copy was never given; anything else is damage */
-		if (cfs_bytes_zero(b, BLK)) {
+		if (vote_is_blank(b)) {
 			cfs_warn("store: unfinished first vote in slot %u ignored", i);
 			return 0;
 		}

@@ -443,6 +443,8 @@ static void test_votes(void **state)
 	cfs_journal_close(k);
 	if (world_kind == ZONED) /* the last thing that restart() wrote */
 		off = world_root_off(&w, 0);
+	else /* A wrong bit in an unused slot does no harm. */
+		cfs_crashdev_bytes(w.cd)[CFS_DISK_VOTE_OFF + 41 * 4096 + 700] ^= 8;
 	for (int copy = 0; copy < 2;
 	     copy++) { /* either may rot: the other serves, and repairs it */
 		cfs_crashdev_bytes(w.cd)[off + (uint64_t)copy * 4096 + 33] ^= 4;
