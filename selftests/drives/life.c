@@ -180,8 +180,6 @@ static void open_store(struct life *l)
 	l->start_failed_io = l->fault.failed != before.failed;
 	l->unread = !rc && misread && l->st->suspect;
 	l->orphans |= l->unread;
-	if (l->unread && l->fault.shape->silent)
-		objects_forget_torn(l);
 }
 
 static bool start(struct life *l)

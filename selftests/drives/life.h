@@ -48,7 +48,6 @@ struct life {
 	struct object objects[LIFE_OBJECTS];
 	uint32_t n_objects;
 	uint64_t last_index, snapshot_index, term; /* acknowledged */
-	uint64_t vouched_index, vouched_snapshot_index; /* the same before the last record */
 	uint64_t attempted_index; /* of the last snapshot, acknowledged or not */
 	uint64_t kept_index; /* no snapshot has let the journal drop this entry, or a later one */
 	uint64_t loaded_index;
@@ -69,8 +68,6 @@ void objects_delete(struct life *l, uint32_t first, uint32_t keep_every);
 /* Deletes an object and writes it again, as a repair from a replica does. */
 void objects_replace(struct life *l, uint32_t number);
 void objects_note_places(struct life *l);
-/* After a start that has reported damage: a wrong bit in the last records looks like a torn write. */
-void objects_forget_torn(struct life *l);
 void objects_verify(struct life *l);
 void objects_damaged(void *arg, const struct cfs_store *st, const struct cfs_oid *oid);
 

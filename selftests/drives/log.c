@@ -29,20 +29,8 @@ static int loaded(void *arg, const struct cfs_journal_entry *e)
 	return 0;
 }
 
-/* Nothing vouches for the last record, so a wrong bit in it looks like a torn write. */
-static void forget_last_record(struct life *l)
-{
-	l->last_index = l->vouched_index;
-	l->snapshot_index = l->vouched_snapshot_index;
-}
-
-static void note_record(struct life *l)
-{
-	l->vouched_index = l->last_index;
-	l->vouched_snapshot_index = l->snapshot_index;
-}
-
-static int load(struct life *l)
+/* A corrupt record at the end may be lost if the store has reported it. */
+static int load(struct life *l, bool loss_reported)
 {
 	uint64_t snapshot_index = 0, term, vote;
 	const void *manifest;
@@ -61,7 +49,7 @@ static int load(struct life *l)
 		return rc;
 	if (!l->loaded_index && l->kept_index > snapshot_index)
 		l->loaded_index = snapshot_index;
-	if (l->loaded_index < l->last_index)
+	if (l->loaded_index + loss_reported < l->last_index)
 		life_fail("the journal ends before acknowledged entry %" PRIu64, l->last_index);
 	l->last_index = l->loaded_index;
 	return 0;
@@ -91,18 +79,43 @@ static bool stream_is_touched(const struct life *l)
 	return false;
 }
 
+/* True if the bad block is in a record that lies right behind the end of the opened journal. */
+static bool next_record_is_touched(const struct life *l)
+{
+	const struct cfs_journal *j = l->journal;
+	const uint8_t *bytes = cfs_crashdev_held(l->cd)->bytes;
+	const uint32_t seg = j->segs[j->n_segs - 1].seg;
+	const struct cfs_seg_id id = cfs_seg_ident(l->st, seg);
+
+	for (uint32_t at = CFS_DISK_SEG_HDR_BLOCKS; at < l->st->seg_blocks; at++) {
+		const uint64_t offset = cfs_seg_off(l->st, seg, at);
+		const struct cfs_disk_rec *rec = (const void *)(bytes + offset);
+
+		if (cfs_rec_check(rec, &id, at) && cfs_le64_to_cpu(rec->seq) == j->next_seq)
+			return fault_touches(&l->fault, offset,
+					     (uint64_t)cfs_le32_to_cpu(rec->blocks) * BLK);
+	}
+	return false;
+}
+
+/* Only a bit that is wrong in every read may cost a record. */
+static bool loss_is_reported(const struct life *l, uint64_t errors_before)
+{
+	return l->fault.shape->silent && l->fault.shape->blocks &&
+	       l->st->checksum_errors > errors_before && next_record_is_touched(l);
+}
+
 void log_open(struct life *l)
 {
 	const uint32_t failed_before = l->fault.failed;
+	const uint64_t errors_before = l->st->checksum_errors;
 	char why[256];
 	int rc;
 
 	l->fault.activity = ACTIVITY_LOAD;
 	rc = cfs_journal_open(l->st, GROUP, &l->journal, why, sizeof(why));
-	if (!rc && l->fault.shape->silent && l->fault.failed != failed_before)
-		forget_last_record(l);
 	if (!rc)
-		rc = load(l);
+		rc = load(l, loss_is_reported(l, errors_before));
 	if (!rc)
 		return;
 	if (!l->start_failed_io && l->fault.failed == failed_before)
@@ -124,7 +137,6 @@ void log_append(struct life *l, uint32_t count)
 		const struct cfs_journal_entry e = entry_at(l, l->last_index + 1);
 		struct cfs_journal_append a = { .entries = &e, .n = 1, .done = appended, .user = l };
 
-		note_record(l);
 		l->fault.activity = ACTIVITY_APPEND;
 		l->pending++;
 		cfs_journal_append(l->journal, &a);
@@ -164,7 +176,6 @@ void log_snapshot(struct life *l, uint32_t behind, uint32_t trailing)
 	l->kept_index = cfs_max(l->kept_index, index + 1 - cfs_min(index, (uint64_t)trailing));
 	l->reached->states[RARE_SNAPSHOT_BEHIND] += index < l->last_index;
 	l->reached->states[RARE_SNAPSHOT_AT_BOUNDARY] += ends_segment(l->journal, l->kept_index);
-	note_record(l);
 	l->fault.activity = ACTIVITY_SNAPSHOT;
 	l->pending++;
 	cfs_journal_snapshot(l->journal, &s);

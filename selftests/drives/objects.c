@@ -128,14 +128,6 @@ void objects_note_places(struct life *l)
 		find_place(l, o, &o->last_seen);
 }
 
-void objects_forget_torn(struct life *l)
-{
-	for (struct object *o = l->objects; o < l->objects + l->n_objects; o++)
-		if (o->state == OBJECT_STORED && !cfs_store_has(l->st, &o->write.oid) &&
-		    (!l->fault.shape->blocks || is_touched(l, o)))
-			o->state = OBJECT_UNCERTAIN;
-}
-
 static void was_read(struct cfs_store_read *r, int err)
 {
 	life_request_ended(r->user, err);

@@ -181,7 +181,8 @@ static void check_data(struct check *c, uint32_t seg)
 	for (uint32_t i = 0; i < list.n; i++) {
 		const struct cfs_scan_rec *r = &list.rec[i];
 		/* a zone keeps a torn record below the summary that recovery wrote, which does not list it */
-		bool acked = (r->block < list.durable && !(c->st.zoned && r->objects && r->block < end)) ||
+		bool acked = r->bit_error ||
+			     (r->block < list.durable && !(c->st.zoned && r->objects && r->block < end)) ||
 			     (c->st.zoned ? in_summary(ents, n, r) : r->block < end || sealed);
 		const struct cfs_disk_rec *rec;
 		struct cfs_oid oid = { 0 };

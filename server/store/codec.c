@@ -290,22 +290,39 @@ bool cfs_pack_table_ok(const struct cfs_disk_rec *pack)
 	       cfs_le32_to_cpu(pack->body_crc);
 }
 
-bool cfs_pack_holds(const struct cfs_disk_rec *pack, const struct cfs_disk_ent *ent)
+static uint64_t ent_sector(const struct cfs_disk_ent *ent)
 {
-	uint64_t place = (uint64_t)cfs_le32_to_cpu(ent->block) * CFS_BLOCK_SECTORS + ent->sector;
+	return (uint64_t)cfs_le32_to_cpu(ent->block) * CFS_BLOCK_SECTORS + ent->sector;
+}
+
+const struct cfs_disk_rec *cfs_pack_place(const struct cfs_disk_rec *pack,
+					  const struct cfs_disk_ent *ent)
+{
+	uint64_t place = ent_sector(ent);
 	uint64_t start = (uint64_t)cfs_le32_to_cpu(pack->seg_block) * CFS_BLOCK_SECTORS;
 	uint64_t end = start + (uint64_t)cfs_le32_to_cpu(pack->blocks) * CFS_BLOCK_SECTORS;
 	uint32_t len = cfs_le32_to_cpu(ent->len);
-	const struct cfs_disk_rec *rec;
 
 	if (ent->type != CFS_ENT_OBJECT || !ent->sector || ent->sector >= CFS_BLOCK_SECTORS ||
 	    !len || len > CFS_DISK_PACKED_MAX || place < start ||
 	    place + cfs_packed_sectors(len) > end)
-		return false;
-	rec = (const void *)((const char *)pack + (place - start) * CFS_DISK_SECTOR);
-	return packed_ok(rec, cfs_le64_to_cpu(pack->seg_seq), cfs_le64_to_cpu(pack->salt), place) &&
-	       rec->body_len == ent->len && cfs_oid_eq(&cfs_rec_obj(rec)->oid, &ent->oid) &&
-	       cfs_rec_body_ok(rec);
+		return NULL;
+	return (const void *)((const char *)pack + (place - start) * CFS_DISK_SECTOR);
+}
+
+bool cfs_pack_header_ok(const struct cfs_disk_rec *pack, const struct cfs_disk_ent *ent)
+{
+	const struct cfs_disk_rec *rec = cfs_pack_place(pack, ent);
+
+	return rec &&
+	       packed_ok(rec, cfs_le64_to_cpu(pack->seg_seq), cfs_le64_to_cpu(pack->salt),
+			 ent_sector(ent)) &&
+	       rec->body_len == ent->len && cfs_oid_eq(&cfs_rec_obj(rec)->oid, &ent->oid);
+}
+
+bool cfs_pack_holds(const struct cfs_disk_rec *pack, const struct cfs_disk_ent *ent)
+{
+	return cfs_pack_header_ok(pack, ent) && cfs_rec_body_ok(cfs_pack_place(pack, ent));
 }
 
 bool cfs_pack_next(const struct cfs_disk_rec *pack, uint32_t segment, uint32_t *at,

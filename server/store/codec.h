@@ -108,6 +108,11 @@ const struct cfs_disk_rec *cfs_obj_header(const void *block_data, const struct c
 					  uint32_t block, uint32_t sector);
 /* is the table of a PACK, which its first block has, as it was written? */
 bool cfs_pack_table_ok(const struct cfs_disk_rec *pack);
+/* Returns where the object that @ent names begins, or NULL if it does not fit the pack. */
+const struct cfs_disk_rec *cfs_pack_place(const struct cfs_disk_rec *pack,
+					  const struct cfs_disk_ent *ent);
+/* Returns true if the valid header of that object is there. */
+bool cfs_pack_header_ok(const struct cfs_disk_rec *pack, const struct cfs_disk_ent *ent);
 /* is an object that the table names there, and whole? All blocks of the pack are there */
 bool cfs_pack_holds(const struct cfs_disk_rec *pack, const struct cfs_disk_ent *ent);
 /*

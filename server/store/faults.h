@@ -15,6 +15,18 @@ struct cfs_store;
 int cfs_read_blocks(struct cfs_dev *dev, uint64_t offset, void *buf, uint32_t blocks,
 		    bool *ret_bad);
 
+/* Returns true if @buf is as it was written. It may correct @buf. */
+typedef bool cfs_verify_fn(void *buf, const void *arg);
+
+/**
+ * cfs_read_verify() - verifies blocks that have been read into @buf, and outvotes misreads.
+ *
+ * While @verify fails, the blocks are read twice more, and each bit takes the majority's value.
+ * Return: 0; -EBADMSG if the mismatch lasts; -EIO if a read fails; or -ENOMEM.
+ */
+int cfs_read_verify(struct cfs_dev *dev, uint64_t offset, void *buf, uint32_t blocks,
+		    cfs_verify_fn *verify, const void *arg);
+
 /* A blocking write, unless the store is read-only. Return: 0 or -errno. */
 int cfs_store_write_sync(struct cfs_store *st, uint64_t offset, const void *buf, uint32_t len);
 

@@ -6,7 +6,8 @@
  * The stream is followed record by record. Where it breaks, everything behind is searched for
  * the highest watermark: if that says the missing record was durable, it has rotted, and opening
  * fails, naming it; else the stream ends there, because nothing from there on was ever
- * acknowledged.
+ * acknowledged. A record that fails its checksum is first read again, and corrected where that is
+ * safe: see docs/internals/drive-faults.md.
  *
  * Where zones have gone offline (see jlost.c) the stream may have gaps. It is followed behind them, and at its end every entry
  * behind the snapshot must have been found, there or AGAIN; else opening fails, and says which are missing.
@@ -184,6 +185,9 @@ struct walk {
 	uint64_t limit; /* the next segment has what begins here */
 	bool gap; /* entries may be missing in what has been followed */
 	bool rotten; /* the record that was looked for is damaged, and can not be torn */
+	bool mismatch; /* It has a valid header, but its body does not match its checksum. */
+	bool bit_error; /* One wrong bit explains that. */
+	uint32_t corrected; /* This many records had wrong bits that are corrected. */
 	bool beside_unknown; /* the target has a segment without a usable header */
 	uint32_t end_seg, end_block; /* where the stream ends: index into j->segs */
 	uint32_t lost_zone; /* that may have been a part of it; UINT32_MAX: there is none */
@@ -222,23 +226,52 @@ static bool is_journal_rec(const struct cfs_journal *j, const struct cfs_disk_re
 	       (uint64_t)cfs_le32_to_cpu(rec->blocks) * BLK <= j->rec_max;
 }
 
+/* As cfs_scan_body(), but it also corrects a short body. */
+static const struct cfs_disk_rec *read_body(struct cfs_scan *sc, const struct cfs_seg_id *id,
+					    struct cfs_scan_rec *r)
+{
+	struct cfs_disk_rec *rec = cfs_scan_body(sc, id, r);
+
+	if (rec && !r->ok && cfs_rec_correct_body(rec))
+		r->ok = r->mended = true;
+	return rec;
+}
+
+/* Reads a record of the stream again, in the scan's segment. Returns NULL unless it is intact. */
+static const struct cfs_disk_rec *read_marked(const struct cfs_store *st, struct cfs_scan *sc,
+					      const struct cfs_jmark *m)
+{
+	const struct cfs_seg_id id = cfs_seg_ident(st, m->seg);
+	struct cfs_scan_rec r = { .block = m->block };
+	const struct cfs_disk_rec *rec =
+		cfs_scan_header(sc, &id, &r) ? read_body(sc, &id, &r) : NULL;
+
+	return r.ok ? rec : NULL;
+}
+
 /* the next record of the stream if it is at `block`: whole, valid and in sequence; else NULL */
 static const struct cfs_disk_rec *get_record(struct walk *w, uint32_t seg, uint32_t block)
 {
 	struct cfs_journal *j = w->j;
 	struct cfs_seg_id id = cfs_seg_ident(j->st, seg);
+	struct cfs_scan_rec r = { .block = block };
 	const struct cfs_disk_rec *rec;
 
+	w->mismatch = w->bit_error = false;
 	if (block >= w->sc.end || w->expected >= w->limit)
 		return NULL;
-	rec = cfs_scan_get(&w->sc, block, 1);
-	if (!rec || !cfs_rec_check(rec, &id, block) || !is_journal_rec(j, rec) ||
+	rec = cfs_scan_header(&w->sc, &id, &r);
+	w->rotten = r.rotten && !r.mended;
+	if (!rec || !is_journal_rec(j, rec) ||
 	    cfs_le64_to_cpu(rec->seq) != w->expected || cfs_le64_to_cpu(rec->epoch) < w->epoch)
 		return NULL;
-	rec = cfs_scan_get(&w->sc, block, cfs_le32_to_cpu(rec->blocks));
-	if (!rec || cfs_rec_body_ok(rec))
+	rec = read_body(&w->sc, &id, &r);
+	w->corrected += r.ok && r.mended;
+	if (!rec || r.ok)
 		return rec;
-	w->rotten = rec->type & CFS_RECF_ATOMIC;
+	w->rotten = rec->type & CFS_RECF_ATOMIC || cfs_rec_is_one_sector(rec);
+	w->mismatch = true;
+	w->bit_error = cfs_rec_has_bit_error(rec);
 	return NULL;
 }
 
@@ -347,7 +380,7 @@ static int walk_stream(struct walk *w, char *errbuf, size_t errlen)
 			"%s",
 			j->group, (unsigned long long)w->expected, j->segs[i].seg,
 			(unsigned long long)cfs_seg_off(st, j->segs[i].seg, block),
-			w->rotten ? "it was written atomically, so it is not torn" :
+			w->rotten ? "the damaged part was written atomically, so it is not torn" :
 			w->sc.err ? "a block behind it cannot be read" :
 				    "acknowledged entries follow it");
 		st->checksum_errors++;
@@ -484,17 +517,14 @@ static int settle(struct walk *w)
 	for (uint64_t i = 0; i < j->n_marks && !rc && !st->was_clean && !st->zoned; i++) {
 		const struct cfs_jmark *m = &j->marks[i];
 		const struct cfs_disk_rec *rec;
-		uint32_t blocks;
 
 		if (m->seq <= w->durable)
 			continue;
 		walk_segment(w, m->seg);
-		rec = cfs_scan_get(&w->sc, m->block, 1);
-		blocks = rec ? cfs_le32_to_cpu(rec->blocks) : 0;
-		rec = rec ? cfs_scan_get(&w->sc, m->block, blocks) : NULL;
+		rec = read_marked(st, &w->sc, m);
 		rc = rec ? st->dev->ops->write_sync(st->dev, cfs_seg_off(st, m->seg, m->block), rec,
-						    blocks * BLK) :
-			   w->sc.err;
+						    cfs_le32_to_cpu(rec->blocks) * BLK) :
+			   -EIO;
 	}
 	if (!rc && !st->was_clean && !st->zoned)
 		rc = cfs_seg_hdr_write_sync(st, j->segs[w->end_seg].seg, CFS_SEG_JOURNAL);
@@ -535,6 +565,25 @@ static int continue_zone(struct cfs_journal *j)
 	return s->flags & CFS_SF_ACTIVE ? cfs_zone_sync(st, seg, CFS_DEV_ZONE_FINISH) : 0;
 }
 
+/* Only wrong bits count as checksum errors, because every power cut may leave a torn record. */
+static void report_mismatches(const struct walk *w)
+{
+	const struct cfs_journal *j = w->j;
+	const uint32_t seg = j->segs[w->end_seg].seg;
+
+	j->st->checksum_errors += w->corrected + w->bit_error;
+	if (w->corrected)
+		cfs_warn("journal of group %u: wrong bits in %u records were corrected", j->group,
+			 w->corrected);
+	if (w->mismatch)
+		cfs_warn("journal of group %u: its last record %llu (segment %u, device offset "
+			 "%llu) is dropped: %s",
+			 j->group, (unsigned long long)w->expected, seg,
+			 (unsigned long long)cfs_seg_off(j->st, seg, w->end_block),
+			 w->bit_error ? "it has a wrong bit, and may have been acknowledged" :
+					"it is incomplete, as after a power failure");
+}
+
 int cfs_journal_recover(struct cfs_journal *j, char *errbuf, size_t errlen)
 {
 	struct cfs_store *st = j->st;
@@ -551,6 +600,7 @@ int cfs_journal_recover(struct cfs_journal *j, char *errbuf, size_t errlen)
 		rc = -EIO;
 		goto out;
 	}
+	report_mismatches(&w);
 	rc = settle(&w);
 	/* An unknown segment may be an empty successor, whose header would cut off what is appended
 	 * here. */
@@ -601,11 +651,8 @@ static int load_record(struct cfs_journal *j, struct cfs_scan *sc, uint32_t *seg
 	if (m->seg != *seg)
 		cfs_scan_segment(sc, j->st, m->seg);
 	*seg = m->seg;
-	rec = cfs_scan_get(sc, m->block, 1);
-	if (rec)
-		rec = cfs_scan_get(sc, m->block,
-				   cfs_min(cfs_le32_to_cpu(rec->blocks), j->st->seg_blocks - m->block));
-	if (!rec || !cfs_rec_body_ok(rec))
+	rec = read_marked(j->st, sc, m);
+	if (!rec)
 		return sc->err ? sc->err : -EUCLEAN; /* it was good a moment ago */
 	while (!rc && next_item(cfs_rec_body(rec), cfs_le32_to_cpu(rec->body_len), &pos, &e, &type) > 0) {
 		if (type == CFS_JITEM_TRUNCATE || e.index != *index || *index >= j->base + j->n_owner ||

@@ -43,7 +43,7 @@ struct opening {
 	uint64_t n_tombs, cap_tombs;
 	struct unsealed *unsealed;
 	uint32_t n_unsealed, cap_unsealed;
-	uint8_t *block; /* one block */
+	uint8_t *block; /* CFS_COPY_BYTES, for one block or one object */
 	char *errbuf;
 	size_t errlen;
 };
@@ -83,18 +83,46 @@ static int add_tomb(struct opening *o, uint32_t home, const struct cfs_disk_ent 
 	return 0;
 }
 
+struct copy {
+	struct cfs_seg_id id;
+	const struct cfs_loc *loc;
+	bool with_data;
+};
+
+static bool copy_ok(void *buf, const void *arg)
+{
+	const struct copy *c = arg;
+	const struct cfs_disk_rec *rec = cfs_obj_header(buf, &c->id, c->loc->block, c->loc->sector);
+
+	return rec && (!c->with_data ||
+		       (cfs_le32_to_cpu(rec->body_len) == c->loc->len && cfs_rec_body_ok(rec)));
+}
+
+static bool is_intact(struct opening *o, const struct cfs_loc *loc)
+{
+	struct cfs_dev *dev = o->st->dev;
+	const struct copy copy = { cfs_seg_ident(o->st, loc->seg), loc, .with_data = true };
+	const uint64_t offset = cfs_seg_off(o->st, loc->seg, loc->block);
+	const uint32_t blocks = cfs_loc_span(o->st, loc);
+
+	return !dev->ops->read_sync(dev, offset, o->block, blocks * BLK) &&
+	       !cfs_read_verify(dev, offset, o->block, blocks, copy_ok, &copy);
+}
+
 /* the header of the object that should lie there, until the next call; NULL: it has none */
 static const struct cfs_disk_rec *read_header(struct opening *o, const struct cfs_loc *loc)
 {
 	struct cfs_store *st = o->st;
-	struct cfs_seg_id id = cfs_seg_ident(st, loc->seg);
+	const struct copy copy = { cfs_seg_ident(st, loc->seg), loc, .with_data = false };
+	const uint64_t offset = cfs_seg_off(st, loc->seg, loc->block);
 	bool bad;
+	int rc = cfs_read_blocks(st->dev, offset, o->block, 1, &bad);
 
-	if (cfs_read_blocks(st->dev, cfs_seg_off(st, loc->seg, loc->block), o->block, 1, &bad)) {
+	if (!rc)
+		rc = cfs_read_verify(st->dev, offset, o->block, 1, copy_ok, &copy);
+	if (bad || (rc && rc != -EBADMSG))
 		mark_unread(st, loc->seg, loc->block);
-		return NULL;
-	}
-	return cfs_obj_header(o->block, &id, loc->block, loc->sector);
+	return rc ? NULL : cfs_obj_header(o->block, &copy.id, loc->block, loc->sector);
 }
 
 /*
@@ -125,6 +153,9 @@ static bool older_wins(struct opening *o, const struct cfs_loc *have,
 		wins = is_unread(st, loc.seg);
 	wins |= have_birth == birth && !read_header(o, &loc);
 	if (have_birth == birth) {
+		/* A corrupt copy must not displace an intact one. */
+		if (!is_intact(o, wins ? have : &loc) && is_intact(o, wins ? &loc : have))
+			wins = !wins;
 		loser = wins ? cfs_le32_to_cpu(ent->segment) : have->seg;
 		if (!(st->segs[loser].flags & CFS_SF_DUP))
 			st->n_dup++;
@@ -412,6 +443,7 @@ static int salvage_pack(struct opening *o, struct unsealed *u, const struct cfs_
 static int settle_record(struct opening *o, uint32_t seg, const struct cfs_scan_rec *r, bool keep)
 {
 	struct cfs_store *st = o->st;
+	const struct cfs_seg_id id = cfs_seg_ident(st, seg);
 	const void *p;
 
 	if (st->zoned)
@@ -422,7 +454,7 @@ static int settle_record(struct opening *o, uint32_t seg, const struct cfs_scan_
 		memset(o->block, 0, BLK);
 		return cfs_store_write_sync(st, cfs_seg_off(st, seg, r->block), o->block, BLK);
 	}
-	p = cfs_scan_get(&o->sc, r->block, r->blocks);
+	p = cfs_scan_rec(&o->sc, &id, r, r->blocks);
 	return p ? cfs_store_write_sync(st, cfs_seg_off(st, seg, r->block), p, r->blocks * BLK) :
 		   o->sc.err;
 }
@@ -492,7 +524,9 @@ static void report_rot(struct opening *o, const struct unsealed *u, const struct
 /* one that is not whole, and perhaps never was: whoever asks for it is told that it may have been (cfs_cut_find()) */
 static int note_cut(struct opening *o, uint32_t seg, const struct cfs_scan_rec *r)
 {
-	const struct cfs_disk_rec *rec = r->type == CFS_REC_OBJECT ? cfs_scan_get(&o->sc, r->block, 1) : NULL;
+	const struct cfs_seg_id id = cfs_seg_ident(o->st, seg);
+	const struct cfs_disk_rec *rec =
+		r->type == CFS_REC_OBJECT ? cfs_scan_rec(&o->sc, &id, r, 1) : NULL;
 	struct cfs_store *st = o->st;
 	struct cfs_cut *p;
 
@@ -521,9 +555,9 @@ static int scan_rest(struct opening *o, struct unsealed *u, uint32_t from, bool 
 	for (uint32_t i = rc ? 0 : (uint32_t)first; i < list.n && !rc; i++) {
 		const struct cfs_scan_rec *r = &list.rec[i];
 		bool below = r->block < list.durable,
-		     acked = sealed || below || r->rotten || r->err;
+		     acked = sealed || below || r->rotten || r->bit_error || r->err;
 		const uint32_t failures = o->sc.failures;
-		bool gap = !r->type && !r->rotten, keep = r->ok;
+		bool gap = !r->type && !r->rotten, keep = r->ok || r->bit_error;
 
 		/*
 		 * a summary that no footer names says nothing new, and the next is written in its
@@ -847,7 +881,7 @@ int cfs_store_recover(struct cfs_store *st, char *errbuf, size_t errlen)
 	struct opening o = { .st = st, .clean = st->was_clean, .errbuf = errbuf, .errlen = errlen };
 	int rc = cfs_scan_init(&o.sc, st->dev);
 
-	o.block = cfs_aligned_raw(BLK);
+	o.block = cfs_aligned_raw(CFS_COPY_BYTES);
 	if (!rc && !o.block)
 		rc = -ENOMEM;
 	if (!rc)

@@ -96,17 +96,102 @@ static bool summary_ok(struct cfs_scan *sc, const struct cfs_disk_rec *rec, uint
 	return crc == want;
 }
 
+struct expected {
+	const struct cfs_seg_id *id;
+	const struct cfs_scan_rec *r;
+};
+
+static bool header_ok(void *buf, const void *arg)
+{
+	const struct expected *e = arg;
+
+	return cfs_rec_check(buf, e->id, e->r->block);
+}
+
+/* The header was valid or corrected before, but the window may have been read again since. */
+static bool known_header_ok(void *buf, const void *arg)
+{
+	const struct expected *e = arg;
+	const struct cfs_disk_rec *rec = buf;
+
+	return (header_ok(buf, arg) || cfs_rec_mend(buf, e->id, e->r->block)) &&
+	       cfs_le32_to_cpu(rec->blocks) == e->r->blocks;
+}
+
+static bool record_ok(void *buf, const void *arg)
+{
+	return known_header_ok(buf, arg) && cfs_rec_body_ok(buf);
+}
+
+static struct cfs_disk_rec *window_at(const struct cfs_scan *sc, uint32_t block)
+{
+	return (void *)(sc->buf + (size_t)(block - sc->at) * BLK);
+}
+
+/* Calls cfs_read_verify() for the first @blocks of a record, which are in the window. */
+static int verify_window(struct cfs_scan *sc, const struct expected *e, uint32_t blocks,
+			 cfs_verify_fn *verify)
+{
+	return cfs_read_verify(sc->dev, sc->base + (uint64_t)e->r->block * BLK,
+			       window_at(sc, e->r->block), blocks, verify, e);
+}
+
+/* A record whose reads contradict each other counts as unreadable. */
+static struct cfs_disk_rec *fail_read(struct cfs_scan *sc)
+{
+	sc->err = -EIO;
+	sc->failures++;
+	return NULL;
+}
+
+const struct cfs_disk_rec *cfs_scan_header(struct cfs_scan *sc, const struct cfs_seg_id *id,
+					   struct cfs_scan_rec *r)
+{
+	const struct cfs_disk_rec *rec = cfs_scan_get(sc, r->block, 1);
+	int rc;
+
+	if (!rec || !cfs_rec_like(rec, id, r->block))
+		return NULL;
+	rc = verify_window(sc, &(struct expected){ id, r }, 1, header_ok);
+	if (rc && rc != -EBADMSG)
+		return fail_read(sc);
+	r->rotten = rc && cfs_rec_like(rec, id, r->block);
+	r->mended = r->rotten && cfs_rec_mend(window_at(sc, r->block), id, r->block);
+	if (rc && !r->mended)
+		return NULL;
+	r->blocks = cfs_le32_to_cpu(rec->blocks);
+	r->type = rec->type;
+	return rec;
+}
+
+struct cfs_disk_rec *cfs_scan_body(struct cfs_scan *sc, const struct cfs_seg_id *id,
+				   struct cfs_scan_rec *r)
+{
+	const struct expected e = { id, r };
+	int rc;
+
+	r->ok = false;
+	if (!cfs_scan_get(sc, r->block, r->blocks))
+		return NULL;
+	rc = verify_window(sc, &e, r->blocks, record_ok);
+	if (rc && (rc != -EBADMSG || !known_header_ok(window_at(sc, r->block), &e)))
+		return fail_read(sc);
+	r->ok = !rc;
+	return window_at(sc, r->block);
+}
+
 const struct cfs_disk_rec *cfs_scan_rec(struct cfs_scan *sc, const struct cfs_seg_id *id, const struct cfs_scan_rec *r,
 					uint32_t blocks)
 {
-	const struct cfs_disk_rec *rec = cfs_scan_get(sc, r->block, blocks);
+	const struct expected e = { id, r };
+	const bool whole = r->ok && blocks == r->blocks;
 
-	if (!rec && r->err && sc->err != -EFBIG && !sc->bad[r->block - sc->at])
-		rec = (const void *)(sc->buf + (size_t)(r->block - sc->at) * BLK);
-	/* in the window, which is ours */
-	if (rec && r->mended && !cfs_rec_check(rec, id, r->block))
-		cfs_rec_mend(sc->buf + (size_t)(r->block - sc->at) * BLK, id, r->block);
-	return rec;
+	if (!cfs_scan_get(sc, r->block, blocks) &&
+	    (!r->err || sc->err == -EFBIG || sc->bad[r->block - sc->at]))
+		return NULL;
+	if (verify_window(sc, &e, whole ? blocks : 1, whole ? record_ok : known_header_ok))
+		return fail_read(sc);
+	return window_at(sc, r->block);
 }
 
 /* blocks in which no record begins; one entry for each run of readable or unreadable ones */
@@ -135,20 +220,17 @@ int cfs_scan_data(struct cfs_scan *sc, const struct cfs_seg_id *id, uint32_t fro
 			at++;
 			continue;
 		}
-		r.rotten = rec && !cfs_rec_check(rec, id, at) && cfs_rec_like(rec, id, at);
-		r.mended = r.rotten && cfs_rec_mend(sc->buf + (size_t)(at - sc->at) * BLK, id, at);
-		if (!rec || !cfs_rec_check(rec, id, at)) {
+		rec = cfs_scan_header(sc, id, &r);
+		if (!rec) {
 			if (r.rotten)
 				rc = list_add(list, &r);
 			else if (at >= claimed)
-				rc = list_gap(list, at, rec ? 0 : sc->err);
+				rc = list_gap(list, at, sc->err);
 			if (rc)
 				return rc;
 			at++;
 			continue;
 		}
-		r.blocks = cfs_le32_to_cpu(rec->blocks);
-		r.type = rec->type;
 		r.objects = r.type == CFS_REC_OBJECT ? 1 :
 			    r.type == CFS_REC_PACK   ? cfs_rec_ents(rec) :
 						       0;
@@ -156,8 +238,8 @@ int cfs_scan_data(struct cfs_scan *sc, const struct cfs_seg_id *id, uint32_t fro
 		if (r.type == CFS_REC_SUMMARY) {
 			r.ok = summary_ok(sc, rec, at) && !r.rotten;
 		} else {
-			rec = cfs_scan_rec(sc, id, &r, r.blocks);
-			r.ok = rec && cfs_rec_body_ok(rec);
+			rec = cfs_scan_body(sc, id, &r);
+			r.bit_error = rec && !r.ok && cfs_rec_has_bit_error(rec);
 		}
 		r.err = sc->err;
 		rc = list_add(list, &r);

@@ -16,7 +16,7 @@
  *              offline; jload.c  reading it back
  *   faults.h   I/O that expects failures; retry.c  failed segments; jobs.h  blocking zone commands
  *   check.c    offline check
- *   index.c    oid -> place; codec.c  encodings
+ *   index.c    oid -> place; codec.c  encodings; bit_error.h  wrong bits and torn writes
  */
 #ifndef CFS_SERVER_STORE_STORE_I_H
 #define CFS_SERVER_STORE_STORE_I_H
@@ -24,6 +24,7 @@
 #include <pthread.h>
 
 #include "base/list.h"
+#include "server/store/bit_error.h"
 #include "server/store/codec.h"
 #include "server/store/faults.h"
 #include "server/store/index.h"
@@ -821,8 +822,21 @@ struct cfs_scan_rec {
 	bool ok;		/* content matches its crcs */
 	bool rotten;		/* its header does not: bits have flipped, no crash leaves that */
 	bool mended;		/* rotten, and what it said is known again: see cfs_scan_rec() */
+	bool bit_error;		/* It is not ok because of one wrong bit, and so is not torn. */
 	int err;		/* some of its blocks cannot be read */
 };
+/*
+ * Reads the header at r->block, again if it is corrupt, and sets r->rotten and r->mended. Returns
+ * NULL if there is no valid header, or with sc->err. Otherwise it also sets r->type and r->blocks.
+ */
+const struct cfs_disk_rec *cfs_scan_header(struct cfs_scan *sc, const struct cfs_seg_id *id,
+					   struct cfs_scan_rec *r);
+/*
+ * Reads all blocks of that record, again if they are corrupt, and sets r->ok. Returns the record
+ * with a valid header, or NULL with sc->err.
+ */
+struct cfs_disk_rec *cfs_scan_body(struct cfs_scan *sc, const struct cfs_seg_id *id,
+				   struct cfs_scan_rec *r);
 struct cfs_scan_list {
 	struct cfs_scan_rec *rec;
 	uint32_t n, cap;
@@ -836,7 +850,8 @@ struct cfs_scan_list {
 int cfs_scan_data(struct cfs_scan *sc, const struct cfs_seg_id *id, uint32_t from,
 		  struct cfs_scan_list *list);
 /* the first `blocks` blocks of a record that was found, with its header as it should be; with
- * r->err, unreadable ones are zeros. As cfs_scan_get() */
+ * r->err, unreadable ones are zeros. A whole record that was ok is verified again.
+ * As cfs_scan_get() */
 const struct cfs_disk_rec *cfs_scan_rec(struct cfs_scan *sc, const struct cfs_seg_id *id, const struct cfs_scan_rec *r,
 					uint32_t blocks);
 /* the summary at a block; ents are allocated. 0; -ENOENT there is no valid one; -ENOMEM */

@@ -476,7 +476,7 @@ static void test_votes(void **state)
 	world_end(&w);
 }
 
-/* flips a byte of the k-th record; returns what opening says */
+/* flips four bits of the k-th record, more than can be corrected; returns what opening says */
 static int open_with_rot(struct world *w, uint64_t k, uint32_t skip, char *err, size_t errlen)
 {
 	struct cfs_journal *j = jopen(w, 3);
@@ -488,11 +488,11 @@ static int open_with_rot(struct world *w, uint64_t k, uint32_t skip, char *err, 
 	seg = j->marks[k].seg;
 	block = j->marks[k].block;
 	cfs_journal_close(j);
-	cfs_crashdev_bytes(w->cd)[cfs_seg_off(w->st, seg, block) + skip] ^= 1;
+	cfs_crashdev_bytes(w->cd)[cfs_seg_off(w->st, seg, block) + skip] ^= 0xf;
 	rc = cfs_journal_open(w->st, 3, &j, err, errlen);
 	if (!rc)
 		cfs_journal_close(j);
-	cfs_crashdev_bytes(w->cd)[cfs_seg_off(w->st, seg, block) + skip] ^= 1;
+	cfs_crashdev_bytes(w->cd)[cfs_seg_off(w->st, seg, block) + skip] ^= 0xf;
 	if (rc) {
 		char want[64];
 
@@ -522,9 +522,62 @@ static void test_rot(void **state)
 	assert_int_equal(open_with_rot(&w, 7, 100, err, sizeof(err)), -EUCLEAN);
 	assert_int_equal(open_with_rot(&w, 30, 2000, err, sizeof(err)), -EUCLEAN);
 	assert_int_equal(open_with_rot(&w, 59, 68, err, sizeof(err)), -EUCLEAN);
-	assert_int_equal(open_with_rot(&w, 1000, 20, err, sizeof(err)),
-			 0); /* the mark itself is nothing to lose */
+	assert_int_equal(open_with_rot(&w, 1000, 20, err, sizeof(err)), -EUCLEAN); /* the mark */
 	world_end(&w);
+}
+
+enum harm { HEADER_BIT, SHORT_BODY_BIT, LONG_BODY_BIT, BLANK_SECTOR, STALE_SECTOR, HARMS };
+
+/* A wrong bit in the last record is corrected or reported, and a torn write is neither. */
+static void test_last_record(void **state)
+{
+	(void)state;
+	if (world_kind != PLAIN)
+		return;
+	for (enum harm harm = 0; harm < HARMS; harm++) {
+		uint8_t data[2000], *image, *rec;
+		const uint32_t len = harm == SHORT_BODY_BIT ? 100 : sizeof(data);
+		const struct cfs_journal_entry e = {
+			.index = 2, .term = 1, .data = data, .len = len
+		};
+		struct cfs_journal *j;
+		struct app *x = app_new(2, 1, 1);
+		struct world w;
+		uint64_t offset;
+
+		memset(data, 0x5a, sizeof(data));
+		/* The sector that is lost differs from a blank one in a single bit. */
+		if (harm == BLANK_SECTOR) {
+			memset(data, 0, sizeof(data));
+			data[600] = 1;
+		}
+		world_format(&w, 16 * MB, MB, 0);
+		world_open(&w);
+		j = jopen(&w, 3);
+		assert_int_equal(append(&w, j, 1, 1, 1), 0);
+		offset = cfs_seg_off(w.st, j->segs[0].seg, j->head);
+		x->a.entries = &e;
+		cfs_journal_append(j, &x->a);
+		world_idle(&w, 100);
+		app_free(x);
+		image = malloc(world_bytes(&w));
+		memcpy(image, cfs_crashdev_bytes(w.cd), world_bytes(&w));
+		rec = image + offset;
+		if (harm >= BLANK_SECTOR)
+			memset(rec + CFS_DISK_SECTOR, harm == BLANK_SECTOR ? 0 : 0xdb,
+			       CFS_DISK_SECTOR);
+		else
+			rec[harm == HEADER_BIT ? 33 : 150] ^= 0x20;
+		cfs_journal_close(j);
+		world_swap(&w, image, 0);
+		world_open(&w);
+		j = jopen(&w, 3);
+		assert_int_equal(j->last_index, harm <= SHORT_BODY_BIT ? 2 : 1);
+		assert_int_equal(w.st->checksum_errors, harm <= LONG_BODY_BIT);
+		cfs_journal_close(j);
+		world_end(&w);
+		free(image);
+	}
 }
 
 /* what a crash cut off does not come back behind what was written later in its place */
@@ -661,6 +714,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(test_pipeline),  cmocka_unit_test(test_truncate),
 		cmocka_unit_test(test_snapshots), cmocka_unit_test(test_full_device),
 		cmocka_unit_test(test_votes),	  cmocka_unit_test(test_rot),
+		cmocka_unit_test(test_last_record),
 		cmocka_unit_test(test_no_ghosts), cmocka_unit_test(test_errors),
 		cmocka_unit_test(test_move),
 	};

@@ -287,8 +287,8 @@ static uint8_t *header_of(struct world *w, uint64_t n)
 
 /*
  * Headers that rot before anything has listed their records: one or two bits are found, and the object is damaged by name; of
- * what is beyond that the place is named. What lies behind them stays. The last record, which no watermark covers: its
- * header is told from a torn one; its data is not, until somebody asks for it.
+ * what is beyond that the place is named. What lies behind them stays. The last record, which no watermark covers:
+ * a wrong bit in its header or its data is told from a torn write.
  */
 static void test_rot_unsealed(void **state)
 {
@@ -308,26 +308,27 @@ static void test_rot_unsealed(void **state)
 		memset(header_of(&w, 6) + 72, 0xa5, 16);
 		header_of(&w, 9)[last ? 4096 + 5000 : 95] ^= 4;
 		world_kill(&w);
-		assert_int_equal(check_errors(&w), last ? 4 : 5);
+		assert_int_equal(check_errors(&w), 5);
 		for (int again = 0; again < 2; again++) {
 			world_open(&w);
 			cfs_store_stat(w.st, &s);
-			assert_int_equal(s.checksum_errors, again ? 0 : last ? 4 : 5);
+			assert_int_equal(s.checksum_errors, again ? 0 : 5);
 			assert_true(again || s.suspect);
 			for (uint32_t i = 0; i < 9; i++)
 				assert_int_equal(get_obj(&w, i, 30000 + i), i == 2 || i == 4 ? -EBADMSG :
 									    i == 5 || i == 6 ? -ENOENT :
 											       0);
-			assert_int_equal(get_obj(&w, 9, 30009), last && again ? -ENOENT : -EBADMSG);
+			assert_int_equal(get_obj(&w, 9, 30009), -EBADMSG);
 			if (!again)
 				assert_int_equal(put_obj(&w, 20, 1000), 0);
 			assert_int_equal(get_obj(&w, 20, 1000), 0);
 			if (!again)
 				world_kill(&w);
 		}
-		/* named, so that it can be written anew */
+		/* A corrupt record acknowledges no write, and recovers with its bit. */
 		if (last) {
-			assert_int_equal(put_obj(&w, 9, 30009), 0);
+			assert_int_equal(put_obj(&w, 9, 30009), -EBADMSG);
+			header_of(&w, 9)[4096 + 5000] ^= 4;
 			assert_int_equal(get_obj(&w, 9, 30009), 0);
 		}
 		world_end(&w);
