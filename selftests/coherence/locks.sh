@@ -1,6 +1,6 @@
 #!/bin/bash
 # Locks of two mounts, of which one grants them by itself while it is alone with a file: selftests/progs/mount_locks.c tells what is checked.
-# lane: gate
+# lane: ci
 # parallel: yes
 # timeout: 300
 # tiers: yes

@@ -1,7 +1,7 @@
 #!/bin/bash
 # A mount keeps storing through a mapping and also writes or truncates, while another mount uses the
 # same pages. No call hangs, and no store or write is lost.
-# lane: gate
+# lane: ci
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

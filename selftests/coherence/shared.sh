@@ -1,6 +1,6 @@
 #!/bin/bash
 # One file used by two and by four mounts at the same time: selftests/progs/sharedfile.c. And writes did go through.
-# lane: gate,long
+# lane: ci,long
 # parallel: yes
 # timeout: 500
 # tiers: yes

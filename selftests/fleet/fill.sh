@@ -1,6 +1,6 @@
 #!/bin/bash
 # The fleet simulator fills clusters and empties them again.
-# lane: ci,long
+# lane: long
 # needs: nothing
 # timeout: 900
 # parallel: background
@@ -10,6 +10,6 @@
 fill() { tap_from "$T_PROGS/../fleet/fleet" --fill "$@"; }
 fill --start 2 # drained journal targets
 fill --start 10 # a voter that the state has outgrown
-in_gate || fill --start 159912120 # a checkpoint falls due just as a fetched one is installed
-in_gate || fill --start "$T_SEED" --seeds "$(long 40 400)"
+fill --start 159912120 # a checkpoint falls due just as a fetched one is installed
+fill --start "$T_SEED" --seeds "$(long 40 400)"
 done_testing

@@ -1,6 +1,6 @@
 #!/bin/bash
 # The fleet simulator with corruption on a new target, with an S3 tier, and with --split.
-# lane: ci
+# lane: long
 # needs: nothing
 # parallel: background
 # shellcheck source=selftests/lib/tap.sh

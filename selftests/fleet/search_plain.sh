@@ -1,6 +1,6 @@
 #!/bin/bash
 # Seeds of the operations search that once failed with --plain. fleet/search has the others.
-# lane: ci
+# lane: long
 # needs: nothing
 # timeout: 900
 # parallel: background

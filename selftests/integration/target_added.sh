@@ -1,7 +1,7 @@
 #!/bin/bash
 # A target that is added to a full server takes what no longer fits the first one: writing goes on beyond the first one's size, up to
 # what df says, under a mount that was there all the time; all of it is read back, also by a mount that has an old map.
-# lane: gate
+# lane: ci
 # parallel: yes
 # timeout: 300
 # shellcheck source=selftests/lib/tap.sh

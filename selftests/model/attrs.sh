@@ -1,7 +1,7 @@
 #!/bin/bash
 # Every operation of the model changes mtime, ctime and st_blocks exactly when it does on ext4, and
 # write-back (by fsync, or by a recall from the second mount) changes none of them.
-# lane: ci,long
+# lane: long
 # parallel: yes
 # timeout: 400
 # shellcheck source=selftests/lib/tap.sh

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Random operations with -o nowsync give what a plain directory gives, on one mount and on two.
 # See progs/model.c.
-# lane: gate,long
+# lane: long
 # timeout: 400
 # parallel: yes
 # tiers: yes

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Reads and pin fetch small files with their neighbours, and random reads fetch only their blocks.
 # A second epoch returns to flash.
-# lane: ci,long
+# lane: long
 # parallel: yes
 # timeout: 600
 # shellcheck source=selftests/lib/tap.sh

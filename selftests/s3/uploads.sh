@@ -1,7 +1,7 @@
 #!/bin/bash
 # Uploads of all shards share one server's buffers, and go on during repacking. A burst of writes
 # leaves the trash alone.
-# lane: ci,long
+# lane: long
 # parallel: yes
 . "$T_TOP/selftests/lib/tap.sh"
 . "$T_TOP/selftests/lib/cluster.sh"
@@ -29,18 +29,16 @@ s3_fault_clear
 try "both finish" tier flush a
 is "$(s3_peak PUT blobs/)" 9 "and the second took no memory beyond that of the first"
 rm a/data a/one/data
-if ! in_gate; then
-	s3_count_reset
-	s3_fault latency verb=PUT 'key=shards/.*blobs/' ms=2000
-	s3_fault error verb=PUT 'key=shards/.*blobs/' status=403 code=AccessDenied
-	fill a/one/data 44
-	wait_for 20 arrived PUT 9 blobs/
-	fill a/data 12
-	try "a shard whose uploads fail leaves its memory to others" wait_for 30 arrived PUT 3 ^fs/blobs/
-	s3_fault_clear
-	tier_expect "and resumes later" 's["flash_only_bytes"] == 0'
-	rm a/data a/one/data
-fi
+s3_count_reset
+s3_fault latency verb=PUT 'key=shards/.*blobs/' ms=2000
+s3_fault error verb=PUT 'key=shards/.*blobs/' status=403 code=AccessDenied
+fill a/one/data 44
+wait_for 20 arrived PUT 9 blobs/
+fill a/data 12
+try "a shard whose uploads fail leaves its memory to others" wait_for 30 arrived PUT 3 ^fs/blobs/
+s3_fault_clear
+tier_expect "and resumes later" 's["flash_only_bytes"] == 0'
+rm a/data a/one/data
 
 # The set must share one blob, or a part of it might not become sparse. No partial blob is
 # uploaded while another is on its way.
@@ -85,9 +83,7 @@ try "a burst on the other shard leaves less than a tenth of flash" is_short
 rm a/brief/file
 try "the shard goes through its trash meanwhile" wait_for 60 has_expired a/brief
 is "$(entries a)" 3 "the trash stays while uploads can free flash"
-if ! in_gate; then
-	s3_fault error verb='GET|PUT' status=403 code=AccessDenied
-	try "and gives way when the bucket fails" wait_for 90 has_expired a
-fi
+s3_fault error verb='GET|PUT' status=403 code=AccessDenied
+try "and gives way when the bucket fails" wait_for 90 has_expired a
 s3_fault_clear
 done_testing

@@ -1,6 +1,6 @@
 #!/bin/bash
 # All fixed seeds of the simulator, optimized. The gate runs three of them with sanitizers.
-# lane: ci
+# lane: long
 # needs: nothing
 # timeout: 900
 # parallel: background

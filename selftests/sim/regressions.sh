@@ -1,6 +1,6 @@
 #!/bin/bash
 # Simulator seeds that once failed. With --basic, the optional faults do not alter their events.
-# lane: ci
+# lane: long
 # needs: nothing
 # parallel: background
 # shellcheck source=selftests/lib/tap.sh

@@ -2,7 +2,7 @@
 # Random sessions, interleaved records and turns under locks on two cto mounts and a strict one, with
 # every call that reads or writes. Between two series a client crashes below an open reader. Then fsx
 # on a file whose backing file has a writer. Where the module is loaded, all of it goes through gates.
-# lane: ci,long
+# lane: long
 # parallel: yes
 # timeout: 1500
 # tiers: yes

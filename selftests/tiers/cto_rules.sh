@@ -2,7 +2,7 @@
 # One example for each rule of cache=cto: only written bytes are stored, no stale page is cached, locks
 # are coherence points, later changes of flags and modes count, times are those of the write, and
 # closes cost no more than the file's size.
-# lane: gate
+# lane: ci
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

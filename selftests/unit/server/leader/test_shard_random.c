@@ -939,7 +939,7 @@ int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = { cmocka_unit_test(test_random) };
 
-	seed_to = by_lane(8, 30);
+	seed_to = by_lane(4, 30);
 	if (argc > 1)
 		seed_from = seed_to = strtoull(argv[1], NULL, 0);
 	if (argc > 2)

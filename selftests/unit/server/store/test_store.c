@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* lane: ci */
+/* lane: ci,long */
 /*
  * timeout: 900
  * Proves: objects come back as they were written, in whole and in part, also after a clean close
@@ -9,6 +9,7 @@
  * new objects after cleaning; free space is honest; a listing is complete; and the offline check
  * finds what is damaged and nothing else.
  */
+#include "selftests/lib/c/lane.h"
 #include "selftests/unit/server/store/world.h"
 #include "server/store/label.h"
 
@@ -984,21 +985,25 @@ int main(int argc, char **argv)
 		cmocka_unit_test(test_rot),
 		cmocka_unit_test(test_checked_by_caller),	    cmocka_unit_test(test_rot_cleaning),
 		cmocka_unit_test(test_room_coming), cmocka_unit_test(test_rot_unsealed), cmocka_unit_test(test_rot_footer),
-		cmocka_unit_test(test_churn),	    cmocka_unit_test(test_full),
-		cmocka_unit_test(test_large),	    cmocka_unit_test(test_segment_sizes),
+		cmocka_unit_test(test_churn),	    cmocka_unit_test(test_segment_sizes),
 		cmocka_unit_test(test_list),	    cmocka_unit_test(test_check),
 		cmocka_unit_test(test_open_errors), cmocka_unit_test(test_bad_segment),
 		cmocka_unit_test(test_versions),    cmocka_unit_test(test_gone),
 		cmocka_unit_test(test_rot_superblock), cmocka_unit_test(test_read_queue),
 		cmocka_unit_test(test_newer_version), cmocka_unit_test(test_full_starts),
 	};
-
+	const struct CMUnitTest slow_tests[] = { cmocka_unit_test(test_full), cmocka_unit_test(test_large) };
+	const int last_slow_kind = (int)by_lane(PLAIN, ATOMIC);
 	int failed = 0;
 
 	if (argc > 1)
 		cmocka_set_test_filter(argv[1]);
-	for (world_kind = PLAIN; world_kind <= ATOMIC; world_kind++)
-		if (world_kind_wanted())
-			failed += cmocka_run_group_tests(tests, NULL, NULL);
+	for (world_kind = PLAIN; world_kind <= ATOMIC; world_kind++) {
+		if (!world_kind_wanted())
+			continue;
+		failed += cmocka_run_group_tests(tests, NULL, NULL);
+		if (world_kind <= last_slow_kind)
+			failed += cmocka_run_group_tests(slow_tests, NULL, NULL);
+	}
 	return failed;
 }
