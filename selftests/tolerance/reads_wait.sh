@@ -76,6 +76,9 @@ for i in 4 5; do try "target $i is given up" target remove --force $i; done
 wait "${readers[lasting]}"
 like "$(<lasting.out)" "Input/output error" "that fails the waiting read"
 fails "later reads do not wait" "Input/output error" compare a/direct iflag=direct
+try "health reports the loss" wait_for 60 health_is 1 data_lost 2
+like "$(health 1)" "target 4 of 127.0.0.1:9514 is down, and has been given up" "and names the cause"
+lacks "it claims no rebuild" rebuilt echo "$(health 1)"
 
 for name in a soft; do cluster_umount $name; done
 servers_stop 1 2 3

@@ -212,7 +212,8 @@ static void add_targets(const struct cfs_health *h, struct verdict *verdict, jso
 		const bool is_down = !t->up || live == CFS_LIVE_DOWN,
 			   matters = used[i] || t->state == CFS_TARGET_IN,
 			   wanted = t->state < CFS_TARGET_REMOVED,
-			   drained = t->state == CFS_TARGET_DRAINED;
+			   drained = t->state == CFS_TARGET_DRAINED,
+			   given_up = t->state == CFS_TARGET_LOST;
 		const bool untracked = !is_down && said &&
 				       cfs_le32_to_cpu(said->flags) & CFS_TARGET_REPORT_UNTRACKED;
 
@@ -231,6 +232,7 @@ static void add_targets(const struct cfs_health *h, struct verdict *verdict, jso
 			    untracked ? "has too many corrupt replicas to count" :
 			    matters   ? "is down" :
 			    drained   ? "is down, and has been drained" :
+			    given_up  ? "is down, and has been given up" :
 			    wanted    ? "is down, and its data has been rebuilt: bring it back, "
 					"replace it or remove it" :
 					"is down, and its data has been rebuilt");
