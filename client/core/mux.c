@@ -286,8 +286,7 @@ static int receive_one(struct cfs_mux *m, uint64_t deadline_ns)
 		return rc;
 	}
 	if (rc == -EPROTO) {
-		cfs_warn("%s has sent a damaged message: connecting again",
-			 cfs_rpc_peer(m->nc.conn));
+		cfs_reach_note_damage(m->nc.c, m->nc.node);
 		rc = -ECONNRESET;
 	}
 	if (!rc && a.request) {

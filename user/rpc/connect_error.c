@@ -90,6 +90,9 @@ const char *cfs_connect_strerror(int cause)
 		return "it belongs to another cluster";
 	case CFS_CONNECT_E_BUSY:
 		return "it is starting up, or has too many connections";
+	case CFS_CONNECT_E_DAMAGED:
+		return "its replies arrive damaged: check the network path, and the memory of both "
+		       "machines";
 	case EUSERS:
 		return "it has too many connections: raise its LimitNOFILE, or give it more memory";
 	case ENETUNREACH:

@@ -20,6 +20,7 @@ enum cfs_connect_error {
 	CFS_CONNECT_E_VERSION,
 	CFS_CONNECT_E_CLUSTER,
 	CFS_CONNECT_E_BUSY,
+	CFS_CONNECT_E_DAMAGED,
 };
 
 /* The cause for a result of cfs_rpc_connect(). It may ask the resolver again. */

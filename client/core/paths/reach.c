@@ -14,6 +14,7 @@
 #include <string.h>
 
 #define VALID_NS (60 * CFS_NSEC_PER_SEC)
+#define DAMAGE_VALID_NS (10 * CFS_NSEC_PER_SEC) /* longer than any pause between retries */
 #define LOG_SAME_NS (60 * CFS_NSEC_PER_SEC)
 #define LOG_CHANGE_NS (10 * CFS_NSEC_PER_SEC)
 #define SURVEY_NS (2 * CFS_NSEC_PER_SEC)
@@ -38,9 +39,14 @@ static uint64_t failure_age_ns(const struct cfs_client *c, uint32_t node)
 /* 0 if the node has no current failure. */
 static int cause_of(const struct cfs_client *c, uint32_t node)
 {
-	const int cause = __atomic_load_n(&c->nodes.liveness[node].reach.cause, __ATOMIC_RELAXED);
+	const struct cfs_reach *r = &c->nodes.liveness[node].reach;
+	const int cause = __atomic_load_n(&r->cause, __ATOMIC_RELAXED);
 
-	return cause && failure_age_ns(c, node) < VALID_NS ? cause : 0;
+	if (cause && failure_age_ns(c, node) < VALID_NS)
+		return cause;
+	if (cfs_boot_ns() < __atomic_load_n(&r->damaged_until_ns, __ATOMIC_RELAXED))
+		return -CFS_CONNECT_E_DAMAGED;
+	return 0;
 }
 
 /* The user may never have seen an address that comes from the cluster map. */
@@ -100,6 +106,16 @@ void cfs_reach_note(struct cfs_client *c, uint32_t node, const struct cfs_rpc_co
 	/* Before the first session, the failure goes to the caller who opens it. */
 	if (c->takeover || __atomic_load_n(&c->mds[0].session_gen, __ATOMIC_RELAXED))
 		log_failure(c, node);
+}
+
+void cfs_reach_note_damage(struct cfs_client *c, uint32_t node)
+{
+	struct cfs_reach *r = &c->nodes.liveness[node].reach;
+	const uint64_t now_ns = cfs_boot_ns();
+
+	__atomic_store_n(&r->failed_ns, now_ns, __ATOMIC_RELAXED);
+	__atomic_store_n(&r->damaged_until_ns, now_ns + DAMAGE_VALID_NS, __ATOMIC_RELAXED);
+	log_failure(c, node);
 }
 
 static void try_node(struct cfs_client *c, uint32_t node)

@@ -22,10 +22,13 @@ struct cfs_reach {
 	int cause; /* see rpc/connect_error.h; 0: the last attempt succeeded */
 	int logged_cause; /* 0: the log does not call the node unreachable */
 	uint64_t failed_ns, logged_ns;
+	uint64_t damaged_until_ns; /* separate, because the next HELLO may succeed */
 };
 
 /* Records the result of connecting and saying HELLO. @conn is NULL if connecting has failed. */
 void cfs_reach_note(struct cfs_client *c, uint32_t node, const struct cfs_rpc_conn *conn, int rc);
+/* A message from the node was malformed. That counts as a failure for the next 10 s. */
+void cfs_reach_note_damage(struct cfs_client *c, uint32_t node);
 /* The node has answered. */
 void cfs_reach_clear(struct cfs_client *c, uint32_t node);
 
