@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 /*
  * transport.c - see transport.h. Counters and lists are under the lock. A worker is reading, or serving; `readers` counts the
- * former. The bytes of a request are read into the worker's buffer so that the data of a WRITE is page-aligned.
+ * former, and `n_serving` the latter. The bytes of a request are read into the worker's buffer so that the data of a WRITE is page-aligned.
  * A worker whose request was answered by a stand-in does not count while it goes on.
  */
 #define FUSE_USE_VERSION FUSE_MAKE_VERSION(3, 18)
@@ -49,6 +49,7 @@
 #define OVERFLOW_MAX	1024u		/* requests queued at the limit ... */
 #define OVERFLOW_BYTES	(64u << 20)	/* ... and their bytes */
 #define AWAY_MAX	64u		/* workers beyond the limit, for those that a stand-in answered for */
+#define RESERVE_MAX	64u		/* workers beyond the limit, see reserve_for() */
 #define ENGINE_BUSY_READS 32u
 #define BUF_HEADER	4096u		/* before the data: headers end at its end */
 #define BUF_BYTES	(BUF_HEADER + CFS_IO_MAX + 65536u)
@@ -86,7 +87,7 @@ struct cfs_transport {
 	pthread_mutex_t lock;
 	pthread_cond_t changed, unparked;
 	struct cfs_list workers, overflow;
-	unsigned n_workers, n_ended, readers, n_away, n_overflow;
+	unsigned n_workers, n_ended, readers, n_serving, n_away, n_overflow;
 	unsigned n_parked, n_unparked;	/* the latter count as readers, but have not woken yet */
 	size_t overflow_bytes;
 	uint64_t overflowed;
@@ -113,10 +114,10 @@ static unsigned n_active(const struct cfs_transport *tr)
 	return tr->n_workers - tr->n_ended - tr->n_parked;
 }
 
-/* the lock is held */
-static bool at_limit(const struct cfs_transport *tr)
+/* Whether one more worker may serve, if @reserve may exceed the limit. One always reads. The lock is held */
+static bool may_serve(const struct cfs_transport *tr, unsigned reserve)
 {
-	return n_active(tr) >= cfs_client_workers_max(tr->c) + cfs_min(tr->n_away, AWAY_MAX);
+	return tr->n_serving + 1 < cfs_client_workers_max(tr->c) + cfs_min(tr->n_away, AWAY_MAX) + reserve;
 }
 
 static void fd_waiting(struct cfs_chan *ch, bool begin)
@@ -125,7 +126,7 @@ static void fd_waiting(struct cfs_chan *ch, bool begin)
 
 	pthread_mutex_lock(&tr->lock);
 	tr->n_away = begin ? tr->n_away + 1 : tr->n_away - 1;
-	if (!cfs_list_empty(&tr->overflow) && !tr->stop && !at_limit(tr))
+	if (!cfs_list_empty(&tr->overflow) && !tr->stop && may_serve(tr, 0))
 		worker_start(tr);
 	pthread_mutex_unlock(&tr->lock);
 }
@@ -397,7 +398,7 @@ static bool is_quick(const char *bytes)
 	return op == FUSE_INTERRUPT || op == FUSE_FORGET || op == FUSE_BATCH_FORGET;
 }
 
-/* the last reader at the limit: somebody else will serve it. The lock is held */
+/* at the limit: somebody else will serve it. The lock is held */
 static void overflow(struct cfs_transport *tr, struct worker *w, const char *bytes, size_t len)
 {
 	struct queued *q;
@@ -432,20 +433,22 @@ static void queued_free(struct queued *q)
 	free(q);
 }
 
-/* serve what was queued while nobody was free; the lock is held, and released meanwhile */
+/* Serves queued requests, which must not take the reserve. The lock is held, and released meanwhile */
 static void serve_overflow(struct cfs_transport *tr)
 {
-	while (!cfs_list_empty(&tr->overflow)) {
+	while (!cfs_list_empty(&tr->overflow) && may_serve(tr, 0)) {
 		struct queued *q = cfs_list_first(&tr->overflow, struct queued, link);
 		bool forsaken;
 
 		unqueue(tr, q);
+		tr->n_serving++;
 		pthread_mutex_unlock(&tr->lock);
 		if (q->interrupted_ns)
 			cfs_interrupt(tr->c, header(q)->unique);
 		forsaken = cfs_transport_serve(tr->c, q->chan, q->bytes, q->len);
 		queued_free(q);
 		pthread_mutex_lock(&tr->lock);
+		tr->n_serving--;
 		tr->n_away -= forsaken;
 	}
 }
@@ -541,11 +544,23 @@ void cfs_transport_forsake(struct cfs_transport *tr)
 	}
 }
 
-/* The lock is held. An overtaken request is not queued, because an append may wait for it (write_order.h) */
-static bool may_add_worker(const struct cfs_transport *tr, const struct fuse_in_header *in)
+/* How many workers beyond the limit may be serving when this request gets one. The lock is held */
+static unsigned reserve_for(const struct cfs_transport *tr, const struct fuse_in_header *in)
 {
-	return !at_limit(tr) || (in->opcode == FUSE_WRITE && in->unique < tr->newest &&
-				 n_active(tr) < cfs_client_workers_max(tr->c) + AWAY_MAX);
+	switch (in->opcode) {
+	case FUSE_FLUSH:	/* a killed process cannot exit without it */
+		return RESERVE_MAX;
+	case FUSE_WRITE:	/* an append may wait for an overtaken one (write_order.h) */
+		return in->unique < tr->newest ? RESERVE_MAX : 0;
+	case FUSE_READ:
+	case FUSE_FSYNC:
+	case FUSE_SYNCFS:
+	case FUSE_FALLOCATE:
+	case FUSE_COPY_FILE_RANGE:
+		return 0;
+	default:		/* few of these need a target, but they may wait for another mount's file */
+		return cfs_stall_any(tr->c) ? RESERVE_MAX / 2 : 0;
+	}
 }
 
 /* A lone read is served faster by the thread that has it. A successor could not answer for the engine */
@@ -600,8 +615,8 @@ static bool handle(struct cfs_transport *tr, struct worker *w, char *bytes, size
 	if (direct && hand_off(tr, w, in))
 		return true;
 	pthread_mutex_lock(&tr->lock);
-	if (tr->readers == 1 && (!may_add_worker(tr, in) || worker_start(tr))) {
-		if (n_active(tr) > 1) {
+	if (!may_serve(tr, reserve_for(tr, in)) || (tr->readers == 1 && worker_start(tr))) {
+		if (tr->n_serving) {
 			if (in->opcode != FUSE_WRITE)
 				cfs_write_order_skip(tr->c->kernel->write_order, in->unique);
 			overflow(tr, w, bytes, len);
@@ -610,6 +625,7 @@ static bool handle(struct cfs_transport *tr, struct worker *w, char *bytes, size
 		}
 	}
 	all_needed = --tr->readers <= 1;
+	tr->n_serving++;
 	tr->newest = cfs_max(tr->newest, in->unique & ~CFS_UNIQUE_RESENT);
 	pthread_mutex_unlock(&tr->lock);
 	if (direct) {
@@ -619,6 +635,7 @@ static bool handle(struct cfs_transport *tr, struct worker *w, char *bytes, size
 	forsaken = cfs_transport_serve(tr->c, &w->chan->base, bytes, len);
 	direct_end();
 	pthread_mutex_lock(&tr->lock);
+	tr->n_serving--;
 	tr->n_away -= forsaken;
 	serve_overflow(tr);
 	stay = worker_stays(tr, all_needed);

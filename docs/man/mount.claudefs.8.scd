@@ -152,6 +152,11 @@ docs/guide/tuning.md says which options suit which workload.
 	store. In both modes, *statfs*(2) of the mount point repeats its last result
 	after one second.
 
+	The kernel waits unkillably for the write-back of a shared mapping, and drops the pages if it
+	fails. That write-back waits for targets on a persistent mount, or when the cache is full. With
+	*softerr* it can then time out: the stores are lost, and *msync*(2) reports that.
+	docs/reference/writeback.md lists the other calls that cannot be killed.
+
 *timeo=*_SECONDS_
 	The timeout for *softerr*. Default: 60.
 
@@ -250,6 +255,7 @@ These isolate a fault or measure one mechanism. Ordinary mounts do not need them
 *workers_max=*_N_
 	The maximum number of threads that serve kernel requests, from 2 to 4096. Up to 64 more
 	complete the requests of killed processes or hold path walks that wait for an invalidation.
+	Another 64 serve *close*(2), and half of those serve metadata calls during an outage of storage.
 	Default: one for each 8 MiB of memory and 8 file descriptors, at least 64.
 	A mount that uses several metadata shards allows eight times as many, up to 4096.
 
