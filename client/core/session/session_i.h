@@ -54,6 +54,7 @@ struct cfs_session {
 	int wake_fd;
 	uint8_t nonce[16];
 	bool nonce_set;
+	uint64_t nonce_sent_ns;	/* The first request with the nonce may have started the lease. */
 	/* the session thread's own */
 	struct cfs_rpc_conn *conn;
 	struct cfs_path_report paths;	/* of shard 0 */

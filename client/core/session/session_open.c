@@ -40,6 +40,14 @@ static int session_open_request(struct cfs_mds *m, struct cfs_rpc_conn *conn, st
 	struct cfs_msg_hdr hdr;
 	int rc;
 
+	if (!m->sess->nonce_set) {
+		if (getrandom(m->sess->nonce, 16, 0) != 16)
+			return -EIO;
+		memcpy(m->sess->nonce + 16 - sizeof(c->nonce_tail), c->nonce_tail, sizeof(c->nonce_tail));
+		memset(m->sess->nonce + 4, 0, sizeof(c->nonce_tail)); /* with TLS the leader XORs these into the tail */
+		m->sess->nonce_set = true;
+		m->sess->nonce_sent_ns = cfs_boot_ns();
+	}
 	memcpy(req.nonce, m->sess->nonce, 16);
 	cfs_hdr_init(&hdr, CFS_OP_SESSION_OPEN);
 	hdr.tag = cfs_cpu_to_le64(1);
@@ -73,17 +81,8 @@ int cfs_session_open_at(struct cfs_mds *m, uint32_t node)
 	struct cfs_session_open_rep rep;
 	struct cfs_rpc_conn *conn = NULL;
 	struct cfs_hello_rep hello;
-	uint64_t sent_ns;
 	int rc;
 
-	if (!m->sess->nonce_set) {
-		if (getrandom(m->sess->nonce, 16, 0) != 16)
-			return -EIO;
-		memcpy(m->sess->nonce + 16 - sizeof(c->nonce_tail), c->nonce_tail, sizeof(c->nonce_tail));
-		memset(m->sess->nonce + 4, 0, sizeof(c->nonce_tail)); /* with TLS the leader XORs these into the tail */
-		m->sess->nonce_set = true;
-	}
-	sent_ns = cfs_boot_ns();
 	rc = cfs_rpc_connect(c->nodes.addr[node], cfs_client_link(c), CONNECT_MS, &conn);
 	if (!rc)
 		rc = cfs_rpc_hello_with(conn, &greeting, &hello, interrupt_fd(c), cfs_boot_ns() + ms_ns(IO_MS));
@@ -114,7 +113,7 @@ int cfs_session_open_at(struct cfs_mds *m, uint32_t node)
 	__atomic_store_n(&m->session, cfs_le64_to_cpu(rep.session), __ATOMIC_SEQ_CST);
 	__atomic_add_fetch(&m->session_gen, 1, __ATOMIC_SEQ_CST);
 	cfs_session_set_state(m, CFS_SESS_LIVE);
-	cfs_session_renew(m, sent_ns);
+	cfs_session_renew(m, m->sess->nonce_sent_ns);
 	cfs_info("session %llu open at %s, lease %u ms", (unsigned long long)cfs_mds_session(m), c->nodes.addr[node],
 		 m->lease_ms);
 	return 0;

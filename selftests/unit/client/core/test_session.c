@@ -25,6 +25,8 @@ static struct node {
 	bool leads; /* atomic */
 	bool tells; /* atomic: its map has the second server */
 	unsigned reclaims; /* atomic: that it was sent */
+	bool doubts; /* It leaves the first SESSION_OPEN in doubt, and renews no lease. */
+	uint64_t opened_ns; /* atomic: when that request arrived */
 } nodes[2];
 static struct cfs_loop *loop;
 static char addr[2][32];
@@ -72,6 +74,12 @@ static uint32_t answer(struct node *n, uint16_t opcode, void *body, uint32_t *re
 	}
 	if (!__atomic_load_n(&n->leads, __ATOMIC_SEQ_CST))
 		return CFS_E_NOTLEADER;
+	if (n->doubts && opcode == CFS_OP_SESSION_OPEN && !n->opened_ns) {
+		__atomic_store_n(&n->opened_ns, cfs_boot_ns(), __ATOMIC_SEQ_CST);
+		return CFS_E_NOTLEADER;
+	}
+	if (n->doubts && opcode == CFS_OP_HEARTBEAT)
+		return CFS_E_GRACE;
 	switch (opcode) {
 	case CFS_OP_SESSION_OPEN:
 		REPLY(struct cfs_session_open_rep, .session = cfs_cpu_to_le64(1),
@@ -208,10 +216,27 @@ static void test_never_heard_of(void **state)
 	end(c);
 }
 
+/* The leader may have applied the first request, and then starts no new lease for the second. */
+static void test_repeated_open(void **state)
+{
+	struct cfs_client *c;
+	uint64_t granted_ns, used_ns;
+
+	(void)state;
+	nodes[0] = (struct node){ .epoch = 5, .leads = true, .doubts = true };
+	c = begin(1);
+	granted_ns = __atomic_load_n(&nodes[0].opened_ns, __ATOMIC_SEQ_CST) +
+		     LEASE_MS * CFS_NSEC_PER_MSEC;
+	used_ns = __atomic_load_n(&c->mds[0].deadline_ns, __ATOMIC_SEQ_CST);
+	end(c);
+	assert_in_range(used_ns, 1, granted_ns);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = { cmocka_unit_test(test_led_once),
-					    cmocka_unit_test(test_never_heard_of) };
+					    cmocka_unit_test(test_never_heard_of),
+					    cmocka_unit_test(test_repeated_open) };
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
