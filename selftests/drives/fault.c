@@ -79,6 +79,14 @@ static enum harm harm_of(const struct fault_shape *shape, bool reads)
 	return shape->applied ? HARM_LOST_COMPLETION : HARM_WRITE_ERROR;
 }
 
+static bool applies_to(const struct fault_shape *shape, const struct cfs_crashdev_op *op,
+		       bool reads)
+{
+	if (reads)
+		return shape->reads && (!shape->silent || op->len);
+	return shape->changes && (!shape->only_overtaken || op->overtaken);
+}
+
 struct cfs_crashdev_verdict fault_judge(void *arg, const struct cfs_crashdev_op *op)
 {
 	const bool reads = op->op == CFS_DEV_READ || op->op == CFS_CRASHDEV_REPORT;
@@ -87,8 +95,7 @@ struct cfs_crashdev_verdict fault_judge(void *arg, const struct cfs_crashdev_op 
 
 	if (f->ops == f->first_op)
 		begin(f, op);
-	fails = (reads ? f->shape->reads : f->shape->changes) &&
-		fault_touches(f, op->offset, op->len) && (!f->shape->silent || op->len);
+	fails = applies_to(f->shape, op, reads) && fault_touches(f, op->offset, op->len);
 	if (f->trace)
 		trace(f, op, fails);
 	f->ops++;

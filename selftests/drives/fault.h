@@ -17,6 +17,7 @@ struct fault_shape {
 	const char *name;
 	enum fault_span span;
 	bool reads, changes; /* the operations that fail */
+	bool only_overtaken; /* it spares all but the flushes that a write has overtaken */
 	bool applied; /* a failed change takes effect */
 	bool silent; /* a read does not fail, but has a wrong bit */
 	uint32_t blocks; /* the size of the bad range, or 0 for the whole drive */

@@ -247,6 +247,7 @@ static void work(struct life *l)
 	log_append(l, 3 + pick(l, 4));
 	for (uint32_t count = 2; count <= 5; count++) {
 		objects_create(l, count);
+		objects_duplicate(l, count);
 		life_wait(l);
 	}
 	l->reached->states[RARE_SEGMENT_FAILED] += l->st->n_spoilt != 0;

@@ -23,7 +23,7 @@ struct place {
 };
 
 struct object {
-	struct cfs_store_write write;
+	struct cfs_store_write write, duplicate;
 	uint32_t crcs[CFS_OBJECT_CRCS];
 	enum object_state state;
 	struct place last_seen; /* before the store went down */
@@ -63,6 +63,8 @@ int life_wait(struct life *l);
 
 /* Submits the writes of @count new objects. */
 void objects_create(struct life *l, uint32_t count);
+/* Submits the last @count writes again while they are in progress, as after a lost connection. */
+void objects_duplicate(struct life *l, uint32_t count);
 /* Deletes the objects from @first on, except each @keep_every'th; 0 keeps none. */
 void objects_delete(struct life *l, uint32_t first, uint32_t keep_every);
 /* Deletes an object and writes it again, as a repair from a replica does. */

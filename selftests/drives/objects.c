@@ -7,11 +7,55 @@
 #include <errno.h>
 #include <string.h>
 
+/* Leaves @ret as it is if the store does not know the object. */
+static void find_place(const struct life *l, const struct object *o, struct place *ret)
+{
+	const uint8_t *bytes = cfs_crashdev_held(l->cd)->bytes;
+	struct cfs_seg_id id;
+	struct cfs_loc loc;
+	uint32_t head;
+
+	if (!cfs_object_find(l->st, &o->write.oid, &loc, &id))
+		return;
+	head = loc.block;
+	while (head && !cfs_rec_check(bytes + cfs_seg_off(l->st, loc.seg, head), &id, head))
+		head--;
+	ret->head = cfs_seg_off(l->st, loc.seg, head);
+	ret->offset = cfs_seg_off(l->st, loc.seg, loc.block);
+	ret->len = (uint64_t)cfs_loc_span(l->st, &loc) * BLK;
+}
+
+/* An acknowledgement is checked at once, so that no power cut has to follow. */
+static void acknowledge(const struct life *l, struct object *o)
+{
+	struct place at = { 0 };
+
+	find_place(l, o, &at);
+	if (!at.len || !cfs_crashdev_is_durable(l->cd, at.offset))
+		life_fail("object %td is acknowledged, but not durable", o - l->objects);
+	o->state = OBJECT_STORED;
+}
+
+static bool write_outlasts_failed_flush(const struct cfs_store *st)
+{
+	return !cfs_list_empty(&st->flush_wait) &&
+	       cfs_list_first(&st->flush_wait, struct cfs_batch, wait)->failed_flushes !=
+		       st->failed_flushes;
+}
+
 static void written(struct cfs_store_write *w, int err)
 {
+	struct life *l = w->user;
+	struct object *o = &l->objects[cfs_le64_to_cpu(w->oid.seq)];
+
 	if (!err)
-		cfs_container_of(w, struct object, write)->state = OBJECT_STORED;
-	life_request_ended(w->user, err);
+		acknowledge(l, o);
+	/* Without an open segment, a write fails before it reaches the device. */
+	l->reached->states[RARE_DUPLICATE_FAILED] +=
+		err && w == &o->duplicate && !l->st->failed && !l->st->n_spoilt;
+	l->reached->states[RARE_WRITE_DURING_FAILED_FLUSH] +=
+		!fault_is_active(&l->fault) && write_outlasts_failed_flush(l->st);
+	life_request_ended(l, err);
 }
 
 static void put(struct life *l, uint32_t number)
@@ -42,6 +86,15 @@ void objects_create(struct life *l, uint32_t count)
 	CFS_ASSERT(l->n_objects + count <= LIFE_OBJECTS);
 	while (count--)
 		put(l, l->n_objects++);
+}
+
+void objects_duplicate(struct life *l, uint32_t count)
+{
+	for (struct object *o = l->objects + l->n_objects - count; count; count--, o++) {
+		o->duplicate = o->write;
+		l->pending++;
+		cfs_store_write(l->st, &o->duplicate);
+	}
 }
 
 static void deleted(struct cfs_store_delete *d, int err)
@@ -93,24 +146,6 @@ void objects_damaged(void *arg, const struct cfs_store *st, const struct cfs_oid
 
 	l->reached->states[RARE_CLEANER_MISREAD] += l->fault.shape->silent && st->cleaner.rot;
 	l->objects[cfs_le64_to_cpu(oid->seq)].reported = true;
-}
-
-/* Leaves @ret as it is if the store does not know the object. */
-static void find_place(const struct life *l, const struct object *o, struct place *ret)
-{
-	const uint8_t *bytes = cfs_crashdev_held(l->cd)->bytes;
-	struct cfs_seg_id id;
-	struct cfs_loc loc;
-	uint32_t head;
-
-	if (!cfs_object_find(l->st, &o->write.oid, &loc, &id))
-		return;
-	head = loc.block;
-	while (head && !cfs_rec_check(bytes + cfs_seg_off(l->st, loc.seg, head), &id, head))
-		head--;
-	ret->head = cfs_seg_off(l->st, loc.seg, head);
-	ret->offset = cfs_seg_off(l->st, loc.seg, loc.block);
-	ret->len = (uint64_t)cfs_loc_span(l->st, &loc) * BLK;
 }
 
 static bool is_touched(const struct life *l, const struct object *o)

@@ -19,6 +19,8 @@ const char *const rare_names[RARE_STATES] = {
 	[RARE_SNAPSHOT_AT_BOUNDARY] = "a snapshot kept one entry of a journal segment",
 	[RARE_CLEANER_MISREAD] = "the cleaner found a corrupt object",
 	[RARE_CUT_AT_ACKNOWLEDGEMENT] = "the power failed at an acknowledgement",
+	[RARE_DUPLICATE_FAILED] = "a device error failed a write and its duplicate",
+	[RARE_WRITE_DURING_FAILED_FLUSH] = "a write completed during the last failing flush",
 };
 
 static const char *const harm_names[HARMS] = {

@@ -32,6 +32,7 @@ static const int errors[] = { EIO,	    ENODATA,   EILSEQ, ETIMEDOUT, ENOLINK, ER
 static const struct fault_shape shapes[] = {
 	{ "one failure", SPAN_ONCE, .reads = true, .changes = true },
 	{ "one lost completion", SPAN_ONCE, .changes = true, .applied = true },
+	{ "a failed flush among writes", SPAN_ONCE, .changes = true, .only_overtaken = true },
 	{ "a burst of failures", SPAN_BURST, .reads = true, .changes = true },
 	{ "seconds of lost completions", SPAN_SECONDS, .changes = true, .applied = true },
 	{ "seconds without reads", SPAN_SECONDS, .reads = true },

@@ -23,6 +23,7 @@ struct logged {
 	uint64_t id; /* of those bytes, in images */
 	uint64_t submitted, completed, settled; /* events; settled: it is durable since */
 	bool durable, atomic, refused;
+	bool dropped; /* a failed flush may have lost it, whatever later flushes say */
 };
 
 /* in the image, behind each zone's capacity */
@@ -325,17 +326,35 @@ static void misread(const struct cfs_crashdev_verdict *v, uint64_t offset, uint8
 		buf[v->wrong_offset - offset] ^= v->wrong_bits;
 }
 
+static bool is_overtaken(const struct cfs_crashdev *cd, struct pending p)
+{
+	if (p.req->op != CFS_DEV_FLUSH || p.log == NEVER || cd->forget)
+		return false;
+	for (const struct logged *l = cd->log + cd->n_settled; l < cd->log + cd->n_log; l++)
+		if (l->completed != NEVER && l->completed > cd->log[p.log].submitted && l->settled == NEVER)
+			return true;
+	return false;
+}
+
+static void drop_cache(struct cfs_crashdev *cd)
+{
+	for (uint64_t i = cd->n_settled; i < cd->n_log; i++)
+		cd->log[i].dropped |= cd->log[i].completed != NEVER && cd->log[i].settled == NEVER;
+}
+
 static void complete(struct cfs_crashdev *cd, struct pending p)
 {
 	struct cfs_dev_req *req = p.req;
 	uint64_t at = req->offset, in = 0, begin;
 	const struct cfs_crashdev_verdict v =
-		ask(cd, (struct cfs_crashdev_op){ req->op, at, req->len, false });
+		ask(cd, (struct cfs_crashdev_op){ req->op, at, req->len, false, is_overtaken(cd, p) });
 
 	if (cd->leads && alive(cd, req->op, at))
 		realdev_before(cd->real, req->op, at, req->len);
 	req->result = outcome(cd, &p, v.applied ? 0 : v.err, &at);
 	if (req->result) {
+		if (req->op == CFS_DEV_FLUSH)
+			drop_cache(cd);
 		req->done(req);
 		return;
 	}
@@ -381,7 +400,7 @@ static int sync_op(struct cfs_crashdev *cd, enum cfs_dev_op op, uint64_t offset,
 		   uint32_t len)
 {
 	const struct cfs_crashdev_verdict v =
-		ask(cd, (struct cfs_crashdev_op){ op, offset, len, true });
+		ask(cd, (struct cfs_crashdev_op){ op, offset, len, true, false });
 	uint64_t log, at = offset;
 	int rc;
 
@@ -434,7 +453,7 @@ static int cd_flush_sync(struct cfs_dev *dev)
 static int cd_zone_report(struct cfs_dev *dev, uint64_t offset, struct cfs_zone *zones, uint32_t n)
 {
 	const int err =
-		ask(of(dev), (struct cfs_crashdev_op){ CFS_CRASHDEV_REPORT, offset, 0, true }).err;
+		ask(of(dev), (struct cfs_crashdev_op){ CFS_CRASHDEV_REPORT, offset, 0, true, false }).err;
 
 	return err ? err : cfs_zones_report(of(dev)->zones, offset, zones, n);
 }
@@ -442,7 +461,7 @@ static int cd_zone_report(struct cfs_dev *dev, uint64_t offset, struct cfs_zone 
 static int cd_read_sync(struct cfs_dev *dev, uint64_t offset, void *buf, uint32_t len)
 {
 	const struct cfs_crashdev_verdict v =
-		ask(of(dev), (struct cfs_crashdev_op){ CFS_DEV_READ, offset, len, true });
+		ask(of(dev), (struct cfs_crashdev_op){ CFS_DEV_READ, offset, len, true, false });
 
 	if (v.err)
 		return v.err;
@@ -816,6 +835,14 @@ uint64_t cfs_crashdev_now(const struct cfs_crashdev *cd)
 uint64_t cfs_crashdev_writes(const struct cfs_crashdev *cd)
 {
 	return cd->writes;
+}
+
+bool cfs_crashdev_is_durable(const struct cfs_crashdev *cd, uint64_t offset)
+{
+	for (uint64_t i = cd->n_log; i-- > 0;)
+		if (cd->log[i].data && offset - cd->log[i].off < cd->log[i].len)
+			return cd->log[i].settled != NEVER && !cd->log[i].dropped;
+	return true;
 }
 
 /* ---- the cut ---------------------------------------------------------------------------- */

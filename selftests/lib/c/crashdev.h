@@ -60,6 +60,7 @@ struct cfs_crashdev_op {
 	enum cfs_dev_op op;
 	uint64_t offset, len;
 	bool blocking;	/* the clock's thread waits for it */
+	bool overtaken;	/* a write has entered the cache while this flush was in flight */
 };
 struct cfs_crashdev_verdict {
 	int err;
@@ -79,6 +80,8 @@ void cfs_crashdev_reseed(struct cfs_crashdev *cd, uint64_t seed);
  */
 uint64_t cfs_crashdev_now(const struct cfs_crashdev *cd);
 uint64_t cfs_crashdev_writes(const struct cfs_crashdev *cd);	/* write requests so far */
+/* False if the last write of that byte may still be in the cache, or was there when a flush failed. */
+bool cfs_crashdev_is_durable(const struct cfs_crashdev *cd, uint64_t offset);
 
 /* of the writes that were submitted but not durable at the moment of the cut: */
 enum cfs_crash_mode {
