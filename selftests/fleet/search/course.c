@@ -40,6 +40,9 @@ static const struct {
 	[WITH_SLOW_LINKS] = { "slow-links", 30 },
 	[WITH_QUESTIONS] = { "questions", 40 },
 	[WITH_LOST_JOURNALS] = { "lost-journals", 25 },
+	[WITH_DEPOSED_LEADERS] = { "deposed-leaders", 15 },
+	[WITH_SHARD_OUTAGES] = { "shard-outages", 70 },
+	[WITH_CORRUPT_BLOBS] = { "corrupt-blobs", 60 },
 };
 
 #define WEIGHT_MAX 8U
@@ -75,6 +78,14 @@ static const struct event {
 	{ event_slow_link, WITH_SLOW_LINKS, 6 },
 	{ event_question_recovery, WITH_QUESTIONS, 6 },
 	{ event_election_after_loss, WITH_LOST_JOURNALS, 4 },
+};
+
+/* These come between the others, so that a seed without their features keeps its events. */
+#define INTERLUDE_WEIGHT_MAX 16U
+static const struct event interludes[] = {
+	{ event_deposed_leader, WITH_DEPOSED_LEADERS, 2 },
+	{ event_shard_outage, WITH_SHARD_OUTAGES, 2 },
+	{ event_corrupt_blob, WITH_CORRUPT_BLOBS, 3 },
 };
 
 static unsigned below(struct cfs_rng *rng, unsigned n)
@@ -133,6 +144,8 @@ static void create_world(uint64_t seed, unsigned nodes)
 		shape.disk_bytes += 4 * CFS_MIB;
 	if (!search_stays_basic)
 		choose_features(&rng, BASIC_FEATURES, FEATURES);
+	search.with[WITH_SHARD_OUTAGES] &= search.with[WITH_SHARDS] && shape.nodes > shape.metadata;
+	search.with[WITH_CORRUPT_BLOBS] &= search.with[WITH_S3];
 	if (search.with[WITH_STAGING])
 		shape.disk_bytes = STAGING_DISK_BYTES;
 	world_create(seed, &shape);
@@ -262,6 +275,13 @@ static void run_event(void)
 	}
 }
 
+static void run_interludes(void)
+{
+	for (const struct event *e = interludes; e < interludes + CFS_ARRAY_SIZE(interludes); e++)
+		if (search.with[e->feature] && pick(INTERLUDE_WEIGHT_MAX) < e->weight)
+			e->run();
+}
+
 void scenario_search(uint64_t seed, unsigned nodes)
 {
 	/* Otherwise page faults take a third of the time. */
@@ -280,6 +300,7 @@ void scenario_search(uint64_t seed, unsigned nodes)
 		populate();
 	for (unsigned left = 8 + pick(16); left && !world->failed; left--) {
 		pause_for(pick(pick(2) ? 100 : 3000) * MS);
+		run_interludes();
 		run_event();
 	}
 	if (!world->failed && search.with[WITH_TRASH])

@@ -406,6 +406,24 @@ void event_reserve(void)
 	search.written_bytes += bytes; /* the request may have waited */
 }
 
+void files_tier_command(const struct user_file *f, enum cfs_s3_action action)
+{
+	const uint32_t shard = f->volume->shard;
+	const struct {
+		struct cfs_s3_req head;
+		cfs_le64 ino;
+	} req = { { .action = cfs_cpu_to_le32(action), .shard = cfs_cpu_to_le32(shard) },
+		  cfs_cpu_to_le64(f->ino) };
+	struct cfs_s3_tier *tier =
+		leader_of(shard) ? member_of(leader_of(shard), shard)->tier : NULL;
+	json_t *reply = NULL;
+	const char *why;
+
+	if (tier)
+		cfs_tier_command(tier, (const uint8_t *)&req, sizeof(req), &reply, &why);
+	json_decref(reply);
+}
+
 void event_tier(void)
 {
 	static const struct {
@@ -417,22 +435,10 @@ void event_tier(void)
 			{ CFS_S3_FLUSH, "flush" } };
 	const unsigned chosen = pick(CFS_ARRAY_SIZE(actions));
 	const struct user_file *f = files_any(FILE_COMMITTED);
-	struct {
-		struct cfs_s3_req head;
-		cfs_le64 ino;
-	} req = { .head.action = cfs_cpu_to_le32(actions[chosen].action) };
-	struct cfs_s3_tier *tier;
-	json_t *reply = NULL;
-	const char *why;
 
 	if (!f)
 		return;
 	note("s3 %s", actions[chosen].name);
-	req.head.shard = cfs_cpu_to_le32(f->volume->shard);
-	req.ino = cfs_cpu_to_le64(f->ino);
 	search.pinned |= actions[chosen].action == CFS_S3_PIN;
-	tier = member_of(leader_of(f->volume->shard), f->volume->shard)->tier;
-	if (tier)
-		cfs_tier_command(tier, (const uint8_t *)&req, sizeof(req), &reply, &why);
-	json_decref(reply);
+	files_tier_command(f, actions[chosen].action);
 }

@@ -5,6 +5,8 @@
  */
 #include "search.h"
 
+#include "server/recovery/owners.h"
+
 #include <fcntl.h>
 
 #define TICK_NS (50 * MS)
@@ -78,6 +80,7 @@ static void bring_back(struct server *s)
 
 static void end_node_faults(struct server *s, uint64_t by_ns)
 {
+	const bool may_reconnect = s->node && search.with[WITH_DEPOSED_LEADERS];
 	struct node_faults *faults = &ends.nodes[s->index];
 
 	has_ended(&faults->full_state_ns, by_ns);
@@ -93,7 +96,8 @@ static void end_node_faults(struct server *s, uint64_t by_ns)
 		outage_of_node(s, 0);
 	}
 	/* A start on a faulty drive is a matter for the search of a single store. */
-	if (!faults->drive_ns[0] && !faults->drive_ns[1] && has_ended(&s->back_ns, by_ns))
+	if ((may_reconnect || (!faults->drive_ns[0] && !faults->drive_ns[1])) &&
+	    has_ended(&s->back_ns, by_ns))
 		bring_back(s);
 }
 
@@ -237,4 +241,101 @@ void event_slow_link(void)
 		     s->index, port.bytes_per_s >> 10, ms);
 		cfs_sim_net_port(s->machine, &port);
 	}
+}
+
+/* A leader is cut off, takes one more request, and meets its successor while it still writes it. */
+void event_deposed_leader(void)
+{
+	struct user_file *f = files_any(FILE_COMMITTED);
+	struct server *s = f ? leader_of(f->volume->shard) : NULL;
+	const uint32_t cut_ms = 1400 + pick(800), hang_ms = 1500 + pick(1500);
+
+	if (!s || world->shape.metadata == 1)
+		return;
+	note("the leader, node %u, is cut off for %u ms, and its drives hang", s->index, cut_ms);
+	isolate(s, cut_ms * MS);
+	cfs_sim_net_partition(s->machine, client_of(f->volume)->machine, false);
+	run_for((500 + pick(500)) * MS);
+	for (unsigned disk = 0; disk < s->n_disks && s->serving; disk++) {
+		ends.nodes[s->index].drive_ns[disk] = begin_fault(hang_ms * MS);
+		cfs_sim_disk_faults(s->disks[disk],
+				    &(struct cfs_sim_faults){ .writes_hang = true });
+	}
+	if (f->state == FILE_COMMITTED)
+		files_remove(f);
+	if (s->isolated)
+		cfs_sim_net_isolate(s->machine, true);
+}
+
+static bool has_new_holder(const struct cfs_map *before, const struct cfs_map *map, uint32_t pg)
+{
+	struct cfs_placement was, is;
+
+	if (!cfs_map_locate(before, pg, &was) || !cfs_map_locate(map, pg, &is))
+		return false;
+	for (uint32_t slot = 0; slot < cfs_min(was.width, is.width); slot++)
+		if (was.holders[slot].target != is.holders[slot].target)
+			return is.dirty;
+	return false;
+}
+
+/*
+ * The shard has been down since the map @before, so its objects cannot have followed their groups.
+ * ok-to-stop and the deletion of stray replicas rely on a group that counts as intact.
+ */
+static void check_moved_groups(uint32_t shard, const struct cfs_map *before)
+{
+	const struct cfs_node *n = leader()->node;
+	struct cfs_census census;
+
+	cfs_recovery_census(n->cluster.recovery, &census);
+	for_each_object(o)
+	{
+		const uint32_t pg = cfs_oid_pg(&o->oid);
+
+		if (o->state != OBJECT_LIVE || cfs_oid_shard(&o->oid) != shard ||
+		    !has_new_holder(before, n->host.map, pg))
+			continue;
+		reach_if(!census.uncounted, RARE_MOVE_WITHOUT_SHARD);
+		if (cfs_recovery_is_intact(n->cluster.recovery, pg))
+			fail("group %x counts as intact, but nobody has looked for " OID_FORMAT, pg,
+			     OID_ARGS(o->oid));
+	}
+}
+
+static void watch_moves(uint32_t shard, uint64_t until_ns)
+{
+	struct cfs_map *before;
+
+	follow_map();
+	before = cfs_map_get(world->map);
+	event_drain();
+	for (; now() < until_ns && !leader_of(shard) && !world->failed; run_for(250 * MS))
+		if (leader() && leader()->node->host.map->epoch > before->epoch)
+			check_moved_groups(shard, before);
+	cfs_map_put(before);
+}
+
+/* An added shard loses its quorum, while shard 0 goes on and drains a node or rebuilds. */
+void event_shard_outage(void)
+{
+	const struct volume *v = files_any_volume();
+	const uint32_t ms = 6000 + pick(4000);
+	unsigned members = 0, stopped = 0;
+
+	if (!v || !v->shard)
+		return;
+	note("members of shard %u are down for %u ms", v->shard, ms);
+	for_each_server(s) members += member_of(s, v->shard) != NULL;
+	for (unsigned i = world->n_servers; i-- > 0 && 2 * stopped < members;) {
+		struct server *s = &world->servers[i];
+
+		if (!member_of(s, v->shard) || s == leader() || !truth_keeps_quorum(s))
+			continue;
+		outage_of_node(s, ms * MS);
+		stopped++;
+	}
+	run_for(NOTICE_NS);
+	if (2 * stopped >= members)
+		watch_moves(v->shard, now() + ms * MS - NOTICE_NS);
 }

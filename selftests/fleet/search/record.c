@@ -51,6 +51,10 @@ static const char *const rare_names[RARE_STATES] = {
 	[RARE_COMMIT_BEFORE_REPAIR] = "a late commit of an object that lacks a replica",
 	[RARE_COMMIT_AFTER_REPAIR] = "a late commit of an object that has been repaired",
 	[RARE_POINT_KEEPS_DEAD_BLOB] = "a dead blob that a recovery point keeps",
+	[RARE_OLDER_POINT_KEEPS_DEAD_BLOB] = "a dead blob that only the older point needs",
+	[RARE_MOVE_WITHOUT_SHARD] = "an object that has to move while its shard is down",
+	[RARE_EVICTION_OF_TRUNCATED_BLOB] = "an eviction that meets a truncated blob",
+	[RARE_EVICTION_OF_OVERWRITTEN_BLOB] = "an eviction that meets a wrong blob header",
 };
 
 static unsigned seeds_reaching[RARE_STATES];

@@ -17,6 +17,7 @@
  *   questions.c  asks ok-to-stop at any time, and compares the answers with the truth
  *   staging.c    files whose data the log holds at first
  *   election.c   a leader that fails after another server has lost its journal
+ *   blobs.c      blobs that are corrupt in the bucket while their files are evicted
  *   rest.c       what must hold once the faults have ended
  *
  * An event runs the simulation until its requests are answered. Commands and faults go on in the
@@ -68,6 +69,9 @@ enum feature {
 	WITH_SLOW_LINKS,
 	WITH_QUESTIONS,
 	WITH_LOST_JOURNALS,
+	WITH_DEPOSED_LEADERS,
+	WITH_SHARD_OUTAGES,
+	WITH_CORRUPT_BLOBS,
 	FEATURES
 };
 
@@ -114,6 +118,10 @@ enum rare_state {
 	RARE_COMMIT_BEFORE_REPAIR,
 	RARE_COMMIT_AFTER_REPAIR,
 	RARE_POINT_KEEPS_DEAD_BLOB,
+	RARE_OLDER_POINT_KEEPS_DEAD_BLOB,
+	RARE_MOVE_WITHOUT_SHARD,
+	RARE_EVICTION_OF_TRUNCATED_BLOB,
+	RARE_EVICTION_OF_OVERWRITTEN_BLOB,
 	RARE_STATES
 };
 
@@ -253,6 +261,8 @@ void event_commit(void);
 void event_read(void);
 void event_remove(void);
 void event_reserve(void);
+/* Sends the command once, and does not wait for its result. */
+void files_tier_command(const struct user_file *f, enum cfs_s3_action action);
 void event_tier(void);
 
 /* retention.c */
@@ -285,6 +295,8 @@ bool share_rack(const struct server *a, const struct server *b);
 void event_outage(void);
 void event_shortage(void);
 void event_slow_link(void);
+void event_deposed_leader(void);
+void event_shard_outage(void);
 
 /* A set of drives: for each of a node's places, a bit for each node. */
 struct drives {
@@ -379,6 +391,9 @@ void event_stage(void);
 /* For struct cfs_raft_observer. */
 void election_promised(uint64_t member, enum cfs_raft_promise promise);
 void event_election_after_loss(void);
+
+/* blobs.c */
+void event_corrupt_blob(void);
 
 /* rest.c */
 /* NULL without a leader. */

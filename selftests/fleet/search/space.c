@@ -5,6 +5,7 @@
 #include "server/leader/shard_i.h"
 #include "server/meta/objects.h"
 #include "server/store/store_i.h"
+#include "server/s3/tier_i.h"
 
 #include <math.h>
 
@@ -259,10 +260,26 @@ static bool point_keeps_dead_blob(void)
 	       blob.since_index > cfs_meta_tier(r->meta)->points[0].index;
 }
 
+/* A new leader deletes no blob at first, so the collector must have seen it too. */
+static bool older_point_keeps_dead_blob(void)
+{
+	const struct cfs_member *m = world->bucket && leader() ? member_of(leader(), 0) : NULL;
+	const struct cfs_recovery_point *points;
+	struct cfs_blob blob;
+
+	if (!m || !m->tier || !m->tier->term.blobs_wait)
+		return false;
+	points = cfs_meta_tier(m->replica.meta)->points;
+	return points[1].id &&
+	       cfs_meta_blobs_in(m->replica.meta, CFS_BLOBS_DEAD, 0, &blob, 1) == 1 &&
+	       blob.since_index > points[1].index && blob.since_index <= points[0].index;
+}
+
 static void watch(void *arg)
 {
 	cfs_sim_at(world->sim, now() + WATCH_NS, watch, arg);
 	reach_if(point_keeps_dead_blob(), RARE_POINT_KEEPS_DEAD_BLOB);
+	reach_if(older_point_keeps_dead_blob(), RARE_OLDER_POINT_KEEPS_DEAD_BLOB);
 	follow_journals();
 	space_observe();
 }

@@ -20,6 +20,7 @@ enum rare_state {
 	RARE_COMMIT_WITHOUT_LEADER,
 	RARE_COMMIT_DURING_CHANGE,
 	RARE_TRUNCATION,
+	RARE_REPLACED_WHILE_WRITING,
 	RARE_SNAPSHOT_INSTALLED,
 	RARE_RESTART_DURING_WRITE,
 	RARE_RESTART_AFTER_VOTE,
@@ -37,6 +38,7 @@ static const char *const rare_names[RARE_STATES] = {
 	[RARE_COMMIT_WITHOUT_LEADER] = "raft: a commit ahead of the leader's journal",
 	[RARE_COMMIT_DURING_CHANGE] = "raft: a commit during a change of members",
 	[RARE_TRUNCATION] = "raft: stored entries are replaced",
+	[RARE_REPLACED_WHILE_WRITING] = "raft: entries are replaced during their write",
 	[RARE_SNAPSHOT_INSTALLED] = "raft: a snapshot beyond the log",
 	[RARE_RESTART_DURING_WRITE] = "raft: a crash during a journal write",
 	[RARE_RESTART_AFTER_VOTE] = "raft: a crash between a vote and its term's entries",
@@ -224,6 +226,8 @@ static void on_appended(struct cfs_journal_append *a, int err)
 	if (!err) {
 		checker.reached[RARE_TRUNCATION] +=
 			m->truncation <= cfs_raft_disk_last(&m->disk).index;
+		checker.reached[RARE_REPLACED_WHILE_WRITING] +=
+			a->n && position_in(m->log, a->entries->index).term > a->entries->term;
 		apply_truncation(m);
 		for (const struct cfs_journal_entry *e = a->entries; e < a->entries + a->n; e++)
 			cfs_raft_disk_append(&m->disk,
