@@ -178,7 +178,7 @@ static void on_message(struct cfs_conn *conn, struct cfs_msg *msg)
 	const uint32_t status = cfs_le32_to_cpu(msg->hdr.status);
 	const size_t start = d->in.size;
 
-	if (faults_lose_message(d->mount)) {
+	if (faults_lose_message(d->mount, &msg->hdr)) {
 		trace_message(d, "loses from", &msg->hdr);
 		disconnect(conn, -ECONNRESET);
 		return;

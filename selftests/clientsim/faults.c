@@ -5,6 +5,7 @@
 #include "selftests/clientsim/cluster.h"
 #include "selftests/clientsim/damage.h"
 #include "selftests/clientsim/doubts.h"
+#include "selftests/clientsim/once.h"
 #include "selftests/clientsim/programs.h"
 #include "selftests/clientsim/shards.h"
 
@@ -15,6 +16,8 @@
 #define TCP_TIMEOUT_NS (30 * SECOND)
 #define EVICTION_NS (12 * SECOND) /* from the command until the session has ended */
 #define JITTER_MAX_NS (8 * MS)
+#define REPLY_DELAY_MAX_NS (30 * MS)
+#define RETRY_LAG_MAX_NS (400 * MS)
 #define OPCODES 128u /* that clients use */
 #define LONG_STALL_NS (900 * SECOND) /* beyond every timer of clients and servers */
 
@@ -24,6 +27,7 @@ static const uint64_t outage_limits_ns[EXPOSURES] = { 5 * SECOND, 60 * SECOND, 9
 static unsigned n_left;
 static unsigned requests_to_skip; /* plus one; 0: no fault is aimed */
 static bool aims_at_message;
+static uint64_t cuts_commit_until_ns;
 static uint64_t aimed_ns, latest_ns, all_over_ns, failover_end_ns, long_stall_end_ns;
 
 uint64_t faults_last(uint64_t duration_ns)
@@ -146,6 +150,17 @@ static void inject_outage(struct mount *mount)
 			start_outage(mounts[seat], length_ns);
 }
 
+static void inject_cut_commit(struct mount *mount)
+{
+	(void)mount;
+	cuts_commit_until_ns = now() + faults_last(AIM_NS);
+}
+
+static void cut_commit(void *mount)
+{
+	start_outage(mount, outage_limits_ns[EXPOSED_DIRTY] + between(10 * SECOND, 30 * SECOND));
+}
+
 static void cut_slow_link(void *mount)
 {
 	inject_outage(mount);
@@ -172,12 +187,21 @@ static void inject_slow_link(struct mount *mount)
 		after(between(0, length_ns), cut_slow_link, mount);
 }
 
+/* The mount repeats an applied mutation until its session ends, and may learn that from a retry. */
+static bool loses_results(const struct mount *mount)
+{
+	return uses(USE_LOST_RESULTS) && mount->evicted_ns &&
+	       now() < mount->evicted_ns + EVICTION_NS;
+}
+
 uint64_t faults_lag_ns(const struct mount *mount, enum direction direction)
 {
 	const uint64_t lag_ns = mount->lag_ns[direction];
 
 	if (now() < mount->slow_until_ns)
 		return between(lag_ns / 2, lag_ns);
+	if (loses_results(mount)) /* The session can end between a HELLO and the retry. */
+		return between(0, RETRY_LAG_MAX_NS);
 	return uses(USE_JITTER) && one_in(4) ? between(0, JITTER_MAX_NS) : 0;
 }
 
@@ -187,13 +211,30 @@ static void inject_lost_replies(struct mount *mount)
 	mount->lossy_until_ns = now() + faults_last(between(MS, 500 * MS));
 }
 
-bool faults_lose_message(struct mount *mount)
+static bool is_lost_result(const struct mount *mount, const struct cfs_msg_hdr *hdr)
 {
-	if (now() >= mount->lossy_until_ns || mount->link != LINK_UP || !one_in(4))
+	if (!loses_results(mount) || !is_applied_once(cfs_le16_to_cpu(hdr->opcode)))
+		return false;
+	if (cfs_le32_to_cpu(hdr->status) == CFS_E_BADSESSION && mount->reset_ns > mount->evicted_ns)
+		reach(SAW_REJECTED_RETRY);
+	return !hdr->status;
+}
+
+bool faults_lose_message(struct mount *mount, const struct cfs_msg_hdr *hdr)
+{
+	const bool is_lossy = now() < mount->lossy_until_ns;
+
+	if (mount->link != LINK_UP || !(is_lost_result(mount, hdr) || (is_lossy && one_in(4))))
 		return false;
 	reach(SAW_LOST_REPLY);
 	mount->reset_ns = now();
 	return true;
+}
+
+void faults_delay_reply(void)
+{
+	if (uses(USE_LATE_REPLIES) && !world.ending && one_in(3))
+		task_sleep(between(0, REPLY_DELAY_MAX_NS));
 }
 
 /* ---- machines and processes ---- */
@@ -349,6 +390,7 @@ static const struct fault {
 	{ USE_WRONG_BITS, 3, damage_inject_noise },
 	{ USE_WRONG_BITS, 2, damage_inject_misreads },
 	{ USE_REFUSED_WRITES, 4, damage_inject_refusals },
+	{ USE_CUT_COMMITS, 3, inject_cut_commit },
 };
 
 static void schedule_next(void);
@@ -389,6 +431,11 @@ void faults_see_message(struct mount *mount, enum direction direction,
 	static unsigned counts[OPCODES][DIRECTIONS][2];
 	unsigned *count = &counts[cfs_le16_to_cpu(hdr->opcode) % OPCODES][direction][!hdr->status];
 
+	if (now() < cuts_commit_until_ns && direction == FROM_MOUNT &&
+	    cfs_le16_to_cpu(hdr->opcode) == CFS_OP_COMMIT) {
+		cuts_commit_until_ns = 0;
+		after(0, cut_commit, mount);
+	}
 	(*count)++;
 	if (!aims_at_message || !one_in(*count))
 		return;

@@ -20,7 +20,9 @@ void faults_see_message(struct mount *mount, enum direction direction,
 /* How much longer than usual a message takes that starts now. */
 uint64_t faults_lag_ns(const struct mount *mount, enum direction direction);
 /* Whether the message that is arriving is lost, together with its connection. */
-bool faults_lose_message(struct mount *mount);
+bool faults_lose_message(struct mount *mount, const struct cfs_msg_hdr *hdr);
+/* The current task has a reply, and may stall so that a recall overtakes its use. */
+void faults_delay_reply(void);
 /* A leader may change within @length_ns, which makes an outage cost more. */
 void faults_leader_changes(uint64_t length_ns);
 /* Whether only a long outage is going on, during which programs may slow down. */

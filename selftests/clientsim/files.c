@@ -2,10 +2,13 @@
 /* files.c - see files.h. */
 #include "selftests/clientsim/files.h"
 
+#include "client/data/attrs/attrs.h"
 #include "client/data/data.h"
 #include "client/data/data_coherence.h"
+#include "client/data/lease/lease.h"
 #include "selftests/clientsim/faults.h"
 #include "selftests/clientsim/programs.h"
+#include "selftests/clientsim/shards.h"
 #include "selftests/clientsim/stored.h"
 
 #define CELL_WORDS (CELL_BYTES / sizeof(uint64_t))
@@ -182,11 +185,16 @@ bool file_stat(const struct handle *h)
 {
 	struct observation seen = { .begin_ns = now() };
 	const struct file *file = h->file;
+	const struct cfs_data *data = h->open.fh->i->data;
+	const bool has_grown = cfs_lease_mode(data) == CFS_LEASE_EXCL &&
+			       cfs_attrs_size(data) > cfs_stored(data)->size;
 	uint64_t size;
 
 	if (!file_succeeded(h, sys_fstat(&h->open, &size)))
 		return false;
 	seen.end_ns = now();
+	if (has_grown && cfs_lease_mode(data) != CFS_LEASE_EXCL)
+		reach(SAW_RECALLED_STAT);
 	trace("%s has %" PRIu64 " cells", file->name, size / CELL_BYTES);
 	if (size % CELL_BYTES || size > file->n_cells * CELL_BYTES)
 		fail("%s has the size %" PRIu64, file->name, size);
@@ -247,6 +255,36 @@ static void check_servers(const struct file *file)
 	check_cells(file, &seen, cells, 0, file->n_cells);
 }
 
+static void audit(struct file *file)
+{
+	const struct observation seen = { now(), now(), SEEN_ON_SERVERS };
+	static struct cell cells[CELLS_MAX];
+	struct cfs_attr attr;
+
+	if (stored_read(file->ino, cells, file->n_cells * CELL_BYTES) ||
+	    cfs_meta_getattr(shards_newest_state(cfs_shard_of(file->ino)), file->ino, &attr))
+		fail("the servers cannot read %s after its COMMIT", file->name);
+	reach(SAW_AUDITED_COMMIT);
+	for (unsigned i = 0; i < file->n_cells; i++) {
+		const uint64_t value = cells[i].words[0];
+
+		if (file->is_dense && !value && i < cfs_le64_to_cpu(attr.size) / CELL_BYTES)
+			fail("the size of %s is committed before its cell %u", file->name, i);
+		if (value == file->audited[i])
+			continue;
+		history_check(&file->cells[i], &seen, value, file->name, i);
+		history_audited(&file->cells[i], value);
+		file->audited[i] = value;
+	}
+}
+
+void file_audit(uint64_t ino)
+{
+	for (unsigned i = 0; i < tree.n_files; i++)
+		if (tree.files[i]->ino == ino && tree.files[i]->kind != FILE_LOG)
+			audit(tree.files[i]);
+}
+
 /* ---- changing ---- */
 
 static struct change *begin_change(struct file *file, unsigned cell, uint64_t value)
@@ -304,8 +342,7 @@ bool file_append(const struct handle *h)
 	return end_write(h, &change, 1, sys_write(&h->open, &cell, sizeof(cell), 0));
 }
 
-/* Truncates the file if the range reaches its last cell, and punches a hole otherwise. */
-static bool erase(const struct handle *h, unsigned first, unsigned n)
+bool file_erase(const struct handle *h, unsigned first, unsigned n)
 {
 	const int punch = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
 	struct change *changes[CELLS_MAX];
@@ -393,6 +430,6 @@ bool file_use(const struct handle *h)
 	if (is_log)
 		return file_append(h);
 	if (uses(USE_TRUNCATION) && one_in(5))
-		return erase(h, first, one_in(3) ? n : n_cells - first);
+		return file_erase(h, first, one_in(3) ? n : n_cells - first);
 	return file_write(h, first, n);
 }

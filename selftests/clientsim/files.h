@@ -31,6 +31,8 @@ struct file {
 	unsigned n_cells, n_records;
 	uint32_t users; /* a bit for each mount that has tried to change or lock it */
 	uint64_t removed_ns; /* when another mount began to remove it; 0: none has */
+	bool is_dense; /* No call can have left a hole in it. */
+	uint64_t audited[CELLS_MAX]; /* The servers had these values after its latest COMMIT. */
 	struct history cells[CELLS_MAX];
 };
 
@@ -55,6 +57,8 @@ bool file_stat(const struct handle *h);
 bool file_read(const struct handle *h, unsigned first, unsigned n, uint64_t *ret_values);
 bool file_write(const struct handle *h, unsigned first, unsigned n);
 bool file_append(const struct handle *h);
+/* Truncates the file if the range reaches its last cell, and punches a hole otherwise. */
+bool file_erase(const struct handle *h, unsigned first, unsigned n);
 /* Copies up to @n cells with copy_file_range(2). The ranges must not overlap. */
 bool file_copy(const struct handle *from, unsigned from_first, const struct handle *to,
 	       unsigned to_first, unsigned n);
@@ -64,6 +68,8 @@ bool file_use(const struct handle *h);
 /* Reads all of @file as the directory @dir shows it. */
 void file_check_copy(struct process *p, const struct file *file, uint64_t dir,
 		     const struct observation *seen);
+/* Checks what a crash of all clients would leave of the file, which has just been committed. */
+void file_audit(uint64_t ino);
 
 /* Whether the faults allow the current mount to have lost dirty data of @file. */
 bool file_may_be_lost(const struct file *file);

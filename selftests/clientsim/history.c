@@ -47,6 +47,16 @@ void history_stored(const struct history *history, uint64_t from_ns, uint64_t to
 			c->stored_ns = cfs_min(c->stored_ns, now());
 }
 
+void history_audited(const struct history *history, uint64_t value)
+{
+	struct change *c = history->newest;
+
+	while (c && c->value != value)
+		c = c->older;
+	if (c && value) /* Only a write has a value that no other change has. */
+		c->audited = true;
+}
+
 void history_lost(const struct history *history)
 {
 	for (struct change *c = history->newest; c; c = c->older)
@@ -69,7 +79,9 @@ static bool is_binding(const struct change *change, const struct mount *reader,
 		return false;
 	if (change->stored_ns <= seen->begin_ns)
 		return true;
-	if (seen->where == SEEN_IN_MARKED_SNAPSHOT || seen->where == SEEN_ON_SERVERS)
+	if (seen->where == SEEN_ON_SERVERS)
+		return change->audited;
+	if (seen->where == SEEN_IN_MARKED_SNAPSHOT)
 		return false;
 	if (!may_lack_lease(change))
 		return true;
@@ -151,13 +163,14 @@ void history_check(const struct history *history, const struct observation *seen
 						 [SEEN_IN_SNAPSHOT] = "a snapshot",
 						 [SEEN_IN_MARKED_SNAPSHOT] = "a marked snapshot",
 						 [SEEN_ON_SERVERS] = "the servers' state" };
+	const struct mount *reader = current ? current->mount : NULL;
 	const struct change *binding;
 
 	cfs_sim_trace_add(world.sim, value);
 	n_queries++;
-	if (allows(history, current->mount, seen, value))
+	if (allows(history, reader, seen, value))
 		return;
-	binding = find_binding(history, current->mount, seen);
+	binding = find_binding(history, reader, seen);
 	note_changes(history, value);
 	fail("%s at %.6f shows %" PRIu64 " in %s[%u], and not %" PRIu64, observers[seen->where],
 	     in_seconds(seen->begin_ns), value, what, index, binding ? binding->value : 0);

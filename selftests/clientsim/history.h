@@ -19,6 +19,7 @@ struct change {
 	uint64_t begin_ns;
 	uint64_t end_ns; /* NEVER while it may still take effect */
 	uint64_t stored_ns; /* since when the cluster is known to have it, or NEVER */
+	bool audited; /* The servers' state has shown it after a COMMIT. */
 	bool accepted; /* its call has succeeded, and no loss was reported since */
 	bool contested; /* another mount may cause its loss */
 	bool cancelled; /* its call has left this value alone */
@@ -46,6 +47,8 @@ void change_end(struct change *change, int err, bool dying);
 void change_cancel(struct change *change);
 /* The mount's changes that began at @from_ns or later, and ended by @to_ns, are durable. */
 void history_stored(const struct history *history, uint64_t from_ns, uint64_t to_ns);
+/* The servers' state shows @value, and must never go back to an earlier change. */
+void history_audited(const struct history *history, uint64_t value);
 /* The mount has reported that it lost changes. */
 void history_lost(const struct history *history);
 /* Fails the seed unless the contract allows @value. @what and @index name it in the message. */

@@ -10,6 +10,7 @@
 #define RECENT_GROUPS 6u
 #define NAMES 3u
 #define CALLS_MAX 24u
+#define PROBES_MAX 400u /* They are more than a small cache holds. */
 
 static struct group {
 	const struct mount *mount;
@@ -169,6 +170,41 @@ void job_names(struct process *p)
 			break;
 	}
 	group->is_final = true;
+}
+
+/* Looks up a name that never exists. Returns true if the client has answered from its cache. */
+static bool probe(struct process *p, const struct group *group, unsigned number)
+{
+	const uint64_t *hits = &p->mount->client->n.dc_negative;
+	const uint64_t earlier_hits = *hits;
+	char name[NAME_BYTES];
+	uint64_t ino;
+
+	snprintf(name, sizeof(name), "absent%u", number);
+	if (!group_succeeded(p, group, sys_lookup(p, group->dir, name, &ino)))
+		return false;
+	if (ino)
+		fail("%s is inode %" PRIu64, name, ino);
+	return *hits != earlier_hits && !p->dying;
+}
+
+/* Lists a directory, and fills the cache with absent names for as long as the listing answers. */
+void job_search(struct process *p)
+{
+	const struct group *group = n_groups ? pick_recent() : NULL;
+	struct listed listed;
+	unsigned n = 0;
+
+	if (group && group->parent && group_succeeded(p, group, sys_list(p, group->dir, &listed))) {
+		while (n < PROBES_MAX && probe(p, group, n))
+			n++;
+		if (n && n < PROBES_MAX && group->is_final)
+			reach(SAW_EVICTED_ENTRY);
+		for (unsigned i = 0; i < NAMES && !p->dying; i++)
+			look_up(p, group, i);
+	}
+	if (!world.ending)
+		task_sleep(between(0, 30 * SECOND));
 }
 
 void watch_name(struct process *p)

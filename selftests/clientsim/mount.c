@@ -66,7 +66,7 @@ static bool start_session(struct mount *mount)
 		.nowsync = mount->nowsync,
 		.delay_given = one_in(4),
 		.umount_timeo_ms = 30000,
-		.cache_entries = 4096,
+		.cache_entries = uses(USE_SMALL_CACHE) ? 256 : 4096,
 	};
 	char why[512] = "";
 

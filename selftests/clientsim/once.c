@@ -5,7 +5,9 @@
 #include "base/crc32c.h"
 #include "base/list.h"
 #include "rpc/opname.h"
-#include "selftests/clientsim/mount.h"
+#include "selftests/clientsim/faults.h"
+#include "selftests/clientsim/files.h"
+#include "server/leader/shard_i.h"
 
 struct mutation {
 	struct cfs_list link;
@@ -18,8 +20,7 @@ struct mutation {
 /* Those whose caller has given up or crashed stay, because they may still be applied. */
 static struct cfs_list mutations = { &mutations, &mutations };
 
-/* An eviction undoes a lock, and a release may be repeated. */
-static bool is_applied_once(uint16_t opcode)
+bool is_applied_once(uint16_t opcode)
 {
 	return opcode >= CFS_OP_SETATTR && opcode <= CFS_OP_COPY;
 }
@@ -64,6 +65,7 @@ WRAP(int, cfs_call_again, struct cfs_client *client, struct cfs_call *call)
 		cfs_list_del(&m->link);
 		free(m);
 	}
+	faults_delay_reply();
 	return status;
 }
 
@@ -98,6 +100,14 @@ static void check_record(struct cfs_meta *meta, const struct cfs_log_rec *record
 	reach(SAW_COUNTED_MUTATION);
 }
 
+static void audit_commit(const uint8_t *body, uint32_t size)
+{
+	struct shard_commit commit;
+
+	for (commit_first_of(&commit, body, size); commit_next(&commit);)
+		file_audit(cfs_le64_to_cpu(commit.item.ino));
+}
+
 void once_check_entry(struct cfs_meta *meta, const void *entry, size_t size)
 {
 	const uint8_t *bytes = entry;
@@ -113,6 +123,8 @@ void once_check_entry(struct cfs_meta *meta, const void *entry, size_t size)
 		at += sizeof(record);
 		if (is_applied_once(cfs_le16_to_cpu(record.opcode)))
 			check_record(meta, &record, bytes + at);
+		if (cfs_le16_to_cpu(record.opcode) == CFS_OP_COMMIT)
+			audit_commit(bytes + at, cfs_le32_to_cpu(record.body_len));
 		at += cfs_align_up(cfs_le32_to_cpu(record.body_len), 8) +
 		      cfs_le16_to_cpu(record.n_holders) * sizeof(cfs_le64);
 	}

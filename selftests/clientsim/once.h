@@ -9,7 +9,12 @@
 
 #include "server/meta/meta.h"
 
-/* Call it for each log entry, after the first server has applied that to @meta. */
+/* An eviction undoes a lock, and a release may be repeated, so neither counts. */
+bool is_applied_once(uint16_t opcode);
+/*
+ * Call it for each log entry, after the first server has applied that to @meta. It also
+ * audits the files that the entry commits.
+ */
 void once_check_entry(struct cfs_meta *meta, const void *entry, size_t size);
 
 #endif

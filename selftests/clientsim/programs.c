@@ -86,6 +86,16 @@ static void run_large_files(struct process *p)
 	repeat(p, job_large_files);
 }
 
+static void run_growth(struct process *p)
+{
+	repeat(p, job_growth);
+}
+
+static void run_searches(struct process *p)
+{
+	repeat(p, job_search);
+}
+
 void programs_start(struct mount *mount)
 {
 	for (unsigned n = 1 + pick(PROGRAMS_MAX); n; n--)
@@ -97,6 +107,10 @@ void programs_start(struct mount *mount)
 		process_start(mount, run_attributes);
 	if (uses(USE_COPIES) || uses(USE_MANY_EXTENTS))
 		process_start(mount, run_large_files);
+	if (uses(USE_GROWTH))
+		process_start(mount, run_growth);
+	if (uses(USE_SMALL_CACHE) && uses(USE_NAMES))
+		process_start(mount, run_searches);
 }
 
 struct process *programs_pick(void)

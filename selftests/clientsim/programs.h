@@ -41,6 +41,8 @@ job_fn set_up_files, job_file, job_scan, job_strides, job_append, job_temporary,
 job_fn job_atime, check_atimes;
 /* job_attributes.c */
 job_fn set_up_attributes, job_attributes, watch_attributes, check_attributes;
+/* job_growth.c */
+job_fn set_up_growth, job_growth;
 /* job_large_files.c */
 job_fn set_up_large_files, job_large_files;
 /* job_watch.c */
@@ -56,7 +58,7 @@ bool watch_continues(const struct process *p, struct watch *watch);
 /* job_locks.c */
 job_fn set_up_locks, job_transaction;
 /* job_names.c */
-job_fn job_names, watch_name, check_names;
+job_fn job_names, job_search, watch_name, check_names;
 /* job_volumes.c */
 job_fn set_up_dirs, job_snapshot, job_quota, job_fill;
 /* Whether a job has provoked this error, ENOSPC or EDQUOT, since then. */

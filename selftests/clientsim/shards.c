@@ -32,13 +32,14 @@ WRAP(int, cfs_shard_apply, struct cfs_shard *member, uint64_t index, const void 
 {
 	const int err = __real_cfs_shard_apply(member, index, entry, size);
 	struct shard *shard = shard_of(member);
+	const bool is_first = !err && index > shard->applied_index;
 
-	if (!err && index > shard->applied_index)
-		once_check_entry(member->p.meta, entry, size);
 	if (!err && index >= shard->applied_index) {
 		shard->newest = member;
 		shard->applied_index = index;
 	}
+	if (is_first)
+		once_check_entry(member->p.meta, entry, size);
 	return err;
 }
 
@@ -102,12 +103,34 @@ bool shards_evict(const struct mount *mount)
 	return leader && cfs_shard_evict(leader, cfs_mds_session(mount->client->mds));
 }
 
+/* Whether a file of the COMMIT has changed since its data was cached, and has no writer now. */
+static bool is_outdated(struct cfs_shard *leader, const struct shard_op *op)
+{
+	struct shard_commit commit;
+
+	for (commit_first(&commit, op); commit_next(&commit);) {
+		const uint64_t ino = cfs_le64_to_cpu(commit.item.ino);
+		const struct cfs_lease_obj *leases = cfs_lease_obj(&leader->leases, ino);
+		struct cfs_attr attr;
+
+		if (!(cfs_le32_to_cpu(commit.item.flags) & CFS_CI_WRITEBACK) ||
+		    (leases && leases->excl) || cfs_meta_getattr(leader->p.meta, ino, &attr))
+			continue;
+		if (cfs_data_version(cfs_le64_to_cpu(attr.change)) !=
+		    cfs_data_version(cfs_le64_to_cpu(commit.writeback.change)))
+			return true;
+	}
+	return false;
+}
+
 WRAP(bool, commit_is_stale, struct cfs_shard *leader, const struct shard_op *op)
 {
 	const bool stale = __real_commit_is_stale(leader, op);
 
 	if (stale)
 		reach(op->sess->leases_known ? SAW_REVOKED_WRITE_BACK : SAW_STALE_WRITE_BACK);
+	if (stale && is_outdated(leader, op))
+		reach(SAW_OUTDATED_WRITE_BACK);
 	return stale;
 }
 

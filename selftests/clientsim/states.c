@@ -4,7 +4,8 @@
 
 #include "client/core/outcome.h"
 #include "client/data/dirty/dirty.h"
-#include "selftests/clientsim/world.h"
+#include "selftests/clientsim/mount.h"
+#include "selftests/clientsim/task.h"
 
 const char *const state_names[STATES] = {
 	[SAW_CALL] = "requests",
@@ -73,6 +74,14 @@ const char *const state_names[STATES] = {
 	[SAW_PARTIAL_EXTENTS] = "replies with a part of the extents",
 	[SAW_CACHED_STAT] = "stats of cached attributes",
 	[SAW_LINK] = "changes of link counts",
+	[SAW_RECALLED_ABSENCE] = "absent entries recalled before they were cached",
+	[SAW_EVICTED_ENTRY] = "complete directories that lost an entry to other lookups",
+	[SAW_REJECTED_RETRY] = "retries of lost results that met an ended session",
+	[SAW_FAILED_RANGES] = "failed write-backs of several ranges",
+	[SAW_PARTIAL_COMMIT] = "partial commits of growing files",
+	[SAW_RECALLED_STAT] = "stats of grown files overtaken by a recall",
+	[SAW_OUTDATED_WRITE_BACK] = "write-backs refused only for a newer version",
+	[SAW_AUDITED_COMMIT] = "commits compared with the histories",
 };
 
 void states_export(void)
@@ -123,4 +132,22 @@ WRAP(int, cfs_data_fsync_seen, struct cfs_data *data, uint32_t *seen)
 	if (cfs_dirty_is_flushing(data) && cfs_dirty_any(data))
 		reach(SAW_SYNC_BEHIND_WRITE_BACK);
 	return __real_cfs_data_fsync_seen(data, seen);
+}
+
+WRAP(void, cfs_dirty_end_flush, struct cfs_data *data, int err, bool lost)
+{
+	if (!lost && cfs_dirty_flight(data)->n > 1)
+		reach(SAW_FAILED_RANGES);
+	__real_cfs_dirty_end_flush(data, err, lost);
+}
+
+WRAP(bool, cfs_dcache_put_name, struct cfs_dcache *cache, uint64_t dir, const char *name,
+     size_t len, uint64_t ino, uint64_t since, uint64_t kernel_until)
+{
+	const struct cfs_breaks *breaks = &current->mount->client->breaks;
+	const bool has_lease = !cfs_breaks_attr(breaks, since, 0, dir);
+
+	if (!ino && has_lease && cfs_breaks_name(breaks, since, dir, name, len))
+		reach(SAW_RECALLED_ABSENCE);
+	return __real_cfs_dcache_put_name(cache, dir, name, len, ino, since, kernel_until);
 }

@@ -27,6 +27,8 @@ static struct pending {
 	const uint32_t *crcs;
 } * pending_writes;
 
+static uint64_t n_staged; /* It counts the extents of the latest read that were only staged. */
+
 /* ---- objects ---- */
 
 static struct object **find_object(const struct cfs_oid *oid)
@@ -114,7 +116,7 @@ static void read_extent(struct cfs_meta *meta, const struct cfs_extent *extent, 
 	if (object)
 		source = (struct cfs_staged){ .data = object->bytes, .len = object->size };
 	else if (!cfs_meta_staged_get(meta, &extent->oid, &source))
-		reach(SAW_SYNC_STAGED);
+		n_staged++;
 	else
 		fail("object %" PRIx64 ".%" PRIx64 " is in a file, but neither staged nor stored",
 		     cfs_le64_to_cpu(extent->oid.owner), cfs_le64_to_cpu(extent->oid.seq));
@@ -163,7 +165,10 @@ int stored_read(uint64_t ino, void *bytes, size_t size)
 	if (!meta)
 		return EAGAIN;
 	current = NULL; /* a server's code must not be preempted */
+	n_staged = 0;
 	err = read_file(meta, ino, bytes, size);
 	current = reader;
+	if (reader)
+		world.results->reached[SAW_SYNC_STAGED] += n_staged;
 	return err;
 }

@@ -56,6 +56,11 @@ static const struct {
 	[USE_COMPACTION] = { "compaction", 15 },
 	[USE_ATTRIBUTES] = { "attributes", 25 },
 	[USE_WATCHERS] = { "watchers", 35 },
+	[USE_LATE_REPLIES] = { "late-replies", 15 },
+	[USE_CUT_COMMITS] = { "cut-commits", 20 },
+	[USE_GROWTH] = { "growth", 15 },
+	[USE_SMALL_CACHE] = { "small-cache", 15 },
+	[USE_LOST_RESULTS] = { "lost-results", 20 },
 };
 
 const char *feature_name(enum feature feature)
@@ -119,6 +124,7 @@ static void set_up(struct process *p)
 	set_up_locks(p);
 	set_up_large_files(p);
 	set_up_attributes(p);
+	set_up_growth(p);
 }
 
 static void check_all(struct process *p)

@@ -70,6 +70,11 @@ enum feature {
 	USE_COMPACTION,
 	USE_ATTRIBUTES,
 	USE_WATCHERS,
+	USE_LATE_REPLIES, /* A thread may stall between a reply and its use. */
+	USE_CUT_COMMITS, /* An outage holds up a COMMIT until others may write its file. */
+	USE_GROWTH, /* Files grow without holes, and a few pages fill a COMMIT. */
+	USE_SMALL_CACHE, /* The directory cache has its least size, and programs overfill it. */
+	USE_LOST_RESULTS, /* A mount that is being evicted loses the results of its mutations. */
 	FEATURES,
 };
 
