@@ -198,9 +198,7 @@ done
 	for name in "${!T_@}"; do
 		case $name in T_TOP | T_DIR | T_RUN | T_ISOLATED) ;; *) printf 'export %s=%q\n' "$name" "${!name}" ;; esac
 	done
-	printf 'ARGUMENTS='
-	printf '%q' "$(printf '%q ' "$@")"
-	printf '\n'
+	printf 'ARGUMENTS=%q\n' "${*@Q}"
 } >"$work/i/job/env"
 (cd "$work/i" && find . | "$busybox" cpio -o -H newc 2>/dev/null) >"$work/job.cpio" || die "no initial ramdisk"
 cat "$vm/$kernel/initrd.cpio" "$work/job.cpio" >"$work/initrd"
