@@ -102,7 +102,8 @@ static bool next_record_is_touched(const struct life *l)
 static bool loss_is_reported(const struct life *l, uint64_t errors_before)
 {
 	return l->fault.shape->silent && l->fault.shape->blocks &&
-	       l->st->checksum_errors > errors_before && next_record_is_touched(l);
+	       l->st->checksum_errors > errors_before &&
+	       cfs_journal_dropped_corrupt_end(l->journal) && next_record_is_touched(l);
 }
 
 void log_open(struct life *l)

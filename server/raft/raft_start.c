@@ -3,6 +3,8 @@
 #include "server/raft/raft_log_i.h"
 #include "server/raft/raft_salvage.h"
 
+#include "base/log.h"
+
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -351,6 +353,21 @@ int cfs_raft_log_join(struct cfs_raft_log *l, uint64_t term)
 	return rc;
 }
 
+/*
+ * The member may have acknowledged entries that it now lacks, so its vote could elect another that
+ * lacks them. Of two voters, the other has those entries and refuses its own vote.
+ */
+static int withdraw_vote(struct cfs_raft_log *l)
+{
+	uint64_t voters[CFS_RAFT_SERVERS_MAX];
+
+	if (cfs_raft_log_voters(l, voters) <= 2)
+		return 0;
+	cfs_warn("shard %" PRIu32 ": this server does not vote until it has the end of its log from the others",
+		 l->group);
+	return cfs_raft_log_rejoin(l, l->term);
+}
+
 int cfs_raft_log_start(struct cfs_raft_log *l, uint64_t applied,
 		       const struct cfs_raft_member *members, unsigned n)
 {
@@ -359,6 +376,12 @@ int cfs_raft_log_start(struct cfs_raft_log *l, uint64_t applied,
 	l->applied = l->command = applied;
 	if (l->snap_index == 0 && l->elog.n == 0 && n > 0)
 		return bootstrap(l, members, n);
+	if (l->journal.dropped_corrupt_end) {
+		int rc = withdraw_vote(l);
+
+		if (rc)
+			return rc;
+	}
 	/* A leader's read lease may rest on a reply that was sent just before the restart. */
 	l->vote_not_before_ns = cfs_clock_boot_ns(l->clock) + l->election_ms * CFS_NSEC_PER_MSEC;
 	/*

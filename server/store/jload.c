@@ -601,6 +601,7 @@ int cfs_journal_recover(struct cfs_journal *j, char *errbuf, size_t errlen)
 		goto out;
 	}
 	report_mismatches(&w);
+	j->dropped_corrupt_end = w.bit_error;
 	rc = settle(&w);
 	/* An unknown segment may be an empty successor, whose header would cut off what is appended
 	 * here. */

@@ -123,6 +123,11 @@ void cfs_journal_get_vote(struct cfs_journal *j, uint64_t *ret_term, uint64_t *r
 	*ret_voted_for = cfs_le64_to_cpu(j->st->votes[j->slot].voted_for);
 }
 
+bool cfs_journal_dropped_corrupt_end(const struct cfs_journal *j)
+{
+	return j->dropped_corrupt_end;
+}
+
 uint32_t cfs_journal_rec_max(const struct cfs_store *st)
 {
 	return cfs_min(CFS_JREC_MAX, (st->seg_blocks - CFS_DISK_SEG_HDR_BLOCKS) * BLK);

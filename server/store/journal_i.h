@@ -64,6 +64,7 @@ struct cfs_journal {
 	uint64_t bytes, bytes_at_snap;
 	uint64_t room_bytes, growth_bytes;	/* cfs_journal_keep() */
 	bool failed, marked, closing;
+	bool dropped_corrupt_end;	/* see cfs_journal_dropped_corrupt_end() */
 	bool overdraw;		/* cfs_journal_overdraw(), until a segment is taken */
 	uint32_t before_gap;	/* segments that come before a part of the stream which an offline zone took with it */
 

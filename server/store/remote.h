@@ -32,6 +32,7 @@ void cfs_remote_delete(const struct cfs_remote *remote, struct cfs_store *store,
 struct cfs_remote_journal {
 	struct cfs_remote remote;
 	struct cfs_journal *journal;
+	bool dropped_corrupt_end; /* as in store.h, once it is attached */
 	/* as of the last completion that the caller has seen */
 	uint64_t bytes;
 	uint64_t snap_index, snap_term;

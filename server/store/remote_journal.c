@@ -41,6 +41,7 @@ static void execute(void *arg)
 	switch (c->kind) {
 	case ATTACH:
 		cfs_journal_get_vote(journal, &c->term, &c->vote);
+		c->j->dropped_corrupt_end = cfs_journal_dropped_corrupt_end(journal);
 		if (!cfs_journal_last_snapshot(journal, &s.index, &s.term, &s.manifest,
 					       &s.manifest_len))
 			copy_snapshot(c->j, &s);

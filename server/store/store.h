@@ -319,6 +319,8 @@ int cfs_journal_load(struct cfs_journal *j,
 /* term and vote: durable on return (two alternating slots, or one atomic write) */
 int cfs_journal_set_vote(struct cfs_journal *j, uint64_t term, uint64_t voted_for);
 void cfs_journal_get_vote(struct cfs_journal *j, uint64_t *ret_term, uint64_t *ret_voted_for);
+/* Whether the opening dropped a last record with a wrong bit, which may have been acknowledged. */
+bool cfs_journal_dropped_corrupt_end(const struct cfs_journal *j);
 
 struct cfs_journal_append {
 	const struct cfs_journal_entry *entries;	/* caller's until done */

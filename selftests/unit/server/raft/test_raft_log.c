@@ -107,6 +107,7 @@ struct cfs_journal {
 	struct cfs_journal_append *append;	/* under way */
 	struct cfs_journal_snapshot *snap;
 	bool full;				/* appends fail until there is a snapshot */
+	bool dropped_corrupt_end;
 	int fail;				/* what the next completion says */
 	unsigned writes, overdrafts;
 	uint64_t blocks;			/* written since the snapshot */
@@ -126,6 +127,11 @@ void cfs_journal_get_vote(struct cfs_journal *j, uint64_t *term, uint64_t *vote)
 {
 	*term = j->term;
 	*vote = j->vote;
+}
+
+bool cfs_journal_dropped_corrupt_end(const struct cfs_journal *j)
+{
+	return j->dropped_corrupt_end;
 }
 
 int cfs_journal_set_vote(struct cfs_journal *j, uint64_t term, uint64_t vote)
@@ -1668,6 +1674,48 @@ static void rejoins_without_vote(void **state)
 	propose_all(wait_leader(20000), 30, 40);
 }
 
+/* The member restarts without its last entry, which had a wrong bit. */
+static void restart_without_last_entry(struct member *me)
+{
+	const uint64_t last = cfs_raft_log_last(me->l);
+
+	crash((unsigned)me->id);
+	cfs_journal_truncate(&me->j, last);
+	me->j.dropped_corrupt_end = true;
+	start((unsigned)me->id, 0, false);
+	me->j.dropped_corrupt_end = false;
+}
+
+/* Only the dead leader still has a committed entry, so the other two must not elect anybody. */
+static void corrupt_end_elects_nobody(void **state)
+{
+	struct member *lead, *damaged, *late;
+
+	(void)state;
+	three_start();
+	lead = wait_leader(5000);
+	damaged = &m[lead->id % 3 + 1];
+	late = &m[damaged->id % 3 + 1];
+	late->cut = true;
+	propose_all(lead, 0, 10);
+	ticks(300);
+	assert_int_equal(lead->state.n, 10);
+	crash((unsigned)lead->id);
+	drop_packets();
+	restart_without_last_entry(damaged);
+	late->cut = false;
+	for (unsigned i = 0; i < 10000; i++) {
+		tick(0);
+		assert_false(late->leader || damaged->leader);
+	}
+	start((unsigned)lead->id, 0, true);
+	lead = wait_leader(20000);
+	ticks(1000);
+	assert_int_equal(damaged->state.n, 10);
+	same_state(lead, damaged);
+	assert_false(is_rejoining(damaged));
+}
+
 /* of five, at least three have a vote; who is removed comes back empty */
 static void chaos_of_members(uint64_t seed)
 {
@@ -1788,6 +1836,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(checkpoint_after_change, setup, teardown),
 		cmocka_unit_test_setup_teardown(vote_unheard_of, setup, teardown),
 		cmocka_unit_test_setup_teardown(rejoins_without_vote, setup, teardown),
+		cmocka_unit_test_setup_teardown(corrupt_end_elects_nobody, setup, teardown),
 		cmocka_unit_test_setup_teardown(members_chaos, setup, teardown),
 	};
 
