@@ -412,6 +412,53 @@ static void test_rot_cleaning(void **state)
 	world_end(&w);
 }
 
+struct byte_range {
+	uint64_t from, end;
+};
+
+static struct cfs_crashdev_verdict refuse_changes(void *arg, const struct cfs_crashdev_op *op)
+{
+	const struct byte_range *range = arg;
+	const bool refused = op->op != CFS_DEV_READ && op->op != CFS_CRASHDEV_REPORT &&
+			     op->offset >= range->from && op->offset < range->end;
+
+	return (struct cfs_crashdev_verdict){ .err = refused ? -EIO : 0 };
+}
+
+/* A kill leaves an object and the cleaner's copy of it. The copy is newer, but corrupt. */
+static void test_rot_cleaner_copy(void **state)
+{
+	const struct cfs_oid oid = oid_of(2);
+	struct cfs_loc original, now;
+	struct byte_range victim;
+	struct world w;
+
+	(void)state;
+	world_format(&w, 24 * MB, MB, 0);
+	cfs_crashdev_forget(w.cd);
+	world_open(&w);
+	for (uint32_t i = 0; i < 10; i++)
+		assert_int_equal(put_obj(&w, i, 110000), 0);
+	for (uint32_t i = 3; i < 7; i++)
+		assert_int_equal(del_obj(&w, i), 0);
+	assert_true(cfs_index_get(w.st->index, &oid, &original));
+	victim.from = cfs_seg_off(w.st, original.seg, 0);
+	victim.end = victim.from + MB;
+	cfs_crashdev_judge(w.cd, refuse_changes, &victim); /* so the original is not freed */
+	now = original;
+	for (uint64_t n = 10; now.seg == original.seg && !put_obj(&w, n, 110000); n++)
+		assert_true(cfs_index_get(w.st->index, &oid, &now));
+	world_idle(&w, 10000);
+	assert_true(cfs_index_get(w.st->index, &oid, &now));
+	assert_int_not_equal(now.seg, original.seg);
+	rot(&w, 2, 4096 + 1000);
+	world_kill(&w);
+	cfs_crashdev_judge(w.cd, NULL, NULL);
+	world_open(&w);
+	assert_int_equal(get_obj(&w, 2, 110000), 0);
+	world_end(&w);
+}
+
 /* random life of a small store, compared with a model; kills and clean closes in between */
 static void test_churn(void **state)
 {
@@ -984,6 +1031,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(test_gather),	    cmocka_unit_test(test_delete),
 		cmocka_unit_test(test_rot),
 		cmocka_unit_test(test_checked_by_caller),	    cmocka_unit_test(test_rot_cleaning),
+		cmocka_unit_test(test_rot_cleaner_copy),
 		cmocka_unit_test(test_room_coming), cmocka_unit_test(test_rot_unsealed), cmocka_unit_test(test_rot_footer),
 		cmocka_unit_test(test_churn),	    cmocka_unit_test(test_segment_sizes),
 		cmocka_unit_test(test_list),	    cmocka_unit_test(test_check),
