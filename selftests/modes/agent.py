@@ -1,4 +1,4 @@
-"""agent.py mount DIR | library LIBRARY SERVERS CACHE [TLS] | nfs PORT
+"""agent.py mount DIR | library LIBRARY SERVERS CACHE | nfs PORT
 
 One client of pairs.sh. Reads commands from standard input, and answers each with "ok" or an error's
 name. A file's content follows from its name, so any agent can verify what another has written.
@@ -54,11 +54,11 @@ class Caller(ctypes.Structure):
 class Library:
     ROOT = ctypes.c_uint64(1)
 
-    def __init__(self, path, servers, cache, tls=None):
+    def __init__(self, path, servers, cache):
         self.lib, self.fs = ctypes.CDLL(path), ctypes.c_void_p()
         self.caller = ctypes.byref(Caller(ctypes.sizeof(Caller)))
         self.attr = (ctypes.c_uint64 * 32)()
-        config = Config(ctypes.sizeof(Config), 0, servers.encode(), tls and tls.encode(), None,
+        config = Config(ctypes.sizeof(Config), 0, servers.encode(), None, None,
                         cache.encode())
         self.call("connect", ctypes.byref(config), None, ctypes.c_size_t(0), ctypes.byref(self.fs))
         if os.environ.get("T_SHARD"):

@@ -1,4 +1,4 @@
-# pair.sh - one cell of the table in pairs.sh, which runs it as `bash pair.sh MODE CONDITION`.
+# pair.sh - one pair of pairs.sh, which runs it as `bash pair.sh MODE CONDITION`.
 # The client has a synced file and an open, dirty one when the condition strikes. Afterwards it
 # finishes the second and writes a third, and it and a new mount must read all three.
 # shellcheck shell=bash
@@ -14,8 +14,6 @@
 . "$T_TOP/selftests/lib/tier.sh"
 # shellcheck source=selftests/lib/ganesha.sh
 . "$T_TOP/selftests/lib/ganesha.sh"
-# shellcheck source=selftests/persist/lib.sh
-. "$T_TOP/selftests/persist/lib.sh"
 
 mode=$1 condition=$2 pair="$1, $2"
 agent=(python3 -B "$T_TOP/selftests/modes/agent.py")
@@ -29,11 +27,9 @@ start_client() {
 	strict) cluster_mount a ;;
 	cto) cluster_mount a cache=cto ;;
 	nowsync | persist) cluster_mount a "$mode" ;;
-	library) target=(library "${T_BIN%/bin}/lib/libclaudefs.so.1" "$CLUSTER_ADDR" cache-library ${T_TLS:+"$T_DIR/tls/client"}) ;;
+	library) target=(library "${T_BIN%/bin}/lib/libclaudefs.so.1" "$CLUSTER_ADDR" cache-library) ;;
 	nfs)
-		# The agent cannot recover from the expiry of its NFS lease at a suspended gateway.
-		[ "$condition" != eviction ] || export NFS_GRACE_S=120
-		NFS_SQUASH=none NFS_TLS=${T_TLS:+$T_DIR/tls/client} ganesha_start gateway 20490
+		NFS_SQUASH=none ganesha_start gateway 20490
 		target=(nfs 20490)
 		;;
 	esac
@@ -42,14 +38,6 @@ start_client() {
 	agent_pid=$!
 	cleanup stop_pid "$agent_pid"
 	exec {commands}>commands {answers}<answers
-}
-client_pid() {
-	case $mode in
-	library) echo "$agent_pid" ;;
-	nfs) ganesha_pid gateway ;;
-	persist) daemon_pid a ;;
-	*) cluster_pid a ;;
-	esac
 }
 stop_client() {
 	exec {commands}>&-
@@ -110,7 +98,7 @@ strike_full() {
 
 strike_eviction() {
 	local pid session
-	pid=$(client_pid)
+	pid=$(cluster_pid a)
 	is "$(ask "create shared" "finish shared")" ok "$pair: the client holds a lease"
 	suspend_pid "$pid"
 	rm other/shared

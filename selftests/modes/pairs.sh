@@ -1,5 +1,5 @@
 #!/bin/bash
-# Every kind of client under every condition of a cluster, each pair on three new servers: see
+# The pairs of a client and a condition that the system search lacks, each on three new servers: see
 # pair.sh. T_PAIRS is a regular expression that selects pairs, such as 'cto-(s3|full)'.
 # lane: long
 # timeout: 2400
@@ -13,21 +13,16 @@ fi
 # shellcheck source=selftests/lib/kernel.sh
 . "$T_TOP/selftests/lib/kernel.sh"
 
-modes=(strict cto nowsync persist nfs library)
-conditions=(failover tls erasure s3 full eviction)
-
-for mode in "${modes[@]}"; do
-	if [ "$mode" = persist ] && ! kernel_has fuse-resend; then
+for pair in cto-{failover,tls,erasure,s3,eviction} {strict,cto,nowsync,persist,nfs,library}-full; do
+	[[ $pair =~ ${T_PAIRS-} ]] || continue
+	if [[ $pair = persist-* ]] && ! kernel_has fuse-resend; then
 		skip "persist needs Linux 6.9"
 		continue
 	fi
-	for condition in "${conditions[@]}"; do
-		[[ $mode-$condition =~ ${T_PAIRS-} ]] || continue
-		dir=$T_DIR/$mode-$condition
-		mkdir "$dir"
-		if tap_from env T_DIR="$dir" bash "$T_TOP/selftests/modes/pair.sh" "$mode" "$condition"; then
-			rm -f "$dir"/*.img
-		fi
-	done
+	dir=$T_DIR/$pair
+	mkdir "$dir"
+	if tap_from env T_DIR="$dir" bash "$T_TOP/selftests/modes/pair.sh" "${pair%-*}" "${pair#*-}"; then
+		rm -f "$dir"/*.img
+	fi
 done
 done_testing
