@@ -86,16 +86,19 @@ class Seed:
         await mount.end()
 
     async def restore(self) -> None:
-        """Follows "Restore the metadata" of docs/guide/operations.md, which covers one shard and no bucket."""
+        """Follows "Restore the metadata" of docs/guide/operations.md, and "Added shards" of recovery.md."""
         world, cluster = self.world, self.world.cluster
-        if not world.backup or world.plan.has(Trait.SHARD) or world.bucket:
+        if not world.backup:
             return
         path, begin = world.backup
+        files = [str(path), *[f"{path}.shard1"] * world.plan.has(Trait.SHARD)]
+        restores: list[tuple[str, ...]] = [("meta", "restore", file) for file in files]
         for server in cluster.servers[len(cluster.voters) :]:
             await server.start()
         for server in cluster.voters:
-            verb = ["meta", "restore", path] if server is cluster.voters[0] else ["cluster", "rejoin"]
-            await cluster.insist(*verb, "--yes", "--config", server.config, on=server.machine)
+            verbs = restores if server is cluster.voters[0] else [("cluster", "rejoin")]
+            for verb in verbs:
+                await cluster.insist(*verb, "--yes", "--config", server.config, on=server.machine)
             await server.start()
         await self.inspect_through_new_mount(View.BACKUP, begin)
 
