@@ -48,7 +48,6 @@ class MountAccess:
         os.close(file)
 
     def read(self, file: int, offset: int, size: int) -> bytes:
-        os.fstat(file)  # the contract's remedy for the cached pages of a stopped client
         data = b""
         while len(data) < size and (piece := os.pread(file, size - len(data), offset + len(data))):
             data += piece
@@ -73,6 +72,9 @@ class MountAccess:
 
     def share(self, path: str, uid: int) -> None:
         os.setxattr(f"{self.root}/{path}", "system.posix_acl_access", acl_for_reader(uid))
+
+    def names(self, path: str) -> list[str]:
+        return os.listdir(f"{self.root}/{path}")
 
     def rename(self, old: str, new: str) -> None:
         os.rename(f"{self.root}/{old}", f"{self.root}/{new}")

@@ -8,10 +8,10 @@ from collections.abc import AsyncIterator
 from random import Random
 
 from cluster import RETRY_S, TARGET_SIZE, Server
-from faults import traits_of_absence
+from faults import suffering, traits_of_absence
 from history import Kind, View, Violation
 from hosts import Host
-from machines import Failure, Machine, Result, run
+from machines import Machine, run
 from traits import Trait
 from world import Skipped, World
 
@@ -25,33 +25,22 @@ async def procedure(world: World, name: str, traits: list[Trait], *claims: Host)
             yield
 
 
-def accept(world: World, begin: float, result: Result) -> str:
-    """A command may fail during a fault, or beside another command. Its procedure then ends."""
-    others = [period for period in world.periods if period.overlaps(begin, time.monotonic())]
-    if result.status and len(others) > 1:
-        raise Skipped
-    if result.status:
-        raise Failure(f"a command exits with {result.status} although nothing else happens: {result.output}")
-    return result.output
-
-
 async def attempt(world: World, *arguments: object, on: Machine | None = None) -> str:
     begin = time.monotonic()
-    return accept(world, begin, await world.cluster.command(*arguments, on=on))
+    return world.accept(begin, await world.cluster.command(*arguments, on=on))
 
 
 async def snapshot(world: World, _: Random) -> None:
     path = world.admin.volume / ".snap" / str(next(world.numbers))
     async with procedure(world, "snapshot", []):
         begin = time.monotonic()
-        accept(world, begin, await run("mkdir", path))
+        world.accept(begin, await run("mkdir", path))
         await world.inspect(View.COPY, path, begin, time.monotonic())
-        accept(world, begin, await run("rmdir", path))
+        world.accept(begin, await run("rmdir", path))
 
 
 async def sync_mirror(world: World, _: Random) -> None:
-    if not world.mirror:
-        raise Skipped
+    assert world.mirror
     async with procedure(world, "sync-mirror", []):
         begin = time.monotonic()
         await attempt(world, "mirror", "sync", world.admin.volume)
@@ -69,9 +58,11 @@ async def backup(world: World, _: Random) -> None:
 async def list_lost(world: World, _: Random) -> None:
     """No event destroys all copies of any data."""
     async with procedure(world, "list-lost", []):
-        output = (await world.cluster.command("meta", "lost", world.cluster.address)).output
-        if lost := [line for line in output.splitlines() if line.startswith("lost:")]:
+        begin = time.monotonic()
+        result = await world.cluster.command("meta", "lost", world.cluster.address)
+        if lost := [line for line in result.output.splitlines() if line.startswith("lost:")]:
             world.violations.append(Violation(f"meta lost names {len(lost)} files, such as '{lost[0]}'"))
+        world.accept(begin, result)
 
 
 async def evict_client(world: World, choice: Random) -> None:
@@ -84,8 +75,6 @@ async def evict_client(world: World, choice: Random) -> None:
 
 
 async def evict_to_bucket(world: World, _: Random) -> None:
-    if not world.bucket:
-        raise Skipped
     async with procedure(world, "evict-to-bucket", []):
         await world.cluster.command("s3", "evict", world.admin.volume)  # it fails if files keep changing
 
@@ -100,7 +89,7 @@ async def maintain(world: World, choice: Random) -> None:
     cluster, server = world.cluster, choice.choice(world.cluster.servers)
     async with procedure(world, "maintain", traits_of_absence(server), server):
         await cluster.command("node", "ok-to-stop", server.endpoint, cluster.address)
-        with world.period(Kind.FAULT, f"stop of {server.name}"):
+        with suffering(world, server, "stop", Kind.FAULT):
             has_stopped_well = not await server.service.stop()
             if choice.getrandbits(1):
                 for entry in server.state.iterdir():
@@ -127,7 +116,7 @@ def data_nodes(world: World) -> list[Server]:
 
 async def join_node(world: World, _: Random) -> None:
     cluster = world.cluster
-    if world.reached["join-node"] >= JOINED_NODES_MAX or world.plan.has(Trait.SINGLE_SERVER):
+    if world.reached["join-node"] >= JOINED_NODES_MAX:
         raise Skipped
     async with procedure(world, "join-node", [Trait.JOIN]):
         server = await cluster.new_server(f"new{next(world.numbers)}", is_voter=False)

@@ -1,11 +1,12 @@
 """What the contract allows after the faults of a seed (docs/reference/semantics.md, "Exceptions")."""
 
-import math
-
-from history import Call, Kind, Period, View
+import tree
+from history import Call, Kind, Op, Period, View
 
 DIRTY_LEASES = 7  # of silence, until a client can lose its dirty files
-SILENCE_MARGIN_LEASES = 1  # the last heartbeat may precede a fault by that much
+SILENCE_MARGIN_LEASES = 1  # a silence may begin that much before its fault, and end that much later
+BRIEF_LEASES = 0.125  # an absence that is shorter costs no lock
+ALL_FAULTS = tuple(kind for kind in Kind if kind != Kind.COMMAND)
 
 
 def joined(periods: list[Period]) -> list[Period]:
@@ -19,13 +20,14 @@ def joined(periods: list[Period]) -> list[Period]:
 
 
 class Excuses:
-    def __init__(self, periods: list[Period], lease_s: float, reporters: set[str]) -> None:
-        """The reporters are the clients that have told of a loss."""
-        self.lease_s, self.reporters = lease_s, reporters
+    def __init__(self, periods: list[Period], lease_s: float, reports: set[tuple[str, str]]) -> None:
+        """Each report of a loss has its client, and a path or an empty string for all."""
+        self.lease_s, self.reports = lease_s, reports
         self.periods = list(periods)
-        for away in joined([period for period in periods if period.kind == Kind.AWAY]):
+        self.absences = joined([period for period in periods if period.kind == Kind.AWAY])
+        for away in self.absences:
             begin = away.begin + (DIRTY_LEASES - SILENCE_MARGIN_LEASES) * lease_s
-            if begin < away.end:
+            if begin < away.end - away.lingers_s + SILENCE_MARGIN_LEASES * lease_s:
                 self.periods.append(Period(Kind.LOSS, "long silence", begin, away.end, away.client))
 
     def during(self, begin: float, end: float, *kinds: Kind, client: str | None = None) -> list[Period]:
@@ -35,28 +37,42 @@ class Excuses:
             if period.kind in kinds and client in (None, period.client) and period.overlaps(begin, end)
         ]
 
-    def any_fault(self, begin: float, end: float) -> bool:
-        return bool(self.during(begin, end, *(kind for kind in Kind if kind != Kind.COMMAND)))
+    def may_be_silent(self, client: str, begin: float, end: float) -> list[Period]:
+        """The periods in which the leader may not hear the client."""
+        absences = [
+            away
+            for away in self.absences
+            if away.client == client and away.overlaps(begin, end)
+            if away.end - away.lingers_s - away.begin > BRIEF_LEASES * self.lease_s
+        ]
+        return absences + self.during(begin, end, Kind.FAULT)
 
     def may_lack(self, read: Call, write: Call) -> bool:
         """Whether the read need not see a write that has returned."""
         if write.durable:
             return False
-        if read.view == View.BACKUP or (read.view == View.COPY and self.any_fault(read.begin, read.end)):
+        if read.view == View.BACKUP:
+            return True
+        if read.view == View.COPY and self.may_be_silent(write.client, read.begin, read.end):
             return True
         kinds = [Kind.CRASH]
-        if read.view != View.FINAL or write.client in self.reporters:
+        if read.view != View.FINAL or self.reports & {(write.client, write.path), (write.client, "")}:
             kinds.append(Kind.LOSS)
         return bool(self.during(write.begin, read.end, *kinds, client=write.client))
 
-    def may_be_late(self, write: Call) -> bool:
-        """A client that has lost a lease stores its dirty data later, if the file is unchanged."""
-        return not write.durable and bool(self.during(write.begin, math.inf, Kind.LOSS, client=write.client))
+    def losses_before(self, call: Call) -> list[Period]:
+        """Those of the call's client since it has last started."""
+        start = max((crash.begin for crash in self.during(0, call.begin, Kind.CRASH, client=call.client)), default=0)
+        return self.during(start, call.end, Kind.LOSS, client=call.client)
 
-    def has_lost_state(self, call: Call) -> bool:
-        """A loss can be reported at any later time."""
-        return bool(self.during(0, call.end, Kind.LOSS, client=call.client))
+    def age_of_pages(self, read: Call) -> float:
+        """The read may return what the file had at this time.
 
-    def may_see_old_pages(self, read: Call) -> bool:
-        """Another thread of the mount may stall in the kernel with a locked page."""
-        return not read.locked_at and bool(self.during(read.begin, read.end, Kind.STARVED, client=read.client))
+        A starved thread may keep a page locked, and a client without leases may be unable to drop its pages.
+        """
+        if read.view != View.LIVE or read.locked_at or not (read.op == Op.READ_LOG or read.path in tree.SLOT_BYTES):
+            return read.begin
+        periods = self.during(read.begin, read.end, Kind.STARVED, client=read.client)
+        if read.was_open:
+            periods += self.may_be_silent(read.client, read.begin, read.end)
+        return min([read.begin, *(period.begin for period in periods)])

@@ -6,6 +6,7 @@ import mmap
 import os
 import re
 import signal
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from random import Random
@@ -52,7 +53,7 @@ def suffering(world: World, host: Host, what: str, client_kind: Kind) -> Iterato
     elif isinstance(host, Bucket):
         period = world.period(Kind.NO_BUCKET, what, lingers_s=BUCKET_RETURN_S)
     else:
-        period = world.period(Kind.FAULT, what)
+        period = world.period(Kind.FAULT if traits_of_absence(host) else Kind.SIDE_FAULT, what)
     with period:
         yield
 
@@ -90,9 +91,8 @@ async def restart(world: World, choice: Random) -> None:
     host = choice.choice([host for host in world.hosts() if not isinstance(host, Mount | Library)])
     service = choice.choice([service for service in host.services if service.log.stem != "mounter"])
     async with world.event("restart", traits_of_restart(host), [host]):
-        with suffering(
-            world, host, f"restart of {service.log.stem}", Kind.CRASH if traits_of_restart(host) else Kind.FAULT
-        ):
+        client_kind = Kind.CRASH if traits_of_restart(host) else Kind.SIDE_FAULT
+        with suffering(world, host, f"restart of {service.log.stem}", client_kind):
             await service.stop()
             await asyncio.sleep(choice.choice((0, 1, 5)))
             await service.start()
@@ -100,13 +100,11 @@ async def restart(world: World, choice: Random) -> None:
 
 async def takeover(world: World, choice: Random) -> None:
     """The daemon of a persistent mount dies, or is replaced."""
-    mount = next((host for host in world.clients if isinstance(host, Mount) and Trait.PERSIST in host.traits), None)
-    if not mount:
-        raise Skipped
+    mount = next(host for host in world.clients if isinstance(host, Mount) and Trait.PERSIST in host.traits)
     async with world.event("takeover", [Trait.CLIENT_AWAY], [mount]):
         with suffering(world, mount, "takeover", Kind.AWAY):
             if choice.getrandbits(1):
-                await world.cluster.command("upgrade", mount.point, on=mount.machine)
+                world.accept(time.monotonic(), await world.cluster.command("upgrade", mount.point, on=mount.machine))
             else:
                 send([pid for pid in mount.daemon_pids() if pid not in mount.service.pids()], signal.SIGKILL)
 
@@ -127,9 +125,8 @@ async def old_machine(world: World, choice: Random) -> None:
 
 async def storage_outage(world: World, choice: Random) -> None:
     nodes = [server for server in world.cluster.servers if not server.is_voter]
-    if not nodes:
-        raise Skipped
-    seconds, world.long_outage_s = world.long_outage_s or length(choice), 0
+    is_long = world.long_outage_s and not world.reached["storage-outage"]
+    seconds = world.long_outage_s if is_long else length(choice)
     await power_off(world, "storage-outage", {node: seconds + choice.uniform(0, 3) for node in nodes})
 
 

@@ -22,6 +22,7 @@ class Op(enum.StrEnum):
     CREATE = enum.auto()  # a write of a new name, which needs no other client's file
     APPEND = enum.auto()
     READ_LOG = enum.auto()
+    LIST = enum.auto()
     LOCK = enum.auto()
     OTHER = enum.auto()
 
@@ -47,6 +48,8 @@ class Call:
     durable: bool = False
     locked_at: float = 0  # when the lock that covers the call was granted
     view: View = View.LIVE
+    was_open: bool = False  # the file was opened before the call
+    torn_bytes: str = ""  # of a slot that no single write explains, in hexadecimal
 
     @property
     def path(self) -> str:
@@ -63,7 +66,8 @@ class Kind(enum.StrEnum):
     LOSS = enum.auto()  # the client may lose its dirty data and its locks, and must report that
     STARVED = enum.auto()  # the client's users are
     NO_BUCKET = enum.auto()
-    FAULT = enum.auto()  # of the servers or the network
+    FAULT = enum.auto()  # of a metadata server or its network
+    SIDE_FAULT = enum.auto()  # of another part, which costs no lease or lock
     COMMAND = enum.auto()
 
 
@@ -74,6 +78,7 @@ class Period:
     begin: float
     end: float = math.inf
     client: str = ""
+    lingers_s: float = 0  # so long before its end, the fault itself has ended
 
     def overlaps(self, begin: float, end: float) -> bool:
         return self.begin < end and begin < self.end

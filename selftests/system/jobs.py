@@ -44,7 +44,9 @@ class Reader:
     def read_slot(self, path: str, slot: int) -> None:
         size = tree.SLOT_BYTES[path]
         with self.recorder.call(Op.READ, f"{path}#{slot}") as call, self.opened(path, os.O_RDONLY) as file:
-            call.value = tree.token_of(self.access.read(file, slot * size, size), size)
+            data = self.access.read(file, slot * size, size)
+            call.value, call.was_open = tree.token_of(data, size), path in self.kept
+            call.torn_bytes = data.hex() if call.value == tree.TORN else ""
 
     def read_whole(self, path: str, size: int = 0) -> None:
         with self.recorder.call(Op.READ, path) as call:
@@ -64,10 +66,16 @@ class Reader:
         with self.recorder.call(Op.READ_LOG, path) as call, self.opened(path, os.O_RDONLY) as file:
             call.value = self.access.read(file, 0, WHOLE_FILE_BYTES).decode(errors="replace")
 
+    def list_results(self) -> None:
+        if isinstance(self.access, MountAccess):
+            with self.recorder.call(Op.LIST, tree.RESULTS) as call:
+                call.value = "".join(f"{name}\n" for name in self.access.names(tree.RESULTS))
+
     def inspect(self, results: list[str], only_unchanging: bool) -> None:
         reads: list[tuple[Any, ...]] = [(self.read_result, path) for path in results]
         reads += [(self.read_whole, path, tree.DATA_SET_BYTES) for path in tree.DATA_SETS]
         reads += [(self.read_mode, path) for path in tree.MODES]
+        reads += [(self.list_results,)]
         if not only_unchanging:
             reads += [(self.read_slot, path, slot) for path in tree.SLOT_BYTES for slot in range(tree.SLOTS)]
             reads += [(self.read_whole, path) for path in tree.NAMES]
@@ -113,6 +121,7 @@ class User(Reader):
             self.reread: 3,
             self.produce: 2,
             self.consume: 4,
+            self.list_results: 0.5,
             self.publish: 0.7,
             self.withdraw: 0.2,
             lambda: self.read_whole(self.random.choice(tree.NAMES)): 1,
@@ -121,6 +130,7 @@ class User(Reader):
             self.append: 0 if through_nfs else 1,
             lambda: self.read_log(self.random.choice(tree.LOGS)): 0.5,
             self.count: 0.5 * locks,
+            self.watch_counter: 0.3 * (locks and Trait.SHARED_LOCKS in self.traits),
             self.study: 1.5 * (locks and Trait.SHARED_LOCKS in self.traits),
             self.keep_open: 0 if through_nfs else 0.2,
         }
@@ -238,6 +248,8 @@ class User(Reader):
 
     def read_locked(self, file: Any, lock: Call, size: int) -> None:
         with self.recorder.call(Op.READ, lock.key, locked_at=lock.end) as call:
+            if isinstance(self.access, MountAccess):
+                os.fstat(file)  # the contract's remedy for the cached pages of a stopped client
             call.value = tree.token_of(self.access.read(file, 0, size), size)
 
     def count(self) -> None:
@@ -247,6 +259,15 @@ class User(Reader):
             time.sleep(self.random.choice((0, 0.1, 1.5)))
             with self.recorder.call(Op.WRITE, lock.key, next(self.tokens), True, lock.end) as call:
                 self.store(file, 0, tree.content(call.value, tree.COUNTER_BYTES), call)
+        finally:
+            self.release(file, lock)
+
+    def watch_counter(self) -> None:
+        file, lock = self.open_locked(self.random.choice(tree.COUNTERS), Lock.SHARED)
+        try:
+            for pause_s in 0, self.random.choice((0, 0.1, 1)):
+                time.sleep(pause_s)
+                self.read_locked(file, lock, tree.COUNTER_BYTES)
         finally:
             self.release(file, lock)
 

@@ -10,6 +10,7 @@ import dataclasses
 import itertools
 import os
 import signal
+import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -84,6 +85,7 @@ class Service:
         self.is_wanted = False
         self.log_offset = 0
         self.crashes: list[int] = []  # the statuses of ends that no event has caused
+        self.failures: list[float] = []  # the times of other ends with an error
 
     async def spawn(self) -> asyncio.subprocess.Process:
         with self.log.open("ab") as log:
@@ -101,6 +103,8 @@ class Service:
         while self.process and (status := await self.process.wait()) and self.is_wanted:
             if status < 0 or not self.restarts:
                 self.crashes.append(status)
+            else:
+                self.failures.append(time.monotonic())
             if not self.restarts or status == CONFIGURATION_ERROR:
                 return
             await asyncio.sleep(RESTART_S)
@@ -137,7 +141,10 @@ class Service:
         while not self.has_ended():  # it may just be starting again
             send(self.pids(), number)
             await asyncio.wait([self.supervisor] if self.supervisor else [], timeout=60)
-        return await self.ended()
+        status = await self.ended()
+        if status < 0 and status not in (-number, -signal.SIGKILL):
+            self.crashes.append(status)
+        return status
 
 
 class Network:

@@ -9,40 +9,69 @@ import shutil
 import sys
 import time
 from pathlib import Path
+from typing import NoReturn
 
 from exclusions import EXCLUSIONS
 from hosts import FUSE_CONNECTIONS, abort_mounts
 from machines import must, run
-from plan import Plan, Wishes
+from plan import Plan, Wishes, selectable
 from seed import EVENTS, Seed
-from traits import FEATURES
+from traits import FEATURES, PREREQUISITES
 from world import World
 
 # The shell is process 1, which collects orphans. When it ends, the kernel kills everything else.
 ISOLATE = ["unshare", "--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child"]
 INIT = ["bash", "-c", '"$@"; exit $?', "init"]
-ALL_REACHED_SEEDS = 40  # so many seeds must reach every event that is not excluded
+ALL_REACHED_SEEDS = len(FEATURES) + len(EVENTS)  # so many seeds must reach all that are not excluded
+INSPECTIONS = {"backup": "inspection of a backup view", "snapshot": "inspection of a copy view"}
+
+
+class Parser(argparse.ArgumentParser):
+    def error(self, message: str) -> NoReturn:
+        self.exit(2, f"system search: {message}\n")
+
+
+def count(text: str) -> int:
+    if not text.isdecimal() or not int(text):
+        raise argparse.ArgumentTypeError(f"{text!r} is not a positive number")
+    return int(text)
+
+
+def feature_or_event(text: str) -> str:
+    if text not in [*FEATURES, *EVENTS]:
+        raise argparse.ArgumentTypeError(f"{text!r} is no feature or event; --help lists them")
+    return text
 
 
 def parse() -> argparse.Namespace:
-    names = [*FEATURES, *EVENTS]
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = Parser(description=__doc__, epilog=f"Features: {', '.join(FEATURES)}. Events: {', '.join(EVENTS)}.")
     parser.add_argument("--start", type=int, default=1, metavar="SEED")
-    parser.add_argument("--seeds", type=int, default=1, metavar="COUNT")
-    parser.add_argument("--parallel", type=int, default=1, metavar="COUNT")
+    parser.add_argument("--seeds", type=count, default=1, metavar="COUNT")
+    parser.add_argument("--parallel", type=count, default=1, metavar="COUNT")
     parser.add_argument("--seconds", type=float, default=20, help="in which events begin")
     parser.add_argument("--long-outage", type=float, default=0, metavar="SECONDS", help="of the first storage outage")
-    for option, target, choices in ("with", "included", names), ("without", "omitted", names):
-        parser.add_argument(f"--{option}", dest=target, action="extend", nargs="+", default=[], choices=choices)
+    for option, target in ("--with", "included"), ("--without", "omitted"):
+        parser.add_argument(option, dest=target, action="extend", nargs="+", default=[], type=feature_or_event)
     parser.add_argument("--only", action="store_true", help="nothing but what --with names")
     parser.add_argument("--allow", action="extend", nargs="+", default=[], choices=list(EXCLUSIONS))
     parser.add_argument("--inside", type=int, help=argparse.SUPPRESS)
-    return parser.parse_args()
+    options = parser.parse_args()
+    options.included += ["storage-outage"] * bool(options.long_outage)
+    plan = plan_of(options, options.start)
+    wanted = {name for name in options.included if not {name, PREREQUISITES.get(name)} & {*options.omitted}}
+    if refused := wanted - {*plan.features, *plan.events}:
+        parser.error(f"the other options or an exclusion rule out {', '.join(sorted(refused))}; see --allow")
+    if "T_DIR" not in os.environ:
+        parser.error("it runs as a case: make test-long T=system/search T_SEARCH='OPTION...'")
+    return options
+
+
+def wishes_of(options: argparse.Namespace) -> Wishes:
+    return Wishes(frozenset(options.included), frozenset(options.omitted), options.only, frozenset(options.allow))
 
 
 def plan_of(options: argparse.Namespace, seed: int) -> Plan:
-    wishes = Wishes(frozenset(options.included), frozenset(options.omitted), options.only, frozenset(options.allow))
-    return Plan(seed, wishes, list(EVENTS))
+    return Plan(seed, wishes_of(options), list(EVENTS))
 
 
 def directory_of(seed: int) -> Path:
@@ -101,8 +130,9 @@ class Search:
         pairs = [name for name in self.reached if " + " in name]
         counts = ", ".join(f"{name} {count}" for name, count in sorted(self.reached.items()) if name not in pairs)
         print(f"# reached: {counts}; {len(pairs)} pairs of overlapping events")
-        if options.seeds >= ALL_REACHED_SEEDS and not options.only:
-            expected = {*FEATURES, *EVENTS} - {*options.omitted, *EXCLUSIONS}
+        if options.seeds >= ALL_REACHED_SEEDS and not options.only and not options.included:
+            expected = selectable(wishes_of(options), list(EVENTS))
+            expected += [inspection for name, inspection in INSPECTIONS.items() if name in expected]
             missed = sorted(name for name in expected if not self.reached[name])
             self.report("the seeds reach every feature and event", [f"never reached: {name}" for name in missed])
         print(f"1..{self.results}")

@@ -12,8 +12,9 @@ from typing import Any
 import history
 from admin import PROCEDURES
 from check import Checker
-from cluster import LEASE_S
-from excuses import Excuses
+from clients import Mount
+from cluster import LEASE_S, RETRY_S
+from excuses import ALL_FAULTS, Excuses
 from faults import FAULTS
 from history import Call, Op, Period, View, Violation
 from machines import Failure
@@ -22,6 +23,8 @@ from world import World
 
 EVENTS: dict[str, Callable[[World, Random], Coroutine[Any, Any, None]]] = FAULTS | PROCEDURES
 FAULT_LANES, ADMINISTRATORS = 2, 2
+FIRST_EVENT_S = 2  # the users have begun to work by then
+FIRST_EVENT_WAIT_S = 60  # for a victim that another event controls
 TWICE_SHARE = 0.2  # of the procedures run twice at once
 # A part that has failed repeatedly stays out of service for up to 320 s.
 HANG_S = int(os.environ.get("T_HANG_S", "420")) * int(os.environ.get("T_SLOW", "1"))
@@ -32,7 +35,7 @@ SHOWN_PERIODS = 12
 class Seed:
     def __init__(self, world: World, seconds: float) -> None:
         self.world, self.seconds = world, seconds
-        self.reporters: set[str] = set()  # the clients that have reported a loss
+        self.reporters: set[str] = set()  # the clients that have reported a loss at their end
         self.start = time.monotonic()
 
     async def lane(self, name: str, events: list[str], end: float) -> None:
@@ -46,6 +49,15 @@ class Seed:
             work = [EVENTS[event](self.world, Random(choice.random())) for _ in range(times)]
             await asyncio.wait([self.world.spawn(one, event) for one in work], timeout=end - time.monotonic())
 
+    async def first_event(self, event: str, end: float) -> None:
+        """Tries other victims until the event has begun."""
+        choice = Random(f"{event} {self.world.seed}")
+        await asyncio.sleep(FIRST_EVENT_S)
+        while not self.world.reached[event] and time.monotonic() < end + FIRST_EVENT_WAIT_S:
+            work = self.world.spawn(EVENTS[event](self.world, Random(choice.random())), event)
+            await asyncio.wait([work], timeout=max(end - time.monotonic(), RETRY_S))
+            await asyncio.sleep(RETRY_S)
+
     async def disturb(self) -> None:
         for client in self.world.clients:
             await client.start_users()
@@ -53,6 +65,7 @@ class Seed:
         faults, procedures = [name for name in events if name in FAULTS], [n for n in events if n in PROCEDURES]
         lanes = [self.lane(f"faults {number}", faults, end) for number in range(FAULT_LANES)]
         lanes += [self.lane(f"administrator {number}", procedures, end) for number in range(ADMINISTRATORS)]
+        lanes += [self.first_event(event, end) for event in self.world.plan.first_events]
         await asyncio.gather(asyncio.sleep(self.seconds), *lanes)
 
     async def calm(self) -> None:
@@ -77,13 +90,17 @@ class Seed:
             await world.cluster.insist("mirror", "sync", world.admin.volume)
             await world.inspect(View.COPY, world.mirror.mount.volume, begin)
         await world.cluster.insist("health", world.cluster.address)
-        await world.admin.end()
+        await self.unmount(world.admin)
         await self.inspect_through_new_mount(View.FINAL)
 
     async def inspect_through_new_mount(self, view: View, *as_of: float) -> None:
         mount = await self.world.new_mount(view)
         await self.world.inspect(view, mount.volume, *as_of)
-        await mount.end()
+        await self.unmount(mount)
+
+    async def unmount(self, mount: Mount) -> None:
+        if not await mount.end():
+            raise Failure(f"the mount {mount.name} does not end well: {mount.service.last_words()}")
 
     async def restore(self) -> None:
         """Follows "Restore the metadata" of docs/guide/operations.md, and "Added shards" of recovery.md."""
@@ -139,23 +156,25 @@ class Seed:
         calls = history.load(world.directory / "history")
         world.reached["calls"] = len(calls)
         world.reached.update(f"calls through {call.client}" for call in calls if call.view == View.LIVE)
-        self.reporters |= {call.client for call in calls if call.error == "EIO"}
-        excuses = Excuses(world.periods, LEASE_S, self.reporters)
+        reports = {(call.client, call.path) for call in calls if call.error == "EIO"}
+        excuses = Excuses(world.periods, LEASE_S, reports | {(name, "") for name in self.reporters})
         self.periods = excuses.periods
         nowsync = {client.name for client in world.clients if Trait.NOWSYNC in client.traits}
         hung_before = time.monotonic() - HANG_S / 2  # after a failed step, users are still at work
         found = [*world.violations, *Checker(calls, excuses, nowsync, hung_before).violations()]
-        for client in world.clients:
-            if client.name in self.reporters and not excuses.during(0, math.inf, history.Kind.LOSS, client=client.name):
-                found += [Violation(f"{client.name} has lost dirty data")] if client.has_saved_data() else []
-        services = [service for host in world.hosts() for service in host.services]
-        for service in [*services, *(user for client in world.clients for user in client.users)]:
+        for name in sorted(self.reporters):
+            has_lost_lock = any(client == name for client, _ in reports)
+            if not has_lost_lock and not excuses.during(0, math.inf, history.Kind.LOSS, client=name):
+                found.append(Violation(f"{name} has lost dirty data, or does not end well"))
+        for service in world.services():
             found += [Violation(f"a program ends with {status}: {service.last_words()}") for status in service.crashes]
+            if any(not excuses.during(when, when, *ALL_FAULTS) for when in service.failures):
+                found.append(Violation(f"a program fails without a fault: {service.log}"))
         return found
 
     def describe_call(self, call: Call) -> str:
-        value = f"{call.value.count(chr(10))} records" if call.op == Op.READ_LOG else call.value
-        notes = [call.detail, "durable" * call.durable, "locked" * bool(call.locked_at)]
+        value = f"{call.value.count(chr(10))} records" if call.op in (Op.READ_LOG, Op.LIST) else call.value
+        notes = [call.detail, "durable" * call.durable, "locked" * bool(call.locked_at), "open" * call.was_open]
         text = " ".join([call.user, call.op, call.key, value, *(f"({note})" for note in notes if note)])
         return f"  {call.begin - self.start:8.3f} to {call.end - self.start:8.3f}  {text}"
 

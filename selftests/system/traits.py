@@ -37,17 +37,25 @@ class Trait(enum.StrEnum):
 
 FEATURES = list(Trait)[: list(Trait).index(Trait.CLIENT_AWAY)]
 
-# A feature is chosen only with those that it refines.
-PREREQUISITES = {
+# A feature or event is chosen only with the feature that it needs.
+PREREQUISITES: dict[str, Trait] = {
     Trait.ID_MAP: Trait.MIRROR,
     Trait.GATEWAY_LOCKS: Trait.GATEWAY,
     Trait.SNAPSHOT_LOCKS: Trait.SHARED_LOCKS,
+    "takeover": Trait.PERSIST,
+    "storage-outage": Trait.STORAGE_NODES,
+    "sync-mirror": Trait.MIRROR,
+    "evict-to-bucket": Trait.S3,
 }
+
+# These events have their trait whichever victim they choose.
+EVENT_TRAITS = {"takeover": Trait.CLIENT_AWAY, "full-system-disk": Trait.FULL_SYSTEM_DISK, "join-node": Trait.JOIN}
 
 # These combinations are impossible, or exceptions of the contract.
 IMPOSSIBLE = [
     (Trait.SINGLE_SERVER, Trait.STORAGE_NODES),
     (Trait.SINGLE_SERVER, Trait.ERASURE),
+    (Trait.SINGLE_SERVER, Trait.JOIN),
     (Trait.STORAGE_NODES, Trait.ERASURE),
     (Trait.CLIENT_AWAY, Trait.STARVED_JOBS),
 ]

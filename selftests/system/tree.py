@@ -39,6 +39,11 @@ def token_of(data: bytes, size: int = 0) -> str:
     return token if data == content(token, max(size or size_of(token), len(token.encode()) + 1)) else TORN
 
 
+def is_mix_of(data: bytes, size: int, tokens: list[str], with_zeros: bool) -> bool:
+    sources = [content(token, size) for token in tokens] + [bytes(size)] * with_zeros
+    return len(data) == size and all(byte in others for byte, *others in zip(data, *sources))
+
+
 def size_of(token: str) -> int:
     return FILE_SIZES[zlib.crc32(token.encode()) % len(FILE_SIZES)]
 

@@ -15,7 +15,7 @@ from clients import USER, Client, Gateway, Library, Mount, Pod
 from cluster import LEASE_S, Bucket, Cluster
 from history import Kind, Period, View, Violation
 from hosts import Host
-from machines import Failure, Network, must
+from machines import Failure, Network, Result, Service, must
 from mirror import Mirror
 from plan import Plan
 from traits import Trait
@@ -33,6 +33,7 @@ class World:
         self.seed, self.plan, self.directory, self.long_outage_s = seed, plan, directory, long_outage_s
         self.network = Network(programs)
         self.clients: list[Client] = []
+        self.own_mounts: list[Mount] = []  # for the administrator and the inspections
         self.bucket: Bucket | None = None
         self.mirror: Mirror | None = None
         self.backup: tuple[Path, float] | None = None  # the latest, and when its command began
@@ -65,6 +66,7 @@ class World:
 
     async def new_mount(self, name: str) -> Mount:
         mount = Mount(await self.network.add(name), self.cluster, self.seed, [])
+        self.own_mounts.append(mount)
         await mount.prepare()
         await mount.start()
         return mount
@@ -79,6 +81,7 @@ class World:
         if self.plan.has(Trait.MIRROR):
             self.mirror = Mirror(self.cluster)
             await self.mirror.start(self.admin, self.plan.has(Trait.ID_MAP))
+            self.own_mounts.append(self.mirror.mount)
 
     async def build_clients(self) -> None:
         choice = random.Random(f"clients {self.seed}")
@@ -109,6 +112,12 @@ class World:
         others = [*([self.bucket] if self.bucket else []), *(self.mirror.agents if self.mirror else [])]
         return [*self.cluster.servers, *self.clients, *others]
 
+    def services(self) -> list[Service]:
+        """Also those that no event strikes."""
+        remote = self.mirror.site.servers if self.mirror else []
+        daemons = [service for host in [*self.hosts(), *remote, *self.own_mounts] for service in host.services]
+        return daemons + [user for client in self.clients for user in client.users]
+
     # ---- events
 
     def spawn(self, work: Coroutine[Any, Any, None], name: str) -> asyncio.Task[None]:
@@ -126,15 +135,21 @@ class World:
 
     @contextlib.contextmanager
     def period(self, kind: Kind, what: str, client: str = "", lingers_s: float = RETURN_S) -> Iterator[Period]:
-        period = Period(kind, what, time.monotonic(), client=client)
+        period = Period(kind, what, time.monotonic(), client=client, lingers_s=lingers_s)
         self.periods.append(period)
         try:
             yield period
         finally:
             period.end = time.monotonic() + lingers_s
 
-    def has_fault_since(self, begin: float) -> bool:
-        return any(period.overlaps(begin, math.inf) and period.kind != Kind.COMMAND for period in self.periods)
+    def accept(self, begin: float, result: Result) -> str:
+        """A command may fail during a fault, or beside another command. Its event then ends."""
+        others = [period for period in self.periods if period.overlaps(begin, time.monotonic())]
+        if result.status and len(others) > 1:
+            raise Skipped
+        if result.status:
+            raise Failure(f"a command exits with {result.status} although nothing else happens: {result.output}")
+        return result.output
 
     @contextlib.asynccontextmanager
     async def event(self, name: str, traits: Iterable[Trait] = (), claims: Iterable[Host] = ()) -> AsyncIterator[None]:
