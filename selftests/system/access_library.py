@@ -1,5 +1,6 @@
 """A user's calls through libclaudefs (include/claudefs/claudefs.h)."""
 
+import contextlib
 import ctypes
 import errno
 import os
@@ -56,7 +57,9 @@ class LibraryAccess:
         config = Config(ctypes.sizeof(Config), 0, servers.encode(), tls.encode() or None, name.encode(), cache.encode())
         config.net_flags, config.root = NO_LOCAL_READS, root.encode()
         self.call("set_log", 6, None)
-        self.call("connect", byref(config), None, c_size_t(0), byref(self.fs))
+        while not self.fs:
+            with contextlib.suppress(TimeoutError):  # connecting fails while the cluster is down, as mounting does
+                self.call("connect", byref(config), None, c_size_t(0), byref(self.fs))
 
     def call(self, name: str, *arguments: Any) -> int:
         result: int = getattr(self.library, f"claudefs_{name}")(*arguments)
