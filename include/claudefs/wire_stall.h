@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * wire_stall.h - a client tells the leader that its write-back waits for unreachable targets.
+ * wire_stall.h - a client tells the leader that it waits for unreachable targets.
  *
  * Its recalls cannot be answered meanwhile, so each report restarts the time that the leader allows
  * for them. The report renews no lease: a client that stops sending heartbeats is silent as usual.
