@@ -131,6 +131,9 @@ int cfs_fs_assemble(const struct cfs_client_opts *opts, const struct cfs_fs_para
 		free(fs);
 		return rc;
 	}
+	pthread_mutex_init(&fs->recalls_lock, NULL);
+	for (unsigned shard = 0; shard < CFS_SHARDS_MAX; shard++)
+		cfs_list_init(&fs->recalls[shard]);
 	fs->front = params->front;
 	fs->deadline_changed = params->deadline_changed ? params->deadline_changed : ignore_change;
 	fs->upward = (struct cfs_upward_ops){
@@ -207,5 +210,6 @@ void cfs_fs_destroy(struct cfs_client *c)
 	cfs_atime_queues_destroy(fs->atimes);
 	cfs_memo_destroy(fs->memo);
 	cfs_client_free(c);
+	pthread_mutex_destroy(&fs->recalls_lock);
 	free(fs);
 }

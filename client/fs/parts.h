@@ -29,6 +29,8 @@ struct cfs_fs {
 	bool waits_hold_threads; /* each wait for a lock keeps a thread of the front end */
 	void (*deadline_changed)(struct cfs_client *c);
 	uint32_t breaks_pending[CFS_SHARDS_MAX]; /* atomic; breaks.c */
+	pthread_mutex_t recalls_lock;
+	struct cfs_list recalls[CFS_SHARDS_MAX]; /* breaks.c: unanswered ones of data, oldest first */
 };
 
 static inline const struct cfs_front_ops *cfs_front(const struct cfs_client *c)
