@@ -129,7 +129,7 @@ static void poll_callers(struct cfs_standin *s)
 			abandon(c, callers[i].unique);
 	free(callers);
 	cfs_locks_look(c->fs->locks, cfs_caller_gives_up);
-	cfs_transport_forsake(c->requests->transport);
+	cfs_transport_tend_queue(c->requests->transport);
 }
 
 static bool queues_for_a_kernel_lock(uint32_t opcode)

@@ -14,6 +14,7 @@
 #include "client/core/client.h"
 #include "client/core/interrupt.h"
 #include "client/core/persist.h"
+#include "client/core/placement.h"
 #include "client/fs/parts.h"
 #include "client/fuse/ops/fuse_fh.h"
 #include "client/fuse/ops/fuse_sync.h"
@@ -342,7 +343,8 @@ static bool writes_pages(const struct fuse_in_header *in)
 	return in->opcode == FUSE_WRITE && ((const struct fuse_write_in *)(in + 1))->write_flags & FUSE_WRITE_CACHE;
 }
 
-bool cfs_transport_serve(struct cfs_client *c, struct cfs_chan *chan, char *bytes, size_t len)
+/* @queued_ns counts towards softerr's timeout. */
+static bool serve(struct cfs_client *c, struct cfs_chan *chan, char *bytes, size_t len, uint64_t queued_ns)
 {
 	struct cfs_thread *t = cfs_thread_self(c);
 	const struct fuse_in_header *in = (const void *)bytes;
@@ -364,6 +366,7 @@ bool cfs_transport_serve(struct cfs_client *c, struct cfs_chan *chan, char *byte
 	__atomic_store_n(&t->pid, in->pid, __ATOMIC_RELAXED);
 	__atomic_store_n(&t->writes_pages, writes_pages(in), __ATOMIC_SEQ_CST);
 	cfs_interrupt_watch(t, in->unique);
+	t->stall.total_ns = writes_pages(in) ? 0 : queued_ns;
 	if (cfs_unlikely(in->unique & CFS_UNIQUE_RESENT) && c->takeover)
 		cfs_fh_refused(c, in->unique & ~CFS_UNIQUE_RESENT);
 	cfs_serving_took(t);
@@ -389,6 +392,11 @@ bool cfs_transport_serve(struct cfs_client *c, struct cfs_chan *chan, char *byte
 	t->req = NULL;
 	__atomic_store_n(&t->serves, 0, __ATOMIC_RELAXED);
 	return forsaken;
+}
+
+bool cfs_transport_serve(struct cfs_client *c, struct cfs_chan *chan, char *bytes, size_t len)
+{
+	return serve(c, chan, bytes, len, 0);
 }
 
 static bool is_quick(const char *bytes)
@@ -433,11 +441,65 @@ static void queued_free(struct queued *q)
 	free(q);
 }
 
-/* Serves queued requests, which must not take the reserve. The lock is held, and released meanwhile */
+/* Also if this mount's calls wait only for other mounts, which cannot store their files. */
+static bool waits_for_storage(const struct cfs_transport *tr)
+{
+	return cfs_stall_any(tr->c) || cfs_client_writes_wait(tr->c);
+}
+
+/* How many workers beyond the limit may be serving when a request with this opcode gets one. */
+static unsigned reserve_for(uint32_t opcode, bool in_outage)
+{
+	switch (opcode) {
+	case FUSE_FLUSH:	/* a killed process cannot exit without it */
+		return RESERVE_MAX;
+	case FUSE_READ:
+	case FUSE_WRITE:
+	case FUSE_FSYNC:
+	case FUSE_SYNCFS:
+	case FUSE_FALLOCATE:
+	case FUSE_COPY_FILE_RANGE:
+		return 0;
+	default:		/* few of these need a target, but they may wait for another mount's file */
+		return in_outage ? RESERVE_MAX / 2 : 0;
+	}
+}
+
+/* Whether a request that has just been read gets a worker. The lock is held. */
+static bool admits(const struct cfs_transport *tr, const struct fuse_in_header *in)
+{
+	if (may_serve(tr, 0))
+		return true;
+	/* An append may wait for an overtaken WRITE (write_order.h). */
+	if (in->opcode == FUSE_WRITE && in->unique < tr->newest)
+		return may_serve(tr, RESERVE_MAX);
+	return may_serve(tr, reserve_for(in->opcode, waits_for_storage(tr)));
+}
+
+/* Returns the oldest queued request that gets a worker now, or NULL. The lock is held. */
+static struct queued *next_queued(struct cfs_transport *tr)
+{
+	struct cfs_list *pos;
+	bool in_outage;
+
+	if (cfs_list_empty(&tr->overflow))
+		return NULL;
+	in_outage = waits_for_storage(tr);
+	cfs_list_for_each(pos, &tr->overflow) {
+		struct queued *q = cfs_list_entry(pos, struct queued, link);
+
+		if (may_serve(tr, reserve_for(header(q)->opcode, in_outage)))
+			return q;
+	}
+	return NULL;
+}
+
+/* The lock is held, and released meanwhile. */
 static void serve_overflow(struct cfs_transport *tr)
 {
-	while (!cfs_list_empty(&tr->overflow) && may_serve(tr, 0)) {
-		struct queued *q = cfs_list_first(&tr->overflow, struct queued, link);
+	struct queued *q;
+
+	while ((q = next_queued(tr))) {
 		bool forsaken;
 
 		unqueue(tr, q);
@@ -445,7 +507,7 @@ static void serve_overflow(struct cfs_transport *tr)
 		pthread_mutex_unlock(&tr->lock);
 		if (q->interrupted_ns)
 			cfs_interrupt(tr->c, header(q)->unique);
-		forsaken = cfs_transport_serve(tr->c, q->chan, q->bytes, q->len);
+		forsaken = serve(tr->c, q->chan, q->bytes, q->len, cfs_boot_ns() - q->since_ns);
 		queued_free(q);
 		pthread_mutex_lock(&tr->lock);
 		tr->n_serving--;
@@ -531,7 +593,7 @@ static bool gives_up(const struct queued_caller *caller)
 	       cfs_caller_gives_up(caller->pid, caller->interrupted_ns);
 }
 
-void cfs_transport_forsake(struct cfs_transport *tr)
+void cfs_transport_tend_queue(struct cfs_transport *tr)
 {
 	struct queued_caller callers[OVERFLOW_MAX];
 	const unsigned n = list_overdue(tr, callers);
@@ -542,25 +604,10 @@ void cfs_transport_forsake(struct cfs_transport *tr)
 		if (q)
 			forsake_queued(q);
 	}
-}
-
-/* How many workers beyond the limit may be serving when this request gets one. The lock is held */
-static unsigned reserve_for(const struct cfs_transport *tr, const struct fuse_in_header *in)
-{
-	switch (in->opcode) {
-	case FUSE_FLUSH:	/* a killed process cannot exit without it */
-		return RESERVE_MAX;
-	case FUSE_WRITE:	/* an append may wait for an overtaken one (write_order.h) */
-		return in->unique < tr->newest ? RESERVE_MAX : 0;
-	case FUSE_READ:
-	case FUSE_FSYNC:
-	case FUSE_SYNCFS:
-	case FUSE_FALLOCATE:
-	case FUSE_COPY_FILE_RANGE:
-		return 0;
-	default:		/* few of these need a target, but they may wait for another mount's file */
-		return cfs_stall_any(tr->c) ? RESERVE_MAX / 2 : 0;
-	}
+	/* A request may have been queued before the outage was known. */
+	CFS_LOCKED(&tr->lock);
+	if (!tr->stop && next_queued(tr))
+		worker_start(tr);
 }
 
 /* A lone read is served faster by the thread that has it. A successor could not answer for the engine */
@@ -615,7 +662,7 @@ static bool handle(struct cfs_transport *tr, struct worker *w, char *bytes, size
 	if (direct && hand_off(tr, w, in))
 		return true;
 	pthread_mutex_lock(&tr->lock);
-	if (!may_serve(tr, reserve_for(tr, in)) || (tr->readers == 1 && worker_start(tr))) {
+	if (!admits(tr, in) || (tr->readers == 1 && worker_start(tr))) {
 		if (tr->n_serving) {
 			if (in->opcode != FUSE_WRITE)
 				cfs_write_order_skip(tr->c->kernel->write_order, in->unique);

@@ -17,7 +17,7 @@
  * stand-in has answered it
  */
 bool cfs_transport_serve(struct cfs_client *c, struct cfs_chan *chan, char *bytes, size_t len);
-/* Fails the requests that still wait for a thread, and whose callers give up. */
-void cfs_transport_forsake(struct cfs_transport *t);
+/* Fails the queued requests whose callers give up, and starts a worker if another may have one. */
+void cfs_transport_tend_queue(struct cfs_transport *t);
 
 #endif

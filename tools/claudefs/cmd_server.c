@@ -11,6 +11,7 @@
 #include "tls/creds.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -62,9 +63,12 @@ static bool load_spare(void)
 /* A hung mount must not hang the command, so a path is told by its form where that is possible. */
 bool cmd_names_mount(const char *text)
 {
-	struct stat st;
+	struct statx st;
 
-	return strchr(text, '/') || (!strchr(text, ':') && (!stat(text, &st) || errno != ENOENT));
+	if (strchr(text, '/') || strchr(text, ':'))
+		return strchr(text, '/');
+	return !statx(AT_FDCWD, text, AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT, 0, &st) ||
+	       errno != ENOENT;
 }
 
 static int connect_one(const char *addr, size_t len, struct cfs_rpc_conn **ret_conn)
