@@ -3,6 +3,7 @@
 import asyncio
 import json
 import os
+import re
 import uuid
 from pathlib import Path
 from typing import Any
@@ -118,7 +119,9 @@ class Cluster:
         return result.output
 
     async def document(self, *arguments: object) -> Any:
-        return json.loads(await self.insist(*arguments, "--json", self.address))
+        output = await self.insist(*arguments, "--json", self.address)
+        start = re.search(r"^[\[{]", output, re.MULTILINE)  # warnings may come first
+        return json.JSONDecoder().raw_decode(output, start.start() if start else 0)[0]
 
     def leaderships(self) -> int:
         """Grows whenever a shard gets a leader."""
