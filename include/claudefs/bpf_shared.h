@@ -89,7 +89,11 @@ static inline int cfs_bpf_reply_is_free_for(uint64_t state, uint32_t tid)
 static inline int cfs_bpf_reply_claim(struct cfs_bpf_reply *record, uint32_t tid, uint32_t flags)
 {
 	for (int i = 0; i < 2; i++) {
+#ifdef __bpf__ /* clang has no atomic load for it */
 		const uint64_t old = *(volatile uint64_t *)&record->state;
+#else
+		const uint64_t old = __atomic_load_n(&record->state, __ATOMIC_RELAXED);
+#endif
 		const uint64_t next = (uint64_t)tid << 32 | (((uint32_t)old | 3u) + 1u) | flags;
 
 		if (cfs_bpf_reply_is_free_for(old, tid) && __sync_val_compare_and_swap(&record->state, old, next) == old)
