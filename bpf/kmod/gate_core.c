@@ -1153,6 +1153,11 @@ static int __init claudefs_gate_init(void)
 		err = PTR_ERR(mnt);
 		goto fail_cache;
 	}
+	/*
+	 * Newer kernels take no backing file from a superblock with this flag. Unlike most of the
+	 * kernel's own files, a gate is made to be opened again (gate_open()). The mount stays internal.
+	 */
+	mnt->mnt_sb->s_flags &= ~SB_KERNMOUNT;
 	err = misc_register(&dev);
 	if (err)
 		goto fail_mnt;
