@@ -12,7 +12,7 @@
 FILES=48 LEASE_S=2 RECALL_LEASES=60
 SERVER_SIZE=512M SERVER_LINES="lease_ms = $((LEASE_S * 1000))"
 is_readable() { timeout -s KILL "$(slow 5)" dd if="b/$1" of=/dev/null bs=4k count=1 iflag=direct status=none; }
-is_blocked() { grep -qs "^State:.D" "/proc/$1/status"; }
+is_blocked() { grep -qs fuse "/proc/$1/stack"; }
 
 nodes_separate "copies = 2" 4 5 6 7
 head -c 2M /dev/urandom >data
