@@ -34,6 +34,7 @@ cluster_end
 try "fsck finds nothing wrong" cluster_fsck
 mkdir submounts && cd submounts || exit 1
 T_DIR=$PWD tap_from "$T_TOP/selftests/coherence/submounts.sh"
+echo 0 >/proc/sys/vm/dirty_writeback_centisecs # so that mapped_calls checks every write
 for name; do
 	mkdir "../$name" && cd "../$name" || exit 1
 	T_DIR=$PWD T_SLOW=10 tap_from "$T_TOP/selftests/coherence/$name.sh"
