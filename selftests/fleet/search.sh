@@ -26,6 +26,8 @@ else
 	regression 802424
 	# This one has an encrypted bucket.
 	regression 1779
+	# What finished moves have left on their sources does not expire the trash.
+	search --start 20014000
 	search --basic --start 16 --replay
 	# A journal takes the last free segment. The space is written just after a node's return.
 	for seed in 802039 803286; do regression $seed; done

@@ -19,6 +19,9 @@ struct outlook_space {
 	uint64_t down_bytes; /* how much more would fit if all targets were up */
 	bool writable;
 	uint64_t stored_raw_bytes; /* once every group has each replica exactly once */
+	/* The moves in the last pass, and those that ended in this period and the one before. */
+	uint32_t moves, ended_moves[2];
+	uint64_t period_end_ns;
 	uint32_t replicas;
 	uint32_t filled_replicas; /* fewer while recovery fills added replicas */
 	uint32_t added_slots[CFS_MAP_TARGETS_MAX]; /* the slots that it has yet to fill */
