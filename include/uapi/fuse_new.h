@@ -10,6 +10,9 @@
 #include <stdint.h>
 #include <sys/ioctl.h>
 
+#if FUSE_KERNEL_MINOR_VERSION < 37
+#define FUSE_TMPFILE		51		/* 6.1 */
+#endif
 #ifndef FOPEN_NOFLUSH
 #define FOPEN_NOFLUSH		(1 << 5)	/* 5.16 */
 #endif

@@ -10,10 +10,10 @@
 #include "client/fuse/caller/task.h"
 #include "client/fuse/kernel.h"
 #include "client/fuse/snapshot/frozen.h"
+#include "uapi/fuse_new.h"
 #include "uapi/fuse_statx.h"
 
 #include <errno.h>
-#include <linux/fuse.h>
 #include <stdlib.h>
 #include <unistd.h>
 
