@@ -19,6 +19,7 @@ struct outlook_space {
 	uint64_t down_bytes; /* how much more would fit if all targets were up */
 	bool writable;
 	uint64_t stored_raw_bytes; /* once every group has each replica exactly once */
+	double sampled_slots; /* that estimate rests on so many */
 	/* The moves in the last pass, and those that ended in this period and the one before. */
 	uint32_t moves, ended_moves[2];
 	uint64_t period_end_ns;

@@ -115,28 +115,22 @@ static bool is_sample(const struct cfs_map *map, const struct cfs_survey *survey
 	return tells_usage(survey->targets[index]) && (t->up || t->state == CFS_TARGET_IN);
 }
 
-/* Each counts for STRAYS_NS to twice that. Returns whether some have ceased to count. */
-static bool count_ended_moves(struct outlook_space *s, const struct cfs_map *map)
+/* Each counts for STRAYS_NS to twice that. */
+static void count_ended_moves(struct outlook_space *s, const struct cfs_map *map)
 {
-	const uint32_t before = s->ended_moves[0] + s->ended_moves[1];
-	bool expired;
-
 	if (s->computed_ns >= s->period_end_ns) {
 		s->ended_moves[1] =
 			s->computed_ns < s->period_end_ns + STRAYS_NS ? s->ended_moves[0] : 0;
 		s->ended_moves[0] = 0;
 		s->period_end_ns = s->computed_ns + STRAYS_NS;
 	}
-	expired = s->ended_moves[0] + s->ended_moves[1] < before;
 	s->ended_moves[0] += (uint32_t)minus(s->moves, map->n_moves);
 	s->moves = map->n_moves;
-	return expired;
 }
 
 /*
  * Extrapolates from the slots of the targets that tell their usage. A slot that is being backfilled
- * may be empty or complete, and the source of a move that has just ended may still have its data.
- * That gives two bounds. Between them, the last estimate stands.
+ * may be empty or complete, which gives two bounds. Between them, the last estimate stands.
  */
 static void estimate_stored(struct outlook_space *s, const struct cfs_map *map,
 			    const struct cfs_survey *survey)
@@ -160,10 +154,10 @@ static void estimate_stored(struct outlook_space *s, const struct cfs_map *map,
 	}
 	if (sampled <= backfilled)
 		return;
-	least = (uint64_t)fmin(used * all / (sampled + s->ended_moves[0] + s->ended_moves[1]),
-			       (double)INT64_MAX);
+	least = (uint64_t)fmin(used * all / sampled, (double)INT64_MAX);
 	most = (uint64_t)fmin(used * all / (sampled - backfilled), (double)INT64_MAX);
 	s->stored_raw_bytes = cfs_min(cfs_max(s->stored_raw_bytes, least), most);
+	s->sampled_slots = sampled;
 }
 
 /* One step of the planner hardly changes the size of a split pool. */
@@ -225,7 +219,8 @@ static void compute(struct outlook_space *s, const struct cfs_map *map,
 					   (double)old_capacity);
 	if (changed && !rc)
 		rc = find_what_fits(s, map);
-	if (count_ended_moves(s, map) || changed || resized)
+	count_ended_moves(s, map);
+	if (changed || resized)
 		estimate_stored(s, map, survey);
 	s->epoch = rc ? 0 : map->epoch;
 }
@@ -347,11 +342,20 @@ static bool track_disturbance(struct cfs_cluster_node *n, const struct raw_sums 
 	return now_ns < s->disturbed_until_ns;
 }
 
+/* The estimate includes what the moves that have just ended may have left on their sources. */
+static uint64_t surely_stored_bytes(const struct outlook_space *s)
+{
+	const double strays = s->ended_moves[0] + s->ended_moves[1];
+	const double part = strays / fmax(s->sampled_slots + strays, 1);
+
+	return minus(s->stored_raw_bytes, (uint64_t)(part * (double)s->stored_raw_bytes));
+}
+
 /* How much more would be free if only the stored data took space. */
 static uint64_t withheld_bytes(const struct outlook_space *s, const struct cfs_space *space,
 			       uint32_t replicas)
 {
-	const double free_part = (double)minus(s->peak_bytes, s->stored_raw_bytes / replicas) /
+	const double free_part = (double)minus(s->peak_bytes, surely_stored_bytes(s) / replicas) /
 				 fmax((double)s->peak_bytes, 1);
 
 	if (!s->writable)
