@@ -36,6 +36,23 @@ void cfs_recovery_note_vacated(struct cfs_recovery *r, uint32_t target)
 	target_set_add(r->map && r->map->large ? &r->vacated : &r->strays, target);
 }
 
+static bool has_up_target(const struct cfs_map *map, const struct target_set *set)
+{
+	for (uint32_t i = 0; i < set->count; i++) {
+		const struct cfs_target *t = cfs_map_target(map, set->ids[i]);
+
+		if (t && t->up)
+			return true;
+	}
+	return false;
+}
+
+bool cfs_recovery_has_strays(const struct cfs_recovery *r)
+{
+	return r->meta && (cfs_sweep_busy(r->strays_sweep) || cfs_sweep_busy(r->vacated_sweep) ||
+			   has_up_target(r->map, &r->strays) || has_up_target(r->map, &r->vacated));
+}
+
 /* One map may both clean a group and move it again, so its dirty mark does not tell. */
 static bool has_ended(const struct cfs_move *move, const struct cfs_map *old,
 		      const struct cfs_map *map)

@@ -65,6 +65,8 @@ int cfs_recovery_set_map(struct cfs_recovery *r, struct cfs_map *map);
 void cfs_recovery_suspect(struct cfs_recovery *r, uint32_t target, uint64_t groups);
 /* The target may hold objects that it should not. */
 void cfs_recovery_note_strays(struct cfs_recovery *r, uint32_t target);
+/* Whether a target that is up is known to hold such objects, or is being swept for them. */
+bool cfs_recovery_has_strays(const struct cfs_recovery *r);
 
 /* After a restore, the map may be older than the last move of a group. */
 struct cfs_found_holder {

@@ -20,9 +20,10 @@ struct outlook_space {
 	bool writable;
 	uint64_t stored_raw_bytes; /* once every group has each replica exactly once */
 	double sampled_slots; /* that estimate rests on so many */
-	/* The moves in the last pass, and those that ended in this period and the one before. */
-	uint32_t moves, ended_moves[2];
-	uint64_t period_end_ns;
+	uint32_t moves; /* in the last pass */
+	uint64_t ended_moves; /* whose sources may still report their strays as used space */
+	bool is_vacating; /* those strays have yet to be deleted */
+	uint64_t vacated_ns; /* when the reports no longer include them */
 	uint32_t replicas;
 	uint32_t filled_replicas; /* fewer while recovery fills added replicas */
 	uint32_t added_slots[CFS_MAP_TARGETS_MAX]; /* the slots that it has yet to fill */

@@ -4,6 +4,7 @@
 
 #include "server/cluster/outlook/capacity.h"
 #include "server/member/load.h"
+#include "server/recovery/recovery.h"
 
 #include <errno.h>
 #include <math.h>
@@ -13,7 +14,7 @@
 /* Between two passes over the same map: 3 ms for three drives, and 4 s for 4,800. */
 #define REFRESH_NS_PER_SLOT 8000ull
 #define RESIZE_NS (30 * CFS_NSEC_PER_SEC)
-#define STRAYS_NS (10 * CFS_NSEC_PER_SEC) /* for targets to delete what a move has left */
+#define STRAYS_NS (10 * CFS_NSEC_PER_SEC) /* for the space of deleted strays to become free */
 #define PEAK_SLACK_PART 50u /* journals and rebalancing vary the capacity by less */
 /* Moves that cannot all fit leave this much free, so that writers go on and no trash expires. */
 #define LEFT_FREE_PERCENT 15u
@@ -115,17 +116,17 @@ static bool is_sample(const struct cfs_map *map, const struct cfs_survey *survey
 	return tells_usage(survey->targets[index]) && (t->up || t->state == CFS_TARGET_IN);
 }
 
-/* Each counts for STRAYS_NS to twice that. */
-static void count_ended_moves(struct outlook_space *s, const struct cfs_map *map)
+/* An ended move counts until no target has strays any more, and the reports have shown that. */
+static void count_ended_moves(struct cfs_cluster_node *n)
 {
-	if (s->computed_ns >= s->period_end_ns) {
-		s->ended_moves[1] =
-			s->computed_ns < s->period_end_ns + STRAYS_NS ? s->ended_moves[0] : 0;
-		s->ended_moves[0] = 0;
-		s->period_end_ns = s->computed_ns + STRAYS_NS;
-	}
-	s->ended_moves[0] += (uint32_t)minus(s->moves, map->n_moves);
-	s->moves = map->n_moves;
+	struct outlook_space *s = &n->outlook->space;
+	const uint32_t ended = (uint32_t)minus(s->moves, n->host->map->n_moves);
+
+	s->moves = n->host->map->n_moves;
+	s->is_vacating = ended || (s->ended_moves && cfs_recovery_has_strays(n->recovery));
+	if (s->is_vacating)
+		s->vacated_ns = s->computed_ns + STRAYS_NS;
+	s->ended_moves = s->computed_ns < s->vacated_ns ? s->ended_moves + ended : 0;
 }
 
 /*
@@ -219,7 +220,6 @@ static void compute(struct outlook_space *s, const struct cfs_map *map,
 					   (double)old_capacity);
 	if (changed && !rc)
 		rc = find_what_fits(s, map);
-	count_ended_moves(s, map);
 	if (changed || resized)
 		estimate_stored(s, map, survey);
 	s->epoch = rc ? 0 : map->epoch;
@@ -237,6 +237,7 @@ static const struct cfs_survey *refresh(struct cfs_cluster_node *n)
 	    now_ns >= s->computed_ns + REFRESH_NS_PER_SLOT * pool->n_pgs * pool->width) {
 		s->computed_ns = now_ns;
 		compute(s, n->host->map, survey);
+		count_ended_moves(n);
 	}
 	return survey;
 }
@@ -328,7 +329,7 @@ static bool track_disturbance(struct cfs_cluster_node *n, const struct raw_sums 
 	/* A target that is out counts until its groups have left it, as its data does. */
 	const uint64_t capacity =
 		sums->impaired ? s->capacity_bytes : cfs_min(s->capacity_bytes, remaining);
-	const bool upset = sums->impaired || n->host->map->n_moves;
+	const bool upset = sums->impaired || n->host->map->n_moves || s->is_vacating;
 	const bool shrunk = capacity < s->peak_bytes - s->peak_bytes / PEAK_SLACK_PART;
 	const bool recent = now_ns < s->peak_ns + n->host->p.down_out_ms * CFS_NSEC_PER_MSEC;
 
@@ -345,7 +346,7 @@ static bool track_disturbance(struct cfs_cluster_node *n, const struct raw_sums 
 /* The estimate includes what the moves that have just ended may have left on their sources. */
 static uint64_t surely_stored_bytes(const struct outlook_space *s)
 {
-	const double strays = s->ended_moves[0] + s->ended_moves[1];
+	const double strays = (double)s->ended_moves;
 	const double part = strays / fmax(s->sampled_slots + strays, 1);
 
 	return minus(s->stored_raw_bytes, (uint64_t)(part * (double)s->stored_raw_bytes));
