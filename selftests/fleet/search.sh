@@ -28,6 +28,8 @@ else
 	regression 1779
 	# What finished moves have left on their sources does not expire the trash.
 	search --start 20014000
+	# A new weight is about to put every group on the node that ok-to-stop is asked about.
+	search --start 20040029
 	search --basic --start 16 --replay
 	# A journal takes the last free segment. The space is written just after a node's return.
 	for seed in 802039 803286; do regression $seed; done

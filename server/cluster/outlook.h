@@ -48,6 +48,8 @@ void cfs_outlook_report(struct cfs_cluster_node *n, struct json_t *report);
 /* Return: 0, or ENOSPC with the reason and the remedy if the data would not fit @next. */
 int cfs_forecast_check(struct cfs_cluster_node *n, const struct cfs_map *next,
 		       char why[CFS_MEMBER_WHY_MAX]);
+/* Return: 1 if writes do without @node once the planner has done its work, 0 if not, or -ENOMEM. */
+int cfs_forecast_writes_without(struct cfs_cluster_node *n, const struct cfs_map_node *node);
 /* The reply to a preview (claudefs/wire_preview.h). NULL if out of memory. */
 struct json_t *cfs_forecast_json(struct cfs_cluster_node *n, const struct cfs_map *next,
 				 const struct cfs_shard_table *next_shards);

@@ -163,14 +163,27 @@ static void choose_first_copies(const struct cfs_membership *ms, struct cfs_map 
 				 copies_of(ms, node), node->addr, first->addr, copies);
 }
 
+static bool is_paused(const struct cfs_membership *ms)
+{
+	return now(ms) < ms->stop_question.waits_until_ns;
+}
+
+/* Rebalancing goes on as soon as a pause ends, or a loop around ok-to-stop could starve it. */
+static bool is_plan_due(const struct cfs_membership *ms, const struct cfs_map *map)
+{
+	return ms->planned_epoch != map->epoch || now(ms) >= ms->replan_ns ||
+	       (ms->planned_in_pause && !is_paused(ms));
+}
+
 /* As cfs_plan(). */
 static int plan(struct cfs_membership *ms, struct cfs_map *map)
 {
 	const struct cfs_host *host = ms->node->host;
 	struct cfs_plan_space *space = cfs_outlook_plan_space(ms->node, map);
-	const bool paused = now(ms) < ms->stop_question.waits_until_ns;
+	const bool paused = is_paused(ms);
 
-	ms->replan_ns = space || paused ? now(ms) + REPLAN_NS : UINT64_MAX;
+	ms->planned_in_pause = paused;
+	ms->replan_ns = space ? now(ms) + REPLAN_NS : UINT64_MAX;
 	return cfs_plan_with(map, !host->p.no_balance && !paused, host->p.split_slots, space);
 }
 
@@ -205,7 +218,7 @@ static int improve(struct cfs_membership *ms, struct cfs_map *map)
 			"the cluster map is enlarged: clients of earlier releases can no longer mount");
 		changed = map->large = true;
 	}
-	if (!changed && ms->planned_epoch == map->epoch && now(ms) < ms->replan_ns)
+	if (!changed && !is_plan_due(ms, map))
 		return 0;
 	rc = plan(ms, map);
 	if (rc < 0)

@@ -27,6 +27,7 @@ struct cfs_membership {
 	uint64_t proposed_index; /* of the map that is on its way through the log; 0: none */
 	uint64_t planned_epoch, next_plan_ns, warned_ns;
 	uint64_t replan_ns; /* when planned_epoch is planned again, because moves were held back */
+	bool planned_in_pause; /* the last plan has left out rebalancing */
 	uint64_t quarantine_paused_ns; /* until then */
 	uint64_t inventory; /* that every target is proven to be complete for (admission.h), or 0 */
 	struct cfs_stop_question {

@@ -143,8 +143,13 @@ static int replan_pool(struct cfs_map *model, enum cfs_pool_id id)
 	return 0;
 }
 
+static bool may_rehearse(const struct cfs_map *map)
+{
+	return !map->large && map->n_targets <= REHEARSED_TARGETS;
+}
+
 /* Takes the planner's steps, and ends their moves. Return: 0, 1 if more are to come, or -ENOMEM. */
-static int rehearse(struct cfs_map *model, bool balance)
+static int rehearse(struct cfs_map *model, bool balance, struct cfs_plan_space *space)
 {
 	int rc = 1;
 
@@ -153,7 +158,7 @@ static int rehearse(struct cfs_map *model, bool balance)
 		     pool++)
 			for (uint32_t i = 0; i < pool->n_pgs; i++)
 				pool->dirty[i] = false;
-		rc = cfs_plan(model, balance);
+		rc = cfs_plan_with(model, balance, 0, space);
 		model->n_moves = 0;
 	}
 	return rc;
@@ -176,12 +181,55 @@ static int forecast_layouts(const struct cfs_map *map, bool balance, struct fore
 	model->large = model->n_targets > SAMPLED_TARGETS;
 	for (uint32_t i = 0; i < model->n_targets; i++)
 		model->targets[i].up = true;
-	rehearsed = !map->large && map->n_targets <= REHEARSED_TARGETS && !rehearse(model, balance);
+	rehearsed = may_rehearse(map) && !rehearse(model, balance, NULL);
 	for (enum cfs_pool_id id = 0; id < CFS_POOLS && !rehearsed && !rc; id++)
 		if (model->pools[id].n_pgs)
 			rc = replan_pool(model, id);
 	if (!rc)
 		cfs_tolerance_of_layouts(model, &f->racks, &unused, &f->survival);
+	cfs_map_put(model);
+	return rc;
+}
+
+static bool has_quorum_without(const struct cfs_map *map, uint32_t node)
+{
+	const struct cfs_map_pool *pool = &map->pools[CFS_POOL_REPLICATED];
+
+	for (uint32_t group = 0; group < pool->n_pgs; group++) {
+		uint32_t others = 0;
+
+		for (uint32_t slot = 0; slot < pool->width; slot++) {
+			const struct cfs_target *t =
+				&map->targets[pool->rows[group * pool->width + slot]];
+
+			others += t->up && t->node != node;
+		}
+		if (others >= cfs_map_write_quorum(map, CFS_POOL_REPLICATED))
+			return true;
+	}
+	return false;
+}
+
+/* With more targets, a few steps of the planner cannot move all groups that avoid a node. */
+int cfs_forecast_writes_without(struct cfs_cluster_node *n, const struct cfs_map_node *node)
+{
+	const struct cfs_map *map = n->host->map;
+	struct cfs_plan_space *space = &n->outlook->plan;
+	const bool was_blocked = space->blocked;
+	const uint32_t blocked_target = space->blocked_target;
+	struct cfs_map *model;
+	int rc;
+
+	if (!may_rehearse(map))
+		return 1;
+	model = cfs_map_copy(map);
+	if (!model)
+		return -ENOMEM;
+	rc = rehearse(model, !n->host->p.no_balance, cfs_outlook_plan_space(n, model));
+	space->blocked = was_blocked;
+	space->blocked_target = blocked_target;
+	if (rc >= 0)
+		rc = has_quorum_without(model, (uint32_t)(node - map->nodes));
 	cfs_map_put(model);
 	return rc;
 }
