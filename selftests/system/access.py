@@ -1,7 +1,10 @@
 """A user's calls on a mount. access_library.py and access_nfs.py have the same methods."""
 
+import contextlib
 import enum
+import errno
 import fcntl
+import mmap
 import os
 import stat
 import struct
@@ -12,6 +15,9 @@ class Lock(enum.StrEnum):
     SHARED = enum.auto()
     EXCLUSIVE = enum.auto()
     NONE = enum.auto()
+
+
+LOCK_OPERATIONS = {Lock.SHARED: fcntl.LOCK_SH, Lock.EXCLUSIVE: fcntl.LOCK_EX, Lock.NONE: fcntl.LOCK_UN}
 
 
 class Access(Protocol):
@@ -53,6 +59,19 @@ class MountAccess:
             data += piece
         return data
 
+    def read_mapped(self, file: int, offset: int, size: int) -> bytes:
+        """The kernel does the copying, so that a page that cannot be read is an error, not SIGBUS."""
+        with (
+            mmap.mmap(file, 0, prot=mmap.PROT_READ) as mapping,
+            memoryview(mapping) as view,
+            open(os.memfd_create("copy"), "r+b", buffering=0) as copy,
+        ):
+            with contextlib.suppress(OSError):
+                copy.write(view[offset : offset + size])
+            if copy.tell() < size:
+                raise OSError(errno.EIO, "a mapped page cannot be read")
+            return os.pread(copy.fileno(), size, 0)
+
     def write(self, file: int, offset: int, data: bytes) -> None:
         done = 0
         while done < len(data):
@@ -62,7 +81,13 @@ class MountAccess:
         os.fsync(file)
 
     def lock(self, file: int, lock: Lock) -> None:
-        fcntl.lockf(file, {Lock.SHARED: fcntl.LOCK_SH, Lock.EXCLUSIVE: fcntl.LOCK_EX, Lock.NONE: fcntl.LOCK_UN}[lock])
+        fcntl.lockf(file, LOCK_OPERATIONS[lock])
+
+    def flock(self, file: int, lock: Lock) -> None:
+        fcntl.flock(file, LOCK_OPERATIONS[lock])
+
+    def truncate(self, file: int, size: int) -> None:
+        os.ftruncate(file, size)
 
     def mode(self, path: str) -> int:
         return stat.S_IMODE(os.stat(f"{self.root}/{path}").st_mode)

@@ -4,6 +4,7 @@ import contextlib
 import itertools
 import os
 import random
+import signal
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -15,6 +16,7 @@ from history import Call, CallFailed, Op, Recorder
 from traits import Trait
 
 WHOLE_FILE_BYTES = max(tree.FILE_SIZES) + 1
+SIGNAL_INTERVALS_S = (0.002, 0.02, 0.3)
 READER_UIDS = (*tree.UIDS, 65534)
 
 
@@ -41,10 +43,11 @@ class Reader:
         except FileNotFoundError:
             return None
 
-    def read_slot(self, path: str, slot: int) -> None:
+    def read_slot(self, path: str, slot: int, flags: int = os.O_RDONLY, mapped: bool = False) -> None:
         size = tree.SLOT_BYTES[path]
-        with self.recorder.call(Op.READ, f"{path}#{slot}") as call, self.opened(path, os.O_RDONLY) as file:
-            data = self.access.read(file, slot * size, size)
+        read = self.access.read_mapped if mapped and isinstance(self.access, MountAccess) else self.access.read
+        with self.recorder.call(Op.READ, f"{path}#{slot}") as call, self.opened(path, flags) as file:
+            data = read(file, slot * size, size)
             call.value, call.was_open = tree.token_of(data, size), path in self.kept
             call.torn_bytes = data.hex() if call.value == tree.TORN else ""
 
@@ -110,6 +113,9 @@ class User(Reader):
         self.tokens = (f"{recorder.user}-{number}" for number in itertools.count())
         self.names_are_durable = Trait.NOWSYNC not in traits
         self.sync_share = self.random.choice((0, 0.1, 0.5))
+        self.on_mount = isinstance(access, MountAccess)
+        self.direct_share, self.mapped_share = (self.random.choice((0, 0.3)) * self.on_mount for _ in range(2))
+        self.counters = [path for path in tree.COUNTERS if self.on_mount or path != tree.FLOCK_COUNTER]
         self.usual_data_set = random.Random(f"{seed} {recorder.client}").choice(tree.DATA_SETS)
         self.studied: tuple[Any, Call] | None = None  # a file with a shared lock
 
@@ -140,15 +146,24 @@ class User(Reader):
         jobs = {job: weight * self.random.choice((0, 0.2, 1, 3)) for job, weight in self.weights().items()}
         jobs[self.produce] += 0.5
         jobs[self.consume] += 0.5
+        if self.on_mount and Trait.SIGNALS in self.traits:
+            self.start_signals()
         while not stop.exists():
             with contextlib.suppress(CallFailed):
                 self.random.choices(list(jobs), list(jobs.values()))[0]()
             time.sleep(self.random.choice((0, 0, 0.01, 0.1, 0.5)))
+        signal.setitimer(signal.ITIMER_REAL, 0)
         self.end_study()
         for path in list(self.kept):
             self.close(path, self.kept.pop(path))
         with contextlib.suppress(CallFailed), self.recorder.call(Op.OTHER, "", "disconnect"):
             self.access.end()
+
+    def start_signals(self) -> None:
+        """Python repeats most calls after EINTR, so one that has had an effect has it twice."""
+        interval_s = self.random.choice(SIGNAL_INTERVALS_S)
+        signal.signal(signal.SIGALRM, lambda *_: None)
+        signal.setitimer(signal.ITIMER_REAL, interval_s, interval_s)
 
     def close(self, path: str, file: Any, locked_at: float = 0) -> None:
         with contextlib.suppress(CallFailed), self.recorder.call(Op.OTHER, path, "close", locked_at=locked_at):
@@ -162,6 +177,9 @@ class User(Reader):
     def syncs(self) -> bool:
         return self.random.random() < self.sync_share
 
+    def perhaps_direct(self, flags: int) -> int:
+        return flags | os.O_DIRECT if self.random.random() < self.direct_share else flags
+
     def keep_open(self) -> None:
         path = self.random.choice(list(tree.SLOT_BYTES))
         if path in self.kept:
@@ -174,12 +192,13 @@ class User(Reader):
         (path, size), slot = self.random.choice(list(tree.SLOT_BYTES.items())), self.random.randrange(tree.SLOTS)
         with (
             self.recorder.call(Op.WRITE, f"{path}#{slot}", next(self.tokens), self.syncs()) as call,
-            self.opened(path, os.O_WRONLY) as file,
+            self.opened(path, self.perhaps_direct(os.O_WRONLY)) as file,
         ):
             self.store(file, slot * size, tree.content(call.value, size), call)
 
     def reread(self) -> None:
-        self.read_slot(self.random.choice(list(tree.SLOT_BYTES)), self.random.randrange(tree.SLOTS))
+        path, slot = self.random.choice(list(tree.SLOT_BYTES)), self.random.randrange(tree.SLOTS)
+        self.read_slot(path, slot, self.perhaps_direct(os.O_RDONLY), self.random.random() < self.mapped_share)
 
     def produce(self) -> None:
         path = self.board.announce(self.recorder.user)
@@ -205,6 +224,9 @@ class User(Reader):
             self.recorder.call(Op.OTHER, draft, "save", durable=True) as call,
             self.opened(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL) as file,
         ):
+            if isinstance(self.access, MountAccess) and self.random.random() < 0.3:
+                self.access.write(file, 0, tree.content(draft, tree.size_of(draft)))
+                self.access.truncate(file, self.random.randrange(tree.size_of(token) + 1))
             self.store(file, 0, tree.file_content(token), call)
         with self.recorder.call(Op.WRITE, path, token, self.names_are_durable):
             self.access.rename(draft, path)
@@ -230,12 +252,18 @@ class User(Reader):
         ):
             self.store(file, 0, f"{call.value}\n".encode(), call)
 
+    def set_lock(self, path: str, file: Any, lock: Lock) -> None:
+        if path == tree.FLOCK_COUNTER and isinstance(self.access, MountAccess):
+            self.access.flock(file, lock)
+        else:
+            self.access.lock(file, lock)
+
     def open_locked(self, path: str, lock: Lock) -> tuple[Any, Call]:
         with self.recorder.call(Op.OTHER, path, "open"):
             file = self.access.open(path, os.O_RDWR if lock == Lock.EXCLUSIVE else os.O_RDONLY)
         try:
             with self.recorder.call(Op.LOCK, path, lock) as call:
-                self.access.lock(file, lock)
+                self.set_lock(path, file, lock)
         except CallFailed:
             self.close(path, file)
             raise
@@ -243,7 +271,7 @@ class User(Reader):
 
     def release(self, file: Any, lock: Call) -> None:
         with contextlib.suppress(CallFailed), self.recorder.call(Op.OTHER, lock.key, "unlock", locked_at=lock.end):
-            self.access.lock(file, Lock.NONE)
+            self.set_lock(lock.key, file, Lock.NONE)
         self.close(lock.key, file, lock.end)
 
     def read_locked(self, file: Any, lock: Call, size: int) -> None:
@@ -253,7 +281,7 @@ class User(Reader):
             call.value = tree.token_of(self.access.read(file, 0, size), size)
 
     def count(self) -> None:
-        file, lock = self.open_locked(self.random.choice(tree.COUNTERS), Lock.EXCLUSIVE)
+        file, lock = self.open_locked(self.random.choice(self.counters), Lock.EXCLUSIVE)
         try:
             self.read_locked(file, lock, tree.COUNTER_BYTES)
             time.sleep(self.random.choice((0, 0.1, 1.5)))
@@ -263,7 +291,7 @@ class User(Reader):
             self.release(file, lock)
 
     def watch_counter(self) -> None:
-        file, lock = self.open_locked(self.random.choice(tree.COUNTERS), Lock.SHARED)
+        file, lock = self.open_locked(self.random.choice(self.counters), Lock.SHARED)
         try:
             for pause_s in 0, self.random.choice((0, 0.1, 1)):
                 time.sleep(pause_s)

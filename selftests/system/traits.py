@@ -24,6 +24,7 @@ class Trait(enum.StrEnum):
     SHARED_LOCKS = enum.auto()
     SNAPSHOT_LOCKS = enum.auto()
     ACLS = enum.auto()
+    SIGNALS = enum.auto()  # they interrupt the calls on mounts
 
     CLIENT_AWAY = enum.auto()  # a living client may be silent
     FAILOVER = enum.auto()  # a leader may change or restart
