@@ -6,6 +6,7 @@
 #include "selftests/clientsim/programs.h"
 
 #define CHANGES_SHOWN 6u
+#define RIVALS_MAX 8U /* Only the newest changes are compared with each other. */
 
 static uint64_t n_queries;
 
@@ -116,11 +117,14 @@ static const struct change *find_binding(const struct history *history, const st
 	return change;
 }
 
-static bool is_replaced(const struct change *change, const struct change *binding)
+static bool is_replaced(const struct change *change, const struct change *binding,
+			const struct mount *reader, const struct observation *seen)
 {
-	if (!binding || change == binding || change->end_ns > binding->begin_ns)
-		return false;
-	return !change->may_be_late || !may_lack_lease(change);
+	const bool is_older = binding && change != binding && change->end_ns <= binding->begin_ns;
+	const bool is_beaten = change->winner && change->beaten_ns <= seen->begin_ns &&
+			       is_binding(change->winner, reader, seen);
+
+	return (is_older || is_beaten) && (!change->may_be_late || !may_lack_lease(change));
 }
 
 static bool allows(const struct history *history, const struct mount *reader,
@@ -150,10 +154,52 @@ static bool allows(const struct history *history, const struct mount *reader,
 	if (!binding && !value)
 		return true;
 	for (struct change *c = history->newest; c; c = c->older)
-		if (!c->cancelled && !is_replaced(c, binding) && c->begin_ns <= seen->end_ns &&
-		    may_have_set(c, value))
+		if (!c->cancelled && !is_replaced(c, binding, reader, seen) &&
+		    c->begin_ns <= seen->end_ns && may_have_set(c, value))
 			return true;
 	return false;
+}
+
+/* The only change that explains what a read has returned, or NULL. */
+static const struct change *find_origin(const struct history *history, const struct change *binding,
+					const struct observation *seen, uint64_t value)
+{
+	const struct change *origin = NULL;
+
+	for (struct change *c = history->newest; c; c = c->older) {
+		n_queries++;
+		if (c->cancelled || is_replaced(c, binding, current->mount, seen) ||
+		    !may_have_set(c, value))
+			continue;
+		if (origin)
+			return NULL;
+		origin = c;
+	}
+	return origin;
+}
+
+/* A live read shows which of the concurrent changes that had returned was the last. */
+static void learn_order(const struct history *history, const struct observation *seen,
+			uint64_t value)
+{
+	const struct change *binding = find_binding(history, current->mount, seen), *origin;
+	struct change *rivals[RIVALS_MAX], *c = history->newest;
+	unsigned count = 0;
+
+	for (unsigned i = 0; c && i < RIVALS_MAX; i++, c = c->older)
+		if (!c->winner && !is_replaced(c, binding, current->mount, seen) &&
+		    is_binding(c, current->mount, seen))
+			rivals[count++] = c;
+	origin = count > 1 ? find_origin(history, binding, seen, value) : NULL;
+	if (!origin || origin->is_minimum || !is_binding(origin, current->mount, seen))
+		return;
+	for (unsigned i = 0; i < count; i++) {
+		if (rivals[i] == origin)
+			continue;
+		rivals[i]->winner = origin;
+		rivals[i]->beaten_ns = seen->end_ns;
+		reach(SAW_ORDERED_RIVALS);
+	}
 }
 
 void history_check(const struct history *history, const struct observation *seen, uint64_t value,
@@ -168,8 +214,11 @@ void history_check(const struct history *history, const struct observation *seen
 
 	cfs_sim_trace_add(world.sim, value);
 	n_queries++;
-	if (allows(history, reader, seen, value))
+	if (allows(history, reader, seen, value)) {
+		if (reader && seen->where == SEEN_LIVE)
+			learn_order(history, seen, value);
 		return;
+	}
 	binding = find_binding(history, reader, seen);
 	note_changes(history, value);
 	fail("%s at %.6f shows %" PRIu64 " in %s[%u], and not %" PRIu64, observers[seen->where],

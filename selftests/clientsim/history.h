@@ -3,6 +3,7 @@
  * history.h - the consistency contract for one value: a cell of a file, an entry or an attribute.
  *
  * A read must return the value of a change that no other change had replaced before the read began.
+ * Once a read has shown the order of two concurrent changes, later reads must agree with it.
  * Every history starts with the value 0.
  */
 #ifndef CFS_CLIENTSIM_HISTORY_H
@@ -26,7 +27,10 @@ struct change {
 	bool is_minimum; /* it may also have set a higher value, as a clock does */
 	bool may_be_late; /* if it loses its lease, it may still replace later changes */
 	const struct history *source; /* of a copy, which sets what a read of that could return */
-	uint64_t last_query; /* private to history.c */
+	/* The rest is private to history.c. */
+	uint64_t last_query;
+	const struct change *winner; /* A read has shown that this concurrent change came later. */
+	uint64_t beaten_ns; /* the end of that read */
 };
 
 struct history {

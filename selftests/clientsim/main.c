@@ -44,13 +44,19 @@ CFS_NORETURN static void usage(int status)
 	exit(status);
 }
 
+CFS_NORETURN static void refuse(const char *argument, const char *problem)
+{
+	fprintf(stderr, "clientsim: \"%s\" %s; see --help\n", argument, problem);
+	exit(EXIT_USAGE);
+}
+
 static uint64_t parse_number(const char *text)
 {
 	char *end;
 	const long long number = strtoll(text, &end, 10);
 
 	if (*end || number <= 0)
-		usage(EXIT_USAGE);
+		refuse(text, "is not a positive number");
 	return (uint64_t)number;
 }
 
@@ -59,7 +65,7 @@ static uint64_t parse_feature(const char *name)
 	for (enum feature feature = 0; feature < FEATURES; feature++)
 		if (!strcmp(name, feature_name(feature)))
 			return feature_bit(feature);
-	usage(EXIT_USAGE);
+	refuse(name, "is not a feature");
 }
 
 static void parse_options(int argc, char **argv)
@@ -117,7 +123,7 @@ static void parse_options(int argc, char **argv)
 		}
 	}
 	if (optind < argc)
-		usage(EXIT_USAGE);
+		refuse(argv[optind], "is not an option");
 }
 
 static int remove_entry(const char *path, const struct stat *stat, int type, struct FTW *walk)

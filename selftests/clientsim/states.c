@@ -80,6 +80,7 @@ const char *const state_names[STATES] = {
 	[SAW_FAILED_RANGES] = "failed write-backs of several ranges",
 	[SAW_PARTIAL_COMMIT] = "partial commits of growing files",
 	[SAW_RECALLED_STAT] = "stats of grown files overtaken by a recall",
+	[SAW_ORDERED_RIVALS] = "concurrent changes whose order a read has shown",
 	[SAW_OUTDATED_WRITE_BACK] = "write-backs refused only for a newer version",
 	[SAW_AUDITED_COMMIT] = "commits compared with the histories",
 };
