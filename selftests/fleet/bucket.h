@@ -60,7 +60,7 @@ struct bucket {
 	} clone;
 	/* the operator's doing */
 	bool full, tampered;
-	bool corrupted; /* some blob has been truncated or overwritten */
+	unsigned corruptions; /* so often a blob has been truncated or overwritten */
 	struct key_set snapshot, removed;
 	bool doomed[OBJECTS_MAX]; /* the operator may have removed its only copy */
 	uint64_t excused_point; /* older ones may have lost keys */

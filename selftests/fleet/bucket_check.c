@@ -278,7 +278,7 @@ void bucket_watch(void)
 		if (o->state != OBJECT_DEAD)
 			check_object(meta, o);
 	}
-	if (state->blobs[CFS_BLOBS_DAMAGED] && !b->removed.count && !b->corrupted)
+	if (state->blobs[CFS_BLOBS_DAMAGED] > b->corruptions && !b->removed.count)
 		fail("a blob is taken for damaged");
 	for (unsigned i = 0; i < CFS_RECOVERY_POINTS && !b->tampered; i++)
 		if (state->points[i].id && state->points[i].id >= b->excused_point &&

@@ -2,6 +2,7 @@
 /* server.c - a simulated node's disks, its start and its crash. */
 #include "bucket.h"
 
+#include "selftests/lib/c/raft_check.h"
 #include "server/cluster/nodes/mark_file.h"
 #include "server/meta/db/proof.h"
 #include "server/node/sharding/runner_i.h"
@@ -38,6 +39,7 @@ void server_format(struct server *s, unsigned disk)
 
 	server_format_as(s, s->disks[disk], &params);
 	truth_forget_rot(params.target_id);
+	cfs_raft_check_replace_disk(params.target_id + 1ULL);
 }
 
 void server_add_disk(struct server *s)

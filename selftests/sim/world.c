@@ -415,6 +415,7 @@ void server_lose_disk(struct server *s)
 	trace("server %u loses its disk", s->i);
 	cfs_sim_node_restart(s->sn);
 	format(s);
+	cfs_raft_check_replace_disk(s->i + 1);
 	s->lost = true;
 	W->st.disks++;
 	heal_at(BOOT, s->i, 3000);

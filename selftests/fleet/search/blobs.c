@@ -60,7 +60,8 @@ void event_corrupt_blob(void)
 	note("blob %" PRIx64 " %s, and a file of it is evicted", id,
 	     truncates ? "is truncated" : "has a wrong header");
 	world->counts.faults++;
-	world->bucket->tampered = world->bucket->corrupted = true;
+	world->bucket->tampered = true;
+	world->bucket->corruptions++;
 	blob = find_blob(id);
 	intact = *blob;
 	blob->len = truncates ? 1 + pick((uint32_t)blob->len - 1) : blob->len;

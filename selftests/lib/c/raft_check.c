@@ -62,6 +62,7 @@ struct member {
 	struct cfs_raft_disk disk, lost_disk;
 	uint64_t truncation; /* it becomes durable with the next write */
 	bool writing;
+	bool is_replaced; /* its disk, since its last start */
 	struct vote stored_vote, last_vote;
 	struct cfs_log_position candidate_log; /* of the request that it is answering */
 	uint64_t acknowledged;
@@ -105,6 +106,14 @@ static struct member *find_member(uint32_t group, uint64_t id)
 		if (m->group == group && m->id == id)
 			return m;
 	return NULL;
+}
+
+void cfs_raft_check_replace_disk(uint64_t member)
+{
+	struct member *m = find_member(0, member);
+
+	if (m)
+		m->is_replaced = true;
 }
 
 static struct member *member_with(const struct cfs_raft_log *log)
@@ -198,10 +207,11 @@ static void note_start(const struct cfs_raft_log *log)
 		*m = (struct member){ .group = log->group, .id = log->raft.id };
 	}
 	m->log = log;
-	if (log->term)
-		check_restart(m, &loaded);
-	else
+	if (!log->term && (m->group || m->is_replaced))
 		lose_disk(m);
+	else
+		check_restart(m, &loaded);
+	m->is_replaced = false;
 	cfs_raft_disk_clear(&m->disk);
 	m->disk = loaded;
 	m->stored_vote = (struct vote){ log->term, log->vote };

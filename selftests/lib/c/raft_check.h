@@ -29,6 +29,8 @@ struct cfs_raft_observer {
 
 /* Before the first server starts. Without this call, nothing is checked. */
 void cfs_raft_check_begin(const struct cfs_raft_observer *observer);
+/* This member of shard 0 gets an empty disk. No other may start with an empty journal again. */
+void cfs_raft_check_replace_disk(uint64_t member);
 /* After the last server has been destroyed. It reports the rare states (states.h). */
 void cfs_raft_check_end(void);
 
