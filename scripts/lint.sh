@@ -10,7 +10,7 @@ set -euo pipefail
 # shellcheck source=scripts/release.sh
 . "$(dirname "$0")/release.sh"
 export LC_ALL=C
-PASSED=${CLAUDEFS_LINT_PASSED:-f424798831887e0003c055ef811ba2e7520bfefb} # one that CI has passed
+PASSED=${CLAUDEFS_LINT_PASSED:-74314751a1fb29a504ce33932f337548c946267b} # one that CI has passed
 
 git() { command git -c core.quotePath=false "$@"; }
 
