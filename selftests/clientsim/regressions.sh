@@ -36,6 +36,6 @@ simulate --seeds 30 --with storage --with files --with strides --with snapshots 
 simulate --seeds 30 --with storage --with locks --with failovers
 # A wrong bit in a reply's header or body fails no call.
 simulate --seeds 10 --with wrong-bits --with names --with files
-# The reply to a write-back does not replace the cached attributes of a later change.
-TMPDIR=$T_DIR tap_from "$T_PROGS/../clientsim/clientsim" --seed 900248
+# A reply does not replace the cached attributes of a later change.
+simulate --seeds 120 --with temporary --with attributes --with stalls
 done_testing
