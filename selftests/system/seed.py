@@ -117,6 +117,8 @@ class Seed:
             for verb in verbs:
                 await cluster.insist(*verb, "--yes", "--config", server.config, on=server.machine)
             await server.start()
+        for server in cluster.voters:
+            await server.service.started()
         await self.inspect_through_new_mount(View.BACKUP, begin)
 
     async def check_servers(self) -> None:
