@@ -30,6 +30,8 @@ else
 	search --start 20014000
 	# A new weight is about to put every group on the node that ok-to-stop is asked about.
 	search --start 20040029
+	# The journals of a shard that gets a new member take space beside a blocked rebuild.
+	search --start 20095003
 	search --basic --start 16 --replay
 	# A journal takes the last free segment. The space is written just after a node's return.
 	for seed in 802039 803286; do regression $seed; done

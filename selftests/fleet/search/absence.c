@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 /*
  * absence.c - a node stays down for longer than down_out_seconds. Nothing else happens meanwhile,
- * so every change of the free space is the work of the rebuild or of the trash's expiry.
+ * so only the rebuild, the journals and the trash's expiry change the free space.
  */
 #include "search.h"
 
@@ -18,6 +18,15 @@ static int64_t spare_bytes(void)
 	return (int64_t)space.free_bytes - (int64_t)(space.total_bytes * SHORT_PERCENT / 100);
 }
 
+/* What the journals leave to data on the running targets, divided by the replica count. */
+static int64_t data_capacity_bytes(void)
+{
+	uint64_t sum = 0;
+
+	for_each_target(t) sum += space_size_of(t);
+	return (int64_t)(sum / cfs_map_replicas(world->map));
+}
+
 static bool is_blocked(void)
 {
 	uint32_t target;
@@ -29,15 +38,17 @@ static void watch_absence(bool is_rebuilt, int64_t spare_before)
 {
 	const uint64_t expired = search.expired_files;
 	const int64_t first = spare_bytes();
-	int64_t last;
+	const int64_t capacity = data_capacity_bytes();
+	int64_t last, journal_growth;
 
 	run_for(ABSENCE_NS);
 	last = spare_bytes();
+	journal_growth = cfs_max(capacity - data_capacity_bytes(), (int64_t)0);
 	note("the free space above a tenth goes from %" PRId64 " to %" PRId64 " KiB, and %" PRIu64
 	     " files expire",
 	     first / 1024, last / 1024, search.expired_files - expired);
 	reach_if(is_blocked(), RARE_REBUILD_BLOCKED);
-	if (is_blocked() && first > 0 && last < -(int64_t)SEGMENT_BYTES)
+	if (is_blocked() && first > 0 && last + journal_growth < -(int64_t)SEGMENT_BYTES)
 		fail("a blocked rebuild has made space short");
 	/* With less to spare, a journal's next segment fills the cluster even without an outage. */
 	if (is_rebuilt || spare_before < (int64_t)SEGMENT_BYTES || search.expired_files == expired)

@@ -326,6 +326,8 @@ void space_begin(void);
 void space_observe(void);
 /* What statfs says; zeros without a leader. */
 struct space space_now(void);
+/* 0 while the target is down. */
+uint64_t space_size_of(const struct cfs_target *t);
 /* Writes until about this part of the size is free. */
 void space_fill_leaving(uint32_t percent);
 /* Writes what statfs calls free, unless that would take too long. */

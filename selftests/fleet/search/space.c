@@ -92,6 +92,11 @@ static bool users_may_have_filled(void)
 	return is_short(seen.steady, search.written_bytes - seen.steady_written_bytes);
 }
 
+uint64_t space_size_of(const struct cfs_target *t)
+{
+	return stat_of(t).total_bytes;
+}
+
 /* Whether the metadata has nearly outgrown the target of some journal. */
 static bool journal_is_short(void)
 {
