@@ -84,6 +84,17 @@ async def set_quota(world: World, choice: Random) -> None:
         await attempt(world, "quota", "set", world.admin.volume, "--bytes", choice.choice(("100G", "1T")))
 
 
+async def check_offline(world: World, server: Server) -> None:
+    """If the bucket was down, this follows the advice to skip it."""
+    begin, fsck = time.monotonic(), ("fsck", "--config", server.config)
+    result = await world.cluster.command(*fsck, on=server.machine)
+    outages = [period for period in world.periods if period.kind == Kind.NO_BUCKET]
+    if "--no-s3" in result.output and any(period.overlaps(begin, time.monotonic()) for period in outages):
+        result = await world.cluster.command(*fsck, "--no-s3", on=server.machine)
+    if result.status:
+        world.violations.append(Violation(f"fsck of {server.name} finds errors: {result.output}"))
+
+
 async def maintain(world: World, choice: Random) -> None:
     """Takes a node down, and checks it or empties its state directory."""
     cluster, server = world.cluster, choice.choice(world.cluster.servers)
@@ -95,9 +106,7 @@ async def maintain(world: World, choice: Random) -> None:
                 for entry in server.state.iterdir():
                     shutil.rmtree(entry) if entry.is_dir() else entry.unlink()
             elif has_stopped_well:
-                result = await cluster.command("fsck", "--config", server.config, on=server.machine)
-                if result.status:
-                    world.violations.append(Violation(f"fsck of {server.name} finds errors: {result.output}"))
+                await check_offline(world, server)
             await server.start()
 
 
