@@ -201,7 +201,7 @@ void cfs_data_changed(struct cfs_data *d, uint64_t off, uint64_t len, const stru
  * flushed. mode_set: the mode too (a pending kill_priv is over). No flush is needed before such a SETATTR.
  * Return: whether a later change is known already, such as a write-back with the previous mtime.
  */
-bool cfs_data_setattr_done(struct cfs_data *d, const struct cfs_attr *attr, bool mode_set);
+bool cfs_data_setattr_done(struct cfs_data *d, const struct cfs_attr *reply, bool mode_set, bool mtime_set);
 /**
  * cfs_data_set_times() - an exclusive holder's own change of times that goes with the COMMIT of what was written here.
  * @mtime: or NULL, when only ctime becomes now

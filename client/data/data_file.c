@@ -148,17 +148,24 @@ bool cfs_data_set_times(struct cfs_data *d, const struct cfs_time *mtime)
 	return true;
 }
 
-bool cfs_data_setattr_done(struct cfs_data *d, const struct cfs_attr *attr, bool mode_set)
+bool cfs_data_setattr_done(struct cfs_data *d, const struct cfs_attr *reply, bool mode_set,
+			   bool mtime_set)
 {
 	CFS_DATA_LOCKED(d);
-	const bool overtaken = cfs_stored(d)->change > cfs_le64_to_cpu(attr->change);
+	const bool overtaken = cfs_stored(d)->change > cfs_le64_to_cpu(reply->change);
+	struct cfs_attr attr = *reply;
 
-	cfs_attrs_note_layout(d, attr);
-	CFS_MEDIUM(d, set_attr, attr->mtime, mode_set);
+	/* After an eviction, the reply can be older than other mounts' changes. */
+	if (overtaken && !mtime_set) {
+		attr.mtime = cfs_attrs_own(d).mtime;
+		attr.ctime = cfs_time_max(attr.ctime, cfs_attrs_own(d).ctime);
+	}
+	cfs_attrs_note_layout(d, &attr);
+	CFS_MEDIUM(d, set_attr, attr.mtime, mode_set);
 	if (cfs_lease_mode(d) != CFS_LEASE_EXCL && !cfs_dirty_is_stranded(d))
 		return overtaken;
 	CFS_MEDIUM(d, take);
-	cfs_attrs_were_set(d, attr, mode_set);
+	cfs_attrs_were_set(d, &attr, mode_set);
 	if (cfs_dirty_is_flushing(d) && !cfs_dirty_is_stranded(d)) {
 		cfs_attrs_mark_dirty(d, false); /* a COMMIT with the old time may come after it */
 		cfs_dirty_enqueue(d);

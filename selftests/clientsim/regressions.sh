@@ -38,4 +38,6 @@ simulate --seeds 30 --with storage --with locks --with failovers
 simulate --seeds 10 --with wrong-bits --with names --with files
 # A reply does not replace the cached attributes of a later change.
 simulate --seeds 120 --with temporary --with attributes --with stalls
+# The outcome of a chmod from before an eviction does not bring back an old mtime.
+TMPDIR=$T_DIR tap_from "$T_PROGS/../clientsim/clientsim" --seed 20185012
 done_testing

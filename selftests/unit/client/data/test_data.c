@@ -1286,17 +1286,22 @@ static void test_times(void **state)
 	/* utimes after a write: the later COMMIT must not bring the time of the write */
 	fake_attr(1, &attr);
 	attr.mtime.sec = 12345;
-	cfs_data_setattr_done(d, &attr, false);
+	cfs_data_setattr_done(d, &attr, false, true);
 	assert_true(cfs_data_unsaved(d));
 	assert_int_equal(cfs_data_fsync(d), 0);
 	assert_int_equal(fake_file(1)->mtime.sec, 12345);
 	/* what the server was told is the holder's truth, but nothing to save */
 	attr.mtime.sec = 23456;
-	cfs_data_setattr_done(d, &attr, false);
+	cfs_data_setattr_done(d, &attr, false, true);
 	attr.mtime.sec = 0;
 	assert_true(cfs_data_attr(d, &attr));
 	assert_int_equal(attr.mtime.sec, 23456);
 	assert_false(cfs_data_unsaved(d));
+	/* The late reply to a chmod has the mtime from before that fsync. */
+	attr.mtime.sec = 5;
+	assert_true(cfs_data_setattr_done(d, &attr, true, false));
+	assert_true(cfs_data_attr(d, &attr));
+	assert_int_equal(attr.mtime.sec, 23456);
 	/* a write kills suid, here at once, there with the COMMIT */
 	assert_int_equal(cfs_data_write(d, "y", 1, 0, CFS_DATA_KILLPRIV), 1);
 	attr.mode = 0106755;
