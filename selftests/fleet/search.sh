@@ -32,6 +32,10 @@ else
 	search --start 20040029
 	# The journals of a shard that gets a new member take space beside a blocked rebuild.
 	search --start 20095003
+	# Dead objects are deleted as soon as their holder returns, so that the trash can expire.
+	search --start 20178012
+	# Journals and writers take the space that the preview of a drain has left.
+	search --start 20180012
 	search --basic --start 16 --replay
 	# A journal takes the last free segment. The space is written just after a node's return.
 	for seed in 802039 803286; do regression $seed; done

@@ -285,7 +285,7 @@ struct shard_space {
 	uint64_t freed_ns;	/* when dead objects were last deleted */
 	uint64_t state_ns;	/* when the next two and state_full were sampled */
 	uint64_t state_limit, state_used;	/* the latter includes requests in progress */
-	uint32_t replicas;
+	uint32_t replicas, n_up;	/* the latter counts targets */
 	bool state_dir_full;
 	uint64_t data_short_ns, state_short_ns; /* for how long a shortage has been seen */
 	uint64_t short_epoch; /* of the leadership that counts these */

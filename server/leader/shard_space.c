@@ -231,8 +231,21 @@ bool cfs_shard_give_way(struct cfs_shard *s)
 	return cfs_shard_room_coming(s);
 }
 
+/* The trash does not expire early while dead objects wait for a target, so its return ends that. */
+static void follow_targets(struct cfs_shard *s, const struct cfs_map *map)
+{
+	uint32_t n_up = 0;
+
+	for (uint32_t i = 0; i < map->n_targets; i++)
+		n_up += map->targets[i].up;
+	if (n_up > s->space.n_up && s->dead_again_ns)
+		s->dead_again_ns = s->now_ns;
+	s->space.n_up = n_up;
+}
+
 void cfs_shard_set_map(struct cfs_shard *s, const struct cfs_map *map)
 {
+	follow_targets(s, map);
 	s->map_epoch = map->epoch;
 	s->space.replicas = cfs_map_replicas(map);
 	s->space.remote = map->n_nodes > 1;
