@@ -22,6 +22,10 @@ static struct {
 	uint64_t written_bytes, written_ns;
 	uint64_t may_expire_until_ns;
 	uint64_t last_segment_ns; /* less than a segment was left, or a preview has said so */
+	struct {
+		int64_t needed_bytes; /* of the capacity, after the command */
+		uint64_t written_bytes, ns;
+	} preview; /* the last one */
 	struct space targets[DISKS_MAX * DISK_ID_STEP]; /* at the last observation */
 	uint64_t peak_total_bytes; /* since the cluster was last steady */
 	uint64_t spared_until_ns;
@@ -183,6 +187,16 @@ static unsigned check_trash(void)
 }
 
 /* A command that lowers the capacity can be undone, so the trash outlasts it as it does an outage. */
+/* Whether journals and writers have since taken all that a command's preview had left free. */
+static bool preview_is_overtaken(struct space space)
+{
+	const uint64_t written = search.written_bytes - seen.preview.written_bytes;
+
+	return seen.preview.ns >= seen.steady_ns &&
+	       seen.preview.needed_bytes + WRITE_COST * (int64_t)written >
+		       (int64_t)space.total_bytes;
+}
+
 static void follow_capacity(uint64_t total_bytes)
 {
 	if (search.commanded_ns > seen.steady_ns && total_bytes < seen.peak_total_bytes / 20 * 19)
@@ -226,7 +240,8 @@ void space_observe(void)
 		seen.written_ns = now();
 	seen.written_bytes = search.written_bytes;
 	if (!known || !full || users_may_have_filled() || seen.last_segment_ns >= seen.steady_ns ||
-	    misreads_take_space() || (seen.steady_journal_full && journal_is_short()))
+	    preview_is_overtaken(space) || misreads_take_space() ||
+	    (seen.steady_journal_full && journal_is_short()))
 		seen.not_filled_ns = now();
 	if (now() > seen.not_filled_ns + FILLED_NS)
 		fail("recovery has filled the cluster, which had %" PRIu64 " of %" PRIu64
@@ -317,9 +332,12 @@ void space_expect(const json_t *preview)
 
 	trace("the preview expects %lld %% of %lld KiB to be used", percent, capacity >> 10);
 	trace("a cleaner holds %lld %% of its target", held);
-	if ((percent <= 100 - SHORT_PERCENT ||
-	     json_array_size(json_object_get(preview, "warnings"))) &&
-	    capacity * (100 - percent - held - FULL_PERCENT) / 100 < (json_int_t)SEGMENT_BYTES)
+	if (percent > 100 - SHORT_PERCENT && !json_array_size(json_object_get(preview, "warnings")))
+		return;
+	seen.preview.needed_bytes = capacity * (percent + held + FULL_PERCENT) / 100;
+	seen.preview.written_bytes = search.written_bytes;
+	seen.preview.ns = now();
+	if (capacity - seen.preview.needed_bytes < (json_int_t)SEGMENT_BYTES)
 		seen.last_segment_ns = now();
 }
 
