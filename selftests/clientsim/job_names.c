@@ -188,6 +188,18 @@ static bool probe(struct process *p, const struct group *group, unsigned number)
 	return *hits != earlier_hits && !p->dying;
 }
 
+/* Until another mount's lookup, a directory may exist only as an intent of its `nowsync` mount. */
+static bool find_directory(struct process *p, const struct group *group)
+{
+	uint64_t ino;
+	int err;
+
+	if (group->mount == p->mount || !group->mount->nowsync)
+		return true;
+	err = sys_lookup(p, group->parent, group->names[0], &ino);
+	return group_succeeded(p, group, !err && ino != group->dir ? ENOENT : err);
+}
+
 /* Lists a directory, and fills the cache with absent names for as long as the listing answers. */
 void job_search(struct process *p)
 {
@@ -195,7 +207,8 @@ void job_search(struct process *p)
 	struct listed listed;
 	unsigned n = 0;
 
-	if (group && group->parent && group_succeeded(p, group, sys_list(p, group->dir, &listed))) {
+	if (group && group->parent && find_directory(p, group) &&
+	    group_succeeded(p, group, sys_list(p, group->dir, &listed))) {
 		while (n < PROBES_MAX && probe(p, group, n))
 			n++;
 		if (n && n < PROBES_MAX && group->is_final)
