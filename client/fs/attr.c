@@ -213,7 +213,8 @@ bool cfs_op_tell_data(struct cfs_client *c, const struct cfs_attr *attr, uint32_
 		cfs_data_attr(d, &copy);
 		copy.ctime = attr->ctime;
 	}
-	overtaken = cfs_data_setattr_done(d, &copy, valid & (CFS_SA_MODE | CFS_SA_KILLPRIV), sets_mtime);
+	overtaken = cfs_data_setattr_done(d, &copy, valid & (CFS_SA_MODE | CFS_SA_KILLPRIV),
+					  sets_mtime);
 	cfs_data_put(d);
 	return overtaken && sets_mtime;
 }

@@ -7,7 +7,7 @@
 #include "rpc/opname.h"
 #include "selftests/clientsim/faults.h"
 #include "selftests/clientsim/files.h"
-#include "server/leader/shard_i.h"
+#include "server/leader/request/request.h"
 
 struct mutation {
 	struct cfs_list link;

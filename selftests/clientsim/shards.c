@@ -4,7 +4,7 @@
 
 #include "base/hash.h"
 #include "selftests/clientsim/once.h"
-#include "server/leader/shard_i.h"
+#include "server/leader/admit/admit.h"
 
 #define SHARDS_MAX 2u
 #define DRIFT_NS (5 * MS) /* of two clocks within a lease time */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * budget.h - a shard's part of the cluster's free space. Without a budget it may promise all of it.
- * All values are bytes of the pool that shard_space.c describes.
+ * All values are bytes of the pool that admit/space.c describes.
  */
 #ifndef CFS_SERVER_SHARD_BUDGET_H
 #define CFS_SERVER_SHARD_BUDGET_H

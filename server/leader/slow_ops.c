@@ -2,8 +2,7 @@
 /* slow_ops.c - see slow_ops.h. */
 #include "server/leader/slow_ops.h"
 
-#include "server/leader/shard_junction.h"
-#include "server/leader/slow_ops_i.h"
+#include "server/leader/serve/serve.h"
 
 #define CHAIN_MAX 16u /* requests that are followed to the one that blocks them all */
 
@@ -18,7 +17,7 @@ static void consider(struct oldest *oldest, const struct shard_op *op)
 	unsigned at = oldest->n;
 
 	if (oldest->now_ns < op->since_ns + CFS_SLOW_OP_MS * CFS_NSEC_PER_MSEC ||
-	    (op->state == OP_LOCKWAIT && cfs_list_empty(&op->brks)))
+	    (op->wait == WAIT_LOCK && cfs_list_empty(&op->brks)))
 		return;
 	oldest->count++;
 	if (oldest->n < CFS_SLOW_OPS_MAX)
@@ -56,9 +55,9 @@ static const struct shard_op *predecessor(struct cfs_shard *s, const struct shar
 {
 	const struct shard_op *first;
 
-	if (op->state == OP_KEYS)
+	if (op->wait == WAIT_KEY)
 		return keys_blocker(s, op);
-	if (op->state != OP_OPENQ || !op->q)
+	if (op->wait != WAIT_OPEN || !op->q)
 		return NULL;
 	first = cfs_list_first(&op->q->ops, struct shard_op, q_link);
 	return first == op ? NULL : first;
@@ -80,29 +79,32 @@ static void explain(const struct cfs_shard *s, const struct shard_op *op, struct
 		explain_recall(op, slow);
 		return;
 	}
-	switch ((enum shard_op_state)op->state) {
-	case OP_OPENQ: /* the first in the queue: its own session's lease is being recalled */
+	switch (op->wait) {
+	case WAIT_OPEN: /* the first in the queue: its own session's lease is being recalled */
 		slow->cause = CFS_SLOW_RECALL;
 		slow->holder = client_of(op->sess);
 		slow->ino = op->ino;
 		break;
-	case OP_PAUSED:
+	case WAIT_PAUSE:
+		slow->cause = CFS_SLOW_BARRIER;
+		break;
+	case WAIT_RANGES:
 		slow->holder = client_of(range_blocker(s, op, &slow->ino));
 		slow->cause = slow->holder.session ? CFS_SLOW_RANGE : CFS_SLOW_BARRIER;
 		break;
-	case OP_PEER:
+	case WAIT_SHARD:
 		slow->cause = CFS_SLOW_SHARD;
 		slow->shard = op->intent ? (uint32_t)op->intent->msg.shard : s->p.shard;
 		break;
-	case OP_READY:
-	case OP_LOG:
+	case WAIT_BATCH:
+	case WAIT_COMMIT:
 		slow->cause = CFS_SLOW_COMMIT;
 		break;
-	case OP_RUN:
-	case OP_SEEK:
-	case OP_KEYS:
-	case OP_BREAK:
-	case OP_LOCKWAIT:
+	case WAIT_NONE:
+	case WAIT_TURN:
+	case WAIT_KEY:
+	case WAIT_RECALL:
+	case WAIT_LOCK:
 		slow->cause = op->barrier ? CFS_SLOW_BARRIER : CFS_SLOW_LEADER;
 		break;
 	}

@@ -9,7 +9,7 @@
 #include "placement/map.h"
 #include "server/member/shard_table.h"
 #include "server/leader/budget.h"
-#include "server/leader/shard_trash.h"
+#include "server/leader/trash.h"
 
 #include <stdatomic.h>
 

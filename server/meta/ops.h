@@ -24,7 +24,7 @@ enum cfs_op_scope {
 	CFS_OP_SCOPE_REFUSED,
 	CFS_OP_SCOPE_ANY, /* it names no inode, or only gives up what the session has */
 	CFS_OP_SCOPE_INODE, /* the body begins with the only inode that it names */
-	CFS_OP_SCOPE_SPECIAL, /* see shard_confine.c */
+	CFS_OP_SCOPE_SPECIAL, /* see confine.c */
 };
 
 typedef int cfs_op_apply_fn(struct cfs_tx *t, const uint8_t *body, uint32_t len);

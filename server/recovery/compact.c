@@ -52,7 +52,7 @@
 
 #include "base/errname.h"
 #include "base/hash.h"
-#include "server/leader/shard_trash.h"
+#include "server/leader/trash.h"
 #include "server/meta/level.h"
 #include "server/meta/repack.h"
 #include "server/meta/staged.h"

@@ -2,7 +2,7 @@
 /* retainer.c - see retainer.h. */
 #include "server/recovery/retainer.h"
 
-#include "server/leader/shard_trash.h"
+#include "server/leader/trash.h"
 
 #define RETENTION_NS (CFS_NSEC_PER_SEC * 86400 * CFS_RETENTION_DAYS)
 #define TICK_NS CFS_NSEC_PER_SEC

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* limits.c - sets and finds quotas. The leader enforces them at admission (shard_quota.c). */
+/* limits.c - sets and finds quotas. The leader enforces them at admission (admit/quota.c). */
 #include "server/meta/volume/volume_i.h"
 
 /* A limit on bytes alone also bounds the metadata of empty files. */

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* trash_expiry.c - the steps that expire and index trash entries. shard_trash.c chooses them. */
+/* trash_expiry.c - the steps that expire and index trash entries. The leader chooses them. */
 #include "server/meta/volume/trash_i.h"
 
 #define LOOKAHEAD 64u /* entries without data that are skipped to find an owner's oldest data */

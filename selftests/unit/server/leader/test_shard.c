@@ -662,7 +662,7 @@ static void test_seek_parts(void **state)
 	assert_int_equal(client_getattr(t->c, ROOT, &a), 0);
 	other = seek_send(t->b, ino, 500, 4); /* takes turns with the first */
 	for (unsigned i = 0; i < 2; i++)
-		seek_next(&s->seek);
+		s->turn_timer.fn(&s->turn_timer);
 	client_no_reply(t->a);
 	assert_int_equal(seek_reply(t->b, other), 700);
 	fake_clock_advance_ms(&t->w->clock, 1);
@@ -671,7 +671,7 @@ static void test_seek_parts(void **state)
 
 	/* cut off behind it meanwhile: the end of the file is a hole, and there is no data */
 	tag = seek_send(t->a, ino, 50, 4);
-	seek_next(&s->seek);
+	s->turn_timer.fn(&s->turn_timer);
 	client_no_reply(t->a);
 	t->w->meta->entry_extents = CFS_META_PURGE_MAX;
 	assert_int_equal(client_call(t->a, CFS_OP_SETATTR, 0, t->buf, body_truncate(t->buf, ino, 150), NULL, 0), 0);

@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "selftests/lib/c/shard_world.h"
-#include "server/leader/shard_volume.h"
+#include "server/leader/volume/volume.h"
 #include "server/meta/meta_i.h"
 
 #include <claudefs/wire_volume.h>

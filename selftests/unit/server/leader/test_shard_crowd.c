@@ -12,7 +12,7 @@
 #include <cmocka.h>
 
 #include "selftests/lib/c/shard_world.h"
-#include "server/leader/shard_i.h"
+#include "server/leader/admit/admit.h"
 
 #include <stdio.h>
 #include <sys/stat.h>

@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "selftests/lib/c/shard_world.h"
-#include "server/leader/shard_i.h"
+#include "server/leader/admit/admit.h"
 
 #include <claudefs/wire_idle.h>
 

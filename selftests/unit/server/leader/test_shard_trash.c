@@ -2,7 +2,7 @@
 /* lane: gate */
 /* Which trash expires when: by elapsed time, when space is short, and at a quota's bound. */
 #include "selftests/lib/c/federation.h"
-#include "server/leader/shard_trash.h"
+#include "server/leader/trash.h"
 #include "server/meta/volume/trash_i.h"
 
 #define DAY_S 86400

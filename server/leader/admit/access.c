@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: MIT
+/* access.c - see access.h. */
+#include "server/leader/admit/access.h"
+
+#include "tls/creds.h"
+
+#include <claudefs/wire_volume.h>
+
+struct shard_sess *access_session(struct cfs_shard *s, const struct shard_conn *c, uint64_t id)
+{
+	const struct cfs_identity *who = c->conn->who;
+	struct shard_sess *sess = id ? sess_find(s, id) : NULL;
+
+	if (!sess || !who)
+		return sess;
+	if (cfs_meta_session_principal(s->p.meta, id) != who->rights.principal)
+		return NULL;
+	sess->rights = who->rights;
+	return sess;
+}
+
+/* The nonce is replicated, so every later leader knows whose session it is. */
+static void stamp_nonce(uint8_t *body, uint32_t len, uint64_t principal)
+{
+	cfs_le64 nonce[2];
+
+	if (len < sizeof(struct cfs_session_open_req))
+		return;
+	memcpy(nonce, body, sizeof(nonce));
+	nonce[1] ^= nonce[0];
+	nonce[0] = cfs_cpu_to_le64(principal);
+	memcpy(body, nonce, sizeof(nonce));
+}
+
+static uint32_t read_only_admit(const struct access_request *r)
+{
+	switch (r->opcode) {
+	case CFS_OP_HEARTBEAT: /* it needs no space grant */
+		memset(r->body, 0, cfs_min((size_t)r->len, sizeof(struct cfs_grant_req)));
+		return 0;
+	case CFS_OP_OPEN:
+		if (r->len < sizeof(struct cfs_open_req))
+			return 0;
+		return cfs_get_le32(r->body + offsetof(struct cfs_open_req, want)) ==
+				       CFS_LEASE_EXCL ?
+			       EROFS :
+			       0;
+	default:
+		return cfs_op_of(r->opcode)->read_only ? 0 : EROFS;
+	}
+}
+
+/* Root on a restricted client is no administrator. */
+static void demote_snapshot_caller(const struct access_request *r)
+{
+	if (r->len < sizeof(cfs_le64) || cfs_ino_slot(cfs_get_le64(r->body)) != CFS_SLOT_SNAPDIR)
+		return;
+	if (r->opcode == CFS_OP_MKNODE && r->len >= sizeof(struct cfs_mknode_req))
+		((struct cfs_mknode_req *)(void *)r->body)->pad =
+			cfs_cpu_to_le32(CFS_SNAP_BY_OWNER);
+	if (r->opcode == CFS_OP_UNLINK && r->len >= sizeof(struct cfs_unlink_req))
+		((struct cfs_unlink_req *)(void *)r->body)->pad[0] = CFS_SNAP_BY_OWNER;
+}
+
+uint32_t access_admit(struct cfs_shard *s, const struct shard_conn *c, struct cfs_msg *msg)
+{
+	const struct access_request r = { .s = s,
+					  .sess = c->sess,
+					  .opcode = cfs_le16_to_cpu(msg->hdr.opcode),
+					  .body = s->in,
+					  .len = cfs_le32_to_cpu(msg->hdr.body_len) };
+	const struct cfs_rights *rights = c->conn->who ? &c->conn->who->rights : NULL;
+	uint32_t status = 0;
+
+	if (!rights || (r.opcode != CFS_OP_SESSION_OPEN && !cfs_rights_restrict(rights)))
+		return 0;
+	if (r.len)
+		memcpy(r.body, msg->body, r.len);
+	msg->body = r.body;
+	if (r.opcode == CFS_OP_SESSION_OPEN) {
+		stamp_nonce(r.body, r.len, rights->principal);
+		return 0;
+	}
+	if ((r.opcode == CFS_OP_QUERY || r.opcode == CFS_OP_CONTROL) &&
+	    r.len >= sizeof(struct cfs_volume_req))
+		((struct cfs_volume_req *)(void *)r.body)->flags &=
+			~cfs_cpu_to_le32(CFS_VOLUME_ADMIN);
+	demote_snapshot_caller(&r);
+	if (rights->read_only)
+		status = read_only_admit(&r);
+	if (!status && rights->dir[0])
+		status = confine_admit(&r);
+	if (!status && rights->root_squash)
+		status = squash_admit(&r);
+	return status;
+}
+
+int access_lease_max(struct cfs_shard *s, struct shard_sess *sess, const struct cfs_attr *attr)
+{
+	if (!confine_covers(s, sess, cfs_le64_to_cpu(attr->ino)))
+		return -1;
+	if (sess->rights.read_only || cfs_ino_is_view(cfs_le64_to_cpu(attr->ino)) ||
+	    (sess->rights.root_squash && !squash_may_write(s, attr)))
+		return CFS_LEASE_SHARED;
+	return CFS_LEASE_EXCL;
+}
+
+static bool stores(struct cfs_meta *meta, const struct cfs_access_req *req)
+{
+	const uint64_t off = cfs_le64_to_cpu(req->pos.off);
+	struct cfs_extent extent;
+
+	return off < CFS_FILE_SIZE_MAX &&
+	       cfs_meta_file_extents(meta, cfs_le64_to_cpu(req->pos.ino), off, &extent, 1) == 1 &&
+	       !(cfs_le32_to_cpu(extent.flags) & CFS_EXT_UNWRITTEN) &&
+	       extent.oid.owner == req->oid.owner && extent.oid.seq == req->oid.seq;
+}
+
+uint32_t cfs_shard_access(struct cfs_shard *s, const struct cfs_access_req *req)
+{
+	const uint64_t ino = cfs_le64_to_cpu(req->pos.ino);
+	struct shard_sess *sess = sess_find(s, cfs_le64_to_cpu(req->session));
+	struct cfs_attr attr;
+
+	if (!s->ready)
+		return CFS_E_GRACE;
+	if (!sess ||
+	    cfs_meta_session_principal(s->p.meta, sess->id) != cfs_le64_to_cpu(req->principal))
+		return CFS_E_BADSESSION;
+	if (!ino)
+		return 0;
+	if (!confine_covers_for(s, sess, req->dir, ino))
+		return s->grace && !sess->reclaimed ? CFS_E_GRACE : CFS_E_NOOBJECT;
+	if (cfs_le32_to_cpu(req->flags) & CFS_ACCESS_ROOT_SQUASH &&
+	    (cfs_meta_getattr(s->p.meta, ino, &attr) || !squash_may_read(s, &attr)))
+		return CFS_E_NOOBJECT;
+	return stores(s->p.meta, req) ? 0 : CFS_E_NOOBJECT;
+}

@@ -1,0 +1,712 @@
+// SPDX-License-Identifier: MIT
+/*
+ * quota.c - exact quotas, enforced at admission so that nothing accepted fails later.
+ *
+ *   room = limit - committed usage - holds
+ *
+ * A hold is room promised to a request that is in the log, or to the writer of a file: its allowance,
+ * the part of its ceiling that is not committed yet. A shortage that only holds cause is never final.
+ * The writers are asked to give back what they do not need, and the request is repeated.
+ *
+ * A credit is a hold for a session's future intents. It stays whole until it is replaced or ended,
+ * so what those intents create counts twice meanwhile. Its holder may have removed files too, so no
+ * shortage is final while a credit exists.
+ */
+#include "server/leader/admit/access.h"
+
+#define EXTRA_MIN (64 * CFS_KIB) /* an allowance doubles with the file, between these two */
+#define EXTRA_MAX (64 * CFS_MIB)
+#define EXTRA_DIVISOR 16u /* and takes at most this part of the room */
+#define TRIMS_MAX 256u /* sent for one attempt */
+#define SHORTAGE_NS (2 * CFS_NSEC_PER_SEC) /* without an attempt, a session's shortage is over */
+#define OVERDRAFT_MAX (2 * (int64_t)CFS_RESERVE_INODES) /* twice what a new leader can inherit */
+
+/* The holds on one limit. */
+struct pool {
+	struct cfs_hnode node;
+	enum cfs_limit_kind kind;
+	uint64_t volume, id;
+	uint64_t bytes, inodes;
+	struct cfs_list shares; /* those of credits first */
+};
+
+struct share {
+	struct cfs_list link;
+	struct pool *pool;
+	struct shard_hold *hold;
+};
+
+struct shard_hold {
+	struct shard_hold *next; /* of the same request */
+	struct allowance *allowance; /* this or the next, or else it is a request's */
+	struct shard_sess *creditor;
+	uint64_t bytes, inodes;
+	unsigned n_shares;
+	struct share shares[];
+};
+
+struct allowance {
+	struct cfs_hnode node;
+	struct cfs_list link;
+	struct shard_sess *sess;
+	uint64_t ino, ceiling, alloc;
+	struct shard_hold *hold; /* NULL if nothing is outstanding */
+	uint64_t exact_ns; /* when the writer last needed all of it */
+	uint64_t trim_tag; /* of the CB_ASK that is under way, or 0 */
+	bool shrinking; /* `alloc` falls without a request */
+};
+
+struct shard_credits {
+	struct shard_hold *holds[CFS_CREDIT_SLOTS];
+};
+
+struct shard_quota {
+	struct cfs_htable pools, allowances;
+	struct cfs_list all; /* allowances */
+	struct cfs_limit *limits; /* of the account that was looked up last */
+	unsigned n_limits, cap_limits;
+	uint64_t barriers; /* passed so far; each may have added or lowered a limit */
+};
+
+static uint64_t minus(uint64_t a, uint64_t b)
+{
+	return a > b ? a - b : 0;
+}
+
+/* ---- pools and holds ---- */
+
+static bool load_limits(struct cfs_shard *s, const struct cfs_account *account)
+{
+	struct shard_quota *q = s->quota;
+	int n = cfs_meta_limits(s->p.meta, account, q->limits, q->cap_limits);
+
+	if (n > (int)q->cap_limits) {
+		struct cfs_limit *more = reallocarray(q->limits, (size_t)n, sizeof(*more));
+
+		if (!more)
+			return false;
+		q->limits = more;
+		q->cap_limits = (unsigned)n;
+		n = cfs_meta_limits(s->p.meta, account, q->limits, q->cap_limits);
+	}
+	q->n_limits = n > 0 ? (unsigned)n : 0;
+	return n >= 0;
+}
+
+static uint64_t limit_hash(const struct cfs_limit *limit)
+{
+	return cfs_hash_u64(cfs_hash_u64(limit->volume) + limit->id * 4 + limit->kind);
+}
+
+static struct pool *pool_find(const struct shard_quota *q, const struct cfs_limit *limit)
+{
+	const uint64_t hash = limit_hash(limit);
+	struct pool *p;
+
+	cfs_htable_for_key(p, &q->pools, hash, node)
+		if (p->kind == limit->kind && p->volume == limit->volume && p->id == limit->id)
+			return p;
+	return NULL;
+}
+
+static struct pool *pool_get(struct shard_quota *q, const struct cfs_limit *limit)
+{
+	struct pool *p = pool_find(q, limit);
+
+	if (p || !(p = malloc(sizeof(*p))))
+		return p;
+	*p = (struct pool){ .kind = limit->kind, .volume = limit->volume, .id = limit->id };
+	cfs_list_init(&p->shares);
+	cfs_htable_add(&q->pools, &p->node, limit_hash(limit));
+	return p;
+}
+
+static void hold_resize(struct shard_hold *h, uint64_t bytes, uint64_t inodes)
+{
+	for (unsigned i = 0; i < h->n_shares; i++) {
+		h->shares[i].pool->bytes += bytes - h->bytes;
+		h->shares[i].pool->inodes += inodes - h->inodes;
+	}
+	h->bytes = bytes;
+	h->inodes = inodes;
+}
+
+static void hold_free(struct shard_quota *q, struct shard_hold *h)
+{
+	if (!h)
+		return;
+	hold_resize(h, 0, 0);
+	for (unsigned i = 0; i < h->n_shares; i++) {
+		struct pool *p = h->shares[i].pool;
+
+		cfs_list_del(&h->shares[i].link);
+		if (cfs_list_empty(&p->shares)) {
+			cfs_htable_del(&q->pools, &p->node);
+			free(p);
+		}
+	}
+	free(h);
+}
+
+/* On the limits that were loaded last. */
+static struct shard_hold *hold_new(struct shard_quota *q, uint64_t bytes, uint64_t inodes)
+{
+	struct shard_hold *h = calloc(1, sizeof(*h) + q->n_limits * sizeof(h->shares[0]));
+
+	while (h && h->n_shares < q->n_limits) {
+		struct share *share = &h->shares[h->n_shares];
+
+		share->hold = h;
+		share->pool = pool_get(q, &q->limits[h->n_shares]);
+		if (!share->pool) {
+			hold_free(q, h);
+			return NULL;
+		}
+		cfs_list_add_tail(&share->pool->shares, &share->link);
+		h->n_shares++;
+	}
+	if (h)
+		hold_resize(h, bytes, inodes);
+	return h;
+}
+
+/* ---- allowances ---- */
+
+static struct allowance *allowance_find(const struct shard_quota *q, uint64_t ino)
+{
+	return cfs_htable_find(&q->allowances, ino, struct allowance, node);
+}
+
+static void allowance_free(struct shard_quota *q, struct allowance *a)
+{
+	hold_free(q, a->hold);
+	cfs_htable_del(&q->allowances, &a->node);
+	cfs_list_del(&a->link);
+	free(a);
+}
+
+static void lease_ended(struct cfs_leases *leases, uint64_t ino)
+{
+	struct shard_quota *q = cfs_container_of(leases, struct cfs_shard, leases)->quota;
+	struct allowance *a = allowance_find(q, ino);
+
+	if (a)
+		allowance_free(q, a);
+}
+
+/* Brings the hold up to date with the ceiling, the file, and the limits above it. */
+static bool allowance_update(struct cfs_shard *s, struct allowance *a)
+{
+	struct shard_quota *q = s->quota;
+	struct shard_hold *hold = NULL;
+	struct cfs_demand file;
+
+	if (cfs_meta_account(s->p.meta, a->ino, &file)) {
+		a->alloc = file.alloc;
+		a->shrinking = cfs_meta_shrinks(s->p.meta, a->ino);
+	} else {
+		a->alloc = a->ceiling;
+	}
+	if (a->ceiling > a->alloc) {
+		hold = load_limits(s, &file.account) ? hold_new(q, a->ceiling - a->alloc, 0) : NULL;
+		if (!hold)
+			return false;
+		hold->allowance = a;
+	}
+	hold_free(q, a->hold);
+	a->hold = hold;
+	return true;
+}
+
+static bool allowance_raise(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino,
+			    uint64_t ceiling, bool exact)
+{
+	struct shard_quota *q = s->quota;
+	struct allowance *a = allowance_find(q, ino);
+
+	if (!a) {
+		a = malloc(sizeof(*a));
+		if (!a)
+			return false;
+		*a = (struct allowance){ .sess = sess, .ino = ino };
+		cfs_htable_add(&q->allowances, &a->node, ino);
+		cfs_list_add_tail(&q->all, &a->link);
+	}
+	a->exact_ns = exact && ceiling >= a->ceiling ? s->now_ns : 0;
+	a->ceiling = cfs_max(a->ceiling, ceiling);
+	return allowance_update(s, a);
+}
+
+void quota_drop_credits(struct cfs_shard *s, struct shard_sess *sess)
+{
+	for (unsigned i = 0; sess->credits && i < CFS_CREDIT_SLOTS; i++)
+		hold_free(s->quota, sess->credits->holds[i]);
+	free(sess->credits);
+	sess->credits = NULL;
+	sess->credits_trim_tag = 0;
+	sess->credit_balance = cfs_min(sess->credit_balance, (int64_t)0);
+}
+
+void quota_trimmed(struct cfs_shard *s, const struct shard_brk *b, const struct cfs_ask_rep *rep)
+{
+	struct allowance *a = allowance_find(s->quota, b->ask_ino);
+
+	if (b->tag == b->sess->credits_trim_tag)
+		quota_drop_credits(s, b->sess);
+	if (!a || a->trim_tag != b->tag)
+		return;
+	a->trim_tag = 0;
+	a->exact_ns = b->sent_ns;
+	a->ceiling = cfs_min(a->ceiling, rep->known ? cfs_le64_to_cpu(rep->alloc) : 0);
+	(void)allowance_update(s, a);
+}
+
+/* ---- deciding ---- */
+
+/* Whether the pool's holds may yet shrink. Asks the writers that have not answered since @since_ns. */
+static bool relieve(struct cfs_shard *s, const struct pool *pool, uint64_t self, uint64_t since_ns)
+{
+	unsigned pending = 0;
+	struct cfs_list *pos;
+
+	cfs_list_for_each(pos, &pool->shares) {
+		struct allowance *a = cfs_list_entry(pos, struct share, link)->hold->allowance;
+
+		if (a && (a->ino == self || (!a->trim_tag && a->exact_ns >= since_ns)))
+			continue;
+		if (a && !a->trim_tag)
+			a->trim_tag = trim_send(s, a->sess, a->ino);
+		if (++pending == TRIMS_MAX)
+			break;
+	}
+	return pending;
+}
+
+/* Whether the pool has credits. Asks their holders to end them. */
+static bool end_credits(struct cfs_shard *s, const struct pool *pool)
+{
+	unsigned n = 0;
+	struct cfs_list *pos;
+
+	cfs_list_for_each(pos, &pool->shares) {
+		struct shard_sess *sess = cfs_list_entry(pos, struct share, link)->hold->creditor;
+
+		if (!sess || n++ == TRIMS_MAX)
+			break;
+		if (!sess->credits_trim_tag)
+			sess->credits_trim_tag = trim_send(s, sess, CFS_CREDITS_INO);
+	}
+	return n;
+}
+
+static uint32_t shortage(struct cfs_shard *s, struct shard_sess *sess,
+			 const struct cfs_limit *limit, const struct cfs_demand *d,
+			 bool lacks_bytes)
+{
+	const struct cfs_volumes_state *state = cfs_meta_volumes(s->p.meta);
+	const struct pool *pool = pool_find(s->quota, limit);
+	const struct cfs_usage *u = &limit->usage;
+	struct shard_shortage *wait = &sess->shortage;
+	const bool only_held =
+		lacks_bytes ? u->bytes <= u->limit_bytes && d->bytes <= u->limit_bytes - u->bytes :
+			      u->inodes + d->inodes <= u->limit_inodes;
+	/* A removal is about to give room back. A clone may keep it for as long as it is polled. */
+	bool again = limit->changing && !d->verify && state->jobs > state->clones;
+
+	if (wait->limit != limit_hash(limit) || s->now_ns - wait->last_ns > SHORTAGE_NS)
+		*wait = (struct shard_shortage){ .limit = limit_hash(limit),
+						 .since_ns = s->now_ns };
+	wait->last_ns = s->now_ns;
+	again |= pool && end_credits(s, pool);
+	if (only_held && pool)
+		again |= !lacks_bytes || relieve(s, pool, d->ino, wait->since_ns);
+	if (!again)
+		wait->limit = 0;
+	return again ? CFS_E_GRACE : EDQUOT;
+}
+
+static bool exceeds(uint64_t limit, uint64_t used, uint64_t more, bool verify)
+{
+	return limit && (verify ? used > limit : more > minus(limit, used));
+}
+
+/* Loads the demand's limits. *ret_room: the bytes that would be left under the tightest. */
+static uint32_t decide(struct cfs_shard *s, struct shard_sess *sess, const struct cfs_demand *d,
+		       uint64_t *ret_room)
+{
+	const struct shard_quota *q = s->quota;
+
+	*ret_room = UINT64_MAX;
+	if (!load_limits(s, &d->account))
+		return CFS_E_GRACE;
+	for (const struct cfs_limit *limit = q->limits; limit < q->limits + q->n_limits; limit++) {
+		const struct pool *pool = pool_find(q, limit);
+		const struct cfs_usage *u = &limit->usage;
+		const uint64_t bytes = u->bytes + (pool ? pool->bytes : 0);
+
+		if (exceeds(u->limit_bytes, bytes, d->bytes, d->verify))
+			return shortage(s, sess, limit, d, true);
+		if (exceeds(u->limit_inodes, u->inodes + (pool ? pool->inodes : 0), d->inodes,
+			    d->verify))
+			return shortage(s, sess, limit, d, false);
+		if (u->limit_bytes)
+			*ret_room = cfs_min(*ret_room, minus(u->limit_bytes, bytes + d->bytes));
+	}
+	for (unsigned i = 0; i < q->n_limits; i++)
+		if (sess->shortage.limit == limit_hash(&q->limits[i]))
+			sess->shortage.limit = 0;
+	return 0;
+}
+
+/* ---- leases ---- */
+
+uint32_t quota_policy(struct cfs_shard *s, uint64_t ino)
+{
+	return barrier_covers(s, ino, true) ? CFS_V_LIMITED | CFS_V_TRASH :
+					      cfs_meta_policy(s->p.meta, ino);
+}
+
+static struct cfs_lease *written_by(struct cfs_shard *s, const struct shard_sess *sess,
+				    uint64_t ino)
+{
+	struct cfs_lease *l = cfs_lease_get(&s->leases, &sess->leases, ino);
+
+	return l && l->mode == CFS_LEASE_EXCL && !l->obj->dir ? l : NULL;
+}
+
+uint32_t quota_lease_bits(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino)
+{
+	struct cfs_lease *l = written_by(s, sess, ino);
+
+	if (l && !l->told) {
+		l->told = true;
+		l->policy = (uint8_t)quota_policy(s, ino);
+	}
+	return l ? l->policy : 0;
+}
+
+/* ---- credits ---- */
+
+void quota_intent_applied(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino)
+{
+	struct cfs_lease *l = written_by(s, sess, ino);
+	struct cfs_demand d;
+	const bool limited = cfs_meta_volumes(s->p.meta)->limits &&
+			     cfs_meta_account(s->p.meta, ino, &d) && load_limits(s, &d.account) &&
+			     s->quota->n_limits;
+
+	sess->credit_balance -= limited;
+	if (!l)
+		return;
+	l->told = true;
+	l->policy = cfs_meta_policy(s->p.meta, ino) & CFS_V_TRASH;
+	if (limited && allowance_raise(s, sess, ino, CFS_CREDIT_BYTES, false))
+		l->policy |= CFS_V_LIMITED;
+}
+
+bool quota_is_overdrawn(const struct shard_sess *sess)
+{
+	return sess->credit_balance < -OVERDRAFT_MAX;
+}
+
+uint64_t quota_scope(struct cfs_shard *s, uint64_t dir)
+{
+	const struct shard_quota *q = s->quota;
+	uint64_t scope = cfs_hash_u64(q->barriers);
+	struct cfs_demand d;
+
+	if (!cfs_meta_account(s->p.meta, dir, &d) || !load_limits(s, &d.account))
+		return 0;
+	scope = cfs_hash_u64(scope ^ d.account.volume);
+	for (unsigned i = 0; i < q->n_limits; i++)
+		scope = cfs_hash_u64(scope ^ limit_hash(&q->limits[i]));
+	return scope | 1;
+}
+
+static uint64_t credit_units(struct cfs_shard *s, const struct cfs_limit *limit)
+{
+	const struct pool *pool = pool_find(s->quota, limit);
+	const struct cfs_usage *u = &limit->usage;
+	const uint64_t bytes = minus(u->limit_bytes, u->bytes + (pool ? pool->bytes : 0));
+	const uint64_t inodes = minus(u->limit_inodes, u->inodes + (pool ? pool->inodes : 0));
+	const uint64_t by_bytes =
+		u->limit_bytes ? bytes / EXTRA_DIVISOR / CFS_CREDIT_BYTES : CFS_CREDIT_MAX;
+
+	/* Most of the room may be held for small files that were closed long ago. */
+	if (pool && by_bytes < TRIMS_MAX && pool->bytes > bytes / 2)
+		relieve(s, pool, 0, 1);
+	return cfs_min(by_bytes, u->limit_inodes ? inodes / EXTRA_DIVISOR : CFS_CREDIT_MAX);
+}
+
+uint32_t quota_credit(struct cfs_shard *s, struct shard_sess *sess,
+		      const struct cfs_delegate_req *req, uint32_t *ret_units)
+{
+	struct shard_quota *q = s->quota;
+	uint64_t units = CFS_CREDIT_MAX;
+	struct shard_hold **slot, *hold;
+	struct cfs_demand d;
+
+	if (!sess->credits)
+		sess->credits = calloc(1, sizeof(*sess->credits));
+	if (!sess->credits || sess->credits_trim_tag ||
+	    !cfs_meta_account(s->p.meta, cfs_le64_to_cpu(req->dir), &d))
+		return EBUSY;
+	slot = &sess->credits->holds[cfs_le32_to_cpu(req->slot)];
+	hold_free(q, *slot);
+	*slot = NULL;
+	d.account.uid = cfs_le32_to_cpu(req->uid);
+	d.account.gid = cfs_le32_to_cpu(req->gid);
+	if (!load_limits(s, &d.account))
+		return EBUSY;
+	for (unsigned i = 0; i < q->n_limits; i++) {
+		const uint64_t most = credit_units(s, &q->limits[i]);
+
+		units = cfs_min(units, most);
+	}
+	hold = units ? hold_new(q, units * CFS_CREDIT_BYTES, units) : NULL;
+	*ret_units = hold ? (uint32_t)units : 0;
+	if (!hold)
+		return 0;
+	hold->creditor = sess;
+	for (struct share *share = hold->shares; share < hold->shares + hold->n_shares; share++) {
+		cfs_list_del(&share->link);
+		cfs_list_add_head(&share->pool->shares, &share->link);
+	}
+	*slot = hold;
+	sess->credit_balance = cfs_min(sess->credit_balance + (int64_t)units,
+				       (int64_t)CFS_CREDIT_SLOTS * CFS_CREDIT_MAX);
+	return 0;
+}
+
+/* ---- allowance requests ---- */
+
+static uint32_t grant(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino, uint64_t need,
+		      uint64_t *ret_ceiling)
+{
+	const struct allowance *a = allowance_find(s->quota, ino);
+	const bool changing = barrier_covers(s, ino, true);
+	struct cfs_demand d;
+	uint64_t room, extra;
+	uint32_t status;
+
+	if (!written_by(s, sess, ino) || !cfs_meta_account(s->p.meta, ino, &d))
+		return ESTALE;
+	if (a && a->trim_tag)
+		return EAGAIN;
+	d.bytes = minus(need, cfs_max(d.alloc, a ? a->ceiling : 0));
+	status = decide(s, sess, &d, &room);
+	if (status)
+		return status == CFS_E_GRACE ? EAGAIN : status;
+	extra = cfs_min(cfs_min(cfs_max(need, EXTRA_MIN), EXTRA_MAX), room / EXTRA_DIVISOR);
+	extra = changing ? 0 : cfs_align_down(extra, CFS_ALLOC_BLOCK);
+	*ret_ceiling = need + extra;
+	return allowance_raise(s, sess, ino, *ret_ceiling, !extra) ? 0 : EAGAIN;
+}
+
+void quota_request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
+{
+	struct cfs_allowance_req req;
+	uint32_t status = CFS_E_PROTO;
+	uint64_t ceiling = 0;
+
+	if (cfs_le32_to_cpu(msg->hdr.body_len) == sizeof(req)) {
+		memcpy(&req, msg->body, sizeof(req));
+		status = cfs_le64_to_cpu(req.need) > 2 * CFS_FILE_SIZE_MAX ?
+				 EDQUOT :
+				 grant(s, c->sess, cfs_le64_to_cpu(req.ino),
+				       cfs_le64_to_cpu(req.need), &ceiling);
+	}
+	shard_reply_hdr(s, c, &msg->hdr, status,
+			&(struct cfs_allowance_rep){ cfs_cpu_to_le64(ceiling) },
+			status ? 0 : sizeof(struct cfs_allowance_rep));
+}
+
+/*
+ * What can still be reclaimed under the loaded limits. The usage does not count, because it can grow
+ * past a promise: through a clone, a hard link, or a limit that is lowered. Only a false claim is cut.
+ */
+static uint64_t claimable(const struct shard_quota *q)
+{
+	uint64_t room = UINT64_MAX;
+
+	for (const struct cfs_limit *limit = q->limits; limit < q->limits + q->n_limits; limit++) {
+		const struct pool *pool = pool_find(q, limit);
+		const uint64_t most = cfs_max(limit->usage.limit_bytes, EXTRA_MAX);
+
+		if (limit->usage.limit_bytes)
+			room = cfs_min(room, minus(most, pool ? pool->bytes : 0));
+	}
+	return room;
+}
+
+void quota_reclaim(struct cfs_shard *s, struct shard_sess *sess, const struct cfs_lease_item *item)
+{
+	const uint64_t ino = cfs_le64_to_cpu(item->ino);
+	const struct allowance *a = allowance_find(s->quota, ino);
+	cfs_le64 blocks = 0;
+	struct cfs_demand d;
+	uint64_t have;
+
+	memcpy(&blocks, item->pad, sizeof(item->pad));
+	if (!(quota_lease_bits(s, sess, ino) & CFS_V_LIMITED) || !blocks ||
+	    !cfs_meta_account(s->p.meta, ino, &d) || !load_limits(s, &d.account))
+		return;
+	have = cfs_max(d.alloc, a ? a->ceiling : 0);
+	(void)allowance_raise(s, sess, ino,
+			      have + cfs_min(minus(cfs_le64_to_cpu(blocks) * CFS_ALLOC_BLOCK, have),
+					     claimable(s->quota)),
+			      false);
+}
+
+/* ---- requests ---- */
+
+static uint32_t admit(struct cfs_shard *s, struct shard_op *op, const struct cfs_demand *d)
+{
+	struct shard_hold *hold;
+	uint64_t room;
+	const uint32_t status = decide(s, op->sess, d, &room);
+
+	if (status || !s->quota->n_limits)
+		return status;
+	hold = hold_new(s->quota, d->bytes, d->inodes);
+	if (!hold)
+		return CFS_E_GRACE;
+	hold->next = op->holds;
+	op->holds = hold;
+	return 0;
+}
+
+/* Items for one file are not added up, so only the first can use its allowance. */
+static bool is_repeated(const struct shard_op *op, const struct shard_commit *item)
+{
+	struct shard_commit c;
+
+	for (commit_first(&c, op); commit_next(&c) && c.at < item->at;)
+		if (c.item.ino == item->item.ino)
+			return true;
+	return false;
+}
+
+static uint32_t admit_commit(struct cfs_shard *s, struct shard_op *op)
+{
+	struct shard_commit c;
+	struct cfs_demand d;
+	uint32_t status = 0;
+
+	for (commit_first(&c, op); !status && commit_next(&c);) {
+		const uint64_t ino = cfs_le64_to_cpu(c.item.ino);
+		const struct cfs_lease *l = written_by(s, op->sess, ino);
+		const struct allowance *a = l ? allowance_find(s->quota, ino) : NULL;
+
+		/* The writer has not been told of any limit, and has accepted the data. */
+		if ((l && l->told && !(l->policy & CFS_V_LIMITED)) ||
+		    !cfs_meta_commit_demand(s->p.meta, &c.item, c.extents, &d))
+			continue;
+		if (a && !is_repeated(op, &c))
+			d.bytes = minus(d.bytes, minus(a->ceiling, d.alloc));
+		if (d.bytes)
+			status = admit(s, op, &d);
+	}
+	return status == EDQUOT && !op->sess->knows_volumes ? ENOSPC : status;
+}
+
+uint32_t quota_admit(struct cfs_shard *s, struct shard_op *op)
+{
+	struct cfs_demand d;
+
+	if (!cfs_meta_volumes(s->p.meta)->limits)
+		return 0;
+	if (op->opcode == CFS_OP_COMMIT)
+		return admit_commit(s, op);
+	return cfs_meta_demand(s->p.meta, op->opcode, op->body, op->len, &d) ? admit(s, op, &d) : 0;
+}
+
+void quota_op_done(struct cfs_shard *s, struct shard_op *op)
+{
+	while (op->holds) {
+		struct shard_hold *hold = op->holds;
+
+		op->holds = hold->next;
+		hold_free(s->quota, hold);
+	}
+}
+
+void quota_applied(struct cfs_shard *s, const struct shard_op *op)
+{
+	struct shard_quota *q = s->quota;
+	struct cfs_list *pos;
+
+	for (unsigned i = 0; q->allowances.n && i < op->n_keys; i++) {
+		struct allowance *a = allowance_find(q, op->keys[i].key->ino);
+		struct cfs_demand file;
+
+		/* Growth by any other request has had its own hold, and leaves the writer's room. */
+		if (a && op->opcode != CFS_OP_COMMIT && cfs_meta_account(s->p.meta, a->ino, &file))
+			a->ceiling += minus(file.alloc, a->alloc);
+		if (a)
+			(void)allowance_update(s, a);
+	}
+	if (op->opcode != CFS_LOG_PURGE && !(op->opcode == CFS_OP_CONTROL && op->barrier))
+		return;
+	q->barriers += op->opcode == CFS_OP_CONTROL;
+	cfs_list_for_each(pos, &q->all) {
+		struct allowance *a = cfs_list_entry(pos, struct allowance, link);
+
+		if (op->opcode == CFS_LOG_PURGE ? a->shrinking : a->hold != NULL)
+			(void)allowance_update(s, a);
+	}
+}
+
+/* ---- statfs ---- */
+
+void quota_statfs(struct cfs_shard *s, uint64_t ino, struct cfs_statfs_rep *rep)
+{
+	const struct shard_quota *q = s->quota;
+	const uint64_t cluster_free = cfs_le64_to_cpu(rep->free_bytes);
+	uint64_t bytes_left = UINT64_MAX, inodes_left = UINT64_MAX;
+	struct cfs_demand d;
+
+	if (!cfs_meta_account(s->p.meta, cfs_ino_live(ino), &d))
+		return;
+	d.account.uid = d.account.gid = CFS_NO_OWNER;
+	for (unsigned i = 0, n = load_limits(s, &d.account) ? q->n_limits : 0; i < n; i++) {
+		const struct cfs_usage *u = &q->limits[i].usage;
+
+		if (u->limit_bytes && minus(u->limit_bytes, u->bytes) < bytes_left) {
+			bytes_left = minus(u->limit_bytes, u->bytes);
+			/* df takes the size minus the free space for the usage. */
+			const uint64_t available = cfs_min(bytes_left, cluster_free);
+
+			rep->total_bytes = cfs_cpu_to_le64(u->bytes + available);
+			rep->free_bytes = cfs_cpu_to_le64(available);
+		}
+		if (u->limit_inodes && minus(u->limit_inodes, u->inodes) < inodes_left) {
+			inodes_left = minus(u->limit_inodes, u->inodes);
+			rep->files = cfs_cpu_to_le64(u->inodes);
+			rep->files_free = cfs_cpu_to_le64(inodes_left);
+		}
+	}
+}
+
+int quota_init(struct cfs_shard *s)
+{
+	struct shard_quota *q = calloc(1, sizeof(*q));
+
+	s->quota = q;
+	if (!q)
+		return -ENOMEM;
+	cfs_list_init(&q->all);
+	s->leases.exclusive_ended = lease_ended;
+	return 0;
+}
+
+void quota_free(struct cfs_shard *s)
+{
+	if (!s->quota)
+		return;
+	CFS_ASSERT(!s->quota->pools.n && !s->quota->allowances.n);
+	cfs_htable_free(&s->quota->pools);
+	cfs_htable_free(&s->quota->allowances);
+	free(s->quota->limits);
+	free(s->quota);
+}

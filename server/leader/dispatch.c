@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: MIT
+/* dispatch.c - checks a client's message, and answers it or starts a request. */
+#include "server/leader/pipeline.h"
+
+static bool is_lock_cancel(const struct cfs_msg *msg)
+{
+	return cfs_le16_to_cpu(msg->hdr.opcode) == CFS_OP_LOCK &&
+	       cfs_le32_to_cpu(msg->hdr.body_len) == sizeof(struct cfs_lock_req) &&
+	       ((const struct cfs_lock_req *)msg->body)->kind == CFS_LOCK_CANCEL;
+}
+
+/* The session of the connection, if the message names that one and it is not ending. */
+static struct shard_sess *msg_session(struct cfs_shard *s, struct shard_conn *c,
+				      const struct cfs_msg *msg)
+{
+	uint64_t id = cfs_le64_to_cpu(msg->hdr.session);
+	struct shard_sess *sess;
+
+	if (!c->sess && id) {
+		sess = access_session(s, c, id);
+		if (sess)
+			sess_bind(s, sess, c);
+	}
+	return c->sess && c->sess->id == id && !c->sess->fencing ? c->sess : NULL;
+}
+
+/*
+ * A session that has missed the grace period still trusts leases that have ended. A new grant would
+ * make its RECLAIM confirm them, and with them its outdated cache.
+ */
+static bool must_reclaim(const struct shard_conn *c)
+{
+	return c->resumes && c->sess && !c->sess->reclaimed;
+}
+
+/* Why the shard or the session cannot take the request now, or 0. */
+static uint32_t find_refusal(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
+{
+	const uint16_t opcode = cfs_le16_to_cpu(msg->hdr.opcode);
+
+	if (!s->leader)
+		return CFS_E_NOTLEADER;
+	if (!s->ready)
+		return CFS_E_GRACE;
+	if (opcode != CFS_OP_SESSION_OPEN && !msg_session(s, c, msg))
+		return CFS_E_BADSESSION;
+	if (!cfs_op_of(opcode)->in_grace && (s->grace || must_reclaim(c)))
+		return CFS_E_GRACE;
+	if (opcode == CFS_OP_MKNODE && share_delays_open(s, c->sess))
+		return CFS_E_GRACE;
+	return opcode == CFS_OP_SESSION_OPEN ? 0 : silence_admit(s, c, opcode);
+}
+
+/* A @denial of its access is the answer unless the mutation is a repetition. */
+static void start_mutation(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg,
+			   uint32_t denial)
+{
+	const uint16_t opcode = cfs_le16_to_cpu(msg->hdr.opcode);
+	const bool has_slot = opcode != CFS_OP_SESSION_OPEN && opcode != CFS_OP_SESSION_CLOSE;
+	struct shard_op *op;
+
+	if (has_slot && !reply_slot_is_free(s, c, msg))
+		return;
+	op = request_new(s, c, &msg->hdr, msg->body);
+	if (!op)
+		return;
+	if (has_slot) {
+		op->slot = cfs_le32_to_cpu(op->hdr.slot);
+		c->sess->slots[op->slot].op = op;
+	} else {
+		op->hdr.slot = cfs_cpu_to_le32(CFS_SLOT_NONE);
+	}
+	if (opcode == CFS_OP_COMMIT && !denial)
+		break_alive(s, c->sess);
+	pipeline_start(s, op, denial);
+}
+
+/* Most reads need not wait, and never get a request object. */
+static void start_read(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg,
+		       const struct route *route)
+{
+	struct shard_op *op;
+
+	if (route->stages & IN(READ) && read_at_once(s, c, msg))
+		return;
+	op = request_new(s, c, &msg->hdr, msg->body);
+	if (op)
+		pipeline_start(s, op, 0);
+}
+
+static void route_request(struct cfs_shard *s, struct shard_conn *c, struct cfs_msg *msg)
+{
+	const uint16_t opcode = cfs_le16_to_cpu(msg->hdr.opcode);
+	const struct route *route = route_of(opcode);
+	const uint32_t denial = access_admit(s, c, msg);
+
+	if (is_lock_cancel(msg))
+		lock_cancel(s, c, msg);
+	else if (cfs_op_mutates(opcode))
+		start_mutation(s, c, msg, denial);
+	else if (denial)
+		shard_reply_hdr(s, c, &msg->hdr, denial, NULL, 0);
+	else if (route->serve)
+		route->serve(s, c, msg);
+	else if (cfs_op_of(opcode)->kind == CFS_OP_KIND_READ)
+		start_read(s, c, msg, route);
+	else
+		shard_reply_hdr(s, c, &msg->hdr, CFS_E_PROTO, NULL, 0);
+}
+
+void dispatch_request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
+{
+	const uint16_t opcode = cfs_le16_to_cpu(msg->hdr.opcode);
+	struct cfs_msg copy = *msg; /* The check of its access may rewrite the body. */
+	uint32_t refusal;
+
+	if (c->outdated) {
+		cfs_conn_close(c->conn);
+		return;
+	}
+	if (sess_idle_report(s, c, msg) || sess_stall_report(s, c, msg) ||
+	    silence_leaving(s, c, msg))
+		return;
+	refusal = find_refusal(s, c, msg);
+	if (refusal) {
+		shard_reply_hdr(s, c, &msg->hdr, refusal, NULL, 0);
+		return;
+	}
+	s->st.requests++;
+	if (opcode != CFS_OP_HEARTBEAT && !cfs_op_mutates(opcode))
+		s->request_ns = s->now_ns;
+	route_request(s, c, &copy);
+}

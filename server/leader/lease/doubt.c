@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: MIT
+/* doubt.c - what recalls and snapshots do about silent sessions (docs/internals/silence.md). */
+#include "server/leader/lease/scope.h"
+
+void revoke_schedule(struct cfs_shard *s, struct shard_sess *sess)
+{
+	if (sess->silence.standing == CFS_STANDING_SILENT &&
+	    cfs_list_empty(&sess->silence.due_link))
+		cfs_list_add_tail(&s->silent_due, &sess->silence.due_link);
+}
+
+static bool doubts_volume(const struct shard_silence *silence, uint64_t volume)
+{
+	if (silence->n_volumes > SILENCE_VOLUMES_MAX)
+		return true;
+	for (uint32_t i = 0; i < silence->n_volumes; i++)
+		if (silence->volumes[i] == volume)
+			return true;
+	return false;
+}
+
+void revoke_note_doubt(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino)
+{
+	const uint64_t volume = ino ? cfs_meta_volume_of(s->p.meta, ino) : 0;
+	struct shard_silence *silence = &sess->silence;
+
+	if (doubts_volume(silence, volume))
+		return;
+	if (!silence->n_volumes)
+		cfs_list_add_tail(&s->doubted, &silence->doubt_link);
+	if (volume && silence->n_volumes < SILENCE_VOLUMES_MAX)
+		silence->volumes[silence->n_volumes++] = volume;
+	else
+		silence->n_volumes = SILENCE_VOLUMES_MAX + 1;
+}
+
+bool revoke_has_doubt(struct cfs_shard *s, uint64_t ino)
+{
+	const uint64_t volume = cfs_meta_volume_of(s->p.meta, ino);
+	const struct cfs_list *pos;
+
+	cfs_list_for_each(pos, &s->doubted)
+		if (doubts_volume(cfs_list_entry(pos, struct shard_silence, doubt_link), volume))
+			return true;
+	return false;
+}
+
+bool revoke_spares(struct shard_op *op, const struct shard_sess *holder)
+{
+	if (holder->silence.standing != CFS_STANDING_SILENT || !op->barrier || !op->barrier->top ||
+	    op->barrier->kind != CFS_BARRIER_CUT)
+		return false;
+	op->unstored = true;
+	return true;
+}
+
+bool revoke_spares_lease(struct shard_op *op, const struct cfs_lease *l)
+{
+	return lease_may_be_dirty(l) &&
+	       revoke_spares(op, cfs_container_of(l->owner, struct shard_sess, leases));
+}

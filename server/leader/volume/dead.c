@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: MIT
+/* dead.c - has the targets delete dead objects, in rounds (docs/internals/deletion.md). */
+#include "server/leader/volume/volume.h"
+
+#include "server/meta/generation.h"
+
+#define KEYS_PER_RECORD 256u
+
+void shard_dead_next(struct cfs_shard *s)
+{
+	s->dead_next_ns = s->now_ns;
+	if (!s->dead_full)
+		s->dead_next_ns +=
+			(shard_space_tight(s) ? SHARD_DEAD_TIGHT_MS : SHARD_DEAD_EVERY_MS) *
+			CFS_NSEC_PER_MSEC;
+}
+
+void dead_sweep(struct cfs_shard *s)
+{
+	uint64_t now_ns = batch_elapsed_ns(s), grace_ns = s->p.grace_dead_ms * CFS_NSEC_PER_MSEC,
+		 before_ns;
+	uint64_t every_ms = SHARD_DEAD_EVERY_MS;
+	struct cfs_time before = { .pad = 0 };
+	int n;
+
+	if (!s->p.delete_objects || s->now_ns < s->dead_next_ns)
+		return;
+	shard_space(s);
+	if (shard_space_tight(s)) {
+		grace_ns = 0;
+		every_ms = SHARD_DEAD_TIGHT_MS;
+	}
+	if (cfs_meta_level(s->p.meta) < CFS_LEVEL_3)
+		now_ns = cfs_clock_real_ns(s->p.clock);
+	before_ns = now_ns > grace_ns ? now_ns - grace_ns : 0;
+	before.sec = cfs_cpu_to_le64(before_ns / CFS_NSEC_PER_SEC);
+	before.nsec = cfs_cpu_to_le32((uint32_t)(before_ns % CFS_NSEC_PER_SEC));
+	if (s->dead_again_ns && s->now_ns >= s->dead_again_ns)
+		s->dead_from = s->dead_again_ns = 0;
+	n = cfs_meta_holds_deletion(s->p.meta) ?
+		    0 :
+		    cfs_meta_dead(s->p.meta, s->dead_from, &before, s->dead, SHARD_DEAD_BATCH);
+	s->dead_full = n == SHARD_DEAD_BATCH;
+	if (n > 0)
+		s->dead_from = s->dead[n - 1].key + 1;
+	/* Objects on a target that was down are found again then. Deleting twice does no harm. */
+	if (!s->dead_full && !s->dead_again_ns)
+		s->dead_again_ns = s->now_ns + SHARD_DEAD_RETRY_MS * CFS_NSEC_PER_MSEC;
+	s->dead_next_ns = s->now_ns + (n > 0 ? SHARD_DEAD_RETRY_MS : every_ms) * CFS_NSEC_PER_MSEC;
+	if (n > 0)
+		s->p.delete_objects(s->p.arg, s->dead, (unsigned)n);
+	else if (n < 0)
+		cfs_err("shard %u: dead objects cannot be read: %s", s->p.shard, strerror(-n));
+}
+
+void dead_deleted(struct cfs_shard *s, const uint64_t *keys, unsigned n)
+{
+	cfs_le64 body[KEYS_PER_RECORD];
+
+	if (!n)
+		shard_dead_next(s);
+	for (unsigned first = 0; first < n; first += KEYS_PER_RECORD) {
+		const uint32_t count = cfs_min(n - first, KEYS_PER_RECORD);
+
+		for (uint32_t i = 0; i < count; i++)
+			body[i] = cfs_cpu_to_le64(keys[first + i]);
+		if (record_log(s, CFS_LOG_DEAD_DONE, 0, body, count * sizeof(body[0])))
+			break; /* A later round finds them again. */
+	}
+}
