@@ -9,12 +9,19 @@
 
 enum { DELETE = 0x7f, SEQUENCE_MAX = 4 /* bytes of an escape or a character */ };
 
-/* Whether @p is in one of U+0080 to U+009F, which terminals also take as controls. @text is UTF-8. */
-static bool is_c1(const char *text, const unsigned char *p)
+/* U+2028 to U+202E and U+2066 to U+2069 break a line, or reorder the text that follows. */
+static bool is_layout_control(const unsigned char *p)
 {
-	if (p > (const unsigned char *)text && p[-1] == 0xc2)
+	return p[0] == 0xe2 && ((p[1] == 0x80 && p[2] >= 0xa8 && p[2] <= 0xae) ||
+				(p[1] == 0x81 && p[2] >= 0xa6 && p[2] <= 0xa9));
+}
+
+/* Whether this byte of valid UTF-8 is in such a character, or in a control of U+0080 to U+009F. */
+static bool is_in_control(const unsigned char *p)
+{
+	while ((*p & 0xc0) == 0x80)
 		p--;
-	return *p == 0xc2 && p[1] < 0xa0;
+	return (*p == 0xc2 && p[1] < 0xa0) || is_layout_control(p);
 }
 
 static const char *escape(const char *text, bool backslashes, char *buf, size_t size)
@@ -23,7 +30,7 @@ static const char *escape(const char *text, bool backslashes, char *buf, size_t 
 	size_t n = 0;
 
 	for (const unsigned char *p = (const unsigned char *)text; *p; p++) {
-		const bool raw = utf8 && !is_c1(text, p);
+		const bool raw = utf8 && !is_in_control(p);
 		const bool continuation = raw && (*p & 0xc0) == 0x80;
 
 		if (!continuation && n + SEQUENCE_MAX >= size)
@@ -47,13 +54,6 @@ const char *cfs_escape(const char *text, char *buf, size_t size)
 const char *cfs_escape_message(const char *text, char *buf, size_t size)
 {
 	return escape(text, false, buf, size);
-}
-
-/* U+2028 to U+202E and U+2066 to U+2069 break a line, or reorder the text that follows. */
-static bool is_layout_control(const unsigned char *p)
-{
-	return p[0] == 0xe2 && ((p[1] == 0x80 && p[2] >= 0xa8 && p[2] <= 0xae) ||
-				(p[1] == 0x81 && p[2] >= 0xa6 && p[2] <= 0xa9));
 }
 
 void cfs_make_printable(char *text)

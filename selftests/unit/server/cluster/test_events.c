@@ -77,6 +77,10 @@ static void test_controls(void **state)
 	assert_string_equal(page[0].text, "??2J \302\251 \304\233");
 	assert_string_equal(cfs_escape(text, escaped, sizeof(escaped)),
 			    "\\xc2\\x9b2J \302\251 \304\233");
+	/* U+202E would reverse the rest of the line, and U+202C ends that. */
+	assert_string_equal(cfs_escape("\342\200\256a\342\200\254\342\202\254", escaped,
+				       sizeof(escaped)),
+			    "\\xe2\\x80\\xaea\\xe2\\x80\\xac\342\202\254");
 	cfs_event_log_free(log);
 }
 
