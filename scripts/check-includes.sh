@@ -21,7 +21,7 @@ selftests: include user server client bpf tools'
 # A directory, and its folders from the lowest to the highest. A folder may include lower ones. The
 # directory's own files may include every folder, and only folders after "." may include them.
 orders='
-user: base crypt ring dev tls net rpc placement sched obs s3 mirror_config sim
+user: base crypt ring dev tls net rpc placement sched obs s3 mirror_config
 user/net: . rdma
 server: store meta leader raft reactor target s3 member recovery cluster config web node offline
 server/meta: . db volume tier junction mirror cover rollback ops check

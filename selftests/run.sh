@@ -6,9 +6,9 @@
 # failures only. The ci lane includes the gate, and its cases run as they would there.
 #
 # A case speaks TAP. Cases are
-#   selftests/DIR/X.sh        any executable script (DIR is not lib): name DIR/X
+#   selftests/DIR/X.sh        any executable script (DIR is a feature, or a simulator below sim): name DIR/X
 #   selftests/unit/**/X.c     the cmocka program of the asan build:   name unit/.../X
-#   selftests/sim/*.c         the simulator of the asan build:        name sim/sim
+#   selftests/sim/metadata    that simulator in the asan build:       name sim/metadata/sanitized
 #   selftests/fuzz/X.c        a libFuzzer target, run by lib/fuzz.sh:  name fuzz/X (the asan build; in the long lane the fuzz build)
 # Lines such as "# timeout: 900" in the first twelve of a case's source change how it runs:
 #   lane: gate, ci, vm, long, portable, or a list such as gate,long (required; without --lane a case runs as in its first lane)
@@ -20,7 +20,7 @@
 #   net: host (keep the machine's network, host name and accounts)
 #   needs: nothing, or io_uring (a script that mounts nothing. The others are skipped on a machine without FUSE or io_uring)
 #   tiers: yes (also runs once for each tier in T_TIERS, as NAME@TIER with T_TIER=TIER, see lib/cluster.sh; by default none,
-#      with T_LONG=1 "plain uring passthrough"; the rest is for vm/tiers)
+#      with T_LONG=1 "plain uring passthrough"; the rest is for fast-paths/suites)
 #   oldest: LANE (there it also runs as NAME@5.14, with clients that use no optional kernel feature. By default the gate's
 #      cluster and coherence cases do so in the long lane)
 #   upgrade: yes (an upgrade case that also runs as NAME@0.3, from that release)
@@ -29,7 +29,7 @@
 # Each case has session, mounts, process ids, network (127.0.0.1 only), host name and accounts to itself, and sees
 #   $T_DIR   fresh directory, also the working directory; kept when the case failed, or with KEEP=1
 #   $T_ISOLATED  empty where the machine allows no namespaces, and cases share its mounts and processes
-#   $T_TOP   this checkout     $T_BIN   its programs (first in $PATH)     $T_PROGS   its selftests/progs
+#   $T_TOP   this checkout     $T_BIN   its programs (first in $PATH)     $T_PROGS   its test programs
 #   $T_LANE  its lane     $T_SEED  the seed of this run: 1, or a fresh one in the long lane and with T_LONG=1, unless it is set
 # T_LONG=1 lets cases do more than fits into a usual run, and gives each five times its time. T_SLOW=n: this machine is so many times
 # slower than most; every limit of time is n times as long. T_ROOT: where the directories of cases go, instead of $B/test-run,
@@ -178,11 +178,12 @@ add_script() { # SOURCE
 	done
 }
 
-for f in selftests/*/*.sh; do
+for f in selftests/*/*.sh selftests/sim/*/*.sh; do
 	[[ -e $f && $f != selftests/lib/* ]] || continue
 	if [ -x "$f" ] || head -c 2 "$f" | grep -q '^#!'; then add_script "$f"; fi # the others are sourced
 done
-[ ! -e selftests/sim/main.c ] || add sim/sim selftests/sim/main.c '' '' "$B/asan/selftests/sim/sim"
+[ ! -e selftests/sim/metadata/main.c ] ||
+	add sim/metadata/sanitized selftests/sim/metadata/main.c '' '' "$B/asan/selftests/progs/sim"
 mapfile -t sources < <(find selftests/unit -name '*.c' 2>/dev/null | sort)
 for f in "${sources[@]}"; do
 	name=${f#selftests/}

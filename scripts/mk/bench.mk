@@ -12,7 +12,7 @@ $(BENCH_ALIASES): bench-%: bench-%-programs
 	@$(run_bench) $* $(ARGS)
 
 $(BENCH_ALIASES:=-programs): all
-bench-cluster-programs: $(O)/selftests/fleet/fleet $(O)/selftests/progs/slow_disk
+bench-cluster-programs: $(O)/selftests/progs/fleet $(O)/selftests/progs/slow_disk
 bench-device-programs: everything
 bench-fleet-programs: $(O)/selftests/progs/placement_model $(O)/selftests/progs/big_drive
 bench-peers-programs: fio-engine

@@ -5,8 +5,8 @@
 #   client/lib     -> lib/libclaudefs.so.1, by lib.mk; it is not a part of libcfs_client.a
 #   server/node/main.c -> bin/claudefsd      tools/claudefs/**    -> bin/claudefs, bin/mount.claudefs
 #   tools/bench/X.c -> bin/X             docs/man/X.N.scd     -> man/X.N, in $(B)
-#   selftests/unit/**/X.c -> selftests/unit/**/X (cmocka)     selftests/sim/** -> selftests/sim/sim
-#   selftests/progs/X.c   -> selftests/progs/X                selftests/fuzz/X.c -> selftests/fuzz/X
+#   selftests/unit/**/X.c -> selftests/unit/**/X (cmocka)     selftests/fuzz/X.c -> selftests/fuzz/X
+#   selftests/lib/programs/X.c -> selftests/progs/X           selftests/sim/*/** -> selftests/progs/{sim,fleet,clientsim}
 
 # ---- flags ------------------------------------------------------------------------------------------------
 WARN := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla -Werror
@@ -42,12 +42,12 @@ SRC_server := $(filter-out server/node/main.c,$(call find_c,server))
 SRC_lib := $(call find_c,client/lib)
 SRC_examples := $(call find_c,docs/examples)
 SRC_client := $(filter-out client/main.c client/nfs/% $(SRC_lib),$(call find_c,client))
-SRC_test := $(call find_c,selftests/lib)
+SRC_progs := $(call find_c,selftests/lib/programs)
+SRC_test := $(filter-out $(SRC_progs),$(call find_c,selftests/lib))
 SRC_cli := $(call find_c,tools/claudefs)
-SRC_sim := $(call find_c,selftests/sim)
-SRC_fleet := $(call find_c,selftests/fleet)
+SRC_sim := $(call find_c,selftests/sim/metadata)
+SRC_fleet := $(call find_c,selftests/sim/fleet)
 SRC_unit := $(call find_c,selftests/unit)
-SRC_progs := $(call find_c,selftests/progs)
 SRC_fuzz := $(filter-out $(if $(PROTOC),,%/fuzz_csi.c),$(call find_c,selftests/fuzz))
 SRC_bench := $(wildcard tools/bench/*.c)
 SRC_main := $(wildcard server/node/main.c)
@@ -64,9 +64,9 @@ CLI := $(if $(wildcard tools/claudefs/main.c),$(O)/bin/claudefs)
 PROGRAMS := $(CLAUDEFSD) $(CLI) $(addsuffix /bin/mount.claudefs,$(if $(CLI),$(O)))
 BENCHES := $(patsubst tools/bench/%.c,$(O)/bin/%,$(SRC_bench))
 UNITS := $(patsubst %.c,$(O)/%,$(SRC_unit))
-PROGS := $(patsubst %.c,$(O)/%,$(SRC_progs))
-SIM := $(if $(SRC_sim),$(O)/selftests/sim/sim)
-FLEET := $(if $(SRC_fleet),$(O)/selftests/fleet/fleet)
+PROGS := $(patsubst selftests/lib/programs/%.c,$(O)/selftests/progs/%,$(SRC_progs))
+SIM := $(if $(SRC_sim),$(O)/selftests/progs/sim)
+FLEET := $(if $(SRC_fleet),$(O)/selftests/progs/fleet)
 FUZZERS := $(patsubst %.c,$(O)/%,$(SRC_fuzz))
 MANPAGES := $(patsubst docs/man/%.scd,$(B)/man/%,$(if $(SCDOC),$(wildcard docs/man/*.scd)))
 TEST_PROGRAMS := $(UNITS) $(PROGS) $(SIM) $(FLEET)
@@ -106,7 +106,8 @@ PRECOMPILED := $(O)/precompiled.h
 # These sources give another meaning to a name of those headers.
 SRC_clashing := client/mount/mount_opts.c client/data/rangeset.c client/data/writeback/data_commit.c \
 	server/store/zone.c
-PRECOMPILED_USERS := $(call obj,$(filter-out $(SRC_clashing),$(SRC_user) $(SRC_server) $(SRC_client) $(SRC_sim)))
+PRECOMPILED_USERS := $(call obj,$(filter-out $(SRC_clashing),$(SRC_user) $(SRC_server) $(SRC_client) $(SRC_sim) \
+	$(filter selftests/lib/sim/%,$(SRC_test))))
 $(PRECOMPILED).gch: scripts/mk/precompiled.h $(DEPS)/stamp-libs scripts/mk/build.mk
 	$(call say,CC,$<)
 	$(Q)mkdir -p $(@D) && cp $< $(PRECOMPILED) && $(CC) $(CPPFLAGS_ALL) $(CFLAGS_ALL) -x c-header $< -o $@
@@ -150,7 +151,9 @@ $(BENCHES): $(O)/bin/%: $(O)/obj/tools/bench/%.o $(LIB_client) $(LIB_user)
 	$(call link)
 $(UNITS): $(call obj,$(filter %/ring_refused.c,$(SRC_test)))
 $(UNITS): private LDFLAGS_ALL += -Wl,--wrap=io_uring_queue_init,--wrap=io_uring_queue_init_params
-$(UNITS) $(PROGS): $(O)/%: $(O)/obj/%.o $(LIBS)
+$(UNITS): $(O)/%: $(O)/obj/%.o $(LIBS)
+$(PROGS): $(O)/selftests/progs/%: $(O)/obj/selftests/lib/programs/%.o $(LIBS)
+$(UNITS) $(PROGS):
 	$(call say,LD,$@)
 	$(call link,$(FAST_LINKER) -lcmocka -lacl)
 $(SIM): $(call obj,$(SRC_sim)) $(LIBS)

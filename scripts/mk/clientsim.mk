@@ -1,6 +1,6 @@
 # clientsim.mk: the real client in the simulator; see docs/internals/client-simulation.md.
-CLIENTSIM := $(O)/selftests/clientsim/clientsim
-SRC_clientsim := $(call find_c,selftests/clientsim)
+CLIENTSIM := $(O)/selftests/progs/clientsim
+SRC_clientsim := $(call find_c,selftests/sim/clients)
 OBJECTS += $(call obj,$(SRC_clientsim))
 -include $(patsubst %.o,%.d,$(call obj,$(SRC_clientsim)))
 
@@ -11,7 +11,7 @@ endif
 # The linker redirects each function that the sources define with the macro WRAP.
 CLIENTSIM_WRAPPED = $(shell sed -n 's/^WRAP.[^,]*, \(\w*\),.*/\1/p' $(SRC_clientsim))
 
-$(CLIENTSIM): $(call obj,$(SRC_clientsim)) $(LIB_client) $(LIB_server) $(LIB_user)
+$(CLIENTSIM): $(call obj,$(SRC_clientsim)) $(LIB_test) $(LIB_client) $(LIB_server) $(LIB_user)
 	$(call say,LD,$@)
 	$(call link,$(FAST_LINKER) $(addprefix -Xlinker --wrap=,$(CLIENTSIM_WRAPPED)))
 

@@ -1,6 +1,6 @@
 # level_1.mk: a server that reports format level 1, for selftests/upgrade/level.sh.
 LEVEL_1 := $(O)/selftests/level_1
-LEVEL_1_OBJ := $(call obj,selftests/level_1/heartbeat.c)
+LEVEL_1_OBJ := $(call obj,selftests/upgrade/level_1.c)
 -include $(LEVEL_1_OBJ:.o=.d)
 
 ifeq ($(VARIANT),release)

@@ -1,6 +1,6 @@
-# short_keys.mk: copies of the programs that replace their TLS keys early, for selftests/vm/ktls.sh.
+# short_keys.mk: copies of the programs that replace their TLS keys early, for selftests/network/ktls.sh.
 SHORT_KEYS := $(addprefix $(O)/selftests/short_keys/,claudefsd claudefs)
-SHORT_KEYS_OBJ := $(call obj,selftests/short_keys/limit.c)
+SHORT_KEYS_OBJ := $(call obj,selftests/network/short_keys.c)
 -include $(SHORT_KEYS_OBJ:.o=.d)
 
 ifeq ($(VARIANT),release)

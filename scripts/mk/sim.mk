@@ -1,6 +1,6 @@
-# sim.mk: the simulator listens in on every log entry that a replica applies, and sets a limit of its state (selftests/sim/witness.c).
+# sim.mk: the simulator listens in on every log entry that a replica applies, and sets a limit of its state (selftests/sim/metadata/witness.c).
 $(SIM): LDFLAGS_ALL += -Wl,--wrap=cfs_meta_apply,--wrap=cfs_meta_open
-# It also delays compaction (selftests/sim/extras.c).
+# It also delays compaction (selftests/sim/metadata/extras.c).
 $(SIM): LDFLAGS_ALL += -Wl,--wrap=cfs_copy_read
 
 # Both simulators check Raft's promises (selftests/lib/c/raft_check.h).
@@ -8,7 +8,7 @@ RAFT_CHECK_WRAPS := cfs_raft_log_create cfs_raft_encode raft_step \
 	$(addprefix cfs_remote_journal_,append snapshot truncate set_vote)
 $(SIM) $(FLEET): private LDFLAGS_ALL += $(addprefix -Xlinker --wrap=,$(RAFT_CHECK_WRAPS))
 
-# The fleet simulator notices when a corrupt replica is written anew (selftests/fleet/truth.c),
+# The fleet simulator notices when a corrupt replica is written anew (selftests/sim/fleet/truth.c),
 # and when a request reaches the shard (collision.c). It fills state directories (search/outages.c),
 # and follows compaction (search/compaction.c).
 $(FLEET): $(call obj,$(SRC_fleet)) $(LIB_test) $(LIB_server) $(LIB_user)

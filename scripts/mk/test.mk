@@ -43,12 +43,12 @@ test-portable:					## other C libraries and compilers, the offline build and the
 	$(call run_tests,gate,--lane portable,gate)
 
 test-tiers:					## the POSIX, model, coherence, kill and crash suites in every tier, at full length
-	@T_LONG=1 $(MAKE) --no-print-directory test T='@|^vm/(tiers|bpf)|^tiers/'
+	@T_LONG=1 $(MAKE) --no-print-directory test T='@|^fast-paths/'
 
 # A search that has a file `candidates` runs the seeds in `gate.seeds` in the gate.
-SEARCH ?= $(patsubst selftests/%/candidates,%,$(wildcard selftests/*/candidates selftests/*/*/candidates))
+SEARCH ?= $(patsubst selftests/%/candidates,%,$(shell find selftests -name candidates | sort))
 search_programs = $(sort $(shell awk '$$1 == "run" { print $$2 }' $(SEARCH:%=selftests/%/candidates) </dev/null))
-choose-seeds:					## choose the gate's seeds again: SEARCH=fleet/search for one search, CPU_SECONDS=120 for each
+choose-seeds:					## choose the gate's seeds again: SEARCH=sim/fleet/search for one search, CPU_SECONDS=120 for each
 	+@$(MAKE) --no-print-directory VARIANT=release $(addprefix $(B)/release/selftests/,$(search_programs))
 	@$(foreach s,$(SEARCH),selftests/choose_seeds.py selftests/$(s) --programs $(B)/release/selftests \
 		$(if $(CPU_SECONDS),--seconds $(CPU_SECONDS)) &&) true
@@ -84,7 +84,7 @@ in_lanes = $(shell grep -lE '^\W*lane: (\w+,)*($(LANES))\b' $(1))
 lane-programs: $(SHARED_LIB) $(O)/lib/pkgconfig/claudefs.pc $(SIM) $(FUZZERS) \
 	$(patsubst %.c,$(O)/%,$(call in_lanes,$(SRC_unit)))
 ifneq ($(LANES),gate)
-ASAN_SCRIPTS := $(call in_lanes,$$(grep -l 'variant: asan' selftests/*/*.sh))
+ASAN_SCRIPTS := $(call in_lanes,$$(grep -l 'variant: asan' selftests/*/*.sh selftests/sim/*/*.sh))
 ASAN_HELPERS := $(shell grep -ohP 'T_PROGS"?/\K\w+' $(ASAN_SCRIPTS) selftests/lib/*.sh)
 lane-programs: $(PROGRAMS) $(filter $(addprefix %/,$(ASAN_HELPERS)),$(PROGS))
 endif

@@ -33,6 +33,9 @@ cd "$T_TOP" || exit 1
 try "the documentation has none" "$check" ./*.md docs/*.md docs/*/*.md docs/man/*.scd
 is "$(printf '%s\n' docs/*/*.md | grep -vxFf <(grep -oP '\(\K[a-z0-9/-]+\.md' docs/README.md |
 	sed 's|^|docs/|'))" "" "the index links to every page"
+is "$(cd selftests && printf '%s\n' */ | tr -d / | grep -vxE 'bench|build|fuzz|golden|lib|sim|system|unit|vm' |
+	grep -vxFf <(grep -ohP '\(\.\./\.\./selftests/\K[a-z0-9-]+(?=\))' ../docs/{guide,reference}/*.md))" "" \
+	"the manual links to each feature's tests"
 words=$(LC_ALL=C.UTF-8 wc -w <docs/reference/benchmarks.md)
 try "the benchmarks have fewer than 2,500 words: $words" test "$words" -lt 2500
 done_testing

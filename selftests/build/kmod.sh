@@ -94,6 +94,6 @@ else
 fi
 
 # ---- a kernel that wants signatures
-vm_tap --timeout 300 --append module.sig_enforce=1 --disk "$T_DIR/scratch,size=2G" -- "$T_TOP/selftests/vm/guest/signed.sh" "$vm_module" \
+vm_tap --timeout 300 --append module.sig_enforce=1 --disk "$T_DIR/scratch,size=2G" -- "$T_TOP/selftests/build/guest/signed.sh" "$vm_module" \
 	"$T_DIR/$kernel/claudefs_fuse.ko"
 done_testing

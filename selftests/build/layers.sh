@@ -33,7 +33,7 @@ code=(bpf client include selftests server tools user)
 is "$(cd "$T_TOP" && find "${code[@]}" scripts -type f ! -name '*.pyc' -printf '%h\n' | sort | uniq -c | awk '$1 > 60')" "" \
 	"no folder has more than 60 files"
 is "$(sources selftests/unit | xargs dirname | sort -u | while read -r dir; do
-	[ -d "$T_TOP/${dir#selftests/unit/}" ] || echo "$dir"
+	[[ -d $T_TOP/${dir#selftests/unit/} || -d $T_TOP/${dir/unit\//} ]] || echo "$dir"
 done)" "" "the folders of the unit tests mirror the source"
 is "$(cd "$T_TOP" && sources client include server tools user | xargs grep -ohE '\b(struct|union|enum) cfs_\w+ \{' |
 	cut -d' ' -f2 | sort | uniq -d | xargs)" "cfs_ext cfs_inode cfs_pool cfs_watch" \

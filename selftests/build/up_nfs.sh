@@ -1,6 +1,6 @@
 #!/bin/bash
 # `make up NFS=ganesha` starts a gateway, which libnfs uses, and `make down` stops it.
-# vm/knfsd tests the kernel's server.
+# nfs/knfsd tests the kernel's server.
 # lane: long
 # timeout: 900
 # net: host

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Appends from two mounts by AIO, RWF_APPEND and long vectors: see progs/appends.c.
+# Appends from two mounts by AIO, RWF_APPEND and long vectors: see lib/programs/appends.c.
 # lane: gate
 # parallel: yes
 # tiers: yes

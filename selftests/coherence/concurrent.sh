@@ -1,6 +1,6 @@
 #!/bin/bash
 # Two mounts, four processes at once: appends, versions, races for a name, locks, a storm in one directory.
-# See selftests/progs/contend.c.
+# See selftests/lib/programs/contend.c.
 # lane: gate,long
 # parallel: yes
 # timeout: 400

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Locks of two mounts, of which one grants them by itself while it is alone with a file: selftests/progs/mount_locks.c tells what is checked.
+# Locks of two mounts, of which one grants them by itself while it is alone with a file: selftests/lib/programs/mount_locks.c tells what is checked.
 # lane: ci
 # parallel: yes
 # timeout: 300

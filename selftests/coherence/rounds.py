@@ -1,4 +1,4 @@
-"""Runs a race for a number of rounds, as progs/rounds.h does."""
+"""Runs a race for a number of rounds, as lib/programs/rounds.h does."""
 
 import itertools
 import mmap

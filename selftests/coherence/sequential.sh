@@ -1,6 +1,6 @@
 #!/bin/bash
 # Two mounts, one process: the next call on one mount sees what the last on the other did, in every kind of cache.
-# See selftests/progs/coherence.c.
+# See selftests/lib/programs/coherence.c.
 # lane: gate,long
 # oldest: ci,long
 # parallel: yes

@@ -1,5 +1,5 @@
 #!/bin/bash
-# One file used by two and by four mounts at the same time: selftests/progs/sharedfile.c. And writes did go through.
+# One file used by two and by four mounts at the same time: selftests/lib/programs/sharedfile.c. And writes did go through.
 # lane: ci,long
 # parallel: yes
 # timeout: 500

@@ -1,5 +1,5 @@
 #!/bin/bash
-# `encryption = required` refuses what is not on LUKS2. vm/encryption has real LUKS devices.
+# `encryption = required` refuses what is not on LUKS2. encryption/luks has real LUKS devices.
 # lane: gate
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Random operations with -o nowsync give what a plain directory gives, on one mount and on two.
-# See progs/model.c.
+# See lib/programs/model.c.
 # lane: long
 # timeout: 400
 # parallel: yes

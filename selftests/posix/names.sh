@@ -1,5 +1,5 @@
 #!/bin/bash
-# POSIX, one mount: selftests/progs/posix_names.c tells what is checked.
+# POSIX, one mount: selftests/lib/programs/posix_names.c tells what is checked.
 # lane: gate
 # parallel: yes
 # timeout: 180

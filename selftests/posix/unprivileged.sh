@@ -1,5 +1,5 @@
 #!/bin/bash
-# POSIX and coherence checks that an ordinary user runs on two mounts of their own. vm/unprivileged
+# POSIX and coherence checks that an ordinary user runs on two mounts of their own. posix/unprivileged_vm
 # runs this on Linux 6.1.
 # lane: long
 # timeout: 300

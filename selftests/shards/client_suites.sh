@@ -6,8 +6,8 @@
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
-cases="posix/names posix/data posix/locks posix/handles posix/open posix/xattr model/two_mounts
-	coherence/locks coherence/appends nowsync/coherence nowsync/model ganesha/protocol modes/pairs"
+cases="posix/names posix/data posix/locks posix/handles posix/open posix/xattr posix/model_two_mounts
+	coherence/locks coherence/appends nowsync/coherence nowsync/model ganesha/protocol system/pairs"
 export T_SHARD=1 T_PAIRS=${T_PAIRS:-'(cto|nowsync|library|nfs)-failover|library-tls|strict-erasure'}
 for name in ${T_CASES:-$cases}; do
 	dir=$T_DIR/${name/\//-}

@@ -14,8 +14,8 @@
 #                               clients see all of it and are coherent with each other
 # shellcheck source=scripts/release.sh
 . "$T_TOP/scripts/release.sh"
-# shellcheck source=selftests/kill/load.sh
-. "$T_TOP/selftests/kill/load.sh"
+# shellcheck source=selftests/lib/faults/load.sh
+. "$T_TOP/selftests/lib/faults/load.sh"
 release_prebuilt='' release_ldflags=-Lbuild/deps/lib release_targets=(bin/claudefs bin/claudefsd)
 release_level=1
 case ${UPGRADE_FROM-} in

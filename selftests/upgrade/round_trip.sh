@@ -119,7 +119,7 @@ try "... and a quota for the writer" using old claudefs quota set a/model/limite
 cluster_mount new
 load_start busy a new/busy
 load_start mirrored a/mirrored
-python3 "$T_TOP/selftests/soak/writer.py" {a,new}/model "$T_SEED" >writer.log 2>&1 &
+python3 "$T_TOP/selftests/system/soak_writer.py" {a,new}/model "$T_SEED" >writer.log 2>&1 &
 writer=$!
 cleanup stop_pid $writer
 

@@ -1,5 +1,5 @@
 #!/bin/bash
-# A mount that declines opens survives the reclaim of its inodes. vm/snapshot_reclaim does the same on
+# A mount that declines opens survives the reclaim of its inodes. volumes/snapshot_reclaim does the same on
 # a kernel that needs the guard.
 # lane: long
 # parallel: yes

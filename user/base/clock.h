@@ -2,7 +2,7 @@
 /*
  * clock.h - the clock seam: the only way server logic learns of time or is woken by it.
  *
- * Implementations: the io_uring reactor (ring/loop.h) and the simulator (sim/). Threading:
+ * Implementations: the io_uring reactor (ring/loop.h) and the simulator (selftests/lib/sim). Threading:
  * a clock belongs to one thread; callbacks run on it, never inside timer_set(). Other threads
  * may call only cfs_clock_post().
  */

@@ -3,7 +3,7 @@
  * dev.h - the device seam: what a store needs of a drive.
  *
  * Implementations: `block` (regular file or block device, O_DIRECT through io_uring), `mem`
- * (tests and tools, zoned too), the simulator's disk (sim/), `nvme`. Requests are
+ * (tests and tools, zoned too), the simulator's disk (selftests/lib/sim), `nvme`. Requests are
  * asynchronous and complete on the thread that owns the device, in any order, never inside
  * submit(). Durability: a WRITE is durable when it completed with CFS_DEV_DURABLE, or when a
  * FLUSH submitted after its completion has completed. Nothing else is.

@@ -3,7 +3,7 @@
  * net.h - the network seam: whole ClaudeFS messages over connections.
  *
  * Implementations: `tcp` (io_uring, ring/), `loopback` (two ends in one thread), the
- * simulator's network (sim/), `rdma` (wraps `tcp`). Events come on the thread that owns the net,
+ * simulator's network (selftests/lib/sim), `rdma` (wraps `tcp`). Events come on the thread that owns the net,
  * never inside send() or close(). A connection delivers messages in order, whole and with
  * verified header and body checksums, or it closes: there is no third outcome.
  */

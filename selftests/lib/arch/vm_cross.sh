@@ -27,7 +27,7 @@ vm_cross_tap() { # with no directory of the host's PATH, whose programs cannot r
 vm_cross_cases() {
 	local units=(unit/user/base/test_object_sums unit/user/dev/test_dev unit/user/placement/test_erasure
 		unit/user/rpc/test_codec unit/server/meta/test_state_format unit/client/data/test_data_gates)
-	local cases=(posix/data model/fsx coherence/{sequential,appends,pages,shared})
+	local cases=(posix/data posix/fsx coherence/{sequential,appends,pages,shared})
 	local checks=(create rename_ listing small_file cached_pages mapped map_stored append ping_pong truncates holes seeks
 		copies direct)
 	vm_cross_need "$1" "${units[@]/#/selftests/}" selftests/progs/{posix_data,fsx,coherence,appends,sharedfile}
@@ -54,7 +54,7 @@ vm_cross_storage() {
 	cluster_stop
 	mv "$T_DIR/store.img" "$T_DIR/store"
 	vm_cross_tap --share "$T_DIR/share" --nvme "$T_DIR/store,lba=4096" --nvme "$T_DIR/own,size=1G,lba=4096" \
-		--nvme "$T_DIR/spare,size=1G,lba=512" -- "$T_TOP/selftests/vm/guest/large_pages.sh" "$arch_page"
+		--nvme "$T_DIR/spare,size=1G,lba=512" -- "$T_TOP/selftests/portable/guest/large_pages.sh" "$arch_page"
 	page_size_adopt "$T_DIR/own" "$T_DIR/share/guest".{backup,sums} $((arch_page < 32768 ? arch_page : 32768))
 	cluster_end
 }

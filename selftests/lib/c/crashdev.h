@@ -16,7 +16,7 @@
 #include "base/clock.h"
 #include "dev/dev.h"
 #include "selftests/lib/c/image.h"
-#include "sim/sparse.h"
+#include "selftests/lib/sim/sparse.h"
 
 struct cfs_crashdev;
 

@@ -3,7 +3,7 @@
 #
 #   failures_begin                  starts a server, and the plain mount `other`
 #   mount_through OPTIONS COMMAND...  mounts `a` with a client that COMMAND executes; 1 if it ends
-#   mount_failing OPTIONS STEP FIRST LAST   the same through progs/fail_calls.c, with the log $FAILED
+#   mount_failing OPTIONS STEP FIRST LAST   the same through lib/programs/fail_calls.c, with the log $FAILED
 #   mount_works                     `a` reads, writes, and sees the changes of `other`
 #   sweep once|onwards OPTIONS STEP [STRIDE]   a result: whichever call of STEP fails, or all from it
 #                                   on, the mount works. With MAY_REFUSE=1, it may also not appear

@@ -1,11 +1,11 @@
 #!/bin/bash
-# systemd.sh first|second TOOLS [CHECKS]: runs in the guest. It makes the drive "root" the root file
+# systemd.sh first|second TOOLS CHECKS: runs in the guest. It makes the drive "root" the root file
 # system, adds the unpacked packages in TOOLS, and hands the machine to systemd, which runs
-# systemd/CHECKS (default: checks.sh) as a service.
+# selftests/CHECKS as a service.
 # shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 set -e
-boot=$1 tools=$2 checks=${3:-checks.sh}
+boot=$1 tools=$2 checks=$3
 if [ "$boot" = first ]; then
 	guest_scratch root /mnt
 else
@@ -48,7 +48,7 @@ cat >etc/systemd/system/checks.service <<-END
 	[Service]
 	Environment="T_TOP=$T_TOP" T_DIR=/srv T_ISOLATED= T_SLOW=${T_SLOW:-1}
 	WorkingDirectory=/srv
-	ExecStart=/bin/sh -c '"\$\$T_TOP/selftests/vm/guest/systemd/$checks" $boot >/dev/hvc0 2>&1'
+	ExecStart=/bin/sh -c '"\$\$T_TOP/selftests/$checks" $boot >/dev/hvc0 2>&1'
 END
 printf '%s\n' '#!/run/busybox sh' 'exec env -i /lib/systemd/systemd --unit=multi-user.target' >/run/job/next-init
 chmod +x /run/job/next-init

@@ -4,8 +4,8 @@
 # shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 T_PROGS=$T_BIN/../selftests/progs
-# shellcheck source=selftests/gray/faults.sh
-. "$T_TOP/selftests/gray/faults.sh"
+# shellcheck source=selftests/lib/faults/gray.sh
+. "$T_TOP/selftests/lib/faults/gray.sh"
 
 WINDOW=15
 

@@ -3,5 +3,5 @@
 # shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 
-"$T_BIN/../selftests/fleet/fleet" --report >&3 || exit 1
+"$T_BIN/../selftests/progs/fleet" --report >&3 || exit 1
 finish

@@ -3,7 +3,7 @@
 /*
  * Authorisation at the leader, where it takes a failover, a recall or an old state: sessions stay
  * with their principal, and a confined client gets no lease, delegation or hard link from outside.
- * integration/roles.sh has every opcode for every role.
+ * security/roles.sh has every opcode for every role.
  */
 #include <setjmp.h>
 #include <stdarg.h>

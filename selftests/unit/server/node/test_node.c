@@ -21,7 +21,7 @@
 
 #include "server/node/node_i.h"
 #include "server/store/store_i.h"
-#include "sim/sim.h"
+#include "selftests/lib/sim/sim.h"
 #include "server/cluster/nodes/mark_file.h"
 #include "server/meta/db/proof.h"
 

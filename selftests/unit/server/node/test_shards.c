@@ -24,7 +24,7 @@
 #include "server/node/sharding/runner_i.h"
 #include "server/store/journals.h"
 #include "server/store/store_i.h"
-#include "sim/sim.h"
+#include "selftests/lib/sim/sim.h"
 
 #define SERVERS 4u
 #define VOTERS 3u

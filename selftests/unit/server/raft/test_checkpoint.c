@@ -11,7 +11,7 @@
 #include "base/crc32c.h"
 #include "server/raft/checkpoint.h"
 #include "server/meta/file.h"
-#include "sim/sim.h"
+#include "selftests/lib/sim/sim.h"
 
 #define DISK_BYTES (512u << 20)
 

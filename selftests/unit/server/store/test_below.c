@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* lane: long */
 /*
- * test_below.c - a target on a sparse file whose file system runs full (user/sim/sparse.h models it as ext4 and XFS do).
+ * test_below.c - a target on a sparse file whose file system runs full (selftests/lib/sim/sparse.h models it as ext4 and XFS do).
  *
  * Proves: writes end with ENOSPC before anything is in danger, and statistics promise no more than can be had; while
  * others hold all the room, what was stored is there, deletions and the journal go on, no device write ever fails;

@@ -8,7 +8,7 @@
  * acknowledged is there, nothing deleted is back, nothing damaged is shown, nothing is called
  * rot, and life can go on from there and crash again.
  *
- * Here some moments of some lives are tried, under the sanitizers; crash/every_event.sh tries each moment of a life.
+ * Here some moments of some lives are tried, under the sanitizers; store/every_event.sh tries each moment of a life.
  * In the environment:
  *   CRASH_FIRST, CRASH_SEEDS  other lives: the number of the first, and how many
  *   CRASH_CUTS                at how many moments of each; 0: at every event

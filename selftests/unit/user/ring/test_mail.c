@@ -15,7 +15,7 @@
 
 #include "base/base.h"
 #include "ring/loop.h"
-#include "sim/sim.h"
+#include "selftests/lib/sim/sim.h"
 
 #define SENDERS 3u
 #define LETTERS 2000u

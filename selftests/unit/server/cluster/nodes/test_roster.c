@@ -10,7 +10,7 @@
 
 #include "server/cluster/map/map.h"
 #include "server/cluster/nodes/roster.h"
-#include "sim/sim.h"
+#include "selftests/lib/sim/sim.h"
 
 /* Neither ids nor addresses follow the order of the map. */
 static struct cfs_report report_of(uint32_t node)

@@ -1,8 +1,0 @@
-#!/bin/bash
-# clients.sh with TLS, whose handshake is itself a large message.
-# lane: long
-# timeout: 900
-# parallel: yes
-T_TLS=1
-# shellcheck source=selftests/gray/clients.sh
-. "$T_TOP/selftests/gray/clients.sh"

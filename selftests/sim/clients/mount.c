@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: MIT
+/* mount.c - see mount.h. It follows client/mount/mount.c. */
+#include "selftests/sim/clients/mount.h"
+
+#include <sys/stat.h>
+
+#include "client/core/path.h"
+#include "client/data/data.h"
+#include "client/data/data_i.h"
+#include "client/fs/parts.h"
+#include "client/mount/periodic.h"
+#include "selftests/sim/clients/cluster.h"
+#include "selftests/sim/clients/kernel.h"
+#include "selftests/sim/clients/task.h"
+
+struct mount *mounts[SEATS_MAX];
+unsigned n_seats;
+
+static void changing(void *client, uint64_t ino, bool begin)
+{
+	if (begin)
+		cfs_busy_begin(client, ino);
+	else
+		cfs_busy_end(client, ino);
+}
+
+static void start_data(struct cfs_client *client)
+{
+	const struct cfs_data_params params = {
+		.cachedir = client->name,
+		.cluster = client->cluster,
+		.large_folios = current->mount->id % 3 == 2,
+		.cache_bytes = 64 * CFS_MIB,
+		.dirty_bytes = 16 * CFS_MIB,
+		.flush_ms = client->o.delay_given ? 30000 : 5000,
+		.inodes = client->o.cache_entries / 4,
+		.inval_pages = kernel_inval_pages,
+		.is_blocked = kernel_is_blocked,
+		.changing = changing,
+		.checked = true,
+		.path = cfs_client_path,
+		.dirtied = cfs_client_path_written,
+		.arg = client,
+	};
+
+	CFS_ASSERT(!mkdir(params.cachedir, 0700));
+	CFS_ASSERT(!cfs_data_start(client, &params));
+	/* The files are far smaller than the least limit that a mount accepts. */
+	if (uses(USE_DIRTY_LIMIT))
+		cfs_data_ctx_of(client)->p.dirty_bytes = between(16, 128) * CFS_KIB;
+	if (uses(USE_BULK))
+		cfs_data_ctx_of(client)->sizing.bulk_bytes = between(1, 8) * CFS_KIB;
+	client->data_started = true;
+}
+
+/* False if the cluster did not answer in time. */
+static bool start_session(struct mount *mount)
+{
+	const struct cfs_fs_params params = { .front = &kernel_front,
+					      .gate = zeroed(sizeof(*params.gate)) };
+	const struct cfs_client_opts opts = {
+		.servers = server_addresses,
+		.n_servers = n_servers,
+		.name = cfs_sim_node_name(mount->machine),
+		.link = { .transport = CFS_TRANSPORT_TCP },
+		.nowsync = mount->nowsync,
+		.delay_given = one_in(4),
+		.umount_timeo_ms = 30000,
+		.cache_entries = uses(USE_SMALL_CACHE) ? 256 : 4096,
+	};
+	char why[512] = "";
+
+	CFS_ASSERT(!cfs_fs_assemble(&opts, &params, &mount->client));
+	mount->client->threads.signals_wait = true;
+	mount->client->fs->has_syncfs = one_in(2);
+	if (!cfs_fs_start(mount->client, why, sizeof(why)))
+		return true;
+	note("cannot mount: %s", why);
+	cfs_fs_stop(mount->client);
+	return false;
+}
+
+static void *mount_main(void *arg)
+{
+	struct cfs_periodic periodic = { 0 };
+	struct mount *mount = arg;
+
+	while (!start_session(mount))
+		task_sleep(10 * SECOND);
+	start_data(mount->client);
+	mount->ready = true;
+	task_wake(mount);
+	while (!mount->crashed)
+		task_sleep((uint64_t)cfs_periodic_run(mount->client, &periodic) * MS);
+	return NULL;
+}
+
+void mount_start(unsigned seat)
+{
+	static unsigned n_mounts;
+	struct mount *mount = zeroed(sizeof(*mount));
+	char name[16];
+
+	CFS_ASSERT(n_mounts < MOUNTS_MAX);
+	mount->id = n_mounts++;
+	mount->seat = seat;
+	mount->nowsync = uses(USE_NOWSYNC) && !one_in(4);
+	snprintf(name, sizeof(name), "m%u", mount->id);
+	CFS_ASSERT(!cfs_sim_node_create(world.sim, name, &mount->machine));
+	mount->clock = cfs_sim_node_clock(mount->machine);
+	mounts[seat] = mount;
+	task_start(mount, mount_main, mount);
+}
+
+void mount_await_ready(void)
+{
+	while (!current->mount->ready)
+		task_wait(current->mount, NEVER);
+}
+
+void mount_count_states(void)
+{
+	struct cfs_client *client = current->mount->client;
+	uint64_t *reached = world.results->reached;
+	struct cfs_data_stat data;
+
+	cfs_data_stat(client, &data);
+	reached[SAW_WRITE_THROUGH] += data.writes_through;
+	reached[SAW_RANGE_WRITE] += data.writes_in_ranges;
+	reached[SAW_RECOVERED_FILE] += data.files_recovered;
+	reached[SAW_LOST_FILE] += data.files_lost;
+	reached[SAW_READ_AHEAD] += data.bytes_read_ahead_used != 0;
+	reached[SAW_RETAINED_DATA] += data.bytes_kept != 0;
+	reached[SAW_SENDER] += data.objects_by_senders;
+	reached[SAW_DRAFT] += data.bytes_drafted / CFS_KIB;
+	reached[SAW_INTENT] += client->n.intents;
+	reached[SAW_RECLAIM] += client->n.reclaims;
+	reached[SAW_EVICTION] += client->n.sessions_lost;
+	reached[SAW_SECOND_SHARD] += cfs_client_sharded(client);
+}

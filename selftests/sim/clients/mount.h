@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: MIT */
+/* mount.h - a real client with a mount's parameters, on a simulated machine of its own. */
+#ifndef CFS_CLIENTSIM_MOUNT_H
+#define CFS_CLIENTSIM_MOUNT_H
+
+#include "client/core/client.h"
+#include "selftests/sim/clients/world.h"
+
+#define SEATS_MAX 4u
+#define MOUNTS_MAX 32u
+
+enum link_state { LINK_UP, LINK_DOWN, LINK_SENDS_ONLY, LINK_RECEIVES_ONLY };
+
+enum direction { TO_MOUNT, FROM_MOUNT, DIRECTIONS };
+
+/* What the faults allow the cluster to take from a mount. Each includes those before it. */
+enum exposure {
+	EXPOSED_LOCKS, /* the locks that another mount asks for */
+	EXPOSED_DIRTY, /* the dirty files and delegations that another mount uses */
+	EXPOSED_SESSION, /* everything */
+	EXPOSURES,
+};
+
+struct mount {
+	unsigned id; /* below MOUNTS_MAX */
+	unsigned seat; /* its place in `mounts`, which a new mount takes after a crash */
+	struct cfs_sim_node *machine;
+	struct cfs_clock *clock;
+	struct cfs_client *client;
+	bool nowsync, ready, crashed;
+	uint64_t last_request;
+	struct kernel_inode *inodes;
+
+	/* faults.c */
+	enum link_state link;
+	uint64_t outage_begin_ns, outage_end_ns; /* outages in quick succession count as one */
+	uint64_t exposed_until_ns[EXPOSURES];
+	uint64_t unknown_until_ns; /* a new leader may not know which files it has open */
+	uint64_t lossy_until_ns, reset_ns, cache_full_until_ns;
+	uint64_t evicted_ns; /* when the administrator last asked for that */
+	uint64_t slow_until_ns, lag_ns[DIRECTIONS];
+
+	uint64_t noisy_until_ns; /* damage.c */
+	uint64_t in_doubt_until_ns; /* doubts.c: bad news until then may bring another fault */
+};
+
+extern struct mount *mounts[SEATS_MAX];
+extern unsigned n_seats;
+
+/* Starts a new mount in @seat. */
+void mount_start(unsigned seat);
+/* Blocks the current task until its mount answers. */
+void mount_await_ready(void);
+/* Adds the counters of the current task's client to the states that were reached. */
+void mount_count_states(void);
+
+/* descriptors.c */
+void descriptors_link_changed(const struct mount *mount);
+
+#endif

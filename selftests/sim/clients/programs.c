@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: MIT
+/* programs.c - see programs.h. */
+#include "selftests/sim/clients/programs.h"
+
+#include "selftests/sim/clients/damage.h"
+#include "selftests/sim/clients/faults.h"
+
+#define PROCESSES_MAX 256u
+#define PROGRAMS_MAX 3u /* of one mount */
+
+struct tree tree;
+
+static struct program {
+	struct process process;
+	job_fn *job;
+} programs[PROCESSES_MAX];
+static unsigned n_programs;
+
+static const struct job {
+	enum feature feature;
+	unsigned one_in;
+	job_fn *run;
+} jobs[] = {
+	{ USE_FILES, 1, job_file },	     { USE_STRIDES, 2, job_strides },
+	{ USE_APPENDS, 2, job_append },	     { USE_LOCKS, 1, job_transaction },
+	{ USE_TEMPORARY, 2, job_temporary }, { USE_NAMES, 1, job_names },
+	{ USE_SNAPSHOTS, 5, job_snapshot },  { USE_QUOTA, 10, job_quota },
+	{ USE_FULL_CLUSTER, 10, job_fill },  { USE_FILES, 5, job_scan },
+	{ USE_TEMPORARY, 4, job_atime },
+};
+
+static void *process_main(void *arg)
+{
+	struct program *program = arg;
+
+	mount_await_ready();
+	program->job(&program->process);
+	return NULL;
+}
+
+void process_start(struct mount *mount, job_fn *job)
+{
+	struct program *program;
+
+	CFS_ASSERT(n_programs < PROCESSES_MAX);
+	program = &programs[n_programs++];
+	program->job = job;
+	program->process.mount = mount;
+	program->process.call = "mount";
+	program->process.task = task_start(mount, process_main, program);
+}
+
+static void run_jobs(struct process *p)
+{
+	while (think(p)) {
+		const struct job *job;
+
+		do
+			job = &jobs[pick(CFS_ARRAY_SIZE(jobs))];
+		while (!uses(job->feature) || !one_in(job->one_in));
+		job->run(p);
+		p->dying = false; /* the next job stands for a new process */
+	}
+}
+
+static void repeat(struct process *p, job_fn *job)
+{
+	while (think(p)) {
+		job(p);
+		p->dying = false;
+	}
+}
+
+static void run_watches(struct process *p)
+{
+	repeat(p, job_watch);
+}
+
+static void run_attributes(struct process *p)
+{
+	repeat(p, job_attributes);
+}
+
+static void run_large_files(struct process *p)
+{
+	repeat(p, job_large_files);
+}
+
+static void run_growth(struct process *p)
+{
+	repeat(p, job_growth);
+}
+
+static void run_searches(struct process *p)
+{
+	repeat(p, job_search);
+}
+
+void programs_start(struct mount *mount)
+{
+	for (unsigned n = 1 + pick(PROGRAMS_MAX); n; n--)
+		process_start(mount, run_jobs);
+	/* These have their own processes, so that they go on while the other jobs wait. */
+	for (unsigned n = uses(USE_WATCHERS) ? 1 + pick(PROGRAMS_MAX) : 0; n; n--)
+		process_start(mount, run_watches);
+	if (uses(USE_ATTRIBUTES))
+		process_start(mount, run_attributes);
+	if (uses(USE_COPIES) || uses(USE_MANY_EXTENTS))
+		process_start(mount, run_large_files);
+	if (uses(USE_GROWTH))
+		process_start(mount, run_growth);
+	if (uses(USE_SMALL_CACHE) && uses(USE_NAMES))
+		process_start(mount, run_searches);
+}
+
+struct process *programs_pick(void)
+{
+	return &programs[pick(n_programs)].process;
+}
+
+const struct process *programs_running(void)
+{
+	for (unsigned i = 0; i < n_programs; i++) {
+		const struct process *p = &programs[i].process;
+
+		if (!p->task->ended && !p->mount->crashed)
+			return p;
+	}
+	return NULL;
+}
+
+/* Long pauses end at the same instants on all mounts, so that the calls after them overlap. */
+bool think(const struct process *p)
+{
+	if (p->dying || world.ending)
+		return false;
+	if (one_in(8)) {
+		const uint64_t period_ns = faults_are_dormant() ? 64 * SECOND : SECOND << pick(4);
+		const uint64_t until_ns = now() - now() % period_ns + period_ns;
+
+		task_sleep(until_ns - now());
+	}
+	task_sleep(between(0, one_in(4) ? 3 * MS : 100 * US));
+	return true;
+}
+
+bool succeeded(const struct process *p, int err, const char *name)
+{
+	if (!err)
+		return true;
+	if (p->dying && (err == EINTR || err == EIO))
+		reach(SAW_KILLED_CALL);
+	else if (was_short_of_space(err, p->asked_ns))
+		reach(err == ENOSPC ? SAW_ENOSPC : SAW_EDQUOT);
+	else if (err == EIO && damage_explains(p))
+		reach(SAW_DAMAGED_CALL);
+	else
+		fail("%s of %s, called at %.6f, fails: %s", p->call, name, in_seconds(p->asked_ns),
+		     strerror(err));
+	return false;
+}
+
+bool may_lose_intents(uint64_t since_ns)
+{
+	return current->mount->nowsync && was_exposed(current->mount, EXPOSED_DIRTY, since_ns);
+}

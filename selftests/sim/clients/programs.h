@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: MIT */
+/* programs.h - the processes of each mount, which run random jobs until the faults are over. */
+#ifndef CFS_CLIENTSIM_PROGRAMS_H
+#define CFS_CLIENTSIM_PROGRAMS_H
+
+#include "selftests/sim/clients/files.h"
+
+#define DIRS 2u
+#define FILES_MAX 32u
+
+typedef void job_fn(struct process *p);
+
+/* What exists before the faults begin. With shards, the second directory is on shard 1. */
+struct tree {
+	uint64_t dirs[DIRS];
+	struct file *files[FILES_MAX];
+	unsigned n_files;
+};
+
+extern struct tree tree;
+
+void process_start(struct mount *mount, job_fn *job);
+void programs_start(struct mount *mount);
+/* Any process, which may have ended. */
+struct process *programs_pick(void);
+/* A process that has not ended, or NULL. */
+const struct process *programs_running(void);
+
+/* Pauses between two calls. Returns false if the process should finish its job. */
+bool think(const struct process *p);
+/* Whether @err is 0. Only a fatal signal, a lack of space or damage excuses an error. */
+bool succeeded(const struct process *p, int err, const char *name);
+/* Whether the current mount may have lost `nowsync` operations since then. */
+bool may_lose_intents(uint64_t since_ns);
+
+/* job_files.c */
+struct file *add_file(struct process *p, uint64_t dir, enum file_kind kind, unsigned n_cells);
+job_fn set_up_files, job_file, job_scan, job_strides, job_append, job_temporary, sync_files,
+	check_files;
+/* job_atimes.c */
+job_fn job_atime, check_atimes;
+/* job_attributes.c */
+job_fn set_up_attributes, job_attributes, watch_attributes, check_attributes;
+/* job_growth.c */
+job_fn set_up_growth, job_growth;
+/* job_large_files.c */
+job_fn set_up_large_files, job_large_files;
+/* job_watch.c */
+/* Polls of one value. */
+struct watch {
+	uint64_t end_ns, period_ns, polled_ns;
+	unsigned n_quick; /* polls that are to follow at once */
+};
+job_fn job_watch;
+struct watch watch_begin(void);
+/* Pauses before a poll. Returns false if the watch is over. */
+bool watch_continues(const struct process *p, struct watch *watch);
+/* job_locks.c */
+job_fn set_up_locks, job_transaction;
+/* job_names.c */
+job_fn job_names, job_search, watch_name, check_names;
+/* job_volumes.c */
+job_fn set_up_dirs, job_snapshot, job_quota, job_fill;
+/* Whether a job has provoked this error, ENOSPC or EDQUOT, since then. */
+bool was_short_of_space(int err, uint64_t since_ns);
+bool has_lacked_room(uint64_t since_ns); /* in the cluster or under a quota */
+
+#endif

@@ -1,0 +1,43 @@
+#!/bin/bash
+# Features and seeds with which the client simulator once failed. Any change can alter a seed's
+# events, so each line runs enough seeds to be likely to reach its fault again.
+# lane: long
+# needs: nothing
+# timeout: 900
+# parallel: background
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+
+simulate() { TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --only "$@"; }
+
+# A wait for a lock under a lock lease outlasts an eviction.
+simulate --seeds 10 --with outages --with locks --with level3
+# A removed file whose RELEASE waits for its reply is not reported as lost.
+simulate --seeds 30 --with outages --with temporary
+# An outage that ends during a path check is not blamed on the leader.
+simulate --seeds 20 --with outages --with files --with shards
+# A session that has missed a grace period uses no outdated cache.
+simulate --seeds 120 --with outages --with failovers --with files --with locks --with level3
+# A lock wait that has turned to a follower finds the leader again.
+simulate --seeds 100 --with locks --with lost-replies --with shards
+# One file's lost lease fails no write that waits at the limit of dirty data.
+simulate --seeds 100 --with files --with outages --with dirty-limit
+# Nor does such a write hold up a recall for ever.
+simulate --seeds 100 --with strides --with stalls --with outages --with dirty-limit
+# An inline file that has a cache file is written back although the cache disk is full.
+simulate --seeds 30 --with bulk --with full-cache --with temporary --with truncation
+# A write-back that races with utimes does not restore the earlier mtime.
+simulate --seeds 100 --with temporary --with stalls
+# A read that waits for a target outlasts the recalls of its file.
+simulate --seeds 30 --with files --with failovers --with one-copy
+# No call fails, and none sees old data, however long the storage nodes are down.
+simulate --seeds 30 --with storage --with files --with strides --with snapshots --with dirty-limit
+# A recall behind a write that waits for its space grant after a power cut evicts nobody.
+simulate --seeds 30 --with storage --with locks --with failovers
+# A wrong bit in a reply's header or body fails no call.
+simulate --seeds 10 --with wrong-bits --with names --with files
+# A reply does not replace the cached attributes of a later change.
+simulate --seeds 120 --with temporary --with attributes --with stalls
+# The outcome of a chmod from before an eviction does not bring back an old mtime.
+TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --seed 20185012
+done_testing

@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: MIT
+/* shards.c - see shards.h. With USE_MANY_EXTENTS, it also lowers the servers' limits of extents. */
+#include "selftests/sim/clients/shards.h"
+
+#include "base/hash.h"
+#include "selftests/sim/clients/once.h"
+#include "server/leader/admit/admit.h"
+
+#define SHARDS_MAX 2u
+#define DRIFT_NS (5 * MS) /* of two clocks within a lease time */
+#define FEW_EXTENTS_MAX 16u
+
+static struct shard {
+	struct cfs_shard *leader; /* the last one that was elected; it may have been deposed */
+	struct cfs_shard *newest; /* a member that has applied `applied_index` */
+	uint64_t applied_index;
+} shards[SHARDS_MAX];
+
+static struct shard *shard_of(const struct cfs_shard *member)
+{
+	CFS_ASSERT(member->p.shard < SHARDS_MAX);
+	return &shards[member->p.shard];
+}
+
+WRAP(void, cfs_shard_become_leader, struct cfs_shard *member, uint64_t epoch, uint64_t prior_epoch)
+{
+	shard_of(member)->leader = member;
+	__real_cfs_shard_become_leader(member, epoch, prior_epoch);
+}
+
+WRAP(int, cfs_shard_apply, struct cfs_shard *member, uint64_t index, const void *entry, size_t size)
+{
+	const int err = __real_cfs_shard_apply(member, index, entry, size);
+	struct shard *shard = shard_of(member);
+	const bool is_first = !err && index > shard->applied_index;
+
+	if (!err && index >= shard->applied_index) {
+		shard->newest = member;
+		shard->applied_index = index;
+	}
+	if (is_first)
+		once_check_entry(member->p.meta, entry, size);
+	return err;
+}
+
+WRAP(void, cfs_shard_destroy, struct cfs_shard *member)
+{
+	for (struct shard *shard = shards; shard < shards + SHARDS_MAX; shard++) {
+		if (shard->leader == member)
+			shard->leader = NULL;
+		if (shard->newest == member)
+			shard->newest = NULL;
+	}
+	__real_cfs_shard_destroy(member);
+}
+
+struct cfs_meta *shards_newest_state(uint32_t shard)
+{
+	return shards[shard].newest ? shards[shard].newest->p.meta : NULL;
+}
+
+/* ---- sessions ---- */
+
+static struct cfs_shard *ready_leader(uint32_t shard)
+{
+	struct cfs_shard *leader = shards[shard].leader;
+
+	return leader && cfs_shard_knows_sessions(leader) ? leader : NULL;
+}
+
+static uint64_t time_left_ns(struct cfs_clock *clock, uint64_t deadline_ns)
+{
+	return deadline_ns - cfs_min(deadline_ns, cfs_clock_boot_ns(clock));
+}
+
+static void check_deadline(const struct mount *mount, const struct cfs_mds *mds)
+{
+	struct cfs_shard *leader = ready_leader(mds->shard);
+	const struct shard_sess *session = leader ? sess_find(leader, cfs_mds_session(mds)) : NULL;
+	uint64_t used_ns, granted_ns;
+
+	if (!session || cfs_mds_state(mds) != CFS_SESS_LIVE || mds->leader_epoch != leader->epoch)
+		return;
+	used_ns = time_left_ns(mount->clock, mds->deadline_ns);
+	granted_ns = time_left_ns(leader->p.clock, session->deadline_ns);
+	if (used_ns > granted_ns + DRIFT_NS)
+		fail("the lease of shard %u ends in %.3f s here, but in %.3f s on the leader",
+		     mds->shard, in_seconds(used_ns), in_seconds(granted_ns));
+}
+
+void shards_check_lease(const struct mount *mount)
+{
+	if (!mount->ready)
+		return;
+	for (struct cfs_mds *mds = mount->client->mds; mds; mds = cfs_mds_next(mds))
+		check_deadline(mount, mds);
+}
+
+bool shards_evict(const struct mount *mount)
+{
+	struct cfs_shard *leader = ready_leader(0);
+
+	return leader && cfs_shard_evict(leader, cfs_mds_session(mount->client->mds));
+}
+
+/* Whether a file of the COMMIT has changed since its data was cached, and has no writer now. */
+static bool is_outdated(struct cfs_shard *leader, const struct shard_op *op)
+{
+	struct shard_commit commit;
+
+	for (commit_first(&commit, op); commit_next(&commit);) {
+		const uint64_t ino = cfs_le64_to_cpu(commit.item.ino);
+		const struct cfs_lease_obj *leases = cfs_lease_obj(&leader->leases, ino);
+		struct cfs_attr attr;
+
+		if (!(cfs_le32_to_cpu(commit.item.flags) & CFS_CI_WRITEBACK) ||
+		    (leases && leases->excl) || cfs_meta_getattr(leader->p.meta, ino, &attr))
+			continue;
+		if (cfs_data_version(cfs_le64_to_cpu(attr.change)) !=
+		    cfs_data_version(cfs_le64_to_cpu(commit.writeback.change)))
+			return true;
+	}
+	return false;
+}
+
+WRAP(bool, commit_is_stale, struct cfs_shard *leader, const struct shard_op *op)
+{
+	const bool stale = __real_commit_is_stale(leader, op);
+
+	if (stale)
+		reach(op->sess->leases_known ? SAW_REVOKED_WRITE_BACK : SAW_STALE_WRITE_BACK);
+	if (stale && is_outdated(leader, op))
+		reach(SAW_OUTDATED_WRITE_BACK);
+	return stale;
+}
+
+/* ---- extents ---- */
+
+static uint32_t few_extents(void)
+{
+	return 2 + cfs_hash_u64(world.seed) % (FEW_EXTENTS_MAX - 1);
+}
+
+WRAP(int, cfs_meta_open, const struct cfs_meta_params *params, struct cfs_meta **ret_meta,
+     char *why, size_t why_size)
+{
+	struct cfs_meta_params lowered = *params;
+
+	if (uses(USE_MANY_EXTENTS))
+		lowered.entry_extents = few_extents();
+	return __real_cfs_meta_open(&lowered, ret_meta, why, why_size);
+}
+
+WRAP(uint32_t, cfs_meta_read, struct cfs_meta *meta, uint16_t opcode, uint64_t session,
+     const void *body, uint32_t size, void *reply, uint32_t *ret_size)
+{
+	union {
+		struct cfs_open_req open;
+		struct cfs_extents_req extents;
+	} request;
+	cfs_le32 *limit =
+		opcode == CFS_OP_OPEN ? &request.open.max_extents : &request.extents.max_extents;
+	struct cfs_open_rep head;
+	uint32_t status;
+
+	if (!uses(USE_MANY_EXTENTS) || (opcode != CFS_OP_OPEN && opcode != CFS_OP_EXTENTS))
+		return __real_cfs_meta_read(meta, opcode, session, body, size, reply, ret_size);
+	CFS_ASSERT(size <= sizeof(request));
+	memcpy(&request, body, size);
+	*limit = cfs_cpu_to_le32(cfs_min(cfs_le32_to_cpu(*limit), few_extents()));
+	status = __real_cfs_meta_read(meta, opcode, session, &request, size, reply, ret_size);
+	if (status)
+		return status;
+	memcpy(&head, reply, sizeof(head));
+	if (session && cfs_le64_to_cpu(head.extents_end) < cfs_le64_to_cpu(head.attr.size))
+		reach(SAW_PARTIAL_EXTENTS);
+	return 0;
+}

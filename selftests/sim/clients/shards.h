@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: MIT */
+/* shards.h - direct access to the leader and the state of each shard, without a request. */
+#ifndef CFS_CLIENTSIM_SHARDS_H
+#define CFS_CLIENTSIM_SHARDS_H
+
+#include "selftests/sim/clients/mount.h"
+#include "server/meta/meta.h"
+
+/* A state with every entry that any server has applied. NULL while no running server has one. */
+struct cfs_meta *shards_newest_state(uint32_t shard);
+/* Fails the seed if a lease of @mount, which is running, outlasts the leader's record of it. */
+void shards_check_lease(const struct mount *mount);
+/* As `claudefs client evict` for shard 0. False if no leader knows the session. */
+bool shards_evict(const struct mount *mount);
+
+#endif

@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: MIT
+/* states.c - see states.h. It also counts the states that only the inside of a client shows. */
+#include "selftests/sim/clients/states.h"
+
+#include "client/core/outcome.h"
+#include "client/data/dirty/dirty.h"
+#include "selftests/sim/clients/mount.h"
+#include "selftests/sim/clients/task.h"
+
+const char *const state_names[STATES] = {
+	[SAW_CALL] = "requests",
+	[SAW_CACHED_PAGE] = "reads of cached pages",
+	[SAW_CACHED_ENTRY] = "lookups of cached entries",
+	[SAW_BLOCKED_DROP] = "invalidations that met a locked page",
+	[SAW_WRITE_THROUGH] = "writes without a lease",
+	[SAW_RANGE_WRITE] = "writes under a range lease",
+	[SAW_INTENT] = "nowsync operations",
+	[SAW_SECOND_SHARD] = "mounts with two shards",
+	[SAW_LOST_REPLY] = "lost replies",
+	[SAW_RECLAIM] = "reclaims",
+	[SAW_SILENCE] = "returns of silent sessions",
+	[SAW_EVICTION] = "evictions",
+	[SAW_RECOVERED_FILE] = "dirty files that outlived their lease",
+	[SAW_LOST_FILE] = "dirty files that were given up",
+	[SAW_LOCK_WAIT] = "lock waits",
+	[SAW_INTERRUPTED_LOCK] = "interrupted lock waits",
+	[SAW_REVOKED_LOCK] = "revoked locks",
+	[SAW_KILLED_CALL] = "abandoned calls",
+	[SAW_REMOTE_REMOVAL] = "temporary files removed by another process",
+	[SAW_COMPLETE_SNAPSHOT] = "complete snapshots",
+	[SAW_MARKED_SNAPSHOT] = "marked snapshots",
+	[SAW_ACCESS] = "recorded accesses",
+	[SAW_ENOSPC] = "calls on a full cluster",
+	[SAW_EDQUOT] = "calls over a quota",
+	[SAW_FULL_CACHE] = "writes to a full cache disk",
+	[SAW_READ_AHEAD] = "mounts that used prefetched data",
+	[SAW_ADMISSION] = "background writes to the cache disk",
+	[SAW_SENDER] = "objects sent by another thread",
+	[SAW_DRAFT] = "KiB copied without the inode's lock",
+	[SAW_LONG_STALL] = "calls that outlasted 15 minutes without storage",
+	[SAW_AIMED_FAULT] = "faults aimed at a message",
+	[SAW_OVERTAKEN_LOOKUP] = "lookups overtaken by a change on another mount",
+	[SAW_LATE_RENEWAL] = "heartbeats answered over a second late",
+	[SAW_CUT_SLOW_LINK] = "slow links that were cut",
+	[SAW_WATCH_IN_OUTAGE] = "polls answered during an outage",
+	[SAW_WATCH_ACROSS_LEASE] = "polls that outlasted their lease",
+	[SAW_LOOKUP_BESIDE_OUTAGE] = "lookups and creates beside a silent mount",
+	[SAW_COUNTED_MUTATION] = "mutations found in the log",
+	[SAW_DEPOSED_IN_DOUBT] = "leaders lost during a mutation",
+	[SAW_CUT_IN_DOUBT] = "outages right after a mutation was left in doubt",
+	[SAW_ADMIN_EVICTION] = "evictions by the administrator",
+	[SAW_UNANSWERED_APPLIED] = "unanswered mutations applied before an eviction",
+	[SAW_UNANSWERED_UNAPPLIED] = "unanswered mutations repeated after an eviction",
+	[SAW_REFUSED_APPLIED] = "refused mutations applied before an eviction",
+	[SAW_REFUSED_UNAPPLIED] = "refused mutations repeated after an eviction",
+	[SAW_LEASE_LOST_DIRTY] = "leases lost with dirty data",
+	[SAW_LEASE_LOST_IN_FLIGHT] = "leases lost during a write-back",
+	[SAW_STALE_WRITE_BACK] = "write-backs refused after a change of the leader",
+	[SAW_REVOKED_WRITE_BACK] = "write-backs refused after a revocation",
+	[SAW_RETAINED_DATA] = "mounts that used retained data",
+	[SAW_WRONG_MESSAGE] = "wrong bits in headers and bodies",
+	[SAW_WRONG_READ_REPLY] = "wrong bits in data from a target",
+	[SAW_WRONG_WRITE_REQUEST] = "wrong bits in data to a target",
+	[SAW_MISREAD] = "wrong bits from a drive",
+	[SAW_REFUSED_WRITE] = "objects refused by a target",
+	[SAW_REFUSED_DESTAGE] = "staged objects refused by a target",
+	[SAW_DAMAGED_CALL] = "calls failed by wrong bits or refused objects",
+	[SAW_SYNC_CHECKED] = "syncs compared with the servers",
+	[SAW_SYNC_STAGED] = "synced extents that were only staged",
+	[SAW_SYNC_BEHIND_WRITE_BACK] = "syncs of new data during a write-back",
+	[SAW_COPY] = "copies between files",
+	[SAW_COPY_WITHIN] = "copies within a file",
+	[SAW_COPY_OF_DIRTY] = "copies of dirty files",
+	[SAW_PARTIAL_EXTENTS] = "replies with a part of the extents",
+	[SAW_CACHED_STAT] = "stats of cached attributes",
+	[SAW_LINK] = "changes of link counts",
+	[SAW_RECALLED_ABSENCE] = "absent entries recalled before they were cached",
+	[SAW_EVICTED_ENTRY] = "complete directories that lost an entry to other lookups",
+	[SAW_REJECTED_RETRY] = "retries of lost results that met an ended session",
+	[SAW_FAILED_RANGES] = "failed write-backs of several ranges",
+	[SAW_PARTIAL_COMMIT] = "partial commits of growing files",
+	[SAW_RECALLED_STAT] = "stats of grown files overtaken by a recall",
+	[SAW_ORDERED_RIVALS] = "concurrent changes whose order a read has shown",
+	[SAW_OUTDATED_WRITE_BACK] = "write-backs refused only for a newer version",
+	[SAW_AUDITED_COMMIT] = "commits compared with the histories",
+};
+
+void states_export(void)
+{
+	const char *path = getenv("T_STATES");
+	FILE *out;
+
+	if (!path)
+		return;
+	out = fopen(path, "a");
+	if (!out) {
+		perror(path);
+		exit(EXIT_FAILURE);
+	}
+	for (enum state state = 0; state < STATES; state++) {
+		if (!world.results->reached[state])
+			continue;
+		for (const char *c = state_names[state]; *c; c++)
+			fputc(*c == ' ' ? '-' : *c, out);
+		fprintf(out, " %" PRIu64 "\n", world.results->reached[state]);
+	}
+	CFS_ASSERT(!fclose(out));
+}
+
+WRAP(int, cfs_call_outcome, struct cfs_client *client, struct cfs_call *call, uint64_t session,
+     const struct cfs_slot *slot, bool unanswered)
+{
+	const int status = __real_cfs_call_outcome(client, call, session, slot, unanswered);
+
+	if (!status)
+		reach(unanswered ? SAW_UNANSWERED_APPLIED : SAW_REFUSED_APPLIED);
+	else if (status == CFS_E_UNAPPLIED)
+		reach(unanswered ? SAW_UNANSWERED_UNAPPLIED : SAW_REFUSED_UNAPPLIED);
+	return status;
+}
+
+WRAP(void, cfs_dirty_strand, struct cfs_data *data)
+{
+	if (cfs_dirty_flight(data)->n)
+		reach(SAW_LEASE_LOST_IN_FLIGHT);
+	else if (cfs_dirty_any(data))
+		reach(SAW_LEASE_LOST_DIRTY);
+	__real_cfs_dirty_strand(data);
+}
+
+WRAP(int, cfs_data_fsync_seen, struct cfs_data *data, uint32_t *seen)
+{
+	if (cfs_dirty_is_flushing(data) && cfs_dirty_any(data))
+		reach(SAW_SYNC_BEHIND_WRITE_BACK);
+	return __real_cfs_data_fsync_seen(data, seen);
+}
+
+WRAP(void, cfs_dirty_end_flush, struct cfs_data *data, int err, bool lost)
+{
+	if (!lost && cfs_dirty_flight(data)->n > 1)
+		reach(SAW_FAILED_RANGES);
+	__real_cfs_dirty_end_flush(data, err, lost);
+}
+
+WRAP(bool, cfs_dcache_put_name, struct cfs_dcache *cache, uint64_t dir, const char *name,
+     size_t len, uint64_t ino, uint64_t since, uint64_t kernel_until)
+{
+	const struct cfs_breaks *breaks = &current->mount->client->breaks;
+	const bool has_lease = !cfs_breaks_attr(breaks, since, 0, dir);
+
+	if (!ino && has_lease && cfs_breaks_name(breaks, since, dir, name, len))
+		reach(SAW_RECALLED_ABSENCE);
+	return __real_cfs_dcache_put_name(cache, dir, name, len, ino, since, kernel_until);
+}

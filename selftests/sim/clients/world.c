@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: MIT
+/* world.c - the course of one seed; see world.h. */
+#include "selftests/sim/clients/world.h"
+
+#include "base/hash.h"
+#include "selftests/sim/clients/cluster.h"
+#include "selftests/sim/clients/faults.h"
+#include "selftests/sim/clients/programs.h"
+
+#define CHANGING_JOBS (feature_bit(USE_SNAPSHOTS) - 1) /* their features */
+#define PHASE_MAX_NS (300 * SECOND)
+
+struct world world;
+
+static const struct {
+	const char *name;
+	unsigned percent; /* of the seeds */
+} features[FEATURES] = {
+	[USE_FILES] = { "files", 60 },
+	[USE_STRIDES] = { "strides", 25 },
+	[USE_APPENDS] = { "appends", 25 },
+	[USE_LOCKS] = { "locks", 40 },
+	[USE_TEMPORARY] = { "temporary", 30 },
+	[USE_NAMES] = { "names", 35 },
+	[USE_SNAPSHOTS] = { "snapshots", 25 },
+	[USE_TRUNCATION] = { "truncation", 50 },
+	[USE_NOWSYNC] = { "nowsync", 30 },
+	[USE_SHARDS] = { "shards", 15 },
+	[USE_LEVEL_3] = { "level3", 15 },
+	[USE_OUTAGES] = { "outages", 80 },
+	[USE_LOST_REPLIES] = { "lost-replies", 40 },
+	[USE_FAILOVERS] = { "failovers", 40 },
+	[USE_STALLS] = { "stalls", 30 },
+	[USE_SIGNALS] = { "signals", 40 },
+	[USE_KILLS] = { "kills", 25 },
+	[USE_CRASHES] = { "crashes", 25 },
+	[USE_FULL_CLUSTER] = { "full-cluster", 10 },
+	[USE_QUOTA] = { "quota", 15 },
+	[USE_FULL_CACHE] = { "full-cache", 20 },
+	[USE_DIRTY_LIMIT] = { "dirty-limit", 25 },
+	[USE_BULK] = { "bulk", 30 },
+	[USE_ONE_COPY] = { "one-copy", 20 },
+	[USE_ONE_TARGET] = { "one-target", 50 },
+	[USE_STORAGE] = { "storage", 25 },
+	[USE_SHORT_OUTAGES] = { "short-outages", 75 },
+	[USE_AIMED] = { "aimed", 65 },
+	[USE_SLOW_LINKS] = { "slow-links", 35 },
+	[USE_JITTER] = { "jitter", 50 },
+	[USE_DOUBTS] = { "doubts", 40 },
+	[USE_EVICTIONS] = { "evictions", 35 },
+	[USE_WRONG_BITS] = { "wrong-bits", 25 },
+	[USE_REFUSED_WRITES] = { "refused-writes", 20 },
+	[USE_SYNCS] = { "syncs", 35 },
+	[USE_COPIES] = { "copies", 25 },
+	[USE_MANY_EXTENTS] = { "many-extents", 20 },
+	[USE_COMPACTION] = { "compaction", 15 },
+	[USE_ATTRIBUTES] = { "attributes", 25 },
+	[USE_WATCHERS] = { "watchers", 35 },
+	[USE_LATE_REPLIES] = { "late-replies", 15 },
+	[USE_CUT_COMMITS] = { "cut-commits", 20 },
+	[USE_GROWTH] = { "growth", 15 },
+	[USE_SMALL_CACHE] = { "small-cache", 15 },
+	[USE_LOST_RESULTS] = { "lost-results", 20 },
+};
+
+const char *feature_name(enum feature feature)
+{
+	return features[feature].name;
+}
+
+/* Later features draw no number from the simulator, so that recorded seeds keep their events. */
+static uint64_t draw_percentile(enum feature feature)
+{
+	return feature < USE_ONE_COPY ? pick(100) :
+					cfs_hash_u64(cfs_hash_u64(world.seed) + feature) % 100;
+}
+
+static void choose_features(void)
+{
+	for (enum feature feature = 0; feature < FEATURES; feature++)
+		if (draw_percentile(feature) < features[feature].percent)
+			world.features |= feature_bit(feature);
+	/* Other jobs can hide a fault: their requests find a new leader, or write data back. */
+	if (one_in(3))
+		world.features =
+			(world.features & ~CHANGING_JOBS) | feature_bit(pick(USE_SNAPSHOTS));
+	world.features = (world.features & ~world.options.without) | world.options.with;
+	if (!(world.features & CHANGING_JOBS))
+		world.features |= feature_bit(USE_FILES);
+	if (uses(USE_SHARDS))
+		world.features &= ~feature_bit(USE_STORAGE);
+	if (!uses(USE_ONE_COPY) || uses(USE_SHARDS) || uses(USE_STORAGE))
+		world.features &= ~feature_bit(USE_ONE_TARGET);
+}
+
+static void await_processes(void)
+{
+	const uint64_t deadline_ns = now() + PHASE_MAX_NS;
+	const struct process *p;
+
+	while ((p = programs_running())) {
+		if (now() > deadline_ns) {
+			tasks_trace_stacks();
+			fail("m%u/%u hangs in or after its %s of %.6f", p->mount->id, p->task->id,
+			     p->call, in_seconds(p->asked_ns));
+		}
+		cfs_sim_run(world.sim, now() + 100 * MS);
+	}
+}
+
+static void run_on_all_mounts(job_fn *job)
+{
+	for (unsigned seat = 0; seat < n_seats; seat++)
+		process_start(mounts[seat], job);
+	await_processes();
+}
+
+static void set_up(struct process *p)
+{
+	if (p->mount->seat)
+		return;
+	set_up_dirs(p);
+	set_up_files(p);
+	set_up_locks(p);
+	set_up_large_files(p);
+	set_up_attributes(p);
+	set_up_growth(p);
+}
+
+static void check_all(struct process *p)
+{
+	check_files(p);
+	check_names(p);
+	check_atimes(p);
+	check_attributes(p);
+	mount_count_states();
+}
+
+static void run_under_faults(void)
+{
+	const uint64_t term = cluster_term();
+
+	for (unsigned seat = 0; seat < n_seats; seat++)
+		programs_start(mounts[seat]);
+	faults_start();
+	while (!world.ending)
+		cfs_sim_step(world.sim);
+	await_processes();
+	if (!loses_servers() && cluster_term() != term)
+		fail("the faults of clients have cost shard 0 its leader");
+}
+
+void world_run(void)
+{
+	CFS_ASSERT(!cfs_sim_create(world.seed, NULL, &world.sim));
+	choose_features();
+	tasks_init();
+	cluster_start();
+	n_seats = 2 + pick(SEATS_MAX - 1);
+	for (unsigned seat = 0; seat < n_seats; seat++)
+		mount_start(seat);
+	run_on_all_mounts(set_up);
+	run_under_faults();
+	run_on_all_mounts(sync_files);
+	run_on_all_mounts(check_all);
+	world.results->hash = cfs_sim_trace(world.sim);
+	world.results->virtual_ns += now();
+}

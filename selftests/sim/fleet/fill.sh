@@ -1,0 +1,15 @@
+#!/bin/bash
+# The fleet simulator fills clusters and empties them again.
+# lane: long
+# needs: nothing
+# timeout: 900
+# parallel: background
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+
+fill() { tap_from "$T_PROGS/fleet" --fill "$@"; }
+fill --start 2 # drained journal targets
+fill --start 10 # a voter that the state has outgrown
+fill --start 159912120 # a checkpoint falls due just as a fetched one is installed
+fill --start "$T_SEED" --seeds "$(long 40 400)"
+done_testing

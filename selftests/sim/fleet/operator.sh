@@ -1,0 +1,13 @@
+#!/bin/bash
+# The fleet simulator's operator makes mistakes with disks and state directories.
+# lane: long
+# needs: nothing
+# timeout: 900
+# parallel: background
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+
+simulate() { tap_from "$T_PROGS/fleet" --operator "$@"; }
+simulate --start "$T_SEED" --seeds "$(long 60 1000)"
+simulate --start "$T_SEED" --seeds 2 --replay
+done_testing

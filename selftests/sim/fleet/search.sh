@@ -1,0 +1,45 @@
+#!/bin/bash
+# The operations search: commands and faults together keep the rules, and a seed replays exactly.
+# The gate runs the seeds that `make choose-seeds` has selected.
+# lane: gate,long
+# needs: nothing
+# timeout: 3600
+# parallel: background
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+
+search() { tap_from "$T_PROGS/fleet" --search "$@"; }
+regression() { search --basic --start "$1"; } # SEED
+if in_gate; then
+	tap_seeds sim/fleet/search
+	search --start 2 --replay
+else
+	# A node gives up one slot of a group and takes another.
+	regression 36069
+	# A shard is added on a drive that has just been replaced. A node is added and removed at once.
+	regression 720470
+	# One of four voters is removed.
+	regression 800560
+	# The journal drive fails in a server that has a replica of every group.
+	regression 802059
+	# Groups move off a drive that has been replaced by an empty one.
+	regression 802424
+	# This one has an encrypted bucket.
+	regression 1779
+	# What finished moves have left on their sources does not expire the trash.
+	search --start 20014000
+	# A new weight is about to put every group on the node that ok-to-stop is asked about.
+	search --start 20040029
+	# The journals of a shard that gets a new member take space beside a blocked rebuild.
+	search --start 20095003
+	# Dead objects are deleted as soon as their holder returns, so that the trash can expire.
+	search --start 20178012
+	# Journals and writers take the space that the preview of a drain has left.
+	search --start 20180012
+	search --basic --start 16 --replay
+	# A journal takes the last free segment. The space is written just after a node's return.
+	for seed in 802039 803286; do regression $seed; done
+	search --start "$T_SEED" --seeds "$(long 1000 2000)"
+	search --start "$T_SEED" --seeds 10 --replay
+fi
+done_testing
