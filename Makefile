@@ -39,7 +39,7 @@ endif
 no_deps := help clean dist distclean down check-includes kmod install-dkms test-debian13 portable rpm wheel
 ifneq ($(filter-out $(no_deps),$(or $(MAKECMDGOALS),all)),)
 include $(DEPS)/deps.mk
-$(DEPS)/deps.mk: $(wildcard scripts/deps*) $(if $(if $(filter 1,$(PINNED)),$(DEPS_PINNED),$(DEPS_LMDB)),,FORCE)
+$(DEPS)/deps.mk: $(wildcard scripts/deps* scripts/deps.patches/*) $(if $(if $(filter 1,$(PINNED)),$(DEPS_PINNED),$(DEPS_LMDB)),,FORCE)
 	$(Q)$(deps_sh) $(if $(filter test test-repeat test-ci,$(MAKECMDGOALS)),gate)
 include scripts/mk/optional.mk
 endif

@@ -30,8 +30,6 @@ build_fuse3() {
 	export CPPFLAGS="-I$prefix/include ${CPPFLAGS-} $hardening" LDFLAGS="-L$prefix/lib ${LDFLAGS-}"
 	export PKG_CONFIG_PATH=$prefix/lib/pkgconfig${PKG_CONFIG_PATH:+:$PKG_CONFIG_PATH}
 	if grep -q enable-custom-io meson_options.txt; then options+=(-Denable-custom-io=true); fi
-	# Otherwise the programs would first look for fusermount3 in the build directory.
-	sed -i 's|FUSERMOUNT_DIR "/"|"/usr/bin/"|' lib/mount.c
 	cpu=$($CC -dumpmachine | cut -d- -f1)
 	if [ "${cpu/powerpc/ppc}" != "$(uname -m)" ] || [ "${SYSROOT-}" ]; then
 		meson_cross_file "$cpu" >cross.ini
@@ -48,9 +46,7 @@ build_libbpf() { # without its -Werror, which newer compilers and C libraries tr
 }
 
 build_raft() { # the core only: no libuv, no lz4; with the v0 API (struct raft_io)
-	# The long indexes and terms that follow a recovery would overflow this buffer at each start.
-	sed -i 's/char msg_entries\[64\]/char msg_entries[128]/' src/raft.c &&
-		sed 's/@enable_v0@/yes/' include/raft.h.in >include/raft.h && grep -q '^struct raft_io$' include/raft.h &&
+	sed 's/@enable_v0@/yes/' include/raft.h.in >include/raft.h && grep -q '^struct raft_io$' include/raft.h &&
 		find src -name '*.c' ! -name 'uv*' | compile -DV0_ENABLED && $AR rcs "$prefix/lib/libraft.a" ./*.o &&
 		install -m644 include/raft.h "$prefix/include" && keep_licenses raft LICENSE
 }

@@ -23,7 +23,8 @@ if [ "${SYSROOT-}" ]; then
 	CC+=" --sysroot=$(realpath "$SYSROOT")"
 	export PKG_CONFIG_LIBDIR=${PKG_CONFIG_LIBDIR:-$SYSROOT/usr/lib64/pkgconfig:$SYSROOT/usr/lib/pkgconfig}
 fi
-hash=$(cat scripts/deps-{libs,build}.sh "$PINS" | sha256sum)
+patches=$(realpath "${DEPS_PATCHES:-scripts/deps.patches}")
+hash=$(cat scripts/deps-{libs,build}.sh "$patches"/*.patch "$PINS" | sha256sum)
 
 # ---- installed libraries ----------------------------------------------------------------------------------
 installed_version() { "$PKG_CONFIG" --modversion "$1" 2>/dev/null; }
@@ -37,7 +38,7 @@ links() { # SOURCE HEADER STATEMENTS
 has_features() { # SOURCE
 	case $1 in
 	libbpf) links libbpf bpf/libbpf.h 'return libbpf_major_version() + BPF_SKB_CLOCK_TAI' ;; # Linux 6.11
-	raft) false ;; # it needs the fix in deps-build.sh
+	raft) false ;; # it needs its patch
 	lmdb) links lmdb lmdb.h 'return !mdb_version(0, 0, 0)' ;;
 	liburing) links liburing liburing.h 'return io_uring_major_version()' ;;
 	fuse3) # with io_uring, and with the same liburing as ours
@@ -60,8 +61,11 @@ choose_installed() {
 }
 
 # ---- libraries from source --------------------------------------------------------------------------------
+apply_patch() { # SOURCE
+	[ ! -e "$patches/$1.patch" ] || patch -p1 --fuzz=0 --forward --batch <"$patches/$1.patch"
+}
 build_from() { # SOURCE VERSION ORIGIN: in $prefix/src/SOURCE
-	(cd "$prefix/src/$1" && set -x && "build_$1") >>"$prefix/$1.log" 2>&1 || return
+	(cd "$prefix/src/$1" && set -x && apply_patch "$1" && "build_$1") >>"$prefix/$1.log" 2>&1 || return
 	say "$1 $2"
 	echo "$*" >>"$prefix/versions"
 }

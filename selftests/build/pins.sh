@@ -54,6 +54,16 @@ echo forged >$pool/$archive
 fails "an archive with another checksum is not built" "wrong checksum.*no source of lmdb 0.9.31" libs
 cp good.tar.gz upstream.tar.gz
 is "$(chosen)" "lmdb 0.9.31 pinned" "the authors' archive replaces it"
+mkdir patches
+write_patch() { # OLD_LINE
+	printf '%s\n' '--- a/libraries/liblmdb/lmdb.h' '+++ b/libraries/liblmdb/lmdb.h' '@@ -1 +1,2 @@' " $1" \
+		'+/* patched */' >patches/lmdb.patch
+}
+write_patch "$(<$lib/lmdb.h)"
+DEPS_PATCHES=$T_DIR/patches libs >>libs.log 2>&1
+like "$(<deps/include/lmdb.h)" patched "a new patch is applied"
+write_patch 'another line'
+DEPS_PATCHES=$T_DIR/patches fails "one that does not apply fails the build" "FAILED.*lmdb does not build" libs
 rm upstream.tar.gz && cp good.tar.gz $pool/$archive
 install_version 0.9.29 "$T_DIR/$lib/mdb.c"
 is "$(chosen)" "lmdb 0.9.31 pinned" "the mirror's archive is built if the installed library is too old"
