@@ -20,7 +20,13 @@ stamp="$env $(cat scripts/portable/{pins,sources,env.sh} | sha256sum)"
 command -v micromamba >/dev/null ||
 	die "make portable, make rpm and make wheel need micromamba, which fetches glibc 2.34 and the libraries"
 command -v gcc >/dev/null || scripts/deps.sh
-mapfile -t packages < <(sed "/^#/d; /^$/d; s/@SUBDIR@/$subdir/" scripts/portable/pins)
+packages=()
+while read -r package checksum; do
+	[[ $checksum =~ ^[0-9a-f]{64}$ ]] || die "scripts/portable/pins has no checksum for $package"
+	[ "$machine" != x86_64 ] || package+="[sha256=$checksum]"
+	packages+=("$package")
+done < <(sed "/^#/d; /^$/d; s/@SUBDIR@/$subdir/" scripts/portable/pins)
+[ "$machine" = x86_64 ] || say "warning: on $machine, only the channel's index vouches for the packages"
 
 rm -rf "$env"
 mkdir -p "${env%/*}"
