@@ -23,7 +23,7 @@
 #      with T_LONG=1 "plain uring passthrough"; the rest is for fast-paths/suites)
 #   oldest: LANE (there it also runs as NAME@5.14, with clients that use no optional kernel feature. By default the gate's
 #      cluster and coherence cases do so in the long lane)
-#   upgrade: yes (an upgrade case that also runs as NAME@0.3, from that release)
+#   upgrade: RELEASE,... (an upgrade case that also runs as NAME@RELEASE, from each of those of scripts/release.sh)
 # The long s3 cases that put a cluster on radosgw also run as NAME@minio.
 #
 # Each case has session, mounts, process ids, network (127.0.0.1 only), host name and accounts to itself, and sees
@@ -160,7 +160,7 @@ add() { # NAME SOURCE LANES SETTING COMMAND...: SETTING is VARIABLE=VALUE, or em
 	queue_add "$how" "${limit:-300}" "T_LANE=$T_LANE T_SEED=$seed $setting" "$name" "$source" "$@"
 }
 add_script() { # SOURCE
-	local name=${1#selftests/} tier oldest
+	local name=${1#selftests/} tier oldest release
 	name=${name%.sh}
 	add "$name" "$1" '' '' "$T_TOP/$1" # one that is not executable fails, and says so
 	if [[ $name =~ ^(cluster|coherence)/ && $(tag "$1" lane) =~ ^(gate|ci) ]]; then
@@ -170,8 +170,10 @@ add_script() { # SOURCE
 	if [[ $name = s3/* && $(tag "$1" lane) = *long* ]] && grep -qE '\btier_(start|store)\b' "$1"; then
 		add "$name@minio" "$1" long T_S3=minio "$T_TOP/$1"
 	fi
-	if [[ $name = upgrade/* && $(tag "$1" upgrade) = yes ]]; then
-		add "$name@0.3" "$1" long UPGRADE_FROM=fourth "$T_TOP/$1"
+	if [[ $name = upgrade/* ]]; then
+		for release in $(tag "$1" upgrade | tr , ' '); do
+			add "$name@$release" "$1" long "UPGRADE_FROM=$release" "$T_TOP/$1"
+		done
 	fi
 	for tier in ${T_TIERS-${T_LONG:+plain uring passthrough}}; do
 		[ "$(tag "$1" tiers)" != yes ] || add "$name@$tier" "$1" '' "T_TIER=$tier" "$T_TOP/$1"

@@ -70,7 +70,7 @@ upgrade_from_source() {
 	local version
 	version=1.$(sed -n 's/^#define CFS_VERSION "\(.*\)"/\1/p' "$T_TOP/user/base/version.h")
 	mkdir old
-	git -C "$T_TOP" archive "$RELEASE_4" Makefile scripts bpf/kmod include | tar -x -C old
+	git -C "$T_TOP" archive "${RELEASES[0.3]}" Makefile scripts bpf/kmod include | tar -x -C old
 	try "the modules of release 0.3 are installed from source" install_from old
 	try "and then this release's" install_from "$T_TOP"
 	is "$(installed_versions)" "$version $version $version" "which replace all three"

@@ -12,7 +12,7 @@
 . "$T_TOP/selftests/lib/servers.sh"
 # shellcheck source=selftests/lib/coded.sh
 . "$T_TOP/selftests/lib/coded.sh"
-UPGRADE_FROM=third
+UPGRADE_FROM=0.2
 # shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 

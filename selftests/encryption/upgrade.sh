@@ -13,7 +13,7 @@
 . "$T_TOP/selftests/lib/tier.sh"
 # shellcheck source=selftests/encryption/lib.sh
 . "$T_TOP/selftests/encryption/lib.sh"
-UPGRADE_FROM=fourth
+UPGRADE_FROM=0.3
 # shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 

@@ -3,7 +3,7 @@
 # finds no further shard on a released server.
 # lane: long
 # timeout: 1200
-UPGRADE_FROM=latest
+UPGRADE_FROM=0.1b
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh

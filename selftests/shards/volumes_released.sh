@@ -10,7 +10,7 @@
 # shellcheck source=selftests/lib/volume_commands.sh
 . "$T_TOP/selftests/lib/volume_commands.sh"
 
-UPGRADE_FROM=latest
+UPGRADE_FROM=0.1b
 # shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 

@@ -3,7 +3,7 @@
 # shard. After a clean stop, all of it is whole and keeps working in this build, through the current
 # and the released client. The mirror also works while only one of its sites is upgraded.
 # lane: long
-# upgrade: yes
+# upgrade: 0.3,0.4
 # timeout: 1800
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -12,7 +12,7 @@
 . "$T_TOP/selftests/lib/mirror.sh"
 # shellcheck source=selftests/upgrade/volumes.sh
 . "$T_TOP/selftests/upgrade/volumes.sh"
-: "${UPGRADE_FROM:=third}"
+: "${UPGRADE_FROM:=0.2}"
 # shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 upgrade_begin

@@ -16,7 +16,7 @@
 . "$T_TOP/selftests/lib/nodes.sh"
 # shellcheck source=selftests/lib/mistakes.sh
 . "$T_TOP/selftests/lib/mistakes.sh"
-UPGRADE_FROM=latest
+UPGRADE_FROM=0.1b
 # shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 upgrade_begin

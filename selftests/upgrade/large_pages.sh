@@ -7,7 +7,7 @@
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-UPGRADE_FROM=third
+UPGRADE_FROM=0.2
 # shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 printf '%s\n' "$(pkg-config --modversion lmdb)" 0.9.29 | sort -CV || skip_all "the system's LMDB does not have the fault"

@@ -1,10 +1,8 @@
 # lib.sh: what the upgrade cases share. Sourced after cluster.sh.
 # shellcheck shell=bash
 #
-#   upgrade_begin               builds a release from git history: the first, or as UPGRADE_FROM says
-#                                 latest   $RELEASE_LATEST, unless BASE_BIN names its programs
-#                                 third    $RELEASE_3, unless RELEASE_3_BIN names its programs
-#                                 fourth   $RELEASE_4, unless RELEASE_4_BIN names its programs
+#   upgrade_begin               builds a release from git history: the first, or the one in UPGRADE_FROM.
+#                               A variable such as RELEASE_0_3_BIN can name its programs instead.
 #                               $release_level is the format level of what it stores
 #   released COMMAND...         runs COMMAND with the released programs as $T_BIN
 #   upgrade_write stop|kill     writes every kind of data through the released mount `old`, and
@@ -16,13 +14,11 @@
 . "$T_TOP/scripts/release.sh"
 # shellcheck source=selftests/lib/faults/load.sh
 . "$T_TOP/selftests/lib/faults/load.sh"
-release_prebuilt='' release_ldflags=-Lbuild/deps/lib release_targets=(bin/claudefs bin/claudefsd)
-release_level=1
-case ${UPGRADE_FROM-} in
-latest) RELEASE=$RELEASE_LATEST release_prebuilt=${BASE_BIN-} ;;
-third) RELEASE=$RELEASE_3 release_prebuilt=${RELEASE_3_BIN-} release_level=2 ;;
-fourth) RELEASE=$RELEASE_4 release_prebuilt=${RELEASE_4_BIN-} release_level=3 ;;
-esac
+declare -gA release_levels=([0.1a]=1 [0.1b]=1 [0.2]=2 [0.3]=3 [0.4]=4)
+release_name=${UPGRADE_FROM:-0.1a}
+RELEASE=${RELEASES[$release_name]:?no such release} release_level=${release_levels[$release_name]}
+release_prebuilt=RELEASE_${release_name/./_}_BIN release_prebuilt=${!release_prebuilt-}
+release_ldflags=-Lbuild/deps/lib release_targets=(bin/claudefs bin/claudefsd)
 [ $release_level = 1 ] || release_targets+=(bin/claudefs-mirror bin/wanlink lib/libclaudefs.so.1)
 release_tree=${T_BIN%/release/bin}/released-${RELEASE:0:7}
 release_bin=${release_prebuilt:-$release_tree/build/release/bin}

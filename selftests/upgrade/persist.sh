@@ -1,10 +1,10 @@
 #!/bin/bash
 # A persistent mount of the release is upgraded under load, with an open and locked file.
 # lane: long
-# upgrade: yes
+# upgrade: 0.3,0.4
 # timeout: 1200
 # parallel: yes
-: "${UPGRADE_FROM:=third}"
+: "${UPGRADE_FROM:=0.2}"
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh

@@ -18,7 +18,7 @@
 . "$T_TOP/selftests/lib/mistakes.sh"
 # shellcheck source=selftests/lib/recover.sh
 . "$T_TOP/selftests/lib/recover.sh"
-UPGRADE_FROM=latest
+UPGRADE_FROM=0.1b
 # shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 upgrade_begin

@@ -3,7 +3,7 @@
 # build, back, forward again and to the newest level, under verifying writers. One mount and the
 # mirror's site stay at the release.
 # lane: long
-# upgrade: yes
+# upgrade: 0.3,0.4
 # timeout: 1800
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -24,7 +24,7 @@
 . "$T_TOP/selftests/lib/tier.sh"
 # shellcheck source=selftests/upgrade/volumes.sh
 . "$T_TOP/selftests/upgrade/volumes.sh"
-: "${UPGRADE_FROM:=third}"
+: "${UPGRADE_FROM:=0.2}"
 # shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 upgrade_begin

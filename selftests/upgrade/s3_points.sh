@@ -12,7 +12,7 @@
 . "$T_TOP/selftests/lib/s3.sh"
 # shellcheck source=selftests/lib/tier.sh
 . "$T_TOP/selftests/lib/tier.sh"
-UPGRADE_FROM=third
+UPGRADE_FROM=0.2
 # shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 upgrade_begin

@@ -14,7 +14,7 @@
 . "$T_TOP/selftests/lib/tier.sh"
 # shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-UPGRADE_FROM=third
+UPGRADE_FROM=0.2
 # shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 upgrade_begin

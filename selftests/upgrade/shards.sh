@@ -2,7 +2,7 @@
 # Three servers of the release, with an added shard, are replaced one by one under a verifying
 # writer of each build. The first is killed. A released and a current member form a quorum.
 # lane: long
-# upgrade: yes
+# upgrade: 0.3,0.4
 # timeout: 1800
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -17,7 +17,7 @@
 . "$T_TOP/selftests/lib/nodes.sh"
 # shellcheck source=selftests/lib/shards.sh
 . "$T_TOP/selftests/lib/shards.sh"
-: "${UPGRADE_FROM:=third}"
+: "${UPGRADE_FROM:=0.2}"
 # shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 upgrade_begin

@@ -15,7 +15,7 @@
 . "$T_TOP/selftests/lib/health.sh"
 # shellcheck source=selftests/lib/nodes.sh
 . "$T_TOP/selftests/lib/nodes.sh"
-UPGRADE_FROM=latest
+UPGRADE_FROM=0.1b
 # shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 upgrade_begin
