@@ -110,8 +110,17 @@ struct cfs_pending {
 	} owners[CFS_PENDING_MAX];
 };
 
+/* How a group applies its entries. apply.c provides it, so that group.c lies below the operations. */
+struct cfs_applier {
+	/* an entry in an open transaction; m->st goes on with it, also if that fails. 0 or -errno */
+	int (*run_entry)(struct cfs_tx *t, uint64_t index, const uint8_t *entry, size_t len);
+	/* an entry in a transaction of its own; m->st stays as it was if that fails. Applied already: 0. Else as cfs_meta_apply() */
+	int (*apply_one)(struct cfs_meta *m, uint64_t index, const void *entry, size_t len);
+};
+
 /* entries that one transaction applies (group.c) */
 struct cfs_group {
+	const struct cfs_applier *applier;	/* set when an entry is added */
 	uint8_t *log;			/* what tx has applied, or what is to be applied again. NULL: each entry has its own */
 	size_t len;
 	unsigned n;			/* entries there */
@@ -146,16 +155,11 @@ struct cfs_meta {
 	} replies[CFS_LOG_BATCH_MAX];
 };
 
-/* ---- apply.c -------------------------------------------------------------------- */
-/* an entry in an open transaction; m->st goes on with it, also if that fails. 0 or -errno */
-int cfs_ms_run_entry(struct cfs_tx *t, uint64_t index, const uint8_t *entry, size_t len);
-/* an entry in a transaction of its own; m->st stays as it was if that fails. Applied already: 0. Else as cfs_meta_apply() */
-int cfs_ms_apply_one(struct cfs_meta *m, uint64_t index, const void *entry, size_t len);
-
 /* ---- group.c -------------------------------------------------------------------- */
 /* may an entry of len bytes be added? tells: its replies go out. 1: yes; 0: none is open, it is to have its own; or -errno */
 int cfs_ms_group_open(struct cfs_meta *m, size_t len, bool tells);
-int cfs_ms_group_add(struct cfs_meta *m, uint64_t index, const void *entry, size_t len);
+int cfs_ms_group_add(struct cfs_meta *m, const struct cfs_applier *applier, uint64_t index,
+		     const void *entry, size_t len);
 int cfs_ms_group_rd(struct cfs_meta *m, struct cfs_tx **ret_t);	/* the open transaction, to read through */
 void cfs_ms_group_close(struct cfs_meta *m);
 

@@ -219,7 +219,7 @@ static int date_root(struct cfs_tx *t)
 	return cfs_ms_inode_put(t, &root);
 }
 
-int cfs_ms_run_entry(struct cfs_tx *t, uint64_t index, const uint8_t *entry, size_t len)
+static int run_entry(struct cfs_tx *t, uint64_t index, const uint8_t *entry, size_t len)
 {
 	size_t pos = sizeof(struct cfs_log_hdr);
 	struct cfs_meta *m = t->m;
@@ -265,7 +265,7 @@ static int apply_once(struct cfs_meta *m, uint64_t index, const uint8_t *entry, 
 	rc = cfs_ms_state_begin(m, &t);
 	if (rc)
 		return rc;
-	rc = cfs_ms_run_entry(&t, index, entry, len);
+	rc = run_entry(&t, index, entry, len);
 	if (rc) {
 		cfs_ms_state_abort(m, &t);
 		return rc;
@@ -273,7 +273,7 @@ static int apply_once(struct cfs_meta *m, uint64_t index, const uint8_t *entry, 
 	return cfs_ms_state_commit(m, &t);
 }
 
-int cfs_ms_apply_one(struct cfs_meta *m, uint64_t index, const void *entry, size_t len)
+static int apply_one(struct cfs_meta *m, uint64_t index, const void *entry, size_t len)
 {
 	struct cfs_state before = m->st;
 	bool again = true;
@@ -299,6 +299,8 @@ int cfs_ms_apply_one(struct cfs_meta *m, uint64_t index, const void *entry, size
 	}
 }
 
+static const struct cfs_applier applier = { .run_entry = run_entry, .apply_one = apply_one };
+
 int cfs_meta_apply(struct cfs_meta *m, uint64_t index, const void *entry, size_t len,
 		   void (*sink)(void *arg, unsigned rec, uint32_t status, const void *body,
 				uint32_t body_len),
@@ -311,7 +313,7 @@ int cfs_meta_apply(struct cfs_meta *m, uint64_t index, const void *entry, size_t
 	rc = cfs_ms_group_open(m, len, sink != NULL);
 	if (rc < 0 || index <= m->st.applied)	/* what was left to apply may have been this one */
 		return rc < 0 ? rc : 0;
-	rc = rc ? cfs_ms_group_add(m, index, entry, len) : cfs_ms_apply_one(m, index, entry, len);
+	rc = rc ? cfs_ms_group_add(m, &applier, index, entry, len) : apply_one(m, index, entry, len);
 	for (unsigned i = 0; !rc && sink && i < m->n_replies; i++)
 		sink(arg, i, m->replies[i].status, m->arena + m->replies[i].off, m->replies[i].len);
 	return rc;

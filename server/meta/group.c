@@ -46,7 +46,7 @@ static int redo(struct cfs_meta *m)
 	CFS_ASSERT(!g->tx.txn);
 	for (size_t at = 0; at < g->len; at += kept_bytes(k.len)) {
 		memcpy(&k, g->log + at, sizeof(k));
-		rc = cfs_ms_apply_one(m, k.index, g->log + at + sizeof(k), k.len);
+		rc = g->applier->apply_one(m, k.index, g->log + at + sizeof(k), k.len);
 		if (rc)
 			return rc;
 	}
@@ -132,17 +132,19 @@ int cfs_ms_group_rd(struct cfs_meta *m, struct cfs_tx **ret_t)
 	return 0;
 }
 
-int cfs_ms_group_add(struct cfs_meta *m, uint64_t index, const void *entry, size_t len)
+int cfs_ms_group_add(struct cfs_meta *m, const struct cfs_applier *applier, uint64_t index,
+		     const void *entry, size_t len)
 {
 	struct cfs_group *g = &m->group;
 	struct kept k = { .index = index, .len = len };
 	int rc;
 
+	g->applier = applier;
 	rc = fresh_cursor(&g->tx);
 	if (rc)
 		g->tx.cur = NULL;
 	else
-		rc = cfs_ms_run_entry(&g->tx, index, entry, len);
+		rc = applier->run_entry(&g->tx, index, entry, len);
 	if (!rc && (!g->told || g->tx.writes < told.writes)) {
 		memcpy(g->log + g->len, &k, sizeof(k));
 		memcpy(g->log + g->len + sizeof(k), entry, len);
@@ -159,7 +161,7 @@ int cfs_ms_group_add(struct cfs_meta *m, uint64_t index, const void *entry, size
 		give_up(m);
 	m->st = g->before;
 	rc = redo(m);
-	return rc ? rc : cfs_ms_apply_one(m, index, entry, len);
+	return rc ? rc : applier->apply_one(m, index, entry, len);
 }
 
 int cfs_meta_group(struct cfs_meta *m, bool on)
