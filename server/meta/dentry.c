@@ -90,6 +90,20 @@ int cfs_ms_dent_del(struct cfs_tx *t, uint64_t dir, uint64_t cookie)
 	return rc ? rc : cfs_ms_vol_del(t, volume, &k);
 }
 
+int cfs_ms_entry_add(struct cfs_tx *t, struct cfs_inode *dir, struct cfs_dent *d,
+		     const struct cfs_inode *in, const char *name, uint32_t len)
+{
+	int rc;
+
+	d->ino = in->ino;
+	d->mode = in->mode;
+	rc = cfs_ms_dent_put(t, dir->ino, d, name, len);
+	dir->size++;
+	dir->nlink += S_ISDIR(in->mode);
+	cfs_ms_inode_touch_data(t, dir);
+	return rc ? rc : cfs_ms_inode_put(t, dir);
+}
+
 int cfs_meta_children(struct cfs_meta *m, uint64_t dir, unsigned max, bool (*fn)(void *arg, uint64_t ino, uint32_t mode), void *arg)
 {
 	struct cfs_dent_view e;

@@ -188,6 +188,10 @@ int cfs_ms_unless_moving(struct cfs_tx *t, uint64_t volume, int status);	/* 0, o
 int cfs_ms_mirrors_restored(struct cfs_meta *m);	/* fences all ends of a private copy. 0 or -errno */
 int cfs_ms_origin_drop(struct cfs_tx *t, const struct cfs_inode *in);	/* when its number ends */
 
+/* ---- tier/ ---------------------------------------------------------------------- */
+/* A record without a slot has changed what the next recovery point must have. */
+void cfs_ms_note_change(struct cfs_tx *t);
+
 /* ---- state.c -------------------------------------------------------------------- */
 int cfs_ms_state_rd(struct cfs_meta *m, struct cfs_tx **ret_t);	/* the read transaction, renewed */
 int cfs_ms_state_begin(struct cfs_meta *m, struct cfs_tx *t);
@@ -286,6 +290,9 @@ int cfs_ms_dent_find(struct cfs_tx *t, uint64_t dir, const char *name, uint32_t 
 int cfs_ms_dent_put(struct cfs_tx *t, uint64_t dir, const struct cfs_dent *d, const char *name,
 		    uint32_t len);
 int cfs_ms_dent_del(struct cfs_tx *t, uint64_t dir, uint64_t cookie);
+/* Writes the entry, and @dir. */
+int cfs_ms_entry_add(struct cfs_tx *t, struct cfs_inode *dir, struct cfs_dent *d,
+		     const struct cfs_inode *in, const char *name, uint32_t len);
 struct cfs_dent_view {		/* an entry where LMDB has it */
 	struct cfs_dent d;
 	uint64_t dir;
@@ -391,6 +398,11 @@ int cfs_ms_purge_get(const MDB_val *v, struct cfs_purge_rec *ret);	/* 0; ENOENT:
 int cfs_ms_op_purge(struct cfs_tx *t);
 int cfs_ms_op_dead_done(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 
+/* ---- session.c ------------------------------------------------------------------ */
+/* what the session keeps open goes, *left files at most, which are counted down; *ret_more: there are others */
+int cfs_ms_session_drop_held(struct cfs_tx *t, uint64_t session, uint32_t *left, bool *ret_more);
+int cfs_ms_session_get(struct cfs_tx *t, uint64_t session, struct cfs_session_rec *ret_rec);
+
 /* ---- staged.c ------------------------------------------------------------------- */
 int cfs_ms_staged_load(struct cfs_tx *t);
 /* 0, or the status of a CFS_CI_STAGE item with these extents and so many bytes */
@@ -432,10 +444,6 @@ int cfs_ms_range_drop(struct cfs_tx *t, uint64_t session);
 int cfs_ms_op_session_open(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 int cfs_ms_op_session_close(struct cfs_tx *t, bool keep_replies);
 int cfs_ms_op_map(struct cfs_tx *t, const uint8_t *body, uint32_t len);
-
-/* what the session keeps open goes, *left files at most, which are counted down; *ret_more: there are others */
-int cfs_ms_session_drop_held(struct cfs_tx *t, uint64_t session, uint32_t *left, bool *ret_more);
-int cfs_ms_session_get(struct cfs_tx *t, uint64_t session, struct cfs_session_rec *ret_rec);
 
 /* op_lock.c */
 struct cfs_lock {

@@ -77,15 +77,3 @@ int cfs_ms_for_each(struct cfs_meta *m, enum cfs_key_type type, unsigned batch,
 		rc = cfs_ms_transact(m, scan_batch, &s);
 	return rc;
 }
-
-static int end_session(struct cfs_tx *t, const struct cfs_key *k, const MDB_val *v)
-{
-	(void)v;
-	t->session = cfs_key_get_u64(k->b, 1);
-	return cfs_ms_op_session_close(t, false);
-}
-
-int cfs_ms_end_sessions(struct cfs_meta *m)
-{
-	return cfs_ms_for_each(m, CFS_KEY_SESSION, 1, end_session);
-}

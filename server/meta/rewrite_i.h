@@ -17,6 +17,7 @@ typedef int cfs_ms_visit_fn(struct cfs_tx *t, const struct cfs_key *k, const MDB
 int cfs_ms_for_each(struct cfs_meta *m, enum cfs_key_type type, unsigned batch,
 		    cfs_ms_visit_fn *visit);
 
+/* ops/op_session.c */
 int cfs_ms_end_sessions(struct cfs_meta *m);
 
 #endif

@@ -2,10 +2,7 @@
 /* op_control.c - dispatches CONTROL and the leader's steps, and computes what CONTROL touches. */
 #include "server/meta/junction/junction_i.h"
 #include "server/meta/rollback/rollback_i.h"
-#include "server/meta/tier/tier_i.h"
 #include "server/meta/volume/trash_i.h"
-
-#include <unistd.h>
 
 static cfs_control_fn *const actions[] = {
 	[CFS_CONTROL_VOLUME] = cfs_ms_control_volume,
@@ -30,41 +27,6 @@ static cfs_control_fn *const actions[] = {
 	[CFS_CONTROL_ROLLBACK] = cfs_ms_control_rollback,
 	[CFS_CONTROL_ROLLBACK_END] = cfs_ms_control_rollback_end,
 };
-
-void cfs_ms_note_change(struct cfs_tx *t)
-{
-	if (cfs_ms_tier_on(t))
-		t->m->st.tier.changed_index = t->index;
-}
-
-int cfs_ms_may_add(struct cfs_tx *t, const struct cfs_volume_call *call,
-		   const struct cfs_inode *dir, struct cfs_dent *ret_d)
-{
-	int rc = cfs_ms_dent_name_check(call->name, call->name_len);
-
-	if (!rc)
-		rc = cfs_ms_permit(t, &call->caller, dir, W_OK | X_OK);
-	if (!rc)
-		rc = cfs_ms_inode_may_write(t, dir);
-	if (rc)
-		return rc;
-	rc = cfs_ms_dent_find(t, dir->ino, call->name, call->name_len, ret_d);
-	return rc == ENOENT ? (ret_d->cookie ? 0 : ENOSPC) : rc ? rc : EEXIST;
-}
-
-int cfs_ms_entry_add(struct cfs_tx *t, struct cfs_inode *dir, struct cfs_dent *d,
-		     const struct cfs_inode *in, const char *name, uint32_t len)
-{
-	int rc;
-
-	d->ino = in->ino;
-	d->mode = in->mode;
-	rc = cfs_ms_dent_put(t, dir->ino, d, name, len);
-	dir->size++;
-	dir->nlink += S_ISDIR(in->mode);
-	cfs_ms_inode_touch_data(t, dir);
-	return rc ? rc : cfs_ms_inode_put(t, dir);
-}
 
 /* A mirror would leave a nested volume out. */
 static int check_mirror(struct cfs_tx *t, const struct cfs_volume_call *call,

@@ -7,23 +7,8 @@
 
 #include "placement/map_delta.h"
 #include "server/meta/replies.h"
+#include "server/meta/rewrite_i.h"
 #include "server/meta/standing.h"
-
-int cfs_ms_session_get(struct cfs_tx *t, uint64_t session, struct cfs_session_rec *ret_rec)
-{
-	struct cfs_key k;
-	MDB_val v;
-	int rc;
-
-	cfs_key_u64(&k, CFS_KEY_SESSION, session);
-	rc = cfs_ms_db_get(t, &k, &v);
-	if (rc)
-		return rc;
-	if (v.mv_size < sizeof(*ret_rec))
-		return -EUCLEAN;
-	memcpy(ret_rec, v.mv_data, sizeof(*ret_rec));
-	return v.mv_size == sizeof(*ret_rec) + cfs_le32_to_cpu(ret_rec->name_len) ? 0 : -EUCLEAN;
-}
 
 static void open_reply(struct cfs_tx *t, uint64_t session, uint32_t slots)
 {
@@ -87,30 +72,6 @@ int cfs_ms_op_session_open(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	return rc;
 }
 
-int cfs_ms_session_drop_held(struct cfs_tx *t, uint64_t session, uint32_t *left, bool *ret_more)
-{
-	struct cfs_key k;
-	MDB_val key, v;
-	int rc;
-
-	*ret_more = false;
-	/* ends: each turn removes one; files with many extents go to PURGE */
-	cfs_key_u64(&k, CFS_KEY_HELD, session);
-	while (!(rc = cfs_ms_db_seek(t, &k, 9, &key, &v))) {
-		if (key.mv_size != 17)
-			return -EUCLEAN;
-		*ret_more = !*left;
-		if (*ret_more)
-			return 0;
-		(*left)--;
-		rc = cfs_ms_inode_unhold(t, cfs_key_get_u64(key.mv_data, 9), session,
-					 CFS_META_CLOSE_EXTENTS);
-		if (rc)
-			return rc == ENOENT ? -EUCLEAN : rc;
-	}
-	return rc == ENOENT ? 0 : rc;
-}
-
 static int drop_held(struct cfs_tx *t, uint64_t session)
 {
 	struct cfs_key k;
@@ -152,6 +113,18 @@ int cfs_ms_op_session_close(struct cfs_tx *t, bool keep_replies)
 	cfs_key_u64(&k, CFS_KEY_SESSION, t->session);
 	t->m->st.sessions--;
 	return cfs_ms_db_del(t, &k);
+}
+
+static int end_session(struct cfs_tx *t, const struct cfs_key *k, const MDB_val *v)
+{
+	(void)v;
+	t->session = cfs_key_get_u64(k->b, 1);
+	return cfs_ms_op_session_close(t, false);
+}
+
+int cfs_ms_end_sessions(struct cfs_meta *m)
+{
+	return cfs_ms_for_each(m, CFS_KEY_SESSION, 1, end_session);
 }
 
 /* RELEASE: files that the session held may be gone already, or have a name again */
@@ -230,78 +203,4 @@ int cfs_meta_map(struct cfs_meta *m, struct cfs_map **ret_map, const char **ret_
 	if (!rc)
 		rc = read_map(t, ret_map, ret_why);
 	return rc == ENOENT ? -ENOENT : rc;
-}
-
-/* ---- reading -------------------------------------------------------------------- */
-bool cfs_meta_session_exists(struct cfs_meta *m, uint64_t session)
-{
-	struct cfs_session_rec s;
-	struct cfs_tx *t;
-
-	return !cfs_ms_state_rd(m, &t) && !cfs_ms_session_get(t, session, &s);
-}
-
-uint64_t cfs_meta_session_principal(struct cfs_meta *m, uint64_t session)
-{
-	struct cfs_session_rec s;
-	struct cfs_tx *t;
-
-	return cfs_ms_state_rd(m, &t) || cfs_ms_session_get(t, session, &s) ? 0 : cfs_get_le64(s.nonce);
-}
-
-uint32_t cfs_meta_session_client(struct cfs_meta *m, uint64_t session)
-{
-	struct cfs_session_rec s;
-	struct cfs_tx *t;
-
-	if (cfs_ms_state_rd(m, &t) || cfs_ms_session_get(t, session, &s))
-		return 0;
-	return cfs_get_le32(s.nonce + sizeof(s.nonce) - sizeof(cfs_le32));
-}
-
-int cfs_meta_sessions(struct cfs_meta *m,
-		      int (*cb)(void *arg, uint64_t session, uint32_t slots, const char *name),
-		      void *arg)
-{
-	char name[CFS_NAME_MAX + 1];
-	struct cfs_session_rec s;
-	uint64_t session = 0;
-	struct cfs_tx *t;
-	struct cfs_key k;
-	MDB_val key, v;
-	int rc;
-
-	/* a seek for each, because the callback may read, too. Ends: session grows */
-	for (;; session++) {
-		rc = cfs_ms_state_rd(m, &t);
-		if (rc)
-			return rc;
-		cfs_key_u64(&k, CFS_KEY_SESSION, session);
-		rc = cfs_ms_db_seek(t, &k, 1, &key, &v);
-		if (rc)
-			return rc == ENOENT ? 0 : rc;
-		if (key.mv_size != 9 || v.mv_size < sizeof(s))
-			return -EUCLEAN;
-		session = cfs_key_get_u64(key.mv_data, 1);
-		memcpy(&s, v.mv_data, sizeof(s));
-		if (v.mv_size - sizeof(s) > CFS_NAME_MAX)
-			return -EUCLEAN;
-		memcpy(name, (const uint8_t *)v.mv_data + sizeof(s), v.mv_size - sizeof(s));
-		name[v.mv_size - sizeof(s)] = 0;
-		rc = cb(arg, session, cfs_le32_to_cpu(s.slots), name);
-		if (rc)
-			return rc;
-	}
-}
-
-bool cfs_meta_session_holds(struct cfs_meta *m, uint64_t session)
-{
-	struct cfs_key locked, held;
-	struct cfs_tx *t;
-	MDB_val key, v;
-
-	cfs_key_u64(&locked, CFS_KEY_LOCKED, session);
-	cfs_key_u64(&held, CFS_KEY_HELD, session);
-	return cfs_ms_state_rd(m, &t) || cfs_ms_db_seek(t, &locked, locked.len, &key, &v) != ENOENT ||
-	       cfs_ms_db_seek(t, &held, held.len, &key, &v) != ENOENT;
 }

@@ -5,20 +5,6 @@
  */
 #include "server/meta/volume/volume_i.h"
 
-#define OUT_MAX		CFS_BODY_MAX
-
-static uint32_t room(const struct cfs_ms_out *o)
-{
-	return OUT_MAX - o->len;
-}
-
-void cfs_ms_out_add(struct cfs_ms_out *o, const void *p, size_t len)
-{
-	CFS_ASSERT(len <= room(o));
-	memcpy(o->p + o->len, p, len);
-	o->len += (uint32_t)len;
-}
-
 /* the bytes under INLINE: of a small file, or a symlink's target */
 static int add_inline(struct cfs_tx *t, struct cfs_ms_out *o, const struct cfs_inode *in,
 		      uint32_t *ret_len)
@@ -111,42 +97,6 @@ int cfs_ms_read_lookup(struct cfs_tx *t, const uint8_t *body, uint32_t len, stru
 	rep.inline_len = cfs_cpu_to_le32(n);
 	memcpy(o->p, &rep, sizeof(rep));
 	return rc;
-}
-
-/* one entry; false when it does not fit into max bytes of the body any more */
-bool cfs_ms_out_dirent(struct cfs_ms_out *o, uint32_t max, const struct cfs_dent_view *e,
-		       const struct cfs_attr *attr)
-{
-	struct cfs_dirent d = {
-		.cookie = cfs_cpu_to_le64(e->d.cookie),
-		.ino = cfs_cpu_to_le64(e->d.ino),
-		.mode = cfs_cpu_to_le32(e->d.mode),
-		.name_len = cfs_cpu_to_le16((uint16_t)e->name_len),
-	};
-	static const uint8_t zeros[8];
-	size_t size = sizeof(d) + (attr ? sizeof(*attr) : 0) + e->name_len,
-	       pad = cfs_align_up(size, 8) - size;
-
-	if (o->len + size + pad > max)
-		return false;
-	cfs_ms_out_add(o, &d, sizeof(d));
-	if (attr)
-		cfs_ms_out_add(o, attr, sizeof(*attr));
-	cfs_ms_out_add(o, e->name, e->name_len);
-	cfs_ms_out_add(o, zeros, pad);
-	return true;
-}
-
-int cfs_ms_readdir_check(const struct cfs_readdir_req *req, uint32_t *ret_max)
-{
-	const size_t least = sizeof(struct cfs_readdir_rep) + sizeof(struct cfs_dirent) +
-			     sizeof(struct cfs_attr) + CFS_NAME_MAX + 8;
-
-	*ret_max = cfs_min(cfs_le32_to_cpu(req->max_bytes), OUT_MAX);
-	if (cfs_le32_to_cpu(req->flags) & ~(CFS_READDIR_PLUS | CFS_READDIR_LEASES) ||
-	    cfs_le64_to_cpu(req->cookie) > INT64_MAX)
-		return EINVAL;
-	return *ret_max < least ? EINVAL : 0;
 }
 
 int cfs_ms_read_readdir(struct cfs_tx *t, const uint8_t *body, uint32_t len, struct cfs_ms_out *o)
@@ -296,7 +246,7 @@ int cfs_ms_read_listxattr(struct cfs_tx *t, const uint8_t *body, uint32_t len, s
 	cfs_key_u64(&k, CFS_KEY_XATTR, in.ino);
 	rc = cfs_ms_db_seek(t, &k, 9, &key, &v);
 	for (; !rc; rc = cfs_ms_db_next(t, &k, 9, &key, &v)) {
-		if (key.mv_size - 9 + 1 > room(o))
+		if (key.mv_size - 9 + 1 > cfs_ms_out_free_bytes(o))
 			return -EUCLEAN;
 		cfs_ms_out_add(o, (const uint8_t *)key.mv_data + 9, key.mv_size - 9);
 		cfs_ms_out_add(o, "", 1);
@@ -349,7 +299,7 @@ static int add_layout(struct cfs_tx *t, struct cfs_ms_out *o, uint64_t ino, uint
 	if (rc)
 		return rc;
 	max = cfs_min(max, CFS_META_COPY_EXT_MAX);	/* 160 KiB of them */
-	CFS_ASSERT(max * sizeof(x) <= room(o));
+	CFS_ASSERT(max * sizeof(x) <= cfs_ms_out_free_bytes(o));
 	if (in.n_extents) {
 		rc = cfs_ms_ext_read(t, &in, off, UINT64_MAX, buf, max, &n);
 		if (rc)

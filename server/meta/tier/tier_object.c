@@ -35,6 +35,12 @@ int cfs_ms_tier_store(struct cfs_tx *t)
 			     sizeof(words) - (t->m->st.tier.audited_blob ? 0 : sizeof(words[0])));
 }
 
+void cfs_ms_note_change(struct cfs_tx *t)
+{
+	if (cfs_ms_tier_on(t))
+		t->m->st.tier.changed_index = t->index;
+}
+
 static void count_in(struct cfs_tier_usage *usage, uint32_t len, int sign)
 {
 	usage->objects += (uint64_t)(int64_t)sign;

@@ -4,6 +4,7 @@
 
 #include <linux/posix_acl.h>
 #include <linux/posix_acl_xattr.h>
+#include <unistd.h>
 
 int cfs_ms_req_volume(const uint8_t *body, uint32_t len, struct cfs_volume_call *ret)
 {
@@ -81,4 +82,19 @@ int cfs_ms_permit(struct cfs_tx *t, const struct cfs_meta_caller *caller,
 		return wanted & ~(in->mode >> (cfs_ms_in_group(caller, in->gid) ? 3 : 0)) ? EACCES :
 											    0;
 	return rc ? rc : acl_allows(caller, in, &acl, wanted) ? 0 : EACCES;
+}
+
+int cfs_ms_may_add(struct cfs_tx *t, const struct cfs_volume_call *call,
+		   const struct cfs_inode *dir, struct cfs_dent *ret_d)
+{
+	int rc = cfs_ms_dent_name_check(call->name, call->name_len);
+
+	if (!rc)
+		rc = cfs_ms_permit(t, &call->caller, dir, W_OK | X_OK);
+	if (!rc)
+		rc = cfs_ms_inode_may_write(t, dir);
+	if (rc)
+		return rc;
+	rc = cfs_ms_dent_find(t, dir->ino, call->name, call->name_len, ret_d);
+	return rc == ENOENT ? (ret_d->cookie ? 0 : ENOSPC) : rc ? rc : EEXIST;
 }

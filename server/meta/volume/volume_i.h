@@ -176,6 +176,9 @@ bool cfs_ms_in_group(const struct cfs_meta_caller *caller, uint32_t gid);
 /* @wanted: R_OK, W_OK and X_OK. 0 or EACCES. */
 int cfs_ms_permit(struct cfs_tx *t, const struct cfs_meta_caller *caller,
 		  const struct cfs_inode *in, uint32_t wanted);
+/* 0, or why the caller cannot add call->name to @dir. */
+int cfs_ms_may_add(struct cfs_tx *t, const struct cfs_volume_call *call,
+		   const struct cfs_inode *dir, struct cfs_dent *ret_d);
 
 /* ---- count.c, convert.c ---- */
 
@@ -441,15 +444,6 @@ int cfs_ms_clone_step(struct cfs_tx *t, uint64_t id);
 int cfs_ms_clone_fail(struct cfs_tx *t, uint64_t id, uint32_t status);
 
 /* ---- ops/op_control.c, ops/op_query.c ---- */
-
-/* A record without a slot has changed what the next recovery point must have. */
-void cfs_ms_note_change(struct cfs_tx *t);
-/* 0, or why the caller cannot add call->name to @dir. */
-int cfs_ms_may_add(struct cfs_tx *t, const struct cfs_volume_call *call,
-		   const struct cfs_inode *dir, struct cfs_dent *ret_d);
-/* Writes the entry, and @dir. */
-int cfs_ms_entry_add(struct cfs_tx *t, struct cfs_inode *dir, struct cfs_dent *d,
-		     const struct cfs_inode *in, const char *name, uint32_t len);
 
 typedef int cfs_control_fn(struct cfs_tx *t, const struct cfs_volume_call *call,
 			   struct cfs_inode *dir, union cfs_control_rep *rep);
