@@ -169,14 +169,14 @@ int cfs_ms_op_accept(struct cfs_tx *t, const uint8_t *body, uint32_t len);	/* ge
 void cfs_ms_advance_counters(struct cfs_meta *m, uint32_t generation);	/* generation.c */
 
 /* ---- shards.c ------------------------------------------------------------------- */
-int cfs_ms_shards_load(struct cfs_tx *t);
-int cfs_ms_shards_store(struct cfs_tx *t);	/* after each change of st.shards */
 int cfs_ms_op_shards(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 int cfs_ms_op_found(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 int cfs_ms_op_retire(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 
 /* ---- junction/ ------------------------------------------------------------------ */
 int cfs_ms_anchor_note_limit(struct cfs_tx *t, uint64_t dir);	/* it has got a limit */
+int cfs_ms_shards_load(struct cfs_tx *t);
+int cfs_ms_shards_store(struct cfs_tx *t);	/* after each change of st.shards */
 
 /* ---- mirror/ -------------------------------------------------------------------- */
 int cfs_ms_mirrors_load(struct cfs_tx *t);

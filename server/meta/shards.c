@@ -4,24 +4,6 @@
 
 #include "server/meta/volume/volume_i.h"
 
-int cfs_ms_shards_load(struct cfs_tx *t)
-{
-	struct cfs_shards_state *s = &t->m->st.shards;
-	struct cfs_key k;
-
-	cfs_key_init(&k, CFS_KEY_SHARD);
-	return cfs_ms_optional(cfs_ms_words_at(t, &k, s, sizeof(*s), NULL));
-}
-
-int cfs_ms_shards_store(struct cfs_tx *t)
-{
-	const struct cfs_shards_state *s = &t->m->st.shards;
-	struct cfs_key k;
-
-	cfs_key_init(&k, CFS_KEY_SHARD);
-	return cfs_ms_words_put(t, &k, s, sizeof(*s), NULL);
-}
-
 int cfs_ms_op_shards(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 {
 	struct cfs_key k;

@@ -21,6 +21,10 @@ int cfs_ms_anchored_root(struct cfs_tx *t, uint64_t dir, uint64_t *ret_root);
 int cfs_ms_without_junctions(struct cfs_tx *t, const struct cfs_inode *in);
 /* Whether the file system has several shards, and the inode is of another one. */
 bool cfs_ms_is_foreign(const struct cfs_tx *t, uint64_t ino);
+/* Makes a junction that is being removed a plain directory. The caller writes it. */
+int cfs_ms_junction_drop(struct cfs_tx *t, struct cfs_inode *in);
+/* Records the junction @ino, which the caller writes. This shard must have none to that root. */
+int cfs_ms_junction_add(struct cfs_tx *t, uint64_t root, uint64_t life, uint64_t ino);
 
 /* ---- plan.c ---- */
 
@@ -38,10 +42,6 @@ int cfs_ms_fp_exchange(struct cfs_tx *t, const struct cfs_volume_call *call,
 
 /* ---- parent.c, anchor.c ---- */
 
-/* Makes a junction that is being removed a plain directory. The caller writes it. */
-int cfs_ms_junction_drop(struct cfs_tx *t, struct cfs_inode *in);
-/* Records the junction @ino, which the caller writes. This shard must have none to that root. */
-int cfs_ms_junction_add(struct cfs_tx *t, uint64_t root, uint64_t life, uint64_t ino);
 cfs_op_apply_fn cfs_ms_op_junction, cfs_ms_op_decide, cfs_ms_op_anchor;
 cfs_op_footprint_fn cfs_ms_fp_junction, cfs_ms_fp_anchor;
 

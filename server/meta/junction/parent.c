@@ -19,41 +19,6 @@ static int expect_no_junction(struct cfs_tx *t, uint64_t root)
 	return rc ? cfs_ms_optional(rc) : EEXIST;
 }
 
-static int count_junction(struct cfs_tx *t, uint64_t root, int sign)
-{
-	struct cfs_peer_shard peer;
-	int rc = cfs_ms_peer_get(t, cfs_shard_of(root), &peer);
-
-	peer.junctions += (uint64_t)sign;
-	t->m->st.shards.junctions += (uint64_t)sign;
-	if (!rc)
-		rc = cfs_ms_peer_put(t, cfs_shard_of(root), &peer);
-	return rc ? rc : cfs_ms_shards_store(t);
-}
-
-int cfs_ms_junction_add(struct cfs_tx *t, uint64_t root, uint64_t life, uint64_t ino)
-{
-	const struct cfs_junction junction = { .life = life, .ino = ino };
-	const int rc = cfs_ms_put_pair(t, CFS_KEY_JUNCTION, cfs_shard_of(root), root, &junction,
-				       sizeof(junction), NULL);
-
-	return rc ? rc : count_junction(t, root, 1);
-}
-
-int cfs_ms_junction_drop(struct cfs_tx *t, struct cfs_inode *in)
-{
-	const uint64_t root = in->size;
-	int rc;
-
-	if (root != t->remote_root && !(in->flags & CFS_IF_DANGLING))
-		return EREMOTE;
-	t->m->st.shards.dangling -= !!(in->flags & CFS_IF_DANGLING);
-	in->flags &= ~(CFS_IF_JUNCTION | CFS_IF_DANGLING);
-	in->size = 0;
-	rc = cfs_ms_del_pair(t, CFS_KEY_JUNCTION, cfs_shard_of(root), root);
-	return rc ? rc : count_junction(t, root, -1);
-}
-
 /* ---- intents ---- */
 
 static int intent_get(struct cfs_tx *t, const struct cfs_junction_msg *msg,

@@ -1,8 +1,22 @@
 // SPDX-License-Identifier: MIT
 /* control.c - dispatches CFS_CONTROL_MIRROR, and has the verbs that change only the end's record. */
 #include "server/meta/mirror/mirror_i.h"
+#include "server/meta/standing.h"
 
 #define IDLE_LINK_BYTES 512u /* more in one report are not just keepalives */
+
+int cfs_ms_check_agent(struct cfs_tx *t, struct cfs_mirror *m)
+{
+	struct cfs_session_rec session;
+	struct cfs_standing_rec rec;
+	int rc = cfs_ms_session_get(t, m->agent, &session);
+
+	if (!rc)
+		rc = cfs_ms_standing_get(t, m->agent, &rec);
+	if (rc == ENOENT || (!rc && cfs_le32_to_cpu(rec.standing) == CFS_STANDING_SILENT))
+		m->agent = 0;
+	return cfs_ms_optional(rc);
+}
 
 int cfs_ms_mirror_configure(struct cfs_mirror_call *c)
 {

@@ -22,8 +22,6 @@ int cfs_ms_end_get(struct cfs_tx *t, uint64_t root, struct cfs_meta_end *ret); /
 int cfs_ms_end_put(struct cfs_tx *t, const struct cfs_meta_end *end);
 void cfs_mirrors_count(struct cfs_mirrors_state *s, const struct cfs_mirror *m, int sign);
 int cfs_ms_mirrors_store(struct cfs_tx *t);
-/* Clears `agent` if that session has ended or is silent. */
-int cfs_ms_check_agent(struct cfs_tx *t, struct cfs_mirror *m);
 
 int cfs_ms_id_of(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t ino, uint64_t *ret_id);
 /* The live inode of this volume that has the id, or ENOENT. */
@@ -92,6 +90,9 @@ int cfs_ms_mirror_reanchor(struct cfs_tx *t, const struct cfs_volume_call *call,
 bool cfs_mirror_is_incomplete(const struct cfs_meta_end *end);
 
 /* ---- round.c, roles.c, control.c ---- */
+
+/* Clears `agent` if that session has ended or is silent. */
+int cfs_ms_check_agent(struct cfs_tx *t, struct cfs_mirror *m);
 
 struct cfs_mirror_call {
 	struct cfs_tx *t;

@@ -6,6 +6,7 @@
 #include "server/meta/volume/kept.h"
 
 #include <claudefs/wire_mirror_age.h>
+#include <stdlib.h>
 
 static int config_get(struct cfs_tx *t, uint64_t root, MDB_val *ret)
 {
@@ -170,4 +171,49 @@ int cfs_ms_query_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, st
 	default:
 		return EINVAL;
 	}
+}
+
+static int list_outdated(struct cfs_tx *t, struct cfs_changes *changes, uint64_t *ino,
+			 struct cfs_fp_break *ret, unsigned max)
+{
+	struct cfs_inode in;
+	int n = 0;
+
+	while (max--) {
+		struct cfs_change change = { .ino = *ino };
+		int rc = cfs_ms_changes_next(t, changes, CFS_CHANGED_INODES, &change);
+
+		*ino = rc ? UINT64_MAX : change.ino + 1;
+		if (rc)
+			return rc < 0 ? rc : n;
+		rc = cfs_ms_inode_get(t, change.ino, &in);
+		if (rc < 0)
+			return rc;
+		if (!rc)
+			ret[n++] = cfs_ms_inode_break(
+				&in, CFS_BRK_ATTR | (S_ISDIR(in.mode) ? CFS_BRK_DIR : CFS_BRK_DATA),
+				CFS_LEASE_NONE);
+	}
+	return n;
+}
+
+int cfs_meta_outdated(struct cfs_meta *m, uint64_t root, uint64_t *ino, struct cfs_fp_break *ret,
+		      unsigned max)
+{
+	struct cfs_changes changes;
+	struct cfs_view view;
+	struct cfs_tx *t;
+	int rc = cfs_ms_state_rd(m, &t);
+
+	if (!rc)
+		rc = cfs_ms_shown_open(t, root, &view);
+	if (rc)
+		return cfs_ms_required(rc);
+	rc = cfs_ms_changes_open(t, root, view.epoch, UINT64_MAX, &changes);
+	t->view = &view;
+	if (!rc)
+		rc = list_outdated(t, &changes, ino, ret, max);
+	cfs_ms_view_leave(t);
+	free(changes.epochs);
+	return rc;
 }

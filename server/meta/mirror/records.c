@@ -2,7 +2,6 @@
 /* records.c - reads and writes the keys of mirror.h. */
 #include "mirror_config/summary.h"
 #include "server/meta/mirror/mirror_i.h"
-#include "server/meta/standing.h"
 
 _Static_assert(sizeof(struct cfs_mirror) == 264, "cfs_mirror is stored");
 
@@ -107,19 +106,6 @@ int cfs_ms_end_put(struct cfs_tx *t, const struct cfs_meta_end *end)
 	if (!rc)
 		rc = extra_put(t, end);
 	return rc ? rc : cfs_ms_mirrors_store(t);
-}
-
-int cfs_ms_check_agent(struct cfs_tx *t, struct cfs_mirror *m)
-{
-	struct cfs_session_rec session;
-	struct cfs_standing_rec rec;
-	int rc = cfs_ms_session_get(t, m->agent, &session);
-
-	if (!rc)
-		rc = cfs_ms_standing_get(t, m->agent, &rec);
-	if (rc == ENOENT || (!rc && cfs_le32_to_cpu(rec.standing) == CFS_STANDING_SILENT))
-		m->agent = 0;
-	return cfs_ms_optional(rc);
 }
 
 int cfs_ms_unmirrored(struct cfs_tx *t, uint64_t volume, int status)

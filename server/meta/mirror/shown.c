@@ -2,8 +2,6 @@
 /* shown.c - a replica as its clients see it: read-only, and as a snapshot while it changes. */
 #include "server/meta/mirror/mirror_i.h"
 
-#include <stdlib.h>
-
 /* For a deleted inode this moves the transaction's cursor. */
 static int volume_of(struct cfs_tx *t, uint64_t ino, uint64_t *ret_volume)
 {
@@ -92,59 +90,4 @@ int cfs_ms_shown_inode(struct cfs_tx *t, uint64_t ino, int rc, struct cfs_inode 
 	in->parent = live.parent;
 	in->home = live.home;
 	return !inside && live.volume == view->snap.volume ? ENOENT : 0;
-}
-
-int cfs_ms_entry_attr(struct cfs_tx *t, const struct cfs_inode *in, struct cfs_attr *ret_attr)
-{
-	if (t->m->st.mirrors.working && in->flags & CFS_IF_VOLUME && !t->view)
-		return cfs_ms_required(cfs_ms_any_attr(t, in->ino, ret_attr));
-	cfs_ms_inode_attr(in, ret_attr);
-	if (S_ISREG(in->mode) && cfs_ms_writable(t, in->volume))
-		ret_attr->flags |= cfs_cpu_to_le32(CFS_IF_REPLICA);
-	return 0;
-}
-
-static int list_outdated(struct cfs_tx *t, struct cfs_changes *changes, uint64_t *ino,
-			 struct cfs_fp_break *ret, unsigned max)
-{
-	struct cfs_inode in;
-	int n = 0;
-
-	while (max--) {
-		struct cfs_change change = { .ino = *ino };
-		int rc = cfs_ms_changes_next(t, changes, CFS_CHANGED_INODES, &change);
-
-		*ino = rc ? UINT64_MAX : change.ino + 1;
-		if (rc)
-			return rc < 0 ? rc : n;
-		rc = cfs_ms_inode_get(t, change.ino, &in);
-		if (rc < 0)
-			return rc;
-		if (!rc)
-			ret[n++] = cfs_ms_inode_break(
-				&in, CFS_BRK_ATTR | (S_ISDIR(in.mode) ? CFS_BRK_DIR : CFS_BRK_DATA),
-				CFS_LEASE_NONE);
-	}
-	return n;
-}
-
-int cfs_meta_outdated(struct cfs_meta *m, uint64_t root, uint64_t *ino, struct cfs_fp_break *ret,
-		      unsigned max)
-{
-	struct cfs_changes changes;
-	struct cfs_view view;
-	struct cfs_tx *t;
-	int rc = cfs_ms_state_rd(m, &t);
-
-	if (!rc)
-		rc = cfs_ms_shown_open(t, root, &view);
-	if (rc)
-		return cfs_ms_required(rc);
-	rc = cfs_ms_changes_open(t, root, view.epoch, UINT64_MAX, &changes);
-	t->view = &view;
-	if (!rc)
-		rc = list_outdated(t, &changes, ino, ret, max);
-	cfs_ms_view_leave(t);
-	free(changes.epochs);
-	return rc;
 }

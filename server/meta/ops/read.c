@@ -5,6 +5,17 @@
  */
 #include "server/meta/volume/volume_i.h"
 
+/* The root of a replica that is changing has its snapshot's attributes. Sets CFS_IF_REPLICA. */
+static int entry_attr(struct cfs_tx *t, const struct cfs_inode *in, struct cfs_attr *ret_attr)
+{
+	if (t->m->st.mirrors.working && in->flags & CFS_IF_VOLUME && !t->view)
+		return cfs_ms_required(cfs_ms_any_attr(t, in->ino, ret_attr));
+	cfs_ms_inode_attr(in, ret_attr);
+	if (S_ISREG(in->mode) && cfs_ms_writable(t, in->volume))
+		ret_attr->flags |= cfs_cpu_to_le32(CFS_IF_REPLICA);
+	return 0;
+}
+
 /* the bytes under INLINE: of a small file, or a symlink's target */
 static int add_inline(struct cfs_tx *t, struct cfs_ms_out *o, const struct cfs_inode *in,
 		      uint32_t *ret_len)
@@ -88,7 +99,7 @@ int cfs_ms_read_lookup(struct cfs_tx *t, const uint8_t *body, uint32_t len, stru
 		return rc;
 	}
 	if (!rc)
-		rc = cfs_ms_entry_attr(t, &in, &rep.attr);
+		rc = entry_attr(t, &in, &rep.attr);
 	if (rc)
 		return rc;
 	o->len = sizeof(rep);
@@ -137,7 +148,7 @@ int cfs_ms_read_readdir(struct cfs_tx *t, const uint8_t *body, uint32_t len, str
 		if (!rc && plus) {
 			rc = cfs_ms_inode_get(t, e.d.ino, &in);
 			if (!rc)
-				rc = cfs_ms_entry_attr(t, &in, plus);
+				rc = entry_attr(t, &in, plus);
 			else if (rc == ENOENT)	/* of another shard */
 				memset(plus, 0, sizeof(*plus));
 			rc = rc == ENOENT ? 0 : rc;
@@ -181,7 +192,7 @@ int cfs_ms_read_getattr(struct cfs_tx *t, const uint8_t *body, uint32_t len, str
 		rc = cfs_ms_inode_get(t, cfs_le64_to_cpu(req.ino), &in);
 	if (rc)
 		return rc;
-	rc = cfs_ms_entry_attr(t, &in, &rep.attr);
+	rc = entry_attr(t, &in, &rep.attr);
 	cfs_ms_out_add(o, &rep, sizeof(rep));
 	return rc;
 }
@@ -292,7 +303,7 @@ static int add_layout(struct cfs_tx *t, struct cfs_ms_out *o, uint64_t ino, uint
 		return EISDIR;
 	if (!S_ISREG(in.mode))
 		return EINVAL;
-	rc = cfs_ms_entry_attr(t, &in, &rep.attr);
+	rc = entry_attr(t, &in, &rep.attr);
 	o->len = sizeof(rep);
 	if (!rc && in.inline_len)
 		rc = add_inline(t, o, &in, &inl);

@@ -464,8 +464,6 @@ int cfs_ms_shown_open(struct cfs_tx *t, uint64_t volume, struct cfs_view *ret_vi
 /* The parts of cfs_ms_view_enter() and cfs_ms_view_inode() for that. */
 int cfs_ms_shown_enter(struct cfs_tx *t, uint64_t ino, struct cfs_view *view);
 int cfs_ms_shown_inode(struct cfs_tx *t, uint64_t ino, int rc, struct cfs_inode *in);
-/* For the reply to a read: also of such a replica's root, and with CFS_IF_REPLICA. */
-int cfs_ms_entry_attr(struct cfs_tx *t, const struct cfs_inode *in, struct cfs_attr *ret_attr);
 
 cfs_control_fn cfs_ms_control_mirror;
 int cfs_ms_fp_mirror(struct cfs_tx *t, const struct cfs_volume_call *call,
