@@ -56,31 +56,6 @@ static inline uint32_t cfs_ms_step_items(const struct cfs_tx *t)
 
 /* ---- records.c ---- */
 
-struct cfs_tail {
-	uint32_t len;
-	char bytes[CFS_VOLUME_GROUPS_MAX * sizeof(cfs_le32)];
-};
-
-/* A tail may be NULL. */
-int cfs_ms_words_decode(const MDB_val *v, void *words, size_t size, struct cfs_tail *ret_tail);
-int cfs_ms_words_get(struct cfs_tx *t, enum cfs_key_type type, uint64_t id, void *words,
-		     size_t size, struct cfs_tail *ret_tail);
-int cfs_ms_words_at(struct cfs_tx *t, const struct cfs_key *k, void *words, size_t size,
-		    struct cfs_tail *ret_tail);
-int cfs_ms_words_put(struct cfs_tx *t, const struct cfs_key *k, const void *words, size_t size,
-		     const struct cfs_tail *tail);
-void cfs_ms_tail_set(struct cfs_tail *tail, const void *bytes, uint32_t len);
-/* The first key (@type, id) at or after *id; the same for (@type, @first, id). */
-int cfs_ms_next_id(struct cfs_tx *t, enum cfs_key_type type, uint64_t *id, MDB_val *ret_v);
-int cfs_ms_next_pair(struct cfs_tx *t, enum cfs_key_type type, uint64_t first, uint64_t *id,
-		     MDB_val *ret_v);
-int cfs_ms_del_id(struct cfs_tx *t, enum cfs_key_type type, uint64_t id);
-int cfs_ms_del_pair(struct cfs_tx *t, enum cfs_key_type type, uint64_t first, uint64_t id);
-/* Zeros with ENOENT if it is absent. */
-int cfs_ms_get_pair(struct cfs_tx *t, enum cfs_key_type type, uint64_t first, uint64_t id,
-		    void *words, size_t size);
-int cfs_ms_put_pair(struct cfs_tx *t, enum cfs_key_type type, uint64_t first, uint64_t id,
-		    const void *words, size_t size, const struct cfs_tail *tail);
 /* Never repeats, also after a forced recovery. */
 uint64_t cfs_ms_new_id(struct cfs_tx *t);
 
