@@ -5,6 +5,8 @@
  */
 #include "server/meta/volume/volume_i.h"
 
+#define REQUEST_BYTES_MAX (sizeof(struct cfs_open_req) + CFS_NAME_MAX + 1)
+
 /* The root of a replica that is changing has its snapshot's attributes. Sets CFS_IF_REPLICA. */
 static int entry_attr(struct cfs_tx *t, const struct cfs_inode *in, struct cfs_attr *ret_attr)
 {
@@ -495,6 +497,35 @@ int cfs_ms_read_getlk(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 }
 
 /* ---- all of them ---------------------------------------------------------------- */
+/* A read request whose first field is the number of an inode in a snapshot, or of a `.snap`. */
+static int view_read(struct cfs_tx *t, const struct cfs_meta_op *op, const uint8_t *body,
+		     uint32_t len, struct cfs_ms_out *o)
+{
+	uint8_t request[REQUEST_BYTES_MAX];
+	uint64_t ino = cfs_get_le64(body);
+	struct cfs_view view;
+	cfs_le64 live;
+	int rc;
+
+	if (len > sizeof(request))
+		return ENAMETOOLONG;
+	if (cfs_ino_slot(ino) == CFS_SLOT_SNAPDIR)
+		return cfs_ms_snapdir_read(t, cfs_ino_live(ino), body, len, o);
+	rc = cfs_ms_view_enter(t, &ino, &view);
+	if (rc == ENOENT && (o->opcode == CFS_OP_LOOKUP || o->opcode == CFS_OP_READDIR))
+		return ESTALE; /* a client would take ENOENT for an empty directory */
+	if (rc)
+		return rc;
+	live = cfs_cpu_to_le64(ino);
+	memcpy(request, body, len);
+	memcpy(request, &live, sizeof(live));
+	if (o->opcode == CFS_OP_READDIR || o->opcode == CFS_OP_OPEN || o->opcode == CFS_OP_EXTENTS)
+		view.skips_left = cfs_min(CFS_VIEW_SKIPS, t->m->entry_extents);
+	rc = op->read(t, request, len, o);
+	cfs_ms_view_leave(t);
+	return rc;
+}
+
 uint32_t cfs_meta_read(struct cfs_meta *m, uint16_t opcode, uint64_t session, const void *body,
 		       uint32_t len, void *out, uint32_t *ret_len)
 {
@@ -507,7 +538,7 @@ uint32_t cfs_meta_read(struct cfs_meta *m, uint16_t opcode, uint64_t session, co
 	if (!rc && !op->read)
 		rc = CFS_E_PROTO;
 	else if (!rc && op->in_views && len >= sizeof(cfs_le64) && (m->st.mirrors.working || cfs_ino_is_view(cfs_get_le64(body))))
-		rc = cfs_ms_view_read(t, op, body, len, &o);
+		rc = view_read(t, op, body, len, &o);
 	else if (!rc)
 		rc = op->read(t, body, len, &o);
 	if (rc < 0) {	/* LMDB failed, or what it gave is no record of ours */

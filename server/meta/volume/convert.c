@@ -6,7 +6,7 @@
  * directory that does so is queued for a scan. A rename writes the inode, so nothing evades the scan.
  * If a hard link crosses the boundary, the root returns to the enclosing volume and floods again.
  */
-#include "server/meta/volume/trash_i.h"
+#include "server/meta/volume/volume_i.h"
 
 enum { CONVERSION = 0 }; /* its job number */
 enum crossing { CROSSING_NONE, CROSSING_FOUND, CROSSING_UNDOING };
@@ -52,7 +52,19 @@ int cfs_ms_convert_inode(struct cfs_tx *t, struct cfs_inode *in)
 	return S_ISDIR(in->mode) ? queue_dir(t, in->ino, 0) : check_links(t, in);
 }
 
-static int end_volume(struct cfs_tx *t, uint64_t root)
+int cfs_ms_volume_begin(struct cfs_tx *t, const struct cfs_volume *outer, struct cfs_inode *root)
+{
+	const struct cfs_volume volume = { .trash_on = outer->trash_on,
+					   .trash_seconds = outer->trash_seconds };
+
+	cfs_ms_volumes(t)->volumes++;
+	cfs_ms_volumes(t)->trash_volumes += volume.trash_on;
+	root->flags |= CFS_IF_VOLUME;
+	root->volume = root->ino;
+	return cfs_ms_volume_put(t, root->ino, &volume);
+}
+
+int cfs_ms_volume_end(struct cfs_tx *t, uint64_t root)
 {
 	struct cfs_volumes_state *s = cfs_ms_volumes(t);
 	struct cfs_volume volume;
@@ -109,7 +121,7 @@ static int convert_entry(struct cfs_tx *t)
 static int finish(struct cfs_tx *t)
 {
 	struct cfs_volumes_state *s = cfs_ms_volumes(t);
-	const int rc = s->crossed ? end_volume(t, s->converting) : 0;
+	const int rc = s->crossed ? cfs_ms_volume_end(t, s->converting) : 0;
 
 	s->converting = s->converted = s->crossed = 0;
 	return rc;
@@ -176,56 +188,4 @@ int cfs_ms_outside_conversion(struct cfs_tx *t, uint64_t volume)
 	if (!rc)
 		rc = cfs_ms_dirsum_get(t, sum.up, &sum, NULL);
 	return rc ? cfs_ms_required(rc) : sum.volume == volume ? EBUSY : 0;
-}
-
-int cfs_ms_may_end(struct cfs_tx *t, const struct cfs_inode *dir, bool keeps_trash)
-{
-	struct cfs_volume volume;
-	struct cfs_totals total;
-	int rc;
-
-	if (dir->flags & CFS_IF_SNAPSHOTS)
-		return ENOTEMPTY;
-	if (dir->ino == cfs_ms_volumes(t)->converting)
-		return EBUSY;
-	if (!(dir->flags & CFS_IF_VOLUME))
-		return 0;
-	rc = cfs_ms_required(cfs_ms_volume_get(t, dir->ino, &volume));
-	if (!rc)
-		rc = cfs_ms_unmirrored(t, dir->ino, EBUSY);
-	if (!rc)
-		rc = cfs_ms_tree_totals(t, dir, &total);
-	if (!rc && volume.trash_on && total.v[CFS_TOTAL_DETACHED_INODES])
-		return ENOTEMPTY; /* a removal is about to fill the trash */
-	if (rc || (volume.trash_entries && !keeps_trash))
-		return rc ? rc : ENOTEMPTY;
-	rc = cfs_ms_trash_is_host(t, dir->ino);
-	if (rc != ENOENT)
-		return rc ? rc : ENOTEMPTY;
-	return volume.newest ? EBUSY : 0;
-}
-
-int cfs_ms_may_rmdir(struct cfs_tx *t, const struct cfs_inode *dir)
-{
-	uint64_t seconds = 0;
-	const int rc = dir->flags & CFS_IF_VOLUME ?
-			       cfs_ms_trash_keeps_volumes(t, dir->parent, &seconds) :
-			       0;
-
-	return rc ? rc : cfs_ms_may_end(t, dir, seconds);
-}
-
-int cfs_ms_dir_removed(struct cfs_tx *t, struct cfs_inode *dir)
-{
-	int rc = cfs_ms_limits_drop(t, dir);
-
-	if (!rc)
-		rc = cfs_ms_schedules_drop(t, dir->ino);
-	if (!rc)
-		rc = cfs_ms_settings_put(t, dir->ino, &(struct cfs_dir_settings){ 0 });
-	if (rc || !(dir->flags & CFS_IF_VOLUME))
-		return rc;
-	dir->flags &= ~CFS_IF_VOLUME;
-	rc = end_volume(t, dir->ino);
-	return rc ? rc : cfs_ms_trash_bequeath(t, dir);
 }

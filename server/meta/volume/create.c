@@ -2,18 +2,6 @@
 /* create.c - directories that are volumes from the start, by request or automatically. */
 #include "server/meta/volume/volume_i.h"
 
-int cfs_ms_volume_begin(struct cfs_tx *t, const struct cfs_volume *outer, struct cfs_inode *root)
-{
-	const struct cfs_volume volume = { .trash_on = outer->trash_on,
-					   .trash_seconds = outer->trash_seconds };
-
-	cfs_ms_volumes(t)->volumes++;
-	cfs_ms_volumes(t)->trash_volumes += volume.trash_on;
-	root->flags |= CFS_IF_VOLUME;
-	root->volume = root->ino;
-	return cfs_ms_volume_put(t, root->ino, &volume);
-}
-
 int cfs_ms_user_may_add_volume(struct cfs_tx *t, uint32_t uid)
 {
 	const int rc = uid ? cfs_ms_owned_below(t, CFS_OWNED_VOLUME, uid, CFS_USER_VOLUMES_MAX) : 0;

@@ -31,6 +31,33 @@ bool cfs_meta_account(struct cfs_meta *m, uint64_t ino, struct cfs_demand *ret)
 	return true;
 }
 
+/* No lease is recalled when a conversion is undone, or when a file is charged to another of its names. */
+static bool may_change_account(struct cfs_tx *t, uint64_t ino)
+{
+	struct cfs_inode in;
+
+	return !cfs_ms_inode_get(t, ino, &in) &&
+	       ((in.nlink && !in.parent) ||
+		(in.volume && in.volume == cfs_ms_volumes(t)->converting));
+}
+
+uint32_t cfs_meta_policy(struct cfs_meta *m, uint64_t ino)
+{
+	const struct cfs_volumes_state *s = &m->st.volumes;
+	struct cfs_volume volume;
+	struct cfs_demand demand;
+	struct cfs_tx *t;
+	bool limited;
+
+	if ((!s->limits && !s->trash_volumes) || !cfs_meta_account(m, ino, &demand) ||
+	    cfs_ms_state_rd(m, &t) || cfs_ms_volume_get(t, demand.account.volume, &volume) < 0)
+		return 0;
+	limited = (demand.account.dir == ino && volume.owner_limits) ||
+		  cfs_meta_limits(m, &demand.account, NULL, 0) ||
+		  (s->limits && may_change_account(t, ino));
+	return (limited ? CFS_V_LIMITED : 0) | (volume.trash_on ? CFS_V_TRASH : 0);
+}
+
 /* ---- data ---- */
 
 struct growth {

@@ -13,21 +13,6 @@
 
 #define SEARCH_DIRS 64u /* that one search for removable entries enters or leaves */
 
-int cfs_ms_job_get(struct cfs_tx *t, uint64_t id, struct cfs_tree_job *ret,
-		   struct cfs_tail *ret_tail)
-{
-	return cfs_ms_words_get(t, CFS_KEY_JOB, id, ret, sizeof(*ret), ret_tail);
-}
-
-int cfs_ms_job_put(struct cfs_tx *t, uint64_t id, const struct cfs_tree_job *job,
-		   const struct cfs_tail *tail)
-{
-	struct cfs_key k;
-
-	cfs_key_u64(&k, CFS_KEY_JOB, id);
-	return cfs_ms_words_put(t, &k, job, sizeof(*job), tail);
-}
-
 int cfs_ms_job_begin(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inode *ret_container)
 {
 	int rc = cfs_ms_volumes(t)->jobs < CFS_JOBS_MAX ? 0 : EMLINK;
@@ -139,16 +124,6 @@ static int may_remove_tree(struct cfs_tx *t, const struct cfs_meta_caller *calle
 	    v[CFS_TOTAL_OWNERS] != v[CFS_TOTAL_DIRS] * cfs_ms_owner_hash(t, caller->uid, S_IRWXU))
 		return EACCES;
 	return caller->admin ? 0 : user_may_remove(t, caller->uid);
-}
-
-int cfs_ms_tree_totals(struct cfs_tx *t, const struct cfs_inode *top, struct cfs_totals *ret)
-{
-	struct cfs_dirsum sum = { 0 };
-	const int rc = S_ISDIR(top->mode) ? cfs_ms_dirsum_get(t, top->ino, &sum, NULL) : 0;
-
-	*ret = cfs_ms_charge_of(t, top);
-	cfs_totals_add(ret, &sum.total, 1);
-	return cfs_ms_optional(rc);
 }
 
 int cfs_ms_move_entry(struct cfs_tx *t, struct cfs_inode *from, uint64_t cookie,

@@ -98,3 +98,50 @@ int cfs_ms_usage_put(struct cfs_tx *t, const struct cfs_key *k, const struct cfs
 	rc = cfs_ms_db_get(t, k, &v);
 	return rc ? cfs_ms_optional(rc) : cfs_ms_db_del(t, k);
 }
+
+int cfs_ms_snapshot_get(struct cfs_tx *t, uint64_t epoch, struct cfs_snapshot *ret,
+			struct cfs_tail *ret_name)
+{
+	return cfs_ms_words_get(t, CFS_KEY_SNAP, epoch, ret, sizeof(*ret), ret_name);
+}
+
+int cfs_ms_snapshot_put(struct cfs_tx *t, uint64_t epoch, const struct cfs_snapshot *snap,
+			const struct cfs_tail *name)
+{
+	struct cfs_key k;
+
+	cfs_key_u64(&k, CFS_KEY_SNAP, epoch);
+	return cfs_ms_words_put(t, &k, snap, sizeof(*snap), name);
+}
+
+int cfs_ms_snapshot_before(struct cfs_tx *t, uint64_t volume, uint64_t epoch, uint64_t *ret_epoch,
+			   struct cfs_snapshot *ret)
+{
+	struct cfs_key k;
+	MDB_val key, v;
+	int rc;
+
+	*ret_epoch = 0;
+	*ret = (struct cfs_snapshot){ 0 };
+	cfs_key_u64x2(&k, CFS_KEY_VOLUME_SNAP, volume, epoch - 1);
+	rc = cfs_ms_db_seek_le(t, &k, CFS_KEY_ID_LEN, &key, &v);
+	if (rc || key.mv_size != k.len)
+		return rc ? cfs_ms_optional(rc) : -EUCLEAN;
+	*ret_epoch = cfs_key_get_u64(key.mv_data, CFS_KEY_ID_LEN);
+	return cfs_ms_required(cfs_ms_snapshot_get(t, *ret_epoch, ret, NULL));
+}
+
+int cfs_ms_job_get(struct cfs_tx *t, uint64_t id, struct cfs_tree_job *ret,
+		   struct cfs_tail *ret_tail)
+{
+	return cfs_ms_words_get(t, CFS_KEY_JOB, id, ret, sizeof(*ret), ret_tail);
+}
+
+int cfs_ms_job_put(struct cfs_tx *t, uint64_t id, const struct cfs_tree_job *job,
+		   const struct cfs_tail *tail)
+{
+	struct cfs_key k;
+
+	cfs_key_u64(&k, CFS_KEY_JOB, id);
+	return cfs_ms_words_put(t, &k, job, sizeof(*job), tail);
+}

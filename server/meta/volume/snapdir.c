@@ -34,6 +34,23 @@ int cfs_ms_snapdir_attr(struct cfs_tx *t, uint64_t dir, struct cfs_attr *ret_att
 	return 0;
 }
 
+int cfs_ms_any_attr(struct cfs_tx *t, uint64_t ino, struct cfs_attr *ret_attr)
+{
+	struct cfs_view view;
+	struct cfs_inode in;
+	int rc;
+
+	if (cfs_ino_slot(ino) == CFS_SLOT_SNAPDIR)
+		return cfs_ms_snapdir_attr(t, cfs_ino_live(ino), ret_attr);
+	rc = cfs_ms_view_enter(t, &ino, &view);
+	if (!rc)
+		rc = cfs_ms_inode_get(t, ino, &in);
+	cfs_ms_view_leave(t);
+	if (!rc)
+		cfs_ms_inode_attr(&in, ret_attr);
+	return rc;
+}
+
 static int next_entry(struct cfs_tx *t, uint64_t dir, uint64_t *epoch, uint64_t *ret_slot,
 		      struct cfs_tail *ret_name)
 {

@@ -4,38 +4,6 @@
 
 enum { DELETED = 0 }; /* the volume under which deleted snapshots are listed */
 
-int cfs_ms_snapshot_get(struct cfs_tx *t, uint64_t epoch, struct cfs_snapshot *ret,
-			struct cfs_tail *ret_name)
-{
-	return cfs_ms_words_get(t, CFS_KEY_SNAP, epoch, ret, sizeof(*ret), ret_name);
-}
-
-int cfs_ms_snapshot_put(struct cfs_tx *t, uint64_t epoch, const struct cfs_snapshot *snap,
-			const struct cfs_tail *name)
-{
-	struct cfs_key k;
-
-	cfs_key_u64(&k, CFS_KEY_SNAP, epoch);
-	return cfs_ms_words_put(t, &k, snap, sizeof(*snap), name);
-}
-
-int cfs_ms_snapshot_before(struct cfs_tx *t, uint64_t volume, uint64_t epoch, uint64_t *ret_epoch,
-			   struct cfs_snapshot *ret)
-{
-	struct cfs_key k;
-	MDB_val key, v;
-	int rc;
-
-	*ret_epoch = 0;
-	*ret = (struct cfs_snapshot){ 0 };
-	cfs_key_u64x2(&k, CFS_KEY_VOLUME_SNAP, volume, epoch - 1);
-	rc = cfs_ms_db_seek_le(t, &k, CFS_KEY_ID_LEN, &key, &v);
-	if (rc || key.mv_size != k.len)
-		return rc ? cfs_ms_optional(rc) : -EUCLEAN;
-	*ret_epoch = cfs_key_get_u64(key.mv_data, CFS_KEY_ID_LEN);
-	return cfs_ms_required(cfs_ms_snapshot_get(t, *ret_epoch, ret, NULL));
-}
-
 /* Adds to the volume's count, and notes its newest snapshot. A removed volume needs neither. */
 static int update_volume(struct cfs_tx *t, uint64_t root, int more)
 {

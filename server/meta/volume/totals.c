@@ -332,3 +332,13 @@ int cfs_ms_dir_named(struct cfs_tx *t, uint64_t dir, const char *name, uint32_t 
 	cfs_ms_tail_set(&tail, name, len);
 	return rc ? rc : cfs_ms_dirsum_put(t, dir, &sum, &tail);
 }
+
+int cfs_ms_tree_totals(struct cfs_tx *t, const struct cfs_inode *top, struct cfs_totals *ret)
+{
+	struct cfs_dirsum sum = { 0 };
+	const int rc = S_ISDIR(top->mode) ? cfs_ms_dirsum_get(t, top->ino, &sum, NULL) : 0;
+
+	*ret = cfs_ms_charge_of(t, top);
+	cfs_totals_add(ret, &sum.total, 1);
+	return cfs_ms_optional(rc);
+}

@@ -67,6 +67,8 @@ int cfs_ms_trash_step(struct cfs_tx *t, enum cfs_step_kind kind, uint64_t id, ui
 /* The item @id that the caller may restore, listed for the request's `source`. */
 int cfs_ms_trash_lookup(struct cfs_tx *t, const struct cfs_volume_call *call, uint64_t id,
 			struct cfs_trash_item *ret);
+/* Whether this CFS_CONTROL_NEW_VOLUME restores a junction. It then gets the junction's owner. */
+bool cfs_ms_trash_restores_volume(struct cfs_tx *t, struct cfs_volume_call *call);
 /* Completes a row of CFS_QUERY_TRASH_TREE. ENOENT: the caller is not to see it. */
 int cfs_ms_trash_describe(struct cfs_tx *t, const struct cfs_meta_caller *caller,
 			  const struct cfs_inode *top, const struct cfs_trash_entry *entry,
@@ -89,11 +91,9 @@ int cfs_ms_trash_bequeath(struct cfs_tx *t, struct cfs_inode *root);
 int cfs_ms_trash_removed_check(struct cfs_tx *t, uint64_t root);
 /* One step of the first move. ENOENT: there is none. */
 int cfs_ms_trash_move_step(struct cfs_tx *t);
-/* Whether this CFS_CONTROL_NEW_VOLUME restores a junction. It then gets the junction's owner. */
-bool cfs_ms_trash_restores_volume(struct cfs_tx *t, struct cfs_volume_call *call);
 cfs_control_fn cfs_ms_control_trash_inherit;
 
-/* ---- convert.c ---- */
+/* ---- rmdir.c ---- */
 
 /* As cfs_ms_may_rmdir(). @keeps_trash: the trash of a volume outlives it. */
 int cfs_ms_may_end(struct cfs_tx *t, const struct cfs_inode *dir, bool keeps_trash);

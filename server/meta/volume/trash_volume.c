@@ -130,24 +130,6 @@ int cfs_ms_trash_bequeath(struct cfs_tx *t, struct cfs_inode *root)
 
 /* ---- restoring an anchored volume ---- */
 
-bool cfs_ms_trash_restores_volume(struct cfs_tx *t, struct cfs_volume_call *call)
-{
-	const struct cfs_new_volume_args *args = &call->args.new_volume;
-	struct cfs_trash_item item;
-	struct cfs_inode dir;
-
-	if (call->action != CFS_CONTROL_NEW_VOLUME || !args->trash_entry ||
-	    cfs_ms_trash_lookup(t, call, args->trash_entry, &item) || !item.info.root ||
-	    cfs_shard_of(item.info.root) != args->shard || cfs_ms_live_dir(t, call->ino, &dir) ||
-	    !(dir.flags & CFS_IF_AUTO_VOLUMES))
-		return false;
-	if (call->caller.privileged) {
-		call->caller.uid = (uint32_t)item.entry.uid;
-		call->caller.gid = (uint32_t)item.entry.gid;
-	}
-	return true;
-}
-
 static size_t dirname_len(const struct cfs_tail *path)
 {
 	const char *slash = memrchr(path->bytes, '/', path->len);

@@ -3,8 +3,6 @@
 #include "base/hash.h"
 #include "server/meta/volume/volume_i.h"
 
-#define REQUEST_BYTES_MAX (sizeof(struct cfs_open_req) + CFS_NAME_MAX + 1)
-
 int cfs_ms_view_open(struct cfs_tx *t, uint64_t epoch, struct cfs_view *ret_view)
 {
 	const int rc = cfs_ms_snapshot_get(t, epoch, &ret_view->snap, NULL);
@@ -112,49 +110,4 @@ void cfs_ms_view_attr(const struct cfs_inode *in, struct cfs_attr *attr)
 	attr->parent = in_slot(attr->parent, in->view.slot);
 	attr->gen = cfs_cpu_to_le64(in->gen ^ cfs_hash_u64(in->view.epoch));
 	attr->flags &= ~cfs_cpu_to_le32(hidden);
-}
-
-int cfs_ms_any_attr(struct cfs_tx *t, uint64_t ino, struct cfs_attr *ret_attr)
-{
-	struct cfs_view view;
-	struct cfs_inode in;
-	int rc;
-
-	if (cfs_ino_slot(ino) == CFS_SLOT_SNAPDIR)
-		return cfs_ms_snapdir_attr(t, cfs_ino_live(ino), ret_attr);
-	rc = cfs_ms_view_enter(t, &ino, &view);
-	if (!rc)
-		rc = cfs_ms_inode_get(t, ino, &in);
-	cfs_ms_view_leave(t);
-	if (!rc)
-		cfs_ms_inode_attr(&in, ret_attr);
-	return rc;
-}
-
-int cfs_ms_view_read(struct cfs_tx *t, const struct cfs_meta_op *op, const uint8_t *body,
-		     uint32_t len, struct cfs_ms_out *o)
-{
-	uint8_t request[REQUEST_BYTES_MAX];
-	uint64_t ino = cfs_get_le64(body);
-	struct cfs_view view;
-	cfs_le64 live;
-	int rc;
-
-	if (len > sizeof(request))
-		return ENAMETOOLONG;
-	if (cfs_ino_slot(ino) == CFS_SLOT_SNAPDIR)
-		return cfs_ms_snapdir_read(t, cfs_ino_live(ino), body, len, o);
-	rc = cfs_ms_view_enter(t, &ino, &view);
-	if (rc == ENOENT && (o->opcode == CFS_OP_LOOKUP || o->opcode == CFS_OP_READDIR))
-		return ESTALE; /* a client would take ENOENT for an empty directory */
-	if (rc)
-		return rc;
-	live = cfs_cpu_to_le64(ino);
-	memcpy(request, body, len);
-	memcpy(request, &live, sizeof(live));
-	if (o->opcode == CFS_OP_READDIR || o->opcode == CFS_OP_OPEN || o->opcode == CFS_OP_EXTENTS)
-		view.skips_left = cfs_min(CFS_VIEW_SKIPS, t->m->entry_extents);
-	rc = op->read(t, request, len, o);
-	cfs_ms_view_leave(t);
-	return rc;
 }

@@ -75,6 +75,17 @@ void cfs_ms_usage_key(struct cfs_key *k, uint64_t volume, enum cfs_limit_kind ki
 /* Zeros if it is absent. */
 int cfs_ms_usage_get(struct cfs_tx *t, const struct cfs_key *k, struct cfs_usage *ret);
 int cfs_ms_usage_put(struct cfs_tx *t, const struct cfs_key *k, const struct cfs_usage *usage);
+int cfs_ms_snapshot_get(struct cfs_tx *t, uint64_t epoch, struct cfs_snapshot *ret,
+			struct cfs_tail *ret_name);
+int cfs_ms_snapshot_put(struct cfs_tx *t, uint64_t epoch, const struct cfs_snapshot *snap,
+			const struct cfs_tail *name);
+/* The newest one of a volume before @epoch that is not being deleted; *ret_epoch 0 if there is none. */
+int cfs_ms_snapshot_before(struct cfs_tx *t, uint64_t volume, uint64_t epoch, uint64_t *ret_epoch,
+			   struct cfs_snapshot *ret);
+int cfs_ms_job_get(struct cfs_tx *t, uint64_t id, struct cfs_tree_job *ret,
+		   struct cfs_tail *ret_tail);
+int cfs_ms_job_put(struct cfs_tx *t, uint64_t id, const struct cfs_tree_job *job,
+		   const struct cfs_tail *tail);
 
 /* ---- totals.c ---- */
 
@@ -97,6 +108,8 @@ void cfs_ms_xattr_resized(const struct cfs_tx *t, struct cfs_inode *in, size_t f
 /* What the inode is to be charged for its xattrs and further names. */
 uint32_t cfs_ms_meta_blocks(const struct cfs_tx *t, const struct cfs_inode *in);
 int cfs_ms_dir_named(struct cfs_tx *t, uint64_t dir, const char *name, uint32_t len);
+/* An inode's own charge, and that of all below it. */
+int cfs_ms_tree_totals(struct cfs_tx *t, const struct cfs_inode *top, struct cfs_totals *ret);
 
 /* ---- position.c. These follow DIRSUM, and so also lead through removed directories ---- */
 
@@ -165,6 +178,13 @@ int cfs_ms_convert_inode(struct cfs_tx *t, struct cfs_inode *in);
 int cfs_ms_convert_step(struct cfs_tx *t);
 /* EBUSY if inodes are moving into or out of the volume. */
 int cfs_ms_outside_conversion(struct cfs_tx *t, uint64_t volume);
+/* Makes @root a volume with the trash settings of @outer. The caller writes it. */
+int cfs_ms_volume_begin(struct cfs_tx *t, const struct cfs_volume *outer, struct cfs_inode *root);
+/* Deletes the record of a volume, and takes it out of the counters. */
+int cfs_ms_volume_end(struct cfs_tx *t, uint64_t root);
+
+/* ---- rmdir.c ---- */
+
 /* 0, or why this empty directory cannot be removed. */
 int cfs_ms_may_rmdir(struct cfs_tx *t, const struct cfs_inode *dir);
 /* Deletes its limits, schedules and volume when it loses its name. */
@@ -172,8 +192,7 @@ int cfs_ms_dir_removed(struct cfs_tx *t, struct cfs_inode *dir);
 
 /* ---- create.c ---- */
 
-/* Makes @root a volume with the trash settings of @outer, or of @dir. The caller writes it. */
-int cfs_ms_volume_begin(struct cfs_tx *t, const struct cfs_volume *outer, struct cfs_inode *root);
+/* As cfs_ms_volume_begin(), with the trash settings of the volume of @dir. */
 int cfs_ms_volume_nest(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inode *root);
 /* Flags a new subdirectory of @dir as a junction or a volume, if it is to be one. Writes nothing. */
 int cfs_ms_classify_subdir(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inode *in);
@@ -303,21 +322,9 @@ int cfs_ms_view_extents(struct cfs_tx *t, uint64_t map, uint64_t off, uint64_t e
 /* Completes an inode that was read with the result @rc. */
 int cfs_ms_view_inode(struct cfs_tx *t, uint64_t ino, int rc, struct cfs_inode *in);
 void cfs_ms_view_attr(const struct cfs_inode *in, struct cfs_attr *attr);
-/* Any inode: live, in a snapshot, or a `.snap`. */
-int cfs_ms_any_attr(struct cfs_tx *t, uint64_t ino, struct cfs_attr *ret_attr);
-/* A read request whose first field is such a number. */
-int cfs_ms_view_read(struct cfs_tx *t, const struct cfs_meta_op *op, const uint8_t *body,
-		     uint32_t len, struct cfs_ms_out *o);
 
 /* ---- snapshot.c, snapdir.c, schedule.c ---- */
 
-int cfs_ms_snapshot_get(struct cfs_tx *t, uint64_t epoch, struct cfs_snapshot *ret,
-			struct cfs_tail *ret_name);
-int cfs_ms_snapshot_put(struct cfs_tx *t, uint64_t epoch, const struct cfs_snapshot *snap,
-			const struct cfs_tail *name);
-/* The newest one of a volume before @epoch that is not being deleted; *ret_epoch 0 if there is none. */
-int cfs_ms_snapshot_before(struct cfs_tx *t, uint64_t volume, uint64_t epoch, uint64_t *ret_epoch,
-			   struct cfs_snapshot *ret);
 /* 0, or why the volume cannot have another one. */
 int cfs_ms_may_snapshot(struct cfs_tx *t, uint64_t volume);
 /* One without a name is in no `.snap`. */
@@ -327,6 +334,8 @@ int cfs_ms_snapshot_delete(struct cfs_tx *t, uint64_t epoch);
 int cfs_ms_snapshot_forget(struct cfs_tx *t, uint64_t epoch);
 
 int cfs_ms_snapdir_attr(struct cfs_tx *t, uint64_t dir, struct cfs_attr *ret_attr);
+/* Any inode: live, in a snapshot, or a `.snap`. */
+int cfs_ms_any_attr(struct cfs_tx *t, uint64_t ino, struct cfs_attr *ret_attr);
 int cfs_ms_snapdir_find(struct cfs_tx *t, uint64_t dir, const char *name, uint32_t len,
 			uint64_t *ret_epoch, uint64_t *ret_slot);
 int cfs_ms_snapdir_read(struct cfs_tx *t, uint64_t dir, const uint8_t *body, uint32_t len,
@@ -390,17 +399,11 @@ struct cfs_totals cfs_ms_trash_charge(const struct cfs_trash_entry *entry);
 
 /* ---- job.c, clone.c ---- */
 
-int cfs_ms_job_get(struct cfs_tx *t, uint64_t id, struct cfs_tree_job *ret,
-		   struct cfs_tail *ret_tail);
-int cfs_ms_job_put(struct cfs_tx *t, uint64_t id, const struct cfs_tree_job *job,
-		   const struct cfs_tail *tail);
 /* Makes an empty container that is charged to @dir. The caller writes the job. */
 int cfs_ms_job_begin(struct cfs_tx *t, const struct cfs_inode *dir,
 		     struct cfs_inode *ret_container);
 int cfs_ms_job_end(struct cfs_tx *t, uint64_t id);
 cfs_op_apply_fn cfs_ms_op_job_unlink;
-/* An inode's own charge, and that of all below it. */
-int cfs_ms_tree_totals(struct cfs_tx *t, const struct cfs_inode *top, struct cfs_totals *ret);
 /* Into or out of a container. Writes all three inodes. */
 int cfs_ms_move_entry(struct cfs_tx *t, struct cfs_inode *from, uint64_t cookie,
 		      struct cfs_inode *in, struct cfs_inode *to, const char *name, uint32_t len);

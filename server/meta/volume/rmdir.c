@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: MIT
+/* rmdir.c - whether a directory may be removed, and which of its records end with it. */
+#include "server/meta/volume/trash_i.h"
+
+int cfs_ms_may_end(struct cfs_tx *t, const struct cfs_inode *dir, bool keeps_trash)
+{
+	struct cfs_volume volume;
+	struct cfs_totals total;
+	int rc;
+
+	if (dir->flags & CFS_IF_SNAPSHOTS)
+		return ENOTEMPTY;
+	if (dir->ino == cfs_ms_volumes(t)->converting)
+		return EBUSY;
+	if (!(dir->flags & CFS_IF_VOLUME))
+		return 0;
+	rc = cfs_ms_required(cfs_ms_volume_get(t, dir->ino, &volume));
+	if (!rc)
+		rc = cfs_ms_unmirrored(t, dir->ino, EBUSY);
+	if (!rc)
+		rc = cfs_ms_tree_totals(t, dir, &total);
+	if (!rc && volume.trash_on && total.v[CFS_TOTAL_DETACHED_INODES])
+		return ENOTEMPTY; /* a removal is about to fill the trash */
+	if (rc || (volume.trash_entries && !keeps_trash))
+		return rc ? rc : ENOTEMPTY;
+	rc = cfs_ms_trash_is_host(t, dir->ino);
+	if (rc != ENOENT)
+		return rc ? rc : ENOTEMPTY;
+	return volume.newest ? EBUSY : 0;
+}
+
+int cfs_ms_may_rmdir(struct cfs_tx *t, const struct cfs_inode *dir)
+{
+	uint64_t seconds = 0;
+	const int rc = dir->flags & CFS_IF_VOLUME ?
+			       cfs_ms_trash_keeps_volumes(t, dir->parent, &seconds) :
+			       0;
+
+	return rc ? rc : cfs_ms_may_end(t, dir, seconds);
+}
+
+int cfs_ms_dir_removed(struct cfs_tx *t, struct cfs_inode *dir)
+{
+	int rc = cfs_ms_limits_drop(t, dir);
+
+	if (!rc)
+		rc = cfs_ms_schedules_drop(t, dir->ino);
+	if (!rc)
+		rc = cfs_ms_settings_put(t, dir->ino, &(struct cfs_dir_settings){ 0 });
+	if (rc || !(dir->flags & CFS_IF_VOLUME))
+		return rc;
+	dir->flags &= ~CFS_IF_VOLUME;
+	rc = cfs_ms_volume_end(t, dir->ino);
+	return rc ? rc : cfs_ms_trash_bequeath(t, dir);
+}
