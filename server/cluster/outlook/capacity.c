@@ -239,7 +239,7 @@ static double weight_of(const struct cfs_target *t, uint64_t size_bytes, bool by
 {
 	if (t->state != CFS_TARGET_IN || !size_bytes)
 		return 0;
-	return by_weight && t->fixed_weight ? (double)t->weight * CFS_MIB : (double)size_bytes;
+	return by_weight && t->weight ? (double)t->weight * CFS_MIB : (double)size_bytes;
 }
 
 uint64_t cfs_capacity_planned(const struct cfs_map *map, const uint64_t *size_bytes, uint32_t width,

@@ -186,7 +186,6 @@ static unsigned check_trash(void)
 	return count;
 }
 
-/* A command that lowers the capacity can be undone, so the trash outlasts it as it does an outage. */
 /* Whether journals and writers have since taken all that a command's preview had left free. */
 static bool preview_is_overtaken(struct space space)
 {
@@ -197,6 +196,7 @@ static bool preview_is_overtaken(struct space space)
 		       (int64_t)space.total_bytes;
 }
 
+/* A command that lowers the capacity can be undone, so the trash outlasts it as it does an outage. */
 static void follow_capacity(uint64_t total_bytes)
 {
 	if (search.commanded_ns > seen.steady_ns && total_bytes < seen.peak_total_bytes / 20 * 19)

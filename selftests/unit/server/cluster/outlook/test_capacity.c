@@ -93,6 +93,19 @@ static void forecasts_agree_with_the_planner(void **state)
 	}
 }
 
+/* A weight is taken once, so the planner does not follow a target that its journal has shrunk. */
+static void forecasts_use_the_weights_and_not_the_sizes(void **state)
+{
+	struct cfs_map *map = racked_map("-----", 1, 2);
+
+	(void)state;
+	sizes_of(map);
+	sizes[0] /= 2;
+	assert_in_range(cfs_capacity_planned(map, sizes, 2, true), 5 * sizes[0] / 100 * 99,
+			5 * sizes[0] / 100 * 101);
+	cfs_map_put(map);
+}
+
 static void moves_end_where_space_does(void **state)
 {
 	static struct cfs_plan_space space = { .slot_bytes = { 10 }, .headroom = { 50, 70 } };
@@ -113,6 +126,7 @@ int main(void)
 		cmocka_unit_test(replicas_need_space_on_different_nodes),
 		cmocka_unit_test(a_small_rack_limits_a_large_split_map),
 		cmocka_unit_test(forecasts_agree_with_the_planner),
+		cmocka_unit_test(forecasts_use_the_weights_and_not_the_sizes),
 		cmocka_unit_test(moves_end_where_space_does),
 	};
 
