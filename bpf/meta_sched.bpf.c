@@ -182,7 +182,7 @@ static __always_inline __u32 node_of(__u32 cpu)
 
 static __always_inline __u64 queue_of(__u32 cpu, enum thread_class class)
 {
-	return (__u64)class << 32 | cpu;
+	return (__u64) class << 32 | cpu;
 }
 
 static __always_inline bool is_queued(__u32 cpu, enum thread_class class)
@@ -394,7 +394,8 @@ static __u32 choose_busy_cpu(struct task_struct *p, struct thread *t, __u32 home
 	best_cost = blocked ? COST_BLOCKED : cost_of(c, t, waking, now);
 	best_cost += t->class == CLASS_FAIR && !waking;
 	online = scx_bpf_get_online_cpumask();
-	bpf_for(i, 0, BALANCE_SAMPLES) {
+	bpf_for(i, 0, BALANCE_SAMPLES)
+	{
 		const __u32 cpu = bpf_cpumask_any_and_distribute(p->cpus_ptr, online);
 		__u64 cost;
 
@@ -436,7 +437,8 @@ static __s32 claim_idle_cpu_on_node(struct task_struct *p, __u32 home, const str
 {
 	int i;
 
-	bpf_for(i, 0, (int)n_cpus) {
+	bpf_for(i, 0, (int)n_cpus)
+	{
 		const __u32 cpu = (home + (__u32)i) % n_cpus;
 
 		if (node_of(cpu) == node_of(home) && bpf_cpumask_test_cpu(cpu, idle) &&
@@ -563,7 +565,8 @@ static __always_inline bool any_hint(enum hint hint)
 {
 	int word;
 
-	bpf_for(word, 0, (int)((n_cpus + 63) / 64)) {
+	bpf_for(word, 0, (int)((n_cpus + 63) / 64))
+	{
 		if (hints[hint][bounded((__u64)word * 64) / 64].bits)
 			return true;
 	}
@@ -576,7 +579,8 @@ static __always_inline bool steal_from_nodes(struct cpu *c, __u32 self, enum hin
 	int i;
 
 	c->budget = STEAL_ATTEMPTS;
-	bpf_for(i, 1, (int)n_cpus) {
+	bpf_for(i, 1, (int)n_cpus)
+	{
 		const __u32 cpu = (self + (__u32)i) % n_cpus;
 
 		if (!has_hint(hint, cpu) || (node_of(cpu) == node_of(self)) != near)
@@ -624,7 +628,8 @@ static bool rescue(struct cpu *c, __u32 cpu, __u64 now)
 	c->next_rescue_ns = now + RESCUE_PERIOD_NS;
 	c->oldest_ns = now - STARVED_NS;
 	c->budget = RESCUE_SCAN_MAX;
-	bpf_for_each(scx_dsq, p, queue_of(cpu, CLASS_FAIR), 0) {
+	bpf_for_each(scx_dsq, p, queue_of(cpu, CLASS_FAIR), 0)
+	{
 		t = thread_of(p);
 		if (t && t->queued_ns && before(t->queued_ns, c->oldest_ns))
 			c->oldest_ns = t->queued_ns;
@@ -635,7 +640,8 @@ static bool rescue(struct cpu *c, __u32 cpu, __u64 now)
 		return false;
 	c->next_rescue_ns = now + RESCUE_GAP_NS;
 	c->budget = RESCUE_SCAN_MAX;
-	bpf_for_each(scx_dsq, p, queue_of(cpu, CLASS_FAIR), 0) {
+	bpf_for_each(scx_dsq, p, queue_of(cpu, CLASS_FAIR), 0)
+	{
 		t = thread_of(p);
 		if (t && t->queued_ns == c->oldest_ns) {
 			count(CLASS_FAIR, rescues++);
@@ -652,7 +658,8 @@ static bool first_vtime(__u32 cpu, __u64 *ret_vtime)
 {
 	struct task_struct *p;
 
-	bpf_for_each(scx_dsq, p, queue_of(cpu, CLASS_FAIR), 0) {
+	bpf_for_each(scx_dsq, p, queue_of(cpu, CLASS_FAIR), 0)
+	{
 		*ret_vtime = p->scx.dsq_vtime;
 		return true;
 	}
@@ -667,7 +674,8 @@ static void keep_running(struct task_struct *prev, const struct thread *t, __u32
 	set_slice(prev, slice_of(t->class));
 	if (!has_hint(HINT_QUEUED, cpu))
 		return;
-	bpf_for_each(scx_dsq, p, queue_of(cpu, CLASS_FAIR), 0) {
+	bpf_for_each(scx_dsq, p, queue_of(cpu, CLASS_FAIR), 0)
+	{
 		const __s32 idle_cpu = scx_bpf_pick_idle_cpu(p->cpus_ptr, 0);
 
 		if (idle_cpu >= 0)
@@ -823,7 +831,8 @@ __s32 BPF_PROG(cfs_scx_init)
 	int cpu;
 
 	n_cpus = scx_bpf_nr_cpu_ids();
-	bpf_for(cpu, 0, (int)n_cpus) {
+	bpf_for(cpu, 0, (int)n_cpus)
+	{
 		if (scx_bpf_create_dsq(queue_of((__u32)cpu, CLASS_META), -1) ||
 		    scx_bpf_create_dsq(queue_of((__u32)cpu, CLASS_FAIR), -1))
 			return -ENOMEM;

@@ -1,34 +1,36 @@
 #!/bin/bash
-# lint.sh [--changed] [--list|--filter] (`make lint`): clang-format, clang-tidy, shellcheck and ruff on the files added
-# since the release (release.sh), untracked ones included. A released file is exempt, also after a move.
+# lint.sh [--changed] [--list|--filter] (`make lint`): clang-format, clang-tidy, shellcheck and ruff on all files,
+# untracked ones included, except those of scripts/lint.exempt.
 # --changed also leaves out files whose content passed in commit $PASSED, unless the rules have changed.
 # --filter applies only that selection, to the file names on standard input.
 # Runs at the top of a checkout. LINT_CFLAGS and LINT_BPF_FLAGS hold the compiler flags.
 # LINT_QUICK=1 leaves out clang-tidy's path-sensitive analyzer. With it, the shell linter reads the
 # files that a script sources only if the script has findings without them.
 set -euo pipefail
-# shellcheck source=scripts/release.sh
-. "$(dirname "$0")/release.sh"
 export LC_ALL=C
-PASSED=${CLAUDEFS_LINT_PASSED:-74314751a1fb29a504ce33932f337548c946267b} # one that CI has passed
+PASSED=${CLAUDEFS_LINT_PASSED:-74314751a1fb29a504ce33932f337548c946267b} # its files have passed
+EXEMPT=scripts/lint.exempt
 
 git() { command git -c core.quotePath=false "$@"; }
 
-# Moves are followed commit by commit, so that later edits cannot hide one.
-exempt_files() { # COMMIT
-	local moves=(-M -l0 --diff-filter=R --name-status)
-	{
-		git ls-tree -r --name-only "$1"
-		git log --reverse --topo-order --format= "${moves[@]}" "$1..HEAD"
-		git diff "${moves[@]}" HEAD
-	} | awk -F'\t' 'NF == 1 {old[$1]}
-		NF == 3 && $2 in old {delete old[$2]; old[$3]}
-		END {for (file in old) print file}'
+exemptions() { awk '!/^#/ && NF {print $'"$1"'}' | sort; } # COLUMN: 1 for today's path, NF for the released one
+
+check_exemptions() {
+	local problems
+	problems=$(
+		comm -23 <(exemptions 1 <$EXEMPT) <(git ls-files | sort) | sed 's/$/ does not exist/'
+		! git cat-file -e "$PASSED:$EXEMPT" 2>/dev/null ||
+			comm -23 <(exemptions NF <$EXEMPT) <(git show "$PASSED:$EXEMPT" | exemptions NF) |
+			sed 's/$/ is a new entry, but the list may only shrink/'
+	)
+	[ "$problems" ] || return 0
+	echo "lint: $EXEMPT: ${problems%%$'\n'*}" >&2
+	exit 1
 }
 
-new_files() { # COMMIT
+new_files() {
 	local file
-	comm -23 <(git ls-files --cached --others --exclude-standard | sort -u) <(exempt_files "$1" | sort) |
+	comm -23 <(git ls-files --cached --others --exclude-standard | sort -u) <(exemptions 1 <$EXEMPT) |
 		while IFS= read -r file; do [ ! -f "$file" ] || printf '%s\n' "$file"; done
 }
 
@@ -44,7 +46,7 @@ changed_only() { # filters a list of files
 # clang-tidy sees a header only through a source. Adds one for each header that none of them includes.
 add_includers() {
 	local header candidates line
-	mapfile -t candidates < <(new_files "$RELEASE" | grep '\.c$' | grep -vE '^(bpf|client/nfs|tools/fio)/')
+	mapfile -t candidates < <(new_files | grep '\.c$' | grep -vE '^(bpf|client/nfs|tools/fio)/')
 	for header in "${headers[@]}"; do
 		line="^#include [\"<](${header#user/}|${header#include/}|${header##*/})[\">]"
 		grep -qE "$line" "${sources[@]}" /dev/null ||
@@ -81,17 +83,18 @@ check_python() { # FILE...
 	fi
 }
 
-if ! release_in_history .; then
-	echo "lint: commit ${RELEASE:0:7} is not in this checkout: use a full git clone" >&2
+if ! git cat-file -e "$PASSED^{commit}" 2>/dev/null; then
+	echo "lint: commit ${PASSED:0:7} is not in this checkout: use a full git clone" >&2
 	exit 2
 fi
+check_exemptions
 select="cat"
 if [ "${1-}" = --changed ]; then
 	shift
 	! git diff --quiet "$PASSED" -- .clang-format .clang-tidy .shellcheckrc ruff.toml 2>/dev/null || select=changed_only
 fi
 if [ "${1-}" = --list ]; then
-	new_files "$RELEASE" | $select
+	new_files | $select
 	exit
 elif [ "${1-}" = --filter ]; then
 	$select
@@ -112,9 +115,9 @@ while IFS= read -r file; do
 	*.sh | *.bash) scripts+=("$file") ;;
 	*) ! grep -qIE '^#!.*[/ ](ba)?sh\b' <(head -n 1 "$file") || scripts+=("$file") ;;
 	esac
-done < <(new_files "$RELEASE" | $select)
+done < <(new_files | $select)
 [ $select = cat ] || add_includers
-mapfile -t python < <(new_files "$RELEASE_LATEST" | grep '\.py$' | $select)
+mapfile -t python < <(new_files | grep '\.py$' | $select)
 
 failed=()
 [ ${#formatted[@]} = 0 ] || clang-format --dry-run -Werror "${formatted[@]}" || failed+=(clang-format)

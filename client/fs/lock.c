@@ -17,14 +17,21 @@
 #include <sys/file.h>
 
 #define OFF_MAX INT64_MAX
-#define RELEASE_NS (1000 * CFS_NSEC_PER_MSEC)	/* after that, a caller waits only for the RELEASEs that have begun */
-#define CLOSE_NS (200 * CFS_NSEC_PER_MSEC)	/* a RELEASE that has not come by then will not: others have the file open, too */
+#define RELEASE_NS \
+	(1000 *    \
+	 CFS_NSEC_PER_MSEC) /* after that, a caller waits only for the RELEASEs that have begun */
+#define CLOSE_NS \
+	(200 *   \
+	 CFS_NSEC_PER_MSEC) /* a RELEASE that has not come by then will not: others have the file open, too */
 #define RELEASE_POLL_MS 10u
 
 static struct cfs_lock_req lock_body(uint64_t ino, uint64_t owner, uint8_t space, uint8_t kind)
 {
-	return (struct cfs_lock_req){ .ino = cfs_cpu_to_le64(ino), .owner = cfs_cpu_to_le64(owner),
-				      .end = cfs_cpu_to_le64(OFF_MAX), .space = space, .kind = kind };
+	return (struct cfs_lock_req){ .ino = cfs_cpu_to_le64(ino),
+				      .owner = cfs_cpu_to_le64(owner),
+				      .end = cfs_cpu_to_le64(OFF_MAX),
+				      .space = space,
+				      .kind = kind };
 }
 
 static void set_range(struct cfs_lock_req *body, const struct flock *fl)
@@ -184,7 +191,8 @@ static int take_lock(struct cfs_op *op, struct cfs_fh *fh, struct cfs_lock_req *
 	int rc;
 
 	/* it comes again, and the process before waited: what that got is not to be asked for, nor given up, beside it */
-	if (sleep && cfs_slots_lock_waits(&cfs_mds_of(op->c, fh->i->ino)->slots, cfs_thread_unique(op->t))) {
+	if (sleep &&
+	    cfs_slots_lock_waits(&cfs_mds_of(op->c, fh->i->ino)->slots, cfs_thread_unique(op->t))) {
 		if (flocker)
 			__atomic_store_n(&flocker->flocked, true, __ATOMIC_RELAXED);
 		return wait_lock(op, fh, body);
@@ -194,7 +202,8 @@ static int take_lock(struct cfs_op *op, struct cfs_fh *fh, struct cfs_lock_req *
 	 * flock(2) changes a lock by giving up the old one first: two that share the file and both want it for themselves get it
 	 * in turn, and who does not want to wait has lost what he had.
 	 */
-	if (rc == EAGAIN && flocker && __atomic_exchange_n(&flocker->flocked, false, __ATOMIC_RELAXED)) {
+	if (rc == EAGAIN && flocker &&
+	    __atomic_exchange_n(&flocker->flocked, false, __ATOMIC_RELAXED)) {
 		cfs_lockstate_unlocked(op->c, fh->id, body);
 		cfs_op_unlock_all(op, fh->i->ino, cfs_le64_to_cpu(body->owner), CFS_LOCK_FLOCK);
 		rc = try_lock(op, fh, body);
@@ -225,12 +234,14 @@ static int change_lock(struct cfs_op *op, struct cfs_fh *fh, struct cfs_lock_req
 	return err ? err : cfs_op_errno(rc);
 }
 
-int cfs_fs_setlk(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, const struct flock *lock, bool sleep)
+int cfs_fs_setlk(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, const struct flock *lock,
+		 bool sleep)
 {
-	struct cfs_lock_req body = lock_body(fh->i->ino, owner, CFS_LOCK_POSIX, kind_of(lock->l_type));
+	struct cfs_lock_req body =
+		lock_body(fh->i->ino, owner, CFS_LOCK_POSIX, kind_of(lock->l_type));
 	int err = 0;
 
-	if (cfs_ino_is_view(fh->i->ino))	/* a snapshot has no writer to exclude */
+	if (cfs_ino_is_view(fh->i->ino)) /* a snapshot has no writer to exclude */
 		return 0;
 	set_range(&body, lock);
 	if (body.kind != CFS_LOCK_UNLOCK) /* if it fails: only a needless unlock at close */
@@ -253,8 +264,13 @@ int cfs_fs_flock(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, int how)
 
 int cfs_fs_getlk(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, struct flock *lock)
 {
-	struct cfs_lock_req body = lock_body(fh->i->ino, owner, CFS_LOCK_POSIX, kind_of(lock->l_type)), got;
-	struct cfs_op_req r = { .opcode = CFS_OP_GETLK, .fixed = &body, .fixed_len = sizeof(body), .rep = &got,
+	struct cfs_lock_req body = lock_body(fh->i->ino, owner, CFS_LOCK_POSIX,
+					     kind_of(lock->l_type)),
+			    got;
+	struct cfs_op_req r = { .opcode = CFS_OP_GETLK,
+				.fixed = &body,
+				.fixed_len = sizeof(body),
+				.rep = &got,
 				.rep_max = sizeof(got) };
 	struct attempt attempt = attempt_begin(fh->i);
 	uint64_t end;
@@ -274,7 +290,11 @@ int cfs_fs_getlk(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, struct fl
 		return cfs_op_errno_stale(rc ? rc : attempt.error);
 	memset(lock, 0, sizeof(*lock));
 	lock->l_whence = SEEK_SET;
-	lock->l_type = got.kind == CFS_LOCK_READ ? F_RDLCK : got.kind == CFS_LOCK_WRITE ? F_WRLCK : F_UNLCK;
+	lock->l_type = F_UNLCK;
+	if (got.kind == CFS_LOCK_READ)
+		lock->l_type = F_RDLCK;
+	else if (got.kind == CFS_LOCK_WRITE)
+		lock->l_type = F_WRLCK;
 	if (lock->l_type != F_UNLCK) {
 		end = cfs_le64_to_cpu(got.end);
 		lock->l_start = (off_t)cfs_le64_to_cpu(got.start);

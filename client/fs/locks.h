@@ -28,37 +28,39 @@ int cfs_locks_create(struct cfs_client *c, struct cfs_locks **ret_l);
 void cfs_locks_destroy(struct cfs_locks *locks);
 
 enum cfs_lock_turn {
-	CFS_TURN_QUEUED,		/* waits in the client only */
-	CFS_TURN_ADMITTED,		/* at the server, or about to be sent */
-	CFS_TURN_OVER,			/* being cancelled at the server, to be queued again */
+	CFS_TURN_QUEUED, /* waits in the client only */
+	CFS_TURN_ADMITTED, /* at the server, or about to be sent */
+	CFS_TURN_OVER, /* being cancelled at the server, to be queued again */
 };
 
 /* who waits: made by the worker that serves the request, and owned by the list that it is in */
 struct cfs_lock_waiter {
 	struct cfs_list link;
 	struct cfs_request *req;
-	uint64_t unique;		/* its number */
+	uint64_t unique; /* its number */
 	uint64_t fh_id;
-	uint32_t pid;			/* who waits */
+	uint32_t pid; /* who waits */
 	struct cfs_chan *chan;
 	struct cfs_lock_req body;
-	struct cfs_lockfile *file;	/* locallocks.c's */
+	struct cfs_lockfile *file; /* locallocks.c's */
 	/* the lock thread's */
 	struct cfs_slot slot;
 	uint64_t session_gen;
-	uint32_t lock_losses;		/* of its shard, before it was sent or granted */
-	bool may_hold;			/* it asks again for a grant that may have been revoked */
-	uint64_t tag, cancel_tag;	/* of the LOCK, and of what cancels it, on the present connection; 0: to be sent */
+	uint32_t lock_losses; /* of its shard, before it was sent or granted */
+	bool may_hold; /* it asks again for a grant that may have been revoked */
+	uint64_t tag,
+		cancel_tag; /* of the LOCK, and of what cancels it, on the present connection; 0: to be sent */
 	enum cfs_lock_turn turn;
 	uint64_t admitted_ns;
-	uint64_t retry_ns;		/* nothing is sent for it before this time */
+	uint64_t retry_ns; /* nothing is sent for it before this time */
 	bool cancel;
-	uint64_t cancel_ns;		/* these two are under the lane's lock */
+	uint64_t cancel_ns; /* these two are under the lane's lock */
 	bool dying;
-	struct cfs_lock_debt *debt;	/* its caller has been answered already; or NULL */
+	struct cfs_lock_debt *debt; /* its caller has been answered already; or NULL */
 };
 /* for the request that this thread serves; NULL: too many wait, or no memory. `body` with wait 1 */
-struct cfs_lock_waiter *cfs_lock_waiter_new(struct cfs_client *c, struct cfs_request *req, uint64_t fh_id, const struct cfs_lock_req *body);
+struct cfs_lock_waiter *cfs_lock_waiter_new(struct cfs_client *c, struct cfs_request *req,
+					    uint64_t fh_id, const struct cfs_lock_req *body);
 void cfs_lock_waiter_drop(struct cfs_client *c, struct cfs_lock_waiter *w);
 /* the same, after the kernel was told how it ended; from any thread */
 void cfs_lock_waiter_end(struct cfs_client *c, struct cfs_lock_waiter *w, int err);
@@ -83,7 +85,8 @@ struct cfs_lock_debt *cfs_lock_debt_new(struct cfs_client *c, const struct cfs_l
 void cfs_lock_debt_settle(struct cfs_client *c, void *debt);
 
 /* wait at the server: answers `req` in any case, perhaps later; called by the worker that serves it. body->wait is 1; f: of cfs_locallocks_wait() */
-void cfs_locks_wait(struct cfs_client *c, struct cfs_request *req, uint64_t fh_id, const struct cfs_lock_req *body, struct cfs_lockfile *f);
+void cfs_locks_wait(struct cfs_client *c, struct cfs_request *req, uint64_t fh_id,
+		    const struct cfs_lock_req *body, struct cfs_lockfile *f);
 
 /* lock.c: wait, for 200 ms at most, until open files that were just closed have released their locks on the inode */
 void cfs_locks_await_releases(struct cfs_client *c, uint64_t ino);

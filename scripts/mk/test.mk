@@ -102,7 +102,7 @@ define run_lint
 	@LINT_CFLAGS='-std=gnu11 $(CPPFLAGS_ALL)' LINT_BPF_FLAGS='$(BPF_FLAGS)' $(1)
 endef
 
-lint: check-clang				## clang's warnings; clang-format, clang-tidy, shellcheck and ruff on files added since the release
+lint: check-clang				## clang's warnings; clang-format, clang-tidy, shellcheck and ruff, except on the files of scripts/lint.exempt
 	$(call run_lint,scripts/lint.sh)
 
 lint-changed: CLANG_FILTER := scripts/lint.sh --changed --filter

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Each linter rejects a bad new file; released files are exempt, also when moved. In the long lane,
+# Each linter rejects a bad new file; the list of exempt files only shrinks. In the long lane,
 # `make lint` passes.
 # lane: ci,long
 # needs: nothing
@@ -31,22 +31,30 @@ rejects() { # LINTER FILE CONTENT
 git init -q tree && cd tree || exit 1
 cp "$T_TOP"/.clang-{format,tidy} .
 seq -f 'int   old%g ;' 20 >old.c
+mkdir scripts
+echo old.c >scripts/lint.exempt
 commit release
-CLAUDEFS_RELEASE=$(git rev-parse HEAD)
-export CLAUDEFS_RELEASE
+CLAUDEFS_LINT_PASSED=$(git rev-parse HEAD)
+export CLAUDEFS_LINT_PASSED
 
-try "a released file is exempt" lint
+try "a listed file is exempt" lint
 git mv old.c moved.c
-try "also after a staged move" lint
+fails "the list has no stale entries" "old.c does not exist" lint
+echo 'moved.c old.c' >scripts/lint.exempt
+try "a moved file stays exempt" lint
 commit move
-seq -f 'long   rewritten%g ;' 20 >moved.c
-commit rewrite
-try "and after a move and a rewrite" lint
+cp moved.c copy.c && git add copy.c
+for entry in copy.c 'copy.c old.c'; do
+	echo "$entry" >>scripts/lint.exempt
+	fails "the list cannot gain '$entry'" "may only shrink" lint
+	git checkout -q scripts/lint.exempt
+done
+git rm -qf copy.c
 
 echo 'int added;' >old.c
 commit add
 echo 'int untracked;' >'with space.c'
-is "$(lint --list)" $'old.c\nwith space.c' "committed and untracked new files are checked"
+is "$(lint --list | grep '\.c$')" $'old.c\nwith space.c' "committed and untracked new files are checked"
 try "clean new files pass" lint
 
 rejects clang-format bad.h 'int   x ;\n'
@@ -66,7 +74,6 @@ echo '#define TWICE(x) (2 * (x))' >twice.h
 echo '#include "twice.h"' >user.c
 commit passed
 CLAUDEFS_LINT_PASSED=$(git rev-parse HEAD)
-export CLAUDEFS_LINT_PASSED
 git mv old.c elsewhere.c
 echo 'int edited;' >'with space.c'
 is "$(lint --changed --list)" 'with space.c' "--changed leaves out content that has passed"
@@ -74,5 +81,5 @@ echo '#define TWICE(x) x * 2' >twice.h
 fails "and checks a changed header through an unchanged source" 'twice.h:.*findings from clang-tidy$' lint --changed
 echo '# changed' >>.clang-tidy
 like "$(lint --changed --list)" elsewhere.c "changed rules apply to every file"
-like "$(CLAUDEFS_RELEASE=0000000 lint)" "use a full git clone" "missing history is reported"
+like "$(CLAUDEFS_LINT_PASSED=0000000 lint)" "use a full git clone" "missing history is reported"
 done_testing

@@ -19,7 +19,7 @@ release_name=${UPGRADE_FROM:-0.1a}
 RELEASE=${RELEASES[$release_name]:?no such release} release_level=${release_levels[$release_name]}
 release_prebuilt=RELEASE_${release_name/./_}_BIN release_prebuilt=${!release_prebuilt-}
 release_ldflags=-Lbuild/deps/lib release_targets=(bin/claudefs bin/claudefsd)
-[ $release_level = 1 ] || release_targets+=(bin/claudefs-mirror bin/wanlink lib/libclaudefs.so.1)
+[ "$release_level" = 1 ] || release_targets+=(bin/claudefs-mirror bin/wanlink lib/libclaudefs.so.1)
 release_tree=${T_BIN%/release/bin}/released-${RELEASE:0:7}
 release_bin=${release_prebuilt:-$release_tree/build/release/bin}
 
@@ -81,9 +81,9 @@ upgrade_write() {
 	released cluster_mount old
 	manifest old >"$T_DIR/written" || not_ok "$1: the release reads its own data"
 	try "$1: it has written a checkpoint" wait_for 60 has_checkpoint
-	[ $release_level = 1 ] ||
+	[ "$release_level" = 1 ] ||
 		is "$(CLUSTER_ADDR=${CLUSTER_ADDR%%,*} cluster_status 's["node"]["format_level"]')" \
-			$release_level "$1: the data is at format level $release_level"
+			"$release_level" "$1: the data is at format level $release_level"
 	load_rounds=()
 	load_start "$1" old old
 	load_advances "$1" "a load runs on the release" 0 1

@@ -13,9 +13,9 @@
 #include "server/member/load.h"
 #include "server/meta/file.h"
 
-#define FULL_PROBE_NS	(200 * CFS_NSEC_PER_MSEC)
-#define FULL_WARN_NS	(60 * CFS_NSEC_PER_SEC)
-#define GRACE_DEAD_MS	60000u		/* objects outlive their files: somebody may be reading */
+#define FULL_PROBE_NS (200 * CFS_NSEC_PER_MSEC)
+#define FULL_WARN_NS (60 * CFS_NSEC_PER_SEC)
+#define GRACE_DEAD_MS 60000u /* objects outlive their files: somebody may be reading */
 
 /* ---- what Raft calls ------------------------------------------------------------------------- */
 
@@ -35,7 +35,8 @@ static int on_apply(void *arg, uint64_t index, const void *entry, size_t len)
 	if (len >= sizeof(struct cfs_log_hdr) + sizeof(rec))
 		memcpy(&rec, (const uint8_t *)entry + sizeof(struct cfs_log_hdr), sizeof(rec));
 	r->jobs->applied(r);
-	return r->hooks->applied ? r->hooks->applied(r->arg, index, cfs_le16_to_cpu(rec.opcode)) : 0;
+	return r->hooks->applied ? r->hooks->applied(r->arg, index, cfs_le16_to_cpu(rec.opcode)) :
+				   0;
 }
 
 static bool has_space(void *arg)
@@ -55,7 +56,8 @@ static bool has_space(void *arg)
 	if (!r->state_full) {
 		cfs_info("state directory %s has free space again", r->host->state_dir);
 	} else if (!was_full || now - r->state_warned_ns > FULL_WARN_NS) {
-		cfs_err("state directory %s is full: the metadata cannot grow on this server until space is freed there", r->host->state_dir);
+		cfs_err("state directory %s is full: the metadata cannot grow on this server until space is freed there",
+			r->host->state_dir);
 		r->state_warned_ns = now;
 	}
 	return !r->state_full;
@@ -110,7 +112,8 @@ static bool state_fills_directory(void *arg)
 	struct statvfs fs;
 
 	return !statvfs(r->shard_dir, &fs) &&
-	       cfs_meta_size(r->meta).file_bytes > (uint64_t)(fs.f_blocks - fs.f_bfree) * fs.f_frsize / 2;
+	       cfs_meta_size(r->meta).file_bytes >
+		       (uint64_t)(fs.f_blocks - fs.f_bfree) * fs.f_frsize / 2;
 }
 
 static uint64_t state_limit(void *arg)
@@ -204,7 +207,8 @@ int cfs_replica_make_shard(struct cfs_replica *r)
 static void on_send(void *arg, struct cfs_raft_out *out)
 {
 	struct cfs_replica *r = arg;
-	const char *addr = r->hooks->route ? r->hooks->route(r->arg, out->to, out->addr) : out->addr;
+	const char *addr =
+		r->hooks->route ? r->hooks->route(r->arg, out->to, out->addr) : out->addr;
 
 	if (addr)
 		cfs_peer_post(r->host->peers, addr, CFS_OP_RAFT, out->body, out->body_len,

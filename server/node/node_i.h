@@ -19,15 +19,15 @@
 #include "server/node/overview.h"
 #include "server/node/sharding/agent.h"
 
-#define NODE_HELLO_NS		(5 * CFS_NSEC_PER_SEC)
+#define NODE_HELLO_NS (5 * CFS_NSEC_PER_SEC)
 
 /* a connection on the main reactor */
 struct node_conn {
 	struct cfs_member_conn conn;
 	bool detaching;
-	char reporter[CFS_ADDR_BYTES];	/* the node whose reports it carries, or "" */
+	char reporter[CFS_ADDR_BYTES]; /* the node whose reports it carries, or "" */
 	struct cfs_timer hello;
-	struct cfs_hello moving;	/* while it is detaching, to move to another thread */
+	struct cfs_hello moving; /* while it is detaching, to move to another thread */
 	struct cfs_hello_rep hello_rep;
 };
 
@@ -36,18 +36,18 @@ struct cfs_node {
 	struct cfs_cluster_node cluster;
 	struct cfs_tasks tasks;
 	struct cfs_shard_agent *agent;
-	struct cfs_member member;	/* of shard 0; never opened on a storage node */
-	struct cfs_replica *root;	/* its replica */
-	struct cfs_timer timer;		/* starting, or stopping */
+	struct cfs_member member; /* of shard 0; never opened on a storage node */
+	struct cfs_replica *root; /* its replica */
+	struct cfs_timer timer; /* starting, or stopping */
 	void (*stopped)(void *arg);
 	bool stores_stopped;
 	uint64_t born_ns, open_ns;
 	struct cfs_overview overview;
 	struct cfs_ledger *ledger; /* usage.c; or NULL */
 	uint64_t ledger_epoch;
-	struct cfs_revocations *revocations;	/* NULL: no TLS */
-	time_t client_expiry;		/* no client's certificate expires earlier; 0: none has one */
-	bool enrolling;			/* see enrol.h */
+	struct cfs_revocations *revocations; /* NULL: no TLS */
+	time_t client_expiry; /* no client's certificate expires earlier; 0: none has one */
+	bool enrolling; /* see enrol.h */
 };
 
 /* node.c. These two end the start: 0 or -errno with the host's `why`; and started() */

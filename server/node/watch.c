@@ -50,7 +50,8 @@ static bool is_missing(const struct cfs_node_target *t)
 static unsigned choose_reactor(const struct cfs_watch *w)
 {
 	const struct cfs_reactor_seams *seams;
-	unsigned load[1 + CFS_DATA_REACTORS_MAX] = { 0 }, best = cfs_data_threads_seams(w->threads, &seams);
+	unsigned load[1 + CFS_DATA_REACTORS_MAX] = { 0 },
+			  best = cfs_data_threads_seams(w->threads, &seams);
 
 	for (unsigned i = 0; i < w->n_targets; i++)
 		load[w->targets[i].reactor] += !is_missing(&w->targets[i]);
@@ -64,11 +65,14 @@ static void begin_reopen(struct cfs_watch *w, unsigned i, const struct cfs_store
 {
 	const unsigned reactor = choose_reactor(w);
 
-	w->reopen = (struct cfs_reopen){
-		.node = w->node, .target = &w->targets[i], .peek = *peek,
-		.dev_flags = w->dev_flags[i], .reactor = reactor,
-		.loop = reactor ? cfs_data_threads_loop(w->threads, reactor) : w->loop
-	};
+	w->reopen =
+		(struct cfs_reopen){ .node = w->node,
+				     .target = &w->targets[i],
+				     .peek = *peek,
+				     .dev_flags = w->dev_flags[i],
+				     .reactor = reactor,
+				     .loop = reactor ? cfs_data_threads_loop(w->threads, reactor) :
+						       w->loop };
 }
 
 static bool is_absent(const struct cfs_watch *w, unsigned i)
@@ -178,7 +182,8 @@ static void follow_drive(struct cfs_watch *w, unsigned i, uint64_t now)
 
 	/* the start has told of those without a device */
 	if (t->dev && t->dev->stat.gone && !drive->gone) {
-		cfs_err("target %s is degraded: its device is gone; what it holds cannot be read until it is back", t->path);
+		cfs_err("target %s is degraded: its device is gone; what it holds cannot be read until it is back",
+			t->path);
 		drive->gone = true;
 	}
 	if (drive->probe) {
@@ -235,7 +240,8 @@ static void look(struct cfs_timer *timer)
 		probing |= w->drives[i].probe || opening_of(w, i);
 	}
 	if (!w->reopen.target || follow_reopen(w))
-		cfs_timer_set(w->clock, &w->timer, now + (w->reopen.target || probing ? STEP_NS : LOOK_NS));
+		cfs_timer_set(w->clock, &w->timer,
+			      now + (w->reopen.target || probing ? STEP_NS : LOOK_NS));
 	else
 		w->back(w->arg);
 }

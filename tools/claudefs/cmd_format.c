@@ -78,8 +78,8 @@ int cmd_format(int argc, char **argv)
 		{ "json", .flag = &json },
 		{ 0 },
 	};
-	const struct cmd_syntax syntax = { "format", usage, options,
-					   .operands_min = 1, .operands_max = 1 };
+	const struct cmd_syntax syntax = { "format", usage, options, .operands_min = 1,
+					   .operands_max = 1 };
 	uint8_t cluster[16];
 	int rc;
 

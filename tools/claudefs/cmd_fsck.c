@@ -17,18 +17,21 @@
 #define FSCK_USAGE 16
 
 struct output {
-	json_t *findings;	/* NULL without --json */
+	json_t *findings; /* NULL without --json */
 	struct progress bar;
 };
 
 static void on_finding(void *arg, enum cfs_fsck_finding kind, const char *text)
 {
-	static const char *const kinds[] = { [CFS_FSCK_ERROR] = "error", [CFS_FSCK_FIXED] = "fixed", [CFS_FSCK_NOTE] = "note" };
+	static const char *const kinds[] = {
+		[CFS_FSCK_ERROR] = "error", [CFS_FSCK_FIXED] = "fixed", [CFS_FSCK_NOTE] = "note"
+	};
 	struct output *out = arg;
 
 	progress_hide(&out->bar);
 	if (out->findings)
-		json_array_append_new(out->findings, json_pack("{s:s, s:s}", "kind", kinds[kind], "text", text));
+		json_array_append_new(out->findings,
+				      json_pack("{s:s, s:s}", "kind", kinds[kind], "text", text));
 	else
 		printf("%s: %s\n", kinds[kind], text);
 }
@@ -48,7 +51,8 @@ static void on_progress(void *arg, enum cfs_fsck_stage stage, uint64_t done, uin
 		out->bar.start_ns = 0;
 		break;
 	case CFS_FSCK_DELETING:
-		fprintf(stderr, "claudefs fsck: %" PRIu64 " of %" PRIu64 " objects deleted\n", done, total);
+		fprintf(stderr, "claudefs fsck: %" PRIu64 " of %" PRIu64 " objects deleted\n", done,
+			total);
 		break;
 	}
 }
@@ -61,15 +65,17 @@ static void print_totals(const struct cfs_fsck_totals *t, json_t *findings)
 
 	cmd_print_uuid(uuid, t->cluster);
 	if (!findings) {
-		printf("cluster %s: %" PRIu64 " objects, %" PRIu64 " extents: %" PRIu64 " errors, %" PRIu64 " fixed\n", uuid,
-		       t->objects, t->extents, count[CFS_FSCK_ERROR], count[CFS_FSCK_FIXED]);
+		printf("cluster %s: %" PRIu64 " objects, %" PRIu64 " extents: %" PRIu64
+		       " errors, %" PRIu64 " fixed\n",
+		       uuid, t->objects, t->extents, count[CFS_FSCK_ERROR], count[CFS_FSCK_FIXED]);
 		return;
 	}
-	root = json_pack("{s:i, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:O}", "schema", 1, "cluster", uuid,
-			 "objects", (json_int_t)t->objects, "extents", (json_int_t)t->extents,
-			 "errors", (json_int_t)count[CFS_FSCK_ERROR], "fixed", (json_int_t)count[CFS_FSCK_FIXED],
-			 "notes", (json_int_t)count[CFS_FSCK_NOTE],
-			 "unreferenced_objects", (json_int_t)t->unreferenced_objects, "findings", findings);
+	root = json_pack("{s:i, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:O}", "schema", 1, "cluster",
+			 uuid, "objects", (json_int_t)t->objects, "extents", (json_int_t)t->extents,
+			 "errors", (json_int_t)count[CFS_FSCK_ERROR], "fixed",
+			 (json_int_t)count[CFS_FSCK_FIXED], "notes",
+			 (json_int_t)count[CFS_FSCK_NOTE], "unreferenced_objects",
+			 (json_int_t)t->unreferenced_objects, "findings", findings);
 	json_dumpf(root, stdout, JSON_INDENT(2) | JSON_PRESERVE_ORDER);
 	putchar('\n');
 	json_decref(root);
@@ -106,8 +112,11 @@ int cmd_fsck(int argc, char **argv)
 {
 	struct output out = { .findings = NULL };
 	struct cfs_config cfg;
-	struct cfs_fsck_params f = { .console = cmd_console("fsck"), .config = &cfg, .finding = on_finding,
-				     .progress = on_progress, .arg = &out };
+	struct cfs_fsck_params f = { .console = cmd_console("fsck"),
+				     .config = &cfg,
+				     .finding = on_finding,
+				     .progress = on_progress,
+				     .arg = &out };
 	const char *config = NULL;
 	bool json = false;
 	const struct cmd_option options[] = {
@@ -132,7 +141,8 @@ int cmd_fsck(int argc, char **argv)
 	config = config ?: CMD_DEFAULT_CONFIG;
 	cfs_log_init("claudefs fsck", NULL, CFS_LOG_ERR);
 	out.findings = json ? json_array() : NULL;
-	rc = cmd_load_config_to_write("fsck", config, &cfg) ? FSCK_OPERATIONAL : run(&f, out.findings);
+	rc = cmd_load_config_to_write("fsck", config, &cfg) ? FSCK_OPERATIONAL :
+							      run(&f, out.findings);
 	json_decref(out.findings);
 	cfs_config_free(&cfg);
 	return rc;

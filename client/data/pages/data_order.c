@@ -15,11 +15,11 @@
  */
 #include "client/data/pages/pages.h"
 
-#define OVERTAKE_MS	1000u	/* a read waits for a write that stands before it */
-#define HOLD_MS		2000u	/* a read waits for a recall that reads have prolonged */
-#define DROP_MS		100u	/* a write waits for pages that must go before it is answered */
+#define OVERTAKE_MS 1000u /* a read waits for a write that stands before it */
+#define HOLD_MS 2000u /* a read waits for a recall that reads have prolonged */
+#define DROP_MS 100u /* a write waits for pages that must go before it is answered */
 
-static _Thread_local bool holds_pages;	/* this thread serves a READ for the page cache */
+static _Thread_local bool holds_pages; /* this thread serves a READ for the page cache */
 
 bool cfs_pages_are_being_filled(void)
 {
@@ -69,7 +69,8 @@ static bool being_written(const struct cfs_data *d, uint64_t off, uint64_t end)
 static bool should_wait(const struct cfs_data *d, uint64_t off, uint64_t end)
 {
 	/* of what is appended nothing was to be seen, and its place is not known */
-	return being_written(d, off, end) && d->pages.writing.end != UINT64_MAX && !(d->pages.overtaken && cfs_lease_is_recalled(d));
+	return being_written(d, off, end) && d->pages.writing.end != UINT64_MAX &&
+	       !(d->pages.overtaken && cfs_lease_is_recalled(d));
 }
 
 /* A recall skips the pages of a waiting READ, so it must come back to them if the READ is served first. */
@@ -129,13 +130,15 @@ uint32_t cfs_pages_read_begin(struct cfs_data *d, uint64_t off, uint64_t end)
 {
 	const uint32_t sweep_seq = d->pages.sweep_seq;
 	uint64_t until, at = cfs_align_down(off, d->g->page_bytes);
-	const bool waits = holds_pages && (cfs_lease_state(d) == CFS_LS_SHARED_HOLDING || should_wait(d, off, end));
+	const bool waits = holds_pages && (cfs_lease_state(d) == CFS_LS_SHARED_HOLDING ||
+					   should_wait(d, off, end));
 
 	d->pages.ever_read |= holds_pages;
 	if (waits)
 		set_waiting(d, at, cfs_pages_end(d, end), true);
-	if (holds_pages && d->pages.writing.n && off < d->pages.held_end && cfs_pages_end(d, end) >= d->pages.held_end)
-		d->pages.held_end = 0;	/* this read holds it */
+	if (holds_pages && d->pages.writing.n && off < d->pages.held_end &&
+	    cfs_pages_end(d, end) >= d->pages.held_end)
+		d->pages.held_end = 0; /* this read holds it */
 	while (waits && cfs_lease_state(d) == CFS_LS_SHARED_HOLDING)
 		cfs_data_sleep(d);
 	until = cfs_data_now_ms() + OVERTAKE_MS;
@@ -145,14 +148,16 @@ uint32_t cfs_pages_read_begin(struct cfs_data *d, uint64_t off, uint64_t end)
 			break;
 		}
 		cfs_pages_join(d, &d->pages.overtaking, off, end);
-		cfs_data_wake(d);	/* a write that drops pages goes around these */
+		cfs_data_wake(d); /* a write that drops pages goes around these */
 		cfs_data_sleep_until(d, until);
 		d->pages.overtaking.n--;
 	}
 	if (waits)
 		set_waiting(d, at, cfs_pages_end(d, end), false);
 	if (being_written(d, off, end) || may_precede_write(d))
-		cfs_rangeset_add(&d->pages.reread, at, d->pages.reread.n < CFS_DATA_REREAD_MAX ? cfs_pages_end(d, end) : UINT64_MAX);
+		cfs_rangeset_add(&d->pages.reread, at,
+				 d->pages.reread.n < CFS_DATA_REREAD_MAX ? cfs_pages_end(d, end) :
+									   UINT64_MAX);
 	if (end > cfs_align_down(cfs_attrs_size(d), d->g->page_bytes))
 		d->pages.tail_read = true;
 	return sweep_seq;
@@ -209,12 +214,14 @@ void cfs_data_pages_locked(struct cfs_data *d, uint64_t off, uint64_t end, bool 
 void cfs_data_await_drops(struct cfs_data *d)
 {
 	CFS_DATA_LOCKED(d);
-	for (const uint32_t begun = d->pages.write_drops_begun; (int32_t)(begun - d->pages.write_drops_ended) > 0;)
+	for (const uint32_t begun = d->pages.write_drops_begun;
+	     (int32_t)(begun - d->pages.write_drops_ended) > 0;)
 		cfs_data_sleep(d);
 }
 
 /* widens [*first, *last) to what of [off, end) is in the set */
-static void span(const struct cfs_rangeset *set, uint64_t off, uint64_t end, uint64_t *first, uint64_t *last)
+static void span(const struct cfs_rangeset *set, uint64_t off, uint64_t end, uint64_t *first,
+		 uint64_t *last)
 {
 	struct cfs_range r;
 

@@ -20,7 +20,8 @@
 /* nobody is about to take away what the gate would stand on */
 static bool may_open(const struct cfs_data *d, unsigned lease)
 {
-	return d->pt.gate && !cfs_lease_is_lowering(d) && !cfs_attrs_is_truncating(d) && !cfs_content_is_doomed(d) && cfs_lease_mode(d) >= lease;
+	return d->pt.gate && !cfs_lease_is_lowering(d) && !cfs_attrs_is_truncating(d) &&
+	       !cfs_content_is_doomed(d) && cfs_lease_mode(d) >= lease;
 }
 
 static int wanted_ranges(struct cfs_data *d, bool writing, struct cfs_gate_ranges *ret)
@@ -50,19 +51,25 @@ static void end_turn(struct cfs_data *d, const struct turn *turn)
 static int publish_window(struct cfs_data *d, unsigned lease)
 {
 	const struct cfs_data_gate_ops *ops = d->g->p.gates;
-	struct cfs_gate_open o = { .mode = lease == CFS_LEASE_EXCL ? CFS_GATE_WRITE : CFS_GATE_READ };
+	struct cfs_gate_open o = { .mode = lease == CFS_LEASE_EXCL ? CFS_GATE_WRITE :
+								     CFS_GATE_READ };
 	struct cfs_gate_ranges wanted, window;
 	int rc;
 
 	if (!may_open(d, lease))
 		return -EAGAIN;
 	o.mode = cfs_max(o.mode, (uint32_t)d->pt.gate->mode);
-	o.budget = cfs_dirty_is_limited(d) ? 1 : cfs_gate_budget(d);	/* one write at a time: see serve() */
+	o.budget = cfs_dirty_is_limited(d) ?
+			   1 :
+			   cfs_gate_budget(d); /* one write at a time: see serve() */
 	rc = wanted_ranges(d, o.mode == CFS_GATE_WRITE, &wanted);
 	if (!rc)
 		cfs_gate_window(d, &wanted, o.mode == CFS_GATE_WRITE, &window);
 	if (!rc && d->pt.gate->mode == CFS_GATE_SHUT)
-		rc = cfs_attrs_size(d) <= CFS_CACHE_FAR ? cfs_cachefile_resize(&d->g->store, CFS_MEDIUM_FILE(d), cfs_attrs_size(d)) : -EFBIG;
+		rc = cfs_attrs_size(d) <= CFS_CACHE_FAR ?
+			     cfs_cachefile_resize(&d->g->store, CFS_MEDIUM_FILE(d),
+						  cfs_attrs_size(d)) :
+			     -EFBIG;
 	if (!rc)
 		rc = ops->ask(d->pt.gate->fd, CFS_GATE_WINDOW, &window);
 	/* also if it is open already: who waits for a deadline, or for its budget, is woken */
@@ -120,7 +127,8 @@ static int open_gate(struct cfs_data *d, unsigned lease, struct turn *turn)
 /* somebody waits at the gate, and holds nothing that we need. Lock held, dropped meanwhile */
 static void serve(struct cfs_data *d, struct turn *turn)
 {
-	const unsigned lease = turn->want == CFS_GATE_WANT_WRITE ? CFS_LEASE_EXCL : CFS_LEASE_SHARED;
+	const unsigned lease =
+		turn->want == CFS_GATE_WANT_WRITE ? CFS_LEASE_EXCL : CFS_LEASE_SHARED;
 	struct cfs_admission admission = { 0 };
 	int rc = -EAGAIN;
 
@@ -128,14 +136,15 @@ static void serve(struct cfs_data *d, struct turn *turn)
 	cfs_data_use(d);
 	if (lease == CFS_LEASE_EXCL) {
 		if (cfs_dirty_ranges(d)->n >= CFS_DATA_DIRTY_RANGES)
-			cfs_writeback_locked(d, false);	/* an error is the next fsync's */
+			cfs_writeback_locked(d, false); /* an error is the next fsync's */
 		cfs_data_unlock(d);
 		rc = cfs_min(cfs_dirty_throttle(d, 0, false), 0);
 		cfs_data_lock(d);
 		rc = rc ? rc : -EAGAIN;
 	}
 	while (rc == -EAGAIN && d->pt.gate) {
-		while (cfs_lease_is_recalled(d) || cfs_attrs_is_truncating(d) || cfs_content_is_doomed(d))
+		while (cfs_lease_is_recalled(d) || cfs_attrs_is_truncating(d) ||
+		       cfs_content_is_doomed(d))
 			cfs_data_sleep(d);
 		rc = cfs_acquire_lease(d, lease, 0, UINT64_MAX, 0, NULL);
 		if (!rc && cfs_call_fenced(d->g->c, d->ino))
@@ -144,7 +153,9 @@ static void serve(struct cfs_data *d, struct turn *turn)
 			rc = -EAGAIN;
 		if (!rc && cfs_dirty_is_limited(d))
 			CFS_MEDIUM(d, shut);
-		if (!rc && lease == CFS_LEASE_EXCL)	/* the size of the write is unknown, so allow for the largest */
+		if (!rc &&
+		    lease ==
+			    CFS_LEASE_EXCL) /* the size of the write is unknown, so allow for the largest */
 			rc = cfs_dirty_quota_admit(d, CFS_GATE_SPAN + CFS_ALLOC_BLOCK, &admission);
 		if (rc)
 			continue;
@@ -156,7 +167,8 @@ static void serve(struct cfs_data *d, struct turn *turn)
 		cfs_acquire_end_fill(d, rc);
 	}
 	if (rc && d->pt.gate) {
-		cfs_debug("inode %" PRIu64 ": its gate cannot be opened: %s", d->ino, strerror(-rc));
+		cfs_debug("inode %" PRIu64 ": its gate cannot be opened: %s", d->ino,
+			  strerror(-rc));
 		d->g->p.gates->ask(d->pt.gate->fd, CFS_GATE_FAIL, &(int32_t){ rc });
 	}
 }
@@ -178,7 +190,7 @@ static void serve_in_turn(struct cfs_data *d, uint8_t want)
 	if (!d->pt.gate)
 		return;
 	d->pt.serving |= want;
-	CFS_MEDIUM(d, take);	/* perhaps a writer waits for the budget */
+	CFS_MEDIUM(d, take); /* perhaps a writer waits for the budget */
 	serve(d, &turn);
 	if (turn.given_up)
 		d->pt.n_fetchers--;
@@ -192,11 +204,13 @@ void cfs_data_gate_event(struct cfs_data *d, unsigned what)
 
 	cfs_data_lock(d);
 	if (d->pt.gate && what & CFS_GATE_WRITTEN)
-		cfs_dirty_enqueue(d);		/* the flusher will ask what it is */
+		cfs_dirty_enqueue(d); /* the flusher will ask what it is */
 	if (d->pt.gate && what & (CFS_GATE_WANT_READ | CFS_GATE_WANT_WRITE))
 		serve_in_turn(d, what & CFS_GATE_WANT_WRITE ?: CFS_GATE_WANT_READ);
 	if (d->pt.gate && what & CFS_GATE_SYNC) {
-		cfs_gate_ask(d, CFS_GATE_TAKE);	/* even of one that was shut since: only so it says who waits */
+		cfs_gate_ask(
+			d,
+			CFS_GATE_TAKE); /* even of one that was shut since: only so it says who waits */
 		synced.sync = d->pt.gate->sync;
 	}
 	cfs_data_unlock(d);
@@ -294,8 +308,10 @@ int32_t cfs_data_gate_begin(struct cfs_data *d, int flags, const struct cfs_attr
 	int rc = 0;
 
 	CFS_DATA_LOCKED(d);
-	if (cfs_medium_is_plain(d) && p->gates && !cfs_attrs_is_gone(d) && cfs_lease_mode(d) != CFS_LEASE_NONE && !cfs_acquire_is_contended(d) &&
-	    !cfs_dirty_is_limited(d) && p->gates->fits(p->arg, flags, attr) && gate_pays(d, flags)) {
+	if (cfs_medium_is_plain(d) && p->gates && !cfs_attrs_is_gone(d) &&
+	    cfs_lease_mode(d) != CFS_LEASE_NONE && !cfs_acquire_is_contended(d) &&
+	    !cfs_dirty_is_limited(d) && p->gates->fits(p->arg, flags, attr) &&
+	    gate_pays(d, flags)) {
 		rc = make(d);
 		if (!rc && (flags & O_ACCMODE) != O_WRONLY)
 			open_in_advance(d);
@@ -313,7 +329,8 @@ bool cfs_data_may_pass_through(const struct cfs_data *d, const struct cfs_attr *
 
 	if (d->pt.gate || d->pt.backing || d->pt.pass)
 		return true;
-	if (cfs_attrs_size(d) < p->pass_min || cfs_attrs_size(d) > cfs_min(p->pass_max, CFS_CACHE_FAR))
+	if (cfs_attrs_size(d) < p->pass_min ||
+	    cfs_attrs_size(d) > cfs_min(p->pass_max, CFS_CACHE_FAR))
 		return false;
 	return cfs_backing_may_attach(d, attr) ||
 	       (p->gates && size_fits(d) && p->gates->fits(p->arg, O_RDONLY, attr));

@@ -4,7 +4,8 @@
 #include "client/data/read/plan.h"
 #include "client/data/read/read_pool.h"
 
-#define REPEAT_MS 3000u /* within which the kernel asks again for pages that it has failed to read */
+#define REPEAT_MS \
+	3000u /* within which the kernel asks again for pages that it has failed to read */
 #define REPEAT_WAIT_MS 500u /* what is left of softerr's timeout then */
 
 static _Thread_local struct cfs_data_loan *thread_loan;
@@ -58,9 +59,11 @@ static int obtain_lease(struct cfs_data *d, struct reading *r)
 {
 	const bool swept = cfs_pages_is_swept(d, r->sweep_seq, r->at.pos, r->end);
 
-	if (cfs_lease_mode(d) == CFS_LEASE_NONE && !r->reply && !(r->reply = malloc(sizeof(*r->reply))))
+	if (cfs_lease_mode(d) == CFS_LEASE_NONE && !r->reply &&
+	    !(r->reply = malloc(sizeof(*r->reply))))
 		return -ENOMEM;
-	return cfs_acquire_lease(d, CFS_LEASE_SHARED, r->at.pos, r->end, CFS_WANT_IO | (swept ? CFS_WANT_SWEPT : 0), r->reply);
+	return cfs_acquire_lease(d, CFS_LEASE_SHARED, r->at.pos, r->end,
+				 CFS_WANT_IO | (swept ? CFS_WANT_SWEPT : 0), r->reply);
 }
 
 /* Returns 0, END_OF_FILE or -errno. */
@@ -73,7 +76,8 @@ static int advance(struct cfs_data *d, struct reading *r)
 	if (rc < 0)
 		return rc;
 	r->unleased |= reply != NULL;
-	r->at.end = cfs_min(r->end, reply ? cfs_le64_to_cpu(reply->rep.attr.size) : cfs_attrs_size(d));
+	r->at.end =
+		cfs_min(r->end, reply ? cfs_le64_to_cpu(reply->rep.attr.size) : cfs_attrs_size(d));
 	if (r->at.pos >= r->at.end)
 		return END_OF_FILE;
 	if (!reply && !r->noted)
@@ -108,7 +112,8 @@ static int64_t read_once(struct cfs_data *d, struct reading *r)
 	r->past.seen &= rc >= 0 && !r->unleased && cfs_attrs_epoch(d) == epoch;
 	cfs_content_was_read(d, r->at.buf, off, r->at.pos, r->past);
 	if (rc >= 0 && cfs_pages_are_being_filled())
-		cfs_folios_given(d, (struct cfs_range){ off, r->end }, r->at.loan ? r->at.loan->bytes : r->at.buf, r->at.pos - off);
+		cfs_folios_given(d, (struct cfs_range){ off, r->end },
+				 r->at.loan ? r->at.loan->bytes : r->at.buf, r->at.pos - off);
 	return rc < 0 ? rc : (int64_t)(r->at.pos - off);
 }
 
@@ -119,7 +124,12 @@ static int64_t read_through_recalls(struct cfs_data *d, void *buf, uint64_t size
 	struct cfs_read_wait wait = { 0 };
 
 	for (;;) {
-		struct reading r = { .at = { .buf = buf, .off = off, .pos = off, .loan = loan_for(buf), .wait = wait }, .end = end };
+		struct reading r = { .at = { .buf = buf,
+					     .off = off,
+					     .pos = off,
+					     .loan = loan_for(buf),
+					     .wait = wait },
+				     .end = end };
 		const int64_t n = read_once(d, &r);
 
 		if (n != -EHOSTUNREACH)
@@ -134,7 +144,8 @@ int64_t cfs_data_read(struct cfs_data *d, void *buf, uint64_t size, uint64_t off
 {
 	CFS_DATA_LOCKED(d);
 	const bool fills_pages = cfs_pages_are_being_filled();
-	const bool repeats = fills_pages && d->readahead.repeats_until_ms && cfs_data_ms_until(d->readahead.repeats_until_ms);
+	const bool repeats = fills_pages && d->readahead.repeats_until_ms &&
+			     cfs_data_ms_until(d->readahead.repeats_until_ms);
 	int64_t n;
 
 	if (repeats)

@@ -37,7 +37,8 @@ static bool await_retry(struct cfs_data *d, enum cfs_lease_mode to, int rc, stru
 	if (to == CFS_LEASE_SHARED && (hopeless || refused_again))
 		cfs_acquire_set_aside(d, rc);
 	else if (hopeless)
-		cfs_acquire_abandon(d, rc, "another client needs the file, and write-back keeps failing");
+		cfs_acquire_abandon(d, rc,
+				    "another client needs the file, and write-back keeps failing");
 	else
 		cfs_data_sleep_ms(d, r->pause_ms);
 	r->pause_ms = cfs_backoff_next(r->pause_ms, RETRY_MIN_MS, RETRY_MAX_MS);
@@ -207,7 +208,8 @@ static bool lower_recalled(struct cfs_data *d, enum cfs_lease_mode to, enum caus
 }
 
 /* Returns CFS_BRKR_OPEN and CFS_BRKR_DECLINED. */
-static uint8_t break_lease(struct cfs_client *c, uint64_t ino, enum cfs_lease_mode to, enum cause cause)
+static uint8_t break_lease(struct cfs_client *c, uint64_t ino, enum cfs_lease_mode to,
+			   enum cause cause)
 {
 	struct cfs_data_ctx *g = cfs_data_ctx_of(c);
 	const bool inherited = g && g->p.inherited;

@@ -74,7 +74,9 @@ static int obtain_lease(struct cfs_data *d, const struct writing *w)
 		return -EIO;
 	if (!mapped || cfs_pages_state(d) != CFS_PAGES_OUTDATED)
 		return 0;
-	cfs_err("inode %" PRIu64 ": a mapped page was not written back: the file changed while this client was evicted", d->ino);
+	cfs_err("inode %" PRIu64
+		": a mapped page was not written back: the file changed while this client was evicted",
+		d->ino);
 	cfs_dirty_note_loss(d, -EIO, w->size);
 	return -EIO;
 }
@@ -110,13 +112,15 @@ static int secure_space(struct cfs_data *d, struct writing *w)
 
 static int store(struct cfs_data *d, struct writing *w)
 {
-	const int err = cfs_content_write(d, w->payload->bytes, w->size, w->off, w->remedy >= BYPASS, &w->draft);
+	const int err = cfs_content_write(d, w->payload->bytes, w->size, w->off,
+					  w->remedy >= BYPASS, &w->draft);
 	int rc = 0;
 
 	if (!err || err == -EAGAIN)
 		return err ? AGAIN : 0;
 	if (err == -EFBIG || w->remedy == GIVE_UP) {
-		cfs_err("inode %" PRIu64 ": cannot write to its cache file: %s", d->ino, strerror(-err));
+		cfs_err("inode %" PRIu64 ": cannot write to its cache file: %s", d->ino,
+			strerror(-err));
 		return err == -ENOBUFS ? -ENOSPC : err;
 	}
 	if (err == -ENODATA) {
@@ -178,11 +182,13 @@ static int apply(struct cfs_data *d, struct writing *w, bool over_limit)
 	cfs_acquire_prepare(d);
 	if (!(w->how & CFS_DATA_MAPPED)) {
 		cfs_pages_write_begin(d, w->off, w->off + w->size, w->how);
-		rc = cfs_parked_await_as_write(d, (struct cfs_range){ w->off, w->kernel_end }, w->how) ?: AGAIN;
+		rc = cfs_parked_await_as_write(d, (struct cfs_range){ w->off, w->kernel_end }, w->how) ?:
+			     AGAIN;
 	}
 	while (rc == AGAIN) {
 		cfs_data_use(d);
-		through = !w->needs_lease && !cfs_medium_is_exposed(d) && cfs_acquire_is_contended(d);
+		through =
+			!w->needs_lease && !cfs_medium_is_exposed(d) && cfs_acquire_is_contended(d);
 		rc = through ? write_through(d, w) : write_locally(d, w);
 	}
 	cfs_slab_draft_end(&w->draft);
@@ -257,13 +263,19 @@ static int apply_parked(struct cfs_data *d, const struct writing *own, int rc)
 {
 	for (const struct cfs_parked_write *p = cfs_parked_leave(d); p; p = cfs_parked_next(d)) {
 		const struct cfs_payload payload = { .bytes = (const void *)p->bytes };
-		const struct writing w = { &payload, .kernel_off = own->kernel_off, .kernel_end = own->kernel_end,
-					   .off = p->range.off, .how = own->how, .needs_lease = true };
+		const struct writing w = { &payload,
+					   .kernel_off = own->kernel_off,
+					   .kernel_end = own->kernel_end,
+					   .off = p->range.off,
+					   .how = own->how,
+					   .needs_lease = true };
 		const bool over_limit = cfs_dirty_pending_bytes(d) > d->g->p.dirty_bytes;
-		const int err = apply_parts(d, &w, &p->changes, over_limit, rc == -EDQUOT || rc == -ENOSPC ? 0 : rc);
+		const int err = apply_parts(d, &w, &p->changes, over_limit,
+					    rc == -EDQUOT || rc == -ENOSPC ? 0 : rc);
 
 		if (err && err != -EDQUOT) /* secure_space() has noted that one */
-			cfs_dirty_note_discard(d, err, p->range.end - p->range.off, "stores through a mapping were refused");
+			cfs_dirty_note_discard(d, err, p->range.end - p->range.off,
+					       "stores through a mapping were refused");
 		rc = err ? err : rc;
 	}
 	return rc;
@@ -271,7 +283,8 @@ static int apply_parked(struct cfs_data *d, const struct writing *own, int rc)
 
 static int write_mapped(struct cfs_data *d, struct writing *w, bool over_limit)
 {
-	int rc = cfs_parked_enter(d, (struct cfs_range){ w->off, w->kernel_end }, (const void *)w->payload->bytes);
+	int rc = cfs_parked_enter(d, (struct cfs_range){ w->off, w->kernel_end },
+				  (const void *)w->payload->bytes);
 
 	if (rc)
 		return rc == CFS_PARKED ? 0 : rc;
@@ -279,9 +292,11 @@ static int write_mapped(struct cfs_data *d, struct writing *w, bool over_limit)
 	return apply_parked(d, w, rc);
 }
 
-int64_t cfs_data_write_payload(struct cfs_data *d, struct cfs_payload *payload, uint64_t size, uint64_t off, unsigned how)
+int64_t cfs_data_write_payload(struct cfs_data *d, struct cfs_payload *payload, uint64_t size,
+			       uint64_t off, unsigned how)
 {
-	struct writing w = { payload, .kernel_off = off, .kernel_end = off + size, .off = off, .size = size, .how = how };
+	struct writing w = { payload,	 .kernel_off = off, .kernel_end = off + size,
+			     .off = off, .size = size,	    .how = how };
 	struct cfs_data_ctx *g = d->g;
 	int rc;
 
@@ -295,7 +310,8 @@ int64_t cfs_data_write_payload(struct cfs_data *d, struct cfs_payload *payload, 
 		const bool over_limit = rc == CFS_THROTTLE_RECALLED;
 		CFS_DATA_LOCKED(d);
 
-		rc = how & CFS_DATA_MAPPED ? write_mapped(d, &w, over_limit) : apply(d, &w, over_limit);
+		rc = how & CFS_DATA_MAPPED ? write_mapped(d, &w, over_limit) :
+					     apply(d, &w, over_limit);
 	}
 	if (how & CFS_DATA_MAPPED)
 		cfs_folios_trim(g);
@@ -304,7 +320,8 @@ int64_t cfs_data_write_payload(struct cfs_data *d, struct cfs_payload *payload, 
 	return rc ? rc : (int64_t)w.size;
 }
 
-int64_t cfs_data_write(struct cfs_data *d, const void *buf, uint64_t size, uint64_t off, unsigned how)
+int64_t cfs_data_write(struct cfs_data *d, const void *buf, uint64_t size, uint64_t off,
+		       unsigned how)
 {
 	return cfs_data_write_payload(d, &(struct cfs_payload){ .bytes = buf }, size, off, how);
 }

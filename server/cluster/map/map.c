@@ -49,8 +49,10 @@ struct cfs_map *cfs_map_copy(const struct cfs_map *map)
 		const struct cfs_map_pool *pool = &map->pools[i];
 
 		copy->pools[i] = *pool;
-		copy->pools[i].rows = duplicate(pool->rows, sizeof(*pool->rows) * pool->n_pgs * pool->width, &ok);
-		copy->pools[i].dirty = duplicate(pool->dirty, sizeof(*pool->dirty) * pool->n_pgs, &ok);
+		copy->pools[i].rows =
+			duplicate(pool->rows, sizeof(*pool->rows) * pool->n_pgs * pool->width, &ok);
+		copy->pools[i].dirty =
+			duplicate(pool->dirty, sizeof(*pool->dirty) * pool->n_pgs, &ok);
 	}
 	if (ok)
 		return copy;
@@ -101,7 +103,8 @@ void cfs_map_drop_target(struct cfs_map *map, uint32_t index)
 {
 	CFS_ASSERT(!cfs_map_uses(map, index));
 	forget_index(map);
-	memmove(&map->targets[index], &map->targets[index + 1], (--map->n_targets - index) * sizeof(*map->targets));
+	memmove(&map->targets[index], &map->targets[index + 1],
+		(--map->n_targets - index) * sizeof(*map->targets));
 	for (struct cfs_map_pool *pool = map->pools; pool < map->pools + CFS_POOLS; pool++)
 		for (uint32_t i = 0; i < pool->n_pgs * pool->width; i++)
 			pool->rows[i] -= pool->rows[i] > index;
@@ -111,7 +114,8 @@ void cfs_map_drop_target(struct cfs_map *map, uint32_t index)
 
 void cfs_map_drop_node(struct cfs_map *map, uint32_t index)
 {
-	memmove(&map->nodes[index], &map->nodes[index + 1], (--map->n_nodes - index) * sizeof(*map->nodes));
+	memmove(&map->nodes[index], &map->nodes[index + 1],
+		(--map->n_nodes - index) * sizeof(*map->nodes));
 	for (uint32_t i = 0; i < map->n_targets; i++) {
 		CFS_ASSERT(map->targets[i].node != index);
 		map->targets[i].node -= map->targets[i].node > index;
@@ -157,7 +161,8 @@ bool cfs_map_allow_degraded(struct cfs_map *map)
 		struct cfs_map_pool *pool = &map->pools[id];
 
 		for (uint32_t i = 0; i < pool->n_pgs && !pool->complete; i++)
-			if (!pool->dirty[i] && cfs_map_group_up(map, cfs_map_pg(map, id, i)) >= cfs_map_write_quorum(map, id))
+			if (!pool->dirty[i] && cfs_map_group_up(map, cfs_map_pg(map, id, i)) >=
+						       cfs_map_write_quorum(map, id))
 				changed = pool->dirty[i] = true;
 	}
 	return changed;
@@ -187,7 +192,8 @@ void cfs_map_drop_previous(struct cfs_map *map, uint32_t pg, uint32_t holders)
 
 void cfs_map_clean(struct cfs_map *map, uint32_t pg)
 {
-	for (const uint32_t i = cfs_map_first_move(map, pg); i < map->n_moves && map->moves[i].pg == pg;)
+	for (const uint32_t i = cfs_map_first_move(map, pg);
+	     i < map->n_moves && map->moves[i].pg == pg;)
 		drop_move(map, i);
 	map->pools[cfs_pg_pool(pg)].dirty[cfs_map_row(map, pg)] = false;
 }
@@ -197,7 +203,8 @@ static int add_move(struct cfs_map *map, struct cfs_move move)
 	const uint32_t at = cfs_map_first_move(map, move.pg + 1);
 	struct cfs_move *moves;
 
-	if (map->n_moves == cfs_map_moves_max(map) || at - cfs_map_first_move(map, move.pg) == CFS_MAP_PREVIOUS_MAX)
+	if (map->n_moves == cfs_map_moves_max(map) ||
+	    at - cfs_map_first_move(map, move.pg) == CFS_MAP_PREVIOUS_MAX)
 		return -ENOSPC;
 	moves = realloc(map->moves, (map->n_moves + 1) * sizeof(*moves));
 	if (!moves)
@@ -229,7 +236,8 @@ bool cfs_map_add_previous(struct cfs_map *map, uint32_t pg, uint32_t slot, uint3
 	const struct cfs_target *t = cfs_map_target(map, id);
 	struct cfs_placement group;
 
-	if (!t || t->state == CFS_TARGET_LOST || !cfs_map_locate(map, pg, &group) || slot >= group.width)
+	if (!t || t->state == CFS_TARGET_LOST || !cfs_map_locate(map, pg, &group) ||
+	    slot >= group.width)
 		return false;
 	for (const struct cfs_holder *h = group.holders; h < group.holders + group.n_holders; h++)
 		if (h->target == id && (h->slot == slot || group.pool == CFS_POOL_REPLICATED))
@@ -245,7 +253,8 @@ int cfs_map_move(struct cfs_map *map, uint32_t pg, uint32_t slot, uint32_t to_in
 	struct cfs_map_pool *pool = &map->pools[cfs_pg_pool(pg)];
 	uint16_t *entry = &pool->rows[cfs_map_row(map, pg) * pool->width + slot];
 
-	if (map->targets[*entry].state != CFS_TARGET_LOST && !must_forget(map, pg, &map->targets[*entry])) {
+	if (map->targets[*entry].state != CFS_TARGET_LOST &&
+	    !must_forget(map, pg, &map->targets[*entry])) {
 		const int rc = add_move(map, (struct cfs_move){ pg, (uint16_t)slot, *entry });
 
 		if (rc)
@@ -254,7 +263,8 @@ int cfs_map_move(struct cfs_map *map, uint32_t pg, uint32_t slot, uint32_t to_in
 	for (uint32_t i = cfs_map_first_move(map, pg + 1); i-- > 0 && map->moves[i].pg == pg;) {
 		const struct cfs_move *move = &map->moves[i];
 
-		if (move->target == to_index && (move->slot == slot || cfs_pg_pool(pg) == CFS_POOL_REPLICATED))
+		if (move->target == to_index &&
+		    (move->slot == slot || cfs_pg_pool(pg) == CFS_POOL_REPLICATED))
 			drop_move(map, i);
 	}
 	*entry = (uint16_t)to_index;
@@ -310,7 +320,8 @@ int cfs_map_split(struct cfs_map *map, enum cfs_pool_id id)
 
 		if (cfs_pg_pool(move->pg) != id)
 			continue;
-		row = (move->pg >> CFS_PG_PART_SHIFT) % old_parts * cfs_pool_names(pool) + cfs_pg_index(move->pg);
+		row = (move->pg >> CFS_PG_PART_SHIFT) % old_parts * cfs_pool_names(pool) +
+		      cfs_pg_index(move->pg);
 		move->pg = cfs_map_pg(map, id, row);
 		map->moves[map->n_moves] = *move;
 		map->moves[map->n_moves++].pg = cfs_map_pg(map, id, row + pool->n_pgs / 2);

@@ -16,8 +16,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define REPORT_NS	CFS_NSEC_PER_SEC
-#define TELL_NS		(10 * CFS_NSEC_PER_SEC)	/* for whom we wait */
+#define REPORT_NS CFS_NSEC_PER_SEC
+#define TELL_NS (10 * CFS_NSEC_PER_SEC) /* for whom we wait */
 
 static uint64_t now(const struct node_members *ms)
 {
@@ -36,7 +36,8 @@ const char *cfs_member_address(const struct node_members *ms, const struct membe
 
 bool cfs_member_follows(const struct node_members *ms, const struct member *m, uint32_t generation)
 {
-	return m == ms->m || (cfs_member_is_here(ms, m) && (!m->list || m->list >= cfs_generation_first_number(generation)));
+	return m == ms->m || (cfs_member_is_here(ms, m) &&
+			      (!m->list || m->list >= cfs_generation_first_number(generation)));
 }
 
 /* An older release knows no generations, and would replace its log with ours. A recovery makes all others learners. */
@@ -46,7 +47,8 @@ static bool is_shielded(const struct cfs_cluster_node *n, const struct member *m
 
 	if (!generation)
 		return false;
-	if (m && m->role == CFS_RAFT_VOTER && n->members->list)	/* else the role is that of the configuration file */
+	if (m && m->role == CFS_RAFT_VOTER &&
+	    n->members->list) /* else the role is that of the configuration file */
 		return false;
 	return !m || !cfs_member_follows(n->members, m, generation);
 }
@@ -106,7 +108,7 @@ void cfs_members_refresh(struct node_members *ms)
 		struct member *m = know(ms, peers[k].id, peers[k].address);
 
 		if (!m)
-			continue;	/* strangers are in its place for some seconds */
+			continue; /* strangers are in its place for some seconds */
 		m->role = peers[k].role;
 		m->match = peers[k].match;
 		snprintf(m->addr, sizeof(m->addr), "%s", peers[k].address);
@@ -135,7 +137,8 @@ int cfs_members_init(struct cfs_cluster_node *n, char *errbuf, size_t errlen)
 
 	if (!ms)
 		return -ENOMEM;
-	CFS_ASSERT(n->host->p.n_members <= CFS_NODE_MEMBERS_MAX && n->host->p.n_join <= CFS_NODE_MEMBERS_MAX);
+	CFS_ASSERT(n->host->p.n_members <= CFS_NODE_MEMBERS_MAX &&
+		   n->host->p.n_join <= CFS_NODE_MEMBERS_MAX);
 	n->members = ms;
 	ms->n = n;
 	ms->count = 1;
@@ -146,7 +149,8 @@ int cfs_members_init(struct cfs_cluster_node *n, char *errbuf, size_t errlen)
 		if (n->host->p.members[i].id == ms->m[0].id)
 			listed |= !strcmp(n->host->p.members[i].address, n->host->advertise);
 		else
-			know(ms, n->host->p.members[i].id, n->host->p.members[i].address)->role = CFS_RAFT_VOTER;
+			know(ms, n->host->p.members[i].id, n->host->p.members[i].address)->role =
+				CFS_RAFT_VOTER;
 	}
 	for (unsigned i = 0; i < n->host->p.n_join; i++)
 		if (strcmp(n->host->p.join[i], n->host->advertise))
@@ -154,12 +158,15 @@ int cfs_members_init(struct cfs_cluster_node *n, char *errbuf, size_t errlen)
 	if (!cfs_raft_log_last(n->root->raft))
 		know_contacts(ms);
 	if (n->host->p.n_join && ms->count == 1 && !cfs_raft_log_last(n->root->raft)) {
-		snprintf(errbuf, errlen, "[cluster] join names only this server, %s: whom is it to ask?", n->host->advertise);
+		snprintf(errbuf, errlen,
+			 "[cluster] join names only this server, %s: whom is it to ask?",
+			 n->host->advertise);
 		return -EINVAL;
 	}
 	if (listed)
 		return 0;
-	snprintf(errbuf, errlen, "none of the members is this server: %s, whose first target is number %" PRIu32,
+	snprintf(errbuf, errlen,
+		 "none of the members is this server: %s, whose first target is number %" PRIu32,
 		 n->host->advertise, n->root->journal_target.id);
 	return -EINVAL;
 }
@@ -187,7 +194,8 @@ void cfs_members_free(struct cfs_cluster_node *n)
  * lost for good, and that one keeps its vote until we can have it. Voters had a log: one that has only a term lost its disk, and ended when it
  * had begun to rejoin.
  */
-static bool others_decide(const struct node_members *ms, uint64_t own_term, enum cfs_replica_beginning *ret_how)
+static bool others_decide(const struct node_members *ms, uint64_t own_term,
+			  enum cfs_replica_beginning *ret_how)
 {
 	const struct member *newest = NULL;
 	unsigned agree = 0;
@@ -196,7 +204,8 @@ static bool others_decide(const struct node_members *ms, uint64_t own_term, enum
 		if (cfs_member_is_here(ms, &ms->m[i]) && (!newest || ms->m[i].list > newest->list))
 			newest = &ms->m[i];
 	for (unsigned i = 1; newest && i < ms->count; i++)
-		agree += cfs_member_is_here(ms, &ms->m[i]) && ms->m[i].list == newest->list && ms->m[i].says_role == CFS_RAFT_VOTER;
+		agree += cfs_member_is_here(ms, &ms->m[i]) && ms->m[i].list == newest->list &&
+			 ms->m[i].says_role == CFS_RAFT_VOTER;
 	if (!newest)
 		return false;
 	if (newest->says_ours == CFS_RAFT_NONE) {
@@ -208,7 +217,7 @@ static bool others_decide(const struct node_members *ms, uint64_t own_term, enum
 		return true;
 	}
 	*ret_how = CFS_REPLICA_REJOINS;
-	if (agree > newest->voters / 2u)	/* a voter that has lost its log too remembers no term */
+	if (agree > newest->voters / 2u) /* a voter that has lost its log too remembers no term */
 		agree += newest->empty_voters;
 	return agree + (newest->says_ours == CFS_RAFT_VOTER) >= newest->voters;
 }
@@ -228,7 +237,7 @@ static void meet(struct node_members *ms, uint64_t own_term)
 	const char *evidence = cfs_lineage_earlier_life(ms->n);
 	const struct member *silent = NULL;
 	uint64_t term = 0;
-	bool used = false, missing = ms->n->host->p.n_join > 0;	/* who joins begins nothing */
+	bool used = false, missing = ms->n->host->p.n_join > 0; /* who joins begins nothing */
 
 	for (unsigned i = 1; i < ms->count; i++) {
 		if (!cfs_member_is_here(ms, &ms->m[i])) {
@@ -245,8 +254,10 @@ static void meet(struct node_members *ms, uint64_t own_term)
 		ms->told_ns = now(ms);
 		if (evidence && !silent && !has_any_log(ms))
 			cfs_err("no metadata server has a journal, but %s shows that this file system exists: put the disks with the journals back; "
-				"to start from nothing, format all disks with a new UUID", evidence);
-		cfs_info("the log on %s is empty: waiting for the other servers%s%s", ms->n->root->journal_target.path, silent ? ", among them " : "",
+				"to start from nothing, format all disks with a new UUID",
+				evidence);
+		cfs_info("the log on %s is empty: waiting for the other servers%s%s",
+			 ms->n->root->journal_target.path, silent ? ", among them " : "",
 			 silent ? silent->addr : "");
 	}
 }
@@ -256,7 +267,8 @@ bool cfs_members_awaited(const struct cfs_cluster_node *n)
 	return n->members && n->members->met;
 }
 
-void cfs_members_meet(struct cfs_cluster_node *n, void (*met)(void *arg, enum cfs_replica_beginning how, uint64_t term))
+void cfs_members_meet(struct cfs_cluster_node *n,
+		      void (*met)(void *arg, enum cfs_replica_beginning how, uint64_t term))
 {
 	n->members->met = met;
 	cfs_members_start(n);
@@ -286,27 +298,33 @@ static const char *whereabouts(const struct node_members *ms, const struct membe
 	for (unsigned i = 0; m->role && !cfs_member_is_here(ms, m) && i < roster->count; i++) {
 		const struct cfs_report *r = &roster->entries[i]->report;
 
-		if (cfs_roster_is_fresh(roster, roster->entries[i]) && !cfs_report_has(r, CFS_REPORT_STORAGE) &&
+		if (cfs_roster_is_fresh(roster, roster->entries[i]) &&
+		    !cfs_report_has(r, CFS_REPORT_STORAGE) &&
 		    cfs_le32_to_cpu(r->targets[0].id) == m->id - 1)
 			return r->head.addr;
 	}
 	return cfs_member_address(ms, m);
 }
 
-static void tell(const struct node_members *ms, const struct member *to, const struct cfs_raft_stat *st)
+static void tell(const struct node_members *ms, const struct member *to,
+		 const struct cfs_raft_stat *st)
 {
 	const struct member *self = &ms->m[0];
 	bool has_log = cfs_raft_log_last(ms->n->root->raft) != 0;
 	struct cfs_targets_msg msg = {
 		.member = cfs_cpu_to_le64(self->id),
 		.term = cfs_cpu_to_le64(st->term),
-		.flags = cfs_cpu_to_le32((st->used || ms->n->lineage.earlier_life ? CFS_TARGETS_USED : 0) | (has_log || ms->met ? 0 : CFS_TARGETS_WAITS)),
+		.flags = cfs_cpu_to_le32(
+			(st->used || ms->n->lineage.earlier_life ? CFS_TARGETS_USED : 0) |
+			(has_log || ms->met ? 0 : CFS_TARGETS_WAITS)),
 		.list = cfs_cpu_to_le64(ms->list),
 		.role = (uint8_t)self->role,
 		.yours = (uint8_t)to->role,
 		.empty_voters = empty_voters(ms, to),
 	};
-	const unsigned n_targets = self->role ? 0 : cfs_min(cfs_service_n_targets(ms->n->host->service), CFS_MEMBER_TARGETS_MAX);
+	const unsigned n_targets = self->role ? 0 :
+						cfs_min(cfs_service_n_targets(ms->n->host->service),
+							CFS_MEMBER_TARGETS_MAX);
 	uint8_t body[sizeof(msg) + CFS_MEMBER_TARGETS_MAX * sizeof(struct cfs_target_info) +
 		     CFS_MEMBERS_LISTED_MAX * sizeof(struct cfs_member_info)];
 	struct cfs_member_info members[CFS_MEMBERS_LISTED_MAX] = { 0 };
@@ -331,9 +349,11 @@ static void tell(const struct node_members *ms, const struct member *to, const s
 	}
 	cfs_put(&b, members, msg.n_members * sizeof(members[0]), "members");
 	CFS_ASSERT(cfs_builder_ok(&b) == 0);
-	cfs_peer_post(ms->n->host->peers, whereabouts(ms, to), CFS_OP_TARGETS, body, (uint32_t)b.len, NULL, 0);
+	cfs_peer_post(ms->n->host->peers, whereabouts(ms, to), CFS_OP_TARGETS, body,
+		      (uint32_t)b.len, NULL, 0);
 }
-_Static_assert(CFS_ARRAY_SIZE(((struct node_members *)0)->m) <= CFS_MEMBERS_LISTED_MAX, "all members can be listed");
+_Static_assert(CFS_ARRAY_SIZE(((struct node_members *)0)->m) <= CFS_MEMBERS_LISTED_MAX,
+	       "all members can be listed");
 
 static void report(struct cfs_timer *t)
 {
@@ -366,7 +386,8 @@ void cfs_members_start(struct cfs_cluster_node *n)
 /* the others have gone on without us */
 static void note_removal(struct node_members *ms, const struct member *m)
 {
-	if (ms->told_gone || !ms->list || m->list <= ms->list || m->says_role != CFS_RAFT_VOTER || m->says_ours != CFS_RAFT_NONE)
+	if (ms->told_gone || !ms->list || m->list <= ms->list || m->says_role != CFS_RAFT_VOTER ||
+	    m->says_ours != CFS_RAFT_NONE)
 		return;
 	ms->told_gone = true;
 	cfs_warn("this server has been removed from the cluster: it can be stopped");
@@ -396,7 +417,9 @@ static bool is_impostor(struct node_members *ms, const struct member *m, const c
 		return false;
 	if (now(ms) >= ms->told_ns + TELL_NS) {
 		ms->told_ns = now(ms);
-		cfs_warn("%s and %s both have a target %" PRIu64 ": the second one is not listened to", m->said, addr, m->id - 1);
+		cfs_warn("%s and %s both have a target %" PRIu64
+			 ": the second one is not listened to",
+			 m->said, addr, m->id - 1);
 	}
 	return true;
 }
@@ -451,14 +474,18 @@ int cfs_members_heard(struct cfs_cluster_node *n, const struct cfs_msg *msg)
 		cfs_members_start(n);
 	return 0;
 }
-_Static_assert(sizeof(((struct cfs_targets_msg *)0)->addr) == sizeof(((struct member *)0)->said), "an address is as long as that of a member");
+_Static_assert(sizeof(((struct cfs_targets_msg *)0)->addr) == sizeof(((struct member *)0)->said),
+	       "an address is as long as that of a member");
 
 /* ---- for people ------------------------------------------------------------------------------------ */
 
 static const char *part(const struct node_members *ms, const struct member *m)
 {
-	return cfs_member_is_leaving(ms, m) ? "leaving" : m->role == CFS_RAFT_VOTER ? "voter" : m->role ? "learner" :
-	       m->flags & CFS_TARGETS_WAITS ? "waiting" : "none";
+	return cfs_member_is_leaving(ms, m) ? "leaving" :
+	       m->role == CFS_RAFT_VOTER    ? "voter" :
+	       m->role			    ? "learner" :
+	       m->flags & CFS_TARGETS_WAITS ? "waiting" :
+					      "none";
 }
 
 /* how many targets the map has on a server, and whether all their groups are clean */
@@ -474,7 +501,8 @@ static bool is_filled(const struct cfs_map *map, const struct member *m, int *re
 	for (const struct cfs_map_pool *pool = map->pools; pool < map->pools + CFS_POOLS; pool++)
 		for (uint32_t row = 0; row < pool->n_pgs; row++)
 			for (uint32_t slot = 0; pool->dirty[row] && slot < pool->width; slot++)
-				if (&map->nodes[map->targets[pool->rows[row * pool->width + slot]].node] == node)
+				if (&map->nodes[map->targets[pool->rows[row * pool->width + slot]]
+							.node] == node)
 					return false;
 	return true;
 }
@@ -486,15 +514,21 @@ json_t *cfs_members_json(const struct cfs_cluster_node *n)
 
 	for (unsigned i = 0; ms->count > 1 && i < ms->count; i++) {
 		const struct member *m = &ms->m[i];
-		json_int_t heard = !i ? 0 : m->heard_ns ? (json_int_t)((now(ms) - m->heard_ns) / CFS_NSEC_PER_MSEC) : -1;
+		json_int_t heard = !i ? 0 :
+				   m->heard_ns ?
+					(json_int_t)((now(ms) - m->heard_ns) / CFS_NSEC_PER_MSEC) :
+					-1;
 		int targets;
 		bool filled = is_filled(n->host->map, m, &targets);
 
 		if (i && !m->role && !(m->flags & CFS_TARGETS_WAITS))
-			continue;	/* it was one once, and runs still */
-		json_array_append_new(all, json_pack("{s:I, s:I, s:s, s:s, s:b, s:I, s:i, s:b}", "id", (json_int_t)m->id, "target",
-						     (json_int_t)m->id - 1, "address", m->addr, "part", part(ms, m), "here",
-						     cfs_member_is_here(ms, m), "heard_ms", heard, "targets", targets, "filled", filled));
+			continue; /* it was one once, and runs still */
+		json_array_append_new(all,
+				      json_pack("{s:I, s:I, s:s, s:s, s:b, s:I, s:i, s:b}", "id",
+						(json_int_t)m->id, "target", (json_int_t)m->id - 1,
+						"address", m->addr, "part", part(ms, m), "here",
+						cfs_member_is_here(ms, m), "heard_ms", heard,
+						"targets", targets, "filled", filled));
 	}
 	return all;
 }

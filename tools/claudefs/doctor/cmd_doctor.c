@@ -40,16 +40,16 @@
 #define PAGE_COLUMNS 100
 #define PAGE_COLUMNS_MIN 60
 #define LABEL_COLUMNS 9
-#define FEATURE_COLUMNS 19	/* with USED and the gaps, the three make a page */
+#define FEATURE_COLUMNS 19 /* with USED and the gaps, the three make a page */
 #define KERNEL_COLUMNS 26
 #define NOTE_COLUMNS 45
-#define HAS_EXPIRE_ONLY (1ull << 35)	/* FUSE_HAS_EXPIRE_ONLY, which Debian 12's headers lack */
+#define HAS_EXPIRE_ONLY (1ull << 35) /* FUSE_HAS_EXPIRE_ONLY, which Debian 12's headers lack */
 
 struct line {
 	char feature[24];
-	char kernel[TEXT_MAX];	/* what the kernel says */
-	const char *used;	/* "yes", "no" */
-	char note[TEXT_MAX];	/* what it gives, or why it is not used */
+	char kernel[TEXT_MAX]; /* what the kernel says */
+	const char *used; /* "yes", "no" */
+	char note[TEXT_MAX]; /* what it gives, or why it is not used */
 	bool required;
 };
 
@@ -110,7 +110,8 @@ static void describe(struct line *l, const char *gives, const char *why)
 static void check_gate(struct report *r, const char *missing)
 {
 	char why[TEXT_MAX] = "this is a time namespace";
-	const int fd = missing || cfs_kmod_other_clock() ? -1 : cfs_kmod_open_gate(why, sizeof(why));
+	const int fd =
+		missing || cfs_kmod_other_clock() ? -1 : cfs_kmod_open_gate(why, sizeof(why));
 	const char *says = fd >= 0 ? "yes" : missing ?: why;
 	struct line *l = add(r, "gate", fd >= 0, "");
 
@@ -146,9 +147,11 @@ static void check_fuse(struct report *r)
 {
 	struct fuse_probe p = probe_fuse();
 	const bool user_mounts = geteuid() && !user_obstacle();
-	struct line *l = add(r, "fuse", !p.err || user_mounts, user_mounts ? "every mount (sudo claudefs doctor shows its features)" :
+	struct line *l = add(r, "fuse", !p.err || user_mounts,
+			     user_mounts ? "every mount (sudo claudefs doctor shows its features)" :
 			     p.err == EPERM ? "needed to mount (sudo claudefs doctor)" :
-			     p.err ? "needed to mount (modprobe fuse)" : "every mount");
+			     p.err	    ? "needed to mount (modprobe fuse)" :
+					      "every mount");
 	const char *obstacle = p.err == EACCES ? cfs_security_obstacle() : NULL;
 	bool expires;
 
@@ -156,7 +159,8 @@ static void check_fuse(struct report *r)
 	if (obstacle)
 		snprintf(l->note, TEXT_MAX, "needed to mount: %s", obstacle);
 	else if (p.err && !geteuid() && (p.err == EPERM || p.err == ENOENT))
-		snprintf(l->note, TEXT_MAX, "needed to mount (%sdocker run --device /dev/fuse --cap-add SYS_ADMIN)",
+		snprintf(l->note, TEXT_MAX,
+			 "needed to mount (%sdocker run --device /dev/fuse --cap-add SYS_ADMIN)",
 			 p.err == ENOENT ? "modprobe fuse, or " : "");
 	if (p.err == EPERM && geteuid())
 		snprintf(l->kernel, TEXT_MAX, "%s", user_obstacle() ?: "through fusermount3");
@@ -164,23 +168,34 @@ static void check_fuse(struct report *r)
 		snprintf(l->kernel, TEXT_MAX, "%s", strerror(p.err));
 	else
 		snprintf(l->kernel, TEXT_MAX, "protocol 7.%u", p.env.minor);
-	l = add(r, "fuse notify epoch", false, "not used: it detaches mounts below the entries that it drops");
-	snprintf(l->kernel, TEXT_MAX, "%s", p.err ? "not known" : p.env.minor >= 44 ? "yes" : "no (needs 7.44)");
+	l = add(r, "fuse notify epoch", false,
+		"not used: it detaches mounts below the entries that it drops");
+	snprintf(l->kernel, TEXT_MAX, "%s",
+		 p.err		   ? "not known" :
+		 p.env.minor >= 44 ? "yes" :
+				     "no (needs 7.44)");
 	expires = !p.err && (p.env.flags & HAS_EXPIRE_ONLY);
-	l = add(r, "fuse expire entries", expires, expires ? "invalidates directory entries without dropping them" :
-		"a mount on a regular file can be detached when other clients change its directory");
+	l = add(r, "fuse expire entries", expires,
+		expires ?
+			"invalidates directory entries without dropping them" :
+			"a mount on a regular file can be detached when other clients change its directory");
 	snprintf(l->kernel, TEXT_MAX, "%s", p.err ? "not known" : expires ? "yes" : "no");
 	for (int i = 0; i < CFS_TIERS; i++) {
 		const char *gives = cfs_all_tiers[i]->gives;
 		char feature[24], why[TEXT_MAX] = "";
-		int rc = p.err ? -p.err : cfs_tier_probe(cfs_all_tiers[i], &p.env, why, sizeof(why));
+		int rc =
+			p.err ? -p.err : cfs_tier_probe(cfs_all_tiers[i], &p.env, why, sizeof(why));
 
 		if (!rc && i == CFS_TIER_PASSTHROUGH && cfs_explain_privileges(why, sizeof(why)))
 			rc = -EPERM;
 		snprintf(feature, sizeof(feature), "tier %s", cfs_tier_name(i));
 		l = add(r, feature, !rc, "");
 		describe(l, gives, why);
-		snprintf(l->kernel, TEXT_MAX, "%s", p.err ? "not known" : why[0] ? why : rc ? strerror(-rc) : "yes");
+		snprintf(l->kernel, TEXT_MAX, "%s",
+			 p.err	? "not known" :
+			 why[0] ? why :
+			 rc	? strerror(-rc) :
+				  "yes");
 		if (i == CFS_TIER_PASSTHROUGH)
 			check_gate(r, rc ? l->kernel : NULL);
 	}
@@ -190,8 +205,10 @@ static void check_syncfs(struct report *r)
 {
 	char why[TEXT_MAX] = "yes";
 	int rc = cfs_fuseblk_probe(why, sizeof(why));
-	struct line *l = add(r, "syncfs", !rc, !rc ? "sync(2), syncfs(2) and umount(2) wait for dirty data" :
-			     "sync(2) and syncfs(2) flush nothing: use fsync, claudefs sync or -o flush_on_close");
+	struct line *l = add(
+		r, "syncfs", !rc,
+		!rc ? "sync(2), syncfs(2) and umount(2) wait for dirty data" :
+		      "sync(2) and syncfs(2) flush nothing: use fsync, claudefs sync or -o flush_on_close");
 
 	snprintf(l->kernel, TEXT_MAX, "%s", why);
 }
@@ -200,8 +217,9 @@ static void check_observe(struct report *r)
 {
 	char why[TEXT_MAX] = "";
 	int rc = cfs_observe_probe(why, sizeof(why));
-	struct line *l = add(r, "bpf observing", !rc, rc ? "top and trace show the client's own view" :
-			     "the kernel's view in top and trace");
+	struct line *l = add(r, "bpf observing", !rc,
+			     rc ? "top and trace show the client's own view" :
+				  "the kernel's view in top and trace");
 
 	if (!rc)
 		snprintf(l->kernel, TEXT_MAX, "yes");
@@ -223,7 +241,8 @@ static void check_tables(struct report *r)
 
 static void check_io_uring(struct report *r)
 {
-	struct io_uring_params params = { .flags = IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN };
+	struct io_uring_params params = { .flags = IORING_SETUP_SINGLE_ISSUER |
+						   IORING_SETUP_DEFER_TASKRUN };
 	struct io_uring ring;
 	struct line *l;
 	int rc = io_uring_queue_init_params(8, &ring, &params);
@@ -237,16 +256,21 @@ static void check_io_uring(struct report *r)
 	}
 	l = add(r, "io_uring", !rc || plain, "the server's network and disk");
 	if (rc && !plain)
-		snprintf(l->note, TEXT_MAX, "needed by the server, but not by mounts or the library: %s",
+		snprintf(l->note, TEXT_MAX,
+			 "needed by the server, but not by mounts or the library: %s",
 			 cfs_io_uring_strerror(rc));
 	l->required = true;
-	snprintf(l->kernel, TEXT_MAX, "%s", !rc ? "yes, deferred task work" : plain ? "yes, older" : strerror(-rc));
+	snprintf(l->kernel, TEXT_MAX, "%s",
+		 !rc   ? "yes, deferred task work" :
+		 plain ? "yes, older" :
+			 strerror(-rc));
 }
 
 static void check_callers(struct report *r)
 {
 	const char *obstacle = cfs_callers_obstacle();
-	struct line *l = add(r, "callers", !obstacle, "a client sees the programs that use its mount");
+	struct line *l =
+		add(r, "callers", !obstacle, "a client sees the programs that use its mount");
 
 	snprintf(l->kernel, TEXT_MAX, "%s", obstacle ? "not all" : "yes");
 	if (obstacle)
@@ -256,7 +280,8 @@ static void check_callers(struct report *r)
 static void check_security(struct report *r)
 {
 	const char *obstacle = cfs_mount_obstacle();
-	struct line *l = add(r, "security module", false, "neither SELinux nor AppArmor restricts this process");
+	struct line *l = add(r, "security module", false,
+			     "neither SELinux nor AppArmor restricts this process");
 
 	snprintf(l->kernel, TEXT_MAX, "%s", obstacle ? "enforcing" : "none");
 	if (obstacle)
@@ -269,7 +294,8 @@ static unsigned server_port(const char *path)
 	unsigned long port = 0;
 	char why[TEXT_MAX];
 
-	if (!cfs_config_init(&config) && !cfs_config_read(&config, path ?: CMD_DEFAULT_CONFIG, why, sizeof(why))) {
+	if (!cfs_config_init(&config) &&
+	    !cfs_config_read(&config, path ?: CMD_DEFAULT_CONFIG, why, sizeof(why))) {
 		const char *colon = strrchr(config.listen ?: "", ':');
 
 		port = colon && !strchr(colon, ']') ? strtoul(colon + 1, NULL, 10) : 0;
@@ -288,17 +314,21 @@ static void check_firewall(struct report *r, const char *path)
 	if (f.has_rule)
 		snprintf(l->note, TEXT_MAX, "a rule admits TCP port %u", port);
 	else if (f.name)
-		snprintf(l->note, TEXT_MAX, "found no rule for TCP port %u, which a server needs (%s)", port, f.remedy);
+		snprintf(l->note, TEXT_MAX,
+			 "found no rule for TCP port %u, which a server needs (%s)", port,
+			 f.remedy);
 }
 
 static void check_sched(struct report *r)
 {
 	char why[TEXT_MAX] = "";
-	const bool possible = !cfs_explain_privileges(why, sizeof(why)) && cfs_sched_possible(why, sizeof(why));
+	const bool possible =
+		!cfs_explain_privileges(why, sizeof(why)) && cfs_sched_possible(why, sizeof(why));
 	const bool at_work = strstr(why, "claudefs_meta");
-	struct line *l = add(r, "sched_ext", possible || at_work,
-			     "only with claudefsd --sched ext, for dedicated servers: it schedules the whole machine, "
-			     "metadata first");
+	struct line *l = add(
+		r, "sched_ext", possible || at_work,
+		"only with claudefsd --sched ext, for dedicated servers: it schedules the whole machine, "
+		"metadata first");
 
 	snprintf(l->kernel, TEXT_MAX, "%s", at_work ? "yes, at work" : possible ? "yes" : why);
 }
@@ -308,8 +338,9 @@ static void check_nvme(struct report *r)
 	const bool have = dir_has("/dev", "ng");
 	struct line *l;
 
-	l = add(r, "nvme passthrough", have, have ? "NVMe passthrough commands: claudefs device ls" :
-		"needs an NVMe drive and its driver (modprobe nvme)");
+	l = add(r, "nvme passthrough", have,
+		have ? "NVMe passthrough commands: claudefs device ls" :
+		       "needs an NVMe drive and its driver (modprobe nvme)");
 	snprintf(l->kernel, TEXT_MAX, "%s", have ? "generic devices present" : "no /dev/ng*");
 }
 
@@ -322,7 +353,8 @@ static bool rdma_devices(char names[TEXT_MAX])
 
 	while (d && (e = readdir(d)) && len + strlen(e->d_name) + 2 <= TEXT_MAX)
 		if (e->d_name[0] != '.')
-			len = (size_t)(stpcpy(stpcpy(names + len, len ? " " : ""), e->d_name) - names);
+			len = (size_t)(stpcpy(stpcpy(names + len, len ? " " : ""), e->d_name) -
+				       names);
 	if (d)
 		closedir(d);
 	return len;
@@ -332,20 +364,25 @@ static void check_network(struct report *r)
 {
 	static const struct {
 		const char *feature;
-		const char *gives;	/* NULL: ClaudeFS does not use it */
+		const char *gives; /* NULL: ClaudeFS does not use it */
 		const char *instead;
 	} uses[CFS_NET_FEATURES] = {
-		[CFS_NET_KTLS] = { "ktls", "with the option tls, the kernel encrypts", "GnuTLS encrypts" },
+		[CFS_NET_KTLS] = { "ktls", "with the option tls, the kernel encrypts",
+				   "GnuTLS encrypts" },
 		[CFS_NET_MPTCP] = { "mptcp", "with mptcp = on, and -o mptcp", "plain TCP" },
-		[CFS_NET_SEND_ZC] = { "zero-copy send", "large payloads on plaintext connections", "payloads are copied" },
-		[CFS_NET_NAPI] = { "napi busy polling", "on a server with busy_poll_us = N", "servers wait for interrupts" },
+		[CFS_NET_SEND_ZC] = { "zero-copy send", "large payloads on plaintext connections",
+				      "payloads are copied" },
+		[CFS_NET_NAPI] = { "napi busy polling", "on a server with busy_poll_us = N",
+				   "servers wait for interrupts" },
 		[CFS_NET_ZERO_COPY_RECEIVE] = { "zero-copy receive", NULL, "reported only" },
 		[CFS_NET_DEVMEM_TCP] = { "device-memory tcp", NULL, "reported only" },
 	};
 	char devices[TEXT_MAX] = "no devices";
 	bool have = rdma_devices(devices);
-	struct line *l = add(r, "rdma", have, have ? "by default; with TLS only if transport is rdma" :
-			     "TCP; soft-RoCE can emulate a device (rdma link add rxe0 type rxe netdev DEVICE)");
+	struct line *l = add(
+		r, "rdma", have,
+		have ? "by default; with TLS only if transport is rdma" :
+		       "TCP; soft-RoCE can emulate a device (rdma link add rxe0 type rxe netdev DEVICE)");
 
 	snprintf(l->kernel, TEXT_MAX, "%s", devices);
 	for (enum cfs_net_feature i = 0; i < CFS_NET_FEATURES; i++) {
@@ -354,8 +391,11 @@ static void check_network(struct report *r)
 
 		l = add(r, uses[i].feature, used, "");
 		snprintf(l->kernel, TEXT_MAX, "%s", p.available ? "yes" : "no");
-		snprintf(l->note, TEXT_MAX, "%s%s%s%s", used ? uses[i].gives : uses[i].instead, p.detail[0] ? ": " : "", p.detail,
-			 strstr(p.detail, "net.mptcp.enabled is") ? " (sysctl net.mptcp.enabled=1)" : "");
+		snprintf(l->note, TEXT_MAX, "%s%s%s%s", used ? uses[i].gives : uses[i].instead,
+			 p.detail[0] ? ": " : "", p.detail,
+			 strstr(p.detail, "net.mptcp.enabled is") ?
+				 " (sysctl net.mptcp.enabled=1)" :
+				 "");
 	}
 }
 
@@ -371,8 +411,13 @@ static void check_s3(struct report *r, const char *path)
 	if (cfs_config_uses_s3(&config) || (rc && path)) {
 		struct line *l;
 
-		rc = rc ?: cfs_config_check(&config, why, sizeof(why)) ?: cfs_offline_probe_s3(&config, why, sizeof(why));
-		l = add(r, "s3", !rc, rc || why[0] ? why : "the bucket works, and the prefix is free or this cluster's");
+		rc = rc							 ?:
+			     cfs_config_check(&config, why, sizeof(why)) ?:
+			     cfs_offline_probe_s3(&config, why, sizeof(why));
+		l = add(r, "s3", !rc,
+			rc || why[0] ?
+				why :
+				"the bucket works, and the prefix is free or this cluster's");
 		l->required = true;
 		snprintf(l->kernel, TEXT_MAX, "not involved");
 		cfs_make_printable(l->note);
@@ -392,15 +437,16 @@ static const char *verdict_of(const struct doctor_site *site)
 static json_t *findings_json(const struct report *r, const struct doctor_site *site,
 			     const char *release)
 {
-	json_t *list = json_array(), *root = json_pack("{s:i, s:s, s:o}", "schema", 1, "kernel", release,
-						       "features", list);
+	json_t *list = json_array(), *root = json_pack("{s:i, s:s, s:o}", "schema", 1, "kernel",
+						       release, "features", list);
 
 	for (unsigned i = 0; i < r->n; i++) {
 		const struct line *l = &r->lines[i];
 
-		json_array_append_new(list, json_pack("{s:s, s:s, s:b, s:b, s:s}", "feature", l->feature, "kernel",
-						      l->kernel, "used", l->used[0] == 'y', "required", l->required,
-						      "note", l->note));
+		json_array_append_new(list,
+				      json_pack("{s:s, s:s, s:b, s:b, s:s}", "feature", l->feature,
+						"kernel", l->kernel, "used", l->used[0] == 'y',
+						"required", l->required, "note", l->note));
 	}
 	json_object_set_new(root, "servers", json_pack("s?", site->servers));
 	json_object_set_new(root, "health", json_pack("s?", site->health));
@@ -425,7 +471,8 @@ static int page_columns(void)
 {
 	const int columns = terminal_columns();
 
-	return columns && columns < PAGE_COLUMNS ? cfs_max(columns, PAGE_COLUMNS_MIN) : PAGE_COLUMNS;
+	return columns && columns < PAGE_COLUMNS ? cfs_max(columns, PAGE_COLUMNS_MIN) :
+						   PAGE_COLUMNS;
 }
 
 /* Two of the cells continue on further rows, also in a pipe. */
@@ -546,7 +593,8 @@ int cmd_doctor(int argc, char **argv)
 		{ "report", .text = &report_path },
 		{ 0 },
 	};
-	const struct cmd_syntax syntax = { "doctor", usage, options, .operands_max = CMD_ANY_NUMBER };
+	const struct cmd_syntax syntax = { "doctor", usage, options,
+					   .operands_max = CMD_ANY_NUMBER };
 	struct report r = { .n = 0 };
 	struct doctor_site site;
 	struct utsname un;

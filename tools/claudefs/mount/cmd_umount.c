@@ -27,13 +27,13 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define UMOUNT_OK	0
-#define UMOUNT_USAGE	1
-#define UMOUNT_FAIL	32
-#define TRIES		10u
-#define TRY_MS		100
-#define BEGIN_MS	2000	/* after that a mount that still answers is mounted in another place, too */
-#define END_MS		120000	/* beyond what the mount takes at most: client/mount/mount.c */
+#define UMOUNT_OK 0
+#define UMOUNT_USAGE 1
+#define UMOUNT_FAIL 32
+#define TRIES 10u
+#define TRY_MS 100
+#define BEGIN_MS 2000 /* after that a mount that still answers is mounted in another place, too */
+#define END_MS 120000 /* beyond what the mount takes at most: client/mount/mount.c */
 
 static const char usage[] =
 	"Usage: claudefs umount [-f | -l] DIR\n"
@@ -46,9 +46,9 @@ static const char usage[] =
 
 /* the process that serves a mount */
 struct client {
-	int sock;		/* receives the final report; -1: no client is known */
-	int pidfd;		/* -1: not visible from here */
-	char control[108];	/* its socket, which it removes when the mount ends */
+	int sock; /* receives the final report; -1: no client is known */
+	int pidfd; /* -1: not visible from here */
+	char control[108]; /* its socket, which it removes when the mount ends */
 	bool answers, reports;
 };
 
@@ -62,7 +62,8 @@ static struct client client_of(const char *dir)
 	int rc;
 
 	/* one that was just mounted in the foreground (-f) listens a moment after it is seen */
-	for (unsigned i = 0; (rc = cmd_call_mount(dir, "await-exit", &client.sock)) == -ENOTCONN && i < TRIES; i++)
+	for (unsigned i = 0;
+	     (rc = cmd_call_mount(dir, "await-exit", &client.sock)) == -ENOTCONN && i < TRIES; i++)
 		poll(NULL, 0, TRY_MS);
 	if (rc)
 		return client;
@@ -80,16 +81,23 @@ static struct client client_of(const char *dir)
 static int check_report(const struct client *client, const char *dir)
 {
 	json_t *report = cmd_read_reply(client->sock), *stored = json_object_get(report, "stored");
-	const bool lost = !json_is_true(stored) || json_integer_value(json_object_get(report, "lost"));
+	const bool lost =
+		!json_is_true(stored) || json_integer_value(json_object_get(report, "lost"));
 	int rc = UMOUNT_OK;
 
 	cmd_print_unstored("umount", report);
 	if (!stored)
-		rc = cmd_fail(UMOUNT_FAIL, "umount", "%s is unmounted, but its client did not confirm the write-back: see its log", dir);
+		rc = cmd_fail(
+			UMOUNT_FAIL, "umount",
+			"%s is unmounted, but its client did not confirm the write-back: see its log",
+			dir);
 	else if (lost && !json_integer_value(json_object_get(report, "saved")))
-		rc = cmd_fail(UMOUNT_FAIL, "umount", "%s is unmounted, but data was not stored: see its client's log", dir);
+		rc = cmd_fail(UMOUNT_FAIL, "umount",
+			      "%s is unmounted, but data was not stored: see its client's log",
+			      dir);
 	else if (lost)
-		rc = cmd_fail(UMOUNT_FAIL, "umount", "%s is unmounted, but data was not stored: see %s/recovered", dir,
+		rc = cmd_fail(UMOUNT_FAIL, "umount",
+			      "%s is unmounted, but data was not stored: see %s/recovered", dir,
 			      json_string_value(json_object_get(report, "cachedir")) ?: "CACHEDIR");
 	else if (json_integer_value(json_object_get(report, "operations")))
 		rc = UMOUNT_FAIL;
@@ -99,22 +107,29 @@ static int check_report(const struct client *client, const char *dir)
 
 static int await_end(const struct client *client, const char *dir)
 {
-	struct pollfd p = { .fd = client->pidfd >= 0 ? client->pidfd : client->sock, .events = POLLIN };
+	struct pollfd p = { .fd = client->pidfd >= 0 ? client->pidfd : client->sock,
+			    .events = POLLIN };
 
 	if (!client->answers)
-		return cmd_fail(UMOUNT_FAIL, "umount", "%s is unmounted, but its client does not answer and may have dirty data", dir);
+		return cmd_fail(
+			UMOUNT_FAIL, "umount",
+			"%s is unmounted, but its client does not answer and may have dirty data",
+			dir);
 	if (poll(&p, 1, BEGIN_MS) <= 0 && !access(client->control, F_OK))
-		return UMOUNT_OK;	/* it serves on: a bind mount, or another namespace */
+		return UMOUNT_OK; /* it serves on: a bind mount, or another namespace */
 	if (poll(&p, 1, END_MS) <= 0)
-		return cmd_fail(UMOUNT_FAIL, "umount", "%s is unmounted, but its process has not ended: see its log", dir);
+		return cmd_fail(UMOUNT_FAIL, "umount",
+				"%s is unmounted, but its process has not ended: see its log", dir);
 	return client->reports ? check_report(client, dir) : UMOUNT_OK;
 }
 
 static int unmount_failed(const char *dir, int rc)
 {
-	return cmd_fail(UMOUNT_FAIL, "umount", "%s: %s", dir, rc == -EINVAL ? "not mounted" :
+	return cmd_fail(UMOUNT_FAIL, "umount", "%s: %s", dir,
+			rc == -EINVAL ? "not mounted" :
 			rc == -ENOPKG ? "an ordinary user needs fusermount3, which is not in PATH" :
-			rc == -ECANCELED ? "fusermount3 failed" : strerror(-rc));
+			rc == -ECANCELED ? "fusermount3 failed" :
+					   strerror(-rc));
 }
 
 /* The last reference to a fuseblk mount waits for write-back. A child holds it until this process has ended */
@@ -140,7 +155,9 @@ static int make_read_only(const char *dir)
 	cfs_mount_opts_init(&o);
 	cfs_mount_parse_options(&o, "ro", false, NULL, 0);
 	snprintf(o.mountpoint, sizeof(o.mountpoint), "%s", dir);
-	return cmd_remount("umount", &o, true) ? cmd_fail(UMOUNT_OK, "umount", "%s is busy: remounted read-only", dir) : UMOUNT_FAIL;
+	return cmd_remount("umount", &o, true) ?
+		       cmd_fail(UMOUNT_OK, "umount", "%s is busy: remounted read-only", dir) :
+		       UMOUNT_FAIL;
 }
 
 /*
@@ -152,19 +169,27 @@ static int sync_blindly(const char *dir)
 	struct cfs_mount_entry entry;
 	const int err = cfs_mount_find(dir, &entry) ? 0 : cmd_sync_mount(dir);
 
-	return err == ENOTCONN || err == ECONNABORTED || err == EACCES || err == ENOTTY || err == ENOSYS || err == ESTALE || err == ENOENT ? 0 : err;
+	return err == ENOTCONN || err == ECONNABORTED || err == EACCES || err == ENOTTY ||
+			       err == ENOSYS || err == ESTALE || err == ENOENT ?
+		       0 :
+		       err;
 }
 
 static int unmount(const struct client *client, const char *dir, int flags, bool or_read_only)
 {
 	int rc;
 
-	if (!(flags & MNT_FORCE) && client->sock >= 0 && (!client->answers || (client->reports && !cmd_drain("umount", dir))))
-		return cmd_fail(UMOUNT_FAIL, "umount", "%s stays mounted, because %s: try again, or use -f", dir,
-				client->answers ? "it has dirty data" : "its client does not answer");
+	if (!(flags & MNT_FORCE) && client->sock >= 0 &&
+	    (!client->answers || (client->reports && !cmd_drain("umount", dir))))
+		return cmd_fail(
+			UMOUNT_FAIL, "umount", "%s stays mounted, because %s: try again, or use -f",
+			dir, client->answers ? "it has dirty data" : "its client does not answer");
 	rc = flags & MNT_FORCE || client->sock >= 0 ? 0 : sync_blindly(dir);
 	if (rc)
-		return cmd_fail(UMOUNT_FAIL, "umount", "%s stays mounted, because write-back failed (%s): try again, or use -f", dir, strerror(rc));
+		return cmd_fail(
+			UMOUNT_FAIL, "umount",
+			"%s stays mounted, because write-back failed (%s): try again, or use -f",
+			dir, strerror(rc));
 	rc = cfs_mount_unmount(dir, flags);
 	if (rc)
 		return rc == -EBUSY && or_read_only ? make_read_only(dir) : unmount_failed(dir, rc);
@@ -186,9 +211,9 @@ static int run(int argc, char **argv, bool helper)
 		{ .letter = 'v' },
 		{ 0 },
 	};
-	const struct cmd_syntax syntax = { "umount", usage, options,
-					   .operands_min = 1, .operands_max = 1,
-					   .usage_status = UMOUNT_USAGE };
+	const struct cmd_syntax syntax = { "umount",	      usage,
+					   options,	      .operands_min = 1,
+					   .operands_max = 1, .usage_status = UMOUNT_USAGE };
 	const char *given = cmd_parse(argc, argv, &syntax).operands[0];
 	const int flags = (force ? MNT_FORCE : 0) | (lazy ? MNT_DETACH : 0);
 	struct client client;

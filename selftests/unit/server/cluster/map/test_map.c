@@ -22,7 +22,9 @@ static uint8_t bytes[CFS_BODY_MAX];
 static void add_node(struct cfs_map *map, uint32_t weight, int rack)
 {
 	struct cfs_map_node node = { .id = map->n_nodes };
-	const struct cfs_target target = { .id = node.id, .node = node.id, .weight = weight, .up = true };
+	const struct cfs_target target = {
+		.id = node.id, .node = node.id, .weight = weight, .up = true
+	};
 
 	snprintf(node.addr, sizeof(node.addr), "n%u:1", node.id);
 	if (rack >= 0)
@@ -74,11 +76,13 @@ static void assert_spread(const struct cfs_map *map, enum cfs_pool_id pool, uint
 
 		assert_true(cfs_map_locate(map, cfs_pg_make(pool, i), &g));
 		for (uint32_t a = 0; a < g.width; a++) {
-			const struct cfs_map_node *node = &map->nodes[map->targets[g.holders[a].index].node];
+			const struct cfs_map_node *node =
+				&map->nodes[map->targets[g.holders[a].index].node];
 			uint32_t in_rack = 0;
 
 			for (uint32_t b = 0; b < g.width; b++) {
-				const struct cfs_map_node *other = &map->nodes[map->targets[g.holders[b].index].node];
+				const struct cfs_map_node *other =
+					&map->nodes[map->targets[g.holders[b].index].node];
 
 				assert_true(a == b || node != other);
 				in_rack += node->rack[0] && !strcmp(node->rack, other->rack);
