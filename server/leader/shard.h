@@ -160,11 +160,13 @@ struct cfs_shard_stat {
 };
 void cfs_shard_stat(struct cfs_shard *s, struct cfs_shard_stat *ret);
 
-/**
- * cfs_shard_json() - the same for scripts and people, and each session from @first_id on (as many as fit): one JSON object, NUL-terminated.
- * Return: its length, or -ENOSPC.
+/* How often requests have waited, by reason. The caller owns the object; NULL without memory. */
+struct json_t *cfs_shard_waits_json(const struct cfs_shard *s);
+/*
+ * The counters, and as many sessions from @first_id on as fit @max_bytes of compact JSON. The caller
+ * owns the object; NULL without memory.
  */
-int cfs_shard_json(struct cfs_shard *s, uint64_t first_id, char *buf, size_t len);
+struct json_t *cfs_shard_json(struct cfs_shard *s, uint64_t first_id, size_t max_bytes);
 
 /* Whether it leads, and has loaded the sessions of the state. */
 bool cfs_shard_knows_sessions(const struct cfs_shard *s);

@@ -180,6 +180,22 @@ struct shard_space {
 	bool remote;		/* other servers have targets, so space_free lags */
 };
 
+/* Why a request waits. */
+enum wait_reason {
+	WAIT_NONE, /* It runs, or is about to. */
+	WAIT_KEY,
+	WAIT_RECALL, /* for the answers of other sessions */
+	WAIT_RANGES, /* for the recall of a file's range leases */
+	WAIT_OPEN, /* for its turn among the OPENs of a file */
+	WAIT_LOCK, /* for a lock, or for the return of a lock lease */
+	WAIT_SHARD, /* for another shard */
+	WAIT_PAUSE, /* for the end of a cut */
+	WAIT_TURN, /* until other events have had their turn */
+	WAIT_BATCH, /* for space in a log entry */
+	WAIT_COMMIT,
+};
+#define WAIT_REASONS (WAIT_COMMIT + 1)
+
 struct cfs_shard {
 	struct cfs_shard_params p;
 	uint64_t now_ns; /* boot time of the present event */
@@ -259,6 +275,7 @@ struct cfs_shard {
 	uint8_t *out;	 /* CFS_BODY_MAX: reply being built */
 	uint8_t *cb_out; /* CFS_BODY_MAX: callback being built */
 	struct cfs_shard_stat st;
+	uint64_t waits_by_reason[WAIT_REASONS];
 };
 
 #endif

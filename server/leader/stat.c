@@ -1,12 +1,11 @@
-/* SPDX-License-Identifier: MIT */
-/* stat.c - numbers of a shard leader for status pages and metrics. Reads only; the shard's thread. */
+// SPDX-License-Identifier: MIT
+/* stat.c - a leader's counters and sessions, for status and metrics. It runs on the shard's thread. */
 #include "server/leader/serve/serve.h"
-#include "tls/creds.h"
 
 #include "base/version.h"
+#include "tls/creds.h"
 
-#include <inttypes.h>
-#include <stdarg.h>
+#include <jansson.h>
 #include <stdio.h>
 
 void cfs_shard_stat(struct cfs_shard *s, struct cfs_shard_stat *ret)
@@ -25,127 +24,123 @@ void cfs_shard_stat(struct cfs_shard *s, struct cfs_shard_stat *ret)
 	ret->grace = s->leader && (s->grace || !s->ready);
 }
 
-static CFS_PRINTF(2, 3) void put(struct cfs_builder *b, const char *fmt, ...)
+struct json_t *cfs_shard_waits_json(const struct cfs_shard *s)
 {
-	size_t room = b->cap - b->len;
-	va_list ap;
-	int n;
+	static const char *const names[WAIT_REASONS] = {
+		[WAIT_KEY] = "request",	  [WAIT_RECALL] = "recall", [WAIT_RANGES] = "range_lease",
+		[WAIT_OPEN] = "open",	  [WAIT_LOCK] = "lock",	    [WAIT_SHARD] = "shard",
+		[WAIT_PAUSE] = "barrier", [WAIT_TURN] = "leader",   [WAIT_BATCH] = "batch",
+		[WAIT_COMMIT] = "commit",
+	};
+	json_t *waits = json_object();
 
-	va_start(ap, fmt);
-	n = vsnprintf((char *)b->buf + b->len, room, fmt, ap);
-	va_end(ap);
-	if (n < 0 || (size_t)n >= room)
-		b->err = "text";
-	else if (!b->err)
-		b->len += (size_t)n;
+	for (enum wait_reason reason = WAIT_NONE + 1; reason < WAIT_REASONS; reason++)
+		json_object_set_new(waits, names[reason],
+				    json_integer((json_int_t)s->waits_by_reason[reason]));
+	return waits;
 }
 
-/* a JSON string: what a client calls itself is anything */
-static void put_string(struct cfs_builder *b, const char *str)
+/* A client chooses its own name, so all but printable ASCII becomes \xNN. */
+static json_t *text_json(const char *text)
 {
-	put(b, "\"");
-	for (; *str && !b->err; str++) {
-		unsigned char ch = (unsigned char)*str;
+	char escaped[CFS_NAME_MAX * 4 + 1];
+	size_t len = 0;
 
-		if (ch == '"')
-			put(b, "\\\"");
-		else if (ch < 0x20 || ch >= 0x7f || ch == '\\')
-			put(b, "\\\\x%02x", ch);
+	for (size_t i = 0; i < CFS_NAME_MAX && text[i]; i++) {
+		const unsigned char c = (unsigned char)text[i];
+
+		if (c < ' ' || c > '~' || c == '\\')
+			len += (size_t)snprintf(escaped + len, sizeof(escaped) - len, "\\x%02x", c);
 		else
-			put(b, "%c", ch);
+			escaped[len++] = (char)c;
 	}
-	put(b, "\"");
+	return json_stringn(escaped, len);
 }
 
-/* empty without TLS, and while the session has no connection */
-static const char *certificate_name(const struct shard_sess *sess)
+static const char *state_of(const struct shard_sess *sess, int64_t left_ns)
 {
-	const struct cfs_identity *who =
-		cfs_list_empty(&sess->conns) ? NULL : cfs_list_first(&sess->conns, struct shard_conn, sess_link)->conn->who;
-
-	return who ? who->name : "";
+	if (sess->evicting || sess->fencing)
+		return "evicting";
+	if (silence_is_on(&sess->silence))
+		return "silent";
+	return left_ns < 0 ? "expired" : "live";
 }
 
-static void put_session(struct cfs_builder *b, const struct cfs_shard *s, const struct shard_sess *sess)
+static json_t *session_json(const struct cfs_shard *s, const struct shard_sess *sess)
 {
-	int64_t left_ns = (int64_t)(sess->deadline_ns - cfs_clock_boot_ns(s->p.clock));
-	const struct shard_conn *conn = cfs_list_empty(&sess->conns) ? NULL : cfs_list_first(&sess->conns, struct shard_conn, sess_link);
-	char version[CFS_VERSION_TEXT_BYTES];
-	unsigned recalls = 0;
+	const int64_t left_ns = (int64_t)(sess->deadline_ns - cfs_clock_boot_ns(s->p.clock));
+	const char *certificate = "", *address = "", *version = "", *atime = "";
+	char version_text[CFS_VERSION_TEXT_BYTES];
+	json_int_t recalls = 0;
 
+	if (!cfs_list_empty(&sess->conns)) {
+		const struct shard_conn *conn =
+			cfs_list_first(&sess->conns, struct shard_conn, sess_link);
+
+		certificate = conn->conn->who ? conn->conn->who->name : "";
+		address = conn->conn->peer;
+		version = cfs_version_text(conn->version, version_text);
+		atime = atime_is_recorded(s, sess->cb ?: conn) ? "yes" : "no";
+	}
 	for (const struct cfs_list *pos = sess->brks.next; pos != &sess->brks; pos = pos->next)
 		recalls++;
-	put(b, "{\"id\":%" PRIu64 ",\"name\":", sess->id);
-	put_string(b, sess->name);
-	put(b, ",\"certificate\":");
-	put_string(b, certificate_name(sess));
-	put(b, ",\"address\":");
-	put_string(b, conn ? conn->conn->peer : "");
-	put(b, ",\"version\":");
-	put_string(b, conn ? cfs_version_text(conn->version, version) : "");
-	put(b, ",\"atime\":");
-	put_string(b, !conn ? "" : atime_is_recorded(s, sess->cb ?: conn) ? "yes" : "no");
-	put(b, ",\"client\":%u", cfs_meta_session_client(s->p.meta, sess->id));
-	put(b, ",\"state\":\"%s\"", sess->evicting || sess->fencing ? "evicting" :
-	    silence_is_on(&sess->silence) ? "silent" : left_ns < 0 ? "expired" : "live");
-	put(b, ",\"connections\":%u,\"callback\":%s,\"requests\":%u,\"leases\":%" PRIu64 ",\"recalls\":%u,\"deadline_ms\":%"
-	       PRId64 ",\"fencing\":%s}",
-	    sess->n_conns, sess->cb ? "true" : "false", sess->n_ops, sess->leases.n, recalls,
-	    left_ns / (int64_t)CFS_NSEC_PER_MSEC, sess->fencing ? "true" : "false");
+	return json_pack("{sI so so so so ss sI ss sI sb sI sI sI sI sb}", "id",
+			 (json_int_t)sess->id, "name", text_json(sess->name), "certificate",
+			 text_json(certificate), "address", text_json(address), "version",
+			 text_json(version), "atime", atime, "client",
+			 (json_int_t)cfs_meta_session_client(s->p.meta, sess->id), "state",
+			 state_of(sess, left_ns), "connections", (json_int_t)sess->n_conns,
+			 "callback", sess->cb != NULL, "requests", (json_int_t)sess->n_ops,
+			 "leases", (json_int_t)sess->leases.n, "recalls", recalls, "deadline_ms",
+			 (json_int_t)(left_ns / (int64_t)CFS_NSEC_PER_MSEC), "fencing",
+			 sess->fencing);
 }
 
-int cfs_shard_json(struct cfs_shard *s, uint64_t first_id, char *buf, size_t len)
+static json_t *counters_json(struct cfs_shard *s)
 {
-	const size_t tail = sizeof("],\"sessions_left_out\":18446744073709551615}");
 	struct cfs_shard_stat st;
-	struct cfs_builder b;
-	struct cfs_list *pos;
-	uint64_t left_out = s->sessions.n;
 
-	if (len <= tail)
-		return -ENOSPC;
 	cfs_shard_stat(s, &st);
-	cfs_builder_init(&b, buf, len - tail);
-	put(&b, "{\"shard\":%u,\"leader\":%s,\"epoch\":%" PRIu64 ",\"grace\":%s,\"applied\":%" PRIu64, s->p.shard,
-	    st.leader ? "true" : "false", s->epoch, st.grace ? "true" : "false", cfs_meta_applied(s->p.meta));
-#define PUT(field) put(&b, ",\"" #field "\":%" PRIu64, st.field)
-	PUT(conns);
-	PUT(dir_leases);
-	PUT(file_leases);
-	PUT(lease_bytes);
-	PUT(leases_max);
-	PUT(leases_shed);
-	PUT(requests);
-	PUT(batches);
-	PUT(batched_requests);
-	PUT(breaks_sent);
-	PUT(asks_sent);
-	PUT(fenced);
-	PUT(replays);
-	PUT(waits);
-	PUT(lock_waiters);
-#undef PUT
-	put(&b, ",\"requests_in_progress\":%" PRIu64 ",\"n_sessions\":%" PRIu64 ",\"sessions\":[", s->op_pool.used,
-	    s->sessions.n);
-	if (b.err)
-		return -ENOSPC;
+#define COUNT(field) #field, (json_int_t)st.field
+	return json_pack(
+		"{sI sb sI sb sI sI sI sI sI sI sI sI sI sI sI sI sI sI sI sI sI sI s[] sI}",
+		"shard", (json_int_t)s->p.shard, "leader", st.leader, "epoch", (json_int_t)s->epoch,
+		"grace", st.grace, "applied", (json_int_t)cfs_meta_applied(s->p.meta), COUNT(conns),
+		COUNT(dir_leases), COUNT(file_leases), COUNT(lease_bytes), COUNT(leases_max),
+		COUNT(leases_shed), COUNT(requests), COUNT(batches), COUNT(batched_requests),
+		COUNT(breaks_sent), COUNT(asks_sent), COUNT(fenced), COUNT(replays), COUNT(waits),
+		COUNT(lock_waiters), "requests_in_progress", (json_int_t)s->op_pool.used,
+		"n_sessions", (json_int_t)st.sessions, "sessions", "sessions_left_out",
+		(json_int_t)st.sessions);
+#undef COUNT
+}
+
+struct json_t *cfs_shard_json(struct cfs_shard *s, uint64_t first_id, size_t max_bytes)
+{
+	json_t *page = counters_json(s);
+	json_int_t left_out = (json_int_t)s->sessions.n;
+	struct cfs_list *pos;
+	size_t bytes;
+
+	if (!page)
+		return NULL;
+	bytes = json_dumpb(page, NULL, 0, JSON_COMPACT);
 	cfs_list_for_each(pos, &s->sess_list) {
 		const struct shard_sess *sess = cfs_list_entry(pos, struct shard_sess, link);
-		size_t before = b.len;
 
 		if (sess->id >= first_id) {
-			put(&b, "%s", buf[before - 1] == '[' ? "" : ",");
-			put_session(&b, s, sess);
-		}
-		if (b.err) {
-			b.len = before;
-			break;
+			json_t *entry = session_json(s, sess);
+
+			bytes += json_dumpb(entry, NULL, 0, JSON_COMPACT) + 1;
+			if (bytes > max_bytes) {
+				json_decref(entry);
+				break;
+			}
+			if (json_array_append_new(json_object_get(page, "sessions"), entry))
+				break;
 		}
 		left_out--;
 	}
-	b.err = NULL;
-	b.cap = len;
-	put(&b, "],\"sessions_left_out\":%" PRIu64 "}", left_out);
-	CFS_ASSERT(!b.err);
-	return (int)b.len;
+	json_integer_set(json_object_get(page, "sessions_left_out"), left_out);
+	return page;
 }

@@ -13,13 +13,7 @@
 
 struct json_t *cfs_replica_clients_json(const struct cfs_replica *r, uint64_t first_id)
 {
-	char *text = malloc(LIST_BYTES);
-	json_t *doc = text && cfs_shard_json(r->shard, first_id, text, LIST_BYTES) > 0 ?
-			      json_loads(text, 0, NULL) :
-			      NULL;
-
-	free(text);
-	return doc;
+	return cfs_shard_json(r->shard, first_id, LIST_BYTES);
 }
 
 /* Says where the list goes on (0: nowhere), and which shards before that are not known to be up. */

@@ -116,6 +116,7 @@ static const struct cfs_prom_row rows[] = {
 	COUNTER("shard.fenced", "meta_sessions_fenced_total", "Sessions closed because they did not answer."),
 	COUNTER("shard.replays", "meta_replays_total", "Requests that came again and had their first answer."),
 	COUNTER("shard.waits", "meta_waits_total", "Requests that waited for another."),
+	COUNTER("shard.request_waits.*", "meta_request_waits_total", "Times that requests waited.", .labels = "reason"),
 	GAUGE("shard.lock_waiters", "meta_lock_waiters", "Requests that wait for a file lock."),
 	GAUGE("shard.inodes", "meta_inodes", "Inodes."),
 	GAUGE("shard.dirs", "meta_directories", "Directories."),

@@ -113,7 +113,7 @@ static json_t *shard_json(struct cfs_node *n)
 	cfs_shard_stat(n->root->shard, &s);
 	return json_pack(
 		"{s:i, s:b, s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, "
-		"s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}",
+		"s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o}",
 		"shard", 0, "leader", s.leader, "grace", s.grace, "epoch",
 		I(cfs_shard_leader_epoch(n->root->shard)), "sessions", I(m.sessions), "connections",
 		I(s.conns), "dir_leases", I(s.dir_leases), "file_leases", I(s.file_leases),
@@ -124,7 +124,7 @@ static json_t *shard_json(struct cfs_node *n)
 		"dirs", I(m.dirs), "extents", I(m.extents), "data_bytes", I(m.data_bytes),
 		"dead_objects", I(m.dead_objects), "scrubbed_objects",
 		I(cfs_recovery_garbage_deleted(n->cluster.recovery)), "orphans", I(m.orphans), "db_bytes",
-		I(m.db_bytes));
+		I(m.db_bytes), "request_waits", cfs_shard_waits_json(n->root->shard));
 }
 
 /* the drive below a target, and what is used of it */

@@ -292,18 +292,18 @@ static int recall_file(struct cfs_shard *s, struct range_file *f)
 }
 
 /* @rc: of the recalls. The request begins again when they are answered. */
-static enum verdict await(struct shard_op *op, struct range_file *f, int rc)
+static enum verdict await(struct cfs_shard *s, struct shard_op *op, struct range_file *f, int rc)
 {
 	if (rc)
 		return VERDICT_RETRY;
-	return f ? request_park(op, WAIT_RANGES, &f->waiters) : VERDICT_NEXT;
+	return f ? request_park(s, op, WAIT_RANGES, &f->waiters) : VERDICT_NEXT;
 }
 
 enum verdict range_recall(struct cfs_shard *s, struct shard_op *op, uint64_t ino)
 {
 	struct range_file *f = file_find(s, ino);
 
-	return await(op, f, f ? recall_file(s, f) : 0);
+	return await(s, op, f, f ? recall_file(s, f) : 0);
 }
 
 static bool writes_into(const struct cfs_extent *extent, const struct range_holder *h)
@@ -341,7 +341,7 @@ static enum verdict recall_for_item(struct cfs_shard *s, struct shard_op *op,
 			any = true;
 		}
 	}
-	return await(op, any ? f : NULL, rc);
+	return await(s, op, any ? f : NULL, rc);
 }
 
 /* Does the request only give files other names? A replaced file, or one that replaces, needs its data. */
@@ -399,7 +399,7 @@ enum verdict range_recall_below(struct cfs_shard *s, struct shard_op *op,
 			last = f;
 		}
 	}
-	return await(op, last, rc);
+	return await(s, op, last, rc);
 }
 
 static const struct shard_sess *recalled_holder(const struct range_file *f)

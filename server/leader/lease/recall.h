@@ -67,11 +67,11 @@ void break_drop_op(struct cfs_shard *s, struct shard_op *op);
 void break_alive(struct cfs_shard *s, struct shard_sess *sess);
 
 /* Ends a step that has sent recalls, and has returned @rc. */
-static inline enum verdict break_await(struct shard_op *op, int rc)
+static inline enum verdict break_await(struct cfs_shard *s, struct shard_op *op, int rc)
 {
 	if (rc)
 		return VERDICT_RETRY;
-	return op->pending ? request_park(op, WAIT_RECALL, NULL) : VERDICT_NEXT;
+	return op->pending ? request_park(s, op, WAIT_RECALL, NULL) : VERDICT_NEXT;
 }
 
 /* ---- share.c: each session's share of the lease table ---- */

@@ -94,8 +94,8 @@ static bool batch_add(struct cfs_shard *s, struct shard_op *op)
 enum verdict batch_join(struct cfs_shard *s, struct shard_op *op)
 {
 	if (cfs_list_empty(&s->ready_q) && batch_add(s, op))
-		return request_park(op, WAIT_COMMIT, NULL);
-	return request_park(op, WAIT_BATCH, &s->ready_q);
+		return request_park(s, op, WAIT_COMMIT, NULL);
+	return request_park(s, op, WAIT_BATCH, &s->ready_q);
 }
 
 static void batch_reset(struct cfs_shard *s)
@@ -156,7 +156,7 @@ bool batch_kick(struct cfs_shard *s)
 			if (!batch_add(s, op))
 				break;
 			request_unpark(s, op);
-			request_park(op, WAIT_COMMIT, NULL);
+			request_park(s, op, WAIT_COMMIT, NULL);
 		}
 	}
 	if (rc && rc != -EBUSY && rc != -ENOTCONN)

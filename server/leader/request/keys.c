@@ -122,7 +122,7 @@ enum verdict keys_wait(struct cfs_shard *s, struct shard_op *op, uint64_t ino, u
 	op->wait_hash = name_hash;
 	op->wait_excl = exclusive;
 	s->st.waits++;
-	return request_park(op, WAIT_KEY, NULL);
+	return request_park(s, op, WAIT_KEY, NULL);
 }
 
 /* leaves the queue; the caller ends its wait */

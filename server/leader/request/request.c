@@ -138,11 +138,13 @@ int request_add_holder(struct shard_op *op, uint64_t session)
 
 /* ---- verdicts ---- */
 
-enum verdict request_park(struct shard_op *op, enum wait_reason reason, struct cfs_list *list)
+enum verdict request_park(struct cfs_shard *s, struct shard_op *op, enum wait_reason reason,
+			  struct cfs_list *list)
 {
 	CFS_ASSERT(op->wait == WAIT_NONE && reason != WAIT_NONE && !op->imposed);
 	CFS_ASSERT(reason != WAIT_RECALL || op->pending);
 	op->wait = reason;
+	s->waits_by_reason[reason]++;
 	if (list)
 		cfs_list_add_tail(list, &op->wait_link);
 	return VERDICT_WAIT;
@@ -157,7 +159,7 @@ static void arm_next_turn(struct cfs_shard *s)
 
 enum verdict request_yield(struct cfs_shard *s, struct shard_op *op)
 {
-	const enum verdict verdict = request_park(op, WAIT_TURN, &s->yielded);
+	const enum verdict verdict = request_park(s, op, WAIT_TURN, &s->yielded);
 
 	arm_next_turn(s);
 	return verdict;

@@ -35,20 +35,6 @@ enum stage {
 	STAGES
 };
 
-enum wait_reason {
-	WAIT_NONE, /* It runs, or is about to. */
-	WAIT_KEY,
-	WAIT_RECALL, /* for the answers of other sessions */
-	WAIT_RANGES, /* for the recall of a file's range leases */
-	WAIT_OPEN, /* for its turn among the OPENs of a file */
-	WAIT_LOCK, /* for a lock, or for the return of a lock lease */
-	WAIT_SHARD, /* for another shard */
-	WAIT_PAUSE, /* for the end of a cut */
-	WAIT_TURN, /* until other events have had their turn */
-	WAIT_BATCH, /* for space in a log entry */
-	WAIT_COMMIT,
-};
-
 /* The result of a stage, or of a part of one. */
 enum verdict {
 	VERDICT_NEXT, /* It is 0, so that ?: chains the parts of a stage. */
@@ -177,7 +163,8 @@ void request_drop_body(struct cfs_shard *s, struct shard_op *op);
 int request_add_holder(struct shard_op *op, uint64_t session);
 
 /* A stage ends with one of these four. @list may be NULL; otherwise the request joins its end. */
-enum verdict request_park(struct shard_op *op, enum wait_reason reason, struct cfs_list *list);
+enum verdict request_park(struct cfs_shard *s, struct shard_op *op, enum wait_reason reason,
+			  struct cfs_list *list);
 enum verdict request_yield(struct cfs_shard *s, struct shard_op *op);
 enum verdict request_fail(struct shard_op *op, uint32_t status);
 enum verdict request_answer(struct cfs_shard *s, struct shard_op *op, uint32_t status,

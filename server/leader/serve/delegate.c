@@ -180,7 +180,7 @@ enum verdict delegate_recall(struct cfs_shard *s, struct shard_op *op, uint64_t 
 
 	if (!l || revoke_spares_lease(op, l))
 		return VERDICT_NEXT;
-	return break_await(op, break_delegation(s, op, l));
+	return break_await(s, op, break_delegation(s, op, l));
 }
 
 enum verdict delegate_recall_footprint(struct cfs_shard *s, struct shard_op *op,

@@ -58,7 +58,7 @@ static enum verdict queue_up(struct cfs_shard *s, struct shard_op *op)
 	if (inoq_join(&s->lockqs, op, op->ino))
 		return VERDICT_RETRY;
 	s->st.lock_waiters++;
-	return request_park(op, WAIT_LOCK, NULL);
+	return request_park(s, op, WAIT_LOCK, NULL);
 }
 
 /* if another session has the lock lease of the inode, `op` waits until it has returned that, and holds no key */

@@ -200,7 +200,7 @@ enum verdict getattr_ask(struct cfs_shard *s, struct shard_op *op)
 	holder = foreign_holder(s, op->sess, op->ino);
 	if (holder && holder->id != state->asked && state->asks < SHARD_ASKS_MAX) {
 		*state = (struct getattr_state){ .asked = holder->id, .asks = state->asks + 1 };
-		return break_await(op, ask_send(s, op, holder, op->ino));
+		return break_await(s, op, ask_send(s, op, holder, op->ino));
 	}
 	return getattr_finish(s, op,
 			      holder && holder->id == state->asked && state->answer.known ?

@@ -341,7 +341,7 @@ enum verdict barrier_advance(struct shard_barrier *b)
 		return VERDICT_RETRY;
 	if (b->pass >= PASS_READY)
 		return VERDICT_NEXT;
-	return op->pending ? request_park(op, WAIT_RECALL, NULL) : request_yield(s, op);
+	return op->pending ? request_park(s, op, WAIT_RECALL, NULL) : request_yield(s, op);
 }
 
 /* ---- requests ---- */

@@ -125,5 +125,5 @@ enum verdict cut_delay_open(struct cfs_shard *s, struct shard_op *op)
 	inoq_leave(&s->openqs, op);
 	open_kick(s, op->ino);
 	op->open.recalled = op->open.recalled_own = false;
-	return request_park(op, WAIT_PAUSE, &s->paused);
+	return request_park(s, op, WAIT_PAUSE, &s->paused);
 }

@@ -13,6 +13,8 @@
 
 #include "selftests/lib/c/shard_world.h"
 
+#include <jansson.h>
+
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -545,30 +547,40 @@ static void test_hostile(void **state)
 	assert_int_equal(client_reply(t->a, tag, NULL), 0);
 }
 
+static json_int_t number(const json_t *object, const char *key)
+{
+	assert_true(json_is_integer(json_object_get(object, key)));
+	return json_integer_value(json_object_get(object, key));
+}
+
 static void test_json(void **state)
 {
 	struct shard_test *t = *state;
-	char buf[4096];
-	int n = cfs_shard_json(t->w->shard, 0, buf, sizeof(buf));
+	json_t *all = cfs_shard_json(t->w->shard, 0, SIZE_MAX), *page;
+	const json_t *sessions = json_object_get(all, "sessions"), *first = json_array_get(sessions, 0);
+	const size_t max_bytes = json_dumpb(all, NULL, 0, JSON_COMPACT) - 20;
 
-	assert_int_equal(n, strlen(buf));
-	assert_non_null(strstr(buf, "\"name\":\"a\""));
-	assert_non_null(strstr(buf, "\"name\":\"c\""));
-	assert_non_null(strstr(buf, "\"sessions_left_out\":0}"));
+	assert_int_equal(json_array_size(sessions), 3);
+	assert_string_equal(json_string_value(json_object_get(first, "name")), "a");
+	assert_int_equal(number(all, "sessions_left_out"), 0);
 	/* too small for all: whole sessions are left out, and counted */
-	n = cfs_shard_json(t->w->shard, 0, buf, (size_t)n - 20);
-	assert_true(n > 0);
-	assert_null(strstr(buf, "\"sessions_left_out\":0}"));
-	assert_int_equal(buf[n - 1], '}');
-	assert_int_equal(cfs_shard_json(t->w->shard, 0, buf, 100), -ENOSPC);
+	page = cfs_shard_json(t->w->shard, 0, max_bytes);
+	assert_int_equal(number(page, "sessions_left_out"), 1);
+	assert_in_range(json_dumpb(page, NULL, 0, JSON_COMPACT), 1, max_bytes);
+	json_decref(page);
 	/* a later page starts at its id, and does not count the earlier sessions as left out */
-	assert_true(cfs_shard_json(t->w->shard, 0, buf, sizeof(buf)) > 0);
-	n = atoi(strstr(buf, "[{\"id\":") + strlen("[{\"id\":"));
-	assert_true(cfs_shard_json(t->w->shard, (uint64_t)n + 1, buf, sizeof(buf)) > 0);
-	assert_null(strstr(buf, "\"name\":\"a\""));
-	assert_non_null(strstr(buf, "\"sessions\":[{"));
-	assert_non_null(strstr(buf, "\"name\":\"c\""));
-	assert_non_null(strstr(buf, "\"sessions_left_out\":0}"));
+	page = cfs_shard_json(t->w->shard, (uint64_t)number(first, "id") + 1, SIZE_MAX);
+	assert_true(json_equal(json_array_get(json_object_get(page, "sessions"), 0), json_array_get(sessions, 1)));
+	assert_int_equal(number(page, "sessions_left_out"), 0);
+	json_decref(page);
+	json_decref(all);
+
+	/* each logged request has waited for its commit once */
+	page = cfs_shard_waits_json(t->w->shard);
+	assert_int_equal(number(page, "commit"), shard_test_stat(t).batched_requests);
+	assert_in_range(number(page, "commit"), 3, 4);
+	assert_int_equal(number(page, "recall"), 0);
+	json_decref(page);
 }
 
 /*
