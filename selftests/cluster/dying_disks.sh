@@ -16,8 +16,8 @@
 . "$T_TOP/selftests/lib/nodes.sh"
 # shellcheck source=selftests/lib/disks.sh
 . "$T_TOP/selftests/lib/disks.sh"
-# shellcheck source=selftests/lib/faults/slow_disk.sh
-. "$T_TOP/selftests/lib/faults/slow_disk.sh"
+# shellcheck source=selftests/lib/failures/slow_disk.sh
+. "$T_TOP/selftests/lib/failures/slow_disk.sh"
 
 truncate -s 512M loop.img
 loop=$(losetup -f --show loop.img) || skip_all "needs a loop device"

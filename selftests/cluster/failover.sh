@@ -10,8 +10,8 @@
 . "$T_TOP/selftests/lib/cluster.sh"
 # shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/faults/load.sh
-. "$T_TOP/selftests/lib/faults/load.sh"
+# shellcheck source=selftests/lib/failures/load.sh
+. "$T_TOP/selftests/lib/failures/load.sh"
 
 SERVER_LINES="lease_ms = 4000"
 servers_begin

@@ -10,8 +10,8 @@
 . "$T_TOP/selftests/lib/cluster.sh"
 # shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/faults/load.sh
-. "$T_TOP/selftests/lib/faults/load.sh"
+# shellcheck source=selftests/lib/failures/load.sh
+. "$T_TOP/selftests/lib/failures/load.sh"
 
 # one at a time is away; the next when all are there again, or after a while also if they are not
 fault() { # SERVER KIND

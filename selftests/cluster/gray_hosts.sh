@@ -6,8 +6,8 @@
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/faults/gray.sh
-. "$T_TOP/selftests/lib/faults/gray.sh"
+# shellcheck source=selftests/lib/failures/gray.sh
+. "$T_TOP/selftests/lib/failures/gray.sh"
 # shellcheck source=selftests/lib/wall_clock.sh
 . "$T_TOP/selftests/lib/wall_clock.sh"
 

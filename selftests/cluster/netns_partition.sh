@@ -12,7 +12,7 @@
 . "$T_TOP/selftests/lib/servers.sh"
 # shellcheck source=selftests/lib/netns.sh
 . "$T_TOP/selftests/lib/netns.sh"
-# shellcheck source=selftests/lib/faults/load.sh
-. "$T_TOP/selftests/lib/faults/load.sh"
+# shellcheck source=selftests/lib/failures/load.sh
+. "$T_TOP/selftests/lib/failures/load.sh"
 
 netns_case partition peers

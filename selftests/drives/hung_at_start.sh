@@ -6,8 +6,8 @@
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/faults/gray.sh
-. "$T_TOP/selftests/lib/faults/gray.sh"
+# shellcheck source=selftests/lib/failures/gray.sh
+. "$T_TOP/selftests/lib/failures/gray.sh"
 
 has_logged() { grep -q "$1" claudefsd3.log; }
 thaw() { fsfreeze -u "$T_DIR/shelf" 2>/dev/null || :; }

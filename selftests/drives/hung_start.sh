@@ -18,8 +18,8 @@
 . "$T_TOP/selftests/lib/mistakes.sh"
 servers_begin
 CLUSTER_ADDR=127.0.0.1:9511
-# shellcheck source=selftests/lib/faults/slow_disk.sh
-. "$T_TOP/selftests/lib/faults/slow_disk.sh"
+# shellcheck source=selftests/lib/failures/slow_disk.sh
+. "$T_TOP/selftests/lib/failures/slow_disk.sh"
 cleanup slow_disk_unplug
 
 logs() { wait_for 30 grep -q "$1" claudefsd1.log; }

@@ -5,8 +5,8 @@
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/faults/gray.sh
-. "$T_TOP/selftests/lib/faults/gray.sh"
+# shellcheck source=selftests/lib/failures/gray.sh
+. "$T_TOP/selftests/lib/failures/gray.sh"
 
 ROUNDS=70
 delay_all() { for server in 1 2 3; do gray_disk $server "$1"; done; } # MS

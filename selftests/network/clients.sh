@@ -6,8 +6,8 @@
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/faults/gray.sh
-. "$T_TOP/selftests/lib/faults/gray.sh"
+# shellcheck source=selftests/lib/failures/gray.sh
+. "$T_TOP/selftests/lib/failures/gray.sh"
 
 command -v nft >/dev/null || skip_all "this needs nftables"
 unreachable() { echo "[12] client.s., among them .* cannot reach server .*$NETNS_NET.$1:9510"; } # SERVER

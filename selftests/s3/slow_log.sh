@@ -10,8 +10,8 @@
 . "$T_TOP/selftests/lib/s3.sh"
 # shellcheck source=selftests/lib/tier.sh
 . "$T_TOP/selftests/lib/tier.sh"
-# shellcheck source=selftests/lib/faults/slow_disk.sh
-. "$T_TOP/selftests/lib/faults/slow_disk.sh"
+# shellcheck source=selftests/lib/failures/slow_disk.sh
+. "$T_TOP/selftests/lib/failures/slow_disk.sh"
 
 cleanup slow_disk_unplug
 SERVERS_UUID=$(</proc/sys/kernel/random/uuid) SERVER_SIZE=256M slow_disk_format 0

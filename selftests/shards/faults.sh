@@ -19,8 +19,8 @@
 # shellcheck source=selftests/lib/netns.sh
 . "$T_TOP/selftests/lib/netns.sh"
 
-# shellcheck source=selftests/lib/faults/load.sh
-. "$T_TOP/selftests/lib/faults/load.sh"
+# shellcheck source=selftests/lib/failures/load.sh
+. "$T_TOP/selftests/lib/failures/load.sh"
 
 NETNS_SERVERS=(1 2 3 4 5)
 NODES_ADDR=$NETNS_NET.1:9510

@@ -14,7 +14,7 @@
 . "$T_TOP/selftests/lib/s3.sh"
 . "$T_TOP/selftests/lib/tier.sh"
 . "$T_TOP/selftests/lib/wall_clock.sh"
-. "$T_TOP/selftests/lib/faults/slow_disk.sh"
+. "$T_TOP/selftests/lib/failures/slow_disk.sh"
 wall_begin
 export T_TLS=1
 # Each further arena keeps 0 to 4 MiB of free memory at its end, which could feign or hide a leak.

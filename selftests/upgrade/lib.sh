@@ -12,8 +12,8 @@
 #                               clients see all of it and are coherent with each other
 # shellcheck source=scripts/release.sh
 . "$T_TOP/scripts/release.sh"
-# shellcheck source=selftests/lib/faults/load.sh
-. "$T_TOP/selftests/lib/faults/load.sh"
+# shellcheck source=selftests/lib/failures/load.sh
+. "$T_TOP/selftests/lib/failures/load.sh"
 declare -gA release_levels=([0.1a]=1 [0.1b]=1 [0.2]=2 [0.3]=3 [0.4]=4)
 release_name=${UPGRADE_FROM:-0.1a}
 RELEASE=${RELEASES[$release_name]:?no such release} release_level=${release_levels[$release_name]}

@@ -26,6 +26,8 @@ else
 	regression 802424
 	# This one has an encrypted bucket.
 	regression 1779
+	# Journals have shrunk some targets since their weights were taken, and another is removed.
+	search --start 20244035
 	# What finished moves have left on their sources does not expire the trash.
 	search --start 20014000
 	# A new weight is about to put every group on the node that ok-to-stop is asked about.

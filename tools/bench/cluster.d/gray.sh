@@ -4,8 +4,8 @@
 # shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 T_PROGS=$T_BIN/../selftests/progs
-# shellcheck source=selftests/lib/faults/gray.sh
-. "$T_TOP/selftests/lib/faults/gray.sh"
+# shellcheck source=selftests/lib/failures/gray.sh
+. "$T_TOP/selftests/lib/failures/gray.sh"
 
 WINDOW=15
 

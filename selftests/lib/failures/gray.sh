@@ -17,10 +17,10 @@
 . "$T_TOP/selftests/lib/servers.sh"
 # shellcheck source=selftests/lib/netns.sh
 . "$T_TOP/selftests/lib/netns.sh"
-# shellcheck source=selftests/lib/faults/slow_disk.sh
-. "$T_TOP/selftests/lib/faults/slow_disk.sh"
-# shellcheck source=selftests/lib/faults/load.sh
-. "$T_TOP/selftests/lib/faults/load.sh"
+# shellcheck source=selftests/lib/failures/slow_disk.sh
+. "$T_TOP/selftests/lib/failures/slow_disk.sh"
+# shellcheck source=selftests/lib/failures/load.sh
+. "$T_TOP/selftests/lib/failures/load.sh"
 
 # shellcheck disable=SC2034 # for the cases
 GRAY_HANG=1G
