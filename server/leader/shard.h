@@ -160,12 +160,9 @@ struct cfs_shard_stat {
 };
 void cfs_shard_stat(struct cfs_shard *s, struct cfs_shard_stat *ret);
 
-/* How often requests have waited, by reason. The caller owns the object; NULL without memory. */
+/* These return a new object, or NULL without memory. The first counts the waits by reason. */
 struct json_t *cfs_shard_waits_json(const struct cfs_shard *s);
-/*
- * The counters, and as many sessions from @first_id on as fit @max_bytes of compact JSON. The caller
- * owns the object; NULL without memory.
- */
+/* The counters, and as many sessions from @first_id on as fit @max_bytes of compact JSON. */
 struct json_t *cfs_shard_json(struct cfs_shard *s, uint64_t first_id, size_t max_bytes);
 
 /* Whether it leads, and has loaded the sessions of the state. */

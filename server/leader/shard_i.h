@@ -180,7 +180,6 @@ struct shard_space {
 	bool remote;		/* other servers have targets, so space_free lags */
 };
 
-/* Why a request waits. */
 enum wait_reason {
 	WAIT_NONE, /* It runs, or is about to. */
 	WAIT_KEY,

@@ -112,7 +112,6 @@ static json_t *counters_json(struct cfs_shard *s)
 		COUNT(lock_waiters), "requests_in_progress", (json_int_t)s->op_pool.used,
 		"n_sessions", (json_int_t)st.sessions, "sessions", "sessions_left_out",
 		(json_int_t)st.sessions);
-#undef COUNT
 }
 
 struct json_t *cfs_shard_json(struct cfs_shard *s, uint64_t first_id, size_t max_bytes)
