@@ -14,5 +14,5 @@ $(SIM) $(FLEET): private LDFLAGS_ALL += $(addprefix -Xlinker --wrap=,$(RAFT_CHEC
 $(FLEET): $(call obj,$(SRC_fleet)) $(LIB_test) $(LIB_server) $(LIB_user)
 	$(call say,LD,$@)
 	$(call link,-Xlinker --wrap=cfs_store_write -Xlinker --wrap=cfs_shard_msg \
-		-Xlinker --wrap=cfs_meta_room -Xlinker --wrap=fallocate64 \
+		-Xlinker --wrap=cfs_meta_room -Xlinker --wrap=fallocate64 -Xlinker --wrap=statvfs64 \
 		-Xlinker --wrap=cfs_shard_propose)

@@ -76,6 +76,9 @@ static uint64_t some_source(void)
 
 	if (v->n_snapshots && pick(2))
 		s = v->snapshots[v->n_snapshots - 1 - pick(cfs_min(v->n_snapshots, 4u))];
+	/* A clone's own snapshot may have taken the slot, and the model does not follow those. */
+	if (s && s->deleted && v->features & USE_CLONES)
+		s = NULL;
 	for (unsigned tries = 4; s && s->slot && tries; tries--) {
 		const struct frozen_node *node = &s->tree.nodes[pick(s->tree.n)];
 

@@ -8,8 +8,10 @@
 #include "server/recovery/owners.h"
 
 #include <fcntl.h>
+#include <sys/statvfs.h>
 
 #define TICK_NS (50 * MS)
+#define OTHER_FILES_BYTES (1ULL << 40)
 
 /* When each fault ends; 0: there is none. A node's own outage ends at its `back_ns`. */
 static struct {
@@ -24,6 +26,8 @@ bool __real_cfs_meta_room(struct cfs_meta *meta);
 bool __wrap_cfs_meta_room(struct cfs_meta *meta);
 int __real_fallocate64(int fd, int mode, off_t offset, off_t len);
 int __wrap_fallocate64(int fd, int mode, off_t offset, off_t len);
+int __real_statvfs64(const char *path, struct statvfs *ret_fs);
+int __wrap_statvfs64(const char *path, struct statvfs *ret_fs);
 
 bool __wrap_cfs_meta_room(struct cfs_meta *meta)
 {
@@ -45,6 +49,16 @@ int __wrap_fallocate64(int fd, int mode, off_t offset, off_t len)
 	return world->shape.search && mode == FALLOC_FL_KEEP_SIZE ?
 		       0 :
 		       __real_fallocate64(fd, mode, offset, len);
+}
+
+/* It is other files that fill a state directory, whatever the real file system holds. */
+int __wrap_statvfs64(const char *path, struct statvfs *ret_fs)
+{
+	const int rc = __real_statvfs64(path, ret_fs);
+
+	if (!rc && world->shape.search)
+		ret_fs->f_blocks += OTHER_FILES_BYTES / ret_fs->f_frsize;
+	return rc;
 }
 // NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
 
