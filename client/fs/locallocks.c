@@ -6,6 +6,9 @@
  * there to HELD if the lease came with the lock, then by way of RETURNING back. Only in SERVER and HELD is anything decided; whoever comes
  * in between waits for the one who changes it.
  *
+ * A lease may be shared, and then allows only read locks. And a file that has returned an idle lease keeps its table while nothing changes it.
+ * Both pass through RETURNING again on their way to the whole lease (convert()).
+ *
  * Deadlocks. The server finds circles among locks and waits that it knows. So an owner who has POSIX locks there must not wait here: the
  * lease of the file for which he waits goes back first, also when he gets such a lock only later (told_add()). Circles among those who
  * wait here are found here.
@@ -30,7 +33,7 @@
 #define FILES_MAX 65536u /* more are the server's */
 #define IDLE_MS \
 	5000u /* without a lock, then the lease goes back: when we die others wait for its end */
-#define IDLE_BATCH (CFS_LOCK_TELL_MAX / 2) /* each file needs a RETURN, and may have a lock */
+#define IDLE_BATCH (CFS_LOCK_TELL_MAX / 2) /* files; each needs a RETURN, and its locks */
 #define QUIET_MIN_MS 1000u /* after a recall or refusal no lease is asked for, doubled each time */
 #define QUIET_MAX_MS 16000u
 #define LOOK_MS 20u /* how often a waiting thread looks whether it may give up */
@@ -48,10 +51,13 @@ struct cfs_lockfile {
 	uint64_t gen; /* HELD: of the session */
 	uint32_t losses; /* ASKING: cfs_mds.lock_losses at that time */
 	bool reused; /* HELD: a lock has changed since the one that came with the lease */
+	bool shared, converts; /* as the server has said of the last lease */
+	bool revoked; /* since it last became RETURNING */
 	uint64_t held_ns, used_ns;
 	uint64_t quiet_ns; /* until then no lease is asked for */
 	uint32_t quiet_ms;
-	struct cfs_locktab tab; /* RETURNING: read without the lock by who returns it */
+	struct cfs_locktab
+		tab; /* RETURNING: read without the lock by who returns it. SERVER: empty, or as it was told */
 };
 
 /* this owner may have POSIX locks on the file at the server */
@@ -425,6 +431,60 @@ static void give_back(struct cfs_locallocks *l, struct cfs_lockfile *f)
 	returned(l, f, rc);
 }
 
+/* HELD and shared, or SERVER with its table -> HELD with the whole lease, or SERVER. The lock is held, but not in between */
+static void convert(struct cfs_locallocks *l, struct cfs_lockfile *f)
+{
+	struct cfs_lock_req req = { .ino = cfs_cpu_to_le64(f->ino),
+				    .kind = CFS_LOCK_CONVERT,
+				    .flags = CFS_LF_LEASE };
+	struct cfs_thread *t = cfs_thread_self(l->c);
+	struct iovec iov = { &req, sizeof(req) };
+	struct cfs_lock_rep rep;
+	struct cfs_call call = { .opcode = CFS_OP_LOCK,
+				 .mutating = true,
+				 .body = &iov,
+				 .n_body = 1,
+				 .rep = &rep,
+				 .rep_max = sizeof(rep),
+				 .timeout_ms = UINT32_MAX };
+	const bool had_lease = f->who == HELD;
+	void *request = t->req;
+	bool converted;
+
+	f->revoked = false;
+	set_who(l, f, RETURNING);
+	pthread_mutex_unlock(&l->lock);
+	t->req = NULL; /* its outcome must be known */
+	converted = !cfs_call(l->c, &call) && call.rep_len == sizeof(rep);
+	t->req = request;
+	pthread_mutex_lock(&l->lock);
+	if (f->revoked || f->gen != session_gen(l->c, f) || (!converted && !had_lease)) {
+		be_quiet(f);
+		end_lease(l, f);
+		return;
+	}
+	f->shared = !converted;
+	f->used_ns = cfs_boot_ns();
+	set_who(l, f, HELD);
+	if (!converted)
+		give_back(l, f);
+}
+
+/* Before a request about a file that is SERVER or HELD. True: the lock was dropped, look again */
+static bool widen_lease(struct cfs_locallocks *l, struct cfs_lockfile *f,
+			const struct cfs_held_lock *want)
+{
+	if (f->who == HELD ? !f->shared || want->kind != CFS_LOCK_WRITE : !f->tab.n)
+		return false;
+	if (f->who == SERVER && (want->kind == CFS_LOCK_UNLOCK || f->gen != session_gen(l->c, f) ||
+				 !cfs_client_live(l->c, f->ino))) {
+		cfs_locktab_free(&f->tab);
+		return false;
+	}
+	convert(l, f);
+	return true;
+}
+
 /* ---- deciding ------------------------------------------------------------------------------------- */
 static bool enabled(struct cfs_client *c)
 {
@@ -494,6 +554,8 @@ static int try_here(struct cfs_locallocks *l, struct cfs_lockfile *f,
 
 	for (;;) {
 		rc = await_decider(l, f, want->kind != CFS_LOCK_UNLOCK);
+		if (!rc && widen_lease(l, f, want))
+			continue;
 		*ret_here = rc || f->who == HELD;
 		if (!*ret_here || rc)
 			return rc;
@@ -545,7 +607,7 @@ bool cfs_locallocks_begin(struct cfs_client *c, struct cfs_lock_req *body,
 		f->refs--;
 	} else {
 		f->asked += !asks;
-		body->flags = asks ? CFS_LF_LEASE : 0;
+		body->flags = asks ? CFS_LF_LEASE | CFS_LF_SHARED : 0;
 		if (want.kind != CFS_LOCK_UNLOCK && want.space == CFS_LOCK_POSIX)
 			told_add(l, want.owner, f->ino);
 		*ret_f = f;
@@ -567,6 +629,8 @@ static void asked(struct cfs_locallocks *l, struct cfs_lockfile *f,
 	    f->losses == lock_losses(l->c, f)) {
 		f->gen = call->session_gen;
 		f->reused = false;
+		f->shared = cfs_le32_to_cpu(rep.flags) & CFS_LR_SHARED;
+		f->converts = cfs_le32_to_cpu(rep.flags) & CFS_LR_CONVERTS;
 		f->held_ns = f->used_ns = cfs_boot_ns();
 		CFS_ASSERT(!f->tab.n &&
 			   !cfs_locktab_set(&f->tab, lock)); /* claim() has made room */
@@ -603,6 +667,7 @@ static void return_unseen(struct cfs_locallocks *l, struct cfs_lockfile *f)
 {
 	struct cfs_lock_req item = return_of(f->ino);
 
+	cfs_locktab_free(&f->tab);
 	set_who(l, f, RETURNING);
 	pthread_mutex_unlock(&l->lock);
 	send_list(l->c, &item, 1);
@@ -667,7 +732,9 @@ bool cfs_locallocks_test(struct cfs_client *c, struct cfs_lock_req *body, int *r
 	f = file_find(l, cfs_le64_to_cpu(body->ino));
 	if (f) {
 		f->refs++;
-		*ret_rc = await_decider(l, f, true);
+		do
+			*ret_rc = await_decider(l, f, true);
+		while (!*ret_rc && widen_lease(l, f, &want));
 		here = *ret_rc || f->who == HELD;
 		if (here && !*ret_rc) {
 			other = cfs_locktab_conflict(&f->tab, &want);
@@ -829,14 +896,27 @@ void cfs_locallocks_recall(struct cfs_client *c, uint64_t ino)
 	pthread_mutex_unlock(&l->lock);
 }
 
-/*
- * A single lock that is merely held gains nothing from its lease. Once the leader knows that lock,
- * only a conflicting request can take it during an outage.
- */
+/* Once the leader knows the locks, only a conflicting request can take them during an outage. */
 static bool is_idle(const struct cfs_lockfile *f, uint64_t now_ns)
 {
-	return f->who == HELD && !f->refs && f->tab.n <= (f->reused ? 0 : 1) &&
-	       now_ns >= f->used_ns + ms_ns(IDLE_MS);
+	return f->who == HELD && !f->refs && now_ns >= f->used_ns + ms_ns(IDLE_MS);
+}
+
+/* A program that holds one lock while it takes and releases others could otherwise never get the lease again. */
+static void returned_idle(struct cfs_locallocks *l, struct cfs_lockfile *f, int rc)
+{
+	struct cfs_locktab kept = f->tab;
+
+	if (rc || !f->converts || !f->reused || f->revoked || f->gen != session_gen(l->c, f)) {
+		returned(l, f, rc);
+		return;
+	}
+	for (unsigned i = 0; i < kept.n; i++)
+		if (kept.v[i].space == CFS_LOCK_POSIX)
+			told_add(l, kept.v[i].owner, f->ino);
+	f->tab = (struct cfs_locktab){ .n = 0 };
+	end_lease(l, f);
+	f->tab = kept;
 }
 
 /* leases that nobody needed for a while, as many as go into one request; false: there are no more */
@@ -845,32 +925,37 @@ static bool return_idle(struct cfs_locallocks *l, uint32_t shard, uint64_t now_n
 	struct cfs_lockfile *f, *files[IDLE_BATCH];
 	struct cfs_lock_req items[CFS_LOCK_TELL_MAX];
 	unsigned n = 0, n_items = 0;
+	bool more = false;
 	int rc;
 
 	pthread_mutex_lock(&l->lock);
 	cfs_htable_for_each(f, &l->files, node) {
 		if (cfs_shard_of(f->ino) != shard || !is_idle(f, now_ns))
 			continue;
+		more = n == IDLE_BATCH || n_items + f->tab.n >= CFS_LOCK_TELL_MAX;
+		if (more && n)
+			break;
 		f->refs++;
 		f->who = RETURNING;
-		if (f->tab.n) {
-			items[n_items] = cfs_held_lock_req(f->ino, &f->tab.v[0]);
+		f->revoked = false;
+		files[n++] = f;
+		if (more) /* it needs several requests by itself */
+			break;
+		for (unsigned i = 0; i < f->tab.n; i++) {
+			items[n_items] = cfs_held_lock_req(f->ino, &f->tab.v[i]);
 			items[n_items++].flags = CFS_LF_TELL;
 		}
 		items[n_items++] = return_of(f->ino);
-		files[n++] = f;
-		if (n == IDLE_BATCH)
-			break;
 	}
 	pthread_mutex_unlock(&l->lock);
-	rc = n ? send_list(l->c, items, n_items) : 0;
+	rc = n_items ? send_list(l->c, items, n_items) : n ? tell(l->c, files[0]) : 0;
 	pthread_mutex_lock(&l->lock);
 	for (unsigned i = 0; i < n; i++) {
 		files[i]->refs--;
-		returned(l, files[i], rc);
+		returned_idle(l, files[i], rc);
 	}
 	pthread_mutex_unlock(&l->lock);
-	return n == IDLE_BATCH;
+	return more;
 }
 
 void cfs_locallocks_idle(struct cfs_client *c, uint32_t shard)
@@ -883,7 +968,8 @@ void cfs_locallocks_idle(struct cfs_client *c, uint32_t shard)
 		;
 	pthread_mutex_lock(&l->lock);
 	cfs_htable_for_each(f, &l->files, node)
-		if (f->who == SERVER && !f->refs && now_ns >= f->quiet_ns + ms_ns(f->quiet_ms))
+		if (f->who == SERVER && !f->refs && (!f->tab.n || f->gen != session_gen(c, f)) &&
+		    now_ns >= f->quiet_ns + ms_ns(f->quiet_ms))
 			file_free(l, f);
 	pthread_mutex_unlock(&l->lock);
 }
@@ -911,7 +997,9 @@ void cfs_locallocks_revoked(struct cfs_client *c, uint64_t ino)
 	/* This needs the lock, like the record of a grant that is made here. */
 	cfs_lockstate_revoke(c, ino);
 	f = file_find(l, ino);
-	if (f && f->who == HELD) {
+	if (f)
+		f->revoked = true;
+	if (f && (f->who == HELD || (f->who == SERVER && f->tab.n))) {
 		be_quiet(f);
 		end_lease(l, f);
 	}

@@ -747,11 +747,19 @@ _Static_assert(sizeof(struct cfs_lock_req) == 40, "cfs_lock_req");
 #define CFS_LOCK_RETURN	4u	/* as kind, with CFS_LF_TELL: the session's lock lease of ino ends */
 #define CFS_LF_LEASE	1u	/* grant the lock lease of the file with the lock, if nobody has another one there */
 #define CFS_LF_TELL	2u	/* of each item of a list */
+#define CFS_LF_SHARED	4u	/* with CFS_LF_LEASE and a read lock: a lease for read locks will do. Ignored below format level 5 */
+/*
+ * As kind, with CFS_LF_LEASE, if a reply has had CFS_LR_CONVERTS: unless another session has a lock on the file, the whole lease
+ * replaces the session's shared lease and its locks there. Without a cfs_lock_rep in the reply, nothing has changed.
+ */
+#define CFS_LOCK_CONVERT 5u
 #define CFS_LOCK_TELL_MAX 1024u
 struct cfs_lock_rep {
 	cfs_le32 leased;	/* 1: it was granted, and the session keeps this lock itself */
-	cfs_le32 pad;
+	cfs_le32 flags;		/* CFS_LR_* */
 };
+#define CFS_LR_SHARED	1u	/* it is only for read locks, and other sessions may get such locks beside it */
+#define CFS_LR_CONVERTS	2u
 /* GETLK: cfs_lock_req; reply: cfs_lock_req with the conflicting lock, kind UNLOCK if there is none */
 
 struct cfs_release_req {	/* followed by n le64 inode numbers; reply: header */

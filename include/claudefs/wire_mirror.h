@@ -140,6 +140,11 @@ struct cfs_damage_rep {
  */
 
 /*
+ * CFS_QUERY_MIRROR_WRITER replies with the le64 session and the name of a client that may have
+ * unstored writes in the volume and no lease for them, or with nothing. Older leaders answer EINVAL.
+ */
+
+/*
  * CFS_QUERY_MIRROR_PATH names the inode `source`, or else `ino`, of one of its snapshots. The reply
  * is a cfs_rows_rep without rows. If its cursor is 0, the absolute path follows, or nothing if
  * there is none.
@@ -148,9 +153,9 @@ struct cfs_damage_rep {
 /* ---- changes: CFS_CONTROL_MIRROR with these verbs. EINVAL: not in this role or state ---- */
 
 /*
- * The field `move` of a move's ADD of side 0 and of its FREEZE; older leaders ignore it. ETXTBSY: a
- * passthrough writer has a file open. ENOLCK: a client has lost its lease before it stored its
- * writes.
+ * The field `move` of a move's ADD of side 0, and of the FREEZE of a move or a planned promotion;
+ * older leaders ignore it. ETXTBSY: a passthrough writer has a file open. ENOLCK: a client has lost
+ * its lease before it stored its writes.
  */
 #define CFS_MIRROR_LOSSLESS 1u
 #define CFS_MIRROR_MOVE_COPY 2u /* that of a move's ADD of side 1 */

@@ -179,9 +179,10 @@ enum cfs_volume_action {
 	CFS_QUERY_TRASH_TREE = 20, /* for these two see wire_trash.h */
 	CFS_QUERY_TRASH_LOSS,
 	CFS_QUERY_SETTINGS = 16, /* of directories */
-	CFS_QUERY_MIRROR_STATUS = 24, /* for these three see wire_mirror.h */
+	CFS_QUERY_MIRROR_STATUS = 24, /* for these four see wire_mirror.h */
 	CFS_QUERY_MIRROR_DAMAGE,
 	CFS_QUERY_MIRROR_RANGES,
+	CFS_QUERY_MIRROR_WRITER,
 	CFS_QUERY_ROLLBACK = 28, /* wire_rollback.h */
 
 	/* CONTROL; reply: cfs_control_rep. These need CFS_VOLUME_ADMIN: */

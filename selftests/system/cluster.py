@@ -123,11 +123,6 @@ class Cluster:
         start = re.search(r"^[\[{]", output, re.MULTILINE)  # warnings may come first
         return json.JSONDecoder().raw_decode(output, start.start() if start else 0)[0]
 
-    def leaderships(self) -> int:
-        """Grows whenever a shard gets a leader."""
-        logs = [server.service.log for server in self.servers]
-        return sum(log.read_bytes().count(b": leads with epoch") for log in logs if log.exists())
-
 
 class Bucket(Host):
     def __init__(self, machine: Machine, directory: Path) -> None:

@@ -6,10 +6,6 @@ An entry for a whole event has the name of that event. Remove an entry together 
 from traits import Trait
 
 EXCLUSIONS: dict[str, tuple[Trait, ...]] = {
-    # A new leader does not know the dirty files of a client that is away.
-    "failover-of-dirty-files": (Trait.CLIENT_AWAY, Trait.FAILOVER),
-    # A silent client can lose a shared lock to another shared lock.
-    "revoked-shared-lock": (Trait.CLIENT_AWAY, Trait.SHARED_LOCKS),
     # A gateway grants a reclaim although a mount has held the lock meanwhile.
     "reclaimed-lock": (Trait.GATEWAY_RESTART, Trait.GATEWAY_LOCKS),
     # A gateway that starts before the servers runs without its export.

@@ -4,7 +4,6 @@ import asyncio
 import collections
 import contextlib
 import itertools
-import math
 import random
 import time
 from collections.abc import AsyncIterator, Coroutine, Iterable, Iterator
@@ -162,24 +161,19 @@ class World:
         self.running.append(name)
         for machine in machines:
             machine.is_claimed = True
-        leaderships, begin = self.cluster.leaderships(), time.monotonic()
         try:
             yield
         finally:
             for machine in machines:
                 machine.is_claimed = False
             self.running.remove(name)
-            self.spawn(self.settle(traits, leaderships, begin), f"the return after {name}")
+            self.spawn(self.settle(traits), f"the return after {name}")
 
-    async def settle(self, traits: list[Trait], leaderships: int, begin: float) -> None:
+    async def settle(self, traits: list[Trait]) -> None:
         """The traits of an event last until the clients have returned."""
         await asyncio.sleep(RETURN_S if {Trait.CLIENT_AWAY, Trait.FAILOVER} & set(traits) else 0)
         for trait in traits:
             self.traits.remove(trait)
-        has_failed_over = self.cluster.leaderships() != leaderships
-        if Trait.CLIENT_AWAY in traits and has_failed_over and not self.plan.admits([*traits, Trait.FAILOVER]):
-            away = {p.client for p in self.periods if p.kind == Kind.AWAY and p.overlaps(begin, math.inf)}
-            self.periods += [Period(Kind.LOSS, "unplanned failover", begin, time.monotonic(), name) for name in away]
 
     async def inspect(self, view: View, directory: Path, *as_of: float) -> None:
         """Records the reading of every file."""

@@ -30,7 +30,15 @@ static struct shard_sess *msg_session(struct cfs_shard *s, struct shard_conn *c,
  */
 static bool must_reclaim(const struct shard_conn *c)
 {
-	return c->resumes && c->sess && !c->sess->reclaimed;
+	return c->sess && !c->sess->reclaimed && (c->resumes || c->sess->n_inherited);
+}
+
+/* With all marks known, nothing that is absent can contradict a read. The stages check the inode. */
+static bool may_read_in_grace(const struct cfs_shard *s, const struct shard_conn *c,
+			      uint16_t opcode)
+{
+	return cfs_op_of(opcode)->kind == CFS_OP_KIND_READ && cfs_op_of(opcode)->in_views &&
+	       c->sess->reclaimed && s->n_absent == s->n_absent_marked;
 }
 
 /* Why the shard or the session cannot take the request now, or 0. */
@@ -44,7 +52,8 @@ static uint32_t find_refusal(struct cfs_shard *s, struct shard_conn *c, const st
 		return CFS_E_GRACE;
 	if (opcode != CFS_OP_SESSION_OPEN && !msg_session(s, c, msg))
 		return CFS_E_BADSESSION;
-	if (!cfs_op_of(opcode)->in_grace && (s->grace || must_reclaim(c)))
+	if (!cfs_op_of(opcode)->in_grace &&
+	    (must_reclaim(c) || (s->grace && !may_read_in_grace(s, c, opcode))))
 		return CFS_E_GRACE;
 	if (opcode == CFS_OP_MKNODE && share_delays_open(s, c->sess))
 		return CFS_E_GRACE;
@@ -102,7 +111,7 @@ static void route_request(struct cfs_shard *s, struct shard_conn *c, struct cfs_
 		shard_reply_hdr(s, c, &msg->hdr, denial, NULL, 0);
 	else if (route->serve)
 		route->serve(s, c, msg);
-	else if (cfs_op_of(opcode)->kind == CFS_OP_KIND_READ)
+	else if (opcode < CFS_LOG_FENCE && route->stages)
 		start_read(s, c, msg, route);
 	else
 		shard_reply_hdr(s, c, &msg->hdr, CFS_E_PROTO, NULL, 0);

@@ -20,7 +20,8 @@ static const struct stage_rule {
 	uint32_t successors; /* LOG also stands for a failure */
 } rules[STAGES] = {
 	[STAGE_NEW] =       { begin,              STAGE_NEW,       WITHOUT_KEYS,
-			      IN(FORGET) | IN(PLAN) | IN(LOCK) | IN(LOG) | IN(READ) | IN(OPEN) },
+			      IN(FORGET) | IN(PLAN) | IN(LOCK) | IN(LOG) | IN(READ) | IN(OPEN) |
+			      IN(DELEGATE) | IN(RANGE) },
 	/* Recalls the leases in a deleted snapshot, before a step frees its slot. */
 	[STAGE_FORGET] =    { mutation_forget,    STAGE_FORGET,    WITHOUT_KEYS, IN(LOG) },
 	/* Checks the free space, computes the footprint, and consults other shards. */
@@ -54,6 +55,9 @@ static const struct stage_rule {
 	[STAGE_TEST_LOCK] = { getlk_try,          STAGE_TEST_LOCK, WITHOUT_KEYS, 0 },
 	/* Waits for its turn on a file, and recalls the leases that are in the way. */
 	[STAGE_OPEN] =      { open_try,           STAGE_OPEN,      WITHOUT_KEYS, 0 },
+	/* These two wait only for their dirty marks. */
+	[STAGE_DELEGATE] =  { delegate_try,       STAGE_DELEGATE,  WITHOUT_KEYS, 0 },
+	[STAGE_RANGE] =     { range_try,          STAGE_RANGE,     WITHOUT_KEYS, 0 },
 };
 /* clang-format on */
 
@@ -204,6 +208,7 @@ void pipeline_run(struct cfs_shard *s)
 	for (;;) {
 		run_urgent(s);
 		revoke_due(s);
+		run_urgent(s);
 		if (cfs_list_empty(&s->run))
 			break;
 		resume_first(s, &s->run);

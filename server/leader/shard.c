@@ -47,6 +47,7 @@ static void tick(struct cfs_timer *timer)
 	cfs_leases_sweep(&s->leases, s->now_ns);
 	if (s->ready) {
 		sess_sweep(s);
+		marks_sweep(s);
 		dead_sweep(s);
 		jobs_tick(s);
 		peer_tick(s);
@@ -141,6 +142,8 @@ void cfs_shard_lost_leadership(struct cfs_shard *s)
 	peer_stop(s);
 	cancel_all(s);
 	pipeline_run(s);
+	s->marks.applied = s->marks.logged;
+	CFS_ASSERT(!s->marks.table.n && !s->n_absent_marked);
 	CFS_ASSERT(!s->op_pool.used && !s->keys.n && !s->brks.n && !s->openqs.n && !s->lockqs.n);
 }
 
@@ -341,6 +344,7 @@ int cfs_shard_create(const struct cfs_shard_params *p, struct cfs_shard **ret_sh
 	cfs_slab_init(&s->op_pool, sizeof(struct shard_op));
 	cfs_slab_init(&s->key_pool, sizeof(struct shard_key));
 	cfs_list_init(&s->leases.storms);
+	marks_init(s);
 	s->batch_len = sizeof(struct cfs_log_hdr);
 	s->batch_buf = malloc(CFS_LOG_ENTRY_MAX);
 	s->in = aligned_alloc(8, CFS_BODY_MAX);
@@ -372,6 +376,7 @@ void cfs_shard_destroy(struct cfs_shard *s)
 				     cfs_list_first(&s->conn_list, struct shard_conn, link)->conn);
 	if (s->leases.objs.buckets)
 		cfs_leases_free(&s->leases);
+	marks_free(s);
 	quota_free(s);
 	jobs_free(s);
 	cfs_htable_free(&s->conns);

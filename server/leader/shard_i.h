@@ -11,6 +11,7 @@
 #include "server/leader/budget.h"
 #include "server/leader/lease.h"
 #include "server/meta/level.h"
+#include "server/meta/marks.h"
 #include "server/meta/standing.h"
 #include "server/meta/ops.h"
 #include "server/leader/shard.h"
@@ -119,6 +120,8 @@ struct shard_sess {
 	struct cfs_list conns, ops;
 	struct cfs_list brks;	/* brk.sess_link: recalls and questions it has not answered */
 	struct cfs_list ranges;	/* lease/range.c */
+	struct cfs_list marks;	/* lease/marks.c */
+	int64_t n_inherited;	/* of them */
 	struct shard_conn *cb;	/* its CALLBACK connection, or NULL */
 	struct shard_brk *brk;	/* being built for it (lease/break.c), else NULL */
 	uint32_t data_breaks;	/* of brks: those that make it flush */
@@ -143,6 +146,7 @@ struct shard_sess {
 	bool reclaimed;
 	bool follows_moves;	/* see cfs_shard_has_legacy_writer() */
 	bool leases_known;	/* it did not miss this leader's grace period */
+	bool marks_complete;	/* CFS_MARK_COMPLETE */
 	bool lock_refused;	/* since its last heartbeat: somebody was, because of one of its locks */
 	bool evicting;		/* by the administrator: its heartbeats are not answered */
 	bool fencing;		/* the entry that closes it is on its way: nothing is renewed any more */
@@ -180,6 +184,20 @@ struct shard_space {
 	bool remote;		/* other servers have targets, so space_free lags */
 };
 
+/* lease/marks.c */
+struct shard_marks {
+	struct cfs_htable table;
+	struct cfs_slab pool;
+	struct cfs_list by_age;
+	struct cfs_list waiters; /* op.wait_link */
+	uint64_t logged, applied; /* so many CFS_LOG_MARKS */
+	uint64_t withdrawn; /* the last of them from marks_withdraw() */
+	uint64_t n_new; /* since the last sweep */
+	int64_t n_inherited;
+	uint32_t n_changes; /* 0 between events */
+	struct cfs_mark_change changes[CFS_MARK_CHANGES_MAX];
+};
+
 enum wait_reason {
 	WAIT_NONE, /* It runs, or is about to. */
 	WAIT_KEY,
@@ -190,6 +208,7 @@ enum wait_reason {
 	WAIT_SHARD, /* for another shard */
 	WAIT_PAUSE, /* for the end of a cut */
 	WAIT_TURN, /* until other events have had their turn */
+	WAIT_MARK, /* until its dirty mark is durable */
 	WAIT_BATCH, /* for space in a log entry */
 	WAIT_COMMIT,
 };
@@ -204,6 +223,7 @@ struct cfs_shard {
 	uint64_t epoch, prior_epoch;
 	uint64_t grace_end_ns, grace_limit_ns;
 	uint64_t n_absent;	/* sessions that are not `reclaimed` */
+	uint64_t n_absent_marked;	/* those of them with `marks_complete` */
 	uint64_t n_returned;	/* those that have become it since the last tick */
 	uint64_t request_ns;	/* of a client's last read or logged change; 0: none */
 	uint64_t evicted_writer_ns[SHARD_EVICTION_BUCKETS];	/* the last such time, by a hash of the volume; 0: never */
@@ -217,6 +237,7 @@ struct cfs_shard {
 	struct cfs_slab op_pool, key_pool;
 	uint32_t data_breaks; /* of all sessions */
 	struct cfs_leases leases;
+	struct shard_marks marks;
 	uint64_t share, share_until_ns, shedding;	/* lease/share.c; the last is of all sessions */
 	struct cfs_htable range_files;	/* these three: lease/range.c */
 	struct cfs_list range_list;

@@ -18,7 +18,8 @@ enum cfs_level {
 	CFS_LEVEL_2, /* log 9, state 10 */
 	CFS_LEVEL_3, /* log 10, state 11 */
 	CFS_LEVEL_4, /* log 11, state 12 */
-	CFS_LEVEL_MAX = CFS_LEVEL_4,
+	CFS_LEVEL_5, /* log 12, state 13 */
+	CFS_LEVEL_MAX = CFS_LEVEL_5,
 };
 
 static inline uint16_t cfs_level_log_version(enum cfs_level level)

@@ -55,10 +55,10 @@ int cfs_meta_checkpoint(struct cfs_meta *m, int fd);
  * Version 7 adds CFS_LOG_LINK, and records the directories of hard links. Version 8 adds CFS_LOG_TIER.
  * The first entry of version 9 raises the format level (level.h); later ones of version 8 count as version 9.
  * From then on, CFS_LOG_NOOP records the time that has passed since the entry before (history.h), and there are
- * CONTROL and the records of volume/volume.h. Versions 10 and 11 are levels 3 and 4 in the same way.
+ * CONTROL and the records of volume/volume.h. Versions 10 to 12 are levels 3 to 5 in the same way.
  */
 #define CFS_LOG_MAGIC	0x474f4c43u	/* "CLOG" */
-#define CFS_LOG_VERSION	11u
+#define CFS_LOG_VERSION	12u
 #define CFS_LOG_VERSION_SPACE 4u
 #define CFS_LOG_VERSION_IMMUTABLE 5u
 #define CFS_LOG_VERSION_OBJECTS 6u
@@ -68,6 +68,7 @@ int cfs_meta_checkpoint(struct cfs_meta *m, int fd);
 #define CFS_LOG_VERSION_LEVEL_2 9u
 #define CFS_LOG_VERSION_LEVEL_3 10u
 #define CFS_LOG_VERSION_LEVEL_4 11u
+#define CFS_LOG_VERSION_LEVEL_5 12u
 #define CFS_LOG_BATCH_MAX 256u		/* requests in one entry */
 #define CFS_LOG_ENTRY_MAX (1u << 20)	/* bytes of one entry */
 struct cfs_log_hdr {		/* followed by n records, each padded to 8 bytes */
@@ -290,7 +291,8 @@ struct cfs_meta_usage {
 struct cfs_meta_usage cfs_meta_usage(struct cfs_meta *m, uint64_t ino, uint64_t off, uint64_t len);
 
 /* which session has the lock lease of an inode: 0, ENOENT: none, or -errno */
-int cfs_meta_lock_lease(struct cfs_meta *m, uint64_t ino, uint64_t *ret_session);
+/* A shared lease is not in the way of @kind CFS_LOCK_READ, and then counts as none. */
+int cfs_meta_lock_lease(struct cfs_meta *m, uint64_t ino, enum cfs_lock_kind kind, uint64_t *ret_session);
 /* who holds locks that keep `req` from being granted to (session, req->owner): how many (<= max), or -errno */
 struct cfs_lock_holder {
 	uint64_t session, owner;

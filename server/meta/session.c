@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* session.c - reads the records of sessions, and releases the inodes that a session holds. */
+/* session.c - reads the records of sessions, and releases the inodes and marks of one that ends. */
 #include "server/meta/meta_i.h"
 
 int cfs_ms_session_get(struct cfs_tx *t, uint64_t session, struct cfs_session_rec *ret_rec)
@@ -16,6 +16,24 @@ int cfs_ms_session_get(struct cfs_tx *t, uint64_t session, struct cfs_session_re
 		return -EUCLEAN;
 	memcpy(ret_rec, v.mv_data, sizeof(*ret_rec));
 	return v.mv_size == sizeof(*ret_rec) + cfs_le32_to_cpu(ret_rec->name_len) ? 0 : -EUCLEAN;
+}
+
+static int drop_marks(struct cfs_tx *t, uint64_t session, uint32_t *left, bool *ret_more)
+{
+	uint64_t ino = 0;
+	MDB_val v;
+	int rc;
+
+	while (!(rc = cfs_ms_next_pair(t, CFS_KEY_MARK, session, &ino, &v))) {
+		*ret_more = !*left;
+		if (*ret_more)
+			return 0;
+		(*left)--;
+		rc = cfs_ms_del_pair(t, CFS_KEY_MARK, session, ino);
+		if (rc)
+			return rc;
+	}
+	return rc == ENOENT ? 0 : rc;
 }
 
 int cfs_ms_session_drop_held(struct cfs_tx *t, uint64_t session, uint32_t *left, bool *ret_more)
@@ -39,7 +57,7 @@ int cfs_ms_session_drop_held(struct cfs_tx *t, uint64_t session, uint32_t *left,
 		if (rc)
 			return rc == ENOENT ? -EUCLEAN : rc;
 	}
-	return rc == ENOENT ? 0 : rc;
+	return rc == ENOENT ? drop_marks(t, session, left, ret_more) : rc;
 }
 
 bool cfs_meta_session_exists(struct cfs_meta *m, uint64_t session)

@@ -48,6 +48,11 @@ int cfs_end_refused(struct cfs_end *end, enum cfs_mirror_verb verb, int rc, uint
 {
 	struct cfs_site_name name;
 
+	if (rc == -ENOLCK && verb == CFS_MIRROR_FREEZE && cfs_site_lost_writer(&end->site, &name))
+		return cfs_tunnel_fail(
+			&end->tunnel,
+			"cannot %s: client %s may have unstored writes: let it reconnect, or evict it",
+			purposes[verb], name.text);
 	if (!ino)
 		return cfs_end_check(end, rc, purposes[verb]);
 	name = cfs_site_name(&end->site, ino);

@@ -118,7 +118,7 @@ static struct cfs_agent_step lead(const struct cfs_end_state *state,
 	    !primary->next.serial)
 		return step(CFS_STEP_HAND_OVER, primary->base.serial);
 	if (promote && primary->role == CFS_MIRROR_PRIMARY && state->caught_up)
-		return step(CFS_STEP_FREEZE, 0);
+		return (struct cfs_agent_step){ .kind = CFS_STEP_FREEZE, .planned = true };
 	if (promote || state->due || !primary->base.serial || primary->next.serial ||
 	    wants_sync(primary) || wants_sync(replica))
 		return step(CFS_STEP_SEND, 0);

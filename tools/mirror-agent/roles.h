@@ -37,6 +37,7 @@ struct cfs_agent_step {
 	enum cfs_agent_step_kind kind;
 	uint64_t serial; /* the point that it concerns; 0 for a new round */
 	const char *conflict; /* static text */
+	bool planned; /* of a FREEZE: for a promotion, which must lose nothing */
 };
 
 struct cfs_agent_step cfs_roles_decide(const struct cfs_end_state *own,

@@ -2,6 +2,7 @@
 /* site.c - see site.h. */
 #include "tools/mirror-agent/site.h"
 
+#include "base/escape.h"
 #include "client/fs/volume.h"
 #include "client/lib/call.h"
 
@@ -244,6 +245,19 @@ struct cfs_site_name cfs_site_name(const struct cfs_site *site, uint64_t ino)
 	else
 		snprintf(name.text, sizeof(name.text), "inode %" PRIu64, cfs_ino_live(ino));
 	return name;
+}
+
+bool cfs_site_lost_writer(const struct cfs_site *site, struct cfs_site_name *ret_name)
+{
+	char reply[sizeof(cfs_le64) + CFS_NAME_MAX + 1] = { 0 }, escaped[CFS_NAME_MAX / 2];
+	const int len = ask(site, CFS_QUERY_MIRROR_WRITER, &(struct cfs_site_request){ 0 }, reply,
+			    sizeof(reply) - 1);
+
+	if (len < (int)sizeof(cfs_le64))
+		return false;
+	snprintf(ret_name->text, sizeof(ret_name->text), "%" PRIu64 " (%s)", cfs_get_le64(reply),
+		 cfs_escape(reply + sizeof(cfs_le64), escaped, sizeof(escaped)));
+	return true;
 }
 
 const char *cfs_site_strerror(int rc)

@@ -63,6 +63,8 @@ struct cfs_site_name {
 /* For messages: the end of an inode's path, not escaped, or else its number. */
 struct cfs_site_name cfs_site_name(const struct cfs_site *site, uint64_t ino);
 /* Static text for an error of these requests. */
+/* Names a client because of which a lossless freeze is refused, if the leader knows one. */
+bool cfs_site_lost_writer(const struct cfs_site *site, struct cfs_site_name *ret_name);
 const char *cfs_site_strerror(int rc);
 
 #endif

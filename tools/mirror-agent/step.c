@@ -65,11 +65,11 @@ static int change_role(struct cfs_end *end, enum cfs_mirror_verb verb,
 	return rc;
 }
 
-/* After a move, a writer's descriptor would lead nowhere. */
-static int freeze(struct cfs_end *end)
+/* A resync keeps what it gives up in a snapshot, and must not wait for a lost client. */
+static int freeze(struct cfs_end *end, bool planned)
 {
 	const struct cfs_site_request request = {
-		.args.mirror.freeze.move = end->config.local ? CFS_MIRROR_LOSSLESS : 0
+		.args.mirror.freeze.move = planned || end->config.local ? CFS_MIRROR_LOSSLESS : 0
 	};
 
 	return cfs_end_control(end, CFS_MIRROR_FREEZE, request, NULL);
@@ -113,7 +113,7 @@ int cfs_step_take(struct cfs_end *end, struct cfs_agent_step step)
 	case CFS_STEP_RECEIVE:
 		return run_round(end, step);
 	case CFS_STEP_FREEZE:
-		return freeze(end);
+		return freeze(end, step.planned);
 	case CFS_STEP_THAW:
 		return cfs_end_control(end, CFS_MIRROR_THAW, request, NULL);
 	case CFS_STEP_HAND_OVER:

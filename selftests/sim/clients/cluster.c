@@ -6,6 +6,7 @@
 
 #include "selftests/sim/clients/damage.h"
 #include "selftests/sim/clients/faults.h"
+#include "server/cluster/nodes/membership.h"
 #include "server/node/node_i.h"
 
 #define DOWN_OUT_MS 600000u /* the default */
@@ -30,13 +31,17 @@ static struct server {
 } servers[SERVERS_MAX + STORAGE_NODES];
 
 static struct server *const storage = servers + SERVERS_MAX;
+static bool finalizing;
 
 /* A new cluster takes the level of its first map. */
 WRAP(int, cfs_cluster_propose_map, void *node, struct cfs_map *map, enum cfs_level level,
      uint64_t *ret_index)
 {
-	return __real_cfs_cluster_propose_map(node, map, uses(USE_LEVEL_3) ? CFS_LEVEL_3 : level,
-					      ret_index);
+	if (uses(USE_LEVEL_3))
+		level = CFS_LEVEL_3;
+	else if (uses(USE_FINALIZE) && !finalizing)
+		level = CFS_LEVEL_4;
+	return __real_cfs_cluster_propose_map(node, map, level, ret_index);
 }
 
 /* The cluster moves a leader by itself to balance its shards. */
@@ -220,6 +225,27 @@ static void disturb(struct server *victim, bool by_partition, uint64_t duration_
 static bool leads(const struct server *server)
 {
 	return server->serving && cfs_node_is_leader(server->node);
+}
+
+/* As `claudefs cluster finalize`, which is repeated until it has taken effect. */
+void cluster_finalize(void *arg)
+{
+	finalizing = true;
+	for (unsigned i = 0; i < n_servers; i++) {
+		struct cfs_node *node = servers[i].node;
+		struct cfs_map *map;
+
+		if (!leads(&servers[i]))
+			continue;
+		if (cfs_meta_level(node->root->meta) == CFS_LEVEL_MAX)
+			return;
+		note("the cluster is finalized");
+		map = cfs_map_copy(node->cluster.host->map);
+		CFS_ASSERT(map);
+		cfs_membership_propose_at(node->cluster.membership, map, CFS_LEVEL_MAX);
+		cfs_map_put(map);
+	}
+	after(SECOND, cluster_finalize, arg);
 }
 
 void cluster_disturb(uint64_t duration_ns)

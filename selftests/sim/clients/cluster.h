@@ -20,6 +20,7 @@ uint32_t cluster_copies(void);
 bool cluster_serves_from(const struct cfs_sim_disk *disk);
 /* The Raft term of shard 0. */
 uint64_t cluster_term(void);
+void cluster_finalize(void *arg);
 /* Kills a server, mostly the leader, cuts its power or parts it from its peers for a while. */
 void cluster_disturb(uint64_t duration_ns);
 /* The same for the leader of shard 0, which mostly stays alive to refuse its pending requests. */

@@ -54,7 +54,7 @@ static void update_exposure(struct mount *mount)
 	while (n < EXPOSURES && length_ns >= outage_limits_ns[n])
 		n++;
 	if (failover) { /* leases that are not reclaimed in time end */
-		n = cfs_max(n, EXPOSED_DIRTY + 1u);
+		n = cfs_max(n, mount->has_marks ? EXPOSED_LOCKS + 1u : EXPOSED_DIRTY + 1u);
 		mount->unknown_until_ns = until_ns;
 	}
 	if (n && uses(USE_LEVEL_3) && !world.options.strict)
@@ -71,8 +71,11 @@ static void update_exposure(struct mount *mount)
 /* For @length_ns the mount may be unable to renew its lease. */
 static void count_as_outage(struct mount *mount, uint64_t length_ns)
 {
-	if (!lingers(mount->outage_end_ns, now()))
+	if (!lingers(mount->outage_end_ns, now())) {
 		mount->outage_begin_ns = now();
+		mount->has_marks =
+			uses(USE_FINALIZE) ? shards_have_marks(mount) : !uses(USE_LEVEL_3);
+	}
 	mount->outage_end_ns = cfs_max(mount->outage_end_ns, now() + faults_last(length_ns));
 	update_exposure(mount);
 }
@@ -486,6 +489,8 @@ static void schedule_next(void)
 
 void faults_start(void)
 {
+	if (uses(USE_FINALIZE))
+		after(between(0, 5 * SECOND), cluster_finalize, NULL);
 	n_left = 1 + pick(FAULTS_MAX);
 	schedule_next();
 	send_signals(NULL);

@@ -34,6 +34,7 @@ struct mount {
 	/* faults.c */
 	enum link_state link;
 	uint64_t outage_begin_ns, outage_end_ns; /* outages in quick succession count as one */
+	bool has_marks; /* When that began, its dirty files were safe from a failover. */
 	uint64_t exposed_until_ns[EXPOSURES];
 	uint64_t unknown_until_ns; /* a new leader may not know which files it has open */
 	uint64_t lossy_until_ns, reset_ns, cache_full_until_ns;

@@ -4,7 +4,7 @@
 
 #include "base/hash.h"
 #include "selftests/sim/clients/once.h"
-#include "server/leader/admit/admit.h"
+#include "server/leader/serve/serve.h"
 
 #define SHARDS_MAX 2u
 #define DRIFT_NS (5 * MS) /* of two clocks within a lease time */
@@ -132,6 +132,49 @@ WRAP(bool, commit_is_stale, struct cfs_shard *leader, const struct shard_op *op)
 	if (stale && is_outdated(leader, op))
 		reach(SAW_OUTDATED_WRITE_BACK);
 	return stale;
+}
+
+/* ---- dirty marks ---- */
+
+bool shards_have_marks(const struct mount *mount)
+{
+	if (!mount->ready)
+		return false;
+	for (struct cfs_mds *mds = mount->client->mds; mds; mds = cfs_mds_next(mds)) {
+		struct cfs_meta *state = shards_newest_state(mds->shard);
+
+		if (!state || !cfs_meta_marks_are_complete(state, cfs_mds_session(mds)))
+			return false;
+	}
+	reach(SAW_FINALIZED_OUTAGE);
+	return true;
+}
+
+WRAP(void, inherit_claimed, struct cfs_shard *leader, struct shard_sess *sess, uint64_t ino,
+     enum cfs_lease_mode mode, bool ranges)
+{
+	const int64_t n_inherited = sess->n_inherited;
+
+	__real_inherit_claimed(leader, sess, ino, mode, ranges);
+	if (sess->n_inherited < n_inherited && silence_is_on(&sess->silence))
+		reach(ranges ? SAW_INHERITED_RANGES : SAW_INHERITED_LEASE);
+}
+
+WRAP(void, inherit_disprove, struct cfs_shard *leader, const struct shard_sess *sess, uint64_t ino)
+{
+	const int64_t n_inherited = leader->marks.n_inherited;
+
+	__real_inherit_disprove(leader, sess, ino);
+	if (leader->marks.n_inherited < n_inherited)
+		reach(SAW_OUTDATED_MARK);
+}
+
+WRAP(bool, read_at_once, struct cfs_shard *leader, struct shard_conn *conn,
+     const struct cfs_msg *msg)
+{
+	if (leader->grace)
+		reach(SAW_READ_IN_GRACE);
+	return __real_read_at_once(leader, conn, msg);
 }
 
 /* ---- extents ---- */

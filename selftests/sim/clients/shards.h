@@ -10,6 +10,8 @@
 struct cfs_meta *shards_newest_state(uint32_t shard);
 /* Fails the seed if a lease of @mount, which is running, outlasts the leader's record of it. */
 void shards_check_lease(const struct mount *mount);
+/* Whether the states say that the dirty marks of all its sessions are complete. */
+bool shards_have_marks(const struct mount *mount);
 /* As `claudefs client evict` for shard 0. False if no leader knows the session. */
 bool shards_evict(const struct mount *mount);
 

@@ -83,6 +83,11 @@ const char *const state_names[STATES] = {
 	[SAW_ORDERED_RIVALS] = "concurrent changes whose order a read has shown",
 	[SAW_OUTDATED_WRITE_BACK] = "write-backs refused only for a newer version",
 	[SAW_AUDITED_COMMIT] = "commits compared with the histories",
+	[SAW_FINALIZED_OUTAGE] = "outages after a finalization",
+	[SAW_INHERITED_LEASE] = "leases that outlasted a silence and a failover",
+	[SAW_INHERITED_RANGES] = "range leases that outlasted a silence and a failover",
+	[SAW_OUTDATED_MARK] = "marks disproved by another mount's claim",
+	[SAW_READ_IN_GRACE] = "reads in a grace period",
 };
 
 void states_export(void)

@@ -61,6 +61,7 @@ static const struct {
 	[USE_GROWTH] = { "growth", 15 },
 	[USE_SMALL_CACHE] = { "small-cache", 15 },
 	[USE_LOST_RESULTS] = { "lost-results", 20 },
+	[USE_FINALIZE] = { "finalize", 20 },
 };
 
 const char *feature_name(enum feature feature)
@@ -87,6 +88,8 @@ static void choose_features(void)
 	world.features = (world.features & ~world.options.without) | world.options.with;
 	if (!(world.features & CHANGING_JOBS))
 		world.features |= feature_bit(USE_FILES);
+	if (uses(USE_LEVEL_3))
+		world.features &= ~feature_bit(USE_FINALIZE);
 	if (uses(USE_SHARDS))
 		world.features &= ~feature_bit(USE_STORAGE);
 	if (!uses(USE_ONE_COPY) || uses(USE_SHARDS) || uses(USE_STORAGE))

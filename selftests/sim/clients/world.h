@@ -75,6 +75,7 @@ enum feature {
 	USE_GROWTH, /* Files grow without holes, and a few pages fill a COMMIT. */
 	USE_SMALL_CACHE, /* The directory cache has its least size, and programs overfill it. */
 	USE_LOST_RESULTS, /* A mount that is being evicted loses the results of its mutations. */
+	USE_FINALIZE, /* The cluster starts at format level 4, and is finalized under load. */
 	FEATURES,
 };
 

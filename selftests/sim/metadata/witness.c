@@ -8,6 +8,7 @@
  * The model knows names, link counts, modes, sizes, contents, orphans and locks, by itself; change counters it learns.
  */
 #include "witness.h"
+#include "server/meta/marks.h"
 
 #include "server/meta/staged.h"
 #include "server/meta/repack.h"
@@ -899,6 +900,7 @@ static void apply_record(struct apply *a)
 	case CFS_LOG_PURGE:
 	case CFS_LOG_MOVER:
 	case CFS_LOG_LOOKED:
+	case CFS_LOG_MARKS:
 		return;
 	case CFS_LOG_RELOCATE:
 		do_relocate(a);

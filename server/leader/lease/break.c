@@ -311,8 +311,9 @@ int break_item(struct cfs_shard *s, struct shard_op *op, unsigned i, const struc
 		return !rc && op->recalls_own && (fb->flags & CFS_BRK_DATA) ? item_add_all(s, op, i, fb, fb->ino, CFS_BRK_DATA) : rc;
 	if (!rc && (fb->flags & CFS_BRK_DATA))
 		rc = item_add_all(s, op, i, fb, fb->ino, fb->flags & (CFS_BRK_DATA | CFS_BRK_DRAIN));
-	/* of a file that is written through nobody has the attributes */
-	if (!rc && (fb->flags & CFS_BRK_ATTR) && !cfs_lease_through(obj, s->now_ns) && !range_is_held(s, fb->ino))
+	/* of a file that is written through nobody has the attributes; but inherited ranges may have ended */
+	if (!rc && (fb->flags & CFS_BRK_ATTR) && !cfs_lease_through(obj, s->now_ns) &&
+	    (!range_is_held(s, fb->ino) || s->marks.n_inherited))
 		rc = item_add_all(s, op, i, fb, fb->governor, CFS_BRK_ATTR);
 	/* who holds it exclusively has its attributes too, whatever governs them */
 	if (!rc && (fb->flags & CFS_BRK_ATTR) && excl && fb->governor != fb->ino)

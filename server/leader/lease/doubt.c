@@ -34,15 +34,15 @@ void revoke_note_doubt(struct cfs_shard *s, struct shard_sess *sess, uint64_t in
 		silence->n_volumes = SILENCE_VOLUMES_MAX + 1;
 }
 
-bool revoke_has_doubt(struct cfs_shard *s, uint64_t ino)
+const struct shard_sess *revoke_find_doubt(struct cfs_shard *s, uint64_t ino)
 {
 	const uint64_t volume = cfs_meta_volume_of(s->p.meta, ino);
 	const struct cfs_list *pos;
 
 	cfs_list_for_each(pos, &s->doubted)
 		if (doubts_volume(cfs_list_entry(pos, struct shard_silence, doubt_link), volume))
-			return true;
-	return false;
+			return cfs_list_entry(pos, struct shard_sess, silence.doubt_link);
+	return NULL;
 }
 
 bool revoke_spares(struct shard_op *op, const struct shard_sess *holder)

@@ -178,13 +178,15 @@ void range_drop_session(struct cfs_shard *s, struct shard_sess *sess)
 		holder_free(s, cfs_list_entry(pos, struct range_holder, sess_link));
 }
 
-void range_files_of(struct cfs_shard *s, struct shard_sess *sess,
-		    void (*fn)(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino))
+bool range_files_of(struct cfs_shard *s, struct shard_sess *sess,
+		    bool (*fn)(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino))
 {
 	struct cfs_list *pos;
 
 	cfs_list_for_each(pos, &sess->ranges)
-		fn(s, sess, cfs_list_entry(pos, struct range_holder, sess_link)->file->ino);
+		if (!fn(s, sess, cfs_list_entry(pos, struct range_holder, sess_link)->file->ino))
+			return false;
+	return true;
 }
 
 /* ---- grants ---- */
@@ -245,11 +247,11 @@ static bool avoid_others(const struct range_file *f, const struct shard_sess *se
 	return range->off < range->end;
 }
 
-uint32_t range_grant(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino,
+uint32_t range_check(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino,
 		     const struct cfs_attr *writable, struct cfs_stride *range)
 {
 	const struct range_file *f = file_find(s, ino);
-	struct cfs_lease *own = cfs_lease_get(&s->leases, &sess->leases, ino);
+	const struct cfs_lease *own = cfs_lease_get(&s->leases, &sess->leases, ino);
 
 	if (range->off >= range->end || range->end > CFS_FILE_SIZE_MAX || !range->len ||
 	    range->len > range->step || range->step > CFS_FILE_SIZE_MAX)
@@ -257,12 +259,19 @@ uint32_t range_grant(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino,
 	/* An older leader would not take them back; nor would this one the COMMITs of a late session. */
 	if (batch_level(s) < CFS_LEVEL_3 || !sess->leases_known || !own || !own->open ||
 	    !writable || !accepts_data(s, ino, writable) || !has_only_writers(s, sess, ino) ||
-	    !has_capacity(s, sess, ino) ||
-	    (f && (f->n_recalled || !avoid_others(f, sess, range))) ||
-	    !add_range(s, sess, ino, range))
+	    !has_capacity(s, sess, ino) || (f && (f->n_recalled || !avoid_others(f, sess, range))))
 		return EBUSY;
-	cfs_lease_lower(&s->leases, own, CFS_LEASE_NONE, true);
 	return 0;
+}
+
+bool range_grant(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino,
+		 const struct cfs_stride *range)
+{
+	if (!add_range(s, sess, ino, range))
+		return false;
+	cfs_lease_lower(&s->leases, cfs_lease_get(&s->leases, &sess->leases, ino), CFS_LEASE_NONE,
+			true);
+	return true;
 }
 
 bool range_grant_whole(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino)

@@ -16,8 +16,11 @@
 #define SHARD_RANGES_MAX (256u << 10) /* about 32 MiB */
 
 /* May shorten @range. @writable is NULL if the session may not write. Returns the reply's status. */
-uint32_t range_grant(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino,
+uint32_t range_check(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino,
 		     const struct cfs_attr *writable, struct cfs_stride *range);
+/* For a range that has just passed that check. False without memory. */
+bool range_grant(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino,
+		 const struct cfs_stride *range);
 /* For a reclaim. It ignores the ranges of other sessions. */
 bool range_grant_whole(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino);
 bool range_is_held(const struct cfs_shard *s, uint64_t ino);
@@ -33,9 +36,9 @@ enum verdict range_recall_below(struct cfs_shard *s, struct shard_op *op,
 void range_answered(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino);
 void range_returned(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino);
 void range_drop_session(struct cfs_shard *s, struct shard_sess *sess);
-/* Calls @fn for each file in which the session holds any. */
-void range_files_of(struct cfs_shard *s, struct shard_sess *sess,
-		    void (*fn)(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino));
+/* Calls @fn for each file in which the session holds any, until it returns false. */
+bool range_files_of(struct cfs_shard *s, struct shard_sess *sess,
+		    bool (*fn)(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino));
 
 bool range_is_held_by(const struct shard_sess *sess, uint64_t ino);
 /* True if a request waits for a recall of the file's range leases. */

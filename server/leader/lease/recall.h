@@ -93,6 +93,6 @@ bool revoke_spares(struct shard_op *op, const struct shard_sess *holder);
 bool revoke_spares_lease(struct shard_op *op, const struct cfs_lease *l);
 /* The session may have dirty data without a lease in the volume of @ino, or with 0 in any. */
 void revoke_note_doubt(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino);
-bool revoke_has_doubt(struct cfs_shard *s, uint64_t ino);
+const struct shard_sess *revoke_find_doubt(struct cfs_shard *s, uint64_t ino);
 
 #endif

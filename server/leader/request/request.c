@@ -144,7 +144,9 @@ enum verdict request_park(struct cfs_shard *s, struct shard_op *op, enum wait_re
 	CFS_ASSERT(op->wait == WAIT_NONE && reason != WAIT_NONE && !op->imposed);
 	CFS_ASSERT(reason != WAIT_RECALL || op->pending);
 	op->wait = reason;
-	s->waits_by_reason[reason]++;
+	s->waits_by_reason[op->barrier && (reason == WAIT_RECALL || reason == WAIT_TURN) ?
+				   WAIT_PAUSE :
+				   reason]++;
 	if (list)
 		cfs_list_add_tail(list, &op->wait_link);
 	return VERDICT_WAIT;

@@ -32,6 +32,8 @@ enum stage {
 	STAGE_SEEK,
 	STAGE_TEST_LOCK,
 	STAGE_OPEN,
+	STAGE_DELEGATE,
+	STAGE_RANGE,
 	STAGES
 };
 
@@ -108,6 +110,7 @@ struct shard_op {
 	uint64_t ino; /* the file that it opens, locks or asks about */
 	struct shard_inoq *q;
 	struct cfs_list q_link;
+	uint64_t mark_record; /* the CFS_LOG_MARKS for which it has waited, or 0 */
 
 	struct cfs_list brks; /* shard_brk.op_link */
 	uint32_t pending; /* so many of them are unanswered */

@@ -79,7 +79,8 @@ static bool keeps_lease(struct cfs_shard *s, const struct shard_brk *b)
 	uint64_t id;
 
 	return b->op && cfs_le32_to_cpu(b->items[0].flags) & CFS_BRK_LOCKS &&
-	       !cfs_meta_lock_lease(s->p.meta, cfs_le64_to_cpu(b->items[0].ino), &id) &&
+	       !cfs_meta_lock_lease(s->p.meta, cfs_le64_to_cpu(b->items[0].ino), CFS_LOCK_WRITE,
+				    &id) &&
 	       id == b->sess->id;
 }
 

@@ -70,7 +70,7 @@ static bool table_has_room(const struct cfs_shard *s)
 	return s->leases.leases.n < s->leases.max - s->leases.max / 8;
 }
 
-static uint32_t grant(struct cfs_shard *s, struct shard_sess *sess, uint64_t dir, bool credits)
+static uint32_t check(struct cfs_shard *s, struct shard_sess *sess, uint64_t dir, bool credits)
 {
 	const struct cfs_lease *l = cfs_lease_get(&s->leases, &sess->leases, dir);
 	struct cfs_lease_obj *obj = cfs_lease_obj(&s->leases, dir);
@@ -94,7 +94,7 @@ static uint32_t grant(struct cfs_shard *s, struct shard_sess *sess, uint64_t dir
 	/* A holder asks again after it has moved a file in, which others may have open. */
 	if ((l && l->breaking) || !table_has_room(s) || !is_uncontended(s, sess, dir))
 		return EBUSY;
-	return take_exclusive(s, sess, dir, true) ? 0 : EBUSY;
+	return 0;
 }
 
 static uint32_t grant_credit(struct cfs_shard *s, struct shard_sess *sess,
@@ -110,24 +110,30 @@ static uint32_t grant_credit(struct cfs_shard *s, struct shard_sess *sess,
 	return quota_credit(s, sess, req, ret_units);
 }
 
-void delegate_request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
+enum verdict delegate_try(struct cfs_shard *s, struct shard_op *op)
 {
 	struct cfs_delegate_terms out = { .head.leader_epoch = cfs_cpu_to_le64(s->epoch) };
 	struct cfs_delegate_req req = { .slot = cfs_cpu_to_le32(CFS_CREDIT_NONE) };
-	const uint32_t body_len = cfs_le32_to_cpu(msg->hdr.body_len);
-	const bool credits = body_len == sizeof(req);
-	const uint32_t len = credits	      ? sizeof(out) :
-			     c->knows_volumes ? offsetof(struct cfs_delegate_terms, scope) :
-						sizeof(out.head);
+	const bool credits = op->len == sizeof(req);
+	const uint32_t len = credits		     ? sizeof(out) :
+			     op->conn->knows_volumes ? offsetof(struct cfs_delegate_terms, scope) :
+						       sizeof(out.head);
 	uint32_t status = CFS_E_PROTO, units = 0, policy = 0;
 	uint64_t dir = 0, scope = 0;
 
-	if (credits || body_len == sizeof(struct cfs_ino_req)) {
-		memcpy(&req, msg->body, body_len);
+	if (credits || op->len == sizeof(struct cfs_ino_req)) {
+		memcpy(&req, op->body, op->len);
 		dir = cfs_le64_to_cpu(req.dir);
 		status = cfs_le32_to_cpu(req.slot) == CFS_CREDIT_NONE ?
-				 grant(s, c->sess, dir, credits) :
-				 grant_credit(s, c->sess, &req, &units);
+				 check(s, op->sess, dir, credits) :
+				 grant_credit(s, op->sess, &req, &units);
+	}
+	if (!status && cfs_le32_to_cpu(req.slot) == CFS_CREDIT_NONE) {
+		const enum verdict verdict = marks_await(s, op, dir, CFS_MARK_LEASE);
+
+		if (verdict)
+			return verdict;
+		status = take_exclusive(s, op->sess, dir, true) ? 0 : EBUSY;
 	}
 	if (!status)
 		policy = cfs_meta_policy(s->p.meta, dir);
@@ -136,7 +142,7 @@ void delegate_request(struct cfs_shard *s, struct shard_conn *c, const struct cf
 	out.policy = cfs_cpu_to_le64(policy);
 	out.scope = cfs_cpu_to_le64(scope);
 	out.units = cfs_cpu_to_le32(units);
-	shard_reply_hdr(s, c, &msg->hdr, status, &out, status ? 0 : len);
+	return request_answer(s, op, status, &out, status ? 0 : len);
 }
 
 /* ---- recalls ---- */
@@ -180,6 +186,8 @@ enum verdict delegate_recall(struct cfs_shard *s, struct shard_op *op, uint64_t 
 
 	if (!l || revoke_spares_lease(op, l))
 		return VERDICT_NEXT;
+	if (s->grace && !cfs_op_mutates(op->opcode) && op->sess) /* Its holder may not be back. */
+		return VERDICT_RETRY;
 	return break_await(s, op, break_delegation(s, op, l));
 }
 
@@ -281,7 +289,9 @@ void delegate_applied(struct cfs_shard *s, struct shard_op *op, uint32_t n_appli
 
 	cfs_intents_begin(&iter, op->body, op->len);
 	for (; n_applied && cfs_intents_next(&iter, &v); n_applied--) {
-		if ((S_ISDIR(v.mode) || v.opened) && !take_exclusive(s, op->sess, v.ino, !v.opened))
+		if ((S_ISDIR(v.mode) || v.opened) &&
+		    (!marks_created(s, op->sess, v.ino) ||
+		     !take_exclusive(s, op->sess, v.ino, !v.opened)))
 			cfs_err("session %llu: cannot record its lease on inode %llu",
 				(unsigned long long)op->sess->id, (unsigned long long)v.ino);
 		if (v.opcode == CFS_OP_MKNODE)

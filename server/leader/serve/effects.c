@@ -88,6 +88,7 @@ EFFECT(session_opened)
 		return rc;
 	sess_note_reclaimed(s, sess);
 	sess->leases_known = true;
+	sess->marks_complete = cfs_meta_marks_are_complete(s->p.meta, sess->id);
 	silence_opened(s, sess, op->conn);
 	if (op->conn && !op->conn->sess && access_session(s, op->conn, sess->id))
 		sess_bind(s, sess, op->conn);
@@ -150,6 +151,14 @@ EFFECT(dead_done_applied)
 	s->space_ns = 0; /* The last sample lacks that space. */
 	s->space.freed_ns = s->now_ns;
 	shard_dead_next(s);
+	return 0;
+}
+
+EFFECT(marks_record_applied)
+{
+	if (applied->status) /* The table would no longer match the state. */
+		return -EPROTO;
+	marks_applied(s);
 	return 0;
 }
 

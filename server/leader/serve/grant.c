@@ -83,7 +83,8 @@ uint32_t grant_attr(struct cfs_shard *s, struct shard_sess *sess, const struct c
 	if (obj && obj->excl)
 		return obj->excl->owner == &sess->leases && !obj->excl->breaking ? CFS_V_ATTR : 0;
 	if (open_queued(s, ino) || cfs_lease_through(obj, s->now_ns) || cfs_lease_is_rival(&sess->leases, ino, s->now_ns) ||
-	    range_is_held(s, ino) || cfs_meta_shrinks(s->p.meta, ino))
+	    range_is_held(s, ino) || cfs_meta_shrinks(s->p.meta, ino) ||
+	    (marks_withhold_attrs(s) && S_ISREG(cfs_le32_to_cpu(attr->mode))))
 		return 0;
 	if (!may_grant) {
 		l = cfs_lease_get(&s->leases, &sess->leases, governor ? governor : ino);
@@ -148,7 +149,8 @@ void grant_mknode(struct cfs_shard *s, struct shard_op *op, struct reply *reply)
 		/* nobody else has ever heard of this inode; but somebody may have guessed its number */
 		if (lease)
 			cfs_lease_grant(&s->leases, &op->sess->leases, ino, false,
-					keys_busy(s, ino, 0, op) || open_queued(s, ino) || barrier_withholds(s, ino, CFS_LEASE_EXCL) ?
+					!marks_created(s, op->sess, ino) || keys_busy(s, ino, 0, op) || open_queued(s, ino) ||
+					barrier_withholds(s, ino, CFS_LEASE_EXCL) ?
 						CFS_LEASE_NONE : CFS_LEASE_EXCL, true);
 		if (name && !(cfs_le32_to_cpu(req.flags) & CFS_MK_TMPFILE))
 			valid |= grant_name(s, op->sess, cfs_le64_to_cpu(req.dir), name,

@@ -55,7 +55,8 @@ static void sess_free(struct cfs_shard *s, struct shard_sess *sess)
 	space_set_grant(s, sess, 0);
 	quota_drop_credits(s, sess);
 	range_drop_session(s, sess);
-	s->n_absent -= !sess->reclaimed;
+	marks_drop_session(s, sess);
+	sess_note_reclaimed(s, sess);
 	cfs_lease_drop_owner(&s->leases, &sess->leases);
 	cfs_htable_del(&s->sessions, &sess->node);
 	cfs_list_del(&sess->link);
@@ -87,8 +88,10 @@ static int load_one(void *arg, uint64_t id, uint32_t slots, const char *name)
 {
 	struct shard_sess *sess;
 	struct cfs_shard *s = arg;
-	const int rc = sess_add(s, id, slots, name, strlen(name), &sess);
+	int rc = sess_add(s, id, slots, name, strlen(name), &sess);
 
+	if (!rc)
+		rc = inherit_load(s, sess);
 	return rc ? rc : silence_load(s, sess);
 }
 
@@ -373,7 +376,7 @@ static unsigned reclaim(struct cfs_shard *s, struct shard_sess *sess, uint64_t i
 			bool trusted)
 {
 	struct cfs_lease *l = cfs_lease_get(&s->leases, &sess->leases, ino);
-	struct cfs_lease_obj *obj = cfs_lease_obj(&s->leases, ino);
+	struct cfs_lease_obj *obj;
 	struct cfs_attr attr;
 	struct cfs_list *pos;
 	bool dir;
@@ -389,8 +392,11 @@ static unsigned reclaim(struct cfs_shard *s, struct shard_sess *sess, uint64_t i
 	if (dir && mode > CFS_LEASE_SHARED)
 		mode = CFS_LEASE_SHARED;
 	/* A lease that is being recalled is confirmed, because that recall needs its write-back. */
-	if (!trusted)
+	if (!trusted || (l && l->breaking))
 		mode = cfs_min(mode, l ? (unsigned)l->mode : 0u);
+	else if (mode)
+		inherit_disprove(s, sess, ino);
+	obj = cfs_lease_obj(&s->leases, ino);
 	if (obj && obj->excl && obj->excl != l)
 		mode = CFS_LEASE_NONE;
 	if (obj && mode == CFS_LEASE_EXCL) {
@@ -473,6 +479,7 @@ void sess_reclaim(struct cfs_shard *s, struct shard_conn *c, const struct cfs_ms
 			revoke_note_doubt(s, c->sess, cfs_le64_to_cpu(item.ino));
 		if (item.open & CFS_RECLAIM_RANGES && !range_reclaim(s, c->sess, cfs_le64_to_cpu(item.ino), trusted))
 			item.open &= ~CFS_RECLAIM_RANGES;
+		inherit_claimed(s, c->sess, cfs_le64_to_cpu(item.ino), item.mode, item.open & CFS_RECLAIM_RANGES);
 		if (item.mode == CFS_LEASE_EXCL)
 			quota_reclaim(s, c->sess, &item);
 		else if (item.open && c->sess->leases.collects)
@@ -483,6 +490,7 @@ void sess_reclaim(struct cfs_shard *s, struct shard_conn *c, const struct cfs_ms
 	if (cfs_le32_to_cpu(list.flags) & CFS_RECLAIM_GRANT && !c->sess->rights.read_only)
 		space_set_grant(s, c->sess, cfs_get_le64((const uint8_t *)items + n * sizeof(item)));
 	if (cfs_le32_to_cpu(list.flags) & CFS_RECLAIM_LAST) {
+		inherit_finish(s, c->sess);
 		s->n_returned += !c->sess->reclaimed;
 		sess_note_reclaimed(s, c->sess);
 		c->sess->leases_known |= trusted;

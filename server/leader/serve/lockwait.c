@@ -64,11 +64,12 @@ static enum verdict queue_up(struct cfs_shard *s, struct shard_op *op)
 /* if another session has the lock lease of the inode, `op` waits until it has returned that, and holds no key */
 static enum verdict await_lease(struct cfs_shard *s, struct shard_op *op)
 {
+	const uint8_t kind = ((const uint8_t *)op->body)[offsetof(struct cfs_lock_req, kind)];
 	struct shard_sess *holder;
 	uint64_t id;
 	int rc;
 
-	if (cfs_meta_lock_lease(s->p.meta, op->ino, &id) || id == op->sess->id) {
+	if (cfs_meta_lock_lease(s->p.meta, op->ino, kind, &id) || id == op->sess->id) {
 		break_drop_op(s, op); /* its list came before its answer */
 		return VERDICT_NEXT;
 	}
@@ -147,17 +148,19 @@ enum verdict lock_start(struct cfs_shard *s, struct shard_op *op)
 
 	if (tells(op))
 		return VERDICT_NEXT;
-	if (!lock_req(op, &req) || req.kind < CFS_LOCK_READ || req.kind > CFS_LOCK_UNLOCK)
+	if (!lock_req(op, &req) || req.kind < CFS_LOCK_READ || (req.kind > CFS_LOCK_UNLOCK && req.kind != CFS_LOCK_CONVERT))
 		return request_fail(op, CFS_E_PROTO);
 	op->ino = key.ino = cfs_le64_to_cpu(req.ino);
 	rc = keys_acquire(s, op, &key, 1);
 	if (rc)
 		return rc == -EAGAIN ? VERDICT_WAIT : VERDICT_RETRY;
-	verdict = req.kind == CFS_LOCK_UNLOCK ? VERDICT_NEXT : await_lease(s, op);
+	verdict = req.kind >= CFS_LOCK_UNLOCK ? VERDICT_NEXT : await_lease(s, op);
 	if (verdict)
 		return verdict;
 	if (inoq_find(&s->lockqs, op->ino))
 		want_no_lease(op);
+	if (req.kind == CFS_LOCK_CONVERT)
+		return VERDICT_NEXT;
 	n = cfs_meta_lock_blockers(s->p.meta, op->sess->id, &req, in_the_way, SHARD_LOCK_BLOCKERS);
 	if (n > 0 && revoke_locks(s, in_the_way, (unsigned)n, op->ino)) {
 		keys_release(s, op);
@@ -219,8 +222,8 @@ static bool test_may_wait(struct cfs_shard *s, const struct shard_sess *sess,
 {
 	struct cfs_lock_holder holder;
 
-	if (!cfs_meta_lock_lease(s->p.meta, cfs_le64_to_cpu(req->ino), &holder.session))
-		return holder.session != sess->id;
+	if (!cfs_meta_lock_lease(s->p.meta, cfs_le64_to_cpu(req->ino), req->kind, &holder.session) && holder.session != sess->id)
+		return true;
 	return cfs_meta_lock_blockers(s->p.meta, sess->id, req, &holder, 1) > 0;
 }
 
@@ -230,8 +233,8 @@ bool lock_has_rival(struct cfs_shard *s, const struct shard_sess *sess, uint64_t
 	struct cfs_lock_holder holders[SHARD_LOCK_BLOCKERS];
 	uint64_t id;
 
-	if (!cfs_meta_lock_lease(s->p.meta, ino, &id))
-		return id != sess->id;
+	if (!cfs_meta_lock_lease(s->p.meta, ino, CFS_LOCK_WRITE, &id) && id != sess->id)
+		return true;
 	for (size_t i = 0; i < CFS_ARRAY_SIZE(spaces); i++) {
 		const struct cfs_lock_req all = { .ino = cfs_cpu_to_le64(ino),
 						  .end = cfs_cpu_to_le64(INT64_MAX),

@@ -12,7 +12,7 @@ static bool may_write(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino
 	       access_lease_max(s, sess, ret_attr) == CFS_LEASE_EXCL;
 }
 
-void range_request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
+enum verdict range_try(struct cfs_shard *s, struct shard_op *op)
 {
 	struct cfs_range_req req = { .ino = 0 };
 	struct cfs_stride range;
@@ -20,17 +20,24 @@ void range_request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_m
 	uint32_t status;
 	uint64_t ino;
 
-	if (cfs_le32_to_cpu(msg->hdr.body_len) == sizeof(req))
-		memcpy(&req, msg->body, sizeof(req));
+	if (op->len == sizeof(req))
+		memcpy(&req, op->body, sizeof(req));
 	range = (struct cfs_stride){ .off = cfs_le64_to_cpu(req.off),
 				     .end = cfs_le64_to_cpu(req.end),
 				     .len = cfs_le64_to_cpu(req.len),
 				     .step = cfs_le64_to_cpu(req.stride) };
 	ino = cfs_le64_to_cpu(req.ino);
-	status = range_grant(s, c->sess, ino, may_write(s, c->sess, ino, &attr) ? &attr : NULL,
+	status = range_check(s, op->sess, ino, may_write(s, op->sess, ino, &attr) ? &attr : NULL,
 			     &range);
+	if (!status) {
+		const enum verdict verdict = marks_await(s, op, ino, CFS_MARK_RANGES);
+
+		if (verdict)
+			return verdict;
+		status = range_grant(s, op->sess, ino, &range) ? 0 : EBUSY;
+	}
 	req.end = cfs_cpu_to_le64(range.end);
-	shard_reply_hdr(s, c, &msg->hdr, status, &req, status ? 0 : sizeof(req));
+	return request_answer(s, op, status, &req, status ? 0 : sizeof(req));
 }
 
 bool range_reclaim(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino, bool trusted)

@@ -147,16 +147,32 @@ uint64_t cfs_shard_idle_ns(struct cfs_shard *s)
 	return applied_ns ? batch_elapsed_ns(s) - applied_ns : 0;
 }
 
-static void patch_query(struct cfs_shard *s, const struct cfs_msg *msg)
+static uint32_t name_lost_writer(struct cfs_shard *s, uint64_t ino)
 {
+	const struct shard_sess *sess = barrier_missed_session(s, ino);
+	const cfs_le64 id = cfs_cpu_to_le64(sess ? sess->id : 0);
+
+	if (!sess)
+		return 0;
+	memcpy(s->out, &id, sizeof(id));
+	memcpy(s->out + sizeof(id), sess->name, strlen(sess->name));
+	return (uint32_t)(sizeof(id) + strlen(sess->name));
+}
+
+static uint32_t patch_query(struct cfs_shard *s, const struct cfs_msg *msg, uint32_t len)
+{
+	const uint32_t action =
+		cfs_get_le32((const uint8_t *)msg->body + offsetof(struct cfs_volume_req, action));
 	struct cfs_mirror_rep *rep = (void *)s->out;
 
-	if (cfs_get_le32((const uint8_t *)msg->body + offsetof(struct cfs_volume_req, action)) ==
-	    CFS_QUERY_MIRROR)
+	if (action == CFS_QUERY_MIRROR_WRITER)
+		return name_lost_writer(s, cfs_get_le64(msg->body));
+	if (action == CFS_QUERY_MIRROR)
 		rep->now_ns = cfs_cpu_to_le64(
 			rep->now_ns ? cfs_le64_to_cpu(rep->now_ns) + cfs_shard_idle_ns(s) :
 				      cfs_max(cfs_clock_real_ns(s->p.clock), s->last_ns));
 	jobs_clone_polled(s, msg);
+	return len;
 }
 
 static struct shard_sess *foreign_holder(struct cfs_shard *s, const struct shard_sess *sess,
@@ -307,7 +323,7 @@ static enum obstacle answer_read(struct cfs_shard *s, struct shard_conn *c,
 	if (!status && opcode == CFS_OP_STATFS)
 		patch_statfs(s, c->sess, msg);
 	if (!status && opcode == CFS_OP_QUERY)
-		patch_query(s, msg);
+		len = patch_query(s, msg, len);
 	shard_reply_hdr(s, c, &msg->hdr, status, s->out, len);
 	return OBSTACLE_NONE;
 }
@@ -328,9 +344,9 @@ enum verdict read_try(struct cfs_shard *s, struct shard_op *op)
 	case OBSTACLE_DELEGATION:
 		return delegate_recall(s, op, ino);
 	case OBSTACLE_RANGES:
-		return range_recall(s, op, ino);
+		return s->grace ? VERDICT_RETRY : range_recall(s, op, ino);
 	case OBSTACLE_OWN_STAGE:
-		return VERDICT_NEXT;
+		return inherit_delays_read(s, op->sess, ino) ? VERDICT_RETRY : VERDICT_NEXT;
 	case OBSTACLE_LONG_LISTING:
 		memcpy(op->inl + offsetof(struct cfs_readdir_req, cookie), s->out,
 		       sizeof(cfs_le64));

@@ -32,11 +32,12 @@ static void report_file(struct cfs_shard *s, const struct shard_sess *sess, uint
 		s->p.evicted(s->p.arg, sess->id, sess->name, text);
 }
 
-static void report_dirty(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino)
+static bool report_dirty(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino)
 {
 	sess->silence.n_given_up++;
 	if (sess->silence.n_given_up <= SILENCE_FILES_NAMED)
 		report_file(s, sess, ino);
+	return true;
 }
 
 void revoke_report_rest(struct cfs_shard *s, struct shard_sess *sess)
@@ -67,11 +68,14 @@ void revoke_report_eviction(struct cfs_shard *s, struct shard_sess *sess)
 
 /* ---- leases ---- */
 
-/* A lease on a file may stand for an open one, so its record stays. */
-static void revoke_lease(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino)
+/* A lease on a file may stand for an open one, so its record stays. False without memory. */
+static bool revoke_lease(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino)
 {
 	struct cfs_lease *l = cfs_lease_get(&s->leases, &sess->leases, ino);
 
+	if (!marks_withdraw(s, sess, ino))
+		return false;
+	sess->silence.resuming = NULL;
 	if (may_be_dirty(s, sess, ino)) {
 		report_dirty(s, sess, ino);
 		revoke_note_doubt(s, sess, ino);
@@ -80,6 +84,7 @@ static void revoke_lease(struct cfs_shard *s, struct shard_sess *sess, uint64_t 
 	if (l)
 		cfs_lease_lower(&s->leases, l, CFS_LEASE_NONE, !l->obj->dir);
 	open_kick(s, ino);
+	return true;
 }
 
 /* The inodes whose leases a recall would end. */
@@ -119,9 +124,11 @@ static void examine_recall(struct cfs_shard *s, struct shard_brk *b, enum silenc
 		break_release_op(s, b);
 	if (wanted.dirty && (yield != YIELDS_ALL || !break_is_awaited(s, b)))
 		return;
+	for (unsigned i = 0; i < wanted.n; i++)
+		if (b->shed ? !marks_withdraw(s, b->sess, wanted.inos[i]) :
+			      !revoke_lease(s, b->sess, wanted.inos[i]))
+			return;
 	b->sess->silence.resuming = NULL;
-	for (unsigned i = 0; !b->shed && i < wanted.n; i++)
-		revoke_lease(s, b->sess, wanted.inos[i]);
 	break_presume(s, b);
 }
 
@@ -156,13 +163,12 @@ static bool revoke_locks_of(struct cfs_shard *s, struct shard_sess *sess, uint64
 	const struct cfs_lock_revocation revocation = { .session = cfs_cpu_to_le64(sess->id),
 							.ino = cfs_cpu_to_le64(ino) };
 
-	if (record_log(s, CFS_LOG_REVOKE, sess->id, &revocation, sizeof(revocation)))
+	if (!revoke_lease(s, sess, ino) ||
+	    record_log(s, CFS_LOG_REVOKE, sess->id, &revocation, sizeof(revocation)))
 		return false;
 	cfs_warn("session %" PRIu64 " (%s) is silent, and loses its locks on inode %" PRIu64,
 		 sess->id, sess->name, ino);
 	sess->silence.n_revoking++;
-	sess->silence.resuming = NULL;
-	revoke_lease(s, sess, ino);
 	revoke_schedule(s, sess);
 	return true;
 }

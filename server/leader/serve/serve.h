@@ -3,6 +3,7 @@
 #ifndef CFS_SERVER_LEADER_SERVE_SERVE_H
 #define CFS_SERVER_LEADER_SERVE_SERVE_H
 
+#include "server/leader/lease/marks.h"
 #include "server/leader/volume/junction.h"
 
 /* What the state has answered to a log record. The body is valid only during the call. */
@@ -42,7 +43,7 @@ effect_fn commit_applied, control_applied, rename_applied, lock_applied, peer_ap
 effect_fn standing_record_applied, session_opened, session_closing;
 /* These run when the request has released its keys and its session. */
 effect_fn lock_finished, session_closed, first_entry_applied, dead_done_applied;
-effect_fn index_applied, purge_applied, proposal_applied;
+effect_fn index_applied, purge_applied, proposal_applied, marks_record_applied;
 
 /* ---- grant.c ---- */
 
@@ -90,7 +91,8 @@ bool lock_awaited(struct cfs_shard *s, const struct shard_sess *sess);
 
 /* ---- delegate.c, range_request.c, atime.c and outcome.c ---- */
 
-serve_fn delegate_request, range_request, atime_request, outcome_request;
+stage_fn delegate_try, range_try;
+serve_fn atime_request, outcome_request;
 /* Whether another session's delegation covers @ino. */
 bool delegate_is_foreign(struct cfs_shard *s, const struct shard_sess *sess, uint64_t ino);
 enum verdict delegate_recall(struct cfs_shard *s, struct shard_op *op, uint64_t ino);

@@ -79,6 +79,8 @@ void silence_heartbeat(struct cfs_shard *s, struct shard_conn *c, const struct c
 	cfs_take(&cur, sizeof(struct cfs_grant_req), "space grant");
 	if (cfs_take_struct(&cur, &report))
 		inos = cfs_take_array(&cur, cfs_le32_to_cpu(report.n), sizeof(cfs_le64), "inodes");
+	if (!c->sess->reclaimed) /* The report was meant for an earlier leader. */
+		inos = NULL;
 	for (uint32_t i = 0; inos && i < cfs_le32_to_cpu(report.n); i++)
 		note_clean(s, c->sess, cfs_get_le64(inos + i * sizeof(cfs_le64)));
 	if (!cfs_cursor_end(&cur) && !report.stranded) {
@@ -129,8 +131,10 @@ static void drop_directories(struct cfs_shard *s, struct shard_sess *sess)
 static void enter_silence(struct cfs_shard *s, struct shard_sess *sess, uint64_t age_ns)
 {
 	const uint64_t kept_ns = SILENCE_KEPT_LIVES * s->lease_ns;
+	/* The client could not return while there was no leader, so it gets a last lease time. */
+	const uint64_t waited_ns = cfs_min(age_ns, (SILENCE_DIRTY_LIVES - 1) * s->lease_ns);
 
-	sess->deadline_ns = cfs_min(sess->deadline_ns, s->now_ns);
+	sess->deadline_ns = cfs_min(sess->deadline_ns, s->now_ns - cfs_min(waited_ns, s->now_ns));
 	sess->silence.expiry_ns = s->now_ns + kept_ns - cfs_min(age_ns, kept_ns);
 	sess->silence.returning_ns = 0;
 	sess->silence.swept = YIELDS_NOTHING;

@@ -71,7 +71,8 @@ void conn_free(struct cfs_shard *s, struct shard_conn *c)
 
 		cfs_list_del(&op->conn_link);
 		op->conn = NULL;
-		if (cfs_op_of(op->opcode)->kind == CFS_OP_KIND_READ)
+		if (cfs_op_of(op->opcode)->kind == CFS_OP_KIND_READ ||
+		    cfs_op_of(op->opcode)->kind == CFS_OP_KIND_LEASE)
 			request_cancel(s, op, CFS_E_GRACE);
 	}
 	sess_unbind(c);

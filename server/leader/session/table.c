@@ -32,6 +32,7 @@ int sess_add(struct cfs_shard *s, uint64_t id, uint32_t slots, const char *name,
 	cfs_list_init(&sess->ops);
 	cfs_list_init(&sess->brks);
 	cfs_list_init(&sess->ranges);
+	cfs_list_init(&sess->marks);
 	cfs_list_init(&sess->silence.due_link);
 	cfs_list_init(&sess->silence.doubt_link);
 	cfs_lease_owner_init(&sess->leases);
@@ -45,6 +46,7 @@ int sess_add(struct cfs_shard *s, uint64_t id, uint32_t slots, const char *name,
 void sess_note_reclaimed(struct cfs_shard *s, struct shard_sess *sess)
 {
 	s->n_absent -= !sess->reclaimed;
+	s->n_absent_marked -= !sess->reclaimed && sess->marks_complete;
 	sess->reclaimed = true;
 }
 

@@ -346,13 +346,18 @@ enum verdict barrier_advance(struct shard_barrier *b)
 
 /* ---- requests ---- */
 
-bool barrier_misses_session(const struct shard_barrier *b)
+const struct shard_sess *barrier_missed_session(struct cfs_shard *s, uint64_t top)
 {
-	struct cfs_shard *s = b->shard;
+	const struct shard_sess *doubted = revoke_find_doubt(s, top);
+	const struct cfs_list *pos;
 
-	return revoke_has_doubt(s, b->top) ||
-	       (s->n_absent &&
-		s->now_ns <= s->grace_end_ns + (SHARD_LEASE_LIVES + 1) * s->lease_ns);
+	if (doubted || !s->n_absent ||
+	    s->now_ns > s->grace_end_ns + (SHARD_LEASE_LIVES + 1) * s->lease_ns)
+		return doubted;
+	cfs_list_for_each(pos, &s->sess_list)
+		if (!cfs_list_entry(pos, struct shard_sess, link)->reclaimed)
+			break;
+	return cfs_list_entry(pos, struct shard_sess, link);
 }
 
 enum verdict barrier_pass(struct cfs_shard *s, struct shard_op *op, const struct cfs_footprint *fp)
@@ -377,7 +382,7 @@ enum verdict barrier_pass(struct cfs_shard *s, struct shard_op *op, const struct
 	/* None is granted meanwhile, but a rename may have brought some in. */
 	verdict = range_recall_below(s, op, op->barrier) ?: barrier_advance(op->barrier);
 	if (verdict || !op->barrier->lossless ||
-	    !(op->has_writer || op->unstored || barrier_misses_session(op->barrier)))
+	    !(op->has_writer || op->unstored || barrier_missed_session(s, op->barrier->top)))
 		return verdict;
 	return request_fail(op, op->has_writer ? ETXTBSY : ENOLCK);
 }
@@ -398,7 +403,7 @@ bool barrier_follows_eviction(struct shard_barrier *b)
 	       s->now_ns - evicted_ns < COVER_LEASES * s->lease_ns;
 }
 
-static void note_evicted_writer(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino)
+static bool note_evicted_writer(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino)
 {
 	struct cfs_list *pos;
 
@@ -410,6 +415,7 @@ static void note_evicted_writer(struct cfs_shard *s, struct shard_sess *sess, ui
 		if (b->top && !b->op->unstored)
 			b->op->unstored = barrier_includes(b, ino);
 	}
+	return true;
 }
 
 void barrier_note_eviction(struct cfs_shard *s, struct shard_sess *sess)

@@ -95,7 +95,7 @@ enum verdict cut_pass(struct cfs_shard *s, struct shard_op *op)
 	if (verdict)
 		return verdict;
 	cut_resume(b);
-	op->unstored |= barrier_misses_session(b) || barrier_follows_eviction(b);
+	op->unstored |= barrier_missed_session(b->shard, b->top) || barrier_follows_eviction(b);
 	if (!op->unstored)
 		return VERDICT_NEXT;
 	cfs_warn("inode %" PRIu64 ": its snapshot may lack writes of a stalled client", b->top);

@@ -30,8 +30,8 @@ void barrier_enter(struct shard_barrier *b, enum barrier_pass pass);
 void barrier_next_lap(struct shard_barrier *b);
 /* Sends the next recalls. The request goes on if the barrier is ready or done. */
 enum verdict barrier_advance(struct shard_barrier *b);
-/* Whether a session has not told this leader which leases it held. */
-bool barrier_misses_session(const struct shard_barrier *b);
+/* A session that may have dirty data below @top under no lease that this leader knows, or NULL. */
+const struct shard_sess *barrier_missed_session(struct cfs_shard *s, uint64_t top);
 /* Whether this is a cover's cut of a volume in which a writer has just been evicted. */
 bool barrier_follows_eviction(struct shard_barrier *b);
 

@@ -4,6 +4,7 @@
 #include "server/meta/replies.h"
 #include "server/meta/standing.h"
 #include "server/meta/volume/kept.h"
+#include "server/meta/marks.h"
 
 #include "base/hash.h"
 
@@ -491,6 +492,18 @@ static int check_revoked(struct cfs_ck *c, uint64_t session)
 	return cfs_le32_to_cpu(rec.standing) == CFS_STANDING_SILENT ? 0 : ENOENT;
 }
 
+/* ENOENT unless this MARK key is well formed, and its session exists or is being purged. */
+static int check_mark(struct cfs_ck *c, uint64_t session, const struct cfs_ck_iter *it)
+{
+	int rc;
+
+	if (it->v.mv_size != 1 ||
+	    !cfs_mark_is_valid(cfs_key_get_u64(it->key.mv_data, 9), *(const uint8_t *)it->v.mv_data))
+		return ENOENT;
+	rc = session_there(c, session);
+	return rc == ENOENT ? ended_there(c, session) : rc;
+}
+
 static int walk_silence(struct cfs_ck *c, enum cfs_key_type type, const char *finding)
 {
 	const bool standing = type == CFS_KEY_STANDING;
@@ -503,7 +516,10 @@ static int walk_silence(struct cfs_ck *c, enum cfs_key_type type, const char *fi
 		if (it.key.mv_size != (standing ? 9 : 17))
 			return -EUCLEAN;
 		session = cfs_key_get_u64(it.key.mv_data, 1);
-		rc = standing ? check_standing(c, session, &it.v) : check_revoked(c, session);
+		if (type == CFS_KEY_MARK)
+			rc = check_mark(c, session, &it);
+		else
+			rc = standing ? check_standing(c, session, &it.v) : check_revoked(c, session);
 		if (rc == ENOENT) {
 			cfs_ck_say(c, "session %lu: %s", (unsigned long)session, finding);
 			rc = cfs_ck_iter_del(c, &it);
@@ -576,6 +592,8 @@ int cfs_ck_sessions(struct cfs_ck *c)
 		rc = walk_silence(c, CFS_KEY_STANDING, "its standing is invalid, or outlives it");
 	if (!rc)
 		rc = walk_silence(c, CFS_KEY_REVOKED, "it has revoked locks, but is not silent");
+	if (!rc)
+		rc = walk_silence(c, CFS_KEY_MARK, "a dirty mark is invalid, or outlives it");
 	return rc;
 }
 

@@ -40,7 +40,7 @@
  * REF      owner, seq                            le64 extents that refer to it, if more than one
  * PURGE    map                                   nothing, or its le64 volume: extents of a file that is gone; or
  *                                                cfs_purge_rec: a part of a file that lives
- * PURGE    0, session                            nothing: what a session that has ended keeps open
+ * PURGE    0, session                            nothing: what a session that has ended keeps open, and its marks
  * WORN     ino                                   le64 raft index of the entry that said so: the file's objects hold much more
  *                                                than its bytes. The inode may be gone
  * STAGED   owner, seq                            bytes of an object that its targets may not have yet
@@ -80,7 +80,7 @@
 #include <string.h>
 
 #define CFS_STATE_MAGIC		0x54454d43u	/* "CMET" */
-#define CFS_STATE_VERSION	12u
+#define CFS_STATE_VERSION	13u
 #define CFS_STATE_VERSION_LEVEL_1 9u
 
 enum cfs_key_type {
@@ -114,6 +114,7 @@ enum cfs_key_type {
 	CFS_KEY_EVICTION = 0x35,
 	CFS_KEY_STANDING = 0x36, /* these two: standing.h */
 	CFS_KEY_REVOKED = 0x37,
+	CFS_KEY_MARK = 0x38, /* marks.h */
 	CFS_KEY_ORPHAN = 0x40,
 	CFS_KEY_HELD = 0x41,
 	CFS_KEY_LOCK = 0x50,

@@ -168,6 +168,8 @@ int cfs_ms_query_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, st
 		return cfs_ms_list_damage(t, &end, call, o);
 	case CFS_QUERY_MIRROR_RANGES:
 		return cfs_ms_list_ranges(t, &end, call, o);
+	case CFS_QUERY_MIRROR_WRITER: /* Only the leader knows. */
+		return 0;
 	default:
 		return EINVAL;
 	}

@@ -5,6 +5,7 @@
  */
 #include "server/meta/ops/intent.h"
 #include "server/meta/meta_i.h"
+#include "server/meta/marks.h"
 
 static int range_put(struct cfs_tx *t, const struct cfs_reserve_rep *range)
 {
@@ -98,6 +99,8 @@ static int create(struct cfs_tx *t, const struct cfs_intent_view *v, struct cfs_
 	t->new_gen = cfs_le64_to_cpu(range->gen);
 	rc = cfs_ms_op_mknode(t, v->body, v->len);
 	t->new_ino = 0;
+	if (!rc && S_ISDIR(v->mode)) /* It is delegated from the start. */
+		rc = cfs_ms_mark(t, t->session, v->ino, CFS_MARK_LEASE);
 	if (!rc)
 		range->first = cfs_cpu_to_le64(v->ino + 1);
 	return rc;

@@ -8,6 +8,7 @@
  *
  * A session may have the lock lease of an inode (docs/internals/leases.md): a record in a third space. Nobody else has a
  * lock there then, and what the session itself has, it knows; it tells its locks before it returns the lease.
+ * From format level 5 on the record may be of the kind CFS_LOCK_READ, and then stands only for read locks: others may have those too.
  */
 #include "server/meta/meta_i.h"
 #include "server/meta/standing.h"
@@ -87,8 +88,8 @@ int cfs_ms_lock_conflict(struct cfs_tx *t, uint64_t session, const struct cfs_lo
 	return rc != ENOENT ? rc : found ? 0 : ENOENT;
 }
 
-/* the session that has the lock lease; ENOENT: nobody has */
-static int lease_find(struct cfs_tx *t, uint64_t ino, uint64_t *ret_session)
+/* the record of the lock lease; ENOENT: nobody has it */
+static int lease_find(struct cfs_tx *t, uint64_t ino, struct cfs_lock *ret_lease)
 {
 	struct cfs_key k;
 	MDB_val key, v;
@@ -98,17 +99,21 @@ static int lease_find(struct cfs_tx *t, uint64_t ino, uint64_t *ret_session)
 		return ENOENT;
 	cfs_key_lock(&k, ino, CFS_LOCK_SPACE_LEASE, 0, 0, 0);
 	rc = cfs_ms_db_seek(t, &k, CFS_KEY_LOCK_SPACE_LEN, &key, &v);
-	if (!rc)
-		*ret_session = cfs_key_get_u64(key.mv_data, 10);
-	return rc;
+	return rc ? rc : decode(&key, &v, ret_lease);
 }
 
-int cfs_meta_lock_lease(struct cfs_meta *m, uint64_t ino, uint64_t *ret_session)
+int cfs_meta_lock_lease(struct cfs_meta *m, uint64_t ino, enum cfs_lock_kind kind, uint64_t *ret_session)
 {
+	struct cfs_lock lease;
 	struct cfs_tx *t;
 	int rc = cfs_ms_state_rd(m, &t);
 
-	return rc ? rc : lease_find(t, ino, ret_session);
+	if (!rc)
+		rc = lease_find(t, ino, &lease);
+	if (rc || (lease.kind == CFS_LOCK_READ && kind == CFS_LOCK_READ))
+		return rc ? rc : ENOENT;
+	*ret_session = lease.session;
+	return 0;
 }
 
 int cfs_meta_lock_blockers(struct cfs_meta *m, uint64_t session, const struct cfs_lock_req *req,
@@ -264,11 +269,48 @@ static int index_session(struct cfs_tx *t, uint64_t ino, uint64_t session)
 /* ---- the lock lease -------------------------------------------------------------- */
 static const struct cfs_lock lease_rec = { .end = LOCK_END, .kind = CFS_LOCK_WRITE };
 
-/* with this lock, which its session then keeps itself; not while there is any other. *ret_leased: it was granted */
-static int lease_grant(struct cfs_tx *t, uint64_t ino, bool *ret_leased)
+static int lease_put(struct cfs_tx *t, uint64_t ino, bool shared)
 {
-	struct cfs_lock_rep rep = { .leased = cfs_cpu_to_le32(1) };
+	const uint32_t flags = (shared ? CFS_LR_SHARED : 0) | (t->version >= CFS_LOG_VERSION_LEVEL_5 ? CFS_LR_CONVERTS : 0);
+	const struct cfs_lock_rep rep = { .leased = cfs_cpu_to_le32(1), .flags = cfs_cpu_to_le32(flags) };
 	struct cfs_lock l = lease_rec;
+	int rc;
+
+	l.session = t->session;
+	if (shared)
+		l.kind = CFS_LOCK_READ;
+	rc = put(t, ino, CFS_LOCK_SPACE_LEASE, &l);
+	memcpy(t->rep, &rep, sizeof(rep));
+	t->rep_len = sizeof(rep);
+	return rc ? rc : index_session(t, ino, t->session);
+}
+
+/* CFS_LOCK_CONVERT */
+static int lease_convert(struct cfs_tx *t, uint64_t ino)
+{
+	struct cfs_lock l;
+	struct cfs_key k;
+	MDB_val key, v;
+	int rc;
+
+	cfs_key_u64(&k, CFS_KEY_LOCK, ino);
+	rc = cfs_ms_db_seek(t, &k, CFS_KEY_LOCK_INO_LEN, &key, &v);
+	if (rc) /* It has nothing to convert. */
+		return cfs_ms_optional(rc);
+	for (; !rc; rc = cfs_ms_db_next(t, &k, CFS_KEY_LOCK_INO_LEN, &key, &v)) {
+		rc = decode(&key, &v, &l);
+		if (rc || l.session != t->session)
+			return rc;
+	}
+	if (rc == ENOENT)
+		rc = cfs_ms_lock_drop_file(t, t->session, ino);
+	return rc ? rc : lease_put(t, ino, false);
+}
+
+/* with this lock, which its session then keeps itself; not while there is any other. *ret_leased: it was granted */
+static int lease_grant(struct cfs_tx *t, const struct cfs_lock_req *req, bool *ret_leased)
+{
+	const uint64_t ino = cfs_le64_to_cpu(req->ino);
 	struct cfs_key k;
 	MDB_val key, v;
 	int rc;
@@ -278,14 +320,8 @@ static int lease_grant(struct cfs_tx *t, uint64_t ino, bool *ret_leased)
 	/* half of the room is for locks */
 	if (rc != ENOENT || t->m->st.locks >= CFS_META_LOCKS_MAX / 2)
 		return rc == ENOENT ? 0 : rc;
-	l.session = t->session;
-	rc = put(t, ino, CFS_LOCK_SPACE_LEASE, &l);
-	if (!rc)
-		rc = index_session(t, ino, t->session);
-	memcpy(t->rep, &rep, sizeof(rep));
-	t->rep_len = sizeof(rep);
 	*ret_leased = true;
-	return rc;
+	return lease_put(t, ino, t->version >= CFS_LOG_VERSION_LEVEL_5 && req->flags & CFS_LF_SHARED && req->kind == CFS_LOCK_READ);
 }
 
 int cfs_ms_req_lock(const uint8_t *body, uint32_t len, struct cfs_lock_req *ret_req, uint32_t *ret_n)
@@ -308,15 +344,14 @@ int cfs_ms_req_lock(const uint8_t *body, uint32_t len, struct cfs_lock_req *ret_
 /* one lock that was given out under a lease, or its end */
 static int tell_one(struct cfs_tx *t, const struct cfs_lock_req *req)
 {
-	uint64_t ino = cfs_le64_to_cpu(req->ino), holder = 0;
+	uint64_t ino = cfs_le64_to_cpu(req->ino);
 	struct cfs_lock l = lease_rec;
-	int rc = lease_find(t, ino, &holder);
+	int rc = lease_find(t, ino, &l);
 
 	/* the inode is gone, and its locks with it */
-	if (rc == ENOENT || (!rc && holder != t->session))
+	if (rc == ENOENT || (!rc && l.session != t->session))
 		return 0;
 	if (!rc && req->kind == CFS_LOCK_RETURN) {
-		l.session = t->session;
 		rc = del(t, ino, CFS_LOCK_SPACE_LEASE, &l);
 		return rc ? rc : index_session(t, ino, t->session);
 	}
@@ -378,10 +413,10 @@ static int table_has_room(struct cfs_tx *t, uint32_t inode_locks)
 
 int cfs_ms_op_lock(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 {
-	struct cfs_lock want, other;
+	struct cfs_lock want, other, lease;
 	struct cfs_lock_req req;
 	struct cfs_inode in;
-	uint64_t ino, holder;
+	uint64_t ino;
 	bool leased = false;
 	uint32_t n;
 	int rc;
@@ -392,14 +427,18 @@ int cfs_ms_op_lock(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	if (req.flags & CFS_LF_TELL)
 		return tell(t, body, n);
 	ino = cfs_le64_to_cpu(req.ino);
+	if (req.kind == CFS_LOCK_CONVERT && t->version >= CFS_LOG_VERSION_LEVEL_5)
+		return req.flags & CFS_LF_LEASE ? lease_convert(t, ino) : 0;
 	rc = kind_ok(&req) ? cfs_ms_lock_check(&req) : EINVAL;
 	if (!rc)
 		rc = cfs_ms_inode_get(t, ino, &in);
 	if (rc)
 		return rc;
-	rc = lease_find(t, ino, &holder);
+	rc = lease_find(t, ino, &lease);
+	if (!rc && lease.session != t->session && lease.kind == CFS_LOCK_READ && req.kind != CFS_LOCK_WRITE)
+		rc = ENOENT;
 	if (!rc) /* another session has no lock to give up here, and the leader has the lease returned before it may have one */
-		return holder == t->session ? (int)CFS_E_LEASED : req.kind == CFS_LOCK_UNLOCK ? 0 : EAGAIN;
+		return lease.session == t->session ? (int)CFS_E_LEASED : req.kind == CFS_LOCK_UNLOCK ? 0 : EAGAIN;
 	if (rc == ENOENT)
 		rc = cfs_ms_lock_conflict(t, t->session, &req, &other);
 	if (rc != ENOENT)
@@ -414,7 +453,7 @@ int cfs_ms_op_lock(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	if (rc)
 		return rc;
 	if (req.flags & CFS_LF_LEASE && req.kind != CFS_LOCK_UNLOCK) {
-		rc = lease_grant(t, ino, &leased);
+		rc = lease_grant(t, &req, &leased);
 		if (rc || leased)
 			return rc;
 	}

@@ -5,6 +5,7 @@
  * checks first, then writes.
  */
 #include "server/meta/junction/junction_i.h"
+#include "server/meta/marks.h"
 
 #include <linux/fs.h>
 
@@ -221,6 +222,8 @@ int cfs_ms_op_mknode(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 		cfs_key_u64(&k, CFS_KEY_INLINE, in.ino);
 		rc = cfs_ms_vol_put(t, in.volume, &k, target, in.size);
 	}
+	if (!rc && S_ISREG(mode) && cfs_le32_to_cpu(req.flags) & CFS_MK_LEASE)
+		rc = cfs_ms_mark(t, t->session, in.ino, CFS_MARK_LEASE);
 	if (rc)
 		return rc;
 	if (tmp) {

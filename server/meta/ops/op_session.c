@@ -9,6 +9,7 @@
 #include "server/meta/replies.h"
 #include "server/meta/rewrite_i.h"
 #include "server/meta/standing.h"
+#include "server/meta/marks.h"
 
 static void open_reply(struct cfs_tx *t, uint64_t session, uint32_t slots)
 {
@@ -69,7 +70,7 @@ int cfs_ms_op_session_open(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	cfs_key_u64(&k, CFS_KEY_SESSION, session);
 	rc = cfs_ms_db_put(t, &k, rec, sizeof(r) + name_len);
 	open_reply(t, session, slots);
-	return rc;
+	return rc ? rc : cfs_ms_mark(t, session, 0, CFS_MARK_COMPLETE);
 }
 
 static int drop_held(struct cfs_tx *t, uint64_t session)

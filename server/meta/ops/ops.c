@@ -11,6 +11,7 @@
 #include "server/meta/standing.h"
 #include "server/meta/cover/cover.h"
 #include "server/meta/volume/volume_i.h"
+#include "server/meta/marks.h"
 
 #define STATUS_LIMIT 1024u
 
@@ -197,6 +198,9 @@ static const struct cfs_meta_op records[] = {
 	[CFS_LOG_ATIMES - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
 					     .slotless = true,
 					     .apply = cfs_ms_op_atimes },
+	[CFS_LOG_MARKS - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
+					    .slotless = true,
+					    .apply = cfs_ms_op_marks },
 };
 
 const struct cfs_meta_op *cfs_op_of(uint16_t opcode)

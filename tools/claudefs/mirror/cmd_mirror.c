@@ -30,8 +30,18 @@ static const char usage[] =
 
 struct newest_snapshot {
 	uint64_t id;
+	bool incomplete;
 	char name[CFS_NAME_MAX + 1];
 };
+
+/* mirror_describe() has read the mark. */
+static void warn_if_incomplete(const struct end *end)
+{
+	if (end->incomplete)
+		args_fail(
+			end->path,
+			"warning: the last round is incomplete, and may lack writes of a stalled client");
+}
 
 static int report_with_damage(const struct args *args, struct end *end, int err)
 {
@@ -41,6 +51,7 @@ static int report_with_damage(const struct args *args, struct end *end, int err)
 		return end_fail(end, err);
 	fflush(stdout);
 	result = mirror_describe(end);
+	warn_if_incomplete(end);
 	mirror_report_damage(end, result);
 	return report_result(args, result, end->path);
 }
@@ -127,6 +138,7 @@ static int note_snapshot(void *arg, const struct volume_row *row)
 	if (!*row->path && row->info.snapshot.epoch > newest->id &&
 	    strncmp(row->name, CFS_MIRROR_RESYNC_PREFIX, strlen(CFS_MIRROR_RESYNC_PREFIX)) == 0) {
 		newest->id = row->info.snapshot.epoch;
+		newest->incomplete = row->flags & CFS_ROW_INCOMPLETE;
 		snprintf(newest->name, sizeof(newest->name), "%s", row->name);
 	}
 	return 0;
@@ -157,11 +169,14 @@ static int resync(const struct args *args)
 		report_path(saved.name);
 		fflush(stdout);
 	}
+	if (*saved.name && saved.incomplete)
+		report_incomplete(saved.name);
 	if (!err)
 		err = end_sync(&end, false);
 	if (err)
 		return end_fail(&end, err);
 	result = mirror_describe(&end);
+	warn_if_incomplete(&end);
 	report_set_name(result, "snapshot", saved.name);
 	return report_result(args, result, end.path);
 }

@@ -66,6 +66,54 @@ static uint64_t locks(struct shard_test *t)
 	return st.locks;
 }
 
+/* The flags of the lease that came with the request, or -1 without one. */
+static int ask(struct client *c, uint64_t ino, uint8_t kind)
+{
+	struct cfs_lock_rep rep = { .leased = 0 };
+	struct fake_sent *m;
+	char buf[64];
+	const size_t len = put(buf, 0, ino, 1, 99, kind, CFS_LF_LEASE | CFS_LF_SHARED);
+
+	assert_int_equal(client_reply(c, client_send(c, CFS_OP_LOCK, 0, buf, len), &m), 0);
+	if (m->body_len == sizeof(rep))
+		memcpy(&rep, m->body, sizeof(rep));
+	fake_sent_free(m);
+	return rep.leased ? (int)cfs_le32_to_cpu(rep.flags) : -1;
+}
+
+static void test_shared_lease(void **state)
+{
+	struct shard_test *t = *state;
+	const uint64_t old = client_create(t->a, ROOT, "old", REG, 0, NULL);
+	const uint64_t f = client_create(t->a, ROOT, "f", REG, 0, NULL);
+	struct brk recall;
+	size_t len;
+
+	assert_int_equal(ask(t->a, old, CFS_LOCK_READ), 0);
+	cfs_shard_raise_level(t->w->shard, CFS_LEVEL_5);
+	assert_int_equal(ask(t->a, f, CFS_LOCK_READ), CFS_LR_SHARED | CFS_LR_CONVERTS);
+	assert_int_equal(ask(t->b, f, CFS_LOCK_READ), -1);
+	client_no_break(t->a);
+	assert_int_equal(ask(t->a, f, CFS_LOCK_CONVERT), -1);
+	assert_int_equal(lock(t->b, 0, f, 1, 0, 99, CFS_LOCK_UNLOCK), 0);
+	assert_int_equal(ask(t->b, f, CFS_LOCK_CONVERT), -1);
+	assert_int_equal(ask(t->a, f, CFS_LOCK_CONVERT), CFS_LR_CONVERTS);
+
+	/* The lease replaces the locks that were told at its return. */
+	len = put(t->buf, 0, f, 1, 99, CFS_LOCK_READ, CFS_LF_TELL);
+	len = put(t->buf, len, f, 2, 99, CFS_LOCK_READ, CFS_LF_TELL);
+	len = put(t->buf, len, f, 0, 0, CFS_LOCK_RETURN, CFS_LF_TELL);
+	assert_int_equal(client_call(t->a, CFS_OP_LOCK, 0, t->buf, len, NULL, 0), 0);
+	assert_int_equal(locks(t), 3);
+	assert_int_equal(ask(t->a, f, CFS_LOCK_CONVERT), CFS_LR_CONVERTS);
+	assert_int_equal(locks(t), 2);
+	client_send(t->b, CFS_OP_LOCK, 0, t->buf,
+		    body_lock(t->buf, f, 1, 0, 9, CFS_LOCK_READ, false));
+	client_break(t->a, &recall);
+	assert_int_equal(recall.items[0].flags, CFS_BRK_LOCKS);
+	fake_sent_free(recall.msg);
+}
+
 static void test_story(void **state)
 {
 	struct shard_test *t = *state;
@@ -265,8 +313,9 @@ static void test_lists(void **state)
 #define T(f) cmocka_unit_test_setup_teardown(f, shard_test_setup, shard_test_teardown)
 int main(void)
 {
-	const struct CMUnitTest tests[] = { T(test_story), T(test_awaited), T(test_liar),
-					    T(test_new_leader), T(test_lists) };
+	const struct CMUnitTest tests[] = { T(test_story), T(test_awaited),
+					    T(test_liar),  T(test_new_leader),
+					    T(test_lists), T(test_shared_lease) };
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

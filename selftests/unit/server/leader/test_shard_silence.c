@@ -4,134 +4,11 @@
  * A silent session loses only what another one needs, after the stated waits, and must learn that
  * before it is served again (docs/internals/silence.md). Client a is cut off, and b goes on.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include "selftests/lib/c/shard_world.h"
-#include "server/leader/admit/admit.h"
-
-#include <sys/stat.h>
-
-#define ROOT CFS_INO_ROOT
-#define REG (S_IFREG | 0644)
-
-static void connect_resumable(struct client *c)
-{
-	client_connect(c, CFS_ROLE_CALLBACK);
-	cfs_shard_conn_hello(c->w->shard, &c->cb->conn, CFS_HELLO_RESUMES | CFS_HELLO_ANSWERS);
-}
+#include "silence_test.h"
 
 static int setup(void **state)
 {
-	const int rc = shard_test_setup(state);
-	struct shard_test *t = *state;
-
-	cfs_shard_raise_level(t->w->shard, CFS_LEVEL_4);
-	assert_int_equal(client_call(t->c, CFS_OP_SESSION_CLOSE, -1, NULL, 0, NULL, 0), 0);
-	connect_resumable(t->a);
-	client_heartbeat(t->a);
-	return rc;
-}
-
-static void run_s(struct shard_test *t, unsigned seconds)
-{
-	for (unsigned i = 0; i < 4 * seconds; i++) {
-		fake_clock_advance_ms(&t->w->clock, 250);
-		world_settle(t->w);
-		client_heartbeat(t->b);
-	}
-}
-
-/* Skips recalls. @ret_tail gets the last 8 bytes of the reply's body, or 0. */
-static uint32_t call_cb(struct client *c, uint16_t opcode, const void *body, size_t len,
-			uint64_t *ret_tail)
-{
-	struct fake_sent *m;
-	uint32_t status;
-
-	client_send_cb(c, opcode, body, len);
-	for (m = fake_conn_take(c->cb); m && !(m->hdr.flags & CFS_MSG_REPLY);
-	     m = fake_conn_take(c->cb))
-		fake_sent_free(m);
-	CFS_ASSERT(m);
-	status = cfs_le32_to_cpu(m->hdr.status);
-	if (ret_tail)
-		*ret_tail = m->body_len ? cfs_get_le64((const char *)m->body + m->body_len - 8) : 0;
-	fake_sent_free(m);
-	return status;
-}
-
-static uint32_t step(struct client *c, enum cfs_resume_step which, uint64_t *ret_last)
-{
-	const struct cfs_resume_req req = { .step = cfs_cpu_to_le32(which) };
-
-	return call_cb(c, CFS_OP_RESUME, &req, sizeof(req), ret_last);
-}
-
-struct losses {
-	uint64_t lock, orphan; /* the last of each list */
-	enum cfs_lease_mode mode; /* that is left of the file's lease */
-};
-
-static struct losses resume(struct shard_test *t, uint64_t file)
-{
-	const size_t len = body_lease(t->buf, file, CFS_LEASE_EXCL, 1, CFS_RECLAIM_LAST);
-	struct losses losses;
-	uint64_t item;
-
-	connect_resumable(t->a);
-	assert_int_equal(call_cb(t->a, CFS_OP_HEARTBEAT, NULL, 0, NULL), CFS_E_SILENT);
-	assert_int_equal(call_cb(t->a, CFS_OP_RECLAIM, t->buf, len, NULL), CFS_E_SILENT);
-	assert_int_equal(step(t->a, CFS_RESUME_LOCKS, &losses.lock), 0);
-	assert_int_equal(step(t->a, CFS_RESUME_ORPHANS, &losses.orphan), 0);
-	assert_int_equal(call_cb(t->a, CFS_OP_RECLAIM, t->buf, len, &item), 0);
-	assert_int_equal(step(t->a, CFS_RESUME_DONE, NULL), 0);
-	client_heartbeat(t->a);
-	losses.mode = (uint8_t)item;
-	return losses;
-}
-
-static uint64_t send_open(struct shard_test *t, uint64_t file)
-{
-	return client_send(t->b, CFS_OP_OPEN, -1, t->buf,
-			   body_open(t->buf, file, CFS_LEASE_SHARED, 0));
-}
-
-static uint32_t try_lock(struct shard_test *t, struct client *c, uint64_t file)
-{
-	return client_call(c, CFS_OP_LOCK, 0, t->buf,
-			   body_lock(t->buf, file, 1, 0, 9, CFS_LOCK_WRITE, false), NULL, 0);
-}
-
-static uint64_t locked_file(struct shard_test *t, const char *name, uint32_t flags)
-{
-	const uint64_t file = client_create(t->a, ROOT, name, REG, flags, NULL);
-
-	assert_int_equal(try_lock(t, t->a, file), 0);
-	return file;
-}
-
-static void expect_wait_s(struct shard_test *t, uint64_t tag, unsigned seconds)
-{
-	run_s(t, seconds - 1);
-	client_no_reply(t->b);
-	run_s(t, 2);
-	assert_int_equal(client_reply(t->b, tag, NULL), 0);
-}
-
-static void report_clean(struct client *c, uint64_t file)
-{
-	const struct {
-		struct cfs_grant_req grant;
-		struct cfs_clean_report report;
-		cfs_le64 ino;
-	} beat = { .report.n = cfs_cpu_to_le32(1), .ino = cfs_cpu_to_le64(file) };
-
-	assert_int_equal(call_cb(c, CFS_OP_HEARTBEAT, &beat, sizeof(beat), NULL), 0);
+	return setup_at(state, CFS_LEVEL_4);
 }
 
 static void unwanted_state_is_kept_for_15_minutes(void **state)
@@ -165,13 +42,13 @@ static void dirty_data_is_awaited_for_a_minute(void **state)
 
 	run_s(t, 20);
 	assert_int_equal(try_lock(t, t->b, file), EAGAIN);
-	assert_false(revoke_has_doubt(t->w->shard, ROOT));
+	assert_null(revoke_find_doubt(t->w->shard, ROOT));
 	expect_wait_s(t, send_open(t, file), 50);
-	assert_true(revoke_has_doubt(t->w->shard, ROOT));
+	assert_non_null(revoke_find_doubt(t->w->shard, ROOT));
 	assert_int_equal(resume(t, file).mode, CFS_LEASE_NONE);
-	assert_true(revoke_has_doubt(t->w->shard, ROOT));
+	assert_non_null(revoke_find_doubt(t->w->shard, ROOT));
 	report_clean(t->a, 0);
-	assert_false(revoke_has_doubt(t->w->shard, ROOT));
+	assert_null(revoke_find_doubt(t->w->shard, ROOT));
 }
 
 static void a_recall_waits_for_the_returning_writer(void **state)
@@ -317,9 +194,9 @@ static void a_plain_session_cannot_skip_a_leader(void **state)
 	world_new_leader(t->w);
 	world_new_leader(t->w);
 	connect_resumable(t->b);
-	assert_false(revoke_has_doubt(t->w->shard, file));
+	assert_null(revoke_find_doubt(t->w->shard, file));
 	assert_int_equal(reclaim_lapsed(t, file, epoch), CFS_LEASE_NONE);
-	assert_true(revoke_has_doubt(t->w->shard, file));
+	assert_non_null(revoke_find_doubt(t->w->shard, file));
 	assert_int_equal(reclaim_lapsed(t, file, epoch + 1), CFS_LEASE_EXCL);
 }
 

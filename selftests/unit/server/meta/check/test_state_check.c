@@ -406,6 +406,11 @@ static void test_silence(void **arg)
 	state_check(&w.s);
 	damage(&w.s, &k, &silent, sizeof(silent) - 1);
 	world_stop(&w, "is not silent");
+
+	world_start(&w);
+	cfs_key_u64x2(&k, CFS_KEY_MARK, w.other + 1, w.f);
+	damage(&w.s, &k, "\1", 1);
+	world_stop(&w, "a dirty mark");
 }
 
 int main(void)
