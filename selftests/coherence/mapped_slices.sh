@@ -1,5 +1,5 @@
 #!/bin/bash
-# Two mounts store to different pages of one file through shared mappings. coherence/large_folios repeats
+# Two mounts store to different pages of one file through shared mappings. portable/large_folios repeats
 # this where the kernel writes back whole folios.
 # lane: gate
 # parallel: yes

@@ -1,6 +1,6 @@
 #!/bin/bash
 # A mapping's store survives a takeover, and so does another mount's write to the next page.
-# coherence/large_folios repeats this where the kernel writes back whole folios.
+# portable/large_folios repeats this where the kernel writes back whole folios.
 # lane: gate
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh

@@ -24,5 +24,5 @@ if printf '%s\n' "$kernel" 7.4 | sort -VC; then
 	cp "$work/large_folios.ko" share
 fi
 vm_tap --timeout 3500 --mem 4G --share "$T_DIR/share" --disk "$T_DIR/scratch,size=24G" \
-	-- "$T_TOP/selftests/coherence/guest/large_folios.sh"
+	-- "$T_TOP/selftests/portable/guest/large_folios.sh"
 done_testing
