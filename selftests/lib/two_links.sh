@@ -29,7 +29,7 @@ links_begin() {
 	wait_for 10 links_unshared
 	links_far ip link set lo up
 	# As docs/guide/network.md advises: otherwise the kernel keeps queueing data on a dead subflow.
-	for n in mptcp/stale_loss_cnt=1 ipv4/tcp_retries2=5; do
+	for n in mptcp/enabled=1 mptcp/stale_loss_cnt=1 ipv4/tcp_retries2=5; do
 		echo "${n#*=}" >"/proc/sys/net/${n%=*}"
 		links_far tee "/proc/sys/net/${n%=*}" <<<"${n#*=}" >/dev/null
 	done
