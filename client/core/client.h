@@ -69,6 +69,7 @@ struct cfs_client_opts {
 	size_t cache_entries;
 	bool guest;			/* the process is an application's: see cfs_sizing_guest() */
 	bool bpf;			/* BPF programs may answer the kernel */
+	uint64_t writer_token;		/* wire_writer.h; 0: none */
 };
 
 struct cfs_client_counters {
@@ -129,6 +130,8 @@ struct cfs_client {
 	pthread_cond_t cond;
 	uint64_t shards_used;		/* atomic: a bit for each shard that has a session thread */
 	uint8_t nonce_tail[4];		/* the same in all sessions, so that an eviction finds them all */
+	uint64_t writer_dir;		/* atomic: the directory that o.writer_token claims; 0: none yet */
+	bool deposed;			/* atomic: another mount has become its writer */
 	bool resting;			/* cfs_session_rest() was called */
 	uint32_t lease_ms;		/* atomic: the longest of all shards */
 	bool short_lease;		/* atomic: CFS_HELLO_SHORT_LEASE; set only before the session starts */

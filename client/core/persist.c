@@ -400,6 +400,11 @@ uint32_t *cfs_persist_connection(const struct cfs_persist *p)
 	return (void *)((char *)p->head + CFS_PST_CONNECTION_OFF);
 }
 
+uint64_t *cfs_persist_writer_dir(const struct cfs_persist *p)
+{
+	return (void *)((char *)p->head + CFS_PST_WRITER_DIR_OFF);
+}
+
 void cfs_persist_nonce_tail(struct cfs_client *c)
 {
 	uint8_t *saved = c->persist ? (uint8_t *)c->persist->head + CFS_PST_NONCE_TAIL_OFF : NULL;

@@ -113,6 +113,7 @@ void cfs_persist_leader_epoch(const struct cfs_mds *m);
 int cfs_persist_attach(struct cfs_mds *m);
 /* What the previous daemon left of a shard; session 0: nothing. */
 struct cfs_pst_shard cfs_persist_saved(const struct cfs_persist *p, uint32_t shard);
+uint64_t *cfs_persist_writer_dir(const struct cfs_persist *p);
 /* Saves c->nonce_tail, or in a takeover restores it. */
 void cfs_persist_nonce_tail(struct cfs_client *c);
 /* Records a new lease time if it is longer: a successor must outlast the kernel's timeouts. */

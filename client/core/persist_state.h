@@ -154,6 +154,8 @@ _Static_assert(sizeof(struct cfs_pst_head) == 160 + 2 * CFS_PST_INIT_MAX + PATH_
 #define CFS_PST_NUMBERING_OFF	(CFS_PST_NONCE_TAIL_OFF + 4)
 /* The mount's device number (32 bits), which /dev/fuse tells only from Linux 6.16. Earlier releases leave 0. */
 #define CFS_PST_CONNECTION_OFF	(CFS_PST_NUMBERING_OFF + 4)
+/* cfs_client.writer_dir (64 bits) */
+#define CFS_PST_WRITER_DIR_OFF	(CFS_PST_CONNECTION_OFF + 8)
 
 /*
  * The sessions on further shards, at total_bytes. The memfd grows by this when the first one is opened, so a release without shards can

@@ -179,6 +179,9 @@ enum { CFS_LOCK_PENDING = -1 };
 int cfs_fs_getlk(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, struct flock *lock);
 int cfs_fs_setlk(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, const struct flock *lock,
 		 bool sleep);
+/* With CFS_LF_RECLAIM, in a client that takes no lock leases. */
+int cfs_fs_reclaim_lock(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner,
+			const struct flock *lock);
 int cfs_fs_flock(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, int how);
 
 #endif

@@ -27,6 +27,7 @@
 #include "client/fs/lockstate.h"
 #include "client/fs/locktab.h"
 
+#include <claudefs/wire_proxy.h>
 #include <errno.h>
 #include <stdlib.h>
 
@@ -594,7 +595,7 @@ bool cfs_locallocks_begin(struct cfs_client *c, struct cfs_lock_req *body,
 	struct cfs_lockfile *f;
 
 	*ret_f = NULL;
-	body->flags = 0;
+	body->flags &= CFS_LF_RECLAIM; /* Who reclaims takes no lock leases. */
 	f = enter(c, body);
 	if (!f)
 		return false;

@@ -11,6 +11,7 @@
 #include "client/fs/locks.h"
 #include "client/fs/lockstate.h"
 
+#include <claudefs/wire_proxy.h>
 #include <claudefs/wire_volume.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -234,8 +235,8 @@ static int change_lock(struct cfs_op *op, struct cfs_fh *fh, struct cfs_lock_req
 	return err ? err : cfs_op_errno(rc);
 }
 
-int cfs_fs_setlk(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, const struct flock *lock,
-		 bool sleep)
+static int set_lock(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, const struct flock *lock,
+		    bool sleep, uint8_t flags)
 {
 	struct cfs_lock_req body =
 		lock_body(fh->i->ino, owner, CFS_LOCK_POSIX, kind_of(lock->l_type));
@@ -244,9 +245,22 @@ int cfs_fs_setlk(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, const str
 	if (cfs_ino_is_view(fh->i->ino)) /* a snapshot has no writer to exclude */
 		return 0;
 	set_range(&body, lock);
+	body.flags = flags;
 	if (body.kind != CFS_LOCK_UNLOCK) /* if it fails: only a needless unlock at close */
 		err = cfs_inode_owner_add(fh->i, owner, fh, op->c->persist, fh->id);
 	return err ? err : change_lock(op, fh, &body, sleep);
+}
+
+int cfs_fs_setlk(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, const struct flock *lock,
+		 bool sleep)
+{
+	return set_lock(op, fh, owner, lock, sleep, 0);
+}
+
+int cfs_fs_reclaim_lock(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner,
+			const struct flock *lock)
+{
+	return set_lock(op, fh, owner, lock, false, CFS_LF_RECLAIM);
 }
 
 int cfs_fs_flock(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, int how)
@@ -299,7 +313,8 @@ int cfs_fs_getlk(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, struct fl
 		end = cfs_le64_to_cpu(got.end);
 		lock->l_start = (off_t)cfs_le64_to_cpu(got.start);
 		lock->l_len = end >= OFF_MAX ? 0 : (off_t)(end - cfs_le64_to_cpu(got.start) + 1);
-		lock->l_pid = (pid_t)cfs_le32_to_cpu(got.pid);
+		if (!cfs_pid_is_proxy(cfs_le32_to_cpu(got.pid)))
+			lock->l_pid = (pid_t)cfs_le32_to_cpu(got.pid);
 	}
 	return 0;
 }

@@ -26,6 +26,7 @@ struct cfs_fs {
 	struct cfs_fhtab *fhtab; /* the open files that the front end has */
 	bool has_syncfs; /* the front end passes on syncfs(2) and waits for the unmount */
 	bool ends_abruptly; /* the client is part of a program that may never disconnect */
+	bool leaves_locks; /* atomic: it sends no more unlocks (claudefs_leave_locks()) */
 	bool waits_hold_threads; /* each wait for a lock keeps a thread of the front end */
 	void (*deadline_changed)(struct cfs_client *c);
 	uint32_t breaks_pending[CFS_SHARDS_MAX]; /* atomic; breaks.c */

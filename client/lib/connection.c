@@ -20,6 +20,7 @@
 #include "client/lib/temp_cache.h"
 #include "client/lib/upcall.h"
 
+#include <claudefs/wire_writer.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -87,11 +88,12 @@ static int import_config(struct claudefs *fs, struct claudefs_config *config,
 	if (config->cache_entries < CACHE_ENTRIES_MIN || config->cache_entries > CACHE_ENTRIES_MAX)
 		return fail(why, -EINVAL, "cache_entries must be from 256 to 2^32");
 	if (config->flags & ~(CLAUDEFS_CONNECT_READ_ONLY | CLAUDEFS_CONNECT_SHORT_LEASE |
-			      CLAUDEFS_CONNECT_DIRECT_READS))
+			      CLAUDEFS_CONNECT_DIRECT_READS | CLAUDEFS_CONNECT_PROXY_LOCKS))
 		return fail(why, -EINVAL, "flags has a flag that this libclaudefs lacks");
 	fs->read_only = config->flags & CLAUDEFS_CONNECT_READ_ONLY;
 	fs->short_lease = fs->read_only || (config->flags & CLAUDEFS_CONNECT_SHORT_LEASE);
 	fs->direct_reads = config->flags & CLAUDEFS_CONNECT_DIRECT_READS;
+	fs->proxy_locks = config->flags & CLAUDEFS_CONNECT_PROXY_LOCKS;
 	return 0;
 }
 
@@ -157,6 +159,7 @@ static int create_client(struct claudefs *fs, const struct claudefs_config *conf
 		.umount_timeo_ms = config->disconnect_ms ? config->disconnect_ms : DISCONNECT_MS,
 		.cache_entries = config->cache_entries,
 		.guest = true,
+		.no_locklease = fs->proxy_locks, /* The servers must know each lock. */
 	};
 	int rc = n_servers < 0 ? n_servers : import_link(config, &opts.link, why);
 
@@ -457,6 +460,8 @@ static int stop_data_in_time(struct claudefs *fs, struct message *why)
 void claudefs_get_info(struct claudefs *fs, struct claudefs_info *ret_info)
 {
 	*ret_info = (struct claudefs_info){ .loss_sequence = cfs_data_loss_seq(fs->c) };
+	if (cfs_client_features(fs->c) & CFS_FEAT_WRITERS)
+		ret_info->features |= CLAUDEFS_FEATURE_SINGLE_WRITERS;
 	memcpy(ret_info->cluster_id, fs->c->cluster, sizeof(ret_info->cluster_id));
 }
 

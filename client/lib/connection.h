@@ -20,7 +20,7 @@ struct claudefs {
 	uint32_t pid;
 	unsigned fork_depth; /* of the process that connected */
 	uint64_t root;
-	bool read_only, direct_reads, short_lease;
+	bool read_only, direct_reads, short_lease, proxy_locks;
 	uint32_t sync_seen; /* for cfs_fs_sync(), under whose lock it is */
 
 	/* call.c */

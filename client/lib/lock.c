@@ -5,6 +5,7 @@
 #include "client/lib/call.h"
 #include "client/lib/front.h"
 
+#include <claudefs/wire_proxy.h>
 #include <poll.h>
 #include <sys/eventfd.h>
 #include <sys/file.h>
@@ -68,13 +69,26 @@ static int import_lock(const struct claudefs_lock *lock, struct flock *ret_lock)
 	return 0;
 }
 
+static bool are_valid(const struct claudefs *fs, unsigned flags)
+{
+	return !flags || flags == CLAUDEFS_LOCK_WAIT ||
+	       (flags == CLAUDEFS_LOCK_RECLAIM && fs->proxy_locks);
+}
+
+static pid_t holder_of(const struct cfs_lib_call *call, const struct claudefs_lock *lock)
+{
+	if (call->fs->proxy_locks)
+		return (pid_t)(CFS_PID_PROXY | (lock->pid & CFS_PROXY_TAG_MASK));
+	return (pid_t)(call->op.tid & ~CFS_PID_PROXY);
+}
+
 int claudefs_setlk(struct claudefs_file *file, const struct claudefs_caller *caller,
 		   const struct claudefs_lock *lock, unsigned flags)
 {
 	struct cfs_lib_lock_wait wait = { PTHREAD_MUTEX_INITIALIZER, CFS_LOCK_PENDING };
 	struct cfs_lib_call call;
 	struct flock range;
-	int rc = flags & ~(unsigned)CLAUDEFS_LOCK_WAIT ? -EINVAL : import_lock(lock, &range);
+	int rc = are_valid(cfs_lib_of_fh(&file->fh), flags) ? import_lock(lock, &range) : -EINVAL;
 
 	if (rc)
 		return rc;
@@ -86,10 +100,22 @@ int claudefs_setlk(struct claudefs_file *file, const struct claudefs_caller *cal
 		return rc;
 	cfs_session_want_full_lease(call.fs->c);
 	call.lock_wait = &wait;
-	range.l_pid = (pid_t)call.op.tid;
-	rc = await_result(&call, cfs_fs_setlk(&call.op, &file->fh, lock->owner, &range, flags));
+	range.l_pid = holder_of(&call, lock);
+	if (flags == CLAUDEFS_LOCK_RECLAIM)
+		rc = cfs_fs_reclaim_lock(&call.op, &file->fh, lock->owner, &range);
+	else
+		rc = cfs_fs_setlk(&call.op, &file->fh, lock->owner, &range, flags);
+	rc = await_result(&call, rc);
 	cfs_lib_end(&call);
 	return rc;
+}
+
+int claudefs_leave_locks(struct claudefs *fs)
+{
+	if (!fs->proxy_locks)
+		return -EINVAL;
+	__atomic_store_n(&fs->c->fs->leaves_locks, true, __ATOMIC_SEQ_CST);
+	return 0;
 }
 
 int claudefs_getlk(struct claudefs_file *file, const struct claudefs_caller *caller,

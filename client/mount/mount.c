@@ -43,6 +43,7 @@
 #include "client/fuse/snapshot/frozen.h"
 #include "client/mount/assemble.h"
 #include "client/mount/attach/subdir.h"
+#include "client/mount/attach/writer.h"
 #include "client/mount/attach/unattached.h"
 #include "client/mount/attach/utab.h"
 #include "client/mount/backing_ops.h"
@@ -170,7 +171,7 @@ static int make_client(struct mounted *m)
 		.timeo_ms = o->timeo_s * 1000, .cache_none = o->cache == CFS_CACHE_NONE, .cache_cto = o->cache == CFS_CACHE_CTO,
 		.local_flock = o->local_lock & CFS_LOCAL_FLOCK,
 		.local_posix = o->local_lock & CFS_LOCAL_POSIX,
-		.no_through = o->no_through, .no_locklease = o->no_locklease,
+		.no_through = o->no_through, .no_locklease = o->no_locklease, .writer_token = o->writer_token,
 		.flush_on_close = o->flush_on_close, .umount_timeo_ms = o->umount_timeo_s * 1000,
 		.delay_given = o->writeback_delay_s, .nowsync = o->nowsync,
 		.noatime = o->atime == CFS_MOUNT_NOATIME,
@@ -603,6 +604,8 @@ static int begin(struct mounted *m)
 	}
 	if (!rc && m->persist)
 		cfs_takeover_share_hashes(m->c);
+	if (!rc && (m->o->writer[0] || m->o->writer_token || m->o->writer_resumes))
+		rc = cfs_mount_become_writer(m->c, m->o, m->err, sizeof(m->err));
 	if (!rc && m->o->own_root)
 		rc = cfs_mount_own_root(m->c, m->err, sizeof(m->err));
 	if (!rc && m->o->subdir[0])

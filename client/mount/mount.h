@@ -15,6 +15,8 @@
 #include <stdint.h>
 
 #define CFS_MOUNT_SERVERS_MAX	16u
+/* Begins the error of a mount whose option `writer` is refused. The CSI driver looks for it. */
+#define CFS_MOUNT_OTHER_WRITER	"the directory has another writer:"
 
 enum cfs_mount_cache { CFS_CACHE_STRICT = 0, CFS_CACHE_NONE, CFS_CACHE_CTO };	/* NONE: ask the server every time; CTO: close-to-open */
 
@@ -53,6 +55,9 @@ struct cfs_mount_opts {
 	uint32_t writeback_delay_s;	/* 0: not given */
 	bool allow_other;
 	bool own_root;
+	char writer[256];		/* the name of this node as the directory's only writer; empty: none */
+	uint64_t writer_token;
+	bool writer_resumes;
 	bool netdev;			/* _netdev */
 	bool softerr;
 	bool no_through;		/* nothrough: leases of contended files are passed on instead */

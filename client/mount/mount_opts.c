@@ -23,8 +23,9 @@
 #include <unistd.h>
 
 #define ESCAPED_MAX	80u	/* longer mount points are known by a hash */
+#define NAME_CHARACTERS	"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
 
-enum opt_kind { O_FLAG, O_FLAG_OFF, O_TIER_FLAG, O_SIZE, O_COUNT, O_METRICS, O_PATH, O_CACHE,
+enum opt_kind { O_FLAG, O_FLAG_OFF, O_TIER_FLAG, O_SIZE, O_COUNT, O_METRICS, O_PATH, O_NAME, O_CACHE,
 		O_LOCAL_LOCK, O_ENCRYPTION, O_TRANSPORT, O_TIER };
 
 static const char *const tier_wants[] = { [CFS_TIER_WANT_AUTO] = "auto", [CFS_TIER_WANT_ON] = "on",
@@ -109,6 +110,9 @@ static const struct opt {
 	{ "metrics", O_METRICS, AT(metrics_port), 1, 65535 },
 	{ "bpf_mem", O_SIZE, AT(bpf_mem), 1 << 16, 1ull << 36 },
 	{ "own_root", O_FLAG, AT(own_root), 0, 0 },
+	{ "writer", O_NAME, AT(writer), 0, 0 },
+	{ "writer_token", O_SIZE, AT(writer_token), 1, 1ull << 62 },
+	{ "writer_resume", O_FLAG, AT(writer_resumes), 0, 0 },
 #undef AT
 };
 _Static_assert(CFS_ARRAY_SIZE(opts) <= 64, "cfs_mount_opts.given has a bit for each option");
@@ -243,6 +247,12 @@ static int set_opt(struct cfs_mount_opts *o, const struct opt *opt, const char *
 		else
 			strcpy(field, value);
 		break;
+	case O_NAME:
+		if (strlen(value) >= sizeof(o->writer) || value[strspn(value, NAME_CHARACTERS)])
+			rc = -EINVAL;
+		else
+			strcpy(field, value);
+		break;
 	case O_CACHE:
 	case O_LOCAL_LOCK:
 	case O_ENCRYPTION:
@@ -260,6 +270,7 @@ static int set_opt(struct cfs_mount_opts *o, const struct opt *opt, const char *
 	else if (rc)
 		snprintf(err, errlen, "option '%s=%s': %s", opt->name, value,
 			 opt->kind == O_METRICS ? "must be PORT, IPV4:PORT or [IPV6]:PORT" :
+			 opt->kind == O_NAME ? "must be at most 255 letters, digits and .-_" :
 			 opt->kind == O_PATH ? "must be an absolute path" : "not a number");
 	return rc ? -EINVAL : 0;
 }
@@ -349,6 +360,7 @@ static json_t *value_of(const struct cfs_mount_opts *o, const struct opt *opt)
 	case O_METRICS:
 		return json_integer(*(const uint32_t *)field);
 	case O_PATH:
+	case O_NAME:
 		return json_string(field);
 	default:
 		return json_string(words[opt->kind][*(const unsigned *)field]);

@@ -5,6 +5,8 @@
 #include "client/nfs/devices.h"
 
 #include <mdcache_ext.h>
+#include <netdb.h>
+#include <nfs_core.h>
 #include <sys/random.h>
 
 enum { TEXT_MAX = 4096, WRITEBACK_MS = 5000 };
@@ -91,8 +93,11 @@ static fsal_status_t get_usage(struct fsal_export *base, struct fsal_obj_handle 
 	return cfs_nfs_status(rc);
 }
 
+/* Ganesha goes on to release all state. Its clients will reclaim that only after a shutdown. */
 static void prepare_unexport(struct fsal_export *base)
 {
+	if (admin_shutdown)
+		claudefs_leave_locks(export_of(base)->fs);
 	cfs_nfs_upcalls_stop(export_of(base)->upcalls);
 }
 
@@ -130,12 +135,28 @@ static void init_ops(struct export_ops *ops)
 	cfs_nfs_layout_export_ops(ops);
 }
 
+/* The leader recognizes the predecessors of a gateway by this name, so a restart must keep it. */
+static void name_session(char name[CLAUDEFS_NAME_MAX + 1])
+{
+	const nfs_core_parameter_t *core = &nfs_param.core_param;
+	char host[HOST_NAME_MAX + 1] = "", address[INET6_ADDRSTRLEN] = "";
+
+	gethostname(host, sizeof(host) - 1);
+	getnameinfo((const struct sockaddr *)&core->bind_addr, sizeof(core->bind_addr), address,
+		    sizeof(address), NULL, 0, NI_NUMERICHOST);
+	snprintf(name, CLAUDEFS_NAME_MAX + 1, "%s:ganesha.nfsd[%s:%u]", host, address,
+		 core->port[P_NFS]);
+}
+
 static int connect_cluster(struct cfs_nfs_export *export, const struct options *options)
 {
 	struct claudefs_upcalls callbacks;
+	char name[CLAUDEFS_NAME_MAX + 1];
 	const struct claudefs_config config = { .struct_size = sizeof(config),
 						.servers = options->servers,
 						.tls_dir = options->tls_dir,
+						.name = name,
+						.flags = CLAUDEFS_CONNECT_PROXY_LOCKS,
 						.cache_dir = options->cache_dir,
 						.cache_bytes = options->cache_bytes,
 						.dirty_bytes = options->dirty_bytes,
@@ -147,6 +168,7 @@ static int connect_cluster(struct cfs_nfs_export *export, const struct options *
 	char why[TEXT_MAX];
 	int rc;
 
+	name_session(name);
 	export->upcalls = cfs_nfs_upcalls_create(&callbacks);
 	claudefs_set_log(CLAUDEFS_LOG_WARNING, NULL);
 	rc = claudefs_connect(&config, why, sizeof(why), &export->fs);

@@ -3,9 +3,13 @@
  * lock.c - byte-range locks. They are the cluster's, so they exclude mounts and other gateways.
  *
  * Each lock state has its own open file: if the gateway is evicted, only I/O under that state fails.
- * Nothing blocks here for a new lock, because NFS clients poll.
+ * Nothing blocks here for a new lock, because NFS clients poll. They are proxy locks, which the next
+ * gateway inherits (docs/internals/succession.md).
  */
 #include "client/nfs/fsal_i.h"
+
+#include <sal_data.h>
+#include <xxhash.h>
 
 enum { RECLAIM_POLL_MS = 250, RECLAIM_TIMEOUT_MS = 20000 };
 
@@ -57,19 +61,35 @@ static int open_for_locks(uint64_t ino, struct cfs_nfs_state *state)
 static int set(uint64_t ino, struct cfs_nfs_state *state, const struct claudefs_lock *lock,
 	       bool reclaim)
 {
+	const unsigned flags = reclaim ? CLAUDEFS_LOCK_RECLAIM : 0;
 	int rc;
 
 	pthread_rwlock_wrlock(&state->lock);
 	rc = open_for_locks(ino, state);
 	if (!rc)
-		rc = claudefs_setlk(state->file, &cfs_nfs_root, lock, 0);
+		rc = claudefs_setlk(state->file, &cfs_nfs_root, lock, flags);
 	for (unsigned ms = 0; reclaim && rc == -EAGAIN && ms < RECLAIM_TIMEOUT_MS;
 	     ms += RECLAIM_POLL_MS) {
 		usleep(RECLAIM_POLL_MS * 1000);
-		rc = claudefs_setlk(state->file, &cfs_nfs_root, lock, 0);
+		rc = claudefs_setlk(state->file, &cfs_nfs_root, lock, flags);
 	}
 	pthread_rwlock_unlock(&state->lock);
+	if (reclaim && rc == -ENOLCK) {
+		LogWarn(COMPONENT_FSAL, "claudefs: a lock on inode %" PRIu64 " was lost", ino);
+		return -EAGAIN;
+	}
 	return rc == -EBADF ? -EPERM : rc;
+}
+
+/* The name that an NFS client gives itself is the same for each gateway that it reclaims from. */
+static uint32_t client_tag(const state_owner_t *owner)
+{
+	const nfs_client_record_t *client;
+
+	if (!owner || owner->so_type != STATE_LOCK_OWNER_NFSV4)
+		return 0;
+	client = owner->so_owner.so_nfs4_owner.so_clientrec->cid_client_record;
+	return (uint32_t)XXH64(client->cr_client_val, (size_t)client->cr_client_val_len, 0);
 }
 
 static fsal_status_t lock_op(struct fsal_obj_handle *obj, struct state_t *state, void *owner,
@@ -93,7 +113,10 @@ static fsal_status_t lock_op(struct fsal_obj_handle *obj, struct state_t *state,
 		return fsalstat(ERR_FSAL_NOTSUPP, 0);
 	if (op == FSAL_OP_UNLOCK)
 		lock.type = CLAUDEFS_UNLOCK;
-	rc = set(obj->fileid, cfs_nfs_state(state), &lock, request->lock_reclaim);
+	else
+		lock.pid = client_tag(owner);
+	rc = set(obj->fileid, cfs_nfs_state(state), &lock,
+		 op == FSAL_OP_LOCK && request->lock_reclaim);
 	/* The holder may have gone meanwhile. */
 	if (rc == -EAGAIN && test(obj->fileid, state, &lock, ret_conflict) != -EAGAIN)
 		export_lock(&lock, ret_conflict);

@@ -18,6 +18,9 @@ tls:
   certificateSeconds: 7776000
 # Between passes that renew certificates and remove emptied volumes.
 periodSeconds: 300
+# Which ReadWriteOnce and ReadWriteOncePod volumes the servers limit to one writing node. "new":
+# those that are created at format level 5. "all": older and static ones too. "off": none.
+fencing: new
 
 # Existing directories, as NAME: PATH or NAME: PATH:ro. The volumeHandle is static-NAME.
 # NAME has lower-case letters, digits and hyphens.

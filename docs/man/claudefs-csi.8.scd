@@ -70,6 +70,10 @@ the Helm chart starts all three roles. See docs/guide/kubernetes.md.
 *--registration* _SOCKET_
 	A socket to create in the kubelet's directory plugins_registry.
 
+*--fencing* *new*|*all*|*off*
+	The ReadWriteOnce and ReadWriteOncePod volumes that get a single writing node: those that
+	were created at format level 5, which is the default, all, or none.
+
 *--cache-dir* _DIR_
 	Has a cache directory for each volume. Default: /var/cache/claudefs-csi.
 

@@ -46,6 +46,14 @@ docs/guide/tuning.md says which options suit which workload.
 	_off_ both calls return without flushing, and write-back starts when a file is closed.
 	*claudefs status* shows which applies.
 
+*writer=*_NAME_, *writer_token=*_NUMBER_, *writer_resume*
+	Makes this mount the only writer of its directory, among the mounts with these options, as
+	the CSI driver does for ReadWriteOnce volumes. _NUMBER_ is random, and new for each mount.
+	The mount fails, and names the other node, while another writer is mounted or has been silent
+	for less than seven lease times. A mount that has been replaced gets EROFS for every change,
+	and *deposed* in its status. With *writer_resume*, a mount presents the number of an earlier
+	one, and fails if that has been replaced. This needs format level 5.
+
 *own_root*
 	Gives the root directory of a new file system to the user who mounts, so that an ordinary
 	user can write to a server of their own. The mount fails if the directory has ever been

@@ -142,6 +142,11 @@ enum claudefs_transport {
  */
 #define CLAUDEFS_CONNECT_SHORT_LEASE UINT64_C(2)
 #define CLAUDEFS_CONNECT_DIRECT_READS UINT64_C(4) /* reads bypass the cache, as with O_DIRECT */
+/*
+ * For a gateway, whose byte-range locks are those of its own clients. From format level 5 on, they
+ * outlast the connection by five minutes, so that a successor can reclaim them.
+ */
+#define CLAUDEFS_CONNECT_PROXY_LOCKS UINT64_C(8)
 
 struct claudefs_config {
 	uint32_t struct_size;
@@ -474,7 +479,14 @@ int64_t claudefs_seek(struct claudefs_file *file, const struct claudefs_caller *
 /* ---- locks: they exclude those of mounts and other connections ---- */
 
 enum claudefs_lock_type { CLAUDEFS_UNLOCK, CLAUDEFS_LOCK_SHARED, CLAUDEFS_LOCK_EXCLUSIVE };
-enum claudefs_lock_flag { CLAUDEFS_LOCK_WAIT = 1 /* block instead of failing with -EAGAIN */ };
+enum claudefs_lock_flag {
+	CLAUDEFS_LOCK_WAIT = 1, /* block instead of failing with -EAGAIN */
+	/*
+	 * Alone, with CLAUDEFS_CONNECT_PROXY_LOCKS: take over a predecessor's lock of the same client.
+	 * -EAGAIN: the predecessor's session has not ended yet. -ENOLCK: the lock was lost.
+	 */
+	CLAUDEFS_LOCK_RECLAIM = 2
+};
 
 struct claudefs_lock {
 	/*
@@ -485,7 +497,7 @@ struct claudefs_lock {
 	int64_t start;
 	int64_t length; /* 0: unbounded */
 	uint32_t type; /* enum claudefs_lock_type */
-	uint32_t pid; /* output only */
+	uint32_t pid; /* As input only for a proxy lock: 30 bits that identify the gateway's client. */
 };
 
 /* fcntl(2) byte-range locks. If the session loses a lock, I/O through @file gives -EIO. */
@@ -494,6 +506,11 @@ int claudefs_setlk(struct claudefs_file *file, const struct claudefs_caller *cal
 /* @ret_conflict: a lock that prevents @lock, without its owner, or type CLAUDEFS_UNLOCK. */
 int claudefs_getlk(struct claudefs_file *file, const struct claudefs_caller *caller,
 		   const struct claudefs_lock *lock, struct claudefs_lock *ret_conflict);
+/*
+ * For a gateway that stops: from now on, unlocking, closing and disconnecting release no lock.
+ * -EINVAL: the connection lacks CLAUDEFS_CONNECT_PROXY_LOCKS.
+ */
+int claudefs_leave_locks(struct claudefs *fs);
 /* flock(2). The owner is the open file. */
 int claudefs_flock(struct claudefs_file *file, const struct claudefs_caller *caller,
 		   enum claudefs_lock_type type, unsigned flags);
@@ -613,8 +630,11 @@ struct claudefs_info {
 	 * still what it was before the write.
 	 */
 	uint64_t loss_sequence;
-	uint64_t reserved[13];
+	uint64_t features; /* CLAUDEFS_FEATURE_*, as they were when it last connected to the leader */
+	uint64_t reserved[12];
 };
+
+#define CLAUDEFS_FEATURE_SINGLE_WRITERS UINT64_C(1) /* mounts can use the option `writer` */
 
 /* Makes no request. */
 void claudefs_get_info(struct claudefs *fs, struct claudefs_info *ret_info);

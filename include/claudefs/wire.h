@@ -134,6 +134,7 @@ enum cfs_opcode {
 	CFS_OP_RESERVE = 75,	/* wire_intent.h */
 	CFS_OP_INTENTS = 76,
 	CFS_OP_CONTROL = 77,	/* wire_volume.h */
+	CFS_OP_WRITER = 78,	/* wire_writer.h */
 	/* objects, addressed to a target */
 	CFS_OP_OBJ_WRITE = 96,
 	CFS_OP_OBJ_READ = 97,
@@ -152,7 +153,7 @@ enum cfs_opcode {
 	/* 120 and 121 belong to the transport: wire_rdma.h */
 };
 #define cfs_op_mutates(op) ((op) == CFS_OP_SESSION_OPEN || (op) == CFS_OP_SESSION_CLOSE || \
-			    ((op) >= CFS_OP_SETATTR && (op) <= CFS_OP_CONTROL))
+			    ((op) >= CFS_OP_SETATTR && (op) <= CFS_OP_WRITER))
 
 /* ---- HELLO ------------------------------------------------------------------ */
 enum cfs_role { CFS_ROLE_WORKER = 1, CFS_ROLE_CALLBACK = 2, CFS_ROLE_ADMIN = 3, CFS_ROLE_PEER = 4 };
@@ -307,7 +308,7 @@ _Static_assert(sizeof(struct cfs_session_open_req) == 24, "cfs_session_open_req"
 struct cfs_session_open_rep {
 	cfs_le64 session;
 	cfs_le32 slots;
-	cfs_le32 pad;
+	cfs_le32 flags;		/* wire_writer.h */
 };
 /* SESSION_CLOSE: header only. Drops locks, orphans and leases of the session. */
 
@@ -737,7 +738,7 @@ struct cfs_lock_req {
 	cfs_le64 ino;
 	cfs_le64 owner;		/* unique within the session */
 	cfs_le64 start, end;	/* inclusive; end 2^63-1: to the end of the file */
-	cfs_le32 pid;		/* for F_GETLK */
+	cfs_le32 pid;		/* for F_GETLK, or see wire_proxy.h */
 	uint8_t  space, kind;
 	uint8_t  wait;
 	uint8_t  flags;		/* CFS_LF_* */

@@ -76,6 +76,8 @@ is "$(count 'Probe:') $(count 'Probe:' --set probes=false) $(count podAntiAffini
 is "$(count 'kind: Service$') $(count 'kind: Service$' --set metrics.enabled=true)" "0 2" "metrics have Services"
 is "$(count http-endpoint) $(count http-endpoint --set controller.hostNetwork=true)" "2 0" "probes take no port of the host"
 is "$(count '"--workers=3"' --set 'sidecarArgs.resizer={--workers=3}')" 1 "a sidecar gets further arguments"
+is "$(count fencing) $(count fencing=all --set fencing=all) $(count fencing=off --set fencing=false) $(count fencing --set fencing=null)" \
+	"0 1 1 0" "fencing is an argument unless it is the default"
 fails "nodes cannot be given the CA's secret" "must differ" render --set tls.nodeSecret=claudefs-ca
 for value in period=1 tls.enable=false storageclass.name=x storageClass.policy=Retain snapshotClass.policy=Retain \
 	'sidecarArgs.provisoner={--x}' metrics.enable=true metrics.ports.resiser=9000 controller.replica=2 node.cachedir=/x \

@@ -21,9 +21,10 @@ csi_start() { # NAME [OPTION...]
 	[ -e private-run ] || { mount -t tmpfs run /run && touch private-run; } || exit 1
 	case $1 in
 	controller*) options+=(--run-dir "/run/$1" ${T_TLS:+--ca "$T_DIR/tls"}) ;;
-	node) options+=(--node-id one --cache-dir "$T_DIR/cache" ${T_TLS:+--tls "$T_DIR/tls/node"}) ;;
-	mounter) options=() ;;
+	node*) options+=(--node-id one --cache-dir "$T_DIR/cache${1#node}" ${T_TLS:+--tls "$T_DIR/tls/node"}) ;;
+	mounter*) options=() ;;
 	esac
+	[[ $1 != node? && $1 != mounter? ]] || options+=(--run-dir "/run/csi${1: -1}")
 	[ "$1$T_TLS" != node1 ] || [ -d tls/node ] || csi_node_credentials
 	[ -e "$1.log" ] || cleanup csi_stop "$1"
 	: >"$1.log"
@@ -34,9 +35,9 @@ csi_start() { # NAME [OPTION...]
 csi_stop() { [ ! -e "$1.pid" ] || { kill "$(<"$1.pid")" && cluster_reap "$1" 0; }; } # NAME
 csi_kill() { kill -KILL "$(<"$1.pid")" && cluster_reap "$1" 137; } 2>/dev/null        # NAME
 
-csi() { # METHOD [MEMBERS]: prints the reply. VIA names another controller
+csi() { # METHOD [MEMBERS]: prints the reply. VIA names another controller, and NODE a node's digit
 	local service=Controller name=${VIA-controller}
-	[[ $1 != Node* ]] || service=Node name=node
+	[[ $1 != Node* ]] || service=Node name=node${NODE-}
 	[[ $1 != GetPlugin* && $1 != Probe ]] || service=Identity
 	grpcurl -plaintext -protoset csi.protoset -max-time "${DEADLINE-150}" -d "{${2-}}" \
 		"unix:///run/$name.sock" "csi.v1.$service/$1"
@@ -53,9 +54,9 @@ csi_create() ( # NAME [MIB [MEMBERS]]: prints the ID
 		\"capacity_range\": {\"required_bytes\": $((${2-16} << 20))}${3:+,$3}" | jq -r .volume.volumeId
 )
 csi_on() { csi "$1" "\"volume_id\": \"$2\"${3:+,$3}"; } # METHOD ID [MEMBERS]
-csi_staging() { echo "\"staging_target_path\": \"$T_DIR/stage/${1##*[-/]}\""; }
+csi_staging() { echo "\"staging_target_path\": \"$T_DIR/stage${NODE-}/${1##*[-/]}\""; }
 csi_stage() { # ID: at stage/NAME
-	mkdir -p "stage/${1##*[-/]}"
+	mkdir -p "stage${NODE-}/${1##*[-/]}"
 	csi_on NodeStageVolume "$1" "$(csi_staging "$1"), \"volume_capability\": ${CAPABILITY-$CSI_RWX}"
 }
 csi_publish() { # ID TARGET [true]

@@ -139,7 +139,7 @@ async def join_node(world: World, _: Random) -> None:
         cluster.servers.append(server)
 
 
-PROCEDURES = {
+ROUTINES = {
     "snapshot": snapshot,
     "sync-mirror": sync_mirror,
     "backup": backup,

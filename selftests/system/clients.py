@@ -76,14 +76,14 @@ class Mount(Client):
         super().__init__(machine, cluster, seed, traits)
         self.point = self.directory / "mnt"
         self.point.mkdir()
-        self.volume = self.point / tree.VOLUME
+        self.volume, self.source = self.point / tree.VOLUME, cluster.address
         self.options = [f"cachedir={self.cache}", "cachesize=64M", "nolocal_reads", *options]
         self.options += [trait for trait in traits if trait in (Trait.PERSIST, Trait.NOWSYNC)]
 
     async def prepare(self) -> None:
         await super().prepare()
         options = ",".join([*self.options, *([f"tls={self.tls}"] if self.tls else [])])
-        command: list[object] = ["claudefs", "mount", "-f", "-o", options, self.cluster.address, self.point]
+        command: list[object] = ["claudefs", "mount", "-f", "-o", options, self.source, self.point]
         self.service = self.add_service("client", command, " is mounted at ")
 
     def access(self) -> list[object]:

@@ -6,8 +6,6 @@ An entry for a whole event has the name of that event. Remove an entry together 
 from traits import Trait
 
 EXCLUSIONS: dict[str, tuple[Trait, ...]] = {
-    # A gateway grants a reclaim although a mount has held the lock meanwhile.
-    "reclaimed-lock": (Trait.GATEWAY_RESTART, Trait.GATEWAY_LOCKS),
     # A gateway that starts before the servers runs without its export.
     "early-gateway": (Trait.GATEWAY_RESTART, Trait.FAILOVER),
     # A gateway refuses locks in snapshots.

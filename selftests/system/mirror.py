@@ -1,6 +1,7 @@
 """A second site that keeps a replica of the users' volume."""
 
-import tree
+from pathlib import Path
+
 from clients import Mount
 from cluster import Cluster
 from hosts import Host
@@ -28,13 +29,18 @@ class Mirror:
     async def start(self, source: Mount, maps_ids: bool) -> None:
         await self.site.found(voters=1, storage_nodes=0)
         await self.add_agent(self.primary)
-        receiver = await self.add_agent(self.site)
+        self.receiver = await self.add_agent(self.site)
         self.mount = Mount(await self.site.network.add("replica"), self.site, 0, [])
         await self.mount.prepare()
         await self.mount.start()
-        token, id_map = self.mount.directory / "token", self.mount.directory / "ids"
-        add = "mirror", "add", self.mount.point / tree.VOLUME, "--replica", "--address", receiver.machine.address
-        token.write_text(await self.site.insist(*add))
+        id_map = self.mount.directory / "ids"
         id_map.write_text(ID_MAP)
-        maps = ["--uid-map", id_map, "--gid-map", id_map] if maps_ids else []
-        await self.primary.insist("mirror", "add", source.volume, "--to", token, "--interval", INTERVAL, *maps)
+        await self.add(source.volume, *(["--uid-map", id_map, "--gid-map", id_map] if maps_ids else []))
+
+    async def add(self, volume: Path, *options: object) -> Path:
+        """Returns the path of the replica."""
+        replica, token = self.mount.point / volume.name, self.mount.directory / f"{volume.name}.token"
+        add = "mirror", "add", replica, "--replica", "--address", self.receiver.machine.address
+        token.write_text(await self.site.insist(*add))
+        await self.primary.insist("mirror", "add", volume, "--to", token, "--interval", INTERVAL, *options)
+        return replica

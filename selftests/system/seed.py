@@ -10,17 +10,19 @@ from random import Random
 from typing import Any
 
 import history
-from admin import PROCEDURES
+from admin import ROUTINES
 from check import Checker
 from clients import Mount
 from cluster import LEASE_S, RETRY_S
 from excuses import ALL_FAULTS, Excuses
 from faults import FAULTS
+from handover import HANDOVERS
 from history import Call, Op, Period, View, Violation
 from machines import Failure
 from traits import Trait
 from world import World
 
+PROCEDURES = ROUTINES | HANDOVERS
 EVENTS: dict[str, Callable[[World, Random], Coroutine[Any, Any, None]]] = FAULTS | PROCEDURES
 FAULT_LANES, ADMINISTRATORS = 2, 2
 FIRST_EVENT_S = 2  # the users have begun to work by then

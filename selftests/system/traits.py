@@ -46,6 +46,7 @@ PREREQUISITES: dict[str, Trait] = {
     "takeover": Trait.PERSIST,
     "storage-outage": Trait.STORAGE_NODES,
     "sync-mirror": Trait.MIRROR,
+    "promote": Trait.MIRROR,
     "evict-to-bucket": Trait.S3,
 }
 

@@ -31,6 +31,7 @@ static const struct route requests[] = {
 	[CFS_OP_SESSION_OPEN] = { .stages = LOGGED, .applied = session_opened },
 	[CFS_OP_SESSION_CLOSE] = { .stages = LOGGED, .applied = session_closing,
 		.finished = session_closed },
+	[CFS_OP_WRITER] = { .stages = LOGGED, .applied = writer_applied },
 	[CFS_OP_LOCK] = { .stages = IN(LOCK) | LOGGED, .applied = lock_applied,
 		.finished = lock_finished },
 	[CFS_OP_MKNODE] = { .stages = MUTATION, GRANT(grant_mknode, struct cfs_make_rep) },

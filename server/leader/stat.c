@@ -61,6 +61,8 @@ static const char *state_of(const struct shard_sess *sess, int64_t left_ns)
 {
 	if (sess->evicting || sess->fencing)
 		return "evicting";
+	if (sess_is_keeper(sess))
+		return "keeper";
 	if (silence_is_on(&sess->silence))
 		return "silent";
 	return left_ns < 0 ? "expired" : "live";

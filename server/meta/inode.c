@@ -3,6 +3,7 @@
  * inode.c - inode records: reading, writing, times, and the end of an inode's life. See meta_i.h.
  */
 #include "server/meta/volume/trash_i.h"
+#include "server/meta/writers.h"
 
 #include <claudefs/wire_intent.h>
 
@@ -282,6 +283,8 @@ int cfs_ms_inode_destroy(struct cfs_tx *t, struct cfs_inode *in, unsigned sync_e
 		rc = cfs_ms_xattr_del_all(t, in);
 	if (!rc && t->m->st.locks)
 		rc = cfs_ms_lock_drop_ino(t, in->ino);
+	if (!rc && S_ISDIR(in->mode))
+		rc = cfs_ms_writer_drop(t, in->ino);
 	if (rc)
 		return rc;
 	if (in->n_extents > cfs_min(sync_extents, t->may_free)) {

@@ -90,7 +90,7 @@ struct cfs_log_rec {		/* followed by body, then n_holders le64 sessions */
 };
 _Static_assert(sizeof(struct cfs_log_rec) == 32, "cfs_log_rec");
 /* entries a leader makes by itself */
-#define CFS_LOG_FENCE		0x1000u	/* close `session`; no body */
+#define CFS_LOG_FENCE		0x1000u	/* close `session`; no body, or see proxy_locks.h */
 #define CFS_LOG_DEAD_DONE	0x1001u	/* body: le64 keys of dead objects that targets have deleted */
 #define CFS_LOG_MAP		0x1002u	/* body: the new cluster map, or from level 3 a delta (shard 0) */
 #define CFS_LOG_NOOP		0x1003u
@@ -296,6 +296,7 @@ int cfs_meta_lock_lease(struct cfs_meta *m, uint64_t ino, enum cfs_lock_kind kin
 /* who holds locks that keep `req` from being granted to (session, req->owner): how many (<= max), or -errno */
 struct cfs_lock_holder {
 	uint64_t session, owner;
+	uint32_t pid;
 };
 int cfs_meta_lock_blockers(struct cfs_meta *m, uint64_t session, const struct cfs_lock_req *req,
 			   struct cfs_lock_holder *ret, unsigned max);

@@ -20,6 +20,7 @@ enum cfs_standing {
 	CFS_STANDING_PLAIN, /* it is evicted when its lease has run out and somebody waits */
 	CFS_STANDING_RESUMABLE, /* it becomes silent instead */
 	CFS_STANDING_SILENT,
+	CFS_STANDING_KEEPER, /* from its start (proxy_locks.h) */
 };
 
 /* Any standing but SILENT also deletes the session's REVOKED keys. */
@@ -56,6 +57,7 @@ struct cfs_tx;
 int cfs_ms_op_standing(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 int cfs_ms_op_revoke(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 int cfs_ms_standing_get(struct cfs_tx *t, uint64_t session, struct cfs_standing_rec *ret_rec);
+int cfs_ms_standing_put(struct cfs_tx *t, uint64_t session, enum cfs_standing standing);
 /* Deletes both kinds of keys. */
 int cfs_ms_standing_drop(struct cfs_tx *t, uint64_t session);
 /* op_lock.c: deletes the session's locks and lock lease on one file. */

@@ -37,7 +37,7 @@ _claudefs_mount_options()
 		local_reads nolocal_reads umount_timeo= writeback_delay=
 		cachedir= keep_cache nokeep_cache cachesize= dirtysize= cache_entries= hard softerr timeo= cache= local_lock= through nothrough locklease nolocklease uring= passthrough= pass_min=
 		pass_max= bpf= bpf_mem= metrics= persist persist_deaths= workers_max= tls= log= debug
-		transport= ktls noktls zerocopy nozerocopy mptcp nomptcp' -- "$cur") ;;
+		writer= writer_token= writer_resume transport= ktls noktls zerocopy nozerocopy mptcp nomptcp' -- "$cur") ;;
 	esac
 }
 

@@ -143,6 +143,8 @@ enum grpc_code csi_check_capability(struct grpc_call *call, const Csi__Capabilit
 	*ret_access = (struct csi_access){
 		.read_only = mode == CSI__ACCESS__MODE__SINGLE_NODE_READER_ONLY ||
 			     mode == CSI__ACCESS__MODE__MULTI_NODE_READER_ONLY,
+		.one_node = mode == CSI__ACCESS__MODE__SINGLE_NODE_WRITER ||
+			    mode >= CSI__ACCESS__MODE__SINGLE_NODE_SINGLE_WRITER,
 		.one_pod = mode == CSI__ACCESS__MODE__SINGLE_NODE_SINGLE_WRITER,
 		.has_group = *mount->volume_mount_group,
 		.group = (uint32_t)group,
@@ -159,6 +161,17 @@ enum grpc_code csi_check_capabilities(struct grpc_call *call, Csi__Capability *c
 		if (csi_check_capability(call, capabilities[i], &access))
 			return GRPC_INVALID_ARGUMENT;
 	return count ? GRPC_OK : csi_require(call, "volume_capabilities", "");
+}
+
+bool csi_allow_one_node(Csi__Capability *const *capabilities, size_t count)
+{
+	struct grpc_call quiet = { 0 };
+	struct csi_access access;
+
+	for (size_t i = 0; i < count; i++)
+		if (csi_check_capability(&quiet, capabilities[i], &access) || !access.one_node)
+			return false;
+	return true;
 }
 
 bool csi_is_metadata(const Csi__Pair *pair)

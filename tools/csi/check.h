@@ -21,8 +21,8 @@ bool csi_parse_number(const char *text, int base, uint64_t max, uint64_t *ret_va
 enum grpc_code csi_require(struct grpc_call *call, const char *field, const char *value);
 
 struct csi_access {
-	char options[CSI_OPTIONS_BYTES]; /* each after a comma */
-	bool read_only, no_exec, no_symlinks, one_pod, has_group;
+	char options[CSI_OPTIONS_BYTES + sizeof(",ro")]; /* each after a comma */
+	bool read_only, no_exec, no_symlinks, one_node, one_pod, has_group;
 	uint32_t group;
 };
 
@@ -30,6 +30,9 @@ enum grpc_code csi_check_capability(struct grpc_call *call, const Csi__Capabilit
 				    struct csi_access *ret_access);
 enum grpc_code csi_check_capabilities(struct grpc_call *call, Csi__Capability *const *capabilities,
 				      size_t count);
+
+/* Whether each of them is ReadWriteOnce or ReadWriteOncePod. */
+bool csi_allow_one_node(Csi__Capability *const *capabilities, size_t count);
 
 /* Of a storage class. */
 struct csi_parameters {

@@ -44,6 +44,7 @@ static const char usage[] =
 	"  --node-id NAME           this node; required\n"
 	"  --tls DIR                credentials that can read ROOT/index\n"
 	"  --registration SOCKET    a socket in the kubelet's plugins_registry\n"
+	"  --fencing new|all|off    which ReadWriteOnce volumes get one writing node (new)\n"
 	"  --cache-dir DIR          the clients' caches (/var/cache/claudefs-csi)\n";
 
 static const struct option options[] = {
@@ -60,6 +61,7 @@ static const struct option options[] = {
 	{ "tls", required_argument, NULL, 't' },
 	{ "registration", required_argument, NULL, 'g' },
 	{ "cache-dir", required_argument, NULL, 'c' },
+	{ "fencing", required_argument, NULL, 'f' },
 	{ "help", no_argument, NULL, 'h' },
 	{ "version", no_argument, NULL, 'V' },
 	{ 0 },
@@ -81,6 +83,18 @@ static const char *local_path(const char *option)
 		errx(EXIT_USAGE, "--%s needs a plain absolute path without commas or quotes",
 		     option);
 	return optarg;
+}
+
+static enum csi_fencing fencing(void)
+{
+	static const char *const words[] = {
+		[CSI_FENCE_NEW] = "new", [CSI_FENCE_ALL] = "all", [CSI_FENCE_OFF] = "off"
+	};
+
+	for (enum csi_fencing choice = 0; choice < CFS_ARRAY_SIZE(words); choice++)
+		if (!strcmp(optarg, words[choice]))
+			return choice;
+	errx(EXIT_USAGE, "--fencing needs new, all or off");
 }
 
 static void add_static(char *text)
@@ -139,6 +153,9 @@ static void take_option(int letter, const char *option)
 		break;
 	case 'c':
 		csi_config.cache_dir = local_path(option);
+		break;
+	case 'f':
+		csi_config.fencing = fencing();
 		break;
 	case 'h':
 		fputs(usage, stdout);

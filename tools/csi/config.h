@@ -9,6 +9,9 @@
 
 enum csi_role { CSI_CONTROLLER, CSI_NODE, CSI_MOUNTER, CSI_PROBE, CSI_ROLES };
 
+/* Which volumes with a single-node access mode get a single writer. */
+enum csi_fencing { CSI_FENCE_NEW, CSI_FENCE_ALL, CSI_FENCE_OFF };
+
 struct csi_static {
 	const char *name, *path;
 	bool read_only;
@@ -16,6 +19,7 @@ struct csi_static {
 
 extern struct csi_config {
 	enum csi_role role;
+	enum csi_fencing fencing;
 	const char *name, *endpoint, *servers, *root, *run_dir, *cache_dir, *node_id;
 	const char *ca, *tls, *registration; /* may be NULL */
 	uint64_t certificate_s, period_s;

@@ -13,6 +13,7 @@
 #define ATTRIBUTE "user.claudefs.csi"
 #define RECORD_BYTES 8192u
 #define RECORD_FORMAT "{s:i,s:s,s:s,s:s,s:I,s:I,s:b,s:s,s:I,s:I}"
+#define FENCED "fenced" /* an optional member */
 #define TIMEOUT_MS 20000u
 
 const struct claudefs_caller csi_caller = { .struct_size = sizeof(csi_caller), .umask = 022 };
@@ -87,6 +88,7 @@ static bool parse(const char *text, size_t size, struct csi_record *record)
 	    (*source && !csi_is_id(source)))
 		return false;
 	record->state = state;
+	record->fenced = json_is_true(json_object_get(json, FENCED));
 	return COPY(record->path, path) && COPY(record->source, source) &&
 	       COPY(record->parameters, parameters) && COPY(record->pem, pem);
 }
@@ -123,10 +125,13 @@ static int store(struct claudefs *fs, uint64_t dir, const struct csi_record *rec
 			  "created", record->created_s, "read_only", record->read_only, "pem",
 			  record->pem, "issued", record->issued_s, "issuer", record->issuer);
 	char text[RECORD_BYTES];
-	const size_t size = json_dumpb(json, text, sizeof(text), JSON_COMPACT);
 	struct claudefs_attr attr;
+	size_t size;
 	int rc;
 
+	if (record->fenced && json_object_set_new(json, FENCED, json_true()))
+		return -ENOMEM;
+	size = json_dumpb(json, text, sizeof(text), JSON_COMPACT);
 	if (!size || size > sizeof(text))
 		return -ENOMEM;
 	rc = claudefs_lookup(fs, &csi_caller, dir, record->id, &attr);

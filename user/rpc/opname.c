@@ -32,7 +32,7 @@ static const char *const names[] = {
 	[CFS_OP_QUERY] = "query", [CFS_OP_ALLOWANCE] = "allowance", [CFS_OP_CONTROL] = "control",
 	[CFS_OP_USAGE_REPORT] = "usage_report", [CFS_OP_USAGE_LIST] = "usage_list",
 	[CFS_OP_RANGE] = "range", [CFS_OP_OUTCOME] = "outcome", [CFS_OP_NODE_NAME] = "node_name",
-	[CFS_OP_RESUME] = "resume", [CFS_OP_ATIMES] = "atimes",
+	[CFS_OP_RESUME] = "resume", [CFS_OP_ATIMES] = "atimes", [CFS_OP_WRITER] = "writer",
 	[CFS_OP_EVENTS_ADD] = "events_add", [CFS_OP_EVENTS_LIST] = "events_list",
 	[CFS_OP_SHARD_ROUTE] = "shard_route", [CFS_OP_SHARD_REPORT] = "shard_report", [CFS_OP_SHARD_OBJECTS] = "shard_objects",
 	[CFS_OP_SHARD_STATES] = "shard_states", [CFS_OP_SHARD_STAGED] = "shard_staged",

@@ -104,6 +104,7 @@ static int create_initial(struct cfs_client *c)
 	if (!c->takeover)
 		return session_create(&c->mds[0]);
 	memcpy(c->cluster, c->persist->head->cluster, sizeof(c->cluster));
+	c->writer_dir = *cfs_persist_writer_dir(c->persist);
 	for (uint32_t shard = 0; shard < CFS_SHARDS_MAX && !rc; shard++) {
 		if (shard && !cfs_persist_saved(c->persist, shard).session)
 			continue;

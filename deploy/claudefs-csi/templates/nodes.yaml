@@ -54,6 +54,10 @@ spec:
             - {{ print "--endpoint=" $endpoint | quote }}
             - {{ print "--registration=" $kubelet "/plugins_registry/" $driver ".sock" | quote }}
             {{- include "claudefs.args" $ | nindent 12 }}
+            {{- /* YAML reads off as false. An upgrade with --reuse-values lacks the key. */}}
+            {{- if and (hasKey $.Values "fencing") (ne (toString $.Values.fencing) "new") }}
+            - --fencing={{ $.Values.fencing | default "off" }}
+            {{- end }}
             {{- end }}
             {{- if $tls }}
             - --tls=/etc/claudefs/tls

@@ -11,7 +11,9 @@ struct shard_sess *access_session(struct cfs_shard *s, const struct shard_conn *
 	const struct cfs_identity *who = c->conn->who;
 	struct shard_sess *sess = id ? sess_find(s, id) : NULL;
 
-	if (!sess || !who)
+	if (!sess || sess_is_keeper(sess))
+		return NULL;
+	if (!who)
 		return sess;
 	if (cfs_meta_session_principal(s->p.meta, id) != who->rights.principal)
 		return NULL;
@@ -50,6 +52,17 @@ static uint32_t read_only_admit(const struct access_request *r)
 	}
 }
 
+/* Its locks would keep out the writer that has replaced it. */
+static uint32_t deposed_admit(const struct access_request *r)
+{
+	struct cfs_lock_req lock;
+
+	if (r->opcode != CFS_OP_LOCK || r->len != sizeof(lock))
+		return read_only_admit(r);
+	memcpy(&lock, r->body, sizeof(lock));
+	return lock.kind == CFS_LOCK_READ || lock.kind == CFS_LOCK_WRITE ? EROFS : 0;
+}
+
 /* Root on a restricted client is no administrator. */
 static void demote_snapshot_caller(const struct access_request *r)
 {
@@ -70,13 +83,19 @@ uint32_t access_admit(struct cfs_shard *s, const struct shard_conn *c, struct cf
 					  .body = s->in,
 					  .len = cfs_le32_to_cpu(msg->hdr.body_len) };
 	const struct cfs_rights *rights = c->conn->who ? &c->conn->who->rights : NULL;
-	uint32_t status = 0;
+	const bool restricted =
+		rights && (r.opcode == CFS_OP_SESSION_OPEN || cfs_rights_restrict(rights));
+	const bool deposed = r.opcode != CFS_OP_SESSION_OPEN && c->sess && c->sess->deposed;
+	uint32_t status;
 
-	if (!rights || (r.opcode != CFS_OP_SESSION_OPEN && !cfs_rights_restrict(rights)))
+	if (!restricted && !deposed)
 		return 0;
 	if (r.len)
 		memcpy(r.body, msg->body, r.len);
 	msg->body = r.body;
+	status = deposed ? deposed_admit(&r) : 0;
+	if (status || !restricted)
+		return status;
 	if (r.opcode == CFS_OP_SESSION_OPEN) {
 		stamp_nonce(r.body, r.len, rights->principal);
 		return 0;
@@ -99,7 +118,8 @@ int access_lease_max(struct cfs_shard *s, struct shard_sess *sess, const struct 
 {
 	if (!confine_covers(s, sess, cfs_le64_to_cpu(attr->ino)))
 		return -1;
-	if (sess->rights.read_only || cfs_ino_is_view(cfs_le64_to_cpu(attr->ino)) ||
+	if (sess->rights.read_only || sess->deposed ||
+	    cfs_ino_is_view(cfs_le64_to_cpu(attr->ino)) ||
 	    (sess->rights.root_squash && !squash_may_write(s, attr)))
 		return CFS_LEASE_SHARED;
 	return CFS_LEASE_EXCL;

@@ -2,6 +2,7 @@
 /* effects.c - what each kind of applied record changes in the memory of the leader that logged it. */
 #include "server/leader/serve/serve.h"
 
+#include <claudefs/wire_writer.h>
 #include <inttypes.h>
 
 #define UNUSED __attribute__((unused))
@@ -95,6 +96,21 @@ EFFECT(session_opened)
 	return 0;
 }
 
+EFFECT(writer_applied)
+{
+	struct cfs_list *pos;
+
+	if (applied->status || cfs_get_le32(applied->body) != CFS_WRITER_BUSY)
+		return 0;
+	cfs_list_for_each(pos, &s->sess_list) {
+		struct shard_sess *sess = cfs_list_entry(pos, struct shard_sess, link);
+
+		if (!sess->fencing && writer_has_lapsed(s, sess, cfs_get_le64(op->body)))
+			sess_fence(s, sess, "is replaced as the writer of a volume");
+	}
+	return 0;
+}
+
 EFFECT(session_closing)
 {
 	op->subject_session = op->sess ? op->sess->id : 0;
@@ -113,10 +129,14 @@ EFFECT(lock_finished)
 EFFECT(session_closed)
 {
 	struct shard_sess *sess = sess_find(s, op->subject_session);
+	int rc = 0;
 
-	if (sess)
-		sess_drop(s, sess);
-	return 0;
+	if (!sess)
+		return 0;
+	if (!applied->status && applied->len == sizeof(cfs_le64))
+		rc = keeper_add(s, sess, cfs_get_le64(applied->body));
+	sess_drop(s, sess);
+	return rc;
 }
 
 /* The entries of earlier leaders are applied too, so the state has all sessions and intents. */

@@ -150,10 +150,13 @@ void revoke_due(struct cfs_shard *s)
 
 /* ---- locks ---- */
 
-static bool yields_locks(struct cfs_shard *s, const struct shard_sess *sess, uint64_t ino)
+static bool yields_locks(struct cfs_shard *s, const struct cfs_lock_holder *holder, uint64_t ino)
 {
+	const struct shard_sess *sess = sess_find(s, holder->session);
 	const enum silence_yield yield = sess ? silence_yield(s, sess) : YIELDS_NOTHING;
 
+	if (yield && cfs_pid_is_proxy(holder->pid) && proxy_locks_are_held(s, sess))
+		return false;
 	return yield == YIELDS_ALL || (yield == YIELDS_CLEAN && !may_be_dirty(s, sess, ino));
 }
 
@@ -180,7 +183,7 @@ bool revoke_locks(struct cfs_shard *s, const struct cfs_lock_holder *holders, un
 	bool any = false;
 
 	for (unsigned i = 0; i < n; i++)
-		if (!yields_locks(s, sess_find(s, holders[i].session), ino))
+		if (!yields_locks(s, &holders[i], ino))
 			return false;
 	for (unsigned i = 0; i < n; i++)
 		if (!i || holders[i].session != holders[i - 1].session)

@@ -5,6 +5,7 @@
 
 #include "server/leader/lease/marks.h"
 #include "server/leader/volume/junction.h"
+#include "server/meta/proxy_locks.h"
 
 /* What the state has answered to a log record. The body is valid only during the call. */
 struct applied {
@@ -40,7 +41,7 @@ static inline bool is_background(const struct shard_op *op)
 /* ---- effects.c: what an applied record changes in the leader's memory ---- */
 
 effect_fn commit_applied, control_applied, rename_applied, lock_applied, peer_applied;
-effect_fn standing_record_applied, session_opened, session_closing;
+effect_fn standing_record_applied, session_opened, session_closing, writer_applied;
 /* These run when the request has released its keys and its session. */
 effect_fn lock_finished, session_closed, first_entry_applied, dead_done_applied;
 effect_fn index_applied, purge_applied, proposal_applied, marks_record_applied;
@@ -122,6 +123,8 @@ void sess_drop(struct cfs_shard *s, struct shard_sess *sess);
 int sess_load_all(struct cfs_shard *s);
 void sess_drop_all(struct cfs_shard *s);
 bool sess_overdue(const struct cfs_shard *s, const struct shard_conn *c);
+/* Logs the end of a session whose lease has run out. @why completes "it ...". */
+void sess_fence(struct cfs_shard *s, struct shard_sess *sess, const char *why);
 void sess_sweep(struct cfs_shard *s);
 void sess_held_up(struct cfs_shard *s, uint64_t ns);
 /* Closes the expired sessions that hold nothing. True while that is under way. */
@@ -130,6 +133,20 @@ bool sess_retire(struct cfs_shard *s);
 bool sess_idle_report(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg);
 /* The same for a cfs_stall_req. */
 bool sess_stall_report(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg);
+
+/* ---- succession.c (docs/internals/succession.md) ---- */
+
+/* For the keeper that the end of a session has made. Return: 0 or -ENOMEM. */
+int keeper_add(struct cfs_shard *s, const struct shard_sess *ended, uint64_t id);
+void keeper_start(struct cfs_shard *s, struct shard_sess *sess, uint64_t age_ns);
+bool keeper_is_done(struct cfs_shard *s, const struct shard_sess *sess);
+/* False once others may take the proxy locks of a session whose lease has run out. */
+bool proxy_locks_are_held(const struct cfs_shard *s, const struct shard_sess *sess);
+/* Notes what a LOCK shows about the predecessors of its session. */
+void proxy_lock_requested(struct cfs_shard *s, struct shard_sess *sess,
+			  const struct cfs_lock_req *req);
+/* True if the session is one of the writer of @dir, and must give way to another writer. */
+bool writer_has_lapsed(struct cfs_shard *s, const struct shard_sess *sess, uint64_t dir);
 
 /* ---- silence.c and revoke.c (docs/internals/silence.md) ---- */
 

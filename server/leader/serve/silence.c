@@ -150,13 +150,17 @@ int silence_load(struct cfs_shard *s, struct shard_sess *sess)
 {
 	struct cfs_standing_rec rec;
 	const int rc = cfs_meta_standing(s->p.meta, sess->id, &rec);
+	uint64_t age_ns;
 
 	if (rc || cfs_le32_to_cpu(rec.standing) == CFS_STANDING_PLAIN)
 		return rc;
+	age_ns = batch_elapsed_ns(s) - cfs_le64_to_cpu(rec.since_ns);
 	sess->silence.standing = sess->silence.next = cfs_le32_to_cpu(rec.standing);
 	sess->follows_moves = sess->follows_large_map = true;
 	if (silence_is_on(&sess->silence))
-		enter_silence(s, sess, batch_elapsed_ns(s) - cfs_le64_to_cpu(rec.since_ns));
+		enter_silence(s, sess, age_ns);
+	else if (sess_is_keeper(sess))
+		keeper_start(s, sess, age_ns);
 	return 0;
 }
 
@@ -177,13 +181,15 @@ bool cfs_shard_awaits_client(const struct cfs_shard *s)
 bool silence_sweep(struct cfs_shard *s, struct shard_sess *sess)
 {
 	const enum silence_yield before = sess->silence.swept;
+	const bool held_before = sess->silence.holds_proxies;
 
 	abort_requests(s, sess);
 	sess->silence.swept = silence_yield(s, sess);
 	if (sess->silence.swept == YIELDS_ALL && s->now_ns < s->space.recall_until_ns)
 		space_set_grant(s, sess, 0);
 	revoke_schedule(s, sess);
-	return sess->silence.swept > before;
+	sess->silence.holds_proxies = proxy_locks_are_held(s, sess);
+	return sess->silence.swept > before || (held_before && !sess->silence.holds_proxies);
 }
 
 /* ---- resuming ---- */

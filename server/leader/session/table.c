@@ -2,6 +2,8 @@
 /* table.c - the sessions of the state, which a leader knows from its first applied entry on. */
 #include "server/leader/session/session.h"
 
+#include "server/meta/writers.h"
+
 struct shard_sess *sess_find(struct cfs_shard *s, uint64_t id)
 {
 	return cfs_htable_find(&s->sessions, id, struct shard_sess, node);
@@ -27,6 +29,7 @@ int sess_add(struct cfs_shard *s, uint64_t id, uint32_t slots, const char *name,
 	}
 	sess->id = id;
 	sess->n_slots = slots;
+	sess->deposed = cfs_meta_writer_role(s->p.meta, id, NULL) == CFS_WRITER_DEPOSED;
 	sess->deadline_ns = s->now_ns + s->lease_ns;
 	cfs_list_init(&sess->conns);
 	cfs_list_init(&sess->ops);
@@ -61,7 +64,7 @@ bool silence_protects(const struct shard_sess *sess)
 	const struct shard_silence *silence = &sess->silence;
 
 	return silence->next != CFS_STANDING_PLAIN && !silence->process_ended &&
-	       !silence->stalling && !sess->evicting;
+	       !silence->stalling && !sess->evicting && !sess->replaced && !sess_is_keeper(sess);
 }
 
 enum silence_yield silence_yield(const struct cfs_shard *s, const struct shard_sess *sess)

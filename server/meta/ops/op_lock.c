@@ -10,13 +10,14 @@
  * lock there then, and what the session itself has, it knows; it tells its locks before it returns the lease.
  * From format level 5 on the record may be of the kind CFS_LOCK_READ, and then stands only for read locks: others may have those too.
  */
-#include "server/meta/meta_i.h"
+#include "server/meta/lock_table.h"
+#include "server/meta/proxy_locks.h"
 #include "server/meta/standing.h"
 #include "server/meta/volume/volume_i.h"
 
-#define FEW_LOCKS	64u
-#define FEW_FILES	256u
-#define LOCK_END	INT64_MAX	/* to the end of the file */
+#define FEW_LOCKS 64u
+#define FEW_FILES 256u
+#define LOCK_END INT64_MAX /* to the end of the file */
 
 int cfs_ms_lock_check(const struct cfs_lock_req *req)
 {
@@ -33,24 +34,6 @@ static bool kind_ok(const struct cfs_lock_req *req)
 {
 	return req->kind == CFS_LOCK_READ || req->kind == CFS_LOCK_WRITE ||
 	       req->kind == CFS_LOCK_UNLOCK;
-}
-
-static int decode(const MDB_val *k, const MDB_val *v, struct cfs_lock *ret)
-{
-	struct cfs_lock_rec r;
-
-	if (k->mv_size != CFS_KEY_LOCK_LEN || v->mv_size != sizeof(r))
-		return -EUCLEAN;
-	memcpy(&r, v->mv_data, sizeof(r));
-	*ret = (struct cfs_lock){
-		.session = cfs_key_get_u64(k->mv_data, 10),
-		.owner = cfs_key_get_u64(k->mv_data, 18),
-		.start = cfs_key_get_u64(k->mv_data, 26),
-		.end = cfs_le64_to_cpu(r.end),
-		.kind = cfs_le32_to_cpu(r.kind),
-		.pid = cfs_le32_to_cpu(r.pid),
-	};
-	return 0;
 }
 
 static bool blocks(const struct cfs_lock *l, uint64_t session, const struct cfs_lock_req *req)
@@ -77,7 +60,7 @@ int cfs_ms_lock_conflict(struct cfs_tx *t, uint64_t session, const struct cfs_lo
 	rc = cfs_ms_db_seek(t, &k, CFS_KEY_LOCK_SPACE_LEN, &key, &v);
 	/* ends: CFS_META_LOCKS_INO_MAX */
 	for (; !rc; rc = cfs_ms_db_next(t, &k, CFS_KEY_LOCK_SPACE_LEN, &key, &v)) {
-		rc = decode(&key, &v, &l);
+		rc = cfs_ms_lock_decode(&key, &v, &l);
 		if (rc)
 			return rc;
 		if (!blocks(&l, session, req) || (found && l.start >= ret->start))
@@ -99,10 +82,11 @@ static int lease_find(struct cfs_tx *t, uint64_t ino, struct cfs_lock *ret_lease
 		return ENOENT;
 	cfs_key_lock(&k, ino, CFS_LOCK_SPACE_LEASE, 0, 0, 0);
 	rc = cfs_ms_db_seek(t, &k, CFS_KEY_LOCK_SPACE_LEN, &key, &v);
-	return rc ? rc : decode(&key, &v, ret_lease);
+	return rc ? rc : cfs_ms_lock_decode(&key, &v, ret_lease);
 }
 
-int cfs_meta_lock_lease(struct cfs_meta *m, uint64_t ino, enum cfs_lock_kind kind, uint64_t *ret_session)
+int cfs_meta_lock_lease(struct cfs_meta *m, uint64_t ino, enum cfs_lock_kind kind,
+			uint64_t *ret_session)
 {
 	struct cfs_lock lease;
 	struct cfs_tx *t;
@@ -132,100 +116,19 @@ int cfs_meta_lock_blockers(struct cfs_meta *m, uint64_t session, const struct cf
 	cfs_key_lock(&k, cfs_le64_to_cpu(req->ino), req->space, 0, 0, 0);
 	rc = cfs_ms_db_seek(t, &k, CFS_KEY_LOCK_SPACE_LEN, &key, &v);
 	for (; !rc && n < max; rc = cfs_ms_db_next(t, &k, CFS_KEY_LOCK_SPACE_LEN, &key, &v)) {
-		rc = decode(&key, &v, &l);
+		rc = cfs_ms_lock_decode(&key, &v, &l);
 		if (rc)
 			return rc;
 		/* an owner's locks follow each other: name it once */
 		if (!blocks(&l, session, req) ||
 		    (n && ret[n - 1].session == l.session && ret[n - 1].owner == l.owner))
 			continue;
-		ret[n++] = (struct cfs_lock_holder){ l.session, l.owner };
+		ret[n++] = (struct cfs_lock_holder){ l.session, l.owner, l.pid };
 	}
 	return rc && rc != ENOENT ? rc : (int)n;
 }
 
 /* ---- changing ------------------------------------------------------------------- */
-static int put(struct cfs_tx *t, uint64_t ino, uint8_t space, const struct cfs_lock *l)
-{
-	struct cfs_lock_rec r = {
-		.end = cfs_cpu_to_le64(l->end),
-		.kind = cfs_cpu_to_le32(l->kind),
-		.pid = cfs_cpu_to_le32(l->pid),
-	};
-	struct cfs_key k;
-
-	t->m->st.locks++;
-	cfs_key_lock(&k, ino, space, l->session, l->owner, l->start);
-	return cfs_ms_db_put(t, &k, &r, sizeof(r));
-}
-
-static int del(struct cfs_tx *t, uint64_t ino, uint8_t space, const struct cfs_lock *l)
-{
-	struct cfs_key k;
-
-	t->m->st.locks--;
-	cfs_key_lock(&k, ino, space, l->session, l->owner, l->start);
-	return cfs_ms_db_del(t, &k);
-}
-
-/* takes [start, end] out of an own lock, or merges it into *want when it is of the same kind */
-static int replace(struct cfs_tx *t, uint64_t ino, uint8_t space, const struct cfs_lock *l,
-		   struct cfs_lock *want, uint64_t start, uint64_t end)
-{
-	struct cfs_lock piece = *l;
-	int rc;
-
-	if (l->kind == want->kind) {
-		want->start = cfs_min(want->start, l->start);
-		want->end = cfs_max(want->end, l->end);
-		return del(t, ino, space, l);
-	}
-	if (l->end < start || l->start > end)	/* a neighbour of another kind */
-		return 0;
-	rc = del(t, ino, space, l);
-	if (!rc && l->start < start) {
-		piece.end = start - 1;
-		rc = put(t, ino, space, &piece);
-	}
-	if (!rc && l->end > end) {
-		piece.start = end + 1;
-		piece.end = l->end;
-		rc = put(t, ino, space, &piece);
-	}
-	return rc;
-}
-
-static int own_locks(struct cfs_tx *t, uint64_t ino, uint8_t space, struct cfs_lock *want)
-{
-	uint64_t start = want->start, end = want->end, from = 0;
-	struct cfs_lock l;
-	struct cfs_key k;
-	MDB_val key, v;
-	int rc;
-
-	/*
-	 * ends: `from` grows past every own lock; pieces that are put behind it are not touched
-	 * again
-	 */
-	for (;;) {
-		cfs_key_lock(&k, ino, space, want->session, want->owner, from);
-		rc = cfs_ms_db_seek(t, &k, CFS_KEY_LOCK_OWNER_LEN, &key, &v);
-		if (rc)
-			return rc == ENOENT ? 0 : rc;
-		rc = decode(&key, &v, &l);
-		if (rc)
-			return rc;
-		if (l.start > end && l.start - end > 1)
-			return 0;
-		from = l.start + 1;
-		if (l.end < start && start - l.end > 1)
-			continue;
-		rc = replace(t, ino, space, &l, want, start, end);
-		if (rc)
-			return rc;
-	}
-}
-
 /* how many locks there are on the inode in this space */
 static int count(struct cfs_tx *t, uint64_t ino, uint8_t space, uint32_t *ret_n)
 {
@@ -242,47 +145,25 @@ static int count(struct cfs_tx *t, uint64_t ino, uint8_t space, uint32_t *ret_n)
 	return rc == ENOENT ? 0 : rc;
 }
 
-/* the LOCKED key says whether the session has any lock on the inode */
-static int index_session(struct cfs_tx *t, uint64_t ino, uint64_t session)
-{
-	struct cfs_key k, locked;
-	bool any = false;
-	MDB_val key, v;
-	int rc, have;
-
-	for (uint8_t space = CFS_LOCK_POSIX; space <= CFS_LOCK_SPACE_LEASE && !any; space++) {
-		cfs_key_lock(&k, ino, space, session, 0, 0);
-		rc = cfs_ms_db_seek(t, &k, CFS_KEY_LOCK_SESSION_LEN, &key, &v);
-		if (rc && rc != ENOENT)
-			return rc;
-		any = rc == 0;
-	}
-	cfs_key_u64x2(&locked, CFS_KEY_LOCKED, session, ino);
-	have = cfs_ms_db_get(t, &locked, &v);
-	if (have < 0)
-		return have;
-	if (any)
-		return have == 0 ? 0 : cfs_ms_db_put(t, &locked, "", 0);
-	return have == 0 ? cfs_ms_db_del(t, &locked) : 0;
-}
-
 /* ---- the lock lease -------------------------------------------------------------- */
 static const struct cfs_lock lease_rec = { .end = LOCK_END, .kind = CFS_LOCK_WRITE };
 
 static int lease_put(struct cfs_tx *t, uint64_t ino, bool shared)
 {
-	const uint32_t flags = (shared ? CFS_LR_SHARED : 0) | (t->version >= CFS_LOG_VERSION_LEVEL_5 ? CFS_LR_CONVERTS : 0);
-	const struct cfs_lock_rep rep = { .leased = cfs_cpu_to_le32(1), .flags = cfs_cpu_to_le32(flags) };
+	const uint32_t flags = (shared ? CFS_LR_SHARED : 0) |
+			       (t->version >= CFS_LOG_VERSION_LEVEL_5 ? CFS_LR_CONVERTS : 0);
+	const struct cfs_lock_rep rep = { .leased = cfs_cpu_to_le32(1),
+					  .flags = cfs_cpu_to_le32(flags) };
 	struct cfs_lock l = lease_rec;
 	int rc;
 
 	l.session = t->session;
 	if (shared)
 		l.kind = CFS_LOCK_READ;
-	rc = put(t, ino, CFS_LOCK_SPACE_LEASE, &l);
+	rc = cfs_ms_lock_put(t, ino, CFS_LOCK_SPACE_LEASE, &l);
 	memcpy(t->rep, &rep, sizeof(rep));
 	t->rep_len = sizeof(rep);
-	return rc ? rc : index_session(t, ino, t->session);
+	return rc ? rc : cfs_ms_lock_index(t, ino, t->session);
 }
 
 /* CFS_LOCK_CONVERT */
@@ -298,7 +179,7 @@ static int lease_convert(struct cfs_tx *t, uint64_t ino)
 	if (rc) /* It has nothing to convert. */
 		return cfs_ms_optional(rc);
 	for (; !rc; rc = cfs_ms_db_next(t, &k, CFS_KEY_LOCK_INO_LEN, &key, &v)) {
-		rc = decode(&key, &v, &l);
+		rc = cfs_ms_lock_decode(&key, &v, &l);
 		if (rc || l.session != t->session)
 			return rc;
 	}
@@ -321,10 +202,13 @@ static int lease_grant(struct cfs_tx *t, const struct cfs_lock_req *req, bool *r
 	if (rc != ENOENT || t->m->st.locks >= CFS_META_LOCKS_MAX / 2)
 		return rc == ENOENT ? 0 : rc;
 	*ret_leased = true;
-	return lease_put(t, ino, t->version >= CFS_LOG_VERSION_LEVEL_5 && req->flags & CFS_LF_SHARED && req->kind == CFS_LOCK_READ);
+	return lease_put(t, ino,
+			 t->version >= CFS_LOG_VERSION_LEVEL_5 && req->flags & CFS_LF_SHARED &&
+				 req->kind == CFS_LOCK_READ);
 }
 
-int cfs_ms_req_lock(const uint8_t *body, uint32_t len, struct cfs_lock_req *ret_req, uint32_t *ret_n)
+int cfs_ms_req_lock(const uint8_t *body, uint32_t len, struct cfs_lock_req *ret_req,
+		    uint32_t *ret_n)
 {
 	uint32_t n = len / sizeof(*ret_req);
 	struct cfs_lock_req req;
@@ -352,20 +236,13 @@ static int tell_one(struct cfs_tx *t, const struct cfs_lock_req *req)
 	if (rc == ENOENT || (!rc && l.session != t->session))
 		return 0;
 	if (!rc && req->kind == CFS_LOCK_RETURN) {
-		rc = del(t, ino, CFS_LOCK_SPACE_LEASE, &l);
-		return rc ? rc : index_session(t, ino, t->session);
+		rc = cfs_ms_lock_del(t, ino, CFS_LOCK_SPACE_LEASE, &l);
+		return rc ? rc : cfs_ms_lock_index(t, ino, t->session);
 	}
-	l = (struct cfs_lock){
-		.session = t->session,
-		.owner = cfs_le64_to_cpu(req->owner),
-		.start = cfs_le64_to_cpu(req->start),
-		.end = cfs_le64_to_cpu(req->end),
-		.kind = req->kind,
-		.pid = cfs_le32_to_cpu(req->pid),
-	};
+	l = cfs_ms_lock_of(t->session, req);
 	if (!rc)
-		rc = own_locks(t, ino, req->space, &l);
-	return rc ? rc : put(t, ino, req->space, &l);
+		rc = cfs_ms_lock_carve(t, ino, req->space, &l);
+	return rc ? rc : cfs_ms_lock_put(t, ino, req->space, &l);
 }
 
 /* granted already, so that only what no working client comes to is refused; it then loses its session */
@@ -378,7 +255,8 @@ static int tell(struct cfs_tx *t, const uint8_t *body, uint32_t n)
 	for (uint32_t i = 0; i < n; i++) {
 		memcpy(&req, body + i * sizeof(req), sizeof(req));
 		locks += req.kind != CFS_LOCK_RETURN;
-		if (req.kind != CFS_LOCK_RETURN && req.kind != CFS_LOCK_READ && req.kind != CFS_LOCK_WRITE)
+		if (req.kind != CFS_LOCK_RETURN && req.kind != CFS_LOCK_READ &&
+		    req.kind != CFS_LOCK_WRITE)
 			return EINVAL;
 		if (req.kind != CFS_LOCK_RETURN && cfs_ms_lock_check(&req))
 			return EINVAL;
@@ -404,11 +282,17 @@ static int table_has_room(struct cfs_tx *t, uint32_t inode_locks)
 
 	if (t->m->st.locks + 2 <= CFS_META_LOCKS_MAX)
 		return 0;
-	if (!cfs_ms_level_3(t) || inode_locks >= FEW_LOCKS || t->m->st.locks + 2 > 3 * CFS_META_LOCKS_MAX)
+	if (!cfs_ms_level_3(t) || inode_locks >= FEW_LOCKS ||
+	    t->m->st.locks + 2 > 3 * CFS_META_LOCKS_MAX)
 		return ENOLCK;
 	for (unsigned left = FEW_FILES; !rc && left; left--, ino++)
 		rc = cfs_ms_next_pair(t, CFS_KEY_LOCKED, t->session, &ino, &v);
 	return rc ? cfs_ms_optional(rc) : ENOLCK;
+}
+
+static bool is_reclaim(const struct cfs_tx *t, const struct cfs_lock_req *req)
+{
+	return t->version >= CFS_LOG_VERSION_LEVEL_5 && cfs_lock_is_reclaim(req);
 }
 
 int cfs_ms_op_lock(struct cfs_tx *t, const uint8_t *body, uint32_t len)
@@ -435,10 +319,18 @@ int cfs_ms_op_lock(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	if (rc)
 		return rc;
 	rc = lease_find(t, ino, &lease);
-	if (!rc && lease.session != t->session && lease.kind == CFS_LOCK_READ && req.kind != CFS_LOCK_WRITE)
+	if (!rc && lease.session != t->session && lease.kind == CFS_LOCK_READ &&
+	    req.kind != CFS_LOCK_WRITE)
 		rc = ENOENT;
 	if (!rc) /* another session has no lock to give up here, and the leader has the lease returned before it may have one */
-		return lease.session == t->session ? (int)CFS_E_LEASED : req.kind == CFS_LOCK_UNLOCK ? 0 : EAGAIN;
+		return lease.session == t->session ? (int)CFS_E_LEASED :
+		       req.kind == CFS_LOCK_UNLOCK ? 0 :
+						     EAGAIN;
+	if (rc == ENOENT && is_reclaim(t, &req)) {
+		rc = cfs_ms_proxy_reclaim(t, &req);
+		if (rc != ENOENT)
+			return rc;
+	}
 	if (rc == ENOENT)
 		rc = cfs_ms_lock_conflict(t, t->session, &req, &other);
 	if (rc != ENOENT)
@@ -458,18 +350,8 @@ int cfs_ms_op_lock(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 			return rc;
 	}
 
-	want = (struct cfs_lock){
-		.session = t->session,
-		.owner = cfs_le64_to_cpu(req.owner),
-		.start = cfs_le64_to_cpu(req.start),
-		.end = cfs_le64_to_cpu(req.end),
-		.kind = req.kind,
-		.pid = cfs_le32_to_cpu(req.pid),
-	};
-	rc = own_locks(t, ino, req.space, &want);
-	if (!rc && req.kind != CFS_LOCK_UNLOCK)
-		rc = put(t, ino, req.space, &want);
-	return rc ? rc : index_session(t, ino, t->session);
+	want = cfs_ms_lock_of(t->session, &req);
+	return cfs_ms_lock_set(t, ino, req.space, &want);
 }
 
 /* ---- ends of inodes and sessions ------------------------------------------------ */
@@ -484,14 +366,14 @@ static int drop(struct cfs_tx *t, const struct cfs_key *k, unsigned prefix_len)
 
 	/* ends: each turn removes one */
 	while (!(rc = cfs_ms_db_seek(t, k, prefix_len, &key, &v))) {
-		rc = decode(&key, &v, &l);
+		rc = cfs_ms_lock_decode(&key, &v, &l);
 		if (rc)
 			return rc;
 		ino = cfs_key_get_u64(key.mv_data, 1);
 		space = ((const uint8_t *)key.mv_data)[9];
-		rc = del(t, ino, space, &l);
+		rc = cfs_ms_lock_del(t, ino, space, &l);
 		if (!rc)
-			rc = index_session(t, ino, l.session);
+			rc = cfs_ms_lock_index(t, ino, l.session);
 		if (rc)
 			return rc;
 	}
@@ -509,14 +391,14 @@ int cfs_ms_lock_drop_ino(struct cfs_tx *t, uint64_t ino)
 int cfs_ms_lock_drop_file(struct cfs_tx *t, uint64_t session, uint64_t ino)
 {
 	struct cfs_key k;
-	int rc = 0;
+	int rc = cfs_ms_proxy_note_losses(t, session, ino);
 
 	for (uint8_t space = CFS_LOCK_POSIX; !rc && space <= CFS_LOCK_SPACE_LEASE; space++) {
 		cfs_key_lock(&k, ino, space, session, 0, 0);
 		rc = drop(t, &k, CFS_KEY_LOCK_SESSION_LEN);
 	}
 	/* The LOCKED key goes even if it had no lock behind it. */
-	return rc ? rc : index_session(t, ino, session);
+	return rc ? rc : cfs_ms_lock_index(t, ino, session);
 }
 
 int cfs_ms_lock_drop_session(struct cfs_tx *t, uint64_t session)

@@ -10,15 +10,37 @@
 #include "server/meta/rewrite_i.h"
 #include "server/meta/standing.h"
 #include "server/meta/marks.h"
+#include "server/meta/proxy_locks.h"
+#include "server/meta/writers.h"
 
 static void open_reply(struct cfs_tx *t, uint64_t session, uint32_t slots)
 {
 	struct cfs_session_open_rep rep = {
-		.session = cfs_cpu_to_le64(session), .slots = cfs_cpu_to_le32(slots),
+		.session = cfs_cpu_to_le64(session),
+		.slots = cfs_cpu_to_le32(slots),
 	};
 
+	if (cfs_ms_writer_role(t, session, NULL) == CFS_WRITER_DEPOSED)
+		rep.flags = cfs_cpu_to_le32(CFS_SESSION_DEPOSED);
 	memcpy(t->rep, &rep, sizeof(rep));
 	t->rep_len = sizeof(rep);
+}
+
+/* @rec is a cfs_session_rec and its name. The session's ID is the counter's value. */
+static int add_session(struct cfs_tx *t, const uint8_t *rec, size_t len)
+{
+	const uint64_t session = t->m->st.next_session++;
+	const cfs_le64 le = cfs_cpu_to_le64(session);
+	struct cfs_key k;
+	int rc;
+
+	t->m->st.sessions++;
+	cfs_key_nonce(&k, rec + offsetof(struct cfs_session_rec, nonce));
+	rc = cfs_ms_db_put(t, &k, &le, sizeof(le));
+	cfs_key_u64(&k, CFS_KEY_SESSION, session);
+	if (!rc)
+		rc = cfs_ms_db_put(t, &k, rec, len);
+	return rc ? rc : cfs_ms_mark(t, session, 0, CFS_MARK_COMPLETE);
 }
 
 int cfs_ms_op_session_open(struct cfs_tx *t, const uint8_t *body, uint32_t len)
@@ -26,7 +48,9 @@ int cfs_ms_op_session_open(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	uint8_t rec[sizeof(struct cfs_session_rec) + CFS_NAME_MAX];
 	struct cfs_session_rec r, old;
 	struct cfs_session_open_req req;
+	struct cfs_writer_claim claim;
 	uint32_t slots, name_len;
+	bool has_claim;
 	uint64_t session;
 	struct cfs_key k;
 	cfs_le64 le;
@@ -36,7 +60,9 @@ int cfs_ms_op_session_open(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 		return CFS_E_PROTO;
 	memcpy(&req, body, sizeof(req));
 	name_len = cfs_le32_to_cpu(req.name_len);
-	if (name_len > CFS_NAME_MAX || len != sizeof(req) + name_len)
+	has_claim = t->version >= CFS_LOG_VERSION_LEVEL_5 &&
+		    len == sizeof(req) + name_len + sizeof(claim);
+	if (name_len > CFS_NAME_MAX || (len != sizeof(req) + name_len && !has_claim))
 		return CFS_E_PROTO;
 	slots = cfs_le32_to_cpu(req.slots);
 	slots = slots < 1 ? 1 : slots > CFS_SLOTS_MAX ? CFS_SLOTS_MAX : slots;
@@ -56,21 +82,40 @@ int cfs_ms_op_session_open(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	rc = cfs_ms_replies_trim(t);
 	if (rc)
 		return rc;
-	session = t->m->st.next_session++;
-	t->m->st.sessions++;
-	le = cfs_cpu_to_le64(session);
-	rc = cfs_ms_db_put(t, &k, &le, sizeof(le));
-	if (rc)
-		return rc;
+	session = t->m->st.next_session;
 	memcpy(r.nonce, req.nonce, sizeof(r.nonce));
 	r.slots = cfs_cpu_to_le32(slots);
 	r.name_len = req.name_len;
 	memcpy(rec, &r, sizeof(r));
 	memcpy(rec + sizeof(r), body + sizeof(req), name_len);
-	cfs_key_u64(&k, CFS_KEY_SESSION, session);
-	rc = cfs_ms_db_put(t, &k, rec, sizeof(r) + name_len);
+	rc = add_session(t, rec, sizeof(r) + name_len);
+	if (!rc && has_claim) {
+		memcpy(&claim, body + sizeof(req) + name_len, sizeof(claim));
+		rc = cfs_ms_claim_put(t, session, &claim);
+	}
 	open_reply(t, session, slots);
-	return rc ? rc : cfs_ms_mark(t, session, 0, CFS_MARK_COMPLETE);
+	return rc;
+}
+
+int cfs_ms_op_writer(struct cfs_tx *t, const uint8_t *body, uint32_t len)
+{
+	struct cfs_writer_req req;
+	struct cfs_inode dir;
+	int rc;
+
+	if (t->version < CFS_LOG_VERSION_LEVEL_5)
+		return EOPNOTSUPP;
+	if (len < sizeof(req) || len > sizeof(req) + CFS_NAME_MAX)
+		return CFS_E_PROTO;
+	memcpy(&req, body, sizeof(req));
+	if (len - sizeof(req) != cfs_le32_to_cpu(req.name_len))
+		return CFS_E_PROTO;
+	if (cfs_ino_is_view(cfs_le64_to_cpu(req.claim.dir)))
+		return EROFS;
+	rc = cfs_ms_inode_get(t, cfs_le64_to_cpu(req.claim.dir), &dir);
+	if (!rc && !S_ISDIR(dir.mode))
+		rc = ENOTDIR;
+	return rc ? rc : cfs_ms_writer_decide(t, &req, (const char *)body + sizeof(req));
 }
 
 static int drop_held(struct cfs_tx *t, uint64_t session)
@@ -100,11 +145,14 @@ int cfs_ms_op_session_close(struct cfs_tx *t, bool keep_replies)
 	if (!rc)
 		rc = drop_held(t, t->session);
 	if (!rc)
-		rc = keep_replies ? cfs_ms_replies_keep(t, t->session, &r) : cfs_ms_replies_drop(t, t->session);
+		rc = keep_replies ? cfs_ms_replies_keep(t, t->session, &r) :
+				    cfs_ms_replies_drop(t, t->session);
 	if (!rc)
 		rc = cfs_ms_range_drop(t, t->session);
 	if (!rc)
 		rc = cfs_ms_standing_drop(t, t->session);
+	if (!rc)
+		rc = cfs_ms_claim_drop(t, t->session);
 	if (rc)
 		return rc;
 	cfs_key_nonce(&k, r.nonce);
@@ -114,6 +162,31 @@ int cfs_ms_op_session_close(struct cfs_tx *t, bool keep_replies)
 	cfs_key_u64(&k, CFS_KEY_SESSION, t->session);
 	t->m->st.sessions--;
 	return cfs_ms_db_del(t, &k);
+}
+
+int cfs_ms_op_session_leave(struct cfs_tx *t, bool keep_replies)
+{
+	uint8_t rec[sizeof(struct cfs_session_rec) + CFS_NAME_MAX];
+	const uint64_t keeper = t->m->st.next_session;
+	const cfs_le64 reply = cfs_cpu_to_le64(keeper);
+	struct cfs_key k;
+	MDB_val v;
+	int rc;
+
+	cfs_key_u64(&k, CFS_KEY_SESSION, t->session);
+	if (t->version < CFS_LOG_VERSION_LEVEL_5 || cfs_ms_db_get(t, &k, &v) ||
+	    v.mv_size > sizeof(rec))
+		return cfs_ms_op_session_close(t, keep_replies);
+	memcpy(rec, v.mv_data, v.mv_size);
+	rc = cfs_ms_proxy_move(t, keeper);
+	if (rc)
+		return rc == ENOENT ? cfs_ms_op_session_close(t, keep_replies) : rc;
+	rc = cfs_ms_op_session_close(t, keep_replies);
+	if (!rc)
+		rc = add_session(t, rec, v.mv_size);
+	memcpy(t->rep, &reply, sizeof(reply));
+	t->rep_len = sizeof(reply);
+	return rc ? rc : cfs_ms_standing_put(t, keeper, CFS_STANDING_KEEPER);
 }
 
 static int end_session(struct cfs_tx *t, const struct cfs_key *k, const MDB_val *v)

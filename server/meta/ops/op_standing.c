@@ -32,14 +32,22 @@ int cfs_ms_standing_drop(struct cfs_tx *t, uint64_t session)
 	return rc == ENOENT ? cfs_ms_del_id(t, CFS_KEY_STANDING, session) : rc;
 }
 
+int cfs_ms_standing_put(struct cfs_tx *t, uint64_t session, enum cfs_standing standing)
+{
+	const struct cfs_standing_rec rec = { .since_ns = cfs_cpu_to_le64(cfs_ms_elapsed_ns(t)),
+					      .standing = cfs_cpu_to_le32(standing) };
+	struct cfs_key k;
+
+	cfs_key_u64(&k, CFS_KEY_STANDING, session);
+	return cfs_ms_db_put(t, &k, &rec, sizeof(rec));
+}
+
 int cfs_ms_op_standing(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 {
-	struct cfs_standing_rec rec = { .since_ns = cfs_cpu_to_le64(cfs_ms_elapsed_ns(t)) };
 	struct cfs_standing_change change;
 	struct cfs_session_rec open;
 	uint64_t session;
 	uint32_t standing;
-	struct cfs_key k;
 	int rc;
 
 	if (t->version < CFS_LOG_VERSION_LEVEL_4 || len != sizeof(change))
@@ -55,9 +63,7 @@ int cfs_ms_op_standing(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	rc = standing == CFS_STANDING_SILENT ? 0 : cfs_ms_standing_drop(t, session);
 	if (rc || standing == CFS_STANDING_PLAIN)
 		return rc;
-	rec.standing = change.standing;
-	cfs_key_u64(&k, CFS_KEY_STANDING, session);
-	return cfs_ms_db_put(t, &k, &rec, sizeof(rec));
+	return cfs_ms_standing_put(t, session, standing);
 }
 
 int cfs_ms_op_revoke(struct cfs_tx *t, const uint8_t *body, uint32_t len)

@@ -12,6 +12,8 @@
 #include "server/meta/cover/cover.h"
 #include "server/meta/volume/volume_i.h"
 #include "server/meta/marks.h"
+#include "server/meta/proxy_locks.h"
+#include "server/meta/writers.h"
 
 #define STATUS_LIMIT 1024u
 
@@ -19,14 +21,16 @@ static int close_session(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 {
 	(void)body;
 	(void)len;
-	return cfs_ms_op_session_close(t, false);
+	return cfs_ms_op_session_leave(t, false);
 }
 
 static int fence(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 {
-	(void)body;
-	(void)len;
-	return cfs_ms_op_session_close(t, t->version >= CFS_LOG_VERSION_LEVEL_3);
+	const bool keep_replies = t->version >= CFS_LOG_VERSION_LEVEL_3;
+
+	if (len == sizeof(struct cfs_fence_terms) && cfs_get_le32(body))
+		return cfs_ms_op_session_leave(t, keep_replies);
+	return cfs_ms_op_session_close(t, keep_replies);
 }
 
 static int noop(struct cfs_tx *t, const uint8_t *body, uint32_t len)
@@ -107,6 +111,7 @@ static const struct cfs_meta_op requests[] = {
 	[CFS_OP_LOCK] = { .kind = CFS_OP_KIND_MUTATION, .scope = CFS_OP_SCOPE_SPECIAL, .read_only = true, .footprint = cfs_ms_fp_lock, .apply = cfs_ms_op_lock, .read = cfs_ms_read_getlk },
 	[CFS_OP_RELEASE] = { .kind = CFS_OP_KIND_MUTATION, .scope = CFS_OP_SCOPE_ANY, .read_only = true, .no_permission = true, .footprint = cfs_ms_fp_release, .apply = cfs_ms_op_release },
 	[CFS_OP_RESERVE] = { .kind = CFS_OP_KIND_MUTATION, .scope = CFS_OP_SCOPE_ANY, .footprint = cfs_ms_fp_none, .apply = reserve },
+	[CFS_OP_WRITER] = { .kind = CFS_OP_KIND_MUTATION, .scope = CFS_OP_SCOPE_INODE, .footprint = cfs_ms_fp_none, .apply = cfs_ms_op_writer },
 	/* see delegate_admit() */
 	[CFS_OP_INTENTS] = { .kind = CFS_OP_KIND_MUTATION, .scope = CFS_OP_SCOPE_ANY, .in_grace = true, .footprint = cfs_ms_fp_intents, .apply = cfs_ms_op_intents },
 };

@@ -28,6 +28,8 @@ static const char usage[] =
 	"@NETGROUP.\n"
 	"Exporting DIR again replaces its clients and options. While there are exports,\n"
 	"file leases and NFS delegations are off on this host (fs.leases-enable).\n"
+	"While that server restarts, a mount can take its clients' locks. Use NFS-Ganesha\n"
+	"where NFS clients and mounts share locks.\n"
 	"  --read-only       refuse changes\n"
 	"  --no-root-squash  do not map the clients' root to nobody\n"
 	"  --security-label  let clients read and set SELinux labels\n"

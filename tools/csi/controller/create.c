@@ -26,6 +26,7 @@ struct creation {
 	const char *source_id; /* empty: none */
 	uint64_t source_ino;
 	long long bytes;
+	bool fenced;
 };
 
 static enum grpc_code parse(struct grpc_call *call, const Csi__CreateRequest *request,
@@ -103,6 +104,7 @@ static enum grpc_code begin(struct grpc_call *call, const struct creation *job,
 	snprintf(record->source, sizeof(record->source), "%s", job->source_id);
 	memcpy(record->parameters, job->summary, sizeof(record->parameters));
 	record->bytes = job->bytes;
+	record->fenced = job->fenced;
 	record->created_s = time(NULL);
 	return csi_commit(call, record, CSI_CREATING);
 }
@@ -265,6 +267,9 @@ enum grpc_code csi_create_volume(struct grpc_call *call, const void *message)
 	CSI_HELD(held);
 	enum grpc_code code = parse(call, request, &job) ?: csi_store_open(call);
 
+	if (!code &&
+	    csi_allow_one_node(request->volume_capabilities, request->n_volume_capabilities))
+		code = csi_store_can_fence(call, &job.fenced);
 	if (code)
 		return code;
 	csi_make_id(CSI_VOLUME, request->name, id);

@@ -9,6 +9,7 @@
 #include "tools/csi/node/node.h"
 
 #include <jansson.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
@@ -22,18 +23,22 @@ static size_t receive(void *buf, size_t size, void *arg)
 	return (size_t)(csi_await_input(*fd, WAIT_MS) ? read(*fd, buf, size) : -1);
 }
 
-/* The report of client/mount/drain.h, or NULL. */
-static json_t *drain(struct grpc_call *call, dev_t device)
+json_t *csi_ask_client(dev_t device, const char *request)
 {
-	static const char request[] = "drain\n";
 	const unsigned connection = major(device) << CFS_MINOR_BITS | minor(device);
 	CSI_FD fd = csi_connect(csi_path("/run/claudefs/" CFS_CONTROL_ALIAS, connection).text,
 				SOCK_STREAM);
 
-	call->activity = "the volume's dirty data is being stored";
-	if (fd < 0 || write(fd, request, sizeof(request) - 1) < 0)
+	if (fd < 0 || write(fd, request, strlen(request)) < 0)
 		return NULL;
 	return json_load_callback(receive, &(int){ fd }, JSON_DISABLE_EOF_CHECK, NULL);
+}
+
+/* The report of client/mount/drain.h, or NULL. */
+static json_t *drain(struct grpc_call *call, dev_t device)
+{
+	call->activity = "the volume's dirty data is being stored";
+	return csi_ask_client(device, "drain\n");
 }
 
 enum grpc_code csi_flush(struct grpc_call *call, const char *path, const struct csi_mount *mount)

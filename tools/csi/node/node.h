@@ -57,8 +57,19 @@ enum grpc_code csi_apply_group(struct grpc_call *call, const char *id, const cha
 
 /* ---- flush.c ---- */
 
+/* The reply to a line on the client's control socket, or NULL. The caller owns it. */
+struct json_t *csi_ask_client(dev_t device, const char *request);
 /* Succeeds when the client has no dirty data, or is dead. */
 enum grpc_code csi_flush(struct grpc_call *call, const char *path, const struct csi_mount *mount);
+
+/* ---- writer.c: the single writer of a ReadWriteOnce volume ---- */
+
+/* Starts the volume's client with @options, and makes it the writer if the volume is fenced. */
+enum grpc_code csi_start_client(struct grpc_call *call, const struct csi_record *record,
+				const struct csi_access *access, bool new_pod, const char *path,
+				const char *options);
+/* Whether another node has replaced this one since the mount. */
+bool csi_is_deposed(const struct csi_mount *mount);
 
 /* ---- stage.c ---- */
 
@@ -66,8 +77,12 @@ enum grpc_code csi_check_place(struct grpc_call *call, const char *id, const cha
 			       const char *path);
 /* As csi_mount_find(), but refuses a mount that is not the driver's. */
 enum grpc_code csi_inspect(struct grpc_call *call, const char *path, struct csi_mount *ret_mount);
-/* For a volume that was staged at @path: mounts it again if its client has ended. */
+/*
+ * For a volume that was staged at @path: mounts it again if its client has ended. Only for a
+ * @new_pod may that replace another node as the writer, and it then also replaces a deposed client.
+ */
 enum grpc_code csi_restage(struct grpc_call *call, const char *id, const char *path,
+			   const struct csi_access *access, bool new_pod,
 			   struct csi_mount *ret_mount);
 
 #endif

@@ -78,14 +78,17 @@ enum grpc_code csi_publish(struct grpc_call *call, const void *message)
 	enum grpc_code code =
 		csi_check_place(call, request->volume_id, "target_path", request->target_path);
 	struct csi_access access;
-	struct csi_mount staged;
+	struct csi_mount staged, found;
 	CSI_CLAIM(target);
 	CSI_CLAIM(volume);
 
 	code = code ?: csi_check_capability(call, request->volume_capability, &access);
 	code = code ?: csi_claim(call, request->target_path, &target);
 	code = code ?: csi_claim(call, request->volume_id, &volume);
-	code = code ?: csi_restage(call, request->volume_id, request->staging_target_path, &staged);
+	code = code ?: csi_inspect(call, request->target_path, &found);
+	code = code  ?:
+		       csi_restage(call, request->volume_id, request->staging_target_path, &access,
+				   found.kind == CSI_UNMOUNTED, &staged);
 	return code ?: publish(call, request, &access, &staged);
 }
 

@@ -2,7 +2,6 @@
 /* stage.c - NodeStageVolume and NodeUnstageVolume: one client for each volume on the node. */
 #include "base/log.h"
 #include "tools/csi/config.h"
-#include "tools/csi/mounter.h"
 #include "tools/csi/node/node.h"
 
 #include <string.h>
@@ -54,8 +53,9 @@ static enum grpc_code await_exit(struct grpc_call *call, const char *id)
 }
 
 static enum grpc_code start_client(struct grpc_call *call, const char *id, const char *path,
-				   const char *options)
+				   const struct csi_access *access, bool new_pod)
 {
+	const char *options = access->options;
 	struct csi_record record;
 	const enum grpc_code code = await_exit(call, id) ?: csi_fetch_keys(call, id, &record);
 	struct csi_path all;
@@ -72,12 +72,21 @@ static enum grpc_code start_client(struct grpc_call *call, const char *id, const
 		       csi_cache_path(id).text);
 	if (csi_config.tls)
 		all = csi_path("%s,tls=%s", all.text, csi_state_path(id, "").text);
-	return csi_mounter_call(call, id, csi_path("%s:%s", csi_config.servers, record.path).text,
-				path, all.text);
+	return csi_start_client(call, &record, access, new_pod, path, all.text);
+}
+
+static enum grpc_code end_deposed(struct grpc_call *call, const char *path, struct csi_mount *mount)
+{
+	if (mount->is_bound)
+		return grpc_fail(call, GRPC_FAILED_PRECONDITION,
+				 "another node has taken the volume over: stop its old pods here");
+	return csi_local_status(call, csi_mount_detach(path, true), path) ?:
+		       csi_inspect(call, path, mount);
 }
 
 static enum grpc_code ensure_mounted(struct grpc_call *call, const char *id, const char *path,
-				     const char *options, struct csi_mount *mount)
+				     const struct csi_access *access, bool new_pod,
+				     struct csi_mount *mount)
 {
 	enum grpc_code code = csi_inspect(call, path, mount);
 
@@ -86,8 +95,12 @@ static enum grpc_code ensure_mounted(struct grpc_call *call, const char *id, con
 		code = csi_local_status(call, csi_mount_detach(path, false), path) ?:
 			       csi_inspect(call, path, mount);
 	}
+	if (!code && new_pod && access->one_node && mount->kind == CSI_CLAUDEFS &&
+	    csi_is_deposed(mount))
+		code = end_deposed(call, path, mount);
 	if (!code && mount->kind == CSI_UNMOUNTED)
-		code = start_client(call, id, path, options) ?: csi_inspect(call, path, mount);
+		code = start_client(call, id, path, access, new_pod) ?:
+								       csi_inspect(call, path, mount);
 	if (!code && (mount->kind != CSI_CLAUDEFS || mount->is_starting))
 		return grpc_fail(call, GRPC_UNAVAILABLE,
 				 "the mount of %s has not appeared: check the mount propagation",
@@ -96,17 +109,21 @@ static enum grpc_code ensure_mounted(struct grpc_call *call, const char *id, con
 }
 
 enum grpc_code csi_restage(struct grpc_call *call, const char *id, const char *path,
+			   const struct csi_access *access, bool new_pod,
 			   struct csi_mount *ret_mount)
 {
-	char options[CSI_OPTIONS_BYTES + sizeof(",ro")];
+	struct csi_access staged = *access;
 	int rc;
 
 	if (!state_is(id, "staged", path))
 		return grpc_fail(call, GRPC_FAILED_PRECONDITION, "%.128s is not staged at %s", id,
 				 path);
-	rc = csi_read_file(csi_state_path(id, "options").text, options, sizeof(options));
+	rc = csi_read_file(csi_state_path(id, "options").text, staged.options,
+			   sizeof(staged.options));
+	if (rc >= 0 && !state_is(id, "published", ""))
+		rc = csi_write_file(csi_state_path(id, "published").text, "");
 	return csi_local_status(call, rc, csi_config.run_dir) ?:
-		       ensure_mounted(call, id, path, options, ret_mount);
+		       ensure_mounted(call, id, path, &staged, new_pod, ret_mount);
 }
 
 /* A kubelet that restarts stages each volume again, and starts no pod until that succeeds. */
@@ -122,11 +139,12 @@ static enum grpc_code note_options(struct grpc_call *call, const char *id, const
 
 /* The kubelet does not unstage after a failure. An earlier staging keeps its state, for its pods. */
 static enum grpc_code stage(struct grpc_call *call, const char *id, const char *path,
-			    const char *options)
+			    const struct csi_access *wanted)
 {
 	const bool was_staged = !access(csi_state_path(id, "staged").text, F_OK);
+	const bool had_pods = !access(csi_state_path(id, "published").text, F_OK);
 	struct csi_mount mount;
-	const enum grpc_code code = ensure_mounted(call, id, path, options, &mount);
+	const enum grpc_code code = ensure_mounted(call, id, path, wanted, !had_pods, &mount);
 
 	if (code && !was_staged && csi_is_volume_id(id) && !csi_client_runs(id))
 		csi_remove_local(id);
@@ -148,7 +166,7 @@ enum grpc_code csi_stage(struct grpc_call *call, const void *message)
 		return grpc_fail(
 			call, GRPC_NOT_FOUND,
 			"the volume ID is malformed: that of a static volume is static-NAME");
-	code = csi_claim(call, id, &claim) ?: stage(call, id, path, access.options);
+	code = csi_claim(call, id, &claim) ?: stage(call, id, path, &access);
 	if (!code && !state_is(id, "staged", path))
 		return grpc_fail(call, GRPC_ALREADY_EXISTS, "%s has another volume", path);
 	return code ?: note_options(call, id, access.options);

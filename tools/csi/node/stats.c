@@ -70,5 +70,8 @@ enum grpc_code csi_get_stats(struct grpc_call *call, const void *message)
 	if (mount.kind != CSI_CLAUDEFS && mount.kind != CSI_GUARD)
 		return grpc_fail(call, GRPC_NOT_FOUND, "%.128s is not mounted at %s", id, path);
 	rc = mount.kind == CSI_GUARD ? -ENOTCONN : csi_mount_usage(path, &used);
+	if (!rc && csi_is_deposed(&mount))
+		return report(call, &used,
+			      "another node has taken the volume over: restart the pod");
 	return report(call, &used, diagnose(id, rc, why));
 }

@@ -32,19 +32,35 @@ python3 -Sc "import fcntl, os
 fd = os.open('n/kept', os.O_RDWR)
 fcntl.lockf(fd, fcntl.LOCK_EX)
 print('locked', flush=True)
-open('go').read()
-os.pwrite(fd, b'KEPT', 0)
-os.fsync(fd)
-print('written', flush=True)
-open('go').read()" >holder.out 2>&1 &
+for end in 'ganesha_kill9', 'ganesha_stop', 'an eviction':
+    open('go').read()
+    os.pwrite(fd, end.encode(), 0)
+    os.ftruncate(fd, len(end))
+    os.fsync(fd)
+    print('written after', end, flush=True)" >holder.out 2>&1 &
 pid=$!
 cleanup stop_pid $pid
 wait_for 60 grep -q locked holder.out
-ganesha_kill9 plain
+native_lock() { python3 -Sc "import fcntl; fcntl.lockf(open('a/kept', 'r+'), fcntl.LOCK_EX | fcntl.LOCK_NB)"; }
+has_keeper() { ! native_lock 2>/dev/null && claudefs client ls "$CLUSTER_ADDR" | grep -q keeper; }
+for end in ganesha_kill9 ganesha_stop; do
+	$end plain
+	try "after $end, a keeper holds the lock" wait_for 60 has_keeper
+	ganesha_start plain "${port[plain]}"
+	: >go
+	try "the open file is written after the restart" wait_for 120 grep -q "written after $end" holder.out ||
+		diag "$(cat holder.out)"
+	is "$(cat a/kept)" "$end" "the native mount reads that"
+	fails "the lock was reclaimed" BlockingIOError native_lock
+done
+ganesha_stop plain
+for id in $(claudefs client ls "$CLUSTER_ADDR" | awk '$2 == "keeper" {print $1}'); do
+	claudefs client evict "$id" "$CLUSTER_ADDR"
+done
+try "after client evict, the mount gets the lock" native_lock
 ganesha_start plain "${port[plain]}"
 : >go
-try "an open file is written after its gateway was killed and restarted" wait_for 120 grep -q written holder.out ||
+try "and the NFS client's next write fails" wait_for 120 grep -q 'Input/output error' holder.out ||
 	diag "$(cat holder.out)"
-is "$(cat a/kept)" KEPT "the native mount reads that"
-fails "its lock was reclaimed" BlockingIOError python3 -Sc "import fcntl; fcntl.lockf(open('a/kept', 'r+'), fcntl.LOCK_EX | fcntl.LOCK_NB)"
+is "$(cat a/kept)" ganesha_stop "without an effect"
 stop_pid $pid
