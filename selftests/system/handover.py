@@ -93,7 +93,7 @@ async def promote(world: World, choice: Random) -> None:
         if has_written and is_stored:
             await expect(world, replica / "file", "result", lost)
         await mirror.site.insist("mirror", "remove", replica)
-        await world.cluster.insist("mirror", "remove", volume)
+        await world.cluster.insist("mirror", "remove", "--force", volume)
 
 
 HANDOVERS = {"move-writer": move_writer, "promote": promote}
