@@ -1,5 +1,6 @@
 #!/bin/bash
-# sessions.sh: SESSIONS idle TLS sessions with 100 leases each on three servers, and a failover.
+# sessions.sh: SESSIONS idle TLS sessions with 100 leases each on three servers, and a failover
+# just after one more client has died.
 # shellcheck source=tools/bench/fleet.d/lib.sh
 . "$T_TOP/tools/bench/fleet.d/lib.sh"
 
@@ -19,6 +20,9 @@ row "$SESSIONS idle sessions (light): the leader's CPU, % of a core" \
 	$(($(cpu_ms "$pid") - before)) $((IDLE_SECONDS * 10)) '<=' 10
 row "its memory, MiB" "$(cluster_rss "server$leader")" 1024 '<=' 1024
 
+cluster_mount dead
+echo dirty >dead/file
+cluster_kill9 dead
 cluster_kill9 "server$leader"
 start=$SECONDS
 mkdir a/after || exit 1
