@@ -39,8 +39,10 @@ servers_leader() {
 	for i in "${SERVERS[@]}"; do [ "$(server_status "$i" 's["shard"]["leader"]')" != True ] || echo "$i"; done
 }
 servers_led() { [ "$(servers_leader)" ]; }
-servers_up() { # by the map of who leads
-	[ "$(server_status "$(servers_leader)" 'len([m for m in s["members"] if m["here"]]), len([t for t in s["targets"] if t["state"] != "up"])')" = "${#SERVERS[@]} 0" ]
+servers_up() { # by the map of who leads, which may not have noticed a restart yet
+	local i
+	[ "$(server_status "$(servers_leader)" 'len([m for m in s["members"] if m["here"]]), len([t for t in s["targets"] if t["state"] != "up"])')" = "${#SERVERS[@]} 0" ] || return
+	for i in "${SERVERS[@]}"; do [ "$(server_status "$i" 1)" ] || return; done
 }
 servers_three() { # three that begin together, with two copies of each object
 	local i
