@@ -13,12 +13,14 @@ recalls() { claudefs status --json a | json_print s 's["leases"]["breaks"]'; }
 has_recalls() { (($(recalls) >= $1)); }
 has_threads() { (($(threads) >= $1)); }
 # The heartbeats let the pool grow, so an answered recall of another file shows that it is complete.
-small_file_passes() { echo "$1" >"a/small/$1" && [ "$(timeout "$(slow 60)" cat "b/small/$1")" = "$1" ]; }
+small_file_passes() { [ "$(timeout "$(slow 60)" cat "b/small/$1")" = "$1" ]; }
 
 nodes_separate "copies = 2" 4 5
 head -c 256K /dev/urandom >data
 for name in a b; do cluster_mount $name; done
 mkdir a/small
+# A write during the outage could wait for a space grant. Mount a keeps the exclusive leases.
+for name in first 1 2; do echo $name >a/small/$name; done
 servers_stop 4 5
 for ((i = 0; i < FILES; i++)); do cp data "a/$i"; done
 for ((i = 0; i < FILES; i++)); do
