@@ -153,6 +153,8 @@ uint64_t cfs_client_features(struct cfs_client *c);
 bool cfs_client_live(struct cfs_client *c, uint64_t ino);
 /* wait until it is, under a new session if need be. 0, -EINTR, -ETIMEDOUT, -ESHUTDOWN */
 int cfs_client_await_session(struct cfs_client *c, uint64_t ino);
+/* Whether another mount has replaced this one as the single writer (wire_writer.h). */
+bool cfs_client_is_deposed(const struct cfs_client *c);
 /* True if the leader was out of reach at some time since then. A target's silence then says nothing about the target. */
 bool cfs_client_was_cut_off(struct cfs_client *c, uint64_t ino, uint64_t since_ns);
 /* where the data path keeps its context */

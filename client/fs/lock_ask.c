@@ -18,14 +18,13 @@
 #include <stdlib.h>
 
 #define LOOK_MS 10u
-#define LEASED_TRIES \
-	10u /* the server says that we have a lease, and we do not know of it: returned, and asked again */
+#define LEASED_TRIES 10u	/* the server says that we have a lease, and we do not know of it: returned, and asked again */
 
 struct owed {
 	struct cfs_list link;
-	struct cfs_lock_req unlock; /* all of the owner's locks on the inode */
-	unsigned n; /* requests without an outcome: a job for each */
-	bool closed; /* he has closed the file since: the last of those jobs unlocks */
+	struct cfs_lock_req unlock;	/* all of the owner's locks on the inode */
+	unsigned n;			/* requests without an outcome: a job for each */
+	bool closed;			/* he has closed the file since: the last of those jobs unlocks */
 };
 
 struct cfs_owed_locks {
@@ -54,10 +53,7 @@ void cfs_owed_locks_destroy(struct cfs_owed_locks *owed)
 
 static struct cfs_lock_req unlock_of(const struct cfs_lock_req *body)
 {
-	return (struct cfs_lock_req){ .ino = body->ino,
-				      .owner = body->owner,
-				      .end = cfs_cpu_to_le64(INT64_MAX),
-				      .space = body->space,
+	return (struct cfs_lock_req){ .ino = body->ino, .owner = body->owner, .end = cfs_cpu_to_le64(INT64_MAX), .space = body->space,
 				      .kind = CFS_LOCK_UNLOCK };
 }
 
@@ -69,8 +65,7 @@ static struct owed *find(struct cfs_client *c, const struct cfs_lock_req *body)
 	cfs_list_for_each(pos, &c->fs->owed->list) {
 		struct owed *o = cfs_list_entry(pos, struct owed, link);
 
-		if (o->unlock.ino == body->ino && o->unlock.owner == body->owner &&
-		    o->unlock.space == body->space)
+		if (o->unlock.ino == body->ino && o->unlock.owner == body->owner && o->unlock.space == body->space)
 			return o;
 	}
 	return NULL;
@@ -109,13 +104,8 @@ static int ask(struct cfs_client *c, const struct cfs_lock_req *lock, bool closi
 	struct cfs_lock_req req = *lock, *body = &req;
 	struct iovec iov = { &req, sizeof(req) };
 	struct cfs_call call = {
-		.opcode = CFS_OP_LOCK,
-		.mutating = true,
-		.body = &iov,
-		.n_body = 1,
-		.rep = cfs_thread_buf(cfs_thread_self(c)),
-		.rep_max = CFS_BODY_MAX,
-		.settles = true,
+		.opcode = CFS_OP_LOCK, .mutating = true, .body = &iov, .n_body = 1, .rep = cfs_thread_buf(cfs_thread_self(c)),
+		.rep_max = CFS_BODY_MAX, .settles = true,
 	};
 	struct cfs_lockfile *f;
 	int rc;
@@ -130,8 +120,7 @@ static int ask(struct cfs_client *c, const struct cfs_lock_req *lock, bool closi
 		cfs_locallocks_disown(c, cfs_le64_to_cpu(body->ino));
 	}
 	if (cfs_call_gave_up(rc))
-		cfs_call_settle(c, &call, cfs_lock_debt_settle,
-				cfs_lock_debt_new(c, body, closing));
+		cfs_call_settle(c, &call, cfs_lock_debt_settle, cfs_lock_debt_new(c, body, closing));
 	return rc;
 }
 
@@ -140,8 +129,7 @@ static void unlock_all(struct cfs_client *c, const struct cfs_lock_req *body)
 	int rc = ask(c, body, true);
 
 	if (rc && !cfs_call_gave_up(rc) && rc != CFS_E_BADSESSION && rc != ENOENT)
-		cfs_warn("inode %llu: locks were not given up at close: %s",
-			 (unsigned long long)cfs_le64_to_cpu(body->ino),
+		cfs_warn("inode %llu: locks were not given up at close: %s", (unsigned long long)cfs_le64_to_cpu(body->ino),
 			 strerror(cfs_op_errno(rc)));
 }
 
@@ -153,8 +141,7 @@ static void settled(struct cfs_client *c, struct owed *o)
 	while (o->n == 1 && o->closed) {
 		o->closed = false;
 		pthread_mutex_unlock(&c->fs->owed->lock);
-		unlock_all(c,
-			   &o->unlock); /* given up again: then n is 2, and there is another job */
+		unlock_all(c, &o->unlock);	/* given up again: then n is 2, and there is another job */
 		pthread_mutex_lock(&c->fs->owed->lock);
 	}
 	last = !--o->n;
@@ -213,9 +200,7 @@ int cfs_op_lock(struct cfs_op *op, const struct cfs_lock_req *body)
 
 void cfs_op_unlock_all(struct cfs_op *op, uint64_t ino, uint64_t owner, uint8_t space)
 {
-	struct cfs_lock_req key = { .ino = cfs_cpu_to_le64(ino),
-				    .owner = cfs_cpu_to_le64(owner),
-				    .space = space };
+	struct cfs_lock_req key = { .ino = cfs_cpu_to_le64(ino), .owner = cfs_cpu_to_le64(owner), .space = space };
 	struct cfs_lock_req body = unlock_of(&key);
 	struct cfs_client *c = op->c;
 	struct owed *o;

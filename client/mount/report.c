@@ -328,7 +328,7 @@ json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 	json_object_set_new(o, "shards", shards(c));
 	json_object_set_new(o, "tls", cfs_creds_json(cfs_client_link(c)->creds));
 	put(o, "map_epoch", cfs_client_map_epoch(c));
-	json_object_set_new(o, "deposed", json_boolean(__atomic_load_n(&c->deposed, __ATOMIC_SEQ_CST)));
+	json_object_set_new(o, "deposed", json_boolean(cfs_client_is_deposed(c)));
 	json_object_set_new(o, "hard", json_boolean(!c->o.softerr));
 	if (c->requests->transport)
 		cfs_transport_stat(c->requests->transport, &ts);

@@ -4,6 +4,7 @@
 
 #include "client/nfs/devices.h"
 
+#include <export_mgr.h>
 #include <mdcache_ext.h>
 #include <netdb.h>
 #include <nfs_core.h>
@@ -144,8 +145,9 @@ static void name_session(char name[CLAUDEFS_NAME_MAX + 1])
 	gethostname(host, sizeof(host) - 1);
 	getnameinfo((const struct sockaddr *)&core->bind_addr, sizeof(core->bind_addr), address,
 		    sizeof(address), NULL, 0, NI_NUMERICHOST);
-	snprintf(name, CLAUDEFS_NAME_MAX + 1, "%s:ganesha.nfsd[%s:%u]", host, address,
-		 core->port[P_NFS]);
+	snprintf(name, CLAUDEFS_NAME_MAX + 1, "%.160s:ganesha.nfsd[%s:%u/%u]",
+		 nfs_param.nfsv4_param.server_owner ?: host, address, core->port[P_NFS],
+		 op_ctx->ctx_export->export_id);
 }
 
 static int connect_cluster(struct cfs_nfs_export *export, const struct options *options)

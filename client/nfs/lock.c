@@ -11,7 +11,7 @@
 #include <sal_data.h>
 #include <xxhash.h>
 
-enum { RECLAIM_POLL_MS = 250, RECLAIM_TIMEOUT_MS = 20000 };
+enum { RECLAIM_POLL_MS = 250, RECLAIM_TIMEOUT_MIN_MS = 20000, RECLAIM_LEASES = 2 };
 
 static void export_lock(const struct claudefs_lock *lock, fsal_lock_param_t *ret_lock)
 {
@@ -57,6 +57,14 @@ static int open_for_locks(uint64_t ino, struct cfs_nfs_state *state)
 	return rc;
 }
 
+static uint64_t reclaim_timeout_ms(void)
+{
+	struct claudefs_info info;
+
+	claudefs_get_info(cfs_nfs_fs(), &info);
+	return MAX(RECLAIM_LEASES * info.lease_ms, RECLAIM_TIMEOUT_MIN_MS);
+}
+
 /* After a crash, a reclaimed lock conflicts with itself until the old session's lease ends. */
 static int set(uint64_t ino, struct cfs_nfs_state *state, const struct claudefs_lock *lock,
 	       bool reclaim)
@@ -68,7 +76,7 @@ static int set(uint64_t ino, struct cfs_nfs_state *state, const struct claudefs_
 	rc = open_for_locks(ino, state);
 	if (!rc)
 		rc = claudefs_setlk(state->file, &cfs_nfs_root, lock, flags);
-	for (unsigned ms = 0; reclaim && rc == -EAGAIN && ms < RECLAIM_TIMEOUT_MS;
+	for (unsigned ms = 0; reclaim && rc == -EAGAIN && ms < reclaim_timeout_ms();
 	     ms += RECLAIM_POLL_MS) {
 		usleep(RECLAIM_POLL_MS * 1000);
 		rc = claudefs_setlk(state->file, &cfs_nfs_root, lock, flags);

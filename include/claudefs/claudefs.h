@@ -631,7 +631,8 @@ struct claudefs_info {
 	 */
 	uint64_t loss_sequence;
 	uint64_t features; /* CLAUDEFS_FEATURE_*, as they were when it last connected to the leader */
-	uint64_t reserved[12];
+	uint64_t lease_ms; /* The session of a client that has died lasts so long. */
+	uint64_t reserved[11];
 };
 
 #define CLAUDEFS_FEATURE_SINGLE_WRITERS UINT64_C(1) /* mounts can use the option `writer` */

@@ -73,7 +73,9 @@ fails "the old pod stays fenced" 'Read-only file system' store first stale
 kill_client 1
 csi_gives FailedPrecondition "a repair does not make it the writer again" on 1 csi_publish "$id" first
 csi_gives FailedPrecondition "nor does a restarted kubelet" on 1 csi_stage "$id"
+csi_gives FailedPrecondition "nor a new pod beside it" on 1 csi_publish "$id" third
 csi_gives OK "the old pod ends" on 1 csi_unpublish "$id" first
+csi_gives OK "the kubelet can stage the volume then" on 1 csi_stage "$id"
 csi_gives OK "a new pod on that node starts" on 1 csi_publish "$id" third
 try "and writes" store third again
 
@@ -82,6 +84,28 @@ umount -l third third "stage1/once" && rm -r "/run/csi1/$id"
 try "after a reboot, the node replaces itself" wait_for 60 start_pod 1 third
 try "and writes" store third booted
 csi_gives OK "that pod ends" end_pod 1 third
+
+mode 1 '"mount_flags": ["writeback_delay=3600"]'
+start_pod 1 first >/dev/null
+echo unsynced >first/dirty
+suspend_pid "$(client 1)"
+try "a pod with dirty data is replaced" wait_for 60 start_pod 2 second
+kill -CONT "$(client 1)"
+try "it ends" wait_for 30 end_pod 1 first
+try "its data is in the recovery directory" grep -rq unsynced "cache1/$id/recovered"
+end_pod 2 second >/dev/null
+
+mode 1 '"mount_flags": ["ro"]'
+csi_gives OK "a read-only mount needs no claim" start_pod 1 first
+mode 1
+csi_gives FailedPrecondition "and so admits no writer" on 1 csi_publish "$id" sibling
+end_pod 1 first >/dev/null
+
+mode 6
+csi_gives OK "a ReadWriteOncePod pod starts" start_pod 1 first
+kill_client 1
+csi_gives FailedPrecondition "its dead mount admits no second pod" on 1 csi_publish "$id" sibling
+end_pod 1 first >/dev/null
 
 mode 6 '"mount_flags": ["persist"]'
 id=$(csi_create pod)

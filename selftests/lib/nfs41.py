@@ -54,15 +54,15 @@ class Client:
         self.buffer = memoryview(bytearray(2 << 20))
         self.uid, self.groups, self.sequence = 0, [], 0
         self.minor, self.fragment_bytes = minor, 0
-        self.name, self.reclaiming = name or os.urandom(8), reclaiming
+        self.owner_id, self.has_state = name or os.urandom(8), reclaiming
         self.register()
 
     def register(self):
-        reply = self.compound(words(42) + bytes(8) + opaque(self.name) + words(0, 0, 0))
+        reply = self.compound(words(42) + bytes(8) + opaque(self.owner_id) + words(0, 0, 0))
         self.id, sequence = reply.take(8), reply.take(4)
         channel = words(0, 2 << 20, 2 << 20, 4096, 16, 1, 0)
         self.session = self.compound(words(43) + self.id + sequence + words(0) + 2 * channel + words(0, 1, 0)).take(16)
-        if not self.reclaiming:
+        if not self.has_state:
             self.reclaim_complete()
 
     def reclaim_complete(self):

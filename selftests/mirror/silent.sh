@@ -40,5 +40,19 @@ kill -CONT "$(cluster_pid writer)"
 try "the client stores its data" sync writer/v/file
 try "the promotion works once it has said so" wait_for 60 claudefs mirror promote b/v
 is "$(mirror_get b/v incomplete) $(cat b/v/file)" "False last" "and has lost nothing"
+
+mirror_pair w --interval 1h
+try "another volume is mirrored" claudefs mirror sync a/w
+site_mount a eager nowsync
+python3 -Sc "import os, signal
+os.mkdir('eager/w/d')
+for i in range(40):
+    os.close(os.open(f'eager/w/d/{i}', os.O_CREAT | os.O_WRONLY))
+os.kill($(cluster_pid eager), signal.SIGSTOP)"
+fails "pending nowsync operations refuse a promotion too" 'client [0-9]+ \(.*eager\)' claudefs mirror promote b/w
+kill -CONT "$(cluster_pid eager)"
+try "it works when that client is back" wait_for 60 claudefs mirror promote b/w
+is "$(find b/w/d -type f | wc -l)" 40 "the refusal has taken nothing from it"
+cluster_umount eager
 cluster_umount writer
 mirror_end

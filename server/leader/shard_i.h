@@ -19,32 +19,28 @@
 #include "tls/rights.h"
 
 /* bounds */
-#define SHARD_OPS_MAX 65536u /* requests in progress */
-#define SHARD_OP_BYTES_MAX (256u << 20) /* bodies that they keep */
-#define SHARD_BRKS_MAX (256u << 10) /* recalls not answered: about 100 MiB */
-#define SHARD_INFLIGHT_MAX 4u /* entries proposed and not applied */
-#define SHARD_PIPELINE_MIN 16u /* requests that make an entry worth proposing behind another one */
-#define SHARD_DEAD_BATCH 1024u /* dead objects of one round */
-#define SHARD_DEAD_EVERY_MS 2000u
-#define SHARD_PURGE_EVERY_MS 25u /* steps of CFS_LOG_PURGE */
-#define SHARD_HELD_UP_MS 1000u /* a tick that comes so late: nothing ran here meanwhile */
-#define SHARD_DEAD_RETRY_MS \
-	30000u /* a round not reported by then is not waited for; what is still dead is tried again */
-#define SHARD_SPACE_EVERY_MS 1000u /* between looks at the targets' space */
-#define SHARD_SPACE_TIGHT_MS 20u /* while it is short: a drive writes much in a second */
-#define SHARD_ROOM_WAIT_MS 10000u /* requests are held for room that is about to come back */
-#define SHARD_DEAD_TIGHT_MS 250u /* between rounds while space is short */
+#define SHARD_OPS_MAX	     65536u	    /* requests in progress */
+#define SHARD_OP_BYTES_MAX   (256u << 20)   /* bodies that they keep */
+#define SHARD_BRKS_MAX	     (256u << 10)   /* recalls not answered: about 100 MiB */
+#define SHARD_INFLIGHT_MAX   4u		    /* entries proposed and not applied */
+#define SHARD_PIPELINE_MIN   16u	    /* requests that make an entry worth proposing behind another one */
+#define SHARD_DEAD_BATCH     1024u	    /* dead objects of one round */
+#define SHARD_DEAD_EVERY_MS  2000u
+#define SHARD_PURGE_EVERY_MS 25u	    /* steps of CFS_LOG_PURGE */
+#define SHARD_HELD_UP_MS     1000u		    /* a tick that comes so late: nothing ran here meanwhile */
+#define SHARD_DEAD_RETRY_MS  30000u	    /* a round not reported by then is not waited for; what is still dead is tried again */
+#define SHARD_SPACE_EVERY_MS 1000u	    /* between looks at the targets' space */
+#define SHARD_SPACE_TIGHT_MS 20u	    /* while it is short: a drive writes much in a second */
+#define SHARD_ROOM_WAIT_MS   10000u	    /* requests are held for room that is about to come back */
+#define SHARD_DEAD_TIGHT_MS  250u	    /* between rounds while space is short */
 #define SHARD_EVICTION_BUCKETS 4096u
-#define SHARD_LEASE_LIVES \
-	6u /* lease times for which COMMITs keep a recall alive, and after which
+#define SHARD_LEASE_LIVES    6u		    /* lease times for which COMMITs keep a recall alive, and after which
 					     * a silent session is fenced though nobody waits for it */
-#define SHARD_RECALL_LIVES \
-	60u /* lease times for which a client with CFS_HELLO_ANSWERS may work on a recall */
-#define SHARD_GRACE_LIVES \
-	3u /* lease times for which returning sessions can prolong the grace period */
-#define SHARD_ASKS_MAX 3u /* holders that one GETATTR asks, when the lease moves on each time */
-#define SHARD_LOCK_CHAIN_MAX 1024u /* owners looked at in search of a deadlock */
-#define SHARD_LOCK_BLOCKERS 16u /* of each of them: how many that it waits for */
+#define SHARD_RECALL_LIVES   60u	    /* lease times for which a client with CFS_HELLO_ANSWERS may work on a recall */
+#define SHARD_GRACE_LIVES    3u		    /* lease times for which returning sessions can prolong the grace period */
+#define SHARD_ASKS_MAX	     3u		    /* holders that one GETATTR asks, when the lease moves on each time */
+#define SHARD_LOCK_CHAIN_MAX 1024u	    /* owners looked at in search of a deadlock */
+#define SHARD_LOCK_BLOCKERS  16u	    /* of each of them: how many that it waits for */
 
 /* These count lease times from the end of the session's lease. */
 #define SILENCE_DIRTY_LIVES 6u /* others wait for what may be dirty */
@@ -55,36 +51,36 @@
 
 struct shard_conn {
 	struct cfs_hnode node;
-	struct cfs_list link; /* in shard.conn_list */
+	struct cfs_list link;	   /* in shard.conn_list */
 	struct cfs_list sess_link; /* in sess.conns */
-	struct cfs_list ops; /* op.conn_link: requests to be answered here */
+	struct cfs_list ops;	   /* op.conn_link: requests to be answered here */
 	struct cfs_conn *conn;
 	struct shard_sess *sess; /* NULL: unknown (yet) */
 	uint64_t session;
 	uint32_t role;
 	uint16_t version;
-	bool knows_volumes; /* CFS_HELLO_VOLUMES */
-	bool follows_junctions; /* CFS_HELLO_SHARDS */
-	bool follows_large_map; /* CFS_HELLO_LARGE_MAP */
-	bool collects; /* CFS_HELLO_COLLECTS */
-	bool short_lease; /* CFS_HELLO_SHORT_LEASE */
-	bool busy; /* its last cfs_idle_req */
-	bool answers; /* CFS_HELLO_ANSWERS */
-	bool resumes; /* CFS_HELLO_RESUMES */
-	bool reports_atimes; /* CFS_HELLO_ATIMES */
-	bool renewed; /* a heartbeat has been answered here */
-	bool leaving; /* CFS_RESUME_LATER */
-	bool outdated; /* from before its session resumed: its next request closes it */
+	bool knows_volumes;	   /* CFS_HELLO_VOLUMES */
+	bool follows_junctions;	   /* CFS_HELLO_SHARDS */
+	bool follows_large_map;	   /* CFS_HELLO_LARGE_MAP */
+	bool collects;		   /* CFS_HELLO_COLLECTS */
+	bool short_lease;	   /* CFS_HELLO_SHORT_LEASE */
+	bool busy;		   /* its last cfs_idle_req */
+	bool answers;		   /* CFS_HELLO_ANSWERS */
+	bool resumes;		   /* CFS_HELLO_RESUMES */
+	bool reports_atimes;	   /* CFS_HELLO_ATIMES */
+	bool renewed;		   /* a heartbeat has been answered here */
+	bool leaving;		   /* CFS_RESUME_LATER */
+	bool outdated;		   /* from before its session resumed: its next request closes it */
 };
 
-struct shard_shortage { /* of a quota, for which a session's requests are repeated */
-	uint64_t limit; /* its hash; 0: none */
+struct shard_shortage {	   /* of a quota, for which a session's requests are repeated */
+	uint64_t limit;	   /* its hash; 0: none */
 	uint64_t since_ns, last_ns;
 };
 
 struct shard_slot {
 	struct shard_op *op; /* in progress */
-	uint64_t seq; /* of the last reply, if this leader knows it; else 0 */
+	uint64_t seq;	     /* of the last reply, if this leader knows it; else 0 */
 };
 
 /* What other sessions may take now. */
@@ -121,44 +117,44 @@ struct shard_sess {
 	struct cfs_list link; /* in shard.sess_list, in order of age */
 	struct cfs_lease_owner leases;
 	uint64_t id;
-	uint64_t deadline_ns; /* boot time at which its leases end */
+	uint64_t deadline_ns;	/* boot time at which its leases end */
 	struct cfs_list conns, ops;
-	struct cfs_list brks; /* brk.sess_link: recalls and questions it has not answered */
-	struct cfs_list ranges; /* lease/range.c */
-	struct cfs_list marks; /* lease/marks.c */
-	int64_t n_inherited; /* of them */
-	struct shard_conn *cb; /* its CALLBACK connection, or NULL */
-	struct shard_brk *brk; /* being built for it (lease/break.c), else NULL */
-	uint32_t data_breaks; /* of brks: those that make it flush */
-	uint32_t shedding; /* leases in those with CFS_BRK_SHED */
-	uint64_t shed_after_ns; /* the last attempt has freed none */
-	uint64_t delayed_ns; /* since when its opens wait for that; 0: they do not */
+	struct cfs_list brks;	/* brk.sess_link: recalls and questions it has not answered */
+	struct cfs_list ranges;	/* lease/range.c */
+	struct cfs_list marks;	/* lease/marks.c */
+	int64_t n_inherited;	/* of them */
+	struct shard_conn *cb;	/* its CALLBACK connection, or NULL */
+	struct shard_brk *brk;	/* being built for it (lease/break.c), else NULL */
+	uint32_t data_breaks;	/* of brks: those that make it flush */
+	uint32_t shedding;	/* leases in those with CFS_BRK_SHED */
+	uint64_t shed_after_ns;	/* the last attempt has freed none */
+	uint64_t delayed_ns;	/* since when its opens wait for that; 0: they do not */
 	uint32_t n_ops, n_conns;
 	uint32_t n_slots;
-	uint64_t granted; /* bytes of its space grant */
+	uint64_t granted;	/* bytes of its space grant */
 	struct cfs_patience space_wait;
 	uint64_t stalled_ns; /* when it last reported a wait for targets (wire_stall.h) */
 	uint64_t tier_wait_ns; /* since when that wait has been for the S3 tier */
 	struct shard_shortage shortage;
-	struct shard_credits *credits; /* admit/quota.c; NULL before the first */
-	uint64_t credits_trim_tag; /* of the CB_ASK that ends them, or 0 */
-	int64_t credit_balance; /* units granted, less the inodes that its intents made under limits */
-	bool knows_volumes; /* as its connections say */
-	uint64_t lease_ns; /* the longest that a heartbeat has asked for since it was idle; 0 before the first */
-	bool follows_junctions; /* likewise */
-	bool follows_large_map; /* likewise */
-	bool was_busy; /* wire_idle.h: it may have open files that have no name */
+	struct shard_credits *credits;	/* admit/quota.c; NULL before the first */
+	uint64_t credits_trim_tag;	/* of the CB_ASK that ends them, or 0 */
+	int64_t credit_balance;		/* units granted, less the inodes that its intents made under limits */
+	bool knows_volumes;	/* as its connections say */
+	uint64_t lease_ns;	/* the longest that a heartbeat has asked for since it was idle; 0 before the first */
+	bool follows_junctions;	/* likewise */
+	bool follows_large_map;	/* likewise */
+	bool was_busy;		/* wire_idle.h: it may have open files that have no name */
 	bool reclaimed;
-	bool follows_moves; /* see cfs_shard_has_legacy_writer() */
-	bool leases_known; /* it did not miss this leader's grace period */
-	bool marks_complete; /* CFS_MARK_COMPLETE */
-	bool lock_refused; /* since its last heartbeat: somebody was, because of one of its locks */
-	bool replaced; /* since its last heartbeat: a gateway has tried to reclaim one of its locks */
-	bool succeeded; /* likewise: a gateway of the same name has ended its grace period */
-	bool deposed; /* CFS_WRITER_DEPOSED, as it is from its start: it can only read */
-	uint64_t succession_ns; /* when serve/succession.c may look for its predecessors again */
-	bool evicting; /* by the administrator: its heartbeats are not answered */
-	bool fencing; /* the entry that closes it is on its way: nothing is renewed any more */
+	bool follows_moves;	/* see cfs_shard_has_legacy_writer() */
+	bool leases_known;	/* it did not miss this leader's grace period */
+	bool marks_complete;	/* CFS_MARK_COMPLETE */
+	bool lock_refused;	/* since its last heartbeat: somebody was, because of one of its locks */
+	bool replaced;		/* since its last heartbeat: a gateway has tried to reclaim one of its locks */
+	bool succeeded;		/* likewise: a gateway of the same name has ended its grace period */
+	bool deposed;		/* CFS_WRITER_DEPOSED, as it is from its start: it can only read */
+	uint64_t succession_ns;	/* when serve/succession.c may look for its predecessors again */
+	bool evicting;		/* by the administrator: its heartbeats are not answered */
+	bool fencing;		/* the entry that closes it is on its way: nothing is renewed any more */
 	struct shard_silence silence;
 	char *name;
 	struct cfs_rights rights; /* known once a connection is bound */
@@ -179,23 +175,23 @@ struct shard_entry { /* a log entry on its way */
 /* admit/space.c; amounts are bytes */
 struct shard_space {
 	struct cfs_budget budget;
-	uint64_t wanted, wanted_ns; /* the largest recent request that found too little */
-	uint64_t granted; /* to all sessions */
-	uint64_t reserving; /* by FALLOCATEs that are admitted and not applied */
-	uint64_t unseen; /* committed, and perhaps still counted in space_free */
-	uint64_t windows[2]; /* committed since window_ns, and in the window before */
+	uint64_t wanted, wanted_ns;	/* the largest recent request that found too little */
+	uint64_t granted;	/* to all sessions */
+	uint64_t reserving;	/* by FALLOCATEs that are admitted and not applied */
+	uint64_t unseen;	/* committed, and perhaps still counted in space_free */
+	uint64_t windows[2];	/* committed since window_ns, and in the window before */
 	uint64_t window_ns;
 	uint64_t recall_until_ns;
-	uint64_t freed_ns; /* when dead objects were last deleted */
-	uint64_t state_ns; /* when the next two and state_full were sampled */
-	uint64_t state_limit, state_used; /* the latter includes requests in progress */
-	uint32_t replicas, n_up; /* the latter counts targets */
-	unsigned reaping; /* records in progress that free the space of deleted snapshots */
+	uint64_t freed_ns;	/* when dead objects were last deleted */
+	uint64_t state_ns;	/* when the next two and state_full were sampled */
+	uint64_t state_limit, state_used;	/* the latter includes requests in progress */
+	uint32_t replicas, n_up;	/* the latter counts targets */
+	unsigned reaping;	/* records in progress that free the space of deleted snapshots */
 	bool state_dir_full;
 	uint64_t data_short_ns, state_short_ns; /* for how long a shortage has been seen */
 	uint64_t short_epoch; /* of the leadership that counts these */
 	uint64_t short_first_ns, short_last_ns; /* its first and last sample */
-	bool remote; /* other servers have targets, so space_free lags */
+	bool remote;		/* other servers have targets, so space_free lags */
 };
 
 /* lease/marks.c */
@@ -232,16 +228,18 @@ struct cfs_shard {
 	struct cfs_shard_params p;
 	uint64_t now_ns; /* boot time of the present event */
 	bool leader;
-	bool ready; /* our own first entry is applied: so is everything before it */
+	bool ready;	 /* our own first entry is applied: so is everything before it */
 	bool grace;
 	uint64_t epoch, prior_epoch;
 	uint64_t grace_end_ns, grace_limit_ns;
-	uint64_t n_absent; /* sessions that are not `reclaimed` */
-	uint64_t n_absent_marked; /* those of them with `marks_complete` */
-	uint64_t n_returned; /* those that have become it since the last tick */
-	uint64_t request_ns; /* of a client's last read or logged change; 0: none */
-	uint64_t evicted_writer_ns
-		[SHARD_EVICTION_BUCKETS]; /* the last such time, by a hash of the volume; 0: never */
+	uint64_t n_absent;	/* sessions that are not `reclaimed` */
+	uint64_t n_absent_marked;	/* those of them with `marks_complete` */
+	struct {
+		uint64_t top, session;
+	} spared;		/* the silent session for which a lossless barrier was last refused */
+	uint64_t n_returned;	/* those that have become it since the last tick */
+	uint64_t request_ns;	/* of a client's last read or logged change; 0: none */
+	uint64_t evicted_writer_ns[SHARD_EVICTION_BUCKETS];	/* the last such time, by a hash of the volume; 0: never */
 	uint64_t map_epoch;
 	struct cfs_timer tick;
 	uint64_t lease_ns, tick_ns;
@@ -253,16 +251,16 @@ struct cfs_shard {
 	uint32_t data_breaks; /* of all sessions */
 	struct cfs_leases leases;
 	struct shard_marks marks;
-	uint64_t share, share_until_ns, shedding; /* lease/share.c; the last is of all sessions */
-	struct cfs_htable range_files; /* these three: lease/range.c */
+	uint64_t share, share_until_ns, shedding;	/* lease/share.c; the last is of all sessions */
+	struct cfs_htable range_files;	/* these three: lease/range.c */
 	struct cfs_list range_list;
 	uint64_t n_ranges;
 	uint64_t next_order, next_tag;
 	uint64_t op_bytes;
-	uint64_t atime_bytes; /* the bodies of CFS_LOG_ATIMES in progress */
-	struct cfs_list run; /* op.wait_link */
+	uint64_t atime_bytes;	 /* the bodies of CFS_LOG_ATIMES in progress */
+	struct cfs_list run;	 /* op.wait_link */
 	struct cfs_list ready_q; /* op.wait_link */
-	struct cfs_list urgent; /* op.wait_link: new records and imposed verdicts, which run first */
+	struct cfs_list urgent;	 /* op.wait_link: new records and imposed verdicts, which run first */
 	struct cfs_list yielded; /* op.wait_link */
 	struct cfs_timer turn_timer; /* for the first of them */
 	struct cfs_timer jobs_timer, pause_timer;
@@ -270,8 +268,8 @@ struct cfs_shard {
 
 	struct cfs_list own_ops; /* op.sess_link: the leader's own */
 	struct cfs_list barriers;
-	struct cfs_list moves; /* op.move_link: admitted renames and links between directories */
-	struct cfs_list paused; /* op.wait_link */
+	struct cfs_list moves;	 /* op.move_link: admitted renames and links between directories */
+	struct cfs_list paused;	 /* op.wait_link */
 	struct cfs_list silent_due, doubted; /* sessions: see struct shard_silence */
 	struct cfs_list presuming; /* removals that keep their victim for a silent session */
 	struct shard_quota *quota;
@@ -292,7 +290,7 @@ struct cfs_shard {
 
 	/* dead objects; rounds go on behind those that could not be deleted, and begin anew a while after the last one */
 	bool dead_full; /* the last round was: more are waiting */
-	uint64_t dead_from; /* key */
+	uint64_t dead_from;	/* key */
 	uint64_t dead_again_ns; /* 0: the end was not reached yet */
 	bool purge_busy, index_busy;
 	uint64_t dead_next_ns;
@@ -300,14 +298,14 @@ struct cfs_shard {
 
 	/* space, asked for now and then */
 	uint64_t space_ns, space_total, space_free, space_withheld;
-	bool state_full; /* requests that grow the state are refused */
-	uint64_t wanted_ns; /* when room was last missed while something was dead */
+	bool state_full;	/* requests that grow the state are refused */
+	uint64_t wanted_ns;	/* when room was last missed while something was dead */
 	struct shard_space space;
 
 	struct cfs_lock_holder lock_chain[SHARD_LOCK_CHAIN_MAX];
 	struct cfs_footprint fp;
-	uint8_t *in; /* CFS_BODY_MAX: request as rewritten by access_admit() */
-	uint8_t *out; /* CFS_BODY_MAX: reply being built */
+	uint8_t *in;	 /* CFS_BODY_MAX: request as rewritten by access_admit() */
+	uint8_t *out;	 /* CFS_BODY_MAX: reply being built */
 	uint8_t *cb_out; /* CFS_BODY_MAX: callback being built */
 	struct cfs_shard_stat st;
 	uint64_t waits_by_reason[WAIT_REASONS];

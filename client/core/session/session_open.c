@@ -18,9 +18,9 @@
 #include <string.h>
 #include <sys/random.h>
 
-#define OPEN_PATIENCE_MS 30000u /* at mount, for a server that answers but is not ready */
-#define OPEN_FULL_RETRIES 3u /* a second apart: the server reclaims idle connections meanwhile */
-#define OPEN_TLS_RETRIES 2u /* after timeouts: a busy server is slow to finish a handshake */
+#define OPEN_PATIENCE_MS 30000u		/* at mount, for a server that answers but is not ready */
+#define OPEN_FULL_RETRIES 3u		/* a second apart: the server reclaims idle connections meanwhile */
+#define OPEN_TLS_RETRIES 2u		/* after timeouts: a busy server is slow to finish a handshake */
 
 /* The first session is opened by the caller of the library, who may cancel that. */
 static int interrupt_fd(struct cfs_client *c)
@@ -30,13 +30,11 @@ static int interrupt_fd(struct cfs_client *c)
 	return t->cancellable ? t->intr_fd : -1;
 }
 
-static int session_open_request(struct cfs_mds *m, struct cfs_rpc_conn *conn,
-				struct cfs_session_open_rep *rep)
+static int session_open_request(struct cfs_mds *m, struct cfs_rpc_conn *conn, struct cfs_session_open_rep *rep)
 {
 	struct cfs_client *c = m->c;
 	struct cfs_session_open_req req = {
-		.slots = cfs_cpu_to_le32(CFS_CLIENT_SLOTS),
-		.name_len = cfs_cpu_to_le32((uint32_t)strlen(c->name)),
+		.slots = cfs_cpu_to_le32(CFS_CLIENT_SLOTS), .name_len = cfs_cpu_to_le32((uint32_t)strlen(c->name)),
 	};
 	const uint64_t dir = __atomic_load_n(&c->writer_dir, __ATOMIC_SEQ_CST);
 	struct cfs_writer_claim claim = { cfs_cpu_to_le64(dir),
@@ -52,10 +50,8 @@ static int session_open_request(struct cfs_mds *m, struct cfs_rpc_conn *conn,
 	if (!m->sess->nonce_set) {
 		if (getrandom(m->sess->nonce, 16, 0) != 16)
 			return -EIO;
-		memcpy(m->sess->nonce + 16 - sizeof(c->nonce_tail), c->nonce_tail,
-		       sizeof(c->nonce_tail));
-		memset(m->sess->nonce + 4, 0,
-		       sizeof(c->nonce_tail)); /* with TLS the leader XORs these into the tail */
+		memcpy(m->sess->nonce + 16 - sizeof(c->nonce_tail), c->nonce_tail, sizeof(c->nonce_tail));
+		memset(m->sess->nonce + 4, 0, sizeof(c->nonce_tail)); /* with TLS the leader XORs these into the tail */
 		m->sess->nonce_set = true;
 		m->sess->nonce_sent_ns = cfs_boot_ns();
 	}
@@ -87,8 +83,7 @@ int cfs_session_open_at(struct cfs_mds *m, uint32_t node)
 	struct cfs_client *c = m->c;
 	static const uint8_t any[16];
 	const struct cfs_rpc_hello greeting = {
-		.role = CFS_ROLE_WORKER,
-		.flags = greeting_flags(m),
+		.role = CFS_ROLE_WORKER, .flags = greeting_flags(m),
 		.cluster = memcmp(c->cluster, any, 16) ? c->cluster : NULL,
 	};
 	struct cfs_session_open_rep rep;
@@ -98,8 +93,7 @@ int cfs_session_open_at(struct cfs_mds *m, uint32_t node)
 
 	rc = cfs_rpc_connect(c->nodes.addr[node], cfs_client_link(c), CONNECT_MS, &conn);
 	if (!rc)
-		rc = cfs_rpc_hello_with(conn, &greeting, &hello, interrupt_fd(c),
-					cfs_boot_ns() + ms_ns(IO_MS));
+		rc = cfs_rpc_hello_with(conn, &greeting, &hello, interrupt_fd(c), cfs_boot_ns() + ms_ns(IO_MS));
 	cfs_reach_note(c, node, conn, rc);
 	if (!rc && cfs_client_is_superseded(m, &hello))
 		rc = CFS_E_NOTLEADER;
@@ -131,9 +125,14 @@ int cfs_session_open_at(struct cfs_mds *m, uint32_t node)
 	__atomic_add_fetch(&m->session_gen, 1, __ATOMIC_SEQ_CST);
 	cfs_session_set_state(m, CFS_SESS_LIVE);
 	cfs_session_renew(m, m->sess->nonce_sent_ns);
-	cfs_info("session %llu open at %s, lease %u ms", (unsigned long long)cfs_mds_session(m),
-		 c->nodes.addr[node], m->lease_ms);
+	cfs_info("session %llu open at %s, lease %u ms", (unsigned long long)cfs_mds_session(m), c->nodes.addr[node],
+		 m->lease_ms);
 	return 0;
+}
+
+bool cfs_client_is_deposed(const struct cfs_client *c)
+{
+	return __atomic_load_n(&c->deposed, __ATOMIC_SEQ_CST);
 }
 
 const char *cfs_session_why(int rc)
@@ -168,7 +167,7 @@ int cfs_session_open_first(struct cfs_client *c, char *err, size_t errlen)
 		for (uint32_t i = 0; i < __atomic_load_n(&c->nodes.n, __ATOMIC_ACQUIRE); i++) {
 			rc = cfs_session_open_at(&c->mds[0], i);
 			if (!rc) {
-				if (errlen) /* forget the servers that refused before */
+				if (errlen)	/* forget the servers that refused before */
 					err[0] = 0;
 				return 0;
 			}
@@ -182,12 +181,11 @@ int cfs_session_open_first(struct cfs_client *c, char *err, size_t errlen)
 				retries--;
 				soft = rc;
 			}
-			if (full) /* the others' answers would hide the cause */
+			if (full)	/* the others' answers would hide the cause */
 				continue;
 			full = rc == EUSERS;
 			if (full || !cfs_reach_describe(c, err, errlen))
-				snprintf(err, errlen, "cannot reach %s: %s%s", c->nodes.addr[i],
-					 cfs_session_why(rc),
+				snprintf(err, errlen, "cannot reach %s: %s%s", c->nodes.addr[i], cfs_session_why(rc),
 					 cfs_connect_hint(c->nodes.addr[i], rc));
 		}
 		if (full && !full_retries--)

@@ -103,6 +103,11 @@ static int open_request(struct cfs_data *d, unsigned mode, uint64_t off, unsigne
 	cfs_data_wake(d);
 	if (rc == -ESTALE && cfs_dirty_is_stranded(d))
 		cfs_acquire_abandon(d, -ESTALE, cfs_dirty_deletion_conflict(d));
+	if (rc == -EROFS && cfs_dirty_is_stranded(d) &&
+	    cfs_client_is_deposed(d->g->c)) {
+		cfs_acquire_abandon(d, -EIO, "another node has become the writer");
+		return CFS_DATA_UNLEASED;
+	}
 	if (rc)
 		return rc;
 	if (mode == CFS_LEASE_EXCL) {

@@ -48,8 +48,12 @@ const struct shard_sess *revoke_find_doubt(struct cfs_shard *s, uint64_t ino)
 bool revoke_spares(struct shard_op *op, const struct shard_sess *holder)
 {
 	if (holder->silence.standing != CFS_STANDING_SILENT || !op->barrier || !op->barrier->top ||
-	    op->barrier->kind != CFS_BARRIER_CUT)
+	    (op->barrier->kind != CFS_BARRIER_CUT && !op->barrier->lossless))
 		return false;
+	if (op->barrier->lossless) {
+		op->barrier->shard->spared.top = op->barrier->top;
+		op->barrier->shard->spared.session = holder->id;
+	}
 	op->unstored = true;
 	return true;
 }

@@ -146,18 +146,12 @@ bool sess_overdue(const struct cfs_shard *s, const struct shard_conn *c)
 		if (!break_is_awaited(s, b) || s->now_ns <= b->stale_ns)
 			continue;
 		if (!c->answers || c != c->sess->cb ||
-		    s->now_ns > cfs_max(b->sent_ns, c->sess->stalled_ns) +
-					SHARD_RECALL_LIVES * s->lease_ns)
+		    s->now_ns > cfs_max(b->sent_ns, c->sess->stalled_ns) + SHARD_RECALL_LIVES * s->lease_ns)
 			return true;
 		if (!b->slow)
-			cfs_warn("session %llu (%s): it is slow to answer a recall of inode %llu",
-				 (unsigned long long)c->sess->id, c->sess->name,
-				 (unsigned long long)(b->ask_ino ?
-							      b->ask_ino :
-							      cfs_le64_to_cpu(
-								      b->items[0].ino ?
-									      b->items[0].ino :
-									      b->items[0].dir)));
+			cfs_warn("session %llu (%s): it is slow to answer a recall of inode %llu", (unsigned long long)c->sess->id,
+				 c->sess->name, (unsigned long long)(b->ask_ino ? b->ask_ino :
+								     cfs_le64_to_cpu(b->items[0].ino ? b->items[0].ino : b->items[0].dir)));
 		b->slow = true;
 	}
 	return false;
@@ -191,8 +185,7 @@ static void renew(const struct cfs_shard *s, const struct shard_conn *c)
 {
 	const uint64_t short_ns = cfs_min(s->lease_ns, CFS_SHORT_LEASE_MS * CFS_NSEC_PER_MSEC);
 
-	c->sess->lease_ns =
-		cfs_max(c->sess->lease_ns, c->short_lease && !c->busy ? short_ns : s->lease_ns);
+	c->sess->lease_ns = cfs_max(c->sess->lease_ns, c->short_lease && !c->busy ? short_ns : s->lease_ns);
 	c->sess->deadline_ns = s->now_ns + c->sess->lease_ns;
 	c->sess->was_busy |= c->busy;
 }
@@ -206,8 +199,8 @@ bool sess_idle_report(struct cfs_shard *s, struct shard_conn *c, const struct cf
 		return false;
 	c->busy = cfs_get_le32(msg->body);
 	/* A later connection may have been promised the full lease time. */
-	if (sess && sess->cb == c && c->short_lease && !sess->evicting && !sess->fencing &&
-	    !sess_overdue(s, c) && !holds_up_grace(s, sess)) {
+	if (sess && sess->cb == c && c->short_lease && !sess->evicting && !sess->fencing && !sess_overdue(s, c) &&
+	    !holds_up_grace(s, sess)) {
 		sess->lease_ns = 0;
 		renew(s, c);
 	}
@@ -232,13 +225,11 @@ void sess_heartbeat(struct cfs_shard *s, struct shard_conn *c, const struct cfs_
 		struct cfs_heartbeat_rep beat;
 		struct cfs_grant_rep grant;
 		struct cfs_atime_clock atimes;
-	} rep = { .beat = { .leader_epoch = cfs_cpu_to_le64(s->epoch),
-			    .map_epoch = cfs_cpu_to_le64(s->map_epoch) } };
+	} rep = { .beat = { .leader_epoch = cfs_cpu_to_le64(s->epoch), .map_epoch = cfs_cpu_to_le64(s->map_epoch) } };
 	uint32_t len = sizeof(rep.beat);
 	struct cfs_grant_req req;
 	/* a heartbeat that was delayed on a replaced connection reports an old grant */
-	bool grant = cfs_le32_to_cpu(msg->hdr.body_len) >= sizeof(req) &&
-		     (c == c->sess->cb || !c->sess->cb);
+	bool grant = cfs_le32_to_cpu(msg->hdr.body_len) >= sizeof(req) && (c == c->sess->cb || !c->sess->cb);
 
 	c->sess->silence.stalling = c == c->sess->cb && sess_overdue(s, c);
 	if (c->sess->evicting || sess_overdue(s, c) || holds_up_grace(s, c->sess))
@@ -254,8 +245,7 @@ void sess_heartbeat(struct cfs_shard *s, struct shard_conn *c, const struct cfs_
 		len += sizeof(rep.grant);
 	}
 	if (grant && atime_is_recorded(s, c)) {
-		rep.atimes.now_s =
-			cfs_cpu_to_le64(cfs_clock_real_ns(s->p.clock) / CFS_NSEC_PER_SEC);
+		rep.atimes.now_s = cfs_cpu_to_le64(cfs_clock_real_ns(s->p.clock) / CFS_NSEC_PER_SEC);
 		rep.atimes.since_s = cfs_cpu_to_le64(cfs_meta_clocks(s->p.meta)->atimes_since_s);
 		len += sizeof(rep.atimes);
 	}
@@ -273,9 +263,9 @@ void sess_fence(struct cfs_shard *s, struct shard_sess *sess, const char *why)
 	s->st.fenced++;
 	if (s->p.evicted)
 		s->p.evicted(s->p.arg, sess->id, sess->name, why);
-	cfs_warn("session %llu (%s): fenced: its lease ended %llu ms ago and it %s",
-		 (unsigned long long)sess->id, sess->name,
-		 (unsigned long long)((s->now_ns - sess->deadline_ns) / CFS_NSEC_PER_MSEC), why);
+	cfs_warn("session %llu (%s): fenced: its lease ended %llu ms ago and it %s", (unsigned long long)sess->id,
+		 sess->name, (unsigned long long)((s->now_ns - sess->deadline_ns) / CFS_NSEC_PER_MSEC),
+		 why);
 }
 
 /*
@@ -337,8 +327,7 @@ void sess_sweep(struct cfs_shard *s)
 		break_resend(s, sess, false);
 		share_enforce(s, sess);
 		if (silence_protects(sess)) {
-			if (s->grace ? holds_up_grace(s, sess) :
-				       s->now_ns >= sess->deadline_ns + drift_ns)
+			if (s->grace ? holds_up_grace(s, sess) : s->now_ns >= sess->deadline_ns + drift_ns)
 				silence_begin(s, sess);
 			if (sess->silence.standing == CFS_STANDING_SILENT)
 				locks_yielded |= silence_sweep(s, sess);
@@ -358,9 +347,7 @@ void sess_sweep(struct cfs_shard *s)
 			why = "holds locks that others want";
 		else if (holds_up_grace(s, sess))
 			why = "missed the grace period, perhaps with pending operations";
-		else if (s->now_ns >=
-			 sess->deadline_ns +
-				 SHARD_LEASE_LIVES * (sess->was_busy ? s->lease_ns : lease_ns))
+		else if (s->now_ns >= sess->deadline_ns + SHARD_LEASE_LIVES * (sess->was_busy ? s->lease_ns : lease_ns))
 			why = "has not been heard of";
 		if (why)
 			sess_fence(s, sess, why);
@@ -382,8 +369,7 @@ bool sess_retire(struct cfs_shard *s)
 		return true; /* the next tick extends the deadlines */
 	cfs_list_for_each(pos, &s->sess_list) {
 		struct shard_sess *sess = cfs_list_entry(pos, struct shard_sess, link);
-		const bool lapsed =
-			!sess->fencing && s->now_ns >= sess->deadline_ns + s->lease_ns / 50;
+		const bool lapsed = !sess->fencing && s->now_ns >= sess->deadline_ns + s->lease_ns / 50;
 
 		if (lapsed && silence_protects(sess))
 			silence_begin(s, sess);
@@ -396,8 +382,8 @@ bool sess_retire(struct cfs_shard *s)
 
 /* ---- lists of leases --------------------------------------------------------------------------- */
 /* one claim: what of it is granted. Unless @trusted: only what it holds anyway */
-static unsigned reclaim(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino, unsigned mode,
-			bool open, bool trusted)
+static unsigned reclaim(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino, unsigned mode, bool open,
+			bool trusted)
 {
 	struct cfs_lease *l = cfs_lease_get(&s->leases, &sess->leases, ino);
 	struct cfs_lease_obj *obj;
@@ -433,8 +419,7 @@ static unsigned reclaim(struct cfs_shard *s, struct shard_sess *sess, uint64_t i
 	}
 	if (!mode && !open)
 		return CFS_LEASE_NONE;
-	return cfs_lease_grant(&s->leases, &sess->leases, ino, dir, mode, open) ? mode :
-										  CFS_LEASE_NONE;
+	return cfs_lease_grant(&s->leases, &sess->leases, ino, dir, mode, open) ? mode : CFS_LEASE_NONE;
 }
 
 /* the list of a RECLAIM or LEASE_RETURN; NULL: refused, and answered */
@@ -457,8 +442,7 @@ static const void *take_list(struct cfs_shard *s, struct shard_conn *c, const st
 	}
 	if (!cfs_cursor_end(&cur))
 		return items;
-	cfs_warn("session %llu, %s: bad list of leases: %s", (unsigned long long)c->sess->id,
-		 c->conn->peer, cur.err);
+	cfs_warn("session %llu, %s: bad list of leases: %s", (unsigned long long)c->sess->id, c->conn->peer, cur.err);
 	shard_reply_hdr(s, c, &msg->hdr, CFS_E_PROTO, NULL, 0);
 	return NULL;
 }
@@ -499,17 +483,13 @@ void sess_reclaim(struct cfs_shard *s, struct shard_conn *c, const struct cfs_ms
 		cfs_copy_elem(&item, items, i);
 		was_exclusive = item.mode >= CFS_LEASE_EXCL;
 		item.mode = (uint8_t)reclaim(s, c->sess, cfs_le64_to_cpu(item.ino),
-					     cfs_min(item.mode, (uint8_t)CFS_LEASE_EXCL),
-					     item.open != 0, trusted);
+					     cfs_min(item.mode, (uint8_t)CFS_LEASE_EXCL), item.open != 0, trusted);
 		/* Only a client with HELLO_RESUMES reports when such data has been stored. */
-		if (was_exclusive && item.mode != CFS_LEASE_EXCL && !trusted &&
-		    !c->sess->leases_known && c->resumes)
+		if (was_exclusive && item.mode != CFS_LEASE_EXCL && !trusted && !c->sess->leases_known && c->resumes)
 			revoke_note_doubt(s, c->sess, cfs_le64_to_cpu(item.ino));
-		if (item.open & CFS_RECLAIM_RANGES &&
-		    !range_reclaim(s, c->sess, cfs_le64_to_cpu(item.ino), trusted))
+		if (item.open & CFS_RECLAIM_RANGES && !range_reclaim(s, c->sess, cfs_le64_to_cpu(item.ino), trusted))
 			item.open &= ~CFS_RECLAIM_RANGES;
-		inherit_claimed(s, c->sess, cfs_le64_to_cpu(item.ino), item.mode,
-				item.open & CFS_RECLAIM_RANGES);
+		inherit_claimed(s, c->sess, cfs_le64_to_cpu(item.ino), item.mode, item.open & CFS_RECLAIM_RANGES);
 		if (item.mode == CFS_LEASE_EXCL)
 			quota_reclaim(s, c->sess, &item);
 		else if (item.open && c->sess->leases.collects)
@@ -518,8 +498,7 @@ void sess_reclaim(struct cfs_shard *s, struct shard_conn *c, const struct cfs_ms
 	}
 	CFS_ASSERT(!cfs_builder_ok(&body));
 	if (cfs_le32_to_cpu(list.flags) & CFS_RECLAIM_GRANT && !c->sess->rights.read_only)
-		space_set_grant(s, c->sess,
-				cfs_get_le64((const uint8_t *)items + n * sizeof(item)));
+		space_set_grant(s, c->sess, cfs_get_le64((const uint8_t *)items + n * sizeof(item)));
 	if (cfs_le32_to_cpu(list.flags) & CFS_RECLAIM_LAST) {
 		inherit_finish(s, c->sess);
 		s->n_returned += !c->sess->reclaimed;

@@ -95,8 +95,7 @@ static bool seen(struct cfs_lock_holder *list, unsigned *n, const struct cfs_loc
 }
 
 /* add to the list whoever (session, owner) waits for */
-static void follow(struct cfs_shard *s, struct cfs_lock_holder *list, unsigned *n,
-		   const struct cfs_lock_holder *who)
+static void follow(struct cfs_shard *s, struct cfs_lock_holder *list, unsigned *n, const struct cfs_lock_holder *who)
 {
 	struct cfs_lock_holder in_the_way[SHARD_LOCK_BLOCKERS];
 	struct shard_sess *sess = sess_find(s, who->session);
@@ -109,11 +108,10 @@ static void follow(struct cfs_shard *s, struct cfs_lock_holder *list, unsigned *
 	cfs_list_for_each(pos, &sess->ops) {
 		const struct shard_op *op = cfs_list_entry(pos, struct shard_op, sess_link);
 
-		if (op->wait != WAIT_LOCK || !lock_req(op, &req) || !req.wait ||
-		    req.space != CFS_LOCK_POSIX || cfs_le64_to_cpu(req.owner) != who->owner)
+		if (op->wait != WAIT_LOCK || !lock_req(op, &req) || !req.wait || req.space != CFS_LOCK_POSIX ||
+		    cfs_le64_to_cpu(req.owner) != who->owner)
 			continue;
-		k = cfs_meta_lock_blockers(s->p.meta, sess->id, &req, in_the_way,
-					   SHARD_LOCK_BLOCKERS);
+		k = cfs_meta_lock_blockers(s->p.meta, sess->id, &req, in_the_way, SHARD_LOCK_BLOCKERS);
 		for (int i = 0; i < k; i++)
 			seen(list, n, &in_the_way[i]);
 	}
@@ -126,8 +124,7 @@ static void follow(struct cfs_shard *s, struct cfs_lock_holder *list, unsigned *
 static bool deadlock(struct cfs_shard *s, const struct shard_op *op, const struct cfs_lock_req *req,
 		     const struct cfs_lock_holder *first, unsigned n_first)
 {
-	const struct cfs_lock_holder me = { .session = op->sess->id,
-					    .owner = cfs_le64_to_cpu(req->owner) };
+	const struct cfs_lock_holder me = { .session = op->sess->id, .owner = cfs_le64_to_cpu(req->owner) };
 	struct cfs_lock_holder *list = s->lock_chain;
 	unsigned n = 0;
 
@@ -151,8 +148,7 @@ enum verdict lock_start(struct cfs_shard *s, struct shard_op *op)
 
 	if (tells(op))
 		return VERDICT_NEXT;
-	if (!lock_req(op, &req) || req.kind < CFS_LOCK_READ ||
-	    (req.kind > CFS_LOCK_UNLOCK && req.kind != CFS_LOCK_CONVERT))
+	if (!lock_req(op, &req) || req.kind < CFS_LOCK_READ || (req.kind > CFS_LOCK_UNLOCK && req.kind != CFS_LOCK_CONVERT))
 		return request_fail(op, CFS_E_PROTO);
 	proxy_lock_requested(s, op->sess, &req);
 	op->ino = key.ino = cfs_le64_to_cpu(req.ino);
@@ -218,8 +214,7 @@ enum verdict getlk_try(struct cfs_shard *s, struct shard_op *op)
 	verdict = await_lease(s, op) ?: await_revocation(s, op);
 	if (verdict)
 		return verdict;
-	status =
-		cfs_meta_read(s->p.meta, op->opcode, op->sess->id, op->body, op->len, s->out, &len);
+	status = cfs_meta_read(s->p.meta, op->opcode, op->sess->id, op->body, op->len, s->out, &len);
 	return request_answer(s, op, status, s->out, len);
 }
 
@@ -228,9 +223,7 @@ static bool test_may_wait(struct cfs_shard *s, const struct shard_sess *sess,
 {
 	struct cfs_lock_holder holder;
 
-	if (!cfs_meta_lock_lease(s->p.meta, cfs_le64_to_cpu(req->ino), req->kind,
-				 &holder.session) &&
-	    holder.session != sess->id)
+	if (!cfs_meta_lock_lease(s->p.meta, cfs_le64_to_cpu(req->ino), req->kind, &holder.session) && holder.session != sess->id)
 		return true;
 	return cfs_meta_lock_blockers(s->p.meta, sess->id, req, &holder, 1) > 0;
 }
@@ -295,9 +288,7 @@ void lock_refused(struct cfs_shard *s, const struct shard_op *op)
 	struct cfs_lock_holder in_the_way[SHARD_LOCK_BLOCKERS];
 	struct cfs_lock_req req;
 	int n = op->sess && lock_req(op, &req) ?
-			cfs_meta_lock_blockers(s->p.meta, op->sess->id, &req, in_the_way,
-					       SHARD_LOCK_BLOCKERS) :
-			0;
+		cfs_meta_lock_blockers(s->p.meta, op->sess->id, &req, in_the_way, SHARD_LOCK_BLOCKERS) : 0;
 
 	for (int i = 0; i < n; i++) {
 		struct shard_sess *sess = sess_find(s, in_the_way[i].session);
@@ -320,9 +311,8 @@ bool lock_awaited(struct cfs_shard *s, const struct shard_sess *sess)
 		cfs_list_for_each(pos, &q->ops) {
 			const struct shard_op *op = cfs_list_entry(pos, struct shard_op, q_link);
 			int n = op->sess && lock_req(op, &req) ?
-					cfs_meta_lock_blockers(s->p.meta, op->sess->id, &req,
-							       in_the_way, SHARD_LOCK_BLOCKERS) :
-					0;
+				cfs_meta_lock_blockers(s->p.meta, op->sess->id, &req, in_the_way,
+						       SHARD_LOCK_BLOCKERS) : 0;
 
 			for (int i = 0; i < n; i++)
 				if (in_the_way[i].session == sess->id)

@@ -149,7 +149,10 @@ uint64_t cfs_shard_idle_ns(struct cfs_shard *s)
 
 static uint32_t name_lost_writer(struct cfs_shard *s, uint64_t ino)
 {
-	const struct shard_sess *sess = barrier_missed_session(s, ino);
+	const struct shard_sess *spared =
+		s->spared.top == ino ? sess_find(s, s->spared.session) : NULL;
+	const struct shard_sess *sess =
+		spared && silence_is_on(&spared->silence) ? spared : barrier_missed_session(s, ino);
 	const cfs_le64 id = cfs_cpu_to_le64(sess ? sess->id : 0);
 
 	if (!sess)

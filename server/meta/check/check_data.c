@@ -57,7 +57,7 @@ static int load_maps(struct cfs_ck *c)
 		rc = add_map(c, c->inodes[i].in.map, &c->inodes[i]);
 	cfs_ck_iter_init(&it, CFS_KEY_PURGE);
 	while (!rc && !(rc = cfs_ck_iter_next(c, &it))) {
-		if (it.key.mv_size == 17) { /* of a session: ended_there() */
+		if (it.key.mv_size == 17) {	/* of a session: ended_there() */
 			c->seen.purging++;
 			continue;
 		}
@@ -194,8 +194,7 @@ static int walk_extents(struct cfs_ck *c)
 		c->seen.extents++;
 		if (m->ino) {
 			m->ino->n_extents++;
-			m->ino->ext_bytes +=
-				cfs_ms_alloc_next(&m->ino->in, prev_end, e.off, e.off + e.len);
+			m->ino->ext_bytes += cfs_ms_alloc_next(&m->ino->in, prev_end, e.off, e.off + e.len);
 		}
 		prev_end = e.off + e.len;
 		if (!(e.flags & CFS_EXT_UNWRITTEN))
@@ -416,8 +415,10 @@ static int walk_pairs(struct cfs_ck *c, enum cfs_key_type type, enum cfs_key_typ
 		if (rc < 0)
 			return rc;
 		if (rc || !p) {
-			cfs_ck_say(c, "%s of session %lu, inode %lu: no session, inode or twin",
-				   what, (unsigned long)session, (unsigned long)ino);
+			cfs_ck_say(
+				c,
+				"%s of session %lu, inode %lu: no session, inode or twin",
+				what, (unsigned long)session, (unsigned long)ino);
 			rc = cfs_ck_iter_del(c, &it);
 			if (rc)
 				return rc;
@@ -451,9 +452,10 @@ static int walk_locks(struct cfs_ck *c)
 		if (rc < 0)
 			return rc;
 		if (rc || !cfs_ck_find(c, ino)) {
-			cfs_ck_say(c,
-				   "lock of session %lu on inode %lu: no session, inode or index",
-				   (unsigned long)session, (unsigned long)ino);
+			cfs_ck_say(
+				c,
+				"lock of session %lu on inode %lu: no session, inode or index",
+				(unsigned long)session, (unsigned long)ino);
 			rc = cfs_ck_iter_del(c, &it);
 			if (rc)
 				return rc;
@@ -495,8 +497,8 @@ static int check_mark(struct cfs_ck *c, uint64_t session, const struct cfs_ck_it
 {
 	int rc;
 
-	if (it->v.mv_size != 1 || !cfs_mark_is_valid(cfs_key_get_u64(it->key.mv_data, 9),
-						     *(const uint8_t *)it->v.mv_data))
+	if (it->v.mv_size != 1 ||
+	    !cfs_mark_is_valid(cfs_key_get_u64(it->key.mv_data, 9), *(const uint8_t *)it->v.mv_data))
 		return ENOENT;
 	rc = session_there(c, session);
 	return rc == ENOENT ? ended_there(c, session) : rc;
@@ -517,8 +519,7 @@ static int walk_silence(struct cfs_ck *c, enum cfs_key_type type, const char *fi
 		if (type == CFS_KEY_MARK)
 			rc = check_mark(c, session, &it);
 		else
-			rc = standing ? check_standing(c, session, &it.v) :
-					check_revoked(c, session);
+			rc = standing ? check_standing(c, session, &it.v) : check_revoked(c, session);
 		if (rc == ENOENT) {
 			cfs_ck_say(c, "session %lu: %s", (unsigned long)session, finding);
 			rc = cfs_ck_iter_del(c, &it);
@@ -668,10 +669,9 @@ int cfs_meta_walk_extents(struct cfs_meta *m,
 	}
 	if (rc != ENOENT)
 		return rc;
-	at = 1; /* behind those of sessions */
+	at = 1;		/* behind those of sessions */
 	while (!(rc = next_u64(m, CFS_KEY_PURGE, &at, &ino, &v, &t))) {
-		if (v.mv_size ==
-		    sizeof(struct cfs_purge_rec)) /* of a file that lives: told above */
+		if (v.mv_size == sizeof(struct cfs_purge_rec))	/* of a file that lives: told above */
 			continue;
 		rc = walk_map(m, ino, 0, cb, arg);
 		if (rc)

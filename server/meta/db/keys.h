@@ -79,8 +79,8 @@
 #include <stdint.h>
 #include <string.h>
 
-#define CFS_STATE_MAGIC 0x54454d43u /* "CMET" */
-#define CFS_STATE_VERSION 13u
+#define CFS_STATE_MAGIC		0x54454d43u	/* "CMET" */
+#define CFS_STATE_VERSION	13u
 #define CFS_STATE_VERSION_LEVEL_1 9u
 
 enum cfs_key_type {
@@ -178,11 +178,11 @@ enum cfs_key_type {
 
 struct cfs_state_rec {
 	cfs_le32 magic, version;
-	uint8_t cluster[16];
+	uint8_t  cluster[16];
 	cfs_le32 shard, pad;
-	cfs_le64 applied; /* raft index */
-	struct cfs_time time; /* of the last entry; later entries are never earlier */
-	cfs_le64 next_ino, next_session, next_dead; /* counters; next_ino without shard bits */
+	cfs_le64 applied;		/* raft index */
+	struct cfs_time time;		/* of the last entry; later entries are never earlier */
+	cfs_le64 next_ino, next_session, next_dead;	/* counters; next_ino without shard bits */
 	cfs_le64 inodes, dirs, extents, data_bytes, dead_objects, orphans, sessions, locks, purging;
 };
 _Static_assert(sizeof(struct cfs_state_rec) == 152, "cfs_state_rec");
@@ -190,81 +190,81 @@ _Static_assert(sizeof(struct cfs_state_rec) == 152, "cfs_state_rec");
 struct cfs_shards_state {
 	uint64_t table_version;
 	uint64_t life, retired;
-	uint64_t intents; /* open ones, of junctions */
+	uint64_t intents;		/* open ones, of junctions */
 	uint64_t last_intent;
 	uint64_t junctions, dangling;
 	uint64_t anchors, sealed;
 };
 
 struct cfs_gap_rec {
-	cfs_le64 from_ns; /* the time of the entry before */
-	cfs_le64 number; /* counts the gaps, from 1 */
+	cfs_le64 from_ns;		/* the time of the entry before */
+	cfs_le64 number;		/* counts the gaps, from 1 */
 };
 _Static_assert(sizeof(struct cfs_gap_rec) == 16, "cfs_gap_rec");
 
 struct cfs_inode_rec {
 	cfs_le64 gen;
-	cfs_le64 size; /* bytes; of a directory: entries */
-	cfs_le64 alloc; /* bytes held by extents, written or not, and inline; see CFS_IF_BLOCKS */
-	cfs_le64 map; /* whose EXTENT keys are this file's */
+	cfs_le64 size;			/* bytes; of a directory: entries */
+	cfs_le64 alloc;			/* bytes held by extents, written or not, and inline; see CFS_IF_BLOCKS */
+	cfs_le64 map;			/* whose EXTENT keys are this file's */
 	cfs_le64 change;
 	cfs_le64 parent; /* directory: its parent; else: the directory of the only link, or 0 */
 	cfs_le64 n_extents;
 	cfs_le64 atime_sec, mtime_sec, ctime_sec, btime_sec;
 	cfs_le32 atime_nsec, mtime_nsec, ctime_nsec, btime_nsec;
 	cfs_le32 mode, nlink, uid, gid, rdev;
-	cfs_le32 flags; /* CFS_IF_* */
+	cfs_le32 flags;			/* CFS_IF_* */
 	cfs_le32 inline_len;
 	cfs_le32 n_xattrs;
-	cfs_le32 xattr_list_len; /* what LISTXATTR gives, bytes */
-	cfs_le32 worn; /* blocks of 4096 bytes: see relocate.c */
+	cfs_le32 xattr_list_len;	/* what LISTXATTR gives, bytes */
+	cfs_le32 worn;			/* blocks of 4096 bytes: see relocate.c */
 };
 _Static_assert(sizeof(struct cfs_inode_rec) == 144, "cfs_inode_rec");
 
 struct cfs_inode_home {
-	cfs_le64 volume; /* its root */
-	cfs_le64 home; /* the directory that the inode is charged to */
+	cfs_le64 volume;		/* its root */
+	cfs_le64 home;			/* the directory that the inode is charged to */
 };
 
 struct cfs_inode_extra {
-	cfs_le32 xattr_bytes; /* of the values that were set since version 11 */
-	cfs_le32 meta_blocks; /* charged for xattrs and further names, in CFS_ALLOC_BLOCK */
+	cfs_le32 xattr_bytes;		/* of the values that were set since version 11 */
+	cfs_le32 meta_blocks;		/* charged for xattrs and further names, in CFS_ALLOC_BLOCK */
 };
 
 struct cfs_ext_rec {
 	cfs_le32 len, obj_off;
 	struct cfs_oid oid;
 	cfs_le32 obj_len;
-	cfs_le32 flags; /* CFS_EXT_* */
+	cfs_le32 flags;			/* CFS_EXT_* */
 };
 _Static_assert(sizeof(struct cfs_ext_rec) == 32, "cfs_ext_rec");
-#define CFS_EXT_REC_PINNED (1u << 31) /* in `flags`: it counts among its object's pins */
+#define CFS_EXT_REC_PINNED	(1u << 31)	/* in `flags`: it counts among its object's pins */
 
-struct cfs_dent_rec { /* followed by the name */
+struct cfs_dent_rec {			/* followed by the name */
 	cfs_le64 ino;
-	uint8_t type; /* S_IFMT bits >> 12 */
-	uint8_t name_len;
+	uint8_t  type;			/* S_IFMT bits >> 12 */
+	uint8_t  name_len;
 };
-#define CFS_DENT_REC_LEN 10u /* without the struct's padding */
+#define CFS_DENT_REC_LEN	10u	/* without the struct's padding */
 
-struct cfs_session_rec { /* followed by the name */
-	uint8_t nonce[16]; /* with TLS it begins with the le64 principal (tls/rights.h) */
+struct cfs_session_rec {		/* followed by the name */
+	uint8_t  nonce[16];		/* with TLS it begins with the le64 principal (tls/rights.h) */
 	cfs_le32 slots;
 	cfs_le32 name_len;
 };
 _Static_assert(sizeof(struct cfs_session_rec) == 24, "cfs_session_rec");
 
-struct cfs_slot_rec { /* followed by the reply's body */
+struct cfs_slot_rec {			/* followed by the reply's body */
 	cfs_le64 seq;
 	cfs_le32 status;
 	cfs_le32 body_len;
 };
 _Static_assert(sizeof(struct cfs_slot_rec) == 16, "cfs_slot_rec");
 
-#define CFS_LOCK_SPACE_LEASE 3u /* beside enum cfs_lock_space */
+#define CFS_LOCK_SPACE_LEASE	3u	/* beside enum cfs_lock_space */
 struct cfs_lock_rec {
-	cfs_le64 end; /* inclusive */
-	cfs_le32 kind; /* enum cfs_lock_kind */
+	cfs_le64 end;			/* inclusive */
+	cfs_le32 kind;			/* enum cfs_lock_kind */
 	cfs_le32 pid;
 };
 _Static_assert(sizeof(struct cfs_lock_rec) == 16, "cfs_lock_rec");
@@ -276,18 +276,18 @@ struct cfs_dead_rec {
 _Static_assert(sizeof(struct cfs_dead_rec) == 32, "cfs_dead_rec");
 
 struct cfs_purge_rec {
-	cfs_le64 ino; /* whose map it is */
-	cfs_le64 from, to; /* bytes of the file; no extent lies across an end */
+	cfs_le64 ino;			/* whose map it is */
+	cfs_le64 from, to;		/* bytes of the file; no extent lies across an end */
 };
 _Static_assert(sizeof(struct cfs_purge_rec) == 24, "cfs_purge_rec");
 
 struct cfs_object_rec {
-	cfs_le32 len; /* 0: it is on the dead list */
+	cfs_le32 len;			/* 0: it is on the dead list */
 };
 
-struct cfs_tier_object_rec { /* the fields of cfs_tier_object */
+struct cfs_tier_object_rec {		/* the fields of cfs_tier_object */
 	cfs_le32 len;
-	uint8_t residence, queue, pad[2];
+	uint8_t  residence, queue, pad[2];
 	cfs_le32 pins, offset;
 	cfs_le64 ticket, blob;
 };
@@ -299,7 +299,7 @@ struct cfs_queue_rec {
 };
 _Static_assert(sizeof(struct cfs_queue_rec) == 24, "cfs_queue_rec");
 
-struct cfs_blob_rec { /* the fields of cfs_blob */
+struct cfs_blob_rec {			/* the fields of cfs_blob */
 	cfs_le32 size, payload, live, list;
 	cfs_le64 since_index, since_ms;
 };
@@ -313,15 +313,15 @@ enum cfs_objects_phase {
 };
 
 struct cfs_objects_rec {
-	cfs_le32 phase, pad; /* enum cfs_objects_phase */
-	cfs_le64 live; /* entries that are not dead */
-	cfs_le64 next, next_off; /* of a scan: the next DEAD key, or map and file offset */
-	cfs_le64 end; /* the DEAD key or map at which the scan stops */
+	cfs_le32 phase, pad;		/* enum cfs_objects_phase */
+	cfs_le64 live;			/* entries that are not dead */
+	cfs_le64 next, next_off;	/* of a scan: the next DEAD key, or map and file offset */
+	cfs_le64 end;			/* the DEAD key or map at which the scan stops */
 };
 _Static_assert(sizeof(struct cfs_objects_rec) == 40, "cfs_objects_rec");
 
 /* ---- keys ----------------------------------------------------------------------- */
-#define CFS_KEY_MAX 288u
+#define CFS_KEY_MAX	288u
 struct cfs_key {
 	uint32_t len;
 	uint8_t b[CFS_KEY_MAX];
@@ -416,19 +416,19 @@ static inline void cfs_key_lock(struct cfs_key *k, uint64_t ino, uint8_t space, 
 	cfs_key_add_u64(k, owner);
 	cfs_key_add_u64(k, start);
 }
-#define CFS_KEY_LOCK_INO_LEN 9u
-#define CFS_KEY_LOCK_SPACE_LEN 10u
-#define CFS_KEY_LOCK_SESSION_LEN 18u
-#define CFS_KEY_LOCK_OWNER_LEN 26u
-#define CFS_KEY_LOCK_LEN 34u
+#define CFS_KEY_LOCK_INO_LEN		9u
+#define CFS_KEY_LOCK_SPACE_LEN		10u
+#define CFS_KEY_LOCK_SESSION_LEN	18u
+#define CFS_KEY_LOCK_OWNER_LEN		26u
+#define CFS_KEY_LOCK_LEN		34u
 
 static inline void cfs_key_ref(struct cfs_key *k, const struct cfs_oid *oid)
 {
 	cfs_key_u64x2(k, CFS_KEY_REF, cfs_le64_to_cpu(oid->owner), cfs_le64_to_cpu(oid->seq));
 }
 
-#define CFS_KEY_OBJECT_PG_LEN 3u
-#define CFS_KEY_OBJECT_LEN 19u
+#define CFS_KEY_OBJECT_PG_LEN	3u
+#define CFS_KEY_OBJECT_LEN	19u
 static inline void cfs_key_object_in(struct cfs_key *k, uint16_t pg, const struct cfs_oid *oid)
 {
 	cfs_key_init(k, CFS_KEY_OBJECT);
@@ -443,9 +443,8 @@ static inline void cfs_key_object(struct cfs_key *k, const struct cfs_oid *oid)
 	cfs_key_object_in(k, (uint16_t)(cfs_le64_to_cpu(oid->seq) >> CFS_OID_PG_SHIFT), oid);
 }
 
-#define CFS_KEY_LIST_LEN 2u
-static inline void cfs_key_listed(struct cfs_key *k, enum cfs_key_type type, unsigned list,
-				  uint64_t position)
+#define CFS_KEY_LIST_LEN	2u
+static inline void cfs_key_listed(struct cfs_key *k, enum cfs_key_type type, unsigned list, uint64_t position)
 {
 	cfs_key_init(k, type);
 	cfs_key_add_u8(k, (uint8_t)list);
@@ -458,7 +457,7 @@ static inline void cfs_key_member(struct cfs_key *k, uint64_t blob, uint32_t off
 	cfs_key_add_u32(k, offset);
 }
 
-#define CFS_COOKIE_MIN 3u
+#define CFS_COOKIE_MIN		3u
 #define CFS_COOKIE_LOW 255u /* the bits of a cookie that tell names apart whose hashes collide */
 
 /* The record of a snapshot; volume/records.h specifies its key and encoding. */

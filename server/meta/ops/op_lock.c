@@ -15,9 +15,9 @@
 #include "server/meta/standing.h"
 #include "server/meta/volume/volume_i.h"
 
-#define FEW_LOCKS 64u
-#define FEW_FILES 256u
-#define LOCK_END INT64_MAX /* to the end of the file */
+#define FEW_LOCKS	64u
+#define FEW_FILES	256u
+#define LOCK_END	INT64_MAX	/* to the end of the file */
 
 int cfs_ms_lock_check(const struct cfs_lock_req *req)
 {
@@ -85,8 +85,7 @@ static int lease_find(struct cfs_tx *t, uint64_t ino, struct cfs_lock *ret_lease
 	return rc ? rc : cfs_ms_lock_decode(&key, &v, ret_lease);
 }
 
-int cfs_meta_lock_lease(struct cfs_meta *m, uint64_t ino, enum cfs_lock_kind kind,
-			uint64_t *ret_session)
+int cfs_meta_lock_lease(struct cfs_meta *m, uint64_t ino, enum cfs_lock_kind kind, uint64_t *ret_session)
 {
 	struct cfs_lock lease;
 	struct cfs_tx *t;
@@ -150,10 +149,8 @@ static const struct cfs_lock lease_rec = { .end = LOCK_END, .kind = CFS_LOCK_WRI
 
 static int lease_put(struct cfs_tx *t, uint64_t ino, bool shared)
 {
-	const uint32_t flags = (shared ? CFS_LR_SHARED : 0) |
-			       (t->version >= CFS_LOG_VERSION_LEVEL_5 ? CFS_LR_CONVERTS : 0);
-	const struct cfs_lock_rep rep = { .leased = cfs_cpu_to_le32(1),
-					  .flags = cfs_cpu_to_le32(flags) };
+	const uint32_t flags = (shared ? CFS_LR_SHARED : 0) | (t->version >= CFS_LOG_VERSION_LEVEL_5 ? CFS_LR_CONVERTS : 0);
+	const struct cfs_lock_rep rep = { .leased = cfs_cpu_to_le32(1), .flags = cfs_cpu_to_le32(flags) };
 	struct cfs_lock l = lease_rec;
 	int rc;
 
@@ -202,13 +199,10 @@ static int lease_grant(struct cfs_tx *t, const struct cfs_lock_req *req, bool *r
 	if (rc != ENOENT || t->m->st.locks >= CFS_META_LOCKS_MAX / 2)
 		return rc == ENOENT ? 0 : rc;
 	*ret_leased = true;
-	return lease_put(t, ino,
-			 t->version >= CFS_LOG_VERSION_LEVEL_5 && req->flags & CFS_LF_SHARED &&
-				 req->kind == CFS_LOCK_READ);
+	return lease_put(t, ino, t->version >= CFS_LOG_VERSION_LEVEL_5 && req->flags & CFS_LF_SHARED && req->kind == CFS_LOCK_READ);
 }
 
-int cfs_ms_req_lock(const uint8_t *body, uint32_t len, struct cfs_lock_req *ret_req,
-		    uint32_t *ret_n)
+int cfs_ms_req_lock(const uint8_t *body, uint32_t len, struct cfs_lock_req *ret_req, uint32_t *ret_n)
 {
 	uint32_t n = len / sizeof(*ret_req);
 	struct cfs_lock_req req;
@@ -255,8 +249,7 @@ static int tell(struct cfs_tx *t, const uint8_t *body, uint32_t n)
 	for (uint32_t i = 0; i < n; i++) {
 		memcpy(&req, body + i * sizeof(req), sizeof(req));
 		locks += req.kind != CFS_LOCK_RETURN;
-		if (req.kind != CFS_LOCK_RETURN && req.kind != CFS_LOCK_READ &&
-		    req.kind != CFS_LOCK_WRITE)
+		if (req.kind != CFS_LOCK_RETURN && req.kind != CFS_LOCK_READ && req.kind != CFS_LOCK_WRITE)
 			return EINVAL;
 		if (req.kind != CFS_LOCK_RETURN && cfs_ms_lock_check(&req))
 			return EINVAL;
@@ -282,8 +275,7 @@ static int table_has_room(struct cfs_tx *t, uint32_t inode_locks)
 
 	if (t->m->st.locks + 2 <= CFS_META_LOCKS_MAX)
 		return 0;
-	if (!cfs_ms_level_3(t) || inode_locks >= FEW_LOCKS ||
-	    t->m->st.locks + 2 > 3 * CFS_META_LOCKS_MAX)
+	if (!cfs_ms_level_3(t) || inode_locks >= FEW_LOCKS || t->m->st.locks + 2 > 3 * CFS_META_LOCKS_MAX)
 		return ENOLCK;
 	for (unsigned left = FEW_FILES; !rc && left; left--, ino++)
 		rc = cfs_ms_next_pair(t, CFS_KEY_LOCKED, t->session, &ino, &v);
@@ -319,8 +311,7 @@ int cfs_ms_op_lock(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	if (rc)
 		return rc;
 	rc = lease_find(t, ino, &lease);
-	if (!rc && lease.session != t->session && lease.kind == CFS_LOCK_READ &&
-	    req.kind != CFS_LOCK_WRITE)
+	if (!rc && lease.session != t->session && lease.kind == CFS_LOCK_READ && req.kind != CFS_LOCK_WRITE)
 		rc = ENOENT;
 	if (!rc) /* another session has no lock to give up here, and the leader has the lease returned before it may have one */
 		return lease.session == t->session ? (int)CFS_E_LEASED :

@@ -16,8 +16,7 @@
 static void open_reply(struct cfs_tx *t, uint64_t session, uint32_t slots)
 {
 	struct cfs_session_open_rep rep = {
-		.session = cfs_cpu_to_le64(session),
-		.slots = cfs_cpu_to_le32(slots),
+		.session = cfs_cpu_to_le64(session), .slots = cfs_cpu_to_le32(slots),
 	};
 
 	if (cfs_ms_writer_role(t, session, NULL) == CFS_WRITER_DEPOSED)
@@ -145,8 +144,7 @@ int cfs_ms_op_session_close(struct cfs_tx *t, bool keep_replies)
 	if (!rc)
 		rc = drop_held(t, t->session);
 	if (!rc)
-		rc = keep_replies ? cfs_ms_replies_keep(t, t->session, &r) :
-				    cfs_ms_replies_drop(t, t->session);
+		rc = keep_replies ? cfs_ms_replies_keep(t, t->session, &r) : cfs_ms_replies_drop(t, t->session);
 	if (!rc)
 		rc = cfs_ms_range_drop(t, t->session);
 	if (!rc)

@@ -62,11 +62,19 @@ struct json_t *csi_ask_client(dev_t device, const char *request);
 /* Succeeds when the client has no dirty data, or is dead. */
 enum grpc_code csi_flush(struct grpc_call *call, const char *path, const struct csi_mount *mount);
 
+/* ---- pods.c: the targets at which a staged volume is published ---- */
+
+/* Before the target is mounted. Returns 0 or -errno. */
+int csi_note_pod(const char *id, const char *target);
+void csi_forget_pod(const char *id, const char *target);
+/* Also counts pods whose mount is dead. */
+bool csi_has_pods(const char *id);
+
 /* ---- writer.c: the single writer of a ReadWriteOnce volume ---- */
 
 /* Starts the volume's client with @options, and makes it the writer if the volume is fenced. */
 enum grpc_code csi_start_client(struct grpc_call *call, const struct csi_record *record,
-				const struct csi_access *access, bool new_pod, const char *path,
+				const struct csi_access *access, const char *path,
 				const char *options);
 /* Whether another node has replaced this one since the mount. */
 bool csi_is_deposed(const struct csi_mount *mount);
@@ -77,12 +85,8 @@ enum grpc_code csi_check_place(struct grpc_call *call, const char *id, const cha
 			       const char *path);
 /* As csi_mount_find(), but refuses a mount that is not the driver's. */
 enum grpc_code csi_inspect(struct grpc_call *call, const char *path, struct csi_mount *ret_mount);
-/*
- * For a volume that was staged at @path: mounts it again if its client has ended. Only for a
- * @new_pod may that replace another node as the writer, and it then also replaces a deposed client.
- */
+/* Mounts a staged volume again if its client has ended, or is deposed and has no pods. */
 enum grpc_code csi_restage(struct grpc_call *call, const char *id, const char *path,
-			   const struct csi_access *access, bool new_pod,
-			   struct csi_mount *ret_mount);
+			   const struct csi_access *access, struct csi_mount *ret_mount);
 
 #endif

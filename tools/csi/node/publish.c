@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* publish.c - NodePublishVolume and NodeUnpublishVolume: a bind mount for each pod. */
+#include "tools/csi/config.h"
 #include "tools/csi/node/node.h"
 
 #include <errno.h>
@@ -44,6 +45,9 @@ static enum grpc_code admit_writer(struct grpc_call *call, const Csi__PublishReq
 {
 	if (staged->read_only)
 		return check_read_only(call, request->volume_id);
+	if (access->one_node && csi_is_deposed(staged))
+		return grpc_fail(call, GRPC_FAILED_PRECONDITION,
+				 "another node has taken the volume over: stop its old pods here");
 	if (!access->has_group || csi_is_static(request->volume_id))
 		return GRPC_OK;
 	return csi_apply_group(call, request->volume_id, request->staging_target_path, access);
@@ -61,11 +65,15 @@ static enum grpc_code publish(struct grpc_call *call, const Csi__PublishRequest 
 	access->read_only = !writes || staged->read_only;
 	if (code || (found.device == staged->device && found.read_only == access->read_only))
 		return code;
-	if (access->one_pod && found.kind == CSI_UNMOUNTED && staged->is_bound)
+	if (access->one_pod && found.kind == CSI_UNMOUNTED &&
+	    (staged->is_bound || csi_has_pods(request->volume_id)))
 		return grpc_fail(call, GRPC_FAILED_PRECONDITION,
 				 "another pod uses the volume, which is ReadWriteOncePod");
 	if (writes && found.kind == CSI_UNMOUNTED)
 		code = admit_writer(call, request, access, staged);
+	code = code  ?:
+		       csi_local_status(call, csi_note_pod(request->volume_id, target),
+					csi_config.run_dir);
 	code = code ?: prepare_target(call, target, &found);
 	if (!code && csi_local_status(call, csi_mount_bind(source, target, access), target))
 		return GRPC_UNAVAILABLE;
@@ -78,17 +86,16 @@ enum grpc_code csi_publish(struct grpc_call *call, const void *message)
 	enum grpc_code code =
 		csi_check_place(call, request->volume_id, "target_path", request->target_path);
 	struct csi_access access;
-	struct csi_mount staged, found;
+	struct csi_mount staged;
 	CSI_CLAIM(target);
 	CSI_CLAIM(volume);
 
 	code = code ?: csi_check_capability(call, request->volume_capability, &access);
 	code = code ?: csi_claim(call, request->target_path, &target);
 	code = code ?: csi_claim(call, request->volume_id, &volume);
-	code = code ?: csi_inspect(call, request->target_path, &found);
 	code = code  ?:
 		       csi_restage(call, request->volume_id, request->staging_target_path, &access,
-				   found.kind == CSI_UNMOUNTED, &staged);
+				   &staged);
 	return code ?: publish(call, request, &access, &staged);
 }
 
@@ -110,6 +117,8 @@ enum grpc_code csi_unpublish(struct grpc_call *call, const void *message)
 			code = csi_flush(call, target, &found);
 		code = code ?: csi_local_status(call, csi_mount_detach(target, false), target);
 	}
+	if (!code)
+		csi_forget_pod(request->volume_id, target);
 	return code  ?:
 		       csi_local_status(call, rmdir(target) && errno != ENOENT ? -errno : 0,
 					target);

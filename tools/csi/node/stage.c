@@ -53,7 +53,7 @@ static enum grpc_code await_exit(struct grpc_call *call, const char *id)
 }
 
 static enum grpc_code start_client(struct grpc_call *call, const char *id, const char *path,
-				   const struct csi_access *access, bool new_pod)
+				   const struct csi_access *access)
 {
 	const char *options = access->options;
 	struct csi_record record;
@@ -72,21 +72,11 @@ static enum grpc_code start_client(struct grpc_call *call, const char *id, const
 		       csi_cache_path(id).text);
 	if (csi_config.tls)
 		all = csi_path("%s,tls=%s", all.text, csi_state_path(id, "").text);
-	return csi_start_client(call, &record, access, new_pod, path, all.text);
-}
-
-static enum grpc_code end_deposed(struct grpc_call *call, const char *path, struct csi_mount *mount)
-{
-	if (mount->is_bound)
-		return grpc_fail(call, GRPC_FAILED_PRECONDITION,
-				 "another node has taken the volume over: stop its old pods here");
-	return csi_local_status(call, csi_mount_detach(path, true), path) ?:
-		       csi_inspect(call, path, mount);
+	return csi_start_client(call, &record, access, path, all.text);
 }
 
 static enum grpc_code ensure_mounted(struct grpc_call *call, const char *id, const char *path,
-				     const struct csi_access *access, bool new_pod,
-				     struct csi_mount *mount)
+				     const struct csi_access *access, struct csi_mount *mount)
 {
 	enum grpc_code code = csi_inspect(call, path, mount);
 
@@ -95,12 +85,12 @@ static enum grpc_code ensure_mounted(struct grpc_call *call, const char *id, con
 		code = csi_local_status(call, csi_mount_detach(path, false), path) ?:
 			       csi_inspect(call, path, mount);
 	}
-	if (!code && new_pod && access->one_node && mount->kind == CSI_CLAUDEFS &&
+	if (!code && access->one_node && mount->kind == CSI_CLAUDEFS && !mount->is_bound &&
 	    csi_is_deposed(mount))
-		code = end_deposed(call, path, mount);
+		code = csi_local_status(call, csi_mount_detach(path, true), path) ?:
+			       csi_inspect(call, path, mount);
 	if (!code && mount->kind == CSI_UNMOUNTED)
-		code = start_client(call, id, path, access, new_pod) ?:
-								       csi_inspect(call, path, mount);
+		code = start_client(call, id, path, access) ?: csi_inspect(call, path, mount);
 	if (!code && (mount->kind != CSI_CLAUDEFS || mount->is_starting))
 		return grpc_fail(call, GRPC_UNAVAILABLE,
 				 "the mount of %s has not appeared: check the mount propagation",
@@ -109,8 +99,7 @@ static enum grpc_code ensure_mounted(struct grpc_call *call, const char *id, con
 }
 
 enum grpc_code csi_restage(struct grpc_call *call, const char *id, const char *path,
-			   const struct csi_access *access, bool new_pod,
-			   struct csi_mount *ret_mount)
+			   const struct csi_access *access, struct csi_mount *ret_mount)
 {
 	struct csi_access staged = *access;
 	int rc;
@@ -120,10 +109,8 @@ enum grpc_code csi_restage(struct grpc_call *call, const char *id, const char *p
 				 path);
 	rc = csi_read_file(csi_state_path(id, "options").text, staged.options,
 			   sizeof(staged.options));
-	if (rc >= 0 && !state_is(id, "published", ""))
-		rc = csi_write_file(csi_state_path(id, "published").text, "");
 	return csi_local_status(call, rc, csi_config.run_dir) ?:
-		       ensure_mounted(call, id, path, &staged, new_pod, ret_mount);
+		       ensure_mounted(call, id, path, &staged, ret_mount);
 }
 
 /* A kubelet that restarts stages each volume again, and starts no pod until that succeeds. */
@@ -142,9 +129,8 @@ static enum grpc_code stage(struct grpc_call *call, const char *id, const char *
 			    const struct csi_access *wanted)
 {
 	const bool was_staged = !access(csi_state_path(id, "staged").text, F_OK);
-	const bool had_pods = !access(csi_state_path(id, "published").text, F_OK);
 	struct csi_mount mount;
-	const enum grpc_code code = ensure_mounted(call, id, path, wanted, !had_pods, &mount);
+	const enum grpc_code code = ensure_mounted(call, id, path, wanted, &mount);
 
 	if (code && !was_staged && csi_is_volume_id(id) && !csi_client_runs(id))
 		csi_remove_local(id);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 /*
  * writer.c - see node.h. RUN-DIR/ID/writer has the token with which this node has become the
- * writer. A client that is started for a running pod may only resume with it.
+ * writer. While the volume has pods here, a new client may only resume with it.
  */
 #include "base/log.h"
 #include "client/mount/mount.h"
@@ -23,10 +23,11 @@
 
 static bool is_fenced(const struct csi_record *record, const struct csi_access *access)
 {
-	if (!access->one_node || access->read_only || record->read_only)
+	if (record->read_only || csi_config.fencing == CSI_FENCE_OFF)
 		return false;
-	return csi_config.fencing == CSI_FENCE_ALL ||
-	       (csi_config.fencing == CSI_FENCE_NEW && record->fenced);
+	if (record->fenced)
+		return access->one_node || access->read_only;
+	return access->one_node && csi_config.fencing == CSI_FENCE_ALL;
 }
 
 /* Each takeover needs a new token, so that no session of an earlier one becomes current again. */
@@ -74,7 +75,7 @@ static enum grpc_code launch_writer(struct grpc_call *call, const struct launch 
 }
 
 enum grpc_code csi_start_client(struct grpc_call *call, const struct csi_record *record,
-				const struct csi_access *access, bool new_pod, const char *path,
+				const struct csi_access *access, const char *path,
 				const char *options)
 {
 	const struct csi_path source = csi_path("%s:%s", csi_config.servers, record->path);
@@ -89,9 +90,13 @@ enum grpc_code csi_start_client(struct grpc_call *call, const struct csi_record 
 	if (rc >= 0) {
 		const enum grpc_code code = launch_writer(call, &launch, token, true);
 
-		if (code != GRPC_FAILED_PRECONDITION || !new_pod)
+		if (code != GRPC_FAILED_PRECONDITION || csi_has_pods(record->id))
 			return code;
 	}
+	/* Without a claim, it must not serve a later pod that writes. */
+	if (rc == -ENOENT && access->read_only)
+		return csi_mounter_call(call, record->id, source.text, path,
+					csi_path("%s,ro", options).text);
 	/* The token is saved before the servers see it, because the driver may end at any time. */
 	if (rc >= 0 || rc == -ENOENT)
 		rc = make_token(token) ?: csi_write_file(token_path.text, token);

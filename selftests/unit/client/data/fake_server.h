@@ -970,6 +970,12 @@ bool cfs_client_stopping(const struct cfs_client *c)
 	return false;
 }
 
+bool cfs_client_is_deposed(const struct cfs_client *c)
+{
+	(void)c;
+	return false;
+}
+
 int cfs_client_await_session(struct cfs_client *c, uint64_t ino)
 {
 	(void)ino;
