@@ -33,9 +33,9 @@ def walk(path, value):
 walk(sys.argv[1], json.load(sys.stdin))' "$1"
 }
 
-# A drive is listed once its latency has been measured.
-lists_drives() { # SERVER
-	[ "$(server_status "$1" 's.get("health", {}).get("latency", {}).get("drives") != []')" = True ]
+# A drive or a link is listed once its latency has been measured.
+lists_latencies() { # SERVER
+	[ "$(server_status "$1" 'all(s.get("health", {}).get("latency", {}).get(k) != [] for k in ("drives", "links"))')" = True ]
 }
 
 survey() { # FILE
@@ -48,7 +48,7 @@ survey() { # FILE
 	leader=$(servers_leader)
 	cluster_mount a
 	health_write_files 2
-	wait_for 60 lists_drives "$leader" || not_ok "the $1 build lists its drives"
+	wait_for 60 lists_latencies "$leader" || not_ok "the $1 build lists its drives and links"
 	{
 		json_keys server status "127.0.0.1:951$leader"
 		json_keys mount status "$T_DIR/a"
