@@ -472,6 +472,11 @@ static void sim_conn_close(struct cfs_conn *conn)
 	struct sim_conn *c = conn_of(conn), *to = c->peer;
 	struct packet *p;
 
+	/* Giving up an attempt that nobody answers does not wait for its timeout. */
+	if (c->life->alive && c->closing && !c->established && c->err == -ETIMEDOUT && c->end.heap_pos) {
+		sim_unschedule(&c->end);
+		sim_schedule(c->life->sim, &c->end, c->life->sim->now, SIM_CLOSED, c->life);
+	}
 	if (!c->life->alive || c->closing)
 		return;
 	if (to && !to->closing && to->life->alive) {

@@ -38,6 +38,8 @@ else
 	search --start 20178012
 	# Journals and writers take the space that the preview of a drain has left.
 	search --start 20180012
+	# A prober gives up a connection attempt in an outage, and proves the link soon afterwards.
+	search --start 166392854
 	search --basic --start 16 --replay
 	# A journal takes the last free segment. The space is written just after a node's return.
 	for seed in 802039 803286; do regression $seed; done
