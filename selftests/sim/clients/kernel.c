@@ -144,7 +144,11 @@ static uint64_t *attrs_until(const struct cfs_client *c, uint64_t dir)
 
 static void given_attr(struct cfs_client *c, const struct cfs_attr *attr, uint64_t until_ns)
 {
+	const uint64_t hash = cfs_bpf_hash(cfs_attr_ino(attr));
+
 	cfs_lease_raise(attrs_until(c, cfs_attr_governor(attr)), until_ns);
+	/* The cache remembers evicted attributes until then. */
+	cfs_lease_raise(&c->gate->attr_until[hash % CFS_BPF_ATTR_UNTIL], until_ns);
 }
 
 static bool has_attrs(struct cfs_client *c, uint64_t dir)
