@@ -55,7 +55,7 @@ is $? 0 "it outlasts the server that it has asked"
 TIER_SERVER=127.0.0.1:9512
 tier_expect_health "that server's target is down" "target .* is down"
 # Health reports that before the cluster map has it.
-map_has_it() { [ "$(server_status "$(servers_leader)" 'any(t["state"] != "up" for t in s["targets"])')" = True ]; }
+map_has_it() { "$T_BIN/claudefs" target ls --json "$TIER_SERVER" | grep -Eq '"up": ?false'; }
 try "... also in the map" wait_for 60 map_has_it
 fails "pin refuses data that cannot return to it" "while their targets are down" soon pin a/cold
 server_start 1
