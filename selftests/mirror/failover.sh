@@ -58,16 +58,16 @@ swap a b
 swap b a
 swap a-nowsync b
 
-# Passthrough writes bypass the client, so only fsync or close can report their loss.
+# Passthrough writes bypass the client, so the primary cannot stop them without a loss.
 exec {held}>b-cto/v/held
 echo synced >&$held
 sync b-cto/v/held
 echo closed >b-cto/v/closed
-try "site a is promoted while a close-to-open mount has an open file" claudefs mirror promote a/v
-is "$(cat a/v/held a/v/closed)" $'synced\nclosed' "synced and closed files arrived"
-fails "a later write cannot be synced" "Read-only file system|Stale file handle|Input/output error" python3 -c "import os; os.write($held, b'late'); os.fsync($held)"
+fails "a promotion is refused while a close-to-open mount has an open file" "cache=cto" claudefs mirror promote a/v
+echo late >&$held
 exec {held}>&-
-is "$(cat b/v/held)" synced "and does not change the replica"
+try "site a is promoted once that is closed" wait_for 30 claudefs mirror promote a/v
+is "$(cat a/v/held a/v/closed)" $'synced\nlate\nclosed' "all its writes arrived"
 
 claudefs mirror set a/v --interval 1h --bandwidth 64K
 claudefs mirror sync a/v
