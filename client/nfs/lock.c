@@ -83,7 +83,7 @@ static int set(uint64_t ino, struct cfs_nfs_state *state, const struct claudefs_
 	}
 	pthread_rwlock_unlock(&state->lock);
 	if (reclaim && rc == -ENOLCK) {
-		LogWarn(COMPONENT_FSAL, "claudefs: a lock on inode %" PRIu64 " was lost", ino);
+		LogEvent(COMPONENT_FSAL, "claudefs: a lock on inode %" PRIu64 " was lost", ino);
 		return -EAGAIN;
 	}
 	return rc == -EBADF ? -EPERM : rc;

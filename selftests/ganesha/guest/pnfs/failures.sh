@@ -35,8 +35,8 @@ print('locked', flush=True)
 for end in 'ganesha_kill9', 'ganesha_stop', 'an eviction':
     open('go').read()
     os.pwrite(fd, end.encode(), 0)
-    os.ftruncate(fd, len(end))
     os.fsync(fd)
+    os.ftruncate(fd, len(end))
     print('written after', end, flush=True)" >holder.out 2>&1 &
 pid=$!
 cleanup stop_pid $pid
