@@ -2,6 +2,7 @@
 /* calls.c - see calls.h. The requests follow client/fuse/ops. */
 #include "selftests/sim/clients/calls.h"
 
+#include <claudefs/wire_proxy.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 
@@ -75,7 +76,7 @@ static void *deliver_interrupt(void *arg)
 
 void process_signal(struct process *p, bool fatal)
 {
-	if (!p->request || p->dying)
+	if (!p->request || p->dying || p->ignores_signals)
 		return;
 	note("m%u/%u %s in %s", p->mount->id, p->task->id, fatal ? "is killed" : "gets a signal",
 	     p->call);
@@ -586,9 +587,24 @@ int sys_fsync(const struct open_file *file)
 	return end_change(file->process, file->inode->ino, cfs_fs_fsync(op, file->fh));
 }
 
+static struct flock whole_file(const struct process *p, short type)
+{
+	const uint32_t pid = p->proxy_tag ? CFS_PID_PROXY | p->proxy_tag : current->id;
+
+	return (struct flock){ .l_type = type, .l_pid = (pid_t)pid };
+}
+
+int sys_reclaim_lock(const struct open_file *file, short type)
+{
+	const struct flock range = whole_file(file->process, type);
+	struct cfs_op *op = begin(file->process, "reclaim", file->inode->ino);
+
+	return end(file->process, cfs_fs_reclaim_lock(op, file->fh, current->id, &range));
+}
+
 int sys_lock(struct open_file *file, enum lock_call call, short type, bool wait)
 {
-	const struct flock range = { .l_type = type, .l_pid = (pid_t)current->id };
+	const struct flock range = whole_file(file->process, type);
 	const int how = type == F_UNLCK ? LOCK_UN : type == F_RDLCK ? LOCK_SH : LOCK_EX;
 	struct process *p = file->process;
 	struct cfs_op *op = begin(p, type == F_UNLCK ? "unlock" : "lock", file->inode->ino);

@@ -19,6 +19,8 @@ struct process {
 	struct task *task; /* its id is the process id */
 	bool signalled; /* during its latest request */
 	bool dying; /* it got a fatal signal, and only closes its files */
+	bool ignores_signals;
+	uint32_t proxy_tag; /* If not 0, its fcntl locks are proxy locks. */
 
 	/* Its latest request. */
 	struct cfs_op op;
@@ -81,6 +83,8 @@ int sys_fsync(const struct open_file *file);
 int sys_fsync_unlocked(const struct open_file *file);
 /* Locks the whole file. @type is F_RDLCK, F_WRLCK or F_UNLCK. */
 int sys_lock(struct open_file *file, enum lock_call call, short type, bool wait);
+/* As a gateway does for a proxy lock that its predecessor had. */
+int sys_reclaim_lock(const struct open_file *file, short type);
 
 /* Interrupts the request that @p is waiting for, if there is one. */
 void process_signal(struct process *p, bool fatal);

@@ -93,6 +93,7 @@ static void set_link(struct mount *mount, enum link_state link)
 	if (mount->crashed)
 		return;
 	mount->link = link;
+	mount->silent_ns = link == LINK_DOWN ? now() : 0;
 	cfs_sim_net_isolate(mount->machine, link == LINK_DOWN);
 	descriptors_link_changed(mount);
 }
@@ -246,7 +247,8 @@ void faults_leader_changes(uint64_t length_ns)
 {
 	failover_end_ns = cfs_max(failover_end_ns, now() + length_ns);
 	for (unsigned seat = 0; seat < n_seats; seat++)
-		update_exposure(mounts[seat]);
+		for (struct mount *mount = mounts[seat]; mount; mount = mount->predecessor)
+			update_exposure(mount);
 }
 
 static void inject_failover(struct mount *mount)
@@ -340,12 +342,47 @@ static void inject_crash(struct mount *mount)
 		mount->link != LINK_UP || one_in(3) ? CFS_SIM_POWER : CFS_SIM_KILL;
 
 	note("m%u %s", mount->id, how == CFS_SIM_POWER ? "loses power" : "is killed");
+	if (is_gateway(mount))
+		gateway_ends();
 	cfs_sim_node_crash(mount->machine, how);
 	mount->crashed = true;
+	mount->silent_ns = now();
 	for (unsigned i = 0; i < EXPOSURES; i++)
 		mount->exposed_until_ns[i] = NEVER;
 	mount_start(mount->seat);
 	programs_start(mounts[mount->seat]);
+}
+
+/* The faults often last until its NFS clients have reclaimed their locks. */
+static void restart_gateway(void *arg)
+{
+	(void)arg;
+	inject_crash(mounts[GATEWAY_SEAT]);
+	faults_last(between(0, 100 * SECOND));
+}
+
+static void inject_gateway_restart(struct mount *mount)
+{
+	(void)mount;
+	if (one_in(3)) {
+		faults_cut_off(mounts[GATEWAY_SEAT], one_in(2));
+		after(faults_last(between(0, 30 * SECOND)), restart_gateway, NULL);
+	} else {
+		restart_gateway(NULL);
+	}
+}
+
+/* The old pod goes on, and is mostly cut off. */
+static void inject_pod_move(struct mount *mount)
+{
+	const unsigned seat = n_seats - 1;
+
+	(void)mount;
+	if (!one_in(4))
+		start_outage(mounts[seat], between(30 * SECOND, 130 * SECOND));
+	note("m%u is moved", mounts[seat]->id);
+	mount_start(seat);
+	programs_start(mounts[seat]);
 }
 
 static void inject_full_cache(struct mount *mount)
@@ -394,6 +431,8 @@ static const struct fault {
 	{ USE_WRONG_BITS, 2, damage_inject_misreads },
 	{ USE_REFUSED_WRITES, 4, damage_inject_refusals },
 	{ USE_CUT_COMMITS, 3, inject_cut_commit },
+	{ USE_GATEWAY, 4, inject_gateway_restart },
+	{ USE_POD, 4, inject_pod_move },
 };
 
 static void schedule_next(void);

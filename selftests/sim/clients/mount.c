@@ -27,7 +27,7 @@ static void changing(void *client, uint64_t ino, bool begin)
 static void start_data(struct cfs_client *client)
 {
 	const struct cfs_data_params params = {
-		.cachedir = client->name,
+		.cachedir = cfs_sim_node_name(current->mount->machine),
 		.cluster = client->cluster,
 		.large_folios = current->mount->id % 3 == 2,
 		.cache_bytes = 64 * CFS_MIB,
@@ -61,7 +61,9 @@ static bool start_session(struct mount *mount)
 	const struct cfs_client_opts opts = {
 		.servers = server_addresses,
 		.n_servers = n_servers,
-		.name = cfs_sim_node_name(mount->machine),
+		.name = is_gateway(mount) ? "gateway" : cfs_sim_node_name(mount->machine),
+		.no_locklease = is_gateway(mount),
+		.writer_token = is_pod(mount) ? 1 + mount->id : 0,
 		.link = { .transport = CFS_TRANSPORT_TCP },
 		.nowsync = mount->nowsync,
 		.delay_given = one_in(4),
@@ -104,6 +106,7 @@ void mount_start(unsigned seat)
 	CFS_ASSERT(n_mounts < MOUNTS_MAX);
 	mount->id = n_mounts++;
 	mount->seat = seat;
+	mount->predecessor = mounts[seat];
 	mount->nowsync = uses(USE_NOWSYNC) && !one_in(4);
 	snprintf(name, sizeof(name), "m%u", mount->id);
 	CFS_ASSERT(!cfs_sim_node_create(world.sim, name, &mount->machine));

@@ -8,6 +8,7 @@
 
 #define SEATS_MAX 4u
 #define MOUNTS_MAX 32u
+#define GATEWAY_SEAT 0u
 
 enum link_state { LINK_UP, LINK_DOWN, LINK_SENDS_ONLY, LINK_RECEIVES_ONLY };
 
@@ -24,6 +25,7 @@ enum exposure {
 struct mount {
 	unsigned id; /* below MOUNTS_MAX */
 	unsigned seat; /* its place in `mounts`, which a new mount takes after a crash */
+	struct mount *predecessor; /* in that seat */
 	struct cfs_sim_node *machine;
 	struct cfs_clock *clock;
 	struct cfs_client *client;
@@ -34,6 +36,7 @@ struct mount {
 	/* faults.c */
 	enum link_state link;
 	uint64_t outage_begin_ns, outage_end_ns; /* outages in quick succession count as one */
+	uint64_t silent_ns; /* since when nothing passes its link; 0 while something does */
 	bool has_marks; /* When that began, its dirty files were safe from a failover. */
 	uint64_t exposed_until_ns[EXPOSURES];
 	uint64_t unknown_until_ns; /* a new leader may not know which files it has open */
@@ -43,10 +46,21 @@ struct mount {
 
 	uint64_t noisy_until_ns; /* damage.c */
 	uint64_t in_doubt_until_ns; /* doubts.c: bad news until then may bring another fault */
+	unsigned n_served, n_reclaimed; /* job_gateway.c: NFS clients */
 };
 
 extern struct mount *mounts[SEATS_MAX];
 extern unsigned n_seats;
+
+static inline bool is_gateway(const struct mount *mount)
+{
+	return uses(USE_GATEWAY) && mount->seat == GATEWAY_SEAT;
+}
+
+static inline bool is_pod(const struct mount *mount)
+{
+	return uses(USE_POD) && mount->seat == n_seats - 1;
+}
 
 /* Starts a new mount in @seat. */
 void mount_start(unsigned seat);

@@ -5,7 +5,7 @@
 #include "selftests/sim/clients/damage.h"
 #include "selftests/sim/clients/faults.h"
 
-#define PROCESSES_MAX 256u
+#define PROCESSES_MAX 512u
 #define PROGRAMS_MAX 3u /* of one mount */
 
 struct tree tree;
@@ -98,6 +98,10 @@ static void run_searches(struct process *p)
 
 void programs_start(struct mount *mount)
 {
+	if (is_pod(mount)) { /* Once it is fenced, no other job could run. */
+		process_start(mount, job_pod);
+		return;
+	}
 	for (unsigned n = 1 + pick(PROGRAMS_MAX); n; n--)
 		process_start(mount, run_jobs);
 	/* These have their own processes, so that they go on while the other jobs wait. */
@@ -111,6 +115,8 @@ void programs_start(struct mount *mount)
 		process_start(mount, run_growth);
 	if (uses(USE_SMALL_CACHE) && uses(USE_NAMES))
 		process_start(mount, run_searches);
+	if (uses(USE_GATEWAY))
+		start_guarded_locks(mount);
 }
 
 struct process *programs_pick(void)

@@ -41,6 +41,12 @@ job_fn set_up_files, job_file, job_scan, job_strides, job_append, job_temporary,
 job_fn job_atime, check_atimes;
 /* job_attributes.c */
 job_fn set_up_attributes, job_attributes, watch_attributes, check_attributes;
+/* job_gateway.c */
+job_fn set_up_gateway;
+/* Starts the NFS clients of a gateway, or a process that competes with them. */
+void start_guarded_locks(struct mount *mount);
+/* The gateway is about to crash. */
+void gateway_ends(void);
 /* job_growth.c */
 job_fn set_up_growth, job_growth;
 /* job_large_files.c */
@@ -59,6 +65,8 @@ bool watch_continues(const struct process *p, struct watch *watch);
 job_fn set_up_locks, job_transaction;
 /* job_names.c */
 job_fn job_names, job_search, watch_name, check_names;
+/* job_pod.c */
+job_fn set_up_pod, job_pod, check_pod;
 /* job_volumes.c */
 job_fn set_up_dirs, job_snapshot, job_quota, job_fill;
 /* Whether a job has provoked this error, ENOSPC or EDQUOT, since then. */

@@ -88,6 +88,11 @@ const char *const state_names[STATES] = {
 	[SAW_INHERITED_RANGES] = "range leases that outlasted a silence and a failover",
 	[SAW_OUTDATED_MARK] = "marks disproved by another mount's claim",
 	[SAW_READ_IN_GRACE] = "reads in a grace period",
+	[SAW_INHERITED_LOCK] = "locks that a gateway's successor reclaimed",
+	[SAW_REFUSED_RECLAIM] = "reclaims of lost locks",
+	[SAW_REFUSED_WRITER] = "claims beside another writer",
+	[SAW_REPLACED_WRITER] = "replaced writers",
+	[SAW_FENCED_WRITER] = "writes of replaced writers",
 };
 
 void states_export(void)

@@ -62,6 +62,8 @@ static const struct {
 	[USE_SMALL_CACHE] = { "small-cache", 15 },
 	[USE_LOST_RESULTS] = { "lost-results", 20 },
 	[USE_FINALIZE] = { "finalize", 20 },
+	[USE_GATEWAY] = { "gateway", 25 },
+	[USE_POD] = { "pod", 20 },
 };
 
 const char *feature_name(enum feature feature)
@@ -90,6 +92,8 @@ static void choose_features(void)
 		world.features |= feature_bit(USE_FILES);
 	if (uses(USE_LEVEL_3))
 		world.features &= ~feature_bit(USE_FINALIZE);
+	if (uses(USE_LEVEL_3) || uses(USE_FINALIZE))
+		world.features &= ~(feature_bit(USE_GATEWAY) | feature_bit(USE_POD));
 	if (uses(USE_SHARDS))
 		world.features &= ~feature_bit(USE_STORAGE);
 	if (!uses(USE_ONE_COPY) || uses(USE_SHARDS) || uses(USE_STORAGE))
@@ -128,6 +132,8 @@ static void set_up(struct process *p)
 	set_up_large_files(p);
 	set_up_attributes(p);
 	set_up_growth(p);
+	set_up_gateway(p);
+	set_up_pod(p);
 }
 
 static void check_all(struct process *p)
@@ -136,6 +142,7 @@ static void check_all(struct process *p)
 	check_names(p);
 	check_atimes(p);
 	check_attributes(p);
+	check_pod(p);
 	mount_count_states();
 }
 

@@ -76,6 +76,8 @@ enum feature {
 	USE_SMALL_CACHE, /* The directory cache has its least size, and programs overfill it. */
 	USE_LOST_RESULTS, /* A mount that is being evicted loses the results of its mutations. */
 	USE_FINALIZE, /* The cluster starts at format level 4, and is finalized under load. */
+	USE_GATEWAY, /* The first mount also holds proxy locks, and is restarted. */
+	USE_POD, /* The last mount is a single writer, and is moved to another machine. */
 	FEATURES,
 };
 
