@@ -529,7 +529,7 @@ static void schedule_next(void)
 void faults_start(void)
 {
 	if (uses(USE_FINALIZE))
-		after(between(0, 5 * SECOND), cluster_finalize, NULL);
+		after(between(0, one_in(2) ? 5 * SECOND : 300 * SECOND), cluster_finalize, NULL);
 	n_left = 1 + pick(FAULTS_MAX);
 	schedule_next();
 	send_signals(NULL);
