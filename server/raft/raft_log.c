@@ -299,7 +299,9 @@ int cfs_raft_step(struct cfs_raft_log *l, struct raft_event *ev)
 		cfs_raft_send(l, up.messages.batch, up.messages.n);
 	arm_timer(l);
 	commit(l);
-	if (!cfs_raft_dead(l) && !cfs_list_empty(&l->reads_next) && !l->barrier && l->announced && !raft_transferee(&l->raft))
+	/* A successor behind a slow link would never catch up with a stream of barriers. */
+	if (!cfs_list_empty(&l->reads_next) && !l->barrier && !cfs_raft_resign_if_due(l) &&
+	    !cfs_raft_dead(l) && l->announced && !raft_transferee(&l->raft))
 		next_barrier(l);
 	if (!cfs_raft_dead(l))
 		cfs_raft_maybe_checkpoint(l);
@@ -398,7 +400,8 @@ bool cfs_raft_log_read(struct cfs_raft_log *l, struct cfs_raft_read *r)
 	if (cfs_raft_dead(l) || !l->announced) {
 		cfs_list_del(&r->link);
 		r->done(r, -ENOTCONN);
-	} else if (!l->barrier && !l->submitting && !raft_transferee(&l->raft)) {
+	} else if (!l->barrier && !l->submitting && !raft_transferee(&l->raft) &&
+		   !cfs_raft_resign_if_due(l)) {
 		next_barrier(l);
 	}
 	return false;

@@ -12,6 +12,7 @@ if in_gate; then
 	simulate --start 1 --seeds 2
 else
 	simulate --start 1 --seeds 8
+	simulate --start 166392605 --nodes 50 # The leader has the slow port.
 	simulate --start "$T_SEED" --seeds "$(long 60 1000)"
 	simulate --start "$T_SEED" --seeds 2 --replay
 	simulate --start "$T_SEED" --seeds 2 --nodes 50
