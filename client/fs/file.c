@@ -433,6 +433,9 @@ static int open_owned(struct cfs_op *op, struct cfs_mk *mk, const struct cfs_ope
 	return 0;
 }
 
+/* Other mounts that create and remove the name in a loop can win dozens of races in a row. */
+#define CREATE_RACES_MAX 1024u
+
 /*
  * The kernel sends CREATE when it believes that the name is absent, and takes the caller for entitled to the new file. So
  * one that is there already must not be opened here: ESTALE makes the kernel look it up and check permissions. It retries only
@@ -453,7 +456,7 @@ static int create_exists(struct cfs_op *op, struct cfs_mk *mk, const struct cfs_
 
 	if (open->flags & O_EXCL)
 		return EEXIST;
-	for (unsigned tries = 0; rc == EEXIST && tries < 16; tries++) {
+	for (unsigned tries = 0; rc == EEXIST && tries < CREATE_RACES_MAX; tries++) {
 		rc = cfs_op_call_want(op, &r, sizeof(mk->rep));
 		if (rc == ESTALE) /* the directory is gone */
 			return ENOENT;
