@@ -13,7 +13,7 @@
 #define CFS_CROWD_RETURN_US 400u /* of the leader's time, for one returning session */
 #define CFS_CROWD_PINGS_PER_MS 4u /* extra heartbeats of all sessions together */
 #define CFS_CROWD_ELECTION_MS 1500u
-#define CFS_CROWD_DOUBLINGS 2u
+#define CFS_CROWD_DOUBLINGS 1u
 
 /* The time over which the sessions spread their return. It leaves most of a lease for the rest. */
 static inline uint32_t cfs_crowd_spread_ms(uint32_t sessions, uint32_t lease_ms)
@@ -25,7 +25,8 @@ static inline uint32_t cfs_crowd_spread_ms(uint32_t sessions, uint32_t lease_ms)
 /*
  * The pause before another attempt to reach the leader, after @pauses earlier ones. The first lets
  * the election finish. The others double, so that the attempts fall to what the servers can answer.
- * They stop at the spread: a session that sleeps beyond the grace period loses its leases.
+ * They stop at half the spread: a session pauses before each server that it tries, and loses its
+ * leases if it reaches the leader after the grace period.
  */
 static inline uint32_t cfs_crowd_pause_ms(uint32_t spread_ms, unsigned pauses, uint32_t random)
 {

@@ -30,8 +30,8 @@ static void test_many(void **state)
 		assert_in_range(++arrivals[ms / SLOT_MS], 1, 320);
 	}
 	assert_int_equal(cfs_crowd_pause_ms(spread_ms, 1, 1001), 0);
-	assert_int_equal(cfs_crowd_pause_ms(spread_ms, 100, 4000), 4000);
-	assert_int_equal(cfs_crowd_pause_ms(spread_ms, 100, 4001), 0);
+	assert_int_equal(cfs_crowd_pause_ms(spread_ms, 100, 2000), 2000);
+	assert_int_equal(cfs_crowd_pause_ms(spread_ms, 100, 2001), 0);
 	assert_int_equal(cfs_crowd_spread_ms(65536, LEASE_MS), spread_ms);
 	assert_int_equal(SESSIONS * 1000 / cfs_crowd_ping_ms(SESSIONS), 4000);
 }
