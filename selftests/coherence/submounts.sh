@@ -74,8 +74,8 @@ cluster_evict a
 try "an evicted client loses its session" wait_for 30 grep -q 'closed session' "$T_DIR/client-a.log"
 intact "the loss of the session"
 
-mkdir -p "$b/never/seen"
-for new in renamed "never/seen/new name"; do
+mkdir -p "$b/never/seen" "$b"/parent{1..6}
+for new in renamed "never/seen/new name" parent{1..6}/moved; do
 	(cd / && mv "$b/${top#"$a/"}" "$b/$new")
 	fails "after a remote rename to '$new' the old path is gone" "No such file" stat "$top"
 	top=$a/$new

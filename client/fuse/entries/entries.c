@@ -106,6 +106,11 @@ static bool invalidate(struct cfs_client *c, const struct cfs_stale_entry *e)
 	return !cfs_dcache_kernel_keeps(c->dcache, until_ns);
 }
 
+static uint64_t dir_entries_end_ns(void)
+{
+	return cfs_boot_ns() + (DIR_TIMEOUT_MS + ROUNDING_MS) * CFS_NSEC_PER_MSEC;
+}
+
 /* NOLINTNEXTLINE(readability-non-const-parameter): the check does not know atomic builtins */
 void cfs_entries_invalidate(struct cfs_client *c, struct cfs_list *stale, uint64_t *progress)
 {
@@ -115,10 +120,12 @@ void cfs_entries_invalidate(struct cfs_client *c, struct cfs_list *stale, uint64
 	cfs_list_for_each_safe(pos, tmp, stale) {
 		struct cfs_stale_entry *e = cfs_list_entry(pos, struct cfs_stale_entry, link);
 
+		/* Here no expiry has waited for the lookup that moves it away from this name. */
+		if (e->is_dir && e->action == CFS_ENTRY_DROP && !can_expire(c))
+			sleep_until(c, dir_entries_end_ns());
 		if (!__atomic_load_n(&c->stopping, __ATOMIC_ACQUIRE) &&
 		    cfs_dcache_kernel_keeps(c->dcache, e->until_ns) && !invalidate(c, e))
-			until_ns =
-				cfs_boot_ns() + (DIR_TIMEOUT_MS + ROUNDING_MS) * CFS_NSEC_PER_MSEC;
+			until_ns = dir_entries_end_ns();
 		free(e);
 		__atomic_add_fetch(progress, 1, __ATOMIC_RELAXED);
 	}
