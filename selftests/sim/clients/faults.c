@@ -262,6 +262,14 @@ static void inject_failover(struct mount *mount)
 	cluster_disturb(faults_last(length_ns));
 }
 
+/* A switch that restarts cuts off clients and the leader together. */
+static void inject_switch_restart(struct mount *mount)
+{
+	if (uses(USE_OUTAGES))
+		start_outage(mount, between(12 * SECOND, 45 * SECOND));
+	inject_failover(mount);
+}
+
 bool faults_depose_leader(void)
 {
 	const uint64_t length_ns = between(10 * MS, 12 * SECOND);
@@ -420,6 +428,7 @@ static const struct fault {
 	{ USE_OUTAGES, 6, inject_outage },
 	{ USE_LOST_REPLIES, 3, inject_lost_replies },
 	{ USE_FAILOVERS, 3, inject_failover },
+	{ USE_FAILOVERS, 4, inject_switch_restart },
 	{ USE_CRASHES, 1, inject_crash },
 	{ USE_FULL_CACHE, 2, inject_full_cache },
 	{ USE_SIGNALS, 1, inject_signals },
