@@ -36,6 +36,6 @@ is "$(printf '%s\n' docs/*/*.md | grep -vxFf <(grep -oP '\(\K[a-z0-9/-]+\.md' do
 is "$(cd selftests && printf '%s\n' */ | tr -d / | grep -vxE 'bench|build|fuzz|golden|lib|sim|system|unit|vm' |
 	grep -vxFf <(grep -ohP '\(\.\./\.\./selftests/\K[a-z0-9-]+(?=\))' ../docs/{guide,reference}/*.md))" "" \
 	"the manual links to each feature's tests"
-words=$(LC_ALL=C.UTF-8 wc -w <docs/reference/benchmarks.md)
-try "the benchmarks have fewer than 2,500 words: $words" test "$words" -lt 2500
+n_words=$(LC_ALL=C.UTF-8 wc -w <docs/reference/benchmarks.md)
+try "the benchmarks have fewer than 2,500 words: $n_words" test "$n_words" -lt 2500
 done_testing

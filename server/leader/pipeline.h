@@ -22,10 +22,10 @@
 struct route {
 	serve_fn *serve; /* takes the message, so that there are no stages */
 	uint32_t stages;
+	uint32_t reply_bytes;
 	stage_fn *begin; /* the work of STAGE_NEW */
 	effect_fn *applied; /* before the reply */
 	grant_fn *grant; /* for a successful reply with at least reply_bytes */
-	uint32_t reply_bytes;
 	effect_fn *finished; /* after the request's release */
 };
 

@@ -207,14 +207,15 @@ int cfs_replica_make_shard(struct cfs_replica *r)
 static void on_send(void *arg, struct cfs_raft_out *out)
 {
 	struct cfs_replica *r = arg;
+	void *payload = out->payload;
 	const char *addr =
 		r->hooks->route ? r->hooks->route(r->arg, out->to, out->addr) : out->addr;
 
 	if (addr)
-		cfs_peer_post(r->host->peers, addr, CFS_OP_RAFT, out->body, out->body_len,
-			      out->payload, out->payload_len);
+		cfs_peer_post(r->host->peers, addr, CFS_OP_RAFT, out->body, out->body_len, payload,
+			      out->payload_len);
 	else
-		free(out->payload);
+		free(payload);
 }
 
 static void on_failed(void *arg, int err, const char *why)

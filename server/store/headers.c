@@ -133,7 +133,8 @@ bool cfs_headers_trim(struct cfs_store *st)
 		*way_of(cache, &e->oid) = NULL;
 		free(e);
 	}
-	cfs_headers_free(st);
+	free(cache);
+	st->headers = NULL;
 	return false;
 }
 

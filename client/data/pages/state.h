@@ -31,6 +31,7 @@ struct cfs_drop_window {
 	uint32_t writes; /* since they were posted */
 };
 
+/* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): the fields are grouped by their use */
 struct cfs_data_pages {
 	enum cfs_pages_state state;
 	bool inherited; /* the kernel may have some under a lease of the previous daemon */

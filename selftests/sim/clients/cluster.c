@@ -19,12 +19,12 @@ unsigned n_servers;
 static struct cfs_raft_member members[SERVERS_MAX];
 
 static struct server {
-	unsigned index;
 	char name[24]; /* also its state directory */
 	struct cfs_sim_node *machine;
 	struct cfs_sim_disk *disk;
 	struct cfs_node_target target;
 	struct cfs_node *node;
+	unsigned index;
 	bool serving;
 	bool disturbed; /* a storage node, by a fault that has not ended */
 	struct mount *parted_from; /* by that fault; or NULL */

@@ -363,12 +363,13 @@ bool file_copy(const struct handle *from, unsigned from_first, const struct hand
 {
 	const bool was_dirty = cfs_data_unsaved(from->open.fh->i->data);
 	struct observation seen = { .begin_ns = now() };
-	struct change *changes[CELLS_MAX];
+	struct change *changes[CELLS_MAX] = { NULL };
 	unsigned n_copied;
 	uint64_t size = 0;
 	bool declined;
 	int err;
 
+	CFS_ASSERT(n);
 	trace("copies %s[%u+%u] to %s[%u]", from->file->name, from_first, n, to->file->name,
 	      to_first);
 	for (unsigned i = 0; i < n; i++) {

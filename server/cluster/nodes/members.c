@@ -143,8 +143,8 @@ int cfs_members_init(struct cfs_cluster_node *n, char *errbuf, size_t errlen)
 	ms->n = n;
 	ms->count = 1;
 	ms->m[0].id = (uint64_t)n->root->journal_target.id + 1;
-	strcpy(ms->m[0].addr, n->host->advertise);
-	strcpy(ms->m[0].said, n->host->advertise);
+	snprintf(ms->m[0].addr, sizeof(ms->m[0].addr), "%s", n->host->advertise);
+	snprintf(ms->m[0].said, sizeof(ms->m[0].said), "%s", n->host->advertise);
 	for (unsigned i = 0; i < n->host->p.n_members; i++) {
 		if (n->host->p.members[i].id == ms->m[0].id)
 			listed |= !strcmp(n->host->p.members[i].address, n->host->advertise);
@@ -335,9 +335,10 @@ static void tell(const struct node_members *ms, const struct member *to,
 		if (to->role || !ms->list || !ms->m[i].role)
 			continue;
 		members[msg.n_members].id = cfs_cpu_to_le64(ms->m[i].id);
-		strcpy(members[msg.n_members++].addr, ms->m[i].addr);
+		snprintf(members[msg.n_members++].addr, sizeof(members[0].addr), "%s",
+			 ms->m[i].addr);
 	}
-	strcpy(msg.addr, self->said);
+	snprintf(msg.addr, sizeof(msg.addr), "%s", self->said);
 	cfs_builder_init(&b, body, sizeof(body));
 	msg.n = cfs_cpu_to_le32(n_targets);
 	cfs_put_struct(&b, &msg);
