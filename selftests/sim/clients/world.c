@@ -87,7 +87,8 @@ static void choose_features(void)
 	if (one_in(3))
 		world.features =
 			(world.features & ~CHANGING_JOBS) | feature_bit(pick(USE_SNAPSHOTS));
-	if (uses(USE_FINALIZE)) /* Level 5 changes what these cost together. */
+	/* What these cost together depends on the format level. */
+	if (uses(USE_FINALIZE) || (uses(USE_LEVEL_3) && world.seed % 2))
 		world.features |= feature_bit(USE_FILES) | feature_bit(USE_OUTAGES) |
 				  feature_bit(USE_FAILOVERS);
 	world.features = (world.features & ~world.options.without) | world.options.with;
