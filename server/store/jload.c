@@ -20,6 +20,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "base/manager.h"
 
 #define LOST_MAX (1u << 26) /* entries of one gap: more than any zone holds */
 
@@ -212,6 +213,7 @@ static void walk_segment(struct walk *w, uint32_t seg)
 {
 	struct cfs_store *st = w->j->st;
 
+	cfs_manager_extend_timeout();
 	cfs_scan_segment(&w->sc, st, seg);
 	/*
 	 * A cut may have left part of a block, and a whole record in it. It counts now: the next start would find it, for the zone
@@ -511,10 +513,11 @@ static int settle(struct walk *w)
 {
 	struct cfs_journal *j = w->j;
 	struct cfs_store *st = j->st;
+	const bool rewrites = (!st->was_clean || st->journal_failed) && !st->zoned;
 	int rc = 0;
 
 	/* zones: all that can be read has been flushed before */
-	for (uint64_t i = 0; i < j->n_marks && !rc && !st->was_clean && !st->zoned; i++) {
+	for (uint64_t i = 0; i < j->n_marks && !rc && rewrites; i++) {
 		const struct cfs_jmark *m = &j->marks[i];
 		const struct cfs_disk_rec *rec;
 
@@ -526,7 +529,7 @@ static int settle(struct walk *w)
 						    cfs_le32_to_cpu(rec->blocks) * BLK) :
 			   -EIO;
 	}
-	if (!rc && !st->was_clean && !st->zoned)
+	if (!rc && rewrites)
 		rc = cfs_seg_hdr_write_sync(st, j->segs[w->end_seg].seg, CFS_SEG_JOURNAL);
 	if (rc && st->dev->ops->flush_sync) /* for blocks that can only be read */
 		rc = st->dev->ops->flush_sync(st->dev);
@@ -604,8 +607,8 @@ int cfs_journal_recover(struct cfs_journal *j, char *errbuf, size_t errlen)
 	j->dropped_corrupt_end = w.bit_error;
 	rc = settle(&w);
 	/* An unknown segment may be an empty successor, whose header would cut off what is appended
-	 * here. */
-	j->head = w.beside_unknown ? st->seg_blocks : w.end_block;
+	 * here. What a failed journal left behind its end has this epoch, and would count again. */
+	j->head = w.beside_unknown || st->journal_failed ? st->seg_blocks : w.end_block;
 	if (!rc && st->zoned)
 		rc = continue_zone(j);
 	if (rc) {
@@ -649,8 +652,10 @@ static int load_record(struct cfs_journal *j, struct cfs_scan *sc, uint32_t *seg
 
 	if (!m)
 		return -EUCLEAN;
-	if (m->seg != *seg)
+	if (m->seg != *seg) {
+		cfs_manager_extend_timeout();
 		cfs_scan_segment(sc, j->st, m->seg);
+	}
 	*seg = m->seg;
 	rec = read_marked(j->st, sc, m);
 	if (!rec)

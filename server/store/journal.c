@@ -267,6 +267,7 @@ void cfs_journal_close(struct cfs_journal *j)
 		return;
 	j->closing = true;
 	write_mark(j);
+	j->st->journal_failed |= j->failed || j->broken;
 	j->st->n_journals--;
 	cfs_list_del(&j->node);
 	journal_free(j);

@@ -465,6 +465,7 @@ struct cfs_store {
 	void (*progress)(void *arg, enum cfs_open_phase phase, uint32_t percent);
 	bool started;		/* cfs_store_start() has been called: the clock may be used */
 	bool was_clean;		/* closed in order the last time */
+	bool journal_failed;	/* one was closed after a failure, in this epoch */
 	bool settled;		/* what recovery found has been flushed: the cleaner may run */
 
 	struct cfs_cut *cut;

@@ -660,6 +660,50 @@ static void test_errors(void **state)
 	world_end(&w);
 }
 
+/* The same holds if a journal fails, and is opened again while its store keeps running. */
+static void test_no_ghosts_after_failure(void **state)
+{
+	static const uint8_t zeros[4096] __attribute__((aligned(4096)));
+	struct loaded *l;
+	struct cfs_journal *j;
+	struct app *x[6];
+	struct world w;
+	uint64_t hole;
+
+	(void)state;
+	world_format(&w, 32 * MB, MB, 0);
+	world_open(&w);
+	if (w.st->zoned) { /* a zone cannot have a hole */
+		world_end(&w);
+		return;
+	}
+	l = malloc(sizeof(*l));
+	j = jopen(&w, 3);
+	assert_int_equal(append(&w, j, 1, 5, 1), 0);
+	hole = cfs_seg_off(w.st, j->segs[0].seg, j->head);
+	for (uint32_t i = 0; i < 6; i++) {
+		x[i] = app_new(6 + i, 1, 1);
+		cfs_journal_append(j, &x[i]->a);
+	}
+	world_idle(&w, 100);
+	for (uint32_t i = 0; i < 6; i++)
+		app_free(x[i]);
+	/* The first of the six writes has failed, and so has the move to another segment. */
+	assert_int_equal(w.st->dev->ops->write_sync(w.st->dev, hole, zeros, sizeof(zeros)), 0);
+	j->failed = true;
+	cfs_journal_close(j);
+	j = jopen(&w, 3);
+	assert_int_equal(j->last_index, 5);
+	assert_int_equal(append(&w, j, 6, 1, 2), 0);
+	j = restart(&w, j, false);
+	load(j, l);
+	assert_int_equal(l->last, 6);
+	assert_int_equal(l->terms[5], 2);
+	cfs_journal_close(j);
+	world_end(&w);
+	free(l);
+}
+
 /* many under way when one of the first fails: all arrive, in order, and once; the copies that had arrived do not count */
 static void test_move(void **state)
 {
@@ -717,6 +761,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(test_last_record),
 		cmocka_unit_test(test_no_ghosts), cmocka_unit_test(test_errors),
 		cmocka_unit_test(test_move),
+		cmocka_unit_test(test_no_ghosts_after_failure),
 	};
 	int failed = 0;
 
