@@ -198,6 +198,12 @@ bool cfs_coordinator_cannot_form(const struct cfs_coordinator *c, uint32_t shard
 	return false;
 }
 
+/* A member that recovers in its first restarts keeps its journal. */
+static bool failure_lasts(const struct cfs_coordinator *c, const struct member_seen *seen)
+{
+	return coordinator_now(c) > cfs_max(seen->last_ns, c->since_ns) + SHARD_PATIENCE_NS;
+}
+
 static void review_member(struct cfs_coordinator *c, uint32_t shard, uint64_t index)
 {
 	const enum member_condition condition = cfs_coordinator_condition(c, shard, index);
@@ -206,7 +212,7 @@ static void review_member(struct cfs_coordinator *c, uint32_t shard, uint64_t in
 	const struct cfs_target *t = target_of(c, m);
 	struct shard_seen *s = &c->seen[shard];
 	const bool failed =
-		condition == MEMBER_FAILED &&
+		condition == MEMBER_FAILED && failure_lasts(c, &s->members[index]) &&
 		(!s->replaced_ns || coordinator_now(c) > s->replaced_ns + REPLACE_FAILED_EVERY_NS);
 
 	if (m->state != CFS_MEMBER_STAYS ||

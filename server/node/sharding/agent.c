@@ -2,6 +2,7 @@
 /* agent.c - see agent.h. */
 #include "server/node/sharding/agent.h"
 
+#include "base/backoff.h"
 #include "server/cluster/shards/coordinator.h"
 #include "server/member/seed_file.h"
 #include "server/node/sharding/eraser.h"
@@ -12,6 +13,8 @@
 
 #define TICK_NS (250 * CFS_NSEC_PER_MSEC)
 #define IDLE_NS (900 * CFS_NSEC_PER_MSEC) /* between the reports of a node without members */
+#define RESTART_MIN_NS CFS_NSEC_PER_SEC
+#define RESTART_MAX_NS (30 * CFS_NSEC_PER_SEC)
 #define CALLS_MAX 4u /* to different servers, so that a silent former leader delays nothing */
 
 struct report_call {
@@ -34,6 +37,9 @@ struct cfs_shard_agent {
 		struct cfs_shard_member member;
 		bool stopping;
 		int err; /* of the last start */
+		uint64_t failed_ns; /* when the runner's failure was noticed; 0: it has not failed */
+		uint64_t serving_ns; /* since when the runner serves; 0: not yet */
+		uint64_t pause_ns; /* between the member's last failure and its restart */
 	} slots[CFS_SHARDS_MAX];
 	struct cfs_shard_seed seeds[CFS_SHARDS_MAX]; /* their slots are empty */
 	uint64_t spent[CFS_SHARDS_MAX]; /* the members of seeds that were adopted or rejected */
@@ -80,14 +86,31 @@ static const struct cfs_shard_member *find_own(const struct cfs_host *host,
 	return NULL;
 }
 
+/* The pause doubles with each failure, until the member has served for the longest pause. */
+static bool restart_is_due(const struct cfs_shard_agent *a, struct slot *slot)
+{
+	if (!slot->serving_ns && cfs_runner_serves(slot->runner))
+		slot->serving_ns = now(a);
+	if (!cfs_runner_has_ended(slot->runner))
+		return false;
+	if (!slot->failed_ns) {
+		slot->failed_ns = now(a);
+		if (slot->serving_ns && now(a) > slot->serving_ns + RESTART_MAX_NS)
+			slot->pause_ns = 0;
+		slot->pause_ns = cfs_backoff_next(slot->pause_ns, RESTART_MIN_NS, RESTART_MAX_NS);
+	}
+	return now(a) >= slot->failed_ns + slot->pause_ns;
+}
+
 static void follow_entry(struct cfs_shard_agent *a, const struct disks *disks, uint32_t shard)
 {
 	struct cfs_host *host = a->node->host;
 	struct slot *slot = &a->slots[shard];
 	unsigned index = 0;
 	const struct cfs_shard_member *own = find_own(host, disks, shard, &index);
+	const bool stays = own && own->id == slot->member.id && !slot->stopping;
 
-	if (slot->runner && !slot->stopping && own && own->id == slot->member.id) {
+	if (slot->runner && stays && !restart_is_due(a, slot)) {
 		cfs_runner_set_view(slot->runner, cfs_directory_view(host->directory));
 		return;
 	}
@@ -96,12 +119,13 @@ static void follow_entry(struct cfs_shard_agent *a, const struct disks *disks, u
 		cfs_runner_stop(slot->runner);
 		if (!cfs_runner_has_ended(slot->runner))
 			return;
-		cfs_info("shard %" PRIu32 " no longer runs here", shard);
+		cfs_info("shard %" PRIu32 " %s", shard,
+			 stays ? "restarts after its failure" : "no longer runs here");
 		cfs_runner_free(slot->runner);
 		a->inventory.stale = true;
 		cfs_inventory_update(&a->inventory);
 	}
-	*slot = (struct slot){ 0 };
+	*slot = (struct slot){ .pause_ns = stays ? slot->pause_ns : 0 };
 	/* A member deletes all other checkpoints of its shard on its target. */
 	if (!own || cfs_eraser_works_on(a->eraser, shard) ||
 	    cfs_inventory_has_unknown(&a->inventory, index, shard))

@@ -2,7 +2,7 @@
 /*
  * agent.h - runs the members that the shard table assigns to this node, and reports on them. It
  * starts one only by a view from the confirmed leader of shard 0, after that leader has accepted the
- * node's disks. Main reactor only.
+ * node's disks. It restarts a failed member, with backoff. Main reactor only.
  */
 #ifndef CFS_SERVER_SHARDING_AGENT_H
 #define CFS_SERVER_SHARDING_AGENT_H
