@@ -144,6 +144,7 @@ enum cfs_opcode {
 	CFS_OP_OBJ_PULL = 101,
 	CFS_OP_OBJ_HEAT = 102,	/* wire_s3.h */
 	CFS_OP_OBJ_LOCATE = 103,	/* wire_local.h */
+	CFS_OP_OBJ_DIGEST = 104,	/* user/placement/digest.h */
 	/* between nodes */
 	CFS_OP_RAFT = 112,	/* body: one encoded raft message */
 	CFS_OP_TARGETS = 113,	/* body: struct cfs_targets_msg */

@@ -57,6 +57,7 @@ _Static_assert(sizeof(struct cfs_shard_route) == 400, "cfs_shard_route");
 #define CFS_OP_SHARD_STATES 126
 #define CFS_OP_SHARD_STAGED 127 /* body: cfs_oid; reply: the staged object, or ENOENT */
 #define CFS_OP_SHARD_LOCATE 128 /* server/s3/locate.h */
+#define CFS_OP_SHARD_SCREEN 135 /* server/recovery/screen.h */
 
 /* Further values of cfs_member_req.action. `member` is the shard plus one, except for the first two. */
 enum cfs_shard_action {

@@ -65,6 +65,11 @@ static uint64_t reserve(const struct cfs_task *task, uint64_t now_ns)
 	return cfs_max(node_ns, drive_ns);
 }
 
+uint64_t cfs_tasks_charge(struct cfs_tasks *tasks, uint64_t now_ns, uint64_t cost)
+{
+	return reserve(&(struct cfs_task){ .tasks = tasks, .cost = cost }, now_ns) - now_ns;
+}
+
 static void due(struct cfs_timer *timer)
 {
 	struct cfs_task *task = cfs_container_of(timer, struct cfs_task, timer);

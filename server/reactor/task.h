@@ -36,6 +36,8 @@ struct cfs_drive_budget {
 /* At any time. 0 selects a default; any other @node_rate also limits the sum of the drives. */
 void cfs_tasks_set_rates(struct cfs_tasks *tasks, uint64_t node_rate, uint64_t drive_rate);
 void cfs_tasks_note_client(struct cfs_tasks *tasks, uint64_t now_ns);
+/* For work that is done already. Returns how long the next should wait. */
+uint64_t cfs_tasks_charge(struct cfs_tasks *tasks, uint64_t now_ns, uint64_t cost);
 /* How long a task that became due now would wait. */
 uint64_t cfs_tasks_backlog_ns(struct cfs_tasks *tasks, uint64_t now_ns);
 /* The same for a task of the drive. */

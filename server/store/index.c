@@ -20,6 +20,8 @@
 #define LOAD_MAX 82u /* percent */
 #define LOAD_NEW 70u
 #define LOAD_MIN 60u
+#define DIGEST_BATCH 256u
+#define DIGEST_STEP_BATCHES 32u
 #define MALLOC_COST 16u /* bytes malloc adds to a block */
 
 struct entry {
@@ -36,6 +38,8 @@ struct sub {
 
 struct cfs_index {
 	uint64_t count, bytes, digest;
+	struct cfs_digests *digests; /* NULL: none is kept */
+	uint64_t digested; /* they have the entries whose hash is below this */
 	unsigned block_bits, sector_bits;
 	struct sub subs[SUBS];
 };
@@ -107,6 +111,7 @@ void cfs_index_destroy(struct cfs_index *ix)
 		return;
 	for (uint32_t i = 0; i < SUBS; i++)
 		free(ix->subs[i].e);
+	cfs_digests_free(ix->digests);
 	free(ix);
 }
 
@@ -176,6 +181,12 @@ bool cfs_index_get(const struct cfs_index *ix, const struct cfs_oid *oid, struct
 	return found;
 }
 
+static void note_change(struct cfs_index *ix, const struct entry *e, uint64_t h, bool present)
+{
+	if (h < ix->digested)
+		cfs_digests_change(ix->digests, &e->oid, loc_unpack(ix, e->loc).len, present);
+}
+
 int cfs_index_put(struct cfs_index *ix, const struct cfs_oid *oid, const struct cfs_loc *loc)
 {
 	uint64_t h = hash_of(oid);
@@ -186,7 +197,9 @@ int cfs_index_put(struct cfs_index *ix, const struct cfs_oid *oid, const struct 
 
 	i = find(s, oid, h, &found);
 	if (found) {
+		note_change(ix, &s->e[i], h, false);
 		s->e[i].loc = loc_pack(ix, loc);
+		note_change(ix, &s->e[i], h, true);
 		return 0;
 	}
 	if ((uint64_t)(s->n + 1) * 100 > (uint64_t)s->cap * LOAD_MAX)
@@ -203,6 +216,7 @@ retry:
 	s->n++;
 	ix->count++;
 	ix->digest += digest_of(oid, h);
+	note_change(ix, &s->e[i], h, true);
 	return 0;
 bigger:
 	rc = resize(ix, s, grow);
@@ -222,6 +236,7 @@ bool cfs_index_del(struct cfs_index *ix, const struct cfs_oid *oid)
 	i = find(s, oid, h, &found);
 	if (!found)
 		return false;
+	note_change(ix, &s->e[i], h, false);
 	for (j = i + 1; j < slots_of(s->cap) && s->e[j].loc; j++)
 		if (home_of(hash_of(&s->e[j].oid), s->cap) == j)
 			break;
@@ -272,6 +287,34 @@ out:
 	if (n)
 		*cursor = hash_of(&oids[n - 1]) + 1;
 	return (int)n;
+}
+
+int cfs_index_build_digests(struct cfs_index *ix, const struct cfs_map *map)
+{
+	if (!ix->digests || !cfs_digests_fit(ix->digests, map)) {
+		cfs_digests_free(ix->digests);
+		ix->digests = cfs_digests_new(map);
+		ix->digested = 0;
+	}
+	if (!ix->digests)
+		return -ENOMEM;
+	for (unsigned i = 0; i < DIGEST_STEP_BATCHES && ix->digested != UINT64_MAX; i++) {
+		struct cfs_oid oids[DIGEST_BATCH];
+		uint32_t lens[DIGEST_BATCH];
+		const int count = cfs_index_list(ix, &ix->digested, oids, lens, DIGEST_BATCH);
+
+		for (int k = 0; k < count; k++)
+			cfs_digests_change(ix->digests, &oids[k], lens[k], true);
+		if (!count)
+			ix->digested = UINT64_MAX;
+	}
+	return ix->digested == UINT64_MAX ? 0 : -EAGAIN;
+}
+
+const struct cfs_digests *cfs_index_digests(const struct cfs_index *ix)
+{
+	CFS_ASSERT(ix->digested == UINT64_MAX);
+	return ix->digests;
 }
 
 uint64_t cfs_index_count(const struct cfs_index *ix)

@@ -8,6 +8,7 @@
 
 #include <claudefs/types.h>
 #include "base/base.h"
+#include "placement/digest.h"
 
 struct cfs_loc {
 	uint32_t seg;		/* < 2^(41 - block_bits - sector_bits), 2^24 at most */
@@ -35,6 +36,10 @@ int cfs_index_list(const struct cfs_index *ix, uint64_t *cursor, struct cfs_oid 
 uint64_t cfs_index_count(const struct cfs_index *ix);
 /* of the set of oids, without those of checkpoints; O(1) */
 uint64_t cfs_index_digest(const struct cfs_index *ix);
+/* Builds the digests of @map's groups. Return: 0; -EAGAIN after a step, if more are needed; -ENOMEM. */
+int cfs_index_build_digests(struct cfs_index *ix, const struct cfs_map *map);
+/* Once they are built. They follow each change. */
+const struct cfs_digests *cfs_index_digests(const struct cfs_index *ix);
 /* of memory, allocator's overhead included */
 uint64_t cfs_index_bytes(const struct cfs_index *ix);
 

@@ -287,6 +287,17 @@ uint64_t cfs_store_digest(const struct cfs_store *st)
 	return cfs_index_digest(st->index);
 }
 
+int cfs_store_build_digests(struct cfs_store *st, const struct cfs_map *map)
+{
+	return cfs_index_build_digests(st->index, map);
+}
+
+int cfs_store_group_digest(const struct cfs_store *st, uint32_t pg, uint32_t slot,
+			   struct cfs_digest *ret)
+{
+	return cfs_digests_get(cfs_index_digests(st->index), pg, slot, ret);
+}
+
 bool cfs_store_was_altered(const struct cfs_store *st)
 {
 	return st->altered;

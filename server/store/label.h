@@ -52,6 +52,13 @@ bool cfs_store_write_label(struct cfs_store *st);
 
 /* Of the ids of all file objects. */
 uint64_t cfs_store_digest(const struct cfs_store *st);
+struct cfs_digest;
+struct cfs_map;
+/* As cfs_index_build_digests(). */
+int cfs_store_build_digests(struct cfs_store *st, const struct cfs_map *map);
+/* As cfs_digests_get(), once they are built. */
+int cfs_store_group_digest(const struct cfs_store *st, uint32_t pg, uint32_t slot,
+			   struct cfs_digest *ret);
 /* Whether opening found other objects than the clean close before it had left. */
 bool cfs_store_was_altered(const struct cfs_store *st);
 

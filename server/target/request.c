@@ -235,6 +235,8 @@ static uint32_t inspect(struct cfs_request *r)
 		return ENODEV;
 	if (!is_settled(r))
 		return EAGAIN;
+	if (r->type == CFS_REQUEST_DIGEST)
+		return cfs_digest_execute(r);
 	if (r->type == CFS_REQUEST_LIST &&
 	    (r->batch.filter != CFS_LIST_ALL || r->batch.only_readable))
 		return cfs_list_filtered(r);
@@ -323,6 +325,7 @@ static void execute(struct cfs_mail *mail)
 		break;
 	case CFS_REQUEST_LIST:
 	case CFS_REQUEST_PROBE:
+	case CFS_REQUEST_DIGEST:
 		cfs_request_finish(r, inspect(r));
 		break;
 	case CFS_REQUEST_LOCATE:

@@ -11,6 +11,7 @@
 
 #include "dev/nvme.h"
 #include "base/list.h"
+#include "placement/digest.h"
 #include "server/target/service.h"
 
 struct cfs_local_target;
@@ -49,6 +50,7 @@ enum cfs_request_type {
 	CFS_REQUEST_DELETE, /* `batch`: oids, count */
 	CFS_REQUEST_LIST, /* `batch`: oids, lens and cursor are filled in; count is the most, then the result */
 	CFS_REQUEST_PROBE, /* `batch`: oids, count; states is filled in */
+	CFS_REQUEST_DIGEST, /* `digest` */
 	CFS_REQUEST_LOCATE, /* `locate` */
 	CFS_REQUEST_PULL, /* `write`: oid, len */
 	CFS_REQUEST_STAGED, /* `staged`; needs no target */
@@ -79,6 +81,10 @@ struct cfs_request {
 			struct cfs_store_place place;
 			struct cfs_nvme_access nvme;
 		} locate;
+		struct {
+			uint32_t pg, slot;
+			struct cfs_digest *result; /* the caller's */
+		} digest;
 		struct cfs_access_query access;
 		struct cfs_recall_query recall;
 	};

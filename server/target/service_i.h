@@ -9,6 +9,7 @@
  *   relabel.c    keeping its label current, and noticing failed writes
  *   progress.c   noticing requests that hang
  *   damage.c     a store's corrupt replicas; reread.c reads them again
+ *   digest.c     the digests of a store's groups, and OBJ_DIGEST
  *   request.c    operations on a store, from any reactor
  *   serve.c      OBJ_* messages; serve_read.c OBJ_READ
  *   data_conn.c  connections on data reactors
@@ -90,7 +91,7 @@ struct cfs_local_target {
 	struct cfs_list changes; /* cfs_request.change_link: writes and deletions in flight */
 	struct cfs_damage damage;
 	unsigned n_reads; /* in flight, or not yet released */
-	struct cfs_timer publish, closing;
+	struct cfs_timer publish, closing, digests;
 	struct cfs_relabel label;
 	struct {
 		unsigned late_ticks, stalled_ticks;
@@ -234,6 +235,12 @@ void cfs_request_finish(struct cfs_request *r, uint32_t status);
 
 /* list_filter.c: at home. Returns the status of a CFS_REQUEST_LIST with a filter. */
 uint32_t cfs_list_filtered(struct cfs_request *r);
+
+/* digest.c: at home */
+/* Four times a second. */
+void cfs_digests_follow(struct cfs_local_target *t);
+/* Returns the status of a CFS_REQUEST_DIGEST. */
+uint32_t cfs_digest_execute(struct cfs_request *r);
 
 /* pull.c */
 void cfs_pull_execute(struct cfs_request *request);

@@ -150,6 +150,7 @@ void cfs_target_stop(struct cfs_local_target *t)
 void cfs_target_close(struct cfs_local_target *t)
 {
 	cfs_timer_cancel(t->home->clock, &t->publish);
+	cfs_timer_cancel(t->home->clock, &t->digests);
 	cfs_relabel_stop(t);
 	/* A clean close blocks, and the reactor of a detached target still serves others. */
 	cfs_store_close(t->store, t->stopped && !t->detached);

@@ -36,6 +36,7 @@ static const char *const names[] = {
 	[CFS_OP_EVENTS_ADD] = "events_add", [CFS_OP_EVENTS_LIST] = "events_list",
 	[CFS_OP_SHARD_ROUTE] = "shard_route", [CFS_OP_SHARD_REPORT] = "shard_report", [CFS_OP_SHARD_OBJECTS] = "shard_objects",
 	[CFS_OP_SHARD_STATES] = "shard_states", [CFS_OP_SHARD_STAGED] = "shard_staged",
+	[CFS_OP_SHARD_SCREEN] = "shard_screen", [CFS_OP_OBJ_DIGEST] = "obj_digest",
 };
 
 const char *cfs_op_name(uint32_t op, char buf[16])

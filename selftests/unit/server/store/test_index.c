@@ -128,12 +128,57 @@ static void test_list(void **state)
 	free(seen);
 }
 
+static void build_digests(struct cfs_index *ix, const struct cfs_map *map)
+{
+	while (cfs_index_build_digests(ix, map))
+		;
+}
+
+/* Digests that are built in steps, beside changes, equal those that are built afterwards. */
+static void test_digests(void **state)
+{
+	static struct cfs_digest followed[256];
+	struct cfs_map map = { 0 }, split = { .pools[0].split = 1 };
+	struct cfs_digest built;
+	struct cfs_index *ix;
+	uint64_t objects = 0;
+	unsigned steps = 0;
+
+	(void)state;
+	assert_int_equal(cfs_index_create(14, 3, &ix), 0);
+	for (uint32_t i = 0; i < N; i++) {
+		const struct cfs_oid oid = key(i % (N / 2)), other = key(i * 7 % (N / 2));
+		const struct cfs_loc loc = place(i, i / 2);
+
+		assert_int_equal(cfs_index_put(ix, &oid, &loc), 0);
+		if (i % 3 == 0)
+			cfs_index_del(ix, &other);
+		if (i >= N / 2 && i % 4000 == 0)
+			steps += cfs_index_build_digests(ix, &map) == -EAGAIN;
+	}
+	assert_true(steps > 1);
+	for (uint32_t pg = 0; pg < 256; pg++)
+		assert_int_equal(cfs_digests_get(cfs_index_digests(ix), pg, 0, &followed[pg]), 0);
+	build_digests(ix, &split);
+	assert_int_equal(cfs_digests_get(cfs_index_digests(ix), 2 << CFS_PG_PART_SHIFT, 0, &built), 0);
+	assert_in_range(cfs_le64_to_cpu(built.objects), 1, cfs_le64_to_cpu(followed[0].objects) - 1);
+	build_digests(ix, &map);
+	for (uint32_t pg = 0; pg < 256; pg++) {
+		assert_int_equal(cfs_digests_get(cfs_index_digests(ix), pg, 0, &built), 0);
+		assert_memory_equal(&built, &followed[pg], sizeof(built));
+		objects += cfs_le64_to_cpu(built.objects);
+	}
+	assert_int_equal(objects, cfs_index_count(ix));
+	cfs_index_destroy(ix);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_model),
 		cmocka_unit_test(test_memory),
 		cmocka_unit_test(test_list),
+		cmocka_unit_test(test_digests),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
