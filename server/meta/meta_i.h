@@ -141,6 +141,7 @@ struct cfs_meta {
 	struct cfs_state st;		/* as of the open write transaction, or the last commit */
 	struct cfs_refs refs;
 	struct cfs_pending pending;
+	struct cfs_tally **tallies;	/* tier/tally.h; by named group, or NULL */
 	uint8_t old_buf[1 + CFS_XATTR_SIZE_MAX];	/* a value that is being preserved */
 	struct cfs_ext ext_buf[CFS_META_COPY_EXT_MAX];
 	uint8_t xattr_buf[CFS_XATTR_SIZE_MAX];	/* one ACL in the making */

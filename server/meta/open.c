@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* open.c - opens and closes a shard's state, and loads the counters of all its parts. */
 #include "server/meta/file.h"
+#include "server/meta/tier/tally.h"
 #include "server/meta/tier/tier_i.h"
 #include "server/meta/volume/volume_i.h"
 
@@ -167,6 +168,7 @@ static void close_state(struct cfs_meta *m, bool seal)
 	cfs_db_close(&m->db, seal);
 	free(m->arena);
 	free(m->hints);
+	cfs_ms_tally_forget(m);
 	free(m);
 }
 

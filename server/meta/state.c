@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* state.c - a shard's state on its LMDB file (db/env.h): its counters and transactions. */
+#include "server/meta/tier/tally.h"
 #include "server/meta/tier/tier_i.h"
 #include "server/meta/volume/volume_i.h"
 
@@ -65,13 +66,18 @@ int cfs_ms_state_commit(struct cfs_meta *m, struct cfs_tx *t)
 		cfs_ms_state_abort(m, t);
 		return rc;
 	}
-	return cfs_db_commit(&m->db, t);
+	rc = cfs_db_commit(&m->db, t);
+	if (rc)
+		cfs_ms_tally_forget(m);
+	return rc;
 }
 
 void cfs_ms_state_abort(struct cfs_meta *m, struct cfs_tx *t)
 {
 	if (!t->txn)
 		return;
+	if (t->writes)
+		cfs_ms_tally_forget(m);
 	cfs_db_abort(t);
 	cfs_ms_ref_reset(m);
 	m->pending.n_dirs = m->pending.n_owners = 0;

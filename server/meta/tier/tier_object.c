@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* tier_object.c - keeps an object's entry, its queue, its blob and the tier's counters in step. */
+#include "server/meta/tier/tally.h"
 #include "server/meta/tier/tier_i.h"
 
 #define STATE_WORDS (sizeof(struct cfs_s3_state) / sizeof(uint64_t))
@@ -103,6 +104,7 @@ int cfs_ms_tier_update(struct cfs_tx *t, const struct cfs_tier_object *old,
 	const int rc = change(t, old, o);
 	struct cfs_key k;
 
+	cfs_ms_tally_change(t->m, old, o);
 	cfs_key_object(&k, &o->oid);
 	return rc ? rc : cfs_ms_db_put(t, &k, &rec, sizeof(rec));
 }
