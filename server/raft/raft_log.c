@@ -12,9 +12,16 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "base/manager.h"
 
 #define APPLY_RETRY_NS	(200 * CFS_NSEC_PER_MSEC)
 #define APPLY_WARN_NS	(10 * CFS_NSEC_PER_SEC)
+/* A backlog is applied in slices, between which the thread does its other work. */
+#define SLICE_NS	(20 * CFS_NSEC_PER_MSEC)
+#define SLICE_ENTRIES	256u
+#define SLICE_PAUSE_NS	(CFS_NSEC_PER_MSEC / 10)
+#define FIRST_PROGRESS_NS CFS_NSEC_PER_SEC
+#define PROGRESS_NS	(5 * CFS_NSEC_PER_SEC)
 
 /* ---- failing --------------------------------------------------------------------------------- */
 
@@ -45,6 +52,7 @@ void cfs_raft_fail(struct cfs_raft_log *l, int err, const char *why)
 	cfs_timer_cancel(l->clock, &l->timer);
 	cfs_timer_cancel(l->clock, &l->retry);
 	cfs_timer_cancel(l->clock, &l->apply_retry);
+	cfs_timer_cancel(l->clock, &l->next_slice);
 	end_reads(&l->reads, -ENOTCONN);
 	end_reads(&l->reads_next, -ENOTCONN);
 	l->user->failed(l->arg, err, why);
@@ -58,6 +66,7 @@ void cfs_raft_log_stop(struct cfs_raft_log *l)
 	cfs_timer_cancel(l->clock, &l->timer);
 	cfs_timer_cancel(l->clock, &l->retry);
 	cfs_timer_cancel(l->clock, &l->apply_retry);
+	cfs_timer_cancel(l->clock, &l->next_slice);
 	end_reads(&l->reads, -ENOTCONN);
 	end_reads(&l->reads_next, -ENOTCONN);
 }
@@ -221,15 +230,56 @@ static void wait_to_apply(struct cfs_raft_log *l)
 	cfs_timer_set(l->clock, &l->apply_retry, now + APPLY_RETRY_NS);
 }
 
-/* go through what libraft knows to be committed; calls from inside only note that there is more */
-static void commit(struct cfs_raft_log *l)
+static void on_next_slice(struct cfs_timer *t)
 {
-	if (l->committing || cfs_timer_armed(&l->apply_retry))
-		return;
-	l->committing = true;
-	while (!cfs_raft_dead(l) && !l->installing && l->committed < raft_commit_index(&l->raft)) {
-		int rc = commit_one(l, l->committed + 1);
+	commit(cfs_container_of(t, struct cfs_raft_log, next_slice));
+}
 
+static void show_progress(struct cfs_raft_log *l, uint64_t now_ns)
+{
+	char status[128];
+
+	if (!l->progress_due_ns)
+		l->progress_due_ns = now_ns + FIRST_PROGRESS_NS;
+	if (now_ns < l->progress_due_ns)
+		return;
+	l->progress_due_ns = now_ns + PROGRESS_NS;
+	l->progress_shown = true;
+	snprintf(status, sizeof(status),
+		 "STATUS=shard %" PRIu32 " applies its log: at entry %" PRIu64 " of %" PRIu64,
+		 l->group, l->committed, (uint64_t)raft_commit_index(&l->raft));
+	cfs_info("%s", status + strlen("STATUS="));
+	cfs_manager_notify(status);
+	if (l->starting)
+		cfs_manager_extend_timeout();
+}
+
+static void end_progress(struct cfs_raft_log *l)
+{
+	if (l->progress_shown) {
+		cfs_info("shard %" PRIu32 " has applied its log up to entry %" PRIu64, l->group,
+			 l->committed);
+		cfs_manager_notify("STATUS=");
+	}
+	l->progress_due_ns = 0;
+	l->progress_shown = false;
+}
+
+static bool has_backlog(struct cfs_raft_log *l)
+{
+	return !cfs_raft_dead(l) && !l->installing && l->committed < raft_commit_index(&l->raft);
+}
+
+static void apply_slice(struct cfs_raft_log *l)
+{
+	const uint64_t end_ns = cfs_clock_boot_ns(l->clock) + SLICE_NS;
+
+	for (unsigned count = 0; has_backlog(l); count++) {
+		int rc;
+
+		if (count == SLICE_ENTRIES || (count && cfs_clock_boot_ns(l->clock) >= end_ns))
+			break;
+		rc = commit_one(l, l->committed + 1);
 		if (rc == -ENOSPC) {
 			wait_to_apply(l);
 			break;
@@ -247,6 +297,31 @@ static void commit(struct cfs_raft_log *l)
 			l->barrier = 0;
 			end_reads(&l->reads, 0);
 		}
+	}
+}
+
+/* go through what libraft knows to be committed; calls from inside only note that there is more */
+static void commit(struct cfs_raft_log *l)
+{
+	bool more;
+
+	if (l->committing || cfs_timer_armed(&l->apply_retry) || cfs_timer_armed(&l->next_slice))
+		return;
+	l->committing = true;
+	/* An only voter applies its whole log as it starts, so that it is ready when it says so. */
+	do {
+		if (has_backlog(l))
+			apply_slice(l);
+		more = has_backlog(l) && !cfs_timer_armed(&l->apply_retry);
+		if (more)
+			show_progress(l, cfs_clock_boot_ns(l->clock));
+	} while (more && l->starting);
+	if (more) {
+		l->next_slice.fn = on_next_slice;
+		cfs_timer_set(l->clock, &l->next_slice,
+			      cfs_clock_boot_ns(l->clock) + SLICE_PAUSE_NS);
+	} else {
+		end_progress(l);
 	}
 	l->committing = false;
 	maybe_announce(l);

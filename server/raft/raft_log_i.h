@@ -106,6 +106,9 @@ struct cfs_raft_log {
 	struct cfs_timer retry;			/* the journal was full */
 	bool repair;				/* parts of it are in zones that went offline */
 	struct cfs_timer apply_retry;		/* the state found no room */
+	struct cfs_timer next_slice;		/* of a backlog of committed entries */
+	uint64_t progress_due_ns;		/* of that backlog; 0: there is none */
+	bool progress_shown, starting;
 	uint64_t apply_logged_ns;
 	uint64_t full_logged_ns;
 	uint64_t stuck_ns;			/* 0: not full; else since when no checkpoint is relieving it */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * raft_resign.c - a leader that is about to stop, is unfit, or whose state cannot grow, hands over to
- * a voter whose state can. An unfit member stands for election only if no other wins.
+ * a voter whose state can. A member that is unfit, or still applies a backlog, stands for election
+ * only if no other wins.
  *
  * Followers report free space in the capacity field of their replies. If none has any, the leader
  * stays, so that clients can still read and delete.
@@ -31,7 +32,7 @@ static uint64_t unfit_window_ns(const struct cfs_raft_log *l)
 bool cfs_raft_holds_back(const struct cfs_raft_log *l, const struct raft_message *m)
 {
 	return m->type == RAFT_REQUEST_VOTE && m->request_vote.pre_vote &&
-	       cfs_raft_fitness(l).unfit &&
+	       (cfs_raft_fitness(l).unfit || cfs_timer_armed(&l->next_slice)) &&
 	       cfs_clock_boot_ns(l->clock) < cfs_max(l->leader_ns, l->led_ns) + unfit_window_ns(l);
 }
 

@@ -247,8 +247,9 @@ static int start_raft(struct cfs_raft_log *l)
 	l->committed = l->snap_index ? l->snap_index : l->elog.n ? 1 : 0;
 	if (l->applied < l->committed)
 		l->applied = l->committed;
-	l->started = true;
+	l->started = l->starting = true;
 	rc = cfs_raft_step(l, &ev);
+	l->starting = false;
 	free(entries);
 	/* libraft cannot know whether the last change of members was committed; what the state has applied since then was */
 	change = l->raft.configuration_uncommitted_index;
