@@ -336,19 +336,9 @@ static int reserve_target(const struct admin *a)
 	return rc ? REFUSE(a, -rc, "%s", strerror(-rc)) : propose(a);
 }
 
-/* A server with an empty journal rejoins only when it has heard of all other voters. */
 static int check_journal_replaceable(const struct admin *a)
 {
-	const struct node_members *ms = a->node->members;
-	const uint64_t id = (uint64_t)a->id + 1;
-
-	for (const struct member *m = ms->m; m < ms->m + ms->count; m++)
-		if (m->role == CFS_RAFT_VOTER && m->id != id && !cfs_member_is_here(ms, m))
-			return REFUSE(a, EHOSTDOWN,
-				      "target %" PRIu32 " has a journal, so all other metadata "
-				      "servers must be up, and %s is not",
-				      a->id, name_of(a, m->addr));
-	if (!cfs_members_quorum_without(ms, id, 0))
+	if (!cfs_members_quorum_without(a->node->members, (uint64_t)a->id + 1, 0))
 		return REFUSE(a, EPERM,
 			      "target %" PRIu32 " has a journal, and the other metadata servers "
 			      "have no quorum without it",
