@@ -62,11 +62,49 @@ static bool can_assess_loss(const struct server *s)
 	return !search.with[WITH_COMPACTION];
 }
 
+static bool is_one_of_five_voters(const struct server *s)
+{
+	struct cfs_raft_peer peers[CFS_RAFT_SERVERS_MAX];
+	uint64_t index;
+	const unsigned count = cfs_raft_log_members(leader()->node->root->raft, peers, &index);
+	unsigned voters = 0;
+	bool votes = false;
+
+	for (const struct cfs_raft_peer *p = peers; p < peers + count; p++) {
+		const struct server *member = server_of((uint32_t)p->id - 1);
+
+		voters += p->role == CFS_RAFT_VOTER && is_reachable(member) && !member->leaving;
+		votes |= p->role == CFS_RAFT_VOTER && member == s;
+	}
+	return votes && voters == 5 && count == 5;
+}
+
+/* Five voters tolerate that, so both replacements must be allowed, and the cluster must recover. */
+static void abandon_two_journals(struct server *first)
+{
+	struct server *both[] = { first, &world->servers[(first->index + 1 + pick(4)) % 5] };
+
+	if (!rest() || !leader())
+		return;
+	for (unsigned i = 0; i < CFS_ARRAY_SIZE(both); i++)
+		if (!is_one_of_five_voters(both[i]) || !can_assess_loss(both[i]))
+			return;
+	note("nodes %u and %u lose their journals", both[0]->index, both[1]->index);
+	for (unsigned i = 0; i < CFS_ARRAY_SIZE(both); i++)
+		outage_of_node(both[i], 12 * SECOND);
+	run_for(6 * SECOND);
+	for (unsigned i = 0; i < CFS_ARRAY_SIZE(both); i++)
+		abandon_drive(both[i]->index);
+	rest();
+}
+
 void event_abandon(void)
 {
 	const uint32_t target = world->map->targets[pick(world->map->n_targets)].id;
-	const struct server *s = server_of(target);
+	struct server *s = server_of(target);
 
+	if (world->shape.metadata == 5 && s->index < 5 && target == s->index)
+		abandon_two_journals(s);
 	if ((is_metadata(s) && target == s->index) || !rest() || !is_used(target))
 		return;
 	if (pick(2) && can_assess_loss(s)) {

@@ -1072,6 +1072,29 @@ static void state_limit(void **state)
 	assert_int_equal(cfs_raft_log_state_limit(lead->l), 0);
 }
 
+/* A follower has time for other work while it applies its log again. */
+static void backlog_in_slices(void **state)
+{
+	const unsigned entries = 1500;
+	struct member *lead, *late;
+	unsigned partial_states = 0;
+
+	(void)state;
+	three_start();
+	lead = wait_leader(5000);
+	late = &m[lead->id % 3 + 1];
+	propose_all(lead, 0, entries);
+	ticks(200);
+	crash((unsigned)late->id);
+	start((unsigned)late->id, 3, false);
+	for (unsigned i = 0; i < 1000; i++) {
+		tick(0);
+		partial_states += late->state.n && late->state.n < entries;
+	}
+	assert_true(partial_states >= 2);
+	same_state(lead, late);
+}
+
 static void three_install(void **state)
 {
 	struct member *lead, *late;
@@ -1820,6 +1843,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(three_repair, setup, teardown),
 		cmocka_unit_test_setup_teardown(follower_journal_full, setup, teardown),
 		cmocka_unit_test_setup_teardown(state_limit, setup, teardown),
+		cmocka_unit_test_setup_teardown(backlog_in_slices, setup, teardown),
 		cmocka_unit_test_setup_teardown(three_install, setup, teardown),
 		cmocka_unit_test_setup_teardown(slow_fetch, setup, teardown),
 		cmocka_unit_test_setup_teardown(checkpoint_before_leader, setup, teardown),
