@@ -10,73 +10,36 @@
 #define WATCH_NS (5 * CFS_NSEC_PER_SEC)
 #define KEY_FLAGS (CFS_REPORT_KEY_FILE | UINT32_MAX << CFS_REPORT_KEY_SHIFT)
 
-static void read_key_file(struct cfs_key_watch *watch, const char *path)
+static void key_read(void *arg, const struct cfs_key_result *result)
 {
-	struct cfs_keyring ring CFS_KEYRING_WIPED = { 0 };
+	struct cfs_key_watch *watch = arg;
 
+	watch->reading = NULL;
 	watch->flags = CFS_REPORT_KEY_FILE;
-	if (cfs_key_file_read(path, &ring, watch->warning))
+	if (result->rc) {
+		memcpy(watch->warning, result->why, sizeof(watch->warning));
 		return;
-	watch->flags |= (uint32_t)(strtoull(ring.keys->id, NULL, 16) >> 32) & KEY_FLAGS;
+	}
+	watch->flags |= (uint32_t)(strtoull(result->ring.keys->id, NULL, 16) >> 32) & KEY_FLAGS;
 	snprintf(watch->warning, sizeof(watch->warning), "%s",
-		 ring.exposed ? "every user has access to its key file: run chmod 600 on it" : "");
-}
-
-struct cfs_key_reading {
-	struct cfs_key_watch *watch; /* NULL once that has ended */
-	struct cfs_key_watch result;
-	char path[];
-};
-
-static void run_reading(void *arg)
-{
-	struct cfs_key_reading *reading = arg;
-
-	read_key_file(&reading->result, reading->path);
-}
-
-static void reading_done(void *arg)
-{
-	struct cfs_key_reading *reading = arg;
-
-	if (reading->watch)
-		*reading->watch = reading->result;
-	free(reading);
-}
-
-/* The file may be on a network file system or a removable drive, which can hang. */
-static void start_reading(struct cfs_key_watch *watch, const struct cfs_node_params *p)
-{
-	const size_t path_bytes = strlen(p->key_file) + 1;
-	struct cfs_key_reading *reading = malloc(sizeof(*reading) + path_bytes);
-
-	watch->flags |= CFS_REPORT_KEY_FILE;
-	watch->due_ns = cfs_clock_boot_ns(p->clock) + WATCH_NS;
-	if (!reading)
-		return;
-	reading->watch = watch;
-	reading->result = *watch;
-	memcpy(reading->path, p->key_file, path_bytes);
-	watch->reading = reading;
-	if (p->clock->ops->offload(p->clock, run_reading, reading_done, reading))
-		reading_done(reading);
+		 result->ring.exposed ?
+			 "every user has access to its key file: run chmod 600 on it" :
+			 "");
 }
 
 void cfs_key_watch_end(struct cfs_key_watch *watch)
 {
-	if (watch->reading)
-		watch->reading->watch = NULL;
+	cfs_key_reading_cancel(watch->reading);
 }
 
 void cfs_key_watch_update(struct cfs_key_watch *watch, const struct cfs_node_params *p,
 			  struct cfs_notes *notes)
 {
-	const bool due = p->key_file && cfs_clock_boot_ns(p->clock) >= watch->due_ns;
-
-	if (due && watch->reading)
-		snprintf(watch->warning, sizeof(watch->warning), "its key file does not answer");
-	else if (due)
-		start_reading(watch, p);
+	if (p->key_file && !watch->reading && cfs_clock_boot_ns(p->clock) >= watch->due_ns) {
+		watch->flags |= CFS_REPORT_KEY_FILE;
+		watch->due_ns = cfs_clock_boot_ns(p->clock) + WATCH_NS;
+		watch->reading = cfs_key_reading_start(p->clock, p->key_file, key_read, watch);
+	}
 	for (uint32_t i = 0; i < notes->count; i++)
 		if (!strcmp(notes->items[i].text, watch->warning))
 			return; /* the S3 tier has reported it */

@@ -3,7 +3,7 @@
 #ifndef CFS_SERVER_CLUSTER_ENCRYPTION_H
 #define CFS_SERVER_CLUSTER_ENCRYPTION_H
 
-#include "crypt/key_file.h"
+#include "crypt/key_reading.h"
 #include "server/cluster/cluster.h"
 
 /* Further flags of a node's report. */

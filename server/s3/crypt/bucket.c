@@ -435,6 +435,7 @@ void cfs_crypt_bucket_free(struct cfs_bucket *bucket)
 	for (size_t i = 0; i < CFS_ARRAY_SIZE(lists); i++)
 		cfs_list_for_each_safe(link, next, lists[i])
 			free_operation(cfs_list_entry(link, struct operation, link));
+	cfs_key_reading_cancel(b->key.reading);
 	explicit_bzero(&b->key, sizeof(b->key));
 	free(b);
 }
@@ -460,6 +461,7 @@ void cfs_crypt_bucket_close(struct cfs_bucket *bucket)
 {
 	if (!bucket)
 		return;
+	atomic_store(&bucket_of(bucket)->key.closing, true);
 	cfs_s3_client_close(bucket_of(bucket)->key.p.store);
 	cfs_crypt_bucket_free(bucket);
 }

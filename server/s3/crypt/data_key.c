@@ -266,15 +266,12 @@ static void evaluate_without_copy(struct cfs_data_key *k, const struct cfs_keyri
 		check_empty(k);
 }
 
-static void evaluate(struct cfs_data_key *k)
+static void evaluate(struct cfs_data_key *k, const struct cfs_key_result *keys)
 {
 	const bool plain = !k->owner.req.rc && k->owner.req.get.size == CFS_S3_OWNER_BYTES;
 	const bool has_copy = is_intact(&k->copies[0]) || is_intact(&k->copies[1]);
-	struct cfs_keyring ring CFS_KEYRING_WIPED = { 0 };
 
-	k->warning[0] = 0;
-	if (k->p.key_file && cfs_key_file_read(k->p.key_file, &ring, k->warning))
-		ring.count = 0;
+	snprintf(k->warning, sizeof(k->warning), "%s", keys->rc ? keys->why : "");
 	if (plain && has_copy)
 		refuse(k, "the prefix has a data key, but 'owner' lacks the line 'encrypted': "
 			  "see the encryption guide");
@@ -284,9 +281,31 @@ static void evaluate(struct cfs_data_key *k)
 	else if (plain)
 		finish(k, CFS_PREFIX_PLAIN);
 	else if (!has_copy)
-		evaluate_without_copy(k, &ring);
+		evaluate_without_copy(k, &keys->ring);
 	else
-		evaluate_copies(k, &ring);
+		evaluate_copies(k, &keys->ring);
+}
+
+static void keys_read(void *arg, const struct cfs_key_result *keys)
+{
+	struct cfs_data_key *k = arg;
+
+	k->reading = NULL;
+	if (!atomic_load(&k->closing))
+		evaluate(k, keys);
+}
+
+static void read_keys(struct cfs_data_key *k)
+{
+	struct cfs_key_result none = { 0 };
+
+	if (k->p.key_file) {
+		k->reading = cfs_key_reading_start(k->p.clock, k->p.key_file, keys_read, k);
+		none.rc = -ENOMEM;
+		snprintf(none.why, sizeof(none.why), "no thread is free to read the key file");
+	}
+	if (!k->reading)
+		evaluate(k, &none);
 }
 
 static void read_all(struct cfs_data_key *k)
@@ -296,7 +315,7 @@ static void read_all(struct cfs_data_key *k)
 						.key = CFS_S3_OWNER_KEY,
 						.get = { .buf = k->owner_text,
 							 .len = sizeof(k->owner_text) } };
-	submit(k, &k->owner, evaluate);
+	submit(k, &k->owner, read_keys);
 	for (unsigned i = 0; i < CFS_DATA_KEY_COPIES; i++) {
 		struct cfs_key_call *copy = &k->copies[i];
 
@@ -304,7 +323,7 @@ static void read_all(struct cfs_data_key *k)
 		copy->req.get.buf = (uint8_t *)&copy->envelope;
 		copy->req.get.len = sizeof(copy->envelope);
 		snprintf(copy->req.key, sizeof(copy->req.key), CFS_DATA_KEY_PREFIX "%u", i);
-		submit(k, copy, evaluate);
+		submit(k, copy, read_keys);
 	}
 }
 

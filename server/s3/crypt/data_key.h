@@ -7,8 +7,11 @@
 #define CFS_SERVER_S3_CRYPT_DATA_KEY_H
 
 #include "crypt/envelope.h"
+#include "crypt/key_reading.h"
 #include "server/s3/crypt/bucket.h"
 #include "server/s3/names.h"
+
+#include <stdatomic.h>
 
 #define CFS_DATA_KEY_PREFIX "data-key/" /* and the number of the copy */
 #define CFS_DATA_KEY_COPIES 2u
@@ -41,6 +44,8 @@ struct cfs_data_key {
 	struct cfs_cipher_key key; /* while it is unlocked */
 	struct cfs_bucket_req failure; /* only its results; rc is 0 if the last check succeeded */
 	char warning[CFS_KEY_WHY_MAX];
+	atomic_bool closing; /* any thread sets it: the store takes no more requests */
+	struct cfs_key_reading *reading; /* or NULL; the caller cancels it at the end */
 
 	/* private */
 	bool claiming;
