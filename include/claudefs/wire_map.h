@@ -122,7 +122,7 @@ struct cfs_node_facts { /* followed by n_notes struct cfs_node_note */
 	cfs_le32 revocations; /* a digest of its revocation lists; 0: no TLS */
 	cfs_le16 version; /* of its program: major << 8 | minor */
 	uint8_t has_objects; /* 1: a target of it is not empty */
-	uint8_t pad;
+	uint8_t state_free; /* in its state directory, by cfs_state_free_code(); 0: not known */
 	cfs_le32 generation; /* the newest that it knows of; see wire_recover.h */
 	/* The end of each target's path. It comes last, and only as far as there are targets. */
 	char devices[CFS_MEMBER_TARGETS_MAX][CFS_DEVICE_NAME_BYTES];

@@ -3,6 +3,7 @@
  * admin.c - MEMBER requests. Each edits the map or Raft's configuration, and is answered with EAGAIN
  * until a repetition finds the change made. The planner and recovery then move the data.
  */
+#include "base/hash.h"
 #include "server/cluster/shards/coordinator.h"
 #include "server/cluster/map/maintenance.h"
 #include "server/cluster/nodes/members_i.h"
@@ -12,6 +13,7 @@
 #include "server/cluster/stop_check.h"
 #include "server/cluster/nodes/target_ids.h"
 
+#include <claudefs/wire_join.h>
 #include <claudefs/wire_preview.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -226,6 +228,16 @@ static bool awaits_report(const struct admin *a)
 	return now_ns < ms->applicant_ns + CFS_NODE_DOWN_NS;
 }
 
+static int check_state_fits(const struct admin *a, const struct cfs_report *report)
+{
+	const uint64_t need_bytes = cfs_state_dir_need(a->node->root->space.used_bytes);
+
+	if (report->head.applied || cfs_report_state_free_bytes(report) >= need_bytes)
+		return 0;
+	return REFUSE(a, ENOSPC, "%s needs %" PRIu64 " MiB of free space in its state directory",
+		      a->req->addr, (uint64_t)((need_bytes + need_bytes / 8) / CFS_MIB + 1));
+}
+
 /* It enters the map by itself, once Raft has it. */
 static int add_metadata_node(const struct admin *a, const struct cfs_roster_entry *entry)
 {
@@ -237,7 +249,8 @@ static int add_metadata_node(const struct admin *a, const struct cfs_roster_entr
 	if (entry)
 		a->node->members->applicant_ns = 0;
 	if (!status && entry && !cfs_map_admit(a->map, &entry->report))
-		status = cfs_forecast_check(a->node, a->map, a->why);
+		status = check_state_fits(a, &entry->report) ?:
+				 cfs_forecast_check(a->node, a->map, a->why);
 	if (status || a->preview)
 		return status;
 	return cfs_members_add(a->node->members, id, a->req->addr, a->why);
@@ -334,6 +347,24 @@ static int reserve_target(const struct admin *a)
 	if (rc == -ENOSPC)
 		return refuse_targets(a, "no target id is left; ");
 	return rc ? REFUSE(a, -rc, "%s", strerror(-rc)) : propose(a);
+}
+
+static int grant_ids(const struct admin *a)
+{
+	const uint32_t count = cfs_le32_to_cpu(a->req->value);
+	uint32_t first = 0;
+	int rc;
+
+	if (!count || count > CFS_NODE_TARGETS_MAX || !a->req->addr[0])
+		return CFS_E_PROTO;
+	rc = cfs_target_ids_grant(a->node, cfs_hash64(a->req->addr, strlen(a->req->addr), 0), a->id,
+				  count, &first);
+	if (rc == -ENOSPC)
+		return REFUSE(a, ENOSPC,
+			      "no higher target ids are left: choose some with --first-id");
+	if (rc)
+		return rc == -EAGAIN ? EAGAIN : REFUSE(a, -rc, "%s", strerror(-rc));
+	return REFUSE(a, 0, "{\"id\": %" PRIu32 "}", first);
 }
 
 static int check_journal_replaceable(const struct admin *a)
@@ -548,6 +579,8 @@ static int dispatch(const struct admin *a)
 	}
 	if (!a->req->member)
 		return CFS_E_PROTO;
+	if (cfs_le32_to_cpu(a->req->action) == CFS_MEMBER_NEW_IDS)
+		return grant_ids(a);
 	if (a->preview && cfs_le32_to_cpu(a->req->action) >= CFS_MEMBER_NEW_DISK)
 		return preview_disk(a, (enum cfs_preview_action)action);
 	switch (action) {

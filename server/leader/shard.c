@@ -9,6 +9,7 @@
 #include "server/meta/generation.h"
 #include "server/meta/objects.h"
 #include "server/meta/retention.h"
+#include "server/meta/ops/spent_ids.h"
 #include "server/meta/shards.h"
 
 static void begin_event(struct cfs_shard *s)
@@ -219,6 +220,7 @@ static bool may_be_proposed(uint16_t opcode)
 {
 	return (opcode >= CFS_LOG_MOVER && opcode <= CFS_LOG_DESTAGED) || opcode == CFS_LOG_TIER ||
 	       opcode == CFS_LOG_ACCEPT || opcode == CFS_LOG_RETENTION ||
+	       opcode == CFS_LOG_SPEND_IDS ||
 	       (opcode >= CFS_LOG_SHARDS && opcode <= CFS_LOG_RETIRE);
 }
 

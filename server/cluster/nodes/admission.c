@@ -158,13 +158,29 @@ void cfs_admission_follow(struct cfs_membership *ms, const struct cfs_report *re
 		yield_if_younger(ms->node, report);
 }
 
+/* Blank disks that take a node's place at a new address must stay blank until the map has that. */
+static bool awaits_move(struct cfs_membership *ms, const struct cfs_roster_entry *entry)
+{
+	const struct cfs_map *map = ms->node->host->map;
+	const struct cfs_survey *survey;
+
+	if (!map || entry->verdict != CFS_VERDICT_ACCEPTED || !cfs_report_is_blank(&entry->report))
+		return false;
+	survey = cfs_membership_survey(ms);
+	for (uint32_t i = 0; i < map->n_nodes; i++)
+		if (survey->nodes[i] == entry)
+			return strcmp(map->nodes[i].addr, entry->report.head.addr) != 0;
+	return false;
+}
+
 /* Without a lease, another leader may have given out a newer mark. */
 void cfs_admission_reply(struct cfs_membership *ms, const struct cfs_roster_entry *entry,
 			 struct cfs_report_reply *reply)
 {
 	if (is_strange_server(ms, entry))
 		yield_if_younger(ms->node, &entry->report);
-	else if (ms->node->root->raft_leads && cfs_raft_log_lease(ms->node->root->raft))
+	else if (ms->node->root->raft_leads && cfs_raft_log_lease(ms->node->root->raft) &&
+		 !awaits_move(ms, entry))
 		fill_reply(ms, entry->verdict, reply);
 }
 

@@ -2,6 +2,7 @@
 /* heartbeat.c - see heartbeat.h. */
 #include "server/cluster/nodes/heartbeat.h"
 
+#include "base/file.h"
 #include "base/version.h"
 #include "placement/map_feed.h"
 #include "server/cluster/nodes/crowding.h"
@@ -36,6 +37,7 @@ struct cfs_heartbeat {
 	struct cfs_notes notes;
 	struct cfs_crowding crowding;
 	struct cfs_key_watch key;
+	uint8_t state_free;
 	struct receiver receivers[RECEIVERS_MAX];
 	char leader[CFS_ADDR_BYTES];
 	uint64_t leader_ns;
@@ -128,6 +130,7 @@ bool cfs_heartbeat_report(struct cfs_heartbeat *h, struct cfs_report *ret)
 	ret->facts = (struct cfs_node_facts){ .level = cfs_cpu_to_le16(CFS_LEVEL_MAX),
 					      .mark = cfs_mark_encode(&n->lineage.mark),
 					      .oldest_mark = cfs_mark_encode(&n->lineage.oldest) };
+	ret->facts.state_free = h->state_free;
 	ret->facts.version = cfs_cpu_to_le16(CFS_VERSION_CODE);
 	ret->facts.generation =
 		cfs_cpu_to_le32(cfs_max(cfs_fence_generation(n), n->lineage.fenced_by));
@@ -347,6 +350,7 @@ static void report_to_all(struct cfs_heartbeat *h)
 	bool lost;
 
 	h->reported_ns = now(h);
+	h->state_free = cfs_state_free_code(cfs_fs_free_bytes(n->host->state_dir));
 	cfs_heartbeat_notes(h);
 	if (!cfs_heartbeat_report(h, &report)) {
 		if (is_applicant(n))

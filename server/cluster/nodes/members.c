@@ -433,6 +433,22 @@ bool cfs_members_is_impostor(const struct cfs_cluster_node *n, uint64_t id, cons
 	return m && is_impostor(ms, m, addr);
 }
 
+/* A removed server that boots again has an old list, and none of the disks that have its ids now. */
+static bool is_former_holder(const struct node_members *ms, const struct member *m,
+			     const struct cfs_targets_msg *msg)
+{
+	const struct cfs_map *map = ms->n->host->map;
+	const uint64_t list = cfs_le64_to_cpu(msg->list);
+	const struct cfs_roster_entry *entry;
+
+	if (!m->role || !map || !list || list >= ms->list || !strcmp(m->addr, msg->addr) ||
+	    !strcmp(m->said, msg->addr))
+		return false;
+	entry = cfs_roster_find(&ms->n->membership->roster, msg->addr);
+	return !entry || !(cfs_report_is_blank(&entry->report) ||
+			   cfs_report_has_known_disk(map, &entry->report));
+}
+
 int cfs_members_heard(struct cfs_cluster_node *n, const struct cfs_msg *msg)
 {
 	struct node_members *ms = n->members;
@@ -455,7 +471,7 @@ int cfs_members_heard(struct cfs_cluster_node *n, const struct cfs_msg *msg)
 	if (cfs_cursor_end(&c))
 		return -EPROTO;
 	m = know(ms, cfs_le64_to_cpu(req.member), req.addr);
-	if (!m || is_impostor(ms, m, req.addr) || m == ms->m)
+	if (!m || is_impostor(ms, m, req.addr) || m == ms->m || is_former_holder(ms, m, &req))
 		return 0;
 	memcpy(m->said, req.addr, sizeof(m->said));
 	m->flags = cfs_le32_to_cpu(req.flags);

@@ -321,6 +321,17 @@ bool cfs_membership_is_ahead(struct cfs_membership *ms)
 	return false;
 }
 
+/* A removed machine may still advertise the address that its successor has now. */
+static bool usurps_address(const struct cfs_membership *ms, const struct cfs_report *report)
+{
+	const struct cfs_roster_entry *holder = cfs_roster_find(&ms->roster, report->head.addr);
+	const struct cfs_map *map = ms->node->host->map;
+
+	return map && cfs_roster_node_live(&ms->roster, holder) == CFS_LIVE_UP &&
+	       !cfs_report_has_known_disk(map, report) &&
+	       cfs_report_has_known_disk(map, &holder->report) && report->facts.mark.founded_ns;
+}
+
 void cfs_membership_on_report(struct cfs_membership *ms, const struct cfs_report *report,
 			      struct cfs_report_reply *reply)
 {
@@ -332,6 +343,8 @@ void cfs_membership_on_report(struct cfs_membership *ms, const struct cfs_report
 		return;
 	if (cfs_le64_to_cpu(report->facts.mark.founded_ns) == ms->node->lineage.mark.founded_ns &&
 	    cfs_fence_meet(ms->node, cfs_le32_to_cpu(report->facts.generation)))
+		return;
+	if (usurps_address(ms, report))
 		return;
 	if (cfs_report_has(report, CFS_REPORT_STOPPING) && ms->node->health)
 		cfs_health_node_stops(ms->node->health);
@@ -365,6 +378,7 @@ void cfs_membership_reset(struct cfs_membership *ms)
 {
 	ms->proposed_index = ms->planned_epoch = ms->inventory = ms->surveyed_epoch = 0;
 	ms->stop_question.asked_ns = 0;
+	ms->grants.count = 0;
 	for (unsigned i = 0; i < ms->roster.count; i++) {
 		struct cfs_roster_entry *entry = ms->roster.entries[i];
 

@@ -13,6 +13,7 @@
 #define CFS_SERVER_CLUSTER_MEMBERSHIP_H
 
 #include "server/cluster/nodes/roster.h"
+#include "server/cluster/nodes/target_ids.h"
 
 struct cfs_cluster_node;
 struct json_t;
@@ -40,6 +41,7 @@ struct cfs_membership {
 		uint32_t target;
 		uint64_t until_ns;
 	} removal;
+	struct cfs_id_grants grants;
 	uint32_t n_down;
 	struct cfs_down_target {
 		uint32_t id;

@@ -4,6 +4,7 @@
 
 #include "rpc/codec.h"
 #include "server/cluster/map/target_index.h"
+#include "server/target/service.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -249,6 +250,25 @@ static bool speaks_for(const struct cfs_report *report, const struct cfs_map_nod
 				cfs_report_has(report, CFS_REPORT_STORAGE);
 }
 
+/* A map of version 1 has no incarnations. Nor has a reservation, which is out. */
+static bool is_known_disk(const struct cfs_target *t, const struct cfs_target_report *disk)
+{
+	return t->incarnation ? cfs_same_disk(t->incarnation, cfs_le64_to_cpu(disk->incarnation)) :
+				t->state != CFS_TARGET_OUT;
+}
+
+bool cfs_report_has_known_disk(const struct cfs_map *map, const struct cfs_report *report)
+{
+	for (uint32_t i = 0; i < cfs_report_targets(report); i++) {
+		const struct cfs_target *t =
+			cfs_map_target(map, cfs_le32_to_cpu(report->targets[i].id));
+
+		if (t && is_known_disk(t, &report->targets[i]))
+			return true;
+	}
+	return false;
+}
+
 /* The index of the node that the report speaks for, preferring one at its address; or -1. */
 static int node_of(const struct cfs_target_index *index, const struct cfs_report *report)
 {
@@ -263,7 +283,9 @@ static int node_of(const struct cfs_target_index *index, const struct cfs_report
 			continue;
 		if (!strcmp(map->nodes[t->node].addr, report->head.addr))
 			return (int)t->node;
-		if (found < 0)
+		if (found < 0 &&
+		    (cfs_report_is_blank(report) || is_known_disk(t, &report->targets[i]) ||
+		     (map->nodes[t->node].metadata && cfs_report_has_known_disk(map, report))))
 			found = (int)t->node;
 	}
 	return found;

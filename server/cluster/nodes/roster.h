@@ -74,6 +74,39 @@ static inline enum cfs_level cfs_report_level(const struct cfs_report *report)
 				     CFS_LEVEL_1;
 }
 
+/* Whether no leader has ever accepted its disks. A node of format level 1 cannot tell. */
+static inline bool cfs_report_is_blank(const struct cfs_report *report)
+{
+	return !report->facts.mark.founded_ns;
+}
+
+/* The free space of a state directory in one byte: MiB, with 3 bits of mantissa below 5 of exponent. */
+static inline uint8_t cfs_state_free_code(uint64_t bytes)
+{
+	uint64_t mantissa = cfs_min(bytes, (uint64_t)1 << 50) / CFS_MIB;
+	unsigned exponent = 1;
+
+	for (; mantissa >> 4; exponent++)
+		mantissa /= 2;
+	return (uint8_t)(mantissa < 8 ? 1 : exponent << 3 | (mantissa - 8));
+}
+
+/* Rounded down by less than an eighth, or to 0 below 8 MiB. UINT64_MAX if the node has not said. */
+static inline uint64_t cfs_report_state_free_bytes(const struct cfs_report *report)
+{
+	const unsigned code = report->facts.state_free;
+
+	if (code < 8)
+		return code ? 0 : UINT64_MAX;
+	return (8 + (code & 7)) * CFS_MIB << ((code >> 3) - 1);
+}
+
+/* What a new member needs in its state directory, including the reserve that it keeps there. */
+static inline uint64_t cfs_state_dir_need(uint64_t state_bytes)
+{
+	return state_bytes + state_bytes / 8 + 16 * CFS_MIB;
+}
+
 /* The length of its encoding up to the facts. */
 static inline uint32_t cfs_report_bytes(const struct cfs_report *report)
 {
@@ -102,6 +135,8 @@ uint32_t cfs_report_encode(const struct cfs_report *report, uint8_t out[sizeof(*
 int cfs_report_decode(const void *body, uint32_t len, struct cfs_report *ret);
 /* NULL if the report has no such target. */
 const struct cfs_target_report *cfs_report_target(const struct cfs_report *report, uint32_t id);
+/* Whether one of its targets is the very disk that @map has under that id. */
+bool cfs_report_has_known_disk(const struct cfs_map *map, const struct cfs_report *report);
 
 void cfs_roster_clear(struct cfs_roster *roster);
 /* True if it says something new about who is there. That outdates every survey. */
@@ -125,7 +160,8 @@ enum cfs_node_liveness cfs_roster_target_live(const struct cfs_roster *roster,
 
 /*
  * A report speaks for the node that has one of its targets. It may come from a new address, but only
- * while the old one is silent.
+ * while the old one is silent, and only with a disk of that node or with blank ones. Other disks
+ * with those ids are of a machine that has been removed or replaced.
  */
 void cfs_roster_survey(const struct cfs_roster *roster, const struct cfs_map *map,
 		       struct cfs_survey *ret);

@@ -327,14 +327,15 @@ static bool has_node(const struct cfs_map *map, const struct cfs_voters *voters,
 /* Members move to the best racks unless they are fixed, and stay where nothing can replace them. */
 static struct cfs_voters forecast_shard(const struct cfs_coordinator *c, const struct cfs_map *map,
 					const struct cfs_racks *racks,
-					const struct cfs_shard_entry *e)
+					const struct cfs_shard_table *table, uint32_t shard)
 {
+	const struct cfs_shard_entry *e = &table->shards[shard];
 	struct cfs_voters voters = { 0 };
 	bool eligible[CFS_MAP_TARGETS_MAX] = { false };
 
 	for (uint32_t i = 0; i < map->n_targets; i++)
 		eligible[i] = takes_members(map, &map->targets[i]) &&
-			      !cfs_coordinator_lacks_space(c, map->targets[i].id);
+			      !cfs_coordinator_lacks_space(c, shard, map->targets[i].id);
 	for (const struct cfs_shard_member *m = e->members; m < e->members + e->n_members; m++) {
 		const struct cfs_target *t = cfs_map_target(map, (uint32_t)m->target);
 
@@ -365,8 +366,7 @@ static int forecast(struct cfs_cluster_node *n, const struct cfs_map *map,
 
 		if (shard && !cfs_shard_exists(&table->shards[shard]))
 			continue;
-		voters = shard ? forecast_shard(n->coordinator, map, &f->racks,
-						&table->shards[shard]) :
+		voters = shard ? forecast_shard(n->coordinator, map, &f->racks, table, shard) :
 				 forecast_root(n->members, map, &f->racks);
 		f->survival.shards[shard] = cfs_tolerance_of_voters(map, &f->racks, &voters);
 	}

@@ -53,8 +53,8 @@ struct cfs_raft_group {
 /* Of an added shard. */
 struct cfs_raft_group cfs_coordinator_group(const struct cfs_coordinator *c, uint32_t shard);
 
-/* Whether the target has reported too little free space for a new member. */
-bool cfs_coordinator_lacks_space(const struct cfs_coordinator *c, uint32_t target);
+/* Whether the target, or its node, has reported too little free space for a new member. */
+bool cfs_coordinator_lacks_space(const struct cfs_coordinator *c, uint32_t shard, uint32_t target);
 
 /* The first running added shard that holds deletion; 0: none; -EAGAIN: not known yet. */
 int cfs_coordinator_held_shard(const struct cfs_coordinator *c);

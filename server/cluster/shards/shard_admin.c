@@ -14,8 +14,9 @@
 #include <stdio.h>
 
 #define REFUSE(status, ...) (snprintf(why, CFS_MEMBER_WHY_MAX, __VA_ARGS__), (uint32_t)(status))
-#define ELIGIBLE \
-	"each needs a target that is up, not zoned, and has 64 MiB free, and [s3] if the cluster uses it"
+#define ELIGIBLE                                                                               \
+	"each needs a target that is up, not zoned, and has 64 MiB free, 18 MiB in its state " \
+	"directory, and [s3] if the cluster uses it"
 #define ADD_FREE_PART 4u /* of the capacity, up to 1 GiB, must be free for a new shard */
 #define REPORT_DELAY_NS CFS_NSEC_PER_SEC /* until a report shows what a client has just done */
 

@@ -38,21 +38,33 @@ static unsigned count_staying(const struct cfs_shard_entry *e)
 
 /* ---- new members ---- */
 
-static bool has_space(const struct cfs_coordinator *c, const struct cfs_target_report *report)
+static uint64_t state_bytes(const struct cfs_coordinator *c, uint32_t shard)
 {
-	const uint64_t least_bytes = c->node->host->p.shard_free_bytes;
-
-	return cfs_le64_to_cpu(report->free_bytes) >= (least_bytes ? least_bytes : FREE_MIN_BYTES);
+	return c->seen[shard].leader.load.state_bytes;
 }
 
-bool cfs_coordinator_lacks_space(const struct cfs_coordinator *c, uint32_t target)
+/* The target takes a checkpoint, and the state directory the state, after @awaited_bytes of others. */
+static bool has_space(const struct cfs_coordinator *c, uint32_t shard, uint32_t index,
+		      uint64_t awaited_bytes)
+{
+	const struct cfs_survey *survey = &c->node->membership->survey;
+	const struct cfs_roster_entry *node =
+		survey->nodes[c->node->host->map->targets[index].node];
+	const uint64_t least_bytes = c->node->host->p.shard_free_bytes ?: FREE_MIN_BYTES;
+
+	return cfs_le64_to_cpu(survey->targets[index]->free_bytes) >=
+		       least_bytes + state_bytes(c, shard) &&
+	       cfs_report_state_free_bytes(&node->report) >=
+		       cfs_state_dir_need(state_bytes(c, shard) + awaited_bytes);
+}
+
+bool cfs_coordinator_lacks_space(const struct cfs_coordinator *c, uint32_t shard, uint32_t target)
 {
 	const struct cfs_map *map = c->node->host->map;
 	const struct cfs_target *t = cfs_map_target(map, target);
-	const struct cfs_target_report *report =
-		t && t->up ? c->node->membership->survey.targets[t - map->targets] : NULL;
 
-	return report && !has_space(c, report);
+	return t && t->up && c->node->membership->survey.targets[t - map->targets] &&
+	       !has_space(c, shard, (uint32_t)(t - map->targets), 0);
 }
 
 static bool is_eligible(const struct cfs_coordinator *c, const struct cfs_survey *survey,
@@ -67,14 +79,23 @@ static bool is_eligible(const struct cfs_coordinator *c, const struct cfs_survey
 	       (t->state == CFS_TARGET_IN || (chosen && t->state == CFS_TARGET_DRAINED)) &&
 	       !map->nodes[t->node].leaving &&
 	       !(cfs_le32_to_cpu(report->flags) &
-		 (CFS_TARGET_REPORT_ZONED | CFS_TARGET_REPORT_FAILING)) &&
-	       has_space(c, report);
+		 (CFS_TARGET_REPORT_ZONED | CFS_TARGET_REPORT_FAILING));
 }
 
 struct costs {
 	uint32_t nodes[CFS_MAP_NODES_MAX], targets[CFS_MAP_TARGETS_MAX];
 	bool taken[CFS_MAP_NODES_MAX];
+	uint64_t awaited_bytes[CFS_MAP_NODES_MAX]; /* the states that its new members will fetch */
 };
+
+static bool awaits_state(const struct cfs_coordinator *c, const struct cfs_shard_member *m)
+{
+	const uint32_t shard = cfs_member_shard(m->id);
+	const struct cfs_shard_entry *e = &c->table.shards[shard];
+	const struct cfs_shard_member *listed = cfs_shard_member(e, m->id);
+
+	return !listed || !c->seen[shard].members[listed - e->members].applied;
+}
 
 static void weigh_member(const struct cfs_coordinator *c, const struct cfs_shard_member *m,
 			 bool same_shard, struct costs *costs)
@@ -87,6 +108,8 @@ static void weigh_member(const struct cfs_coordinator *c, const struct cfs_shard
 	costs->taken[t->node] |= same_shard;
 	if (m->state != CFS_MEMBER_STAYS)
 		return;
+	if (awaits_state(c, m))
+		costs->awaited_bytes[t->node] += state_bytes(c, cfs_member_shard(m->id));
 	costs->nodes[t->node] += COST_NODE;
 	costs->targets[t - map->targets] += COST_TARGET;
 	for (uint32_t i = 0; same_shard && map->nodes[t->node].rack[0] && i < map->n_nodes; i++)
@@ -114,7 +137,8 @@ static const struct cfs_target *best_target(const struct cfs_coordinator *c, uin
 		if (node->metadata) /* it runs shard 0 */
 			cost += node->id == t->id ? COST_NODE + COST_TARGET : COST_NODE;
 		if (cost < lowest && !costs.taken[t->node] && (!only || node == only) &&
-		    is_eligible(c, survey, i, only)) {
+		    is_eligible(c, survey, i, only) &&
+		    has_space(c, shard, i, costs.awaited_bytes[t->node])) {
 			lowest = cost;
 			best = t;
 		}

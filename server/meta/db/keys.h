@@ -174,6 +174,7 @@ enum cfs_key_type {
 	CFS_KEY_ACCESS = 0xa8,
 	CFS_KEY_ROLLBACK = 0xa9,
 	CFS_KEY_ROLLBACK_ITEM = 0xaa,
+	CFS_KEY_SPENT_ID = 0xac, /* ops/spent_ids.h */
 };
 
 struct cfs_state_rec {

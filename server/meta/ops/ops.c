@@ -12,6 +12,7 @@
 #include "server/meta/cover/cover.h"
 #include "server/meta/volume/volume_i.h"
 #include "server/meta/marks.h"
+#include "server/meta/ops/spent_ids.h"
 #include "server/meta/proxy_locks.h"
 #include "server/meta/writers.h"
 
@@ -206,6 +207,9 @@ static const struct cfs_meta_op records[] = {
 	[CFS_LOG_MARKS - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
 					    .slotless = true,
 					    .apply = cfs_ms_op_marks },
+	[CFS_LOG_SPEND_IDS - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
+						.slotless = true,
+						.apply = cfs_ms_op_spend_ids },
 };
 
 const struct cfs_meta_op *cfs_op_of(uint16_t opcode)
