@@ -87,7 +87,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* cert issue [--days _N_] _CA_ server|admin _NAME_ _DIR_++
 *claudefs* cert issue [--days _N_] [--read-only] [--root-squash] [--confine _PATH_] _CA_ client _NAME_ _DIR_++
 *claudefs* cert token [--uses _N_] [--seconds _N_] [--days _N_] [_RESTRICTION_]... [--config _FILE_] [_CA_] _ROLE_ _NAME_++
-*claudefs* cert revoke [--json] [--config _FILE_] [--tls _DIR_] _NAME_ | _CA_ _NAME_ [_SERVER_]++
+*claudefs* cert revoke [--json] [--force] [--config _FILE_] [--tls _DIR_] _NAME_ | _CA_ _NAME_ [_SERVER_]++
 *claudefs* cert publish [--json] [--config _FILE_] [--tls _DIR_] [_CA_|_LISTS_ [_SERVER_]]++
 *claudefs* cert ls [--json] [_CA_]++
 *claudefs* s3 status|flush [--json] [--config _FILE_] [--tls _DIR_] [_HOST_[:_PORT_] | _MOUNTPOINT_]++
@@ -164,29 +164,12 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 
 	A further founder takes the order of the members and the replica count from one that is
 	running, and refuses other *--members* or *--copies*. *cluster join* needs neither option.
-	Target IDs start at 0 on the first member, 16 on the second, and so on. A member with more
-	than 16 targets continues after the last member's 16.
+	The leader chooses the target IDs, from the next multiple of 16 above all that it has given
+	out, so any number of nodes can join at once. *--first-id* sets them instead, and needs no
+	leader.
 
-	An existing configuration or a target that holds data needs *--force*. Everything is checked
-	before a target is written, and a failure removes the files and labels that the command
-	created, so that it can be repeated.
-
-*cluster join* _SERVER_ _TARGET_...
-	Sets up this server for the running cluster of _SERVER_, and prints the command that admits
-	it. *--storage* makes it a storage node, which is no member of shard 0. The other options
-	are those of *cluster init*, but a TLS cluster needs *--token* or *--tls*. With *--start* the
-	command also admits the server. The default for *--listen* is the address from which this
-	machine reaches _SERVER_, with port 9510.
-
-	If _SERVER_ still waits for its founding members and this machine is one of them, it becomes
-	that member, with the members and the replica count of _SERVER_.
-
-	With a client's or an admin's token it takes no targets. It writes the credentials, and mounts
-	the file system if _MOUNTPOINT_ is given. *--force* replaces existing credentials.
-
-	Target IDs start at the next multiple of 16 above those in the cluster. Choose another start
-	with *--first-id* when you set up several servers before starting them, or when the server
-	with the highest IDs was removed: an ID must never be reused.
+	Targets that are those of a node of the cluster are not formatted, unless *--force* is given.
+	The command then only writes that node's configuration again.
 
 *format* _PATH_
 	Formats a regular file, block device or NVMe namespace as an empty target, and prints a
@@ -533,6 +516,9 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	machine's server trusts _CA_. *publish* sends the list, or the PEM file _LISTS_, to all nodes
 	and prints each one's result: _stored_, _pending_ while it is down, _revoked_ or _refused_. Both
 	exit 1 if a node refuses the list or none takes it. A revoked client is evicted.
+
+	For *revoke*, _NAME_ may also be a node as *node ls* shows it. A name that could mean two
+	servers is refused. With *--force*, _NAME_ is always that of a certificate.
 
 	The servers enforce a client certificate's restrictions. *--read-only* refuses all changes,
 	*--root-squash* refuses requests as user or group 0, and *--confine* limits the client to the

@@ -75,7 +75,7 @@ adopt 3
 is "$(claudefs node ls --config m2/conf | awk 'NR > 1 { print $1, $3 == "storage" }' | xargs)" \
 	"0 0 16 1 32 0" "both are members, one as a storage node"
 is "$(claudefs cert ls --config m1/conf | awk '$3 == "valid" { print $4 }' | xargs)" \
-	"server1 admin red server2 server3" "each token has given one certificate"
+	"127.0.0.1_9511 admin red server2 server3" "each token has given one certificate"
 
 if [ "$T_ISOLATED" ] && [ -d /sys/module/fuse/parameters ] && mkdir etc etc.work &&
 	mount -t overlay -o lowerdir=/etc,upperdir=etc,workdir=etc.work overlay /etc; then

@@ -67,6 +67,8 @@ follow "Replace a working disk"
 try "data moves to the new disk" wait_for 120 holds_objects 10.0.0.3 35
 follow "Replace a journal disk"
 try "data returns to the target" wait_for 120 holds_objects 10.0.0.2 16
+on server2 "systemctl stop claudefsd; rm -r /etc/claudefs/* /var/lib/claudefs/*"
+follow "Reinstall a node"
 data_intact
 
 follow "Take a node down"

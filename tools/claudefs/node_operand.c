@@ -107,8 +107,7 @@ unsigned cmd_match_node(const json_t *rows, const char *text, const json_t **ret
 	return match_text(rows, text, ret_row) ?: match_resolved(rows, text, ret_row);
 }
 
-/* Only nodes whose own name has no domain: another domain means another host. */
-static unsigned match_first_label(const json_t *rows, const char *text, const json_t **ret_row)
+unsigned cmd_match_first_label(const json_t *rows, const char *text, const json_t **ret_row)
 {
 	const size_t len = strcspn(text, ".");
 	char name[SHOWN_BYTES];
@@ -139,7 +138,7 @@ int cmd_resolve_node(const char *verb, const char *server, const char *text,
 		return CMD_OK;
 	if (cmd_admin_call(verb, server, &list, "", &rows))
 		return CMD_FAIL;
-	count = cmd_match_node(rows, text, &row) ?: match_first_label(rows, text, &row);
+	count = cmd_match_node(rows, text, &row) ?: cmd_match_first_label(rows, text, &row);
 	cfs_escape(text, shown, sizeof(shown));
 	if (!count)
 		return cmd_fail(CMD_FAIL, verb, "there is no node '%s'; see claudefs node ls",

@@ -18,6 +18,9 @@ struct json_t;
  * node's name lacks must resolve, because @text may be a new node.
  */
 unsigned cmd_match_node(const struct json_t *rows, const char *text, const struct json_t **ret_row);
+/* The same for the nodes whose own name has no domain: another domain means another host. */
+unsigned cmd_match_first_label(const struct json_t *rows, const char *text,
+			       const struct json_t **ret_row);
 /* These set req->member, and ask the leader unless @text is an ID. Return: an exit code. */
 int cmd_resolve_node(const char *verb, const char *server, const char *text,
 		     struct cfs_member_req *req);

@@ -175,17 +175,24 @@ static int publish(struct publication *p, const char *server, bool json)
 	return p->count[STORED] ? CMD_OK : cmd_fail(CMD_FAIL, VERB, "no node has taken the list");
 }
 
-int cmd_cert_publish(const struct cmd_access *access, const char *path, const char *server,
-		     bool json)
+const char *cmd_cert_servers(struct cmd_cert_cluster *cluster)
+{
+	if (!cluster->servers)
+		cluster->servers = cmd_find_cluster(VERB, &cluster->access, cluster->given);
+	return cluster->servers;
+}
+
+int cmd_cert_publish(struct cmd_cert_cluster *cluster, const char *path, bool json)
 {
 	static struct publication p;
+	const char *server;
 	int rc = read_lists(path, &p.lists);
 
 	if (rc)
 		return rc;
 	p.path = path;
 	p.rows = json_array();
-	server = cmd_find_cluster(VERB, access, server);
+	server = cmd_cert_servers(cluster);
 	rc = server ? publish(&p, server, json) : CMD_FAIL;
 	json_decref(p.rows);
 	free(p.lists);
@@ -209,21 +216,23 @@ static bool local_server_trusts(const char *ca_dir)
 	return trusts;
 }
 
-int cmd_cert_publish_if_known(const struct cmd_access *access, const char *ca_dir,
-			      const char *server, bool json)
+bool cmd_cert_cluster_is_known(struct cmd_cert_cluster *cluster, const char *ca_dir)
 {
-	struct cmd_access chosen = *access;
+	if (!cluster->given && !cluster->access.config && local_server_trusts(ca_dir))
+		cluster->access.config = CMD_DEFAULT_CONFIG;
+	return cluster->given || cluster->access.config || cluster->access.tls;
+}
 
-	if (!server && !access->config && local_server_trusts(ca_dir))
-		chosen.config = CMD_DEFAULT_CONFIG;
-	if (!server && !chosen.config && !chosen.tls) {
+int cmd_cert_publish_if_known(struct cmd_cert_cluster *cluster, const char *ca_dir, bool json)
+{
+	if (!cmd_cert_cluster_is_known(cluster, ca_dir)) {
 		if (json)
 			puts("[]");
 		return cmd_fail(CMD_OK, VERB,
 				"no server knows of this yet: run claudefs cert publish %s SERVER",
 				ca_dir);
 	}
-	if (!cmd_cert_publish(&chosen, ca_dir, server, json))
+	if (!cmd_cert_publish(cluster, ca_dir, json))
 		return CMD_OK;
 	return cmd_fail(
 		CMD_FAIL, VERB,

@@ -5,6 +5,7 @@
 #include "cert_publish.h"
 #include "join_token.h"
 #include "server/config/config.h"
+#include "server_name.h"
 #include "tls/ca.h"
 #include "tools/claudefs/options.h"
 #include "tools/claudefs/table.h"
@@ -24,7 +25,7 @@ struct job {
 	const char *args[4]; /* the authority's directory, and what follows it */
 	uint64_t days, seconds, uses; /* 0: as usual */
 	struct cmd_access access;
-	bool json;
+	bool json, force;
 	struct cfs_rights rights;
 	struct cfs_ca *ca;
 	char why[CFS_CREDS_WHY_MAX];
@@ -36,7 +37,7 @@ static const char usage[] =
 	"       claudefs cert issue [--days N] [RESTRICTION...] CA client NAME DIR\n"
 	"       claudefs cert token [--seconds N] [--days N] [--uses N] [RESTRICTION...]\n"
 	"                           [CA] ROLE NAME\n"
-	"       claudefs cert revoke [--json] NAME | CA NAME [SERVER]\n"
+	"       claudefs cert revoke [--json] [--force] NAME | CA NAME [SERVER]\n"
 	"       claudefs cert publish [--json] [CA|FILE [SERVER]]\n"
 	"       claudefs cert ls [--json] [CA]\n"
 	"Runs a cluster's certificate authority in the directory CA, which is secret.\n"
@@ -45,7 +46,8 @@ static const char usage[] =
 	"  issue   write credentials to DIR, valid for 3 years or N days\n"
 	"  token   make a token for claudefs cluster join, valid for 1 h or N seconds;\n"
 	"          it works once, or with --uses for N clients: NAME-1, NAME-2, ...\n"
-	"  revoke  revoke every certificate and token of NAME, and publish that\n"
+	"  revoke  revoke every certificate and token of NAME, and publish that;\n"
+	"          NAME may be a node, unless --force is given\n"
 	"  publish send the revocation list to all nodes, and show which have it\n"
 	"  ls      list the issued certificates\n" CMD_ACCESS_HELP
 	"Restrictions, which the servers enforce:\n"
@@ -168,32 +170,62 @@ static int make_token(struct job *j)
 	return CMD_OK;
 }
 
+/* Sets @ret_name if the operand is a node. The name of a client, admin or token hits no server. */
+static int resolve(struct job *j, struct cmd_cert_cluster *cluster, bool had_tokens,
+		   struct cmd_cert_name *ret_name)
+{
+	const char *text = j->args[1], *servers;
+	int rc = CMD_OK;
+
+	if (j->force || !cmd_cert_cluster_is_known(cluster, j->args[0]))
+		return CMD_OK;
+	if (cfs_ca_open(j->args[0], j->why, &j->ca))
+		return failed(j);
+	if (cmd_cert_is_issued(j->ca, text, CFS_CERT_SERVER) ||
+	    (!had_tokens && !cmd_cert_is_issued(j->ca, text, 0))) {
+		servers = cmd_cert_servers(cluster);
+		rc = servers ? cmd_cert_resolve(j->ca, servers, text, ret_name) : CMD_FAIL;
+	}
+	cfs_ca_close(j->ca);
+	j->ca = NULL;
+	return rc;
+}
+
 /* The tokens go first, so that none is redeemed after the revocation. */
 static int revoke_name(struct job *j)
 {
-	const int tokens = cfs_token_cancel(j->args[0], j->args[1], j->why);
-	int n;
+	struct cmd_cert_cluster cluster = { .access = j->access, .given = j->args[2] };
+	int n, tokens = cfs_token_cancel(j->args[0], j->args[1], j->why);
+	struct cmd_cert_name of_node = { "" };
+	const char *name = j->args[1];
 
+	if (tokens >= 0 && resolve(j, &cluster, tokens, &of_node))
+		return CMD_FAIL;
+	if (of_node.text[0] && strcmp(of_node.text, name) != 0) {
+		name = of_node.text;
+		tokens = cfs_token_cancel(j->args[0], name, j->why);
+	}
 	if (tokens < 0 || cfs_ca_open(j->args[0], j->why, &j->ca))
 		return failed(j);
-	n = cfs_ca_revoke(j->ca, j->args[1]);
+	n = cfs_ca_revoke(j->ca, name);
 	cfs_ca_close(j->ca);
 	j->ca = NULL;
 	if (n < 0 && !(n == -ENOENT && tokens))
 		return failed(j);
 	if (!j->json)
-		printf("%d of %s revoked%s\n", cfs_max(n, 0), j->args[1],
+		printf("%d of %s revoked%s\n", cfs_max(n, 0), name,
 		       tokens ? ", and its join tokens" : "");
 	else if (n < 0)
 		puts("[]");
 	fflush(stdout);
-	return n < 0 ? CMD_OK :
-		       cmd_cert_publish_if_known(&j->access, j->args[0], j->args[2], j->json);
+	return n < 0 ? CMD_OK : cmd_cert_publish_if_known(&cluster, j->args[0], j->json);
 }
 
 static int publish(struct job *j)
 {
-	return cmd_cert_publish(&j->access, j->args[0], j->args[1], j->json);
+	struct cmd_cert_cluster cluster = { .access = j->access, .given = j->args[1] };
+
+	return cmd_cert_publish(&cluster, j->args[0], j->json);
 }
 
 static int list(struct job *j)
@@ -254,7 +286,7 @@ static const struct cmd_action actions[] = {
 	[INIT] = { "init", "days", 1, 1 },
 	[ISSUE] = { "issue", "days read-only root-squash confine", 4, 4 },
 	[TOKEN] = { "token", "days read-only root-squash confine seconds uses config", 2, 3 },
-	[REVOKE] = { "revoke", "json config tls", 1, 3 },
+	[REVOKE] = { "revoke", "json force config tls", 1, 3 },
 	[PUBLISH] = { "publish", "json config tls", 0, 2 },
 	[LIST] = { "ls", "json config", 0, 1 },
 	{ 0 },
@@ -313,6 +345,7 @@ int cmd_cert(int argc, char **argv)
 		{ "seconds", .number = &j.seconds, .min = 1, .max = SECONDS_MAX },
 		{ "uses", .number = &j.uses, .min = 1, .max = CFS_TOKEN_USES_MAX },
 		{ "json", .flag = &j.json },
+		{ "force", .flag = &j.force },
 		{ "read-only", .flag = &j.rights.read_only },
 		{ "root-squash", .flag = &j.rights.root_squash },
 		{ "confine", .parse = parse_confine, .arg = &j.rights },

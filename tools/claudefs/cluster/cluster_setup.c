@@ -3,15 +3,18 @@
 #include "cluster_verbs.h"
 
 #include "tools/claudefs/admin_call.h"
+#include "tools/claudefs/cert/server_name.h"
 #include "tools/claudefs/cmd.h"
 #include "tools/claudefs/cmd_offline.h"
 #include "tools/claudefs/node_probe.h"
 #include "placement/map.h"
 #include "setup_address.h"
 #include "setup_founders.h"
+#include "setup_reinstall.h"
 #include "setup_start.h"
 #include "setup_tls.h"
 
+#include <claudefs/wire_join.h>
 #include <claudefs/wire_recover.h>
 #include <errno.h>
 #include <jansson.h>
@@ -141,7 +144,9 @@ static int print_founders(const struct cmd_cluster_args *args, unsigned position
 	for (unsigned i = 0; i < s->n_members; i++) {
 		if (i == position)
 			continue;
-		if (s->new_tls && cmd_new_tls_token(s->new_tls, CFS_CERT_SERVER, i + 1, token))
+		if (s->new_tls &&
+		    cmd_new_tls_token(s->new_tls, CFS_CERT_SERVER,
+				      cmd_cert_name_of_address(s->members[i]).text, token))
 			return CMD_FAIL;
 		print_founder(args, s->members[i], s->new_tls ? token : NULL);
 	}
@@ -152,7 +157,7 @@ static int print_first_client(const struct cmd_setup *s, const char *address)
 {
 	char token[CFS_TOKEN_TEXT_BYTES];
 
-	if (cmd_new_tls_token(s->new_tls, CFS_CERT_CLIENT, 1, token))
+	if (cmd_new_tls_token(s->new_tls, CFS_CERT_CLIENT, "client1", token))
 		return CMD_FAIL;
 	printf("Then set up a client, and mount the file system:\n"
 	       "  claudefs cluster join --token %s",
@@ -202,7 +207,7 @@ static void print_administration(const struct cmd_setup *s, const char *address)
 }
 
 /* Afterwards `tls` is absolute, as a mount needs it, or NULL. */
-static int choose_tls(struct cmd_cluster_args *args, unsigned position)
+static int choose_tls(struct cmd_cluster_args *args)
 {
 	static struct cmd_new_tls new_tls;
 	static char absolute[PATH_MAX];
@@ -222,7 +227,7 @@ static int choose_tls(struct cmd_cluster_args *args, unsigned position)
 			"--cluster needs --tls DIR, with credentials from the cluster's authority, or --no-tls");
 	s->new_tls = &new_tls;
 	s->tls = new_tls.dirs[CMD_TLS_SERVER];
-	return cmd_new_tls_plan(&new_tls, s->config, position);
+	return cmd_new_tls_plan(&new_tls, s->config);
 }
 
 static int find_position(const struct cmd_setup *s, unsigned *ret_position)
@@ -256,7 +261,7 @@ static int set_up_founder(struct cmd_cluster_args *args)
 	else if (s->copies || args->has_cluster)
 		rc = cmd_fail(CMD_USAGE, VERB, "--copies and --cluster need --members");
 	if (!rc)
-		rc = choose_tls(args, position);
+		rc = choose_tls(args);
 	if (!rc && !args->has_cluster)
 		rc = cmd_exit_code(cfs_offline_new_uuid(cmd_console(VERB), s->cluster));
 	s->first_id = cmd_setup_first_id(position);
@@ -397,8 +402,39 @@ static int read_map(struct cmd_setup *s, const char *server, struct id_survey *i
 		skip_lost_ids(ids);
 	cmd_warn_of_unreachable(VERB, map, s->cluster);
 	rc = add_metadata_servers(s, map);
+	if (!rc && !s->force)
+		rc = cmd_setup_recognize(s, map);
 	cfs_map_put(map);
 	return rc;
+}
+
+static bool is_unknown_request(int status)
+{
+	return status == CFS_E_PROTO;
+}
+
+/* A leader of an earlier release grants no ids, so there the first free one stands. */
+static int obtain_ids(struct cmd_setup *s)
+{
+	struct cfs_member_req req = { .member = cfs_cpu_to_le64((uint64_t)s->first_id + 1),
+				      .action = cfs_cpu_to_le32(CFS_MEMBER_NEW_IDS),
+				      .value = cfs_cpu_to_le32(s->n_targets) };
+	json_auto_t *reply = NULL;
+	uint8_t nonce[16];
+	json_int_t first;
+
+	if (cmd_exit_code(cfs_offline_new_uuid(cmd_console(VERB), nonce)))
+		return CMD_FAIL;
+	cmd_print_uuid(req.addr, nonce);
+	if (cmd_admin_try(VERB, s->servers, &req, is_unknown_request, &reply))
+		return CMD_FAIL;
+	if (!reply)
+		return CMD_OK;
+	if (json_unpack(reply, "{s:I}", "id", &first) || first < s->first_id ||
+	    first > UINT32_MAX - s->n_targets)
+		return cmd_fail_server(VERB, s->servers, -EPROTO);
+	s->first_id = (uint32_t)first;
+	return CMD_OK;
 }
 
 static int ask_cluster(struct cmd_setup *s, const char *server, bool has_first_id)
@@ -412,7 +448,7 @@ static int ask_cluster(struct cmd_setup *s, const char *server, bool has_first_i
 	if (!rc)
 		rc = read_map(s, server, &ids);
 	free(buf);
-	if (rc)
+	if (rc || s->keeps_targets)
 		return rc;
 	next_free = (ids.end + CFS_TARGET_ID_BLOCK - 1) / CFS_TARGET_ID_BLOCK * CFS_TARGET_ID_BLOCK;
 	if (has_first_id && ids.conflict)
@@ -425,6 +461,24 @@ static int ask_cluster(struct cmd_setup *s, const char *server, bool has_first_i
 				"target ids must be below %u: choose a lower --first-id",
 				UINT32_MAX);
 	s->first_id = (uint32_t)first;
+	s->obtain_ids = has_first_id ? NULL : obtain_ids;
+	s->servers = server;
+	return CMD_OK;
+}
+
+/* The node is a member still, so it only has to start. */
+static int finish_reinstall(const struct cmd_cluster_args *args)
+{
+	const struct cmd_setup *s = &args->setup;
+
+	printf("These are the targets of node %u. They keep their data.\n", s->first_id);
+	if (!s->lacks_journal)
+		return start_or_say_how(args);
+	printf("Wrote %s.\nThe journal's disk is missing. Replace it, and then start the server:\n"
+	       "  claudefs target replace",
+	       s->config);
+	print_config(s);
+	printf(" %u DEVICE\n", s->first_id);
 	return CMD_OK;
 }
 
@@ -464,6 +518,8 @@ int cmd_cluster_join(struct cmd_cluster_args *args)
 		rc = cmd_setup_server(s, address);
 	if (rc)
 		return rc;
+	if (s->keeps_targets)
+		return finish_reinstall(args);
 	if (start_or_say_how(args))
 		return CMD_FAIL;
 	if (s->start)

@@ -188,7 +188,7 @@ static const char usage[] =
 	"  --cluster UUID           as printed on the first server\n"
 	"join:\n"
 	"  --storage                hold data only, and no metadata\n"
-	"  --first-id N             the first target's id (default: above those in use)\n";
+	"  --first-id N             the first target's id (default: the cluster chooses)\n";
 
 static int add_member(struct cmd_setup *s, const char *given)
 {

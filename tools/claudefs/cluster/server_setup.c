@@ -163,7 +163,7 @@ static int publish(const struct cmd_setup *s, const char *draft)
 	return CMD_OK;
 }
 
-static int configure_and_format(const struct cmd_setup *s, struct cfs_new_target *targets,
+static int configure_and_format(struct cmd_setup *s, struct cfs_new_target *targets,
 				char ret_address[CMD_ADDRESS_BYTES])
 {
 	char draft[PATH_MAX];
@@ -180,8 +180,10 @@ static int configure_and_format(const struct cmd_setup *s, struct cfs_new_target
 	if (!rc)
 		rc = check_draft(draft, ret_address);
 	if (!rc && s->new_tls)
-		rc = cmd_new_tls_create(s->new_tls, s->force);
-	for (unsigned i = 0; !rc && i < s->n_targets; i++)
+		rc = cmd_new_tls_create(s->new_tls, ret_address, s->force);
+	if (!rc && s->obtain_ids)
+		rc = s->obtain_ids(s);
+	for (unsigned i = 0; !rc && !s->keeps_targets && i < s->n_targets; i++)
 		rc = cmd_exit_code(
 			cfs_new_target_format(&targets[i], s->cluster, cmd_setup_target_id(s, i)));
 	if (!rc)
@@ -239,7 +241,7 @@ static int open_target(const struct cmd_setup *s, struct cfs_new_target *targets
 	for (unsigned j = 0; j < i; j++)
 		if (strcmp(path, s->targets[j]) == 0 || same_file(path, s->targets[j]))
 			return cmd_fail(CMD_USAGE, VERB, "%s is given twice", path);
-	rc = cmd_exit_code(cfs_new_target_open(&targets[i], s->size, s->force));
+	rc = cmd_exit_code(cfs_new_target_open(&targets[i], s->size, s->force || s->keeps_targets));
 	if (!rc && same_file(path, s->config))
 		return cmd_fail(CMD_USAGE, VERB, "%s is both a target and the configuration", path);
 	return rc;
@@ -270,7 +272,7 @@ static int check_files(const struct cmd_setup *s)
 	return CMD_OK;
 }
 
-int cmd_setup_server(const struct cmd_setup *setup, char ret_address[CMD_ADDRESS_BYTES])
+int cmd_setup_server(struct cmd_setup *setup, char ret_address[CMD_ADDRESS_BYTES])
 {
 	static struct cfs_new_target targets[CFS_NODE_TARGETS_MAX];
 	sigset_t deferred, old;
@@ -290,7 +292,7 @@ int cmd_setup_server(const struct cmd_setup *setup, char ret_address[CMD_ADDRESS
 	if (!rc)
 		rc = configure_and_format(setup, targets, ret_address);
 	for (unsigned i = 0; i < setup->n_targets; i++) {
-		if (!rc)
+		if (!rc && !setup->keeps_targets)
 			cmd_target_print(&targets[i], setup->cluster,
 					 cmd_setup_target_id(setup, i));
 		cfs_new_target_close(&targets[i], rc != CMD_OK);

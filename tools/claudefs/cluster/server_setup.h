@@ -23,6 +23,10 @@ struct cmd_setup {
 	uint64_t size;
 	uint8_t cluster[16];
 	bool storage, force, start;
+	bool keeps_targets, lacks_journal; /* of a reinstalled node: nothing is formatted */
+	/* If set, it replaces `first_id` once all checks have passed. Returns an exit code. */
+	int (*obtain_ids)(struct cmd_setup *s);
+	const char *servers; /* for that, as given */
 };
 
 /* The address that others connect to; NULL while it is not known. */
@@ -48,7 +52,7 @@ static inline uint32_t cmd_setup_target_id(const struct cmd_setup *s, unsigned i
  * Addresses and the rack must already be free of quotes, blanks and control characters.
  * @ret_address is where others reach the server. Returns an exit code, after a message.
  */
-int cmd_setup_server(const struct cmd_setup *setup, char ret_address[CMD_ADDRESS_BYTES]);
+int cmd_setup_server(struct cmd_setup *setup, char ret_address[CMD_ADDRESS_BYTES]);
 
 /* The first of the given options that the configuration @c does not have, or NULL. */
 const char *cmd_setup_difference(const struct cmd_setup *s, const struct cfs_config *c);

@@ -4,6 +4,7 @@
 
 #include "tools/claudefs/cmd.h"
 #include "tools/claudefs/cert/join_token.h"
+#include "tools/claudefs/cert/server_name.h"
 #include "server_setup.h"
 #include "tls/ca.h"
 
@@ -15,11 +16,11 @@
 #define CA_DAYS 7305 /* as `claudefs cert` */
 #define ISSUE_DAYS 1096
 
-int cmd_new_tls_plan(struct cmd_new_tls *tls, const char *config, unsigned position)
+int cmd_new_tls_plan(struct cmd_new_tls *tls, const char *config)
 {
 	static const char *const names[CMD_TLS_DIRS] = { "ca", "tls", "admin" };
 
-	*tls = (struct cmd_new_tls){ .position = position };
+	*tls = (struct cmd_new_tls){ 0 };
 	if (cmd_setup_absolute(config, tls->base, sizeof(tls->base)))
 		return CMD_FAIL;
 	*strrchr(tls->base, '/') = 0;
@@ -32,7 +33,7 @@ int cmd_new_tls_plan(struct cmd_new_tls *tls, const char *config, unsigned posit
 	return CMD_OK;
 }
 
-static int issue(const struct cmd_new_tls *tls, char why[CFS_CREDS_WHY_MAX])
+static int issue(const struct cmd_new_tls *tls, const char *address, char why[CFS_CREDS_WHY_MAX])
 {
 	const time_t expires = time(NULL) + (time_t)ISSUE_DAYS * CFS_DAY_S;
 	const struct cfs_identity admin = { .role = CFS_CERT_ADMIN,
@@ -42,7 +43,7 @@ static int issue(const struct cmd_new_tls *tls, char why[CFS_CREDS_WHY_MAX])
 	struct cfs_ca *ca = NULL;
 	int rc = cfs_ca_open(tls->dirs[CMD_TLS_CA], why, &ca);
 
-	snprintf(server.name, sizeof(server.name), "server%u", tls->position + 1);
+	snprintf(server.name, sizeof(server.name), "%s", cmd_cert_name_of_address(address).text);
 	if (!rc)
 		rc = cfs_ca_issue(ca, &server, tls->dirs[CMD_TLS_SERVER]);
 	if (!rc)
@@ -51,7 +52,7 @@ static int issue(const struct cmd_new_tls *tls, char why[CFS_CREDS_WHY_MAX])
 	return rc;
 }
 
-int cmd_new_tls_create(struct cmd_new_tls *tls, bool force)
+int cmd_new_tls_create(struct cmd_new_tls *tls, const char *address, bool force)
 {
 	char why[CFS_CREDS_WHY_MAX];
 	bool exists[CMD_TLS_DIRS];
@@ -70,12 +71,12 @@ int cmd_new_tls_create(struct cmd_new_tls *tls, bool force)
 		tls->created[i] = !exists[i];
 	if ((!exists[CMD_TLS_CA] &&
 	     cfs_ca_create(tls->dirs[CMD_TLS_CA], time(NULL) + (time_t)CA_DAYS * CFS_DAY_S, why)) ||
-	    issue(tls, why))
+	    issue(tls, address, why))
 		return cmd_fail(CMD_FAIL, VERB, "%s", why);
 	return CMD_OK;
 }
 
-int cmd_new_tls_token(const struct cmd_new_tls *tls, enum cfs_cert_role role, unsigned number,
+int cmd_new_tls_token(const struct cmd_new_tls *tls, enum cfs_cert_role role, const char *name,
 		      char ret_token[CFS_TOKEN_TEXT_BYTES])
 {
 	struct cfs_invitation invitation = {
@@ -84,8 +85,7 @@ int cmd_new_tls_token(const struct cmd_new_tls *tls, enum cfs_cert_role role, un
 	};
 	char why[CFS_CREDS_WHY_MAX];
 
-	snprintf(invitation.who.name, sizeof(invitation.who.name), "%s%u", cfs_cert_role_name(role),
-		 number);
+	snprintf(invitation.who.name, sizeof(invitation.who.name), "%s", name);
 	if (cfs_token_create(tls->dirs[CMD_TLS_CA], &invitation, why, ret_token))
 		return cmd_fail(CMD_FAIL, VERB, "%s", why);
 	return CMD_OK;
