@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import re
 import shutil
 import time
 from collections.abc import AsyncIterator
@@ -11,11 +12,12 @@ from cluster import RETRY_S, TARGET_SIZE, Server
 from faults import suffering, traits_of_absence
 from history import Kind, View, Violation
 from hosts import Host
-from machines import Machine, run
+from machines import Failure, Machine, run
 from traits import Trait
 from world import Skipped, World
 
-JOINED_NODES_MAX = 2
+JOINS_MAX = 2  # events, each with up to two nodes
+OLD_MACHINE_S = 5
 
 
 @contextlib.asynccontextmanager
@@ -95,6 +97,24 @@ async def check_offline(world: World, server: Server) -> None:
         world.violations.append(Violation(f"fsck of {server.name} finds errors: {result.output}"))
 
 
+def empty_state(server: Server) -> None:
+    for entry in server.state.iterdir():
+        shutil.rmtree(entry) if entry.is_dir() else entry.unlink()
+
+
+async def reinstall(world: World, choice: Random) -> None:
+    """A node loses its system disk, and joins with the targets that it has."""
+    server = choice.choice(world.cluster.servers)
+    async with procedure(world, "reinstall", [Trait.REINSTALL, *traits_of_absence(server)], server):
+        with suffering(world, server, "reinstallation", Kind.FAULT):
+            await server.kill()
+            targets = re.findall(r'^path = "?([^"\n]+)', server.config.read_text(), re.MULTILINE)
+            server.config.unlink()
+            empty_state(server)
+            await world.cluster.join(server, *targets)
+            await server.start()
+
+
 async def maintain(world: World, choice: Random) -> None:
     """Takes a node down, and checks it or empties its state directory."""
     cluster, server = world.cluster, choice.choice(world.cluster.servers)
@@ -103,8 +123,7 @@ async def maintain(world: World, choice: Random) -> None:
         with suffering(world, server, "stop", Kind.FAULT):
             has_stopped_well = not await server.service.stop()
             if choice.getrandbits(1):
-                for entry in server.state.iterdir():
-                    shutil.rmtree(entry) if entry.is_dir() else entry.unlink()
+                empty_state(server)
             elif has_stopped_well:
                 await check_offline(world, server)
             await server.start()
@@ -123,20 +142,54 @@ def data_nodes(world: World) -> list[Server]:
     return [server for server in world.cluster.servers if not (has_storage_nodes and server.is_voter)]
 
 
-async def join_node(world: World, _: Random) -> None:
+async def new_storage_node(world: World, *options: object) -> Server:
     cluster = world.cluster
-    if world.reached["join-node"] >= JOINED_NODES_MAX:
+    server = await cluster.new_server(f"new{next(world.numbers)}", is_voter=False)
+    output = await cluster.join(server, "--storage", "--size", TARGET_SIZE, *options, server.journal)
+    server.id = int(re.findall(r": target (\d+) of", output)[0])
+    if not options and server.id in cluster.chosen_ids:
+        raise Failure(f"the cluster chooses the ID {server.id} a second time")
+    cluster.chosen_ids.add(server.id)
+    await server.start()
+    await asyncio.sleep(RETRY_S)
+    await cluster.insist("node", "add", server.endpoint, cluster.address)
+    return server
+
+
+async def join_node(world: World, choice: Random) -> None:
+    if world.reached["join-node"] >= JOINS_MAX:
         raise Skipped
     async with procedure(world, "join-node", [Trait.JOIN]):
-        server = await cluster.new_server(f"new{next(world.numbers)}", is_voter=False)
-        tls = await cluster.credentials("server", server.name)
-        options = ["--storage", "--listen", server.endpoint, "--config", server.config, "--state-dir", server.state]
-        options += ["--size", TARGET_SIZE, *(["--tls", tls] if tls else [])]
-        await cluster.insist("cluster", "join", *options, cluster.address, server.journal, on=server.machine)
-        await server.start()
-        await asyncio.sleep(RETRY_S)
-        await cluster.insist("node", "add", server.endpoint, cluster.address)
-        cluster.servers.append(server)
+        nodes = await asyncio.gather(*(new_storage_node(world) for _ in range(choice.randint(1, 2))))
+        world.cluster.servers += nodes
+
+
+async def address_of_member(world: World, node_id: int) -> str | None:
+    nodes = await world.cluster.document("node", "ls")
+    return next((node["address"] for node in nodes if node["id"] == node_id and node["placement"] != "waiting"), None)
+
+
+async def replace_node(world: World, choice: Random) -> None:
+    """A node is removed, and boots again while its successor is down. That may have been given its ID."""
+    cluster = world.cluster
+    if world.reached["replace-node"]:
+        raise Skipped
+    async with procedure(world, "replace-node", [Trait.JOIN]):
+        old = await new_storage_node(world)
+        while await address_of_member(world, old.id):
+            await cluster.command("node", "remove", old.id, cluster.address)
+            await asyncio.sleep(RETRY_S)
+        await old.kill()
+        new = await new_storage_node(world, *choice.choice([(), ("--first-id", old.id)]))
+        with suffering(world, new, "stop", Kind.FAULT):
+            await new.kill()
+            await old.start()
+            await asyncio.sleep(OLD_MACHINE_S)
+            if await address_of_member(world, new.id) != new.endpoint:
+                world.violations.append(Violation(f"the removed {old.name} has displaced {new.name}"))
+            await old.kill()
+            await new.start()
+        cluster.servers.append(new)
 
 
 ROUTINES = {
@@ -150,4 +203,6 @@ ROUTINES = {
     "maintain": maintain,
     "add-disk": add_disk,
     "join-node": join_node,
+    "replace-node": replace_node,
+    "reinstall": reinstall,
 }

@@ -19,6 +19,8 @@ SYSTEM_DISK_SIZE = "160M"
 IDS_PER_NODE = 16
 BOOT_ID_BYTES = 36
 RETRY_S = 0.5
+SERVER_SETTINGS = "sched = off", f"lease_ms = {LEASE_S * 1000}", "checkpoint_bytes = 1M"
+CLUSTER_SETTINGS = (f"down_out_seconds = {DOWN_OUT_S}",)
 
 
 class Server(Host):
@@ -47,6 +49,7 @@ class Cluster:
         self.name, self.directory, self.network, self.console = name, directory, network, console
         self.uuid = uuid.uuid4()
         self.servers: list[Server] = []
+        self.chosen_ids: set[int] = set()  # by `cluster join`
         self.ca: Path | None = None
         self.last_section = ""  # of each configuration
         self.env: dict[str, str] = {}
@@ -79,9 +82,9 @@ class Cluster:
     async def configure(self, server: Server) -> None:
         tls = await self.credentials("server", server.name)
         members = " ".join(f"{voter.id}@{voter.endpoint}" for voter in self.voters)
-        lines = ["[server]", f"listen = {server.endpoint}", f"state_dir = {server.state}", "sched = off"]
-        lines += [f"lease_ms = {LEASE_S * 1000}", "checkpoint_bytes = 1M", f"tls = {tls}" if tls else ""]
-        lines += ["" if server.is_voter else "role = storage", "[cluster]", f"down_out_seconds = {DOWN_OUT_S}"]
+        lines = ["[server]", f"listen = {server.endpoint}", f"state_dir = {server.state}", *SERVER_SETTINGS]
+        lines += [f"tls = {tls}" if tls else "", "" if server.is_voter else "role = storage"]
+        lines += ["[cluster]", *CLUSTER_SETTINGS]
         if not server.is_voter:
             lines.append(f"join = {self.address.replace(',', ' ')}")
         elif len(self.voters) > 1:
@@ -90,6 +93,18 @@ class Cluster:
         server.config.write_text("\n".join(lines))
         identity = "--cluster", self.uuid, "--target-id", server.id
         await must("claudefs", "format", "--size", TARGET_SIZE, *identity, server.journal)
+
+    async def join(self, server: Server, *arguments: object) -> str:
+        """Lets `cluster join` write the configuration, and adds the settings that all servers have."""
+        tls = await self.credentials("server", server.name)
+        options = ["--listen", server.endpoint, "--config", server.config, "--state-dir", server.state]
+        options += ["--tls", tls] if tls else []
+        output = await self.insist("cluster", "join", *options, self.address, *arguments, on=server.machine)
+        text = server.config.read_text()
+        for section, settings in ("[server]", SERVER_SETTINGS), ("[cluster]", CLUSTER_SETTINGS):
+            text = text.replace(section, "\n".join([section, *settings]))
+        server.config.write_text(text + self.last_section)
+        return output
 
     async def found(self, voters: int, storage_nodes: int) -> None:
         """With storage nodes, the voters hold no file data."""

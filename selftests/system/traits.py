@@ -34,6 +34,7 @@ class Trait(enum.StrEnum):
     DAMAGED_STATE = enum.auto()
     DAMAGED_JOURNAL = enum.auto()
     JOIN = enum.auto()
+    REINSTALL = enum.auto()
 
 
 FEATURES = list(Trait)[: list(Trait).index(Trait.CLIENT_AWAY)]
@@ -51,13 +52,21 @@ PREREQUISITES: dict[str, Trait] = {
 }
 
 # These events have their trait whichever victim they choose.
-EVENT_TRAITS = {"takeover": Trait.CLIENT_AWAY, "full-system-disk": Trait.FULL_SYSTEM_DISK, "join-node": Trait.JOIN}
+EVENT_TRAITS = {
+    "takeover": Trait.CLIENT_AWAY,
+    "full-system-disk": Trait.FULL_SYSTEM_DISK,
+    "join-node": Trait.JOIN,
+    "replace-node": Trait.JOIN,
+    "reinstall": Trait.REINSTALL,
+}
 
 # These combinations are impossible, or exceptions of the contract.
 IMPOSSIBLE = [
     (Trait.SINGLE_SERVER, Trait.STORAGE_NODES),
     (Trait.SINGLE_SERVER, Trait.ERASURE),
     (Trait.SINGLE_SERVER, Trait.JOIN),
+    (Trait.SINGLE_SERVER, Trait.REINSTALL),
+    (Trait.REINSTALL, Trait.REINSTALL),  # a join needs a running metadata server
     (Trait.STORAGE_NODES, Trait.ERASURE),
     (Trait.CLIENT_AWAY, Trait.STARVED_JOBS),
 ]
