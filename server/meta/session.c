@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT
 /* session.c - reads the records of sessions, and releases the inodes and marks of one that ends. */
 #include "server/meta/meta_i.h"
+#include "server/meta/standing.h"
+#include "server/meta/writers.h"
 
 int cfs_ms_session_get(struct cfs_tx *t, uint64_t session, struct cfs_session_rec *ret_rec)
 {
@@ -133,4 +135,38 @@ bool cfs_meta_session_holds(struct cfs_meta *m, uint64_t session)
 	return cfs_ms_state_rd(m, &t) ||
 	       cfs_ms_db_seek(t, &locked, locked.len, &key, &v) != ENOENT ||
 	       cfs_ms_db_seek(t, &held, held.len, &key, &v) != ENOENT;
+}
+
+int cfs_ms_standing_get(struct cfs_tx *t, uint64_t session, struct cfs_standing_rec *ret_rec)
+{
+	struct cfs_key k;
+	int rc;
+
+	*ret_rec = (struct cfs_standing_rec){ .standing = cfs_cpu_to_le32(CFS_STANDING_PLAIN) };
+	cfs_key_u64(&k, CFS_KEY_STANDING, session);
+	rc = cfs_ms_db_get_fixed(t, &k, ret_rec, sizeof(*ret_rec));
+	return rc == ENOENT ? 0 : rc;
+}
+
+static int drop_succession(struct cfs_tx *t, enum cfs_key_type type, uint64_t id)
+{
+	struct cfs_key k;
+	MDB_val v;
+	int rc;
+
+	if (t->m->st.level < CFS_LEVEL_5)
+		return 0;
+	cfs_key_u64(&k, type, id);
+	rc = cfs_ms_db_get(t, &k, &v);
+	return rc == ENOENT ? 0 : rc ?: cfs_ms_db_del(t, &k);
+}
+
+int cfs_ms_claim_drop(struct cfs_tx *t, uint64_t session)
+{
+	return drop_succession(t, CFS_KEY_CLAIM, session);
+}
+
+int cfs_ms_writer_drop(struct cfs_tx *t, uint64_t dir)
+{
+	return drop_succession(t, CFS_KEY_WRITER, dir);
 }

@@ -69,29 +69,6 @@ int cfs_ms_claim_put(struct cfs_tx *t, uint64_t session, const struct cfs_writer
 	return cfs_ms_db_put(t, &k, claim, sizeof(*claim));
 }
 
-static int drop(struct cfs_tx *t, enum cfs_key_type type, uint64_t id)
-{
-	struct cfs_key k;
-	MDB_val v;
-	int rc;
-
-	if (t->m->st.level < CFS_LEVEL_5)
-		return 0;
-	cfs_key_u64(&k, type, id);
-	rc = cfs_ms_db_get(t, &k, &v);
-	return rc == ENOENT ? 0 : rc ?: cfs_ms_db_del(t, &k);
-}
-
-int cfs_ms_claim_drop(struct cfs_tx *t, uint64_t session)
-{
-	return drop(t, CFS_KEY_CLAIM, session);
-}
-
-int cfs_ms_writer_drop(struct cfs_tx *t, uint64_t dir)
-{
-	return drop(t, CFS_KEY_WRITER, dir);
-}
-
 /* Return: 0 if a session has this claim, or ENOENT. It reads at most one key for each session. */
 static int find_session(struct cfs_tx *t, const struct cfs_writer_claim *claim)
 {

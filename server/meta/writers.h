@@ -23,7 +23,7 @@ struct cfs_tx;
 
 enum cfs_writer_role cfs_ms_writer_role(struct cfs_tx *t, uint64_t session, uint64_t *ret_dir);
 int cfs_ms_claim_put(struct cfs_tx *t, uint64_t session, const struct cfs_writer_claim *claim);
-/* Deletes the key of a session or directory that ends, if it has one. */
+/* Deletes the key of a session or directory that ends, if it has one; in session.c. */
 int cfs_ms_claim_drop(struct cfs_tx *t, uint64_t session);
 int cfs_ms_writer_drop(struct cfs_tx *t, uint64_t dir);
 /* Answers a well-formed request for a directory that exists. */

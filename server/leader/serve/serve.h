@@ -5,7 +5,7 @@
 
 #include "server/leader/lease/marks.h"
 #include "server/leader/volume/junction.h"
-#include "server/meta/proxy_locks.h"
+#include "server/meta/locks/proxy_locks.h"
 
 /* What the state has answered to a log record. The body is valid only during the call. */
 struct applied {

@@ -10,8 +10,8 @@
  * lock there then, and what the session itself has, it knows; it tells its locks before it returns the lease.
  * From format level 5 on the record may be of the kind CFS_LOCK_READ, and then stands only for read locks: others may have those too.
  */
-#include "server/meta/lock_table.h"
-#include "server/meta/proxy_locks.h"
+#include "server/meta/locks/lock_table.h"
+#include "server/meta/locks/proxy_locks.h"
 #include "server/meta/standing.h"
 #include "server/meta/volume/volume_i.h"
 

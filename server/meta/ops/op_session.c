@@ -10,7 +10,7 @@
 #include "server/meta/rewrite_i.h"
 #include "server/meta/standing.h"
 #include "server/meta/marks.h"
-#include "server/meta/proxy_locks.h"
+#include "server/meta/locks/proxy_locks.h"
 #include "server/meta/writers.h"
 
 static void open_reply(struct cfs_tx *t, uint64_t session, uint32_t slots)

@@ -4,15 +4,6 @@
 
 #include "server/meta/volume/volume_i.h"
 
-int cfs_ms_standing_get(struct cfs_tx *t, uint64_t session, struct cfs_standing_rec *ret_rec)
-{
-	struct cfs_key k;
-
-	*ret_rec = (struct cfs_standing_rec){ .standing = cfs_cpu_to_le32(CFS_STANDING_PLAIN) };
-	cfs_key_u64(&k, CFS_KEY_STANDING, session);
-	return cfs_ms_optional(cfs_ms_db_get_fixed(t, &k, ret_rec, sizeof(*ret_rec)));
-}
-
 int cfs_ms_standing_drop(struct cfs_tx *t, uint64_t session)
 {
 	struct cfs_standing_rec rec;

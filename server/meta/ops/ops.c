@@ -13,7 +13,7 @@
 #include "server/meta/volume/volume_i.h"
 #include "server/meta/marks.h"
 #include "server/meta/ops/spent_ids.h"
-#include "server/meta/proxy_locks.h"
+#include "server/meta/locks/proxy_locks.h"
 #include "server/meta/writers.h"
 
 #define STATUS_LIMIT 1024u

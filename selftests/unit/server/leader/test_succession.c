@@ -4,7 +4,7 @@
 #include "silence_test.h"
 
 #include "server/leader/session/session.h"
-#include "server/meta/proxy_locks.h"
+#include "server/meta/locks/proxy_locks.h"
 #include "server/meta/writers.h"
 
 enum { TAG = 7, OTHER_TAG = 8, LEASE_S = 10 };

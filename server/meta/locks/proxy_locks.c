@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: MIT
 /* proxy_locks.c - see proxy_locks.h. */
-#include "server/meta/proxy_locks.h"
+#include "server/meta/locks/proxy_locks.h"
 
-#include "server/meta/lock_table.h"
+#include "server/meta/locks/lock_table.h"
 #include "server/meta/standing.h"
 
 /* Advances @at to the file's next proxy lock. With @same_session, it stays in that of @at. */

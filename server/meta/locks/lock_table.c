@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* lock_table.c - see lock_table.h. */
-#include "server/meta/lock_table.h"
+#include "server/meta/locks/lock_table.h"
 
 int cfs_ms_lock_decode(const MDB_val *k, const MDB_val *v, struct cfs_lock *ret)
 {

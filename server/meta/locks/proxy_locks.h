@@ -10,8 +10,8 @@
  * key               value
  * LOCK_LOSS class   nothing: a proxy lock with a tag of that class was taken away
  */
-#ifndef CFS_SERVER_META_PROXY_LOCKS_H
-#define CFS_SERVER_META_PROXY_LOCKS_H
+#ifndef CFS_SERVER_META_LOCKS_PROXY_LOCKS_H
+#define CFS_SERVER_META_LOCKS_PROXY_LOCKS_H
 
 #include "server/meta/meta.h"
 

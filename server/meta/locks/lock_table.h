@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* lock_table.h - the LOCK and LOCKED keys. ops/op_lock.c decides who gets a lock. */
-#ifndef CFS_SERVER_META_LOCK_TABLE_H
-#define CFS_SERVER_META_LOCK_TABLE_H
+#ifndef CFS_SERVER_META_LOCKS_LOCK_TABLE_H
+#define CFS_SERVER_META_LOCKS_LOCK_TABLE_H
 
 #include "server/meta/meta_i.h"
 
