@@ -13,6 +13,7 @@
 #include <claudefs/wire_silence.h>
 #include <claudefs/wire_tls.h>
 #include <claudefs/wire_s3.h>
+#include <claudefs/wire_writer.h>
 
 #include "base/crc32c.h"
 #include "rpc/codec.h"
@@ -74,7 +75,7 @@ static int call(struct peer *p, struct request req)
 
 	cfs_hdr_init(&hdr, req.opcode);
 	hdr.session = LE64(p->session);
-	if (req.opcode >= CFS_OP_SETATTR && req.opcode <= CFS_OP_CONTROL) {
+	if (req.opcode >= CFS_OP_SETATTR && req.opcode <= CFS_OP_WRITER) {
 		hdr.slot = 0;
 		hdr.seq = LE64(++p->seq);
 	}
@@ -358,6 +359,9 @@ static void sessions(struct peer *p, const struct peer *admin)
 	     REQUEST(CFS_OP_RESUME, struct cfs_resume_req, "", .step = LE32(CFS_RESUME_LATER)));
 	show(p, "outcome:other",
 	     REQUEST(CFS_OP_OUTCOME, struct cfs_outcome_req, "", .session = LE64(admin->session)));
+	show(p, "writer",
+	     REQUEST(CFS_OP_WRITER, struct cfs_writer_req, "n", .claim = { made.dir, LE64(1) },
+		     .name_len = LE32(1)));
 	show(p, "session_close", bare(CFS_OP_SESSION_CLOSE));
 	p->session = admin->session;
 	show(p, "session_close:other", bare(CFS_OP_SESSION_CLOSE));
