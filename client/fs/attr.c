@@ -124,12 +124,18 @@ static int find_attr(struct cfs_op *op, uint64_t ino, struct cfs_fh *fh, bool re
 
 int cfs_fs_getattr(struct cfs_op *op, uint64_t ino, struct cfs_fh *fh, struct cfs_entry *e)
 {
+	/* A closed file's state ends with its lease, and its count would start again. */
+	struct cfs_data *d = cfs_data_find(op->c, ino);
+
 	for (unsigned tries = 1;; tries++) {
 		const uint32_t seq = cfs_data_exclusive_seq(op->c, ino);
 		const int err = find_attr(op, ino, fh, true, e);
 
-		if (err || seq == cfs_data_exclusive_seq(op->c, ino) || tries == GETATTR_MAX_TRIES)
+		if (err || seq == cfs_data_exclusive_seq(op->c, ino) ||
+		    tries == GETATTR_MAX_TRIES) {
+			cfs_data_put(d);
 			return err;
+		}
 		/*
 		 * Writes that the server's reply lacked may have been flushed since, so that nothing
 		 * added them. If only the quota allowance changed, the flush can race with the next try.

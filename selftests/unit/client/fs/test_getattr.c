@@ -5,6 +5,8 @@
  * lane: gate
  */
 #define cfs_data_exclusive_seq fake_exclusive_seq
+#define cfs_data_find fake_find
+#define cfs_data_put fake_put
 #define cfs_op_call_want fake_call
 #define cfs_op_entry fake_entry
 #define cfs_op_guard fake_guard
@@ -21,11 +23,25 @@ enum { INO = 7 };
 
 /* Each race stores one more byte after the leader has replied. */
 static uint32_t races_left, stored_bytes;
+static unsigned references;
 
+struct cfs_data *fake_find(struct cfs_client *c, uint64_t ino)
+{
+	(void)c, (void)ino;
+	references++;
+	return (struct cfs_data *)(void *)&references;
+}
+
+void fake_put(struct cfs_data *d)
+{
+	references -= d != NULL;
+}
+
+/* The file is closed, so only a reference keeps its state through a recall. */
 uint32_t fake_exclusive_seq(struct cfs_client *c, uint64_t ino)
 {
 	(void)c, (void)ino;
-	return stored_bytes;
+	return references ? stored_bytes : 0;
 }
 
 int fake_call(struct cfs_op *op, struct cfs_op_req *r, size_t want)
@@ -77,6 +93,7 @@ static void test_overtaken_replies_are_not_returned(void **state)
 		races_left = races;
 		assert_int_equal(cfs_fs_getattr(&op, INO, NULL, &entry), 0);
 		assert_int_equal(cfs_le64_to_cpu(entry.attr.size), stored_bytes);
+		assert_int_equal(references, 0);
 	}
 }
 

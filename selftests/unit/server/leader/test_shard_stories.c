@@ -589,6 +589,15 @@ static void test_new_leader(void **state)
 	memcpy(&item, m->body + sizeof(list), sizeof(item));
 	fake_sent_free(m);
 	assert_int_equal(item.mode, CFS_LEASE_NONE);
+	/* A new lease of a directory does not vouch for entries from before it, also in a repeated claim. */
+	assert_int_equal(client_lookup(t->c, ROOT, "late", &e), 0);
+	for (unsigned i = 0; i < 2; i++) {
+		t1 = client_send(t->c, CFS_OP_RECLAIM, -1, t->buf, body_lease(t->buf, ROOT, CFS_LEASE_SHARED, 0, CFS_RECLAIM_LAST));
+		assert_int_equal(client_reply(t->c, t1, &m), 0);
+		memcpy(&item, m->body + sizeof(list), sizeof(item));
+		fake_sent_free(m);
+		assert_int_equal(item.mode, CFS_LEASE_NONE);
+	}
 }
 
 /* 8: unlinked while open elsewhere */
