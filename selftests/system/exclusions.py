@@ -12,8 +12,6 @@ EXCLUSIONS: dict[str, tuple[Trait, ...]] = {
     "gateway-lock-in-snapshot": (Trait.GATEWAY_LOCKS, Trait.SNAPSHOT_LOCKS),
     # One ID that is not in the map stops the whole mirror.
     "unmapped-id": (Trait.ID_MAP, Trait.ACLS),
-    # The state directory has no checksums.
-    "damaged-state": (Trait.DAMAGED_STATE,),
     # A server with a damaged journal cannot be repaired.
     "damaged-journal": (Trait.DAMAGED_JOURNAL,),
     # A member of an added shard that has failed does not start again.

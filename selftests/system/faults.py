@@ -16,13 +16,15 @@ from clients import Client, Gateway, Library, Mount
 from cluster import DOWN_OUT_S, Bucket, Server
 from history import Kind
 from hosts import Host
-from machines import both_ways, send
+from machines import both_ways, send, until
 from traits import Trait
 from world import RETURN_S, Skipped, World
 
 LENGTHS_S = (0.2, 1, 1, 3, 3, 6, 6, 10, 15, 22, 35)
 BUCKET_RETURN_S = 30  # a server pauses after its requests have failed
 BLOCK_BYTES = 4096
+DETECTION_S = 45
+REBUILT = b" is rebuilt: "
 
 
 def length(choice: Random) -> float:
@@ -248,8 +250,14 @@ def server_to_damage(world: World, choice: Random) -> Server:
 async def damaged_state(world: World, choice: Random) -> None:
     server = server_to_damage(world, choice)
     async with world.event("damaged-state", [Trait.DAMAGED_STATE, Trait.FAILOVER], [server]):
-        with suffering(world, server, "damaged state", Kind.FAULT):
+        with suffering(world, server, "damaged state", Kind.FAULT), world.period(Kind.DAMAGE, server.name):
+            service, deadline = server.service, time.monotonic() + DETECTION_S
+            rebuilds, crashes = service.log.read_bytes().count(REBUILT), len(service.crashes)
             spoil(choice.choice(sorted(server.state.rglob("data.mdb"))), choice)
+            # Damage on a free page is never found.
+            await until(lambda: service.log.read_bytes().count(REBUILT) > rebuilds or time.monotonic() > deadline)
+            world.reached["rebuilt states"] += service.log.read_bytes().count(REBUILT) > rebuilds
+            del service.crashes[crashes:]  # LMDB trusts the structure of its pages
 
 
 async def damaged_journal(world: World, choice: Random) -> None:

@@ -4,6 +4,7 @@
 
 #include "base/file.h"
 #include "server/meta/file.h"
+#include "server/meta/scrub.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -42,6 +43,8 @@ static void ckpt_taken(void *arg, int err, const struct cfs_ckpt_manifest *m)
 	struct cfs_replica *r = arg;
 
 	r->space.outgrown = err == -ENOSPC && !r->state_full;
+	if (err == -EUCLEAN)
+		cfs_meta_suspect(r->meta);
 	cfs_raft_log_checkpoint_done(r->raft, err, m, m ? sizeof(*m) : 0);
 }
 

@@ -39,6 +39,9 @@ struct cfs_host {
 	uint8_t *scratch; /* CFS_BODY_MAX, for replies */
 };
 
+/* An error for cfs_host_fail(): the state has been given up, and a new start rebuilds it. */
+#define CFS_HOST_REBUILDS (-ERESTART)
+
 /* Ends the start or the service, once. */
 void cfs_host_fail(struct cfs_host *h, int err, const char *why);
 int cfs_host_make_peers(struct cfs_host *h, bool data, struct cfs_peers **ret_peers);

@@ -12,6 +12,7 @@
 #include "base/file.h"
 #include "server/member/load.h"
 #include "server/meta/file.h"
+#include "server/meta/scrub.h"
 
 #define FULL_PROBE_NS (200 * CFS_NSEC_PER_MSEC)
 #define FULL_WARN_NS (60 * CFS_NSEC_PER_SEC)
@@ -29,6 +30,8 @@ static int on_apply(void *arg, uint64_t index, const void *entry, size_t len)
 	/* LMDB reports a short write as EIO */
 	if (rc == -EDQUOT || (rc == -EIO && cfs_fs_is_full(r->shard_dir)))
 		return -ENOSPC;
+	if (rc == -EUCLEAN)
+		cfs_meta_distrust(r->meta);
 	if (rc)
 		return rc;
 	cfs_replica_settle_soon(r);
@@ -201,6 +204,7 @@ int cfs_replica_make_shard(struct cfs_replica *r)
 		.arg = r,
 	};
 
+	cfs_replica_scrub_start(r);
 	return cfs_shard_create(&p, &r->shard);
 }
 
@@ -220,9 +224,14 @@ static void on_send(void *arg, struct cfs_raft_out *out)
 
 static void on_failed(void *arg, int err, const char *why)
 {
-	const struct cfs_replica *r = arg;
+	struct cfs_replica *r = arg;
 
-	cfs_host_fail(r->host, err, why);
+	if (r->meta && cfs_meta_is_damaged(r->meta)) {
+		cfs_err("%s", why);
+		cfs_replica_fail_damaged(r);
+	} else {
+		cfs_host_fail(r->host, err, why);
+	}
 }
 
 const struct cfs_raft_user cfs_replica_raft_user = {

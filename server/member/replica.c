@@ -391,6 +391,7 @@ void cfs_replica_start(struct cfs_replica *r)
 
 void cfs_replica_stop(struct cfs_replica *r)
 {
+	cfs_replica_scrub_stop(r);
 	if (cfs_replica_leads(r))
 		cfs_shard_lost_leadership(r->shard);
 	if (r->raft)
@@ -426,6 +427,7 @@ void cfs_replica_abandon(struct cfs_replica *r)
 void cfs_replica_free(struct cfs_replica *r)
 {
 	cfs_timer_cancel(r->host->p.clock, &r->settle);
+	cfs_replica_scrub_stop(r);
 	cfs_shard_destroy(r->shard);
 	cfs_ckpt_destroy(r->ckpt);
 	cfs_raft_log_destroy(r->raft);

@@ -6,6 +6,7 @@
  *   replica.c      opening, restoring the state, starting and stopping
  *   log.c          between Raft and the shard
  *   checkpoints.c  taking and installing checkpoints; fetch.c reads the leader's
+ *   scrub.c        compares the state with its digest
  *   space.c        fits all of that on the journal target
  */
 #ifndef CFS_SERVER_REPLICA_REPLICA_H
@@ -93,6 +94,10 @@ struct cfs_replica {
 	bool raft_leads;
 	uint64_t raft_term;
 	struct cfs_timer settle; /* what is applied is to be committed to LMDB */
+	struct {
+		struct cfs_timer timer;
+		uint64_t steps; /* of the running pass */
+	} scrub;
 	bool restoring; /* the state is being made from a checkpoint */
 	uint64_t restore_ns, restore_bytes; /* bytes: size of the checkpoint being fetched */
 	bool state_full; /* state_dir has no space for the state to grow */

@@ -13,6 +13,11 @@ int cfs_replica_make_shard(struct cfs_replica *r);
 void cfs_replica_fetch(void *arg, struct cfs_ckpt *ck, const char *addr, uint32_t target,
 		       const struct cfs_oid *oid, uint32_t len);
 
+/* scrub.c */
+void cfs_replica_scrub_start(struct cfs_replica *r);
+void cfs_replica_scrub_stop(struct cfs_replica *r);
+void cfs_replica_fail_damaged(struct cfs_replica *r);
+
 /* checkpoints.c */
 int cfs_replica_open_meta(struct cfs_replica *r, char *errbuf, size_t errlen);
 /* Which objects the log's snapshot names. Return: NULL, or why not, as static text. */

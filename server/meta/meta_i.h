@@ -14,6 +14,7 @@
 #include "base/base.h"
 #include "rpc/codec.h"
 #include "server/meta/db/env.h"
+#include "server/meta/db/verdicts.h"
 #include "server/meta/elapsed.h"
 #include "server/meta/junction/records.h"
 #include "server/meta/level.h"
@@ -129,10 +130,20 @@ struct cfs_group {
 	struct cfs_state before;	/* m->st without it */
 };
 
+struct cfs_state_scrub {		/* scrub.c */
+	struct cfs_pass_counts passes;
+	bool wanted;			/* one that has not begun yet */
+	uint64_t next_dead, confirmed_dead;	/* st.next_dead when the last one began; the last good one */
+	struct cfs_verdicts verdicts;
+	void (*wake)(void *arg);
+	void *arg;
+};
+
 struct cfs_meta {
 	struct cfs_staged_hint *hints;
 	uint32_t n_hints, hints_max;
 	struct cfs_db db;
+	struct cfs_state_scrub scrub;
 	uint8_t cluster[16];
 	uint64_t name_seed;
 	uint32_t shard, entry_extents;

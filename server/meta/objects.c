@@ -9,8 +9,8 @@ int cfs_ms_object_decode(const MDB_val *key, const MDB_val *v, struct cfs_tier_o
 	struct cfs_tier_object_rec rec = { .residence = CFS_UNTRACKED };
 	struct cfs_key k;
 
-	if (key->mv_size != CFS_KEY_OBJECT_LEN ||
-	    (v->mv_size != sizeof(rec) && v->mv_size != sizeof(struct cfs_object_rec)))
+	if (key->mv_size != CFS_KEY_OBJECT_LEN || (v->mv_size && v->mv_size != sizeof(rec) &&
+						   v->mv_size != sizeof(struct cfs_object_rec)))
 		return -EUCLEAN;
 	memcpy(&rec, v->mv_data, v->mv_size);
 	if (rec.residence >= CFS_RESIDENCES || rec.queue >= CFS_QUEUES)
@@ -61,7 +61,9 @@ static int set(struct cfs_tx *t, const struct cfs_oid *oid, uint32_t len)
 		return cfs_ms_tier_adopt(t, &(struct cfs_tier_object){ .oid = *oid, .len = len });
 	rc = rc ? 0 : cfs_ms_tier_forget(t, &old);
 	cfs_key_object(&k, oid);
-	return rc ? rc : cfs_ms_db_put(t, &k, &rec, sizeof(rec));
+	return rc ? rc :
+		    cfs_ms_db_put(t, &k, &rec,
+				  len || t->m->st.level < CFS_LEVEL_5 ? sizeof(rec) : 0);
 }
 
 int cfs_ms_object_set_live(struct cfs_tx *t, const struct cfs_oid *oid, uint32_t len)
@@ -191,6 +193,18 @@ static enum cfs_object_state state_of(const struct cfs_tier_object *e)
 	return !e->len || e->residence == CFS_EVICTING ? CFS_OBJECT_DEAD : CFS_OBJECT_LIVE;
 }
 
+/* At level 5 a dead object's record is empty, so that no wrong bit in a length imitates it. */
+static bool is_doubtful(struct cfs_tx *t, const struct cfs_tier_object *e)
+{
+	struct cfs_key k;
+	MDB_val v;
+
+	if (e->len)
+		return e->residence == CFS_EVICTING && !e->blob;
+	cfs_key_object(&k, &e->oid);
+	return t->m->st.level >= CFS_LEVEL_5 && (cfs_ms_db_get(t, &k, &v) || v.mv_size);
+}
+
 int cfs_meta_object(struct cfs_meta *m, const struct cfs_oid *oid, struct cfs_object_info *ret)
 {
 	const uint64_t seq = cfs_le64_to_cpu(oid->seq);
@@ -205,6 +219,7 @@ int cfs_meta_object(struct cfs_meta *m, const struct cfs_oid *oid, struct cfs_ob
 	ret->referenced = !rc && ret->entry.len;
 	if (rc == ENOENT && seq & FRAGMENT_MASK && seq >> (CFS_OID_PG_SHIFT + CFS_PG_POOL_SHIFT))
 		rc = cfs_ms_object_get(t, &whole, &ret->entry);
+	ret->is_doubtful = !rc && is_doubtful(t, &ret->entry);
 	if (!rc)
 		ret->state = state_of(&ret->entry);
 	else if (rc == ENOENT && cfs_meta_objects_ready(m) &&

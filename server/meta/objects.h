@@ -44,6 +44,7 @@ int cfs_meta_objects_after(struct cfs_meta *m, uint32_t pg, struct cfs_oid *curs
 struct cfs_object_info {
 	enum cfs_object_state state;
 	bool referenced; /* an extent refers to this very id, so `entry` is valid */
+	bool is_doubtful; /* it is DEAD, but one wrong bit could have made it so */
 	struct cfs_tier_object entry;
 };
 

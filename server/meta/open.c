@@ -73,9 +73,12 @@ static int load(struct cfs_meta *m, char *errbuf, size_t errlen)
 			rc = -EUCLEAN;
 		else
 			rc = fill_empty(m, &t);
+		m->db.has_digest = true;
 		if (!rc)
 			return cfs_ms_state_commit(m, &t);
 	}
+	if (!rc)
+		rc = cfs_db_load_digest(&m->db, &t);
 	if (!rc)
 		rc = cfs_ms_clocks_load(&t);
 	if (!rc)
@@ -166,6 +169,7 @@ static void close_state(struct cfs_meta *m, bool seal)
 		return;
 	cfs_ms_group_close(m);
 	cfs_db_close(&m->db, seal);
+	cfs_verdicts_free(&m->scrub.verdicts);
 	free(m->arena);
 	free(m->hints);
 	cfs_ms_tally_forget(m);

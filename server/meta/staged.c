@@ -2,17 +2,45 @@
 /* staged.c - see staged.h. */
 #include "server/meta/staged.h"
 
+#include "base/crc32c.h"
 #include "server/meta/level.h"
 #include "server/meta/meta_i.h"
 
 #include <stdlib.h>
 
-#define KEY_LEN 17u
+#define KEY_LEN 17u /* without the checksum of level 5 */
+#define CHECKED_KEY_LEN (KEY_LEN + sizeof(cfs_le32))
 #define HINTS_MIN 16u
 
 static void staged_key(struct cfs_key *k, const struct cfs_oid *oid)
 {
 	cfs_key_u64x2(k, CFS_KEY_STAGED, cfs_le64_to_cpu(oid->owner), cfs_le64_to_cpu(oid->seq));
+}
+
+static void add_checksum(struct cfs_key *k, const void *data, size_t len)
+{
+	const cfs_le32 crc = cfs_cpu_to_le32(cfs_crc32c(cfs_crc32c(0, k->b, k->len), data, len));
+
+	memcpy(k->b + k->len, &crc, sizeof(crc));
+	k->len += sizeof(crc);
+}
+
+/* Finds the record of @oid, and its whole key. */
+static int look_up(struct cfs_tx *t, const struct cfs_oid *oid, struct cfs_key *ret_key,
+		   MDB_val *ret_value)
+{
+	MDB_val key;
+	int rc;
+
+	staged_key(ret_key, oid);
+	rc = cfs_ms_db_seek(t, ret_key, KEY_LEN, &key, ret_value);
+	if (rc)
+		return rc;
+	if (key.mv_size != KEY_LEN && key.mv_size != CHECKED_KEY_LEN)
+		return -EUCLEAN;
+	memcpy(ret_key->b, key.mv_data, key.mv_size);
+	ret_key->len = (uint32_t)key.mv_size;
+	return 0;
 }
 
 static bool is_large(size_t len)
@@ -77,10 +105,11 @@ int cfs_ms_staged_put(struct cfs_tx *t, const struct cfs_oid *oid, const uint8_t
 	MDB_val v;
 	int rc;
 
-	staged_key(&k, oid);
-	rc = cfs_ms_db_get(t, &k, &v);
+	rc = look_up(t, oid, &k, &v);
 	if (rc != ENOENT) /* Objects are immutable: if a client reuses a name, the first stays. */
 		return rc;
+	if (t->version >= CFS_LOG_VERSION_LEVEL_5)
+		add_checksum(&k, data, len);
 	count(t, len, 1);
 	return cfs_ms_db_put(t, &k, data, len);
 }
@@ -96,8 +125,7 @@ int cfs_ms_op_destaged(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 		int rc;
 
 		cfs_copy_elem(&oid, body, i);
-		staged_key(&k, &oid);
-		rc = cfs_ms_db_get(t, &k, &v);
+		rc = look_up(t, &oid, &k, &v);
 		if (rc == ENOENT) /* An earlier leader logged it too. */
 			continue;
 		if (!rc)
@@ -150,46 +178,64 @@ uint32_t cfs_meta_staged_count(const struct cfs_meta *m)
 	return m->st.staged;
 }
 
-/* The first staged object whose key is not below @from. */
-static int find_from(struct cfs_meta *m, const struct cfs_key *from, struct cfs_staged *ret)
+static int decode(const MDB_val *key, const MDB_val *v, struct cfs_staged *ret)
+{
+	struct cfs_key k;
+
+	if (key->mv_size < KEY_LEN || !v->mv_size || v->mv_size > CFS_STAGE_LARGE_MAX)
+		return -EUCLEAN;
+	*ret = (struct cfs_staged){
+		.oid = { .owner = cfs_cpu_to_le64(cfs_key_get_u64(key->mv_data, 1)),
+			 .seq = cfs_cpu_to_le64(cfs_key_get_u64(key->mv_data, 9)) },
+		.data = v->mv_data,
+		.len = (uint32_t)v->mv_size,
+	};
+	staged_key(&k, &ret->oid);
+	if (key->mv_size != KEY_LEN)
+		add_checksum(&k, ret->data, ret->len);
+	return key->mv_size != k.len || memcmp(key->mv_data, k.b, k.len) ? -EUCLEAN : 0;
+}
+
+/* The first record whose key is not below @from, and shares @prefix_len bytes with that. */
+static int find(struct cfs_meta *m, const struct cfs_key *from, uint32_t prefix_len,
+		MDB_val *ret_key, MDB_val *ret_value)
 {
 	struct cfs_tx *t;
-	MDB_val key, v;
 	int rc;
 
 	if (!m->st.staged)
 		return -ENOENT;
 	rc = cfs_ms_state_rd(m, &t);
 	if (!rc)
-		rc = cfs_ms_db_seek(t, from, 1, &key, &v);
-	if (rc)
-		return rc > 0 ? -rc : rc;
-	if (key.mv_size != KEY_LEN || !v.mv_size || v.mv_size > CFS_STAGE_LARGE_MAX)
-		return -EUCLEAN;
-	*ret = (struct cfs_staged){
-		.oid = { .owner = cfs_cpu_to_le64(cfs_key_get_u64(key.mv_data, 1)),
-			 .seq = cfs_cpu_to_le64(cfs_key_get_u64(key.mv_data, 9)) },
-		.data = v.mv_data,
-		.len = (uint32_t)v.mv_size,
-	};
-	return 0;
+		rc = cfs_ms_db_seek(t, from, prefix_len, ret_key, ret_value);
+	return rc > 0 ? -rc : rc;
+}
+
+bool cfs_meta_is_staged(struct cfs_meta *m, const struct cfs_oid *oid)
+{
+	struct cfs_key k;
+	MDB_val key, v;
+
+	staged_key(&k, oid);
+	return !find(m, &k, KEY_LEN, &key, &v);
 }
 
 int cfs_meta_staged_get(struct cfs_meta *m, const struct cfs_oid *oid, struct cfs_staged *ret)
 {
 	struct cfs_key k;
-	int rc;
+	MDB_val key, v;
 
 	staged_key(&k, oid);
-	rc = find_from(m, &k, ret);
-	return rc || (ret->oid.owner == oid->owner && ret->oid.seq == oid->seq) ? rc : -ENOENT;
+	return find(m, &k, KEY_LEN, &key, &v) ?: decode(&key, &v, ret);
 }
 
 int cfs_meta_staged_after(struct cfs_meta *m, const struct cfs_oid *oid, struct cfs_staged *ret)
 {
 	struct cfs_key k;
+	MDB_val key, v;
 
 	staged_key(&k, oid);
-	cfs_key_add_u8(&k, 0);
-	return find_from(m, &k, ret);
+	while (k.len <= CHECKED_KEY_LEN)
+		cfs_key_add_u8(&k, UINT8_MAX);
+	return find(m, &k, 1, &key, &v) ?: decode(&key, &v, ret);
 }

@@ -36,16 +36,10 @@ uint32_t cfs_meta_staged_take_hints(struct cfs_meta *m, struct cfs_staged_hint *
 bool cfs_meta_staged_is_filling(const struct cfs_meta *m);
 /* O(1) */
 uint32_t cfs_meta_staged_count(const struct cfs_meta *m);
-/* 0, -ENOENT or -errno */
+/* 0, -ENOENT, -EUCLEAN if its checksum is wrong, or another -errno */
 int cfs_meta_staged_get(struct cfs_meta *m, const struct cfs_oid *oid, struct cfs_staged *ret);
 /* The first one after @oid, in the order of owner and sequence number. 0, -ENOENT or -errno */
 int cfs_meta_staged_after(struct cfs_meta *m, const struct cfs_oid *oid, struct cfs_staged *ret);
-
-static inline bool cfs_meta_is_staged(struct cfs_meta *m, const struct cfs_oid *oid)
-{
-	struct cfs_staged staged;
-
-	return !cfs_meta_staged_get(m, oid, &staged);
-}
+bool cfs_meta_is_staged(struct cfs_meta *m, const struct cfs_oid *oid);
 
 #endif

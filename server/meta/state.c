@@ -62,6 +62,8 @@ int cfs_ms_state_commit(struct cfs_meta *m, struct cfs_tx *t)
 		rc = cfs_ms_tier_store(t);
 	if (!rc)
 		rc = cfs_ms_volumes_store(t);
+	if (!rc && m->st.level >= CFS_LEVEL_5)
+		rc = cfs_db_store_digest(&m->db, t);
 	if (rc) {
 		cfs_ms_state_abort(m, t);
 		return rc;
@@ -165,6 +167,8 @@ int cfs_meta_digest(struct cfs_meta *m, uint64_t *ret_digest)
 		return rc;
 	for (rc = mdb_cursor_get(t->cur, &k, &v, MDB_FIRST); !rc;
 	     rc = mdb_cursor_get(t->cur, &k, &v, MDB_NEXT)) {
+		if (*(const uint8_t *)k.mv_data == CFS_KEY_DIGEST)	/* members store it at different times */
+			continue;
 		lens[0] = htole64(k.mv_size);
 		lens[1] = htole64(v.mv_size);
 		h = cfs_hash64(lens, sizeof(lens), h);

@@ -20,6 +20,7 @@
 #include "crypt/key_file.h"
 #include "crypt/luks.h"
 #include "ring/loop.h"
+#include "server/member/host.h"
 #include "server/s3/crypt/bucket.h"
 #include "server/node/config_probe.h"
 #include "sched/sched.h"
@@ -45,6 +46,8 @@
 #define SLOW_START_NS	(2 * CFS_NSEC_PER_SEC)	/* longer ones are told */
 #define PEERS_LOOK_NS	(2 * CFS_NSEC_PER_SEC)
 #define RETIRE_MAX_NS	CFS_NSEC_PER_SEC
+#define REBUILDS_MAX	3u
+#define REBUILDS_PERIOD_NS	(3600 * CFS_NSEC_PER_SEC)
 #define STOP_MAX_NS	(10 * CFS_NSEC_PER_SEC)
 #define RETURN_PAUSE_US	1000000u	/* between two looks for a device that is gone */
 
@@ -72,7 +75,9 @@ struct server {
 	struct cfs_watchdog watchdog;
 	bool started, failed, stopped;
 	bool has_served;		/* a target was in use before this start */
-	bool again;			/* a device that was gone is back: start anew */
+	bool again;			/* a device is back, or the state is damaged: start anew */
+	unsigned rebuilds;
+	uint64_t rebuilds_until_ns;
 	char host_name[HOST_NAME_MAX + 1];
 	char why[1024];
 };
@@ -139,12 +144,27 @@ static void on_started(void *arg, int err, const char *why)
 	cfs_loop_stop(s->loop);
 }
 
+/* A state that is damaged again and again needs an administrator. */
+static bool may_rebuild(struct server *s)
+{
+	const uint64_t now_ns = cfs_clock_boot_ns(s->clock);
+
+	if (now_ns >= s->rebuilds_until_ns) {
+		s->rebuilds_until_ns = now_ns + REBUILDS_PERIOD_NS;
+		s->rebuilds = 0;
+	}
+	return ++s->rebuilds <= REBUILDS_MAX;
+}
+
 static void on_failed(void *arg, int err, const char *why)
 {
 	struct server *s = arg;
 
-	s->failed = true;
-	if (err == -ESTALE)	/* a refusal, which says all */
+	s->failed = err != CFS_HOST_REBUILDS || !may_rebuild(s);
+	s->again = !s->failed;
+	if (s->again)
+		cfs_err("%s", why);
+	else if (err == -ESTALE || err == CFS_HOST_REBUILDS)	/* these say all */
 		snprintf(s->why, sizeof(s->why), "%s", why);
 	else
 		snprintf(s->why, sizeof(s->why), "%s: %s", why, strerror(err < 0 ? -err : err));
@@ -155,6 +175,7 @@ static void on_back(void *arg)
 {
 	struct server *s = arg;
 
+	cfs_info("a target's device is back");
 	s->again = true;
 	cfs_loop_stop(s->loop);
 }
@@ -495,7 +516,7 @@ static int serve(struct server *s)
 	}
 	if (s->failed)
 		return cfs_process_complain(&s->process, "%s", s->why);
-	cfs_info(want_stop ? "stopping" : "a target's device is back: starting anew");
+	cfs_info(want_stop ? "stopping" : "starting anew");
 	return 0;
 }
 

@@ -12,6 +12,7 @@
 #include "server/meta/check/repair.h"
 #include "server/meta/db/proof.h"
 #include "server/meta/file.h"
+#include "server/meta/scrub.h"
 #include "server/node/sharding/runner.h"
 
 #include <stdlib.h>
@@ -31,9 +32,17 @@ static int explain(struct cfs_fsck_shard *s, const char *what, int rc)
 static int open_state(struct cfs_fsck_shard *s, const char *dir, struct cfs_meta **ret_meta)
 {
 	struct cfs_meta_params params = { .path = dir, .map_bytes = CFS_GIB, .shard = s->id };
+	int rc;
 
 	memcpy(params.cluster, s->fsck->totals->cluster, sizeof(params.cluster));
-	return cfs_meta_open(&params, ret_meta, s->journal.why, sizeof(s->journal.why));
+	rc = cfs_meta_open(&params, ret_meta, s->journal.why, sizeof(s->journal.why));
+	if (rc || cfs_meta_verify(*ret_meta) != -EUCLEAN)
+		return rc;
+	cfs_meta_close(*ret_meta);
+	*ret_meta = NULL;
+	snprintf(s->journal.why, sizeof(s->journal.why),
+		 "the state in %.400s is damaged; the next run or start rebuilds it", dir);
+	return -EUCLEAN;
 }
 
 /* ---- the private copy ---- */

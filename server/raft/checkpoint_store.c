@@ -143,6 +143,26 @@ static void filled(void *arg)
 	slot_done(ck, 0);
 }
 
+/* helper thread */
+static void verify_steps(void *arg)
+{
+	struct cfs_ckpt *ck = arg;
+
+	ck->err = -EAGAIN;
+	for (unsigned i = 0; ck->err == -EAGAIN && i < CKPT_WINDOW; i++)
+		ck->err = cfs_meta_image_verify(ck->image);
+}
+
+static void steps_verified(void *arg)
+{
+	struct cfs_ckpt *ck = arg;
+
+	if (ck->err == -EAGAIN && !ck->cancel)
+		cfs_ckpt_offload(ck, verify_steps, steps_verified);
+	else
+		cfs_ckpt_finish(ck, ck->err == -EAGAIN ? 0 : ck->err);
+}
+
 static void next_window(struct cfs_ckpt *ck)
 {
 	const uint64_t chunks = ckpt_chunks(&ck->made.m);
@@ -150,7 +170,10 @@ static void next_window(struct cfs_ckpt *ck)
 
 	if (ck->position == end) {
 		ck->made.m.crc = cfs_cpu_to_le32(ck->crc);
-		cfs_ckpt_finish(ck, ck->spoiled ? -EBADMSG : 0);
+		if (ck->image && !ck->spoiled)
+			cfs_ckpt_offload(ck, verify_steps, steps_verified);
+		else
+			cfs_ckpt_finish(ck, ck->spoiled ? -EBADMSG : 0);
 		return;
 	}
 	for (ck->n_slots = 0; ck->n_slots < CKPT_WINDOW && ck->position < end; ck->n_slots++) {

@@ -5,6 +5,7 @@
 #include "placement/map.h"
 #include "server/meta/generation.h"
 #include "server/meta/retention.h"
+#include "server/meta/scrub.h"
 #include "server/meta/staged.h"
 #include "server/s3/tier.h"
 
@@ -64,11 +65,27 @@ void cfs_owner_serve_objects(struct cfs_meta *meta, struct cfs_caller *caller,
 				 (uint32_t)objects_bytes(cfs_le32_to_cpu(rep.n)));
 }
 
+static bool awaits_pass(struct cfs_meta *meta, const struct cfs_oid *oid,
+			const struct cfs_object_info *info)
+{
+	return (info->state == CFS_OBJECT_GARBAGE || info->state == CFS_OBJECT_EVICTED ||
+		info->is_doubtful) &&
+	       !cfs_meta_confirms(meta, CFS_VERDICT_UNNEEDED, cfs_le64_to_cpu(oid->owner),
+				  cfs_le64_to_cpu(oid->seq));
+}
+
 struct cfs_object_answer cfs_owner_answer(struct cfs_meta *meta, struct cfs_s3_tier *tier,
 					  const struct cfs_object_question *question)
 {
-	const enum cfs_object_state state = cfs_meta_object_state(meta, &question->oid);
+	struct cfs_object_info info;
 
+	(void)cfs_meta_object(meta, &question->oid, &info);
+	const enum cfs_object_state state = info.state;
+
+	if (question->deletes && awaits_pass(meta, &question->oid, &info))
+		return (struct cfs_object_answer){ .state = CFS_OBJECT_PENDING,
+						   .kept = true,
+						   .known = CFS_ANSWER_PROVISIONAL };
 	/* No file has lost data with it, and no command could delete it. */
 	if (question->unreadable && cfs_meta_is_only_retained(meta, &question->oid))
 		return (struct cfs_object_answer){ .state = CFS_OBJECT_DEAD, .known = true };
@@ -93,7 +110,7 @@ void cfs_owner_serve_states(struct cfs_meta *meta, struct cfs_s3_tier *tier,
 	}
 	for (size_t i = 0; i < count; i++) {
 		answers[i] = cfs_owner_answer(meta, tier, &questions[i]);
-		answers[i].kept = held;
+		answers[i].kept |= held;
 	}
 	cfs_caller_reply(caller, &msg->hdr, 0, answers, (uint32_t)(count * sizeof(answers[0])));
 }

@@ -39,13 +39,18 @@ const struct cfs_objects_rep *cfs_owner_objects_reply(const struct cfs_msg *repl
 struct cfs_object_question {
 	struct cfs_oid oid;
 	cfs_le32 unreadable; /* 1: from its targets */
-	cfs_le32 pad;
+	cfs_le32 deletes; /* 1: the asker deletes what is not needed, so that must be confirmed */
 };
 struct cfs_object_answer {
 	uint8_t state; /* enum cfs_object_state */
 	uint8_t rescued; /* 1: it is unreadable, and S3 has it */
 	uint8_t kept; /* 1: no copy may be deleted now */
-	uint8_t known; /* 0: its shard has not answered */
+	uint8_t known; /* enum cfs_answer_certainty */
+};
+enum cfs_answer_certainty {
+	CFS_ANSWER_NONE, /* its shard has not answered */
+	CFS_ANSWER_FINAL,
+	CFS_ANSWER_PROVISIONAL, /* it seems unneeded, and is PENDING until a pass confirms that */
 };
 
 /* The shard's side. @tier may be NULL. */

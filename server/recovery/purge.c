@@ -9,6 +9,7 @@
 #include "server/recovery/purge.h"
 
 #include "server/meta/objects.h"
+#include "server/meta/scrub.h"
 #include "server/meta/staged.h"
 
 #include <errno.h>
@@ -148,6 +149,22 @@ static int send_part(struct round *r, uint32_t index, uint32_t count)
 	return rc;
 }
 
+/* A wrong bit in an entry of the dead list can name any other object. */
+static bool is_unused(struct cfs_meta *meta, const struct cfs_oid *oid)
+{
+	struct cfs_object_info info;
+
+	if (cfs_meta_object(meta, oid, &info) || info.state == CFS_OBJECT_LIVE) {
+		cfs_err("object %" PRIu64 ":%" PRIu64 " is listed as dead, but a file uses it: it is kept",
+			cfs_le64_to_cpu(oid->owner), cfs_le64_to_cpu(oid->seq));
+		cfs_meta_suspect(meta);
+		return false;
+	}
+	return info.state != CFS_OBJECT_PENDING ||
+	       cfs_meta_confirms(meta, CFS_VERDICT_UNNEEDED, cfs_le64_to_cpu(oid->owner),
+				 cfs_le64_to_cpu(oid->seq));
+}
+
 void cfs_purge_objects(struct cfs_purge *purge, const struct cfs_dead *dead, unsigned count)
 {
 	uint32_t counts[CFS_MAP_TARGETS_MAX] = { 0 };
@@ -169,9 +186,7 @@ void cfs_purge_objects(struct cfs_purge *purge, const struct cfs_dead *dead, uns
 		struct cfs_placement *group = &r->objects[i].group;
 
 		r->objects[i].dead = dead[i];
-		if (cfs_meta_object_state(purge->replica->meta, &dead[i].oid) == CFS_OBJECT_LIVE) {
-			cfs_err("object %" PRIu64 ":%" PRIu64 " is listed as dead, but a file uses it: it is kept",
-				cfs_le64_to_cpu(dead[i].oid.owner), cfs_le64_to_cpu(dead[i].oid.seq));
+		if (!is_unused(purge->replica->meta, &dead[i].oid)) {
 			r->objects[i].failed = true;
 			continue;
 		}

@@ -280,6 +280,8 @@ static void classify(struct sweep *s, const struct cfs_obj_list_entry *entry,
 	const enum cfs_object_state state = (enum cfs_object_state)answer->state;
 	struct cfs_placement group;
 
+	if (answer->known == CFS_ANSWER_PROVISIONAL)
+		cfs_recovery_note_strays(r, target);
 	if (!answer->known) {
 		if (s->for_groups && cfs_map_locate(r->map, pg, &group))
 			group_of(r, pg)->sweeping = false;
@@ -326,7 +328,8 @@ static int take_page(struct sweep *s, const struct cfs_msg *reply)
 			continue;
 		s->page[s->inquiry.count] = entry;
 		s->inquiry.questions[s->inquiry.count++] =
-			(struct cfs_object_question){ .oid = cfs_oid_object(&entry.oid) };
+			(struct cfs_object_question){ .oid = cfs_oid_object(&entry.oid),
+						      .deletes = cfs_cpu_to_le32(1) };
 	}
 	return 0;
 }

@@ -2,7 +2,9 @@
 /* deletion.c - deletes keys in batches, each after a comparison of the fencing tokens. */
 #include "server/s3/tier_i.h"
 
+#include "base/hash.h"
 #include "server/meta/generation.h"
+#include "server/meta/scrub.h"
 
 bool cfs_deletion_add(struct tier_deletion *d, const char key[CFS_BUCKET_KEY_MAX])
 {
@@ -12,9 +14,20 @@ bool cfs_deletion_add(struct tier_deletion *d, const char key[CFS_BUCKET_KEY_MAX
 	return true;
 }
 
+static bool is_confirmed(struct cfs_s3_tier *t, const struct tier_deletion *d)
+{
+	uint64_t hash = 0;
+
+	if (d->is_confirmed)
+		return true;
+	for (unsigned i = 0; i < d->count; i++)
+		hash = cfs_hash64(d->names[i].text, strlen(d->names[i].text), hash);
+	return cfs_meta_confirms(t->meta, CFS_VERDICT_UNNEEDED_KEYS, hash, d->count);
+}
+
 bool cfs_deletion_submit(struct cfs_s3_tier *t, struct tier_deletion *d)
 {
-	if (!cfs_claim_is_fresh(t))
+	if (!is_confirmed(t, d) || !cfs_claim_is_fresh(t))
 		return false;
 	d->gone = d->call.req.rc && d->count > 1 ? d->gone + d->call.req.del.gone : 0;
 	d->call.req = (struct cfs_bucket_req){ .verb = CFS_BUCKET_DELETE,

@@ -269,11 +269,12 @@ struct tier_deletion {
 	struct tier_call call;
 	unsigned count;
 	unsigned gone; /* the first so many; submitting again after a failure skips them */
+	bool is_confirmed; /* each key by itself, as in server/meta/scrub.h */
 	struct cfs_bucket_name names[CFS_TIER_STEP];
 };
 /* False if it is full. */
 bool cfs_deletion_add(struct tier_deletion *d, const char key[CFS_BUCKET_KEY_MAX]);
-/* False, and nothing is sent, until the fencing tokens have just been compared. */
+/* False, and nothing is sent, until a pass has confirmed it, and the tokens have been compared. */
 bool cfs_deletion_submit(struct cfs_s3_tier *t, struct tier_deletion *d);
 bool cfs_deletion_is_allowed(const struct cfs_s3_tier *t);
 

@@ -62,6 +62,7 @@ struct server {
 	bool serving, isolated;
 	bool joins_metadata; /* it is a metadata server, but no founder */
 	bool lost; /* with its disks */
+	bool has_damaged_state; /* so it may give up */
 	bool leaving, removed;
 	uint64_t back_ns; /* when its crash or partition ends; 0: there is none */
 };

@@ -101,7 +101,7 @@ static void on_failed(void *arg, int err, const char *why)
 {
 	struct server *s = arg;
 
-	if (!cfs_sim_node_alive(s->machine))
+	if (!cfs_sim_node_alive(s->machine) || (s->has_damaged_state && strstr(why, "is damaged")))
 		return;
 	if (s->may_refuse)
 		trace("node %u refuses: %s", s->index, why);

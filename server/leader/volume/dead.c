@@ -3,6 +3,7 @@
 #include "server/leader/volume/volume.h"
 
 #include "server/meta/generation.h"
+#include "server/meta/scrub.h"
 
 #define KEYS_PER_RECORD 256u
 
@@ -40,6 +41,11 @@ void dead_sweep(struct cfs_shard *s)
 	n = cfs_meta_holds_deletion(s->p.meta) ?
 		    0 :
 		    cfs_meta_dead(s->p.meta, s->dead_from, &before, s->dead, SHARD_DEAD_BATCH);
+	if (n > 0 && !cfs_meta_confirms_death(s->p.meta, s->dead[n - 1].key)) {
+		every_ms = SHARD_DEAD_TIGHT_MS;
+		while (n > 0 && !cfs_meta_confirms_death(s->p.meta, s->dead[n - 1].key))
+			n--;
+	}
 	s->dead_full = n == SHARD_DEAD_BATCH;
 	if (n > 0)
 		s->dead_from = s->dead[n - 1].key + 1;

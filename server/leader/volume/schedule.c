@@ -2,6 +2,9 @@
 /* schedule.c - the lane that takes and expires scheduled snapshots. */
 #include "server/leader/volume/jobs_i.h"
 
+#include "base/hash.h"
+#include "server/meta/scrub.h"
+
 #define EXPIRY_WINDOW_NS (5 * CFS_NSEC_PER_SEC)
 #define EXPIRY_PASSES 64u /* after that window, a rule's snapshots are counted this rarely */
 
@@ -11,6 +14,9 @@ static bool expire(struct cfs_shard *s, const struct lane *lane,
 	const uint64_t now_ns = batch_elapsed_ns(s), expiry_ns = rule->rule.expiry_ns;
 	struct cfs_entry_name oldest;
 
+	if (!cfs_meta_confirms(s->p.meta, CFS_VERDICT_SCHEDULE,
+			       cfs_hash_u64(rule->dir) + rule->seconds, rule->rule.keep))
+		return false;
 	if (now_ns < expiry_ns || (expiry_ns && now_ns - expiry_ns > EXPIRY_WINDOW_NS &&
 				   (lane->last + rule->dir) % EXPIRY_PASSES))
 		return false;

@@ -8,6 +8,7 @@
  */
 #include "server/leader/volume/jobs_i.h"
 #include "server/meta/generation.h"
+#include "server/meta/scrub.h"
 #include "server/meta/volume/trash.h"
 
 #define REST_NS (CFS_NSEC_PER_MSEC / 10) /* for each record of a pass: 1.5 s for 5,000 homes */
@@ -66,6 +67,13 @@ static uint64_t oldest_elsewhere_ns(const struct cfs_shard *s)
 
 /* ---- the phases of a pass. Each handles one record, and returns false if there is none ---- */
 
+static bool is_overdue(struct cfs_shard *s, uint64_t volume, uint64_t oldest_ns, uint64_t seconds,
+		       uint64_t now_ns)
+{
+	return oldest_ns + seconds * CFS_NSEC_PER_SEC < now_ns &&
+	       cfs_meta_confirms(s->p.meta, CFS_VERDICT_TRASH_AGE, volume, seconds);
+}
+
 static bool check_age(struct cfs_shard *s, struct shard_trash *t)
 {
 	const uint64_t now_ns = batch_elapsed_ns(s);
@@ -75,7 +83,7 @@ static bool check_age(struct cfs_shard *s, struct shard_trash *t)
 		return false;
 	if (t->pass.abandons && !cfs_meta_volumes(s->p.meta)->volumes)
 		seconds = 0;
-	if (oldest_ns + seconds * CFS_NSEC_PER_SEC < now_ns)
+	if (is_overdue(s, t->pass.cursor, oldest_ns, seconds, now_ns))
 		jobs_step(s, CFS_STEP_TRASH_AGE, t->pass.cursor,
 			  now_ns - seconds * CFS_NSEC_PER_SEC);
 	else
@@ -204,7 +212,7 @@ static bool run_level_2(struct cfs_shard *s, struct lane *lane)
 			next->found = false;
 			return false;
 		}
-		if (oldest_ns + seconds * CFS_NSEC_PER_SEC < now_ns) {
+		if (is_overdue(s, lane->cursor, oldest_ns, seconds, now_ns)) {
 			jobs_step(s, CFS_STEP_EXPIRE, lane->cursor,
 				  now_ns - seconds * CFS_NSEC_PER_SEC);
 			break;

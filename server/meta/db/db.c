@@ -2,6 +2,7 @@
 /* db.c - the few LMDB calls the state machine makes, with our keys and our errors. See db.h. */
 #include "server/meta/db/db.h"
 
+#include "server/meta/db/digest.h"
 #include "server/meta/db/key_queue.h"
 #include "server/meta/db/view.h"
 
@@ -65,22 +66,42 @@ static void note_write(struct cfs_tx *t, const struct cfs_key *k)
 		cfs_key_queue_add(t->written, k);
 }
 
+static void add_to_digest(struct cfs_tx *t, const MDB_val *key, uint64_t change)
+{
+	t->digest_change += change;
+	if (cfs_digest_has_scanned(t->scan, key))
+		t->scanned_change += change;
+}
+
 int cfs_ms_db_put(struct cfs_tx *t, const struct cfs_key *k, const void *v, size_t len)
 {
-	MDB_val key = { k->len, (void *)k->b }, val = { len, (void *)v };
+	MDB_val key = { k->len, (void *)k->b }, val = { len, (void *)v }, old = val;
+	uint64_t change = cfs_digest_of(&key, &val);
+	int rc;
 
 	CFS_ASSERT(!t->view);
 	note_write(t, k);
-	return cfs_ms_db_err(mdb_put(t->txn, t->dbi, &key, &val, 0));
+	rc = mdb_put(t->txn, t->dbi, &key, &old, MDB_NOOVERWRITE);
+	if (rc == MDB_KEYEXIST) {
+		change -= cfs_digest_of(&key, &old);
+		rc = mdb_put(t->txn, t->dbi, &key, &val, 0);
+	}
+	if (!rc)
+		add_to_digest(t, &key, change);
+	return cfs_ms_db_err(rc);
 }
 
 int cfs_ms_db_del(struct cfs_tx *t, const struct cfs_key *k)
 {
-	MDB_val key = { k->len, (void *)k->b };
-	int rc;
+	MDB_val key = { k->len, (void *)k->b }, old;
+	int rc = cfs_ms_live_get(t, k, &old);
+	const uint64_t hash = rc ? 0 : cfs_digest_of(&key, &old);
 
 	note_write(t, k);
-	rc = cfs_ms_db_err(mdb_del(t->txn, t->dbi, &key, NULL));
+	if (!rc)
+		rc = cfs_ms_db_err(mdb_del(t->txn, t->dbi, &key, NULL));
+	if (!rc)
+		add_to_digest(t, &key, -hash);
 	return rc == ENOENT ? -EUCLEAN : rc;
 }
 

@@ -21,6 +21,7 @@ struct cfs_ts {
 	uint32_t nsec;
 };
 
+struct cfs_digest_scan;
 struct cfs_key_queue;
 struct cfs_meta;
 struct cfs_view;
@@ -31,6 +32,8 @@ struct cfs_tx {
 	MDB_cursor *cur;
 	uint64_t writes; /* puts and deletes so far */
 	struct cfs_key_queue *written; /* gets the key of each; or NULL */
+	const struct cfs_digest_scan *scan; /* of the running pass */
+	uint64_t digest_change, scanned_change; /* by those writes; by the ones behind the scan */
 	struct cfs_view *view; /* reads see this snapshot; or NULL */
 
 	/* The rest belongs to the state machine. This folder only clears it. */

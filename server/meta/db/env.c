@@ -86,6 +86,7 @@ int cfs_db_begin(struct cfs_db *db, struct cfs_tx *t)
 	memset(t, 0, sizeof(*t));
 	t->dbi = db->dbi;
 	t->written = db->written;
+	t->scan = &db->scan;
 	rc = cfs_ms_db_err(mdb_txn_begin(db->env, NULL, 0, &t->txn));
 	if (rc)
 		return rc;
@@ -97,6 +98,28 @@ int cfs_db_begin(struct cfs_db *db, struct cfs_tx *t)
 	return rc;
 }
 
+int cfs_db_load_digest(struct cfs_db *db, struct cfs_tx *t)
+{
+	cfs_le64 digest = 0;
+	struct cfs_key k;
+	int rc;
+
+	cfs_key_init(&k, CFS_KEY_DIGEST);
+	rc = cfs_ms_db_get_fixed(t, &k, &digest, sizeof(digest));
+	db->digest = cfs_le64_to_cpu(digest);
+	db->has_digest = !rc;
+	return rc == ENOENT ? 0 : rc;
+}
+
+int cfs_db_store_digest(const struct cfs_db *db, struct cfs_tx *t)
+{
+	const cfs_le64 digest = cfs_cpu_to_le64(db->digest + t->digest_change);
+	struct cfs_key k;
+
+	cfs_key_init(&k, CFS_KEY_DIGEST);
+	return db->has_digest ? cfs_ms_db_put(t, &k, &digest, sizeof(digest)) : 0;
+}
+
 int cfs_db_commit(struct cfs_db *db, struct cfs_tx *t)
 {
 	int rc;
@@ -105,6 +128,8 @@ int cfs_db_commit(struct cfs_db *db, struct cfs_tx *t)
 	rc = cfs_ms_db_err(mdb_txn_commit(t->txn));
 	t->txn = NULL;
 	if (!rc) {
+		db->digest += t->digest_change;
+		db->scan.sum += t->scanned_change;
 		cfs_db_room_committed(db);
 		cfs_db_proof_renew(db);
 	}

@@ -11,6 +11,7 @@
 #define CFS_SERVER_META_DB_ENV_H
 
 #include "server/meta/db/db.h"
+#include "server/meta/db/digest.h"
 #include "server/meta/db/proof.h"
 
 #include <pthread.h>
@@ -22,6 +23,9 @@ struct cfs_db {
 	char *path;
 	bool whole; /* it was not in doubt when it was opened */
 	struct cfs_proof proof;
+	uint64_t digest; /* of the last commit, if has_digest */
+	struct cfs_digest_scan scan; /* of the running pass (../scrub.h); else zeros */
+	bool has_digest, scanning, damaged;
 	pthread_mutex_t map_lock; /* held to copy the map, and to move it */
 	struct cfs_tx rd; /* the one read transaction; txn is NULL until it is first used */
 	bool rd_fresh; /* it shows the last commit */
@@ -40,6 +44,10 @@ void cfs_db_trust(struct cfs_db *db);
 void cfs_db_close(struct cfs_db *db, bool seal);
 
 int cfs_db_begin(struct cfs_db *db, struct cfs_tx *t);
+/* Reads the stored digest, if there is one. */
+int cfs_db_load_digest(struct cfs_db *db, struct cfs_tx *t);
+/* Stores it, if it is known. This must be the transaction's last write. */
+int cfs_db_store_digest(const struct cfs_db *db, struct cfs_tx *t);
 /* Ends the transaction, also if it fails. */
 int cfs_db_commit(struct cfs_db *db, struct cfs_tx *t);
 void cfs_db_abort(struct cfs_tx *t);

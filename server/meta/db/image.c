@@ -2,7 +2,7 @@
 /*
  * image.c - see image.h. The read transaction keeps every page of its commit intact, except for the
  * two meta pages, which are therefore saved. Pages are read from the file and never through the
- * map, so the map may grow meanwhile.
+ * map, so the map may grow meanwhile. Only the verification uses the map, under its lock.
  */
 #include "server/meta/db/image.h"
 
@@ -18,6 +18,9 @@ struct cfs_meta_image {
 	struct cfs_db *db;
 	struct cfs_copier *copier; /* NULL: a plain image, read from `fd` */
 	MDB_txn *pin;
+	struct cfs_digest_scan scan;
+	uint64_t digest;
+	bool has_digest;
 	int fd;
 	uint64_t bytes;
 	size_t head_len;
@@ -41,11 +44,22 @@ static int read_pages(int fd, uint64_t off, uint8_t *buf, size_t len)
 	return 0;
 }
 
-static struct cfs_meta_image *opened(struct cfs_db *db, struct cfs_meta_image *image)
+/* Frees @image on failure. */
+static int pin(struct cfs_db *db, struct cfs_meta_image *image)
 {
+	const int rc = db->damaged ?
+			       -EUCLEAN :
+			       cfs_ms_db_err(mdb_txn_begin(db->env, NULL, MDB_RDONLY, &image->pin));
+
+	if (rc) {
+		free(image);
+		return rc > 0 ? -EUCLEAN : rc;
+	}
 	image->db = db;
+	image->digest = db->digest;
+	image->has_digest = db->has_digest;
 	db->n_images++;
-	return image;
+	return 0;
 }
 
 struct cfs_meta_size cfs_db_size(const struct cfs_db *db)
@@ -70,11 +84,14 @@ int cfs_db_image_open_compact(struct cfs_db *db, struct cfs_meta_image **ret_ima
 	if (!image)
 		return -ENOMEM;
 	image->bytes = cfs_db_size(db).used_bytes;
+	rc = pin(db, image);
+	if (rc)
+		return rc;
 	rc = cfs_copier_start(db, image->bytes, &image->copier);
 	if (rc)
-		free(image);
+		cfs_meta_image_close(image);
 	else
-		*ret_image = opened(db, image);
+		*ret_image = image;
 	return rc;
 }
 
@@ -95,14 +112,14 @@ int cfs_db_image_open(struct cfs_db *db, struct cfs_meta_image **ret_image)
 	image->bytes = (info.me_last_pgno + 1) * stat.ms_psize;
 	image->head_len = META_PAGES * stat.ms_psize;
 	rc = read_pages(fd, 0, image->head, image->head_len);
-	if (!rc)
-		rc = cfs_ms_db_err(mdb_txn_begin(db->env, NULL, MDB_RDONLY, &image->pin));
 	if (rc) {
 		free(image);
-		return rc > 0 ? -EUCLEAN : rc;
+		return rc;
 	}
-	*ret_image = opened(db, image);
-	return 0;
+	rc = pin(db, image);
+	if (!rc)
+		*ret_image = image;
+	return rc;
 }
 
 void cfs_meta_image_close(struct cfs_meta_image *image)
@@ -110,10 +127,8 @@ void cfs_meta_image_close(struct cfs_meta_image *image)
 	if (!image)
 		return;
 	image->db->n_images--;
-	if (image->copier)
-		cfs_copier_free(image->copier);
-	else
-		mdb_txn_abort(image->pin);
+	cfs_copier_free(image->copier);
+	mdb_txn_abort(image->pin);
 	free(image);
 }
 
@@ -132,4 +147,17 @@ int cfs_meta_image_read(struct cfs_meta_image *image, uint64_t off, uint8_t *buf
 	if (off < image->head_len)
 		memcpy(buf, image->head + off, cfs_min(len, image->head_len - off));
 	return rc;
+}
+
+int cfs_meta_image_verify(struct cfs_meta_image *image)
+{
+	struct cfs_db *db = image->db;
+	int rc;
+
+	/* The copier of another image holds the lock for as long as that is being read. */
+	if (pthread_mutex_trylock(&db->map_lock))
+		return -EAGAIN;
+	rc = cfs_digest_scan_step(&image->scan, image->pin, db->dbi);
+	pthread_mutex_unlock(&db->map_lock);
+	return !rc && image->has_digest && image->scan.sum != image->digest ? -EUCLEAN : rc;
 }

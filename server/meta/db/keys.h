@@ -18,6 +18,7 @@
  * GAP      time of a leader's first entry        cfs_gap_rec: no entry has a time between its predecessor's and that
  * SHARD    -                                     cfs_shards_state as le64 words; absent: zeros. Since version 10
  * SHARD_TABLE -                                  body of CFS_LOG_SHARDS (shards.h). Since version 10
+ * DIGEST   -                                     le64 digest of all other records (digest.h); may be absent. Since version 13
  * HOLD     -                                     nothing: no data may be deleted (generation.h). Since version 10
  * INODE    ino                                   cfs_inode_rec; once it is counted, a cfs_inode_home follows;
  *                                                since version 11 also a cfs_inode_extra, unless that is zero
@@ -44,8 +45,9 @@
  * WORN     ino                                   le64 raft index of the entry that said so: the file's objects hold much more
  *                                                than its bytes. The inode may be gone
  * STAGED   owner, seq                            bytes of an object that its targets may not have yet
+ *                                                Since version 13 a CRC32C of both follows `seq` in the key
  * OBJECT   group (16 bits), owner, seq           cfs_object_rec: the object table (objects.h); or, of a live object
- *                                                that the S3 tier tracks, cfs_tier_object_rec
+ *                                                that the S3 tier tracks, cfs_tier_object_rec. Since version 13 nothing if it is dead
  * QUEUE    queue (8), ticket                     cfs_queue_rec
  * BLOB     blob                                  cfs_blob_rec
  * MEMBER   blob, offset (32)                     cfs_oid of a live object there
@@ -94,6 +96,7 @@ enum cfs_key_type {
 	CFS_KEY_VOLUMES = 0x07,
 	CFS_KEY_SHARD = 0x08,
 	CFS_KEY_SHARD_TABLE = 0x09,
+	CFS_KEY_DIGEST = 0x0a,
 	CFS_KEY_HOLD = 0x0c,
 	CFS_KEY_MIRRORS = 0x0d,
 	CFS_KEY_CLOCKS = 0x0e, /* elapsed.h */

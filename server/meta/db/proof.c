@@ -158,7 +158,8 @@ void cfs_db_proof_open(struct cfs_db *db)
 /* If this fails, the old proof no longer matches the file. */
 void cfs_db_proof_renew(struct cfs_db *db)
 {
-	const bool short_run = seconds() < db->proof.opened_s + SHORT_RUN_S;
+	/* A damaged page can kill the process in each pass, however late that reaches it. */
+	const bool short_run = db->scanning || seconds() < db->proof.opened_s + SHORT_RUN_S;
 	struct proof_rec rec = { .crashes = short_run ? db->proof.crashes + 1 : 0 };
 	int fd;
 

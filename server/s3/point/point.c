@@ -6,12 +6,14 @@
  *      before they are uploaded.
  *   2. The image is cut, and HOLD is narrowed to the objects that it has.
  *   3. Its remaining parts are uploaded, and so are those objects (but see unreadable.c).
- *   4. The manifest is stored. From now on the point can be restored.
+ *   4. A pass finds the state undamaged, and the manifest is stored. From now on the point can be restored.
  *   5. POINT ends the hold, and releases the blobs that only the oldest point needed.
  *
  * A repeated failure ends the attempt, because the hold keeps deleted files from freeing space.
  */
 #include "server/s3/point/image.h"
+
+#include "server/meta/scrub.h"
 
 #include <stdio.h>
 
@@ -154,14 +156,16 @@ static void await_data(struct point *p)
 	struct cfs_s3_tier *t = p->job.tier;
 	const struct tier_failure *failure = &t->term.failures[CFS_BUCKET_PUT];
 
-	if (cfs_tier_first_local(t) >= p->ticket && cfs_image_is_stored(&p->image))
-		store_manifest(p);
-	else if (t->term.point_blocked)
+	if (cfs_tier_first_local(t) >= p->ticket && cfs_image_is_stored(&p->image)) {
+		if (cfs_meta_confirms(t->meta, CFS_VERDICT_POINT, t->term.open_point, 0))
+			store_manifest(p);
+	} else if (t->term.point_blocked) {
 		give_up(p, "an object on flash cannot be read");
-	else if (failure->since_ns && failure->last_ns - failure->since_ns >= 5 * RETRY_NS)
+	} else if (failure->since_ns && failure->last_ns - failure->since_ns >= 5 * RETRY_NS) {
 		give_up(p, failure->why);
-	else if (tier_full_for(t, 0) && cfs_tier_first_local(t) < p->ticket)
+	} else if (tier_full_for(t, 0) && cfs_tier_first_local(t) < p->ticket) {
 		give_up(p, t->term.full.why);
+	}
 }
 
 static void commit(struct point *p)

@@ -43,6 +43,7 @@ static const struct {
 	[WITH_DEPOSED_LEADERS] = { "deposed-leaders", 15 },
 	[WITH_SHARD_OUTAGES] = { "shard-outages", 70 },
 	[WITH_CORRUPT_BLOBS] = { "corrupt-blobs", 60 },
+	[WITH_DAMAGED_STATES] = { "damaged-states", 25 },
 };
 
 #define WEIGHT_MAX 8U
@@ -86,6 +87,7 @@ static const struct event interludes[] = {
 	{ event_deposed_leader, WITH_DEPOSED_LEADERS, 2 },
 	{ event_shard_outage, WITH_SHARD_OUTAGES, 2 },
 	{ event_corrupt_blob, WITH_CORRUPT_BLOBS, 3 },
+	{ event_damaged_state, WITH_DAMAGED_STATES, 2 },
 };
 
 static unsigned below(struct cfs_rng *rng, unsigned n)

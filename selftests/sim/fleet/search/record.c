@@ -55,6 +55,8 @@ static const char *const rare_names[RARE_STATES] = {
 	[RARE_MOVE_WITHOUT_SHARD] = "an object that has to move while its shard is down",
 	[RARE_EVICTION_OF_TRUNCATED_BLOB] = "an eviction that meets a truncated blob",
 	[RARE_EVICTION_OF_OVERWRITTEN_BLOB] = "an eviction that meets a wrong blob header",
+	[RARE_DAMAGED_STATE] = "a damaged state on the leader of shard 0",
+	[RARE_DAMAGED_STATE_OF_ADDED_SHARD] = "a damaged state on the leader of an added shard",
 };
 
 static unsigned seeds_reaching[RARE_STATES];

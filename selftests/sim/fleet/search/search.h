@@ -18,6 +18,7 @@
  *   staging.c    files whose data the log holds at first
  *   election.c   a leader that fails after another server has lost its journal
  *   blobs.c      blobs that are corrupt in the bucket while their files are evicted
+ *   state_damage.c a wrong bit in a leader's metadata
  *   rest.c       what must hold once the faults have ended
  *
  * An event runs the simulation until its requests are answered. Commands and faults go on in the
@@ -72,6 +73,7 @@ enum feature {
 	WITH_DEPOSED_LEADERS,
 	WITH_SHARD_OUTAGES,
 	WITH_CORRUPT_BLOBS,
+	WITH_DAMAGED_STATES,
 	FEATURES
 };
 
@@ -122,6 +124,8 @@ enum rare_state {
 	RARE_MOVE_WITHOUT_SHARD,
 	RARE_EVICTION_OF_TRUNCATED_BLOB,
 	RARE_EVICTION_OF_OVERWRITTEN_BLOB,
+	RARE_DAMAGED_STATE,
+	RARE_DAMAGED_STATE_OF_ADDED_SHARD,
 	RARE_STATES
 };
 
@@ -396,6 +400,9 @@ void event_election_after_loss(void);
 
 /* blobs.c */
 void event_corrupt_blob(void);
+
+/* state_damage.c */
+void event_damaged_state(void);
 
 /* rest.c */
 /* NULL without a leader. */

@@ -165,16 +165,16 @@ static void test_dead_object_stays_staged(void **unused)
 	assert_int_equal(state_stat(s).dead_objects, 1);
 }
 
-static void test_golden_vectors(void **unused)
+static void expect_golden_vectors(uint32_t checksum_bytes)
 {
-	/* type, then owner and sequence number in big-endian order */
-	static const uint8_t key[] = "\x64\0\0\0\0\0\0\x03\xe8\x33\x44\0\0\0\0\x55\x66";
+	/* type, then owner and sequence number in big-endian order, and at level 5 a checksum */
+	static const uint8_t key[] =
+		"\x64\0\0\0\0\0\0\x03\xe8\x33\x44\0\0\0\0\x55\x66\x7e\x31\x65\x56";
 	static const uint8_t record[] = "\xe8\x03\0\0\0\0\0\0\x66\x55\0\0\0\0\x44\x33";
-	struct cfs_key k = { .len = sizeof(key) - 1 };
+	struct cfs_key k = { .len = sizeof(key) - 5 + checksum_bytes };
 	struct cfs_tx *tx;
 	MDB_val value;
 
-	(void)unused;
 	assert_int_equal(CFS_CI_STAGE, 0x80);
 	assert_int_equal(append(0x3344000000005566, 3), 0);
 	memcpy(k.b, key, k.len);
@@ -187,15 +187,58 @@ static void test_golden_vectors(void **unused)
 	assert_int_equal(cfs_meta_staged_count(s->m), 0);
 }
 
+static void test_golden_vectors(void **unused)
+{
+	(void)unused;
+	expect_golden_vectors(4);
+}
+
+static int setup_level_4(void **unused)
+{
+	state_log_version = CFS_LOG_VERSION_LEVEL_4;
+	return setup(unused);
+}
+
+static void test_golden_vectors_of_level_4(void **unused)
+{
+	(void)unused;
+	expect_golden_vectors(0);
+}
+
+static void test_wrong_bit_is_not_returned(void **unused)
+{
+	struct cfs_staged staged;
+	struct cfs_key k;
+	struct cfs_tx tx;
+	MDB_val key, value;
+
+	(void)unused;
+	assert_int_equal(append(1, 3), 0);
+	assert_int_equal(cfs_ms_state_begin(s->m, &tx), 0);
+	cfs_key_init(&k, CFS_KEY_STAGED);
+	assert_int_equal(cfs_ms_db_seek(&tx, &k, 1, &key, &value), 0);
+	k.len = (uint32_t)key.mv_size;
+	memcpy(k.b, key.mv_data, k.len);
+	assert_int_equal(cfs_ms_db_put(&tx, &k, "\0\1\3", 3), 0);
+	assert_int_equal(cfs_ms_state_commit(s->m, &tx), 0);
+	assert_int_equal(cfs_meta_staged_after(s->m, &(struct cfs_oid){ 0 }, &staged), -EUCLEAN);
+}
+
 #define T(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		T(test_malformed_items),	T(test_destaged_twice),
-		T(test_malformed_items),	T(test_large_objects_count_twice),
-		T(test_limit_survives_restart), T(test_dead_object_stays_staged),
+		T(test_malformed_items),
+		T(test_destaged_twice),
+		T(test_malformed_items),
+		T(test_large_objects_count_twice),
+		T(test_limit_survives_restart),
+		T(test_dead_object_stays_staged),
 		T(test_golden_vectors),
+		T(test_wrong_bit_is_not_returned),
+		cmocka_unit_test_setup_teardown(test_golden_vectors_of_level_4, setup_level_4,
+						teardown),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

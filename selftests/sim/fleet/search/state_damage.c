@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: MIT
+/*
+ * state_damage.c - a wrong bit in a leader's object table, while sweeps run. The member must find
+ * it in time, and rest.c then misses any object that was deleted meanwhile.
+ */
+#include "search.h"
+
+#include "server/meta/db/keys.h"
+#include "server/meta/file.h"
+#include "server/meta/objects.h"
+#include "server/recovery/recovery.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#define DETECTION_NS (120 * SECOND)
+#define LOOK_NS (100 * MS)
+
+/* Changes each copy of the object's key, also those on free pages. Returns whether it found one. */
+static bool spoil_key(const struct cfs_replica *r, const struct object *o)
+{
+	const size_t bytes = cfs_meta_size(r->meta).file_bytes;
+	const unsigned bit = pick(3 * CHAR_BIT); /* of the sequence number, so the order changes */
+	char path[PATH_MAX];
+	bool found = false;
+	struct cfs_key key;
+	uint8_t *file;
+	int fd;
+
+	snprintf(path, sizeof(path), "%s/data.mdb", r->shard_dir);
+	fd = open(path, O_RDWR | O_CLOEXEC);
+	file = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+	CFS_ASSERT(file != MAP_FAILED);
+	cfs_key_object(&key, &o->oid);
+	for (uint8_t *at = file; (at = memmem(at, bytes - (size_t)(at - file), key.b, key.len));) {
+		at[key.len - 1 - bit / CHAR_BIT] ^= 1U << bit % CHAR_BIT;
+		found = true;
+	}
+	munmap(file, bytes);
+	close(fd);
+	return found;
+}
+
+static bool has_damaged_state(const struct server *s, uint32_t shard)
+{
+	const struct cfs_member *member = member_of(s, shard);
+
+	return member && member->replica.host->phase == CFS_HOST_SERVING;
+}
+
+void event_damaged_state(void)
+{
+	const struct user_file *f = files_any(FILE_COMMITTED);
+	const uint32_t shard = f ? f->volume->shard : 0;
+	struct server *s = leader_of(shard);
+	const uint64_t end_ns = now() + DETECTION_NS;
+	const struct cfs_replica *r = s ? &member_of(s, shard)->replica : NULL;
+
+	if (!f || !f->n_objects || !r || cfs_meta_settle(r->meta) ||
+	    cfs_meta_object_state(r->meta, &f->objects[0]->oid) != CFS_OBJECT_LIVE ||
+	    !spoil_key(r, f->objects[0]))
+		return;
+	note("node %u has a wrong bit in the key of " OID_FORMAT, s->index,
+	     OID_ARGS(f->objects[0]->oid));
+	s->has_damaged_state = true;
+	search.faulty_until_ns = cfs_max(search.faulty_until_ns, now());
+	if (leader()) {
+		follow_map();
+		for_each_target(t)
+			cfs_recovery_note_strays(leader()->node->cluster.recovery, t->id);
+	}
+	while (has_damaged_state(s, shard) && !world->failed) {
+		search.faulty_until_ns = cfs_max(search.faulty_until_ns, now() + LOOK_NS);
+		run_for(LOOK_NS);
+		if (now() > end_ns)
+			fail("node %u does not find the damage in its state", s->index);
+	}
+	reach_if(shard, RARE_DAMAGED_STATE_OF_ADDED_SHARD);
+	reach_if(!shard, RARE_DAMAGED_STATE);
+	s->has_damaged_state = false;
+	if (!shard)
+		outage_of_node(s, 0);
+	else
+		search.faulty_until_ns = cfs_max(search.faulty_until_ns, now() + NOTICE_NS);
+}
