@@ -111,7 +111,12 @@ SIGKILL
 Under *systemd*(1) with Type=notify, the server reports when it is ready and when it is stopping,
 and sends watchdog notifications, if they are enabled, once it is ready. Until then it extends the
 start timeout by 10 minutes every 10 s, so it can wait for its peers until it is stopped. Only a
-start that blocks for 10 minutes times out.
+start that blocks for 10 minutes times out. While it applies a long log, it feeds the watchdog, and
+shows its progress in the log and in *systemctl status*.
+
+After a failure for lack of space or memory, and after an I/O error of a journal that has worked,
+the server starts again by itself. The pause grows from 1 s to 30 s. With *--daemon*, a failure of
+the first start ends it.
 
 claudefsd.service reads environment variables, such as S3 credentials, from
 _/etc/claudefs/claudefsd.env_ if that file exists. The service cannot read home directories.

@@ -13,6 +13,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/backoff.h"
+#include "base/boottime.h"
 #include "base/log.h"
 #include "base/machine.h"
 #include "base/manager.h"
@@ -50,6 +52,8 @@
 #define REBUILDS_PERIOD_NS	(3600 * CFS_NSEC_PER_SEC)
 #define STOP_MAX_NS	(10 * CFS_NSEC_PER_SEC)
 #define RETURN_PAUSE_US	1000000u	/* between two looks for a device that is gone */
+#define RESTART_MIN_NS	CFS_NSEC_PER_SEC
+#define RESTART_MAX_NS	(30 * CFS_NSEC_PER_SEC)
 
 struct server {
 	struct cfs_process process;
@@ -73,6 +77,10 @@ struct server {
 	struct cfs_trim trim;
 	struct cfs_reload reload;
 	struct cfs_watchdog watchdog;
+	int error;			/* of the node's failure, or 0 */
+	uint64_t serving_ns;		/* since when this start serves; 0: it does not */
+	uint64_t restart_pause_ns;
+	bool restarts;			/* another start follows this stop */
 	bool started, failed, stopped;
 	bool has_served;		/* a target was in use before this start */
 	bool again;			/* a device is back, or the state is damaged: start anew */
@@ -139,6 +147,7 @@ static void on_started(void *arg, int err, const char *why)
 
 	s->started = !err;
 	s->failed = err != 0;
+	s->error = err;
 	if (err)
 		snprintf(s->why, sizeof(s->why), "%s", why);
 	cfs_loop_stop(s->loop);
@@ -168,6 +177,7 @@ static void on_failed(void *arg, int err, const char *why)
 		snprintf(s->why, sizeof(s->why), "%s", why);
 	else
 		snprintf(s->why, sizeof(s->why), "%s: %s", why, strerror(err < 0 ? -err : err));
+	s->error = err;
 	cfs_loop_stop(s->loop);
 }
 
@@ -503,7 +513,10 @@ static int serve(struct server *s)
 	cfs_info("claudefsd %s serving on %s%s, scheduler %s", CFS_VERSION, s->config.listen, s->creds ? " with TLS" : "",
 		 sched.state);
 	cfs_manager_notify("READY=1");
+	if (s->restarts)
+		cfs_manager_notify("STATUS=");
 	cfs_watchdog_start(&s->watchdog, s->clock);
+	s->serving_ns = cfs_boot_ns();
 	cfs_trim_start(&s->trim, s->clock);
 	cfs_process_serving(&s->process);
 	while (!want_stop && !s->failed && !s->again) {
@@ -552,6 +565,41 @@ static bool wait_for_journal(struct server *s)
 	return !want_stop;
 }
 
+/*
+ * Whether the node has failed for a reason that may pass. A device that has never worked for this
+ * process is more likely a mistake, and whoever waits for --daemon needs an answer.
+ */
+static bool failure_may_pass(const struct server *s, bool served)
+{
+	if (!s->failed || want_stop || (s->process.to_parent && s->process.err_fd >= 0))
+		return false;
+	return s->error == -ENOSPC || s->error == -EDQUOT || s->error == -ENOMEM ||
+	       (served && (s->error == -EIO || s->error == -ETIMEDOUT));
+}
+
+/* The pause doubles, until the node has served for the longest one. False: told to stop. */
+static bool pause_after_failure(struct server *s)
+{
+	char status[sizeof(s->why) + 64];
+	uint64_t end_ns;
+
+	if (s->serving_ns && cfs_boot_ns() > s->serving_ns + RESTART_MAX_NS)
+		s->restart_pause_ns = 0;
+	s->restart_pause_ns = cfs_backoff_next(s->restart_pause_ns, RESTART_MIN_NS, RESTART_MAX_NS);
+	end_ns = cfs_boot_ns() + s->restart_pause_ns;
+	cfs_warn("the server starts again in %u s",
+		 (unsigned)(s->restart_pause_ns / CFS_NSEC_PER_SEC));
+	snprintf(status, sizeof(status), "STATUS=about to start again: %s", s->why);
+	cfs_manager_notify(status);
+	while (!want_stop && cfs_boot_ns() < end_ns) {
+		cfs_manager_extend_timeout();
+		usleep(RETURN_PAUSE_US);
+		if (want_reopen)
+			on_hangup(s);
+	}
+	return !want_stop;
+}
+
 /* bounded; what does not end in time is left as a crash would leave it, which loses nothing */
 static void stop(struct server *s)
 {
@@ -581,6 +629,8 @@ static void stop(struct server *s)
 		}
 	}
 	cfs_watchdog_stop(&s->watchdog);
+	if (s->restarts) /* the watchdog stays armed, and closing a large state takes minutes */
+		cfs_manager_extend_timeout();
 	if (s->net)
 		s->net->ops->close(s->net);
 	if (s->local_net)
@@ -607,22 +657,25 @@ static void stop(struct server *s)
 	s->started = s->failed = s->stopped = s->again = false;
 }
 
-/* start and serve, again when the devices of targets went away and came back */
+/* start and serve, again when the devices of targets came back, or after a failure that may pass */
 static int run(struct server *s)
 {
-	bool served = false, lost;
+	bool served = false, lost, retries;
 	int rc;
 
 	do {
+		s->serving_ns = 0;
 		rc = start(s);
 		if (!rc)
 			rc = serve(s);
 		served |= !rc || s->started;
 		lost = served && !want_stop && (s->again || lost_device(s));
-		if (!lost)
+		retries = !lost && failure_may_pass(s, served);
+		s->restarts = lost || retries;
+		if (!s->restarts)
 			cfs_manager_notify("STOPPING=1");
 		stop(s);
-	} while (lost && wait_for_journal(s));
+	} while (retries ? pause_after_failure(s) : lost && wait_for_journal(s));
 	cfs_process_remove_pid(&s->process);
 	return lost ? 0 : rc;	/* lost, and told to stop while it waited */
 }
