@@ -107,6 +107,9 @@ static void ckpt_fetched(void *arg, int err, const struct cfs_ckpt_manifest *m)
 	else if (err == -ENOSPC)
 		r->space.unfetched_bytes = r->restore_bytes;
 	cfs_raft_log_install_done(r->raft, err, m, m ? sizeof(*m) : 0);
+	/* A new member of an added shard has nothing to lose, and is replaced if it keeps failing. */
+	if (err == -ENOSPC && r->id && !cfs_raft_log_last(r->raft))
+		cfs_host_fail(r->host, err, "the leader's checkpoint does not fit");
 }
 
 void cfs_replica_on_install(void *arg, uint64_t index, const char *from, const void *manifest,
