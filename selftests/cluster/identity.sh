@@ -84,6 +84,14 @@ sed -e 's/^listen = .*/listen = 127.0.0.1:9518/' -e 's/7\.img/8.img/' -e 's/stat
 start 8
 try "a new machine with a blank disk of that ID takes its place" wait_for 30 is_at "$gone" 8 True
 try "the cluster settles" wait_for 120 nodes_settled
+replacements() { cat claudefsd[123].log | grep -c 'has been replaced'; }
+before=$(replacements)
+sed -i '/^listen/a advertise = 127.0.0.1:9518' 6.conf
+server_start 6
+try "the removed machine boots, and advertises its successor's address" wait_for 30 server_status 6 1
+sleep 3 # for several of its reports
+is "$(replacements)" "$before" "its disk does not count as the node's"
+servers_stop 6
 
 diag "reinstalled nodes"
 servers_stop 3 4

@@ -15,7 +15,11 @@
 # shellcheck source=selftests/lib/nodes.sh
 . "$T_TOP/selftests/lib/nodes.sh"
 
-lose_journals() { for i; do cluster_kill9 "server$i" && rm "$i"*.img; done; }
+two_are_away() { [ "$(server_status "$(servers_leader)" 'sum(not m["here"] for m in s["members"])')" = 2 ]; }
+lose_journals() {
+	for i; do cluster_kill9 "server$i" && rm "$i"*.img; done
+	try "the leader misses both servers" wait_for 30 two_are_away
+}
 replace() { wait_for 30 claudefs target replace --config "$1.conf" --size 256M "$1" "$1$2.img"; } # SERVER SUFFIX
 
 SERVER_SIZE=256M SERVER_LINES="lease_ms = 3000"

@@ -14,8 +14,4 @@ EXCLUSIONS: dict[str, tuple[Trait, ...]] = {
     "unmapped-id": (Trait.ID_MAP, Trait.ACLS),
     # A server with a damaged journal cannot be repaired.
     "damaged-journal": (Trait.DAMAGED_JOURNAL,),
-    # A member of an added shard that has failed does not start again.
-    "failed-member": (Trait.FULL_SYSTEM_DISK, Trait.SHARD),
-    # Nodes that join together choose the same ID.
-    "parallel-joins": (Trait.JOIN, Trait.JOIN),
 }

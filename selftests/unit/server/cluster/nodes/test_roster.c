@@ -70,9 +70,28 @@ static void a_full_roster_finds_every_node(void **state)
 	cfs_sim_destroy(sim);
 }
 
+static uint64_t reported_free_bytes(uint64_t bytes)
+{
+	const struct cfs_report report = { .facts.state_free = cfs_state_free_code(bytes) };
+
+	return cfs_report_state_free_bytes(&report);
+}
+
+static void free_space_is_rounded_down(void **state)
+{
+	(void)state;
+	assert_int_equal(cfs_report_state_free_bytes(&(struct cfs_report){ 0 }), UINT64_MAX);
+	assert_int_equal(reported_free_bytes(0), 0);
+	assert_int_equal(reported_free_bytes(8 * CFS_MIB - 1), 0);
+	assert_int_equal(reported_free_bytes(UINT64_MAX), 1ull << 50);
+	for (uint64_t bytes = 8 * CFS_MIB; bytes < 1ull << 50; bytes += bytes / 37)
+		assert_in_range(reported_free_bytes(bytes), bytes - bytes / 8, bytes);
+}
+
 int main(void)
 {
-	const struct CMUnitTest tests[] = { cmocka_unit_test(a_full_roster_finds_every_node) };
+	const struct CMUnitTest tests[] = { cmocka_unit_test(a_full_roster_finds_every_node),
+					    cmocka_unit_test(free_space_is_rounded_down) };
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
