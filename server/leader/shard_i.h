@@ -146,6 +146,7 @@ struct shard_sess {
 	bool was_busy;		/* wire_idle.h: it may have open files that have no name */
 	bool reclaimed;
 	bool follows_moves;	/* see cfs_shard_has_legacy_writer() */
+	bool is_older;		/* than this leader's term */
 	bool leases_known;	/* it did not miss this leader's grace period */
 	bool marks_complete;	/* CFS_MARK_COMPLETE */
 	bool lock_refused;	/* since its last heartbeat: somebody was, because of one of its locks */

@@ -6,8 +6,9 @@ bool commit_is_stale(struct cfs_shard *s, const struct shard_op *op)
 {
 	struct shard_commit c;
 
+	/* A session that is in time for this leader may have lost the lease under the last one. */
 	if (op->opcode != CFS_OP_COMMIT ||
-	    (op->sess->leases_known && op->sess->silence.standing == CFS_STANDING_PLAIN))
+	    (!op->sess->is_older && op->sess->silence.standing == CFS_STANDING_PLAIN))
 		return false;
 	for (commit_first(&c, op); commit_next(&c);) {
 		uint64_t ino = cfs_le64_to_cpu(c.item.ino);

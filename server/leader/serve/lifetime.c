@@ -90,9 +90,10 @@ static int load_one(void *arg, uint64_t id, uint32_t slots, const char *name)
 	struct cfs_shard *s = arg;
 	int rc = sess_add(s, id, slots, name, strlen(name), &sess);
 
-	if (!rc)
-		rc = inherit_load(s, sess);
-	return rc ? rc : silence_load(s, sess);
+	if (rc)
+		return rc;
+	sess->is_older = true;
+	return inherit_load(s, sess) ?: silence_load(s, sess);
 }
 
 /* all sessions of the state, each with a full lease time from now on */

@@ -176,6 +176,12 @@ static void test_lapsed_lease(void **state)
 	assert_int_equal(commit(t->b, 1, changed, 0), 0);
 	assert_int_equal(commit(t->a, 1, changed, CFS_CI_WRITEBACK), EBUSY);
 	assert_int_equal(commit(t->a, 1, same, CFS_CI_WRITEBACK), 0);
+	/* The next leader refuses it too, although the session is in time for that one. */
+	world_new_leader(t->w);
+	reclaim(t->a, 0);
+	reclaim(t->b, 0);
+	reclaim(t->c, 0);
+	assert_int_equal(commit(t->a, 1, changed, CFS_CI_WRITEBACK), EBUSY);
 }
 
 static uint64_t df_size(struct client *c)
