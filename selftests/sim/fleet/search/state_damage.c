@@ -43,43 +43,68 @@ static bool spoil_key(const struct cfs_replica *r, const struct object *o)
 	return found;
 }
 
-static bool has_damaged_state(const struct server *s, uint32_t shard)
+static bool member_serves(const struct server *s, uint32_t shard)
 {
 	const struct cfs_member *member = member_of(s, shard);
 
 	return member && member->replica.host->phase == CFS_HOST_SERVING;
 }
 
-void event_damaged_state(void)
+/* Prefers a file on an added shard, because few are. */
+static const struct user_file *choose_file(void)
 {
 	const struct user_file *f = files_any(FILE_COMMITTED);
-	const uint32_t shard = f ? f->volume->shard : 0;
-	struct server *s = leader_of(shard);
+
+	for (unsigned tries = 0; f && !f->volume->shard && tries < 3; tries++)
+		f = files_any(FILE_COMMITTED);
+	return f && f->n_objects ? f : NULL;
+}
+
+/* Only the object of a session that has ended can be taken for garbage. */
+static void end_session(struct client *c)
+{
+	if (script_take_over(c) && !script_ask(c, CFS_OP_SESSION_CLOSE, "", 0))
+		client_reset(c);
+}
+
+static void await_detection(const struct server *s, uint32_t shard)
+{
 	const uint64_t end_ns = now() + DETECTION_NS;
+
+	follow_map();
+	if (leader())
+		for_each_target(t)
+			cfs_recovery_note_strays(leader()->node->cluster.recovery, t->id);
+	while (member_serves(s, shard) && !world->failed) {
+		search.faulty_until_ns = cfs_max(search.faulty_until_ns, now() + LOOK_NS);
+		run_for(LOOK_NS);
+		if (now() > end_ns)
+			fail("node %u does not find the damage in its state", s->index);
+	}
+}
+
+void event_damaged_state(void)
+{
+	const struct user_file *f = choose_file();
+
+	if (!f || !leader_of(f->volume->shard))
+		return;
+	end_session(client_of(f->volume));
+
+	const uint32_t shard = f->volume->shard;
+	struct server *s = leader_of(shard);
 	const struct cfs_replica *r = s ? &member_of(s, shard)->replica : NULL;
 
-	if (!f || !f->n_objects || !r || cfs_meta_settle(r->meta) ||
+	if (!r || cfs_meta_settle(r->meta) ||
 	    cfs_meta_object_state(r->meta, &f->objects[0]->oid) != CFS_OBJECT_LIVE ||
 	    !spoil_key(r, f->objects[0]))
 		return;
 	note("node %u has a wrong bit in the key of " OID_FORMAT, s->index,
 	     OID_ARGS(f->objects[0]->oid));
 	s->has_damaged_state = true;
-	search.faulty_until_ns = cfs_max(search.faulty_until_ns, now());
-	if (leader()) {
-		follow_map();
-		for_each_target(t)
-			cfs_recovery_note_strays(leader()->node->cluster.recovery, t->id);
-	}
-	while (has_damaged_state(s, shard) && !world->failed) {
-		search.faulty_until_ns = cfs_max(search.faulty_until_ns, now() + LOOK_NS);
-		run_for(LOOK_NS);
-		if (now() > end_ns)
-			fail("node %u does not find the damage in its state", s->index);
-	}
-	reach_if(shard, RARE_DAMAGED_STATE_OF_ADDED_SHARD);
-	reach_if(!shard, RARE_DAMAGED_STATE);
+	await_detection(s, shard);
 	s->has_damaged_state = false;
+	reach_if(true, shard ? RARE_DAMAGED_STATE_OF_ADDED_SHARD : RARE_DAMAGED_STATE);
 	if (!shard)
 		outage_of_node(s, 0);
 	else
