@@ -207,6 +207,8 @@ class Checker:
             return True
         if call.error == "ESTALE" and call.key in tree.NAMES:
             return any(other is not call and overlap(call, other) for other in self.changes(call.key))
+        if call.error == "ENOSPC" and call.op not in (Op.READ, Op.READ_LOG, Op.LIST):
+            return self.excuses.may_lack_space(call)
         if call.error != "EIO":
             return False
         lacks_bucket = call.op != Op.CREATE and self.excuses.during(call.begin, call.end, Kind.NO_BUCKET)

@@ -6,7 +6,7 @@ import sys
 import tree
 from check import Checker
 from cluster import LEASE_S
-from excuses import Excuses
+from excuses import FULL_DISK, Excuses
 from history import Call, Kind, Op, Period, View
 from plan import Plan, Wishes, selectable
 from seed import EVENTS
@@ -50,6 +50,8 @@ TAKEN_LOCK = [
 ]
 FENCED = write("a", COUNTER, "a1", 11, locked_at=1.5, error="EIO")
 SILENCE = period(Kind.AWAY, 2, 10, "a", lingers_s=12)
+FULL = Period(Kind.FAULT, FULL_DISK, 1, 5)
+NO_SPACE = write("a", SLOT, "a1", 2, error="ENOSPC")
 
 # Each example has a part of the expected violation, or nothing if the contract allows it.
 EXAMPLES = {
@@ -84,6 +86,8 @@ EXAMPLES = {
     "a fenced write": ("", *TAKEN_LOCK, SILENCE, FENCED),
     "a fenced write that takes effect": ("passed on", *TAKEN_LOCK, SILENCE, FENCED, read("c", COUNTER, "a1", 30)),
     "a lock that is lost to a storage outage": ("fails", *TAKEN_LOCK, period(Kind.SIDE_FAULT, 2, 10), FENCED),
+    "no space with one full voter": ("fails", FULL, NO_SPACE),
+    "no space with a full voter in the quorum": ("", FULL, period(Kind.FAULT, 1, 5), NO_SPACE),
     "two holders of a lock": ("beside", *TAKEN_LOCK, write("a", COUNTER, "a1", 11, locked_at=1.5)),
 }
 
@@ -92,7 +96,7 @@ def results():
     for name, (expected, *items) in EXAMPLES.items():
         calls = sorted((item for item in items if isinstance(item, Call)), key=lambda item: item.begin)
         reports = {(item.client, item.path) for item in calls if item.error == "EIO"}
-        excuses = Excuses([item for item in items if isinstance(item, Period)], LEASE_S, reports)
+        excuses = Excuses([item for item in items if isinstance(item, Period)], LEASE_S, reports, voters=3)
         found = [violation.what for violation in Checker(calls, excuses, set(), hung_before=0).violations()]
         is_right = any(expected in what for what in found) if expected else not found
         yield is_right, f"{name} is {'rejected' if expected else 'accepted'}: {found}"

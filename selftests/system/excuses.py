@@ -6,6 +6,7 @@ from history import Call, Kind, Op, Period, View
 DIRTY_LEASES = 7  # of silence, until a client can lose its dirty files
 SILENCE_MARGIN_LEASES = 1  # a silence may begin that much before its fault, and end that much later
 BRIEF_LEASES = 0.125  # an absence that is shorter costs no lock
+FULL_DISK = "full system disk"
 ALL_FAULTS = tuple(kind for kind in Kind if kind != Kind.COMMAND)
 
 
@@ -20,9 +21,9 @@ def joined(periods: list[Period]) -> list[Period]:
 
 
 class Excuses:
-    def __init__(self, periods: list[Period], lease_s: float, reports: set[tuple[str, str]]) -> None:
+    def __init__(self, periods: list[Period], lease_s: float, reports: set[tuple[str, str]], voters: int) -> None:
         """Each report of a loss has its client, and a path or an empty string for all."""
-        self.lease_s, self.reports = lease_s, reports
+        self.lease_s, self.reports, self.voters = lease_s, reports, voters
         self.periods = list(periods)
         self.absences = joined([period for period in periods if period.kind == Kind.AWAY])
         for away in self.absences:
@@ -46,6 +47,11 @@ class Excuses:
             if away.end - away.lingers_s - away.begin > BRIEF_LEASES * self.lease_s
         ]
         return absences + self.during(begin, end, Kind.FAULT)
+
+    def may_lack_space(self, call: Call) -> bool:
+        """Whether a quorum may need a voter whose system disk is full."""
+        faults = self.during(call.begin, call.end, Kind.FAULT)
+        return len(faults) > self.voters // 2 and any(fault.what.startswith(FULL_DISK) for fault in faults)
 
     def may_lack(self, read: Call, write: Call) -> bool:
         """Whether the read need not see a write that has returned."""

@@ -161,7 +161,8 @@ class Seed:
         world.reached["calls"] = len(calls)
         world.reached.update(f"calls through {call.client}" for call in calls if call.view == View.LIVE)
         reports = {(call.client, call.path) for call in calls if call.error == "EIO"}
-        excuses = Excuses(world.periods, LEASE_S, reports | {(name, "") for name in self.reporters})
+        reports |= {(name, "") for name in self.reporters}
+        excuses = Excuses(world.periods, LEASE_S, reports, 1 if world.plan.has(Trait.SINGLE_SERVER) else 3)
         self.periods = excuses.periods
         nowsync = {client.name for client in world.clients if Trait.NOWSYNC in client.traits}
         hung_before = time.monotonic() - HANG_S / 2  # after a failed step, users are still at work
