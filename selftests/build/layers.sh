@@ -36,7 +36,7 @@ is "$(leader_files_with '(->|\.)wait = ')" ./request/request.c "only one file as
 # may only fall: if a cycle grows, move the function that is called from below.
 cycle_limits="client/core=26 client/data=3 client/fs=20 client/fuse=6 client/lib=2 client/mount=3
 	client/nfs=6 client/transport=6 server/cluster=29 server/leader=8 server/member=4 server/meta=35 server/node=6
-	server/offline=7 server/raft=10 server/recovery=6 server/s3=19 server/store=24 server/target=18
+	server/offline=7 server/raft=10 server/recovery=5 server/s3=19 server/store=24 server/target=18
 	tools/claudefs=4 user/dev=2 user/net=5 user/placement=4 user/tls=7"
 # Kosaraju's algorithm finds the strongly connected components. Each is a line of "FOLDER SIZE FILE...".
 awk 'function visit(file, edges, pass,    others, i) {

@@ -159,6 +159,7 @@ void cfs_cluster_leadership(struct cfs_cluster_node *n)
 	if (n->root->raft_leads) {
 		const int rc = cfs_coordinator_lead(n->coordinator);
 
+		cfs_recovery_elected(n->recovery, n->host->map);
 		if (rc)
 			cfs_host_fail(n->host, rc, "cannot read the shard table");
 		else

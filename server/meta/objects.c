@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* objects.c - entries of the object table, and queries. See objects.h. */
+#include "server/meta/tier/tally.h"
 #include "server/meta/tier/tier_i.h"
 
 #define FRAGMENT_MASK (15ULL << CFS_OID_FRAGMENT_SHIFT)
@@ -44,7 +45,7 @@ int cfs_ms_object_get(struct cfs_tx *t, const struct cfs_oid *oid, struct cfs_ti
 static int set(struct cfs_tx *t, const struct cfs_oid *oid, uint32_t len)
 {
 	const struct cfs_object_rec rec = { .len = cfs_cpu_to_le32(len) };
-	struct cfs_tier_object old;
+	struct cfs_tier_object old = { .len = 0 };
 	struct cfs_key k;
 	int rc;
 
@@ -53,6 +54,7 @@ static int set(struct cfs_tx *t, const struct cfs_oid *oid, uint32_t len)
 	rc = cfs_ms_object_get(t, oid, &old);
 	if (rc < 0 || (!rc && !old.len == !len))
 		return rc;
+	cfs_ms_tally_change(t->m, &old, &(struct cfs_tier_object){ .oid = *oid, .len = len });
 	if (len)
 		t->m->st.objects.live++;
 	else if (!rc)

@@ -265,7 +265,7 @@ static void on_admin(struct cfs_port *port, struct cfs_msg *msg)
 #define PEER_TO_MEMBER (CFS_FROM_PEER | CFS_NEEDS_LOG)
 
 const struct cfs_handler cfs_node_services[] = {
-	{ CFS_OP_OBJ_WRITE, CFS_OP_OBJ_LOCATE, CFS_FROM_WORKER | CFS_FROM_PEER, on_object },
+	{ CFS_OP_OBJ_WRITE, CFS_OP_OBJ_DIGEST, CFS_FROM_WORKER | CFS_FROM_PEER, on_object },
 	CFS_HANDLER(CFS_OP_STATUS, CFS_FROM_WORKER | CFS_FROM_ADMIN | CFS_NOT_CONFINED, on_status),
 	CFS_HANDLER(CFS_OP_REVOCATIONS, CFS_FROM_ADMIN | CFS_FROM_PEER, on_revocations),
 	CFS_HANDLER(CFS_OP_EVENTS_LIST, CFS_FROM_ADMIN, on_events),

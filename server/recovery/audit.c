@@ -95,8 +95,16 @@ uint32_t cfs_audit_keepers(const struct audit *a, const struct audit_item *item)
 	return keepers;
 }
 
+void cfs_recovery_answer(const struct cfs_recovery *r, struct cfs_inquiry *inquiry)
+{
+	for (unsigned i = 0; i < inquiry->count; i++)
+		if (!cfs_oid_shard(&inquiry->questions[i].oid))
+			inquiry->answers[i] =
+				cfs_owner_answer(r->meta, r->p.tier, &inquiry->questions[i]);
+}
+
 /* The map may be newer than a->group, and number its targets differently. */
-static int call_holder(struct audit *a, uint32_t holder, struct cfs_peer_call *call)
+int cfs_audit_call(struct audit *a, uint32_t holder, struct cfs_peer_call *call)
 {
 	const struct cfs_recovery *r = a->recovery;
 	const struct cfs_target *t = cfs_map_target(r->map, a->group.holders[holder].target);
@@ -129,7 +137,7 @@ static void pull_succeeded(struct pull *p)
 		r->repaired++;
 	}
 	if (!is_wanted(a, &a->items[p->item])) /* the copy may have arrived after the deletion */
-		cfs_recovery_note_strays(r, a->group.holders[p->slot].target);
+		target_set_add(&r->strays, a->group.holders[p->slot].target);
 }
 
 static void pull_done(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
@@ -171,7 +179,7 @@ static void send_pull(struct pull *p)
 					  .body_len = sizeof(p->body),
 					  .done = pull_done };
 	p->state = PULL_CALLING;
-	rc = call_holder(a, p->slot, &p->call);
+	rc = cfs_audit_call(a, p->slot, &p->call);
 	if (rc)
 		pull_done(&p->call, rc, NULL);
 }
@@ -251,7 +259,7 @@ static void send_probe(struct audit *a, uint32_t holder)
 					.body_len = (uint32_t)(sizeof(probe->body.head) +
 							       a->count * sizeof(struct cfs_oid)),
 					.done = probe_done };
-	if (call_holder(a, holder, &probe->call))
+	if (cfs_audit_call(a, holder, &probe->call))
 		a->failed = true;
 	else
 		a->pending++;

@@ -40,14 +40,6 @@ uint64_t cfs_recovery_shared_ns(const struct cfs_recovery *r)
 	return elapsed_ns ? elapsed_ns : cfs_meta_time_ns(r->meta);
 }
 
-void cfs_recovery_answer(const struct cfs_recovery *r, struct cfs_inquiry *inquiry)
-{
-	for (unsigned i = 0; i < inquiry->count; i++)
-		if (!cfs_oid_shard(&inquiry->questions[i].oid))
-			inquiry->answers[i] =
-				cfs_owner_answer(r->meta, r->p.tier, &inquiry->questions[i]);
-}
-
 /* ---- groups ---- */
 
 uint32_t cfs_recovery_next_group(const struct cfs_map *map, uint32_t pg)
@@ -89,6 +81,7 @@ static void outdate(struct cfs_recovery *r, uint32_t pg, const struct cfs_placem
 
 	g->version = ++r->versions;
 	g->sweeping = g->swept = g->unverified = g->verified = false;
+	g->compares = g->differs = false;
 	g->retry_ns = 0;
 	g->pending_keepers = 0;
 	g->uncounted = group->dirty || g->suspect || g->found.gaps || g->found.partial ||
@@ -109,15 +102,16 @@ bool cfs_recovery_awaits_writers(const struct cfs_recovery *r, const struct grou
 	return recovery_now(r) <= g->changed_ns + late_write_ns(r);
 }
 
-/* Each group has its time of day for the routine scan, whichever server leads. */
-static uint64_t until_routine_ns(const struct cfs_recovery *r, uint32_t pg)
+/* Each group has its times of day for the routine scan, whichever server leads. */
+uint64_t cfs_recovery_until_routine_ns(const struct cfs_recovery *r, uint32_t pg)
 {
-	const uint64_t past_ns = (cfs_recovery_shared_ns(r) + cfs_hash_u64(pg) % DAY_NS) % DAY_NS;
+	const uint64_t past_ns =
+		(cfs_recovery_shared_ns(r) + cfs_hash_u64(pg) % ROUTINE_NS) % ROUTINE_NS;
 
-	return cfs_max(DAY_NS - past_ns, ROUTINE_DELAY_NS);
+	return cfs_max(ROUTINE_NS - past_ns, ROUTINE_DELAY_NS);
 }
 
-static void follow_group(struct cfs_recovery *r, uint32_t pg)
+static void follow_group(struct cfs_recovery *r, const struct cfs_map *old, uint32_t pg)
 {
 	const uint64_t now = recovery_now(r);
 	struct group *g = group_of(r, pg);
@@ -125,11 +119,17 @@ static void follow_group(struct cfs_recovery *r, uint32_t pg)
 
 	if (!cfs_map_locate(r->map, pg, &group) || g->signature == signature(r->map, &group))
 		return;
+	cfs_witness_follow(r, r->inherited ? r->inherited : old, pg, &group);
+	g->down = 0;
+	for (uint32_t i = 0; i < group.n_holders; i++)
+		g->down += !group.holders[i].up;
+	g->has_strays = false;
 	g->rechecks |= g->verified;
+	g->recheck_lists |= g->verified && !g->presumed;
 	if (g->verified)
 		g->recheck_ns = now + late_write_ns(r);
 	else if (!g->recheck_ns)
-		g->recheck_ns = now + until_routine_ns(r, pg);
+		g->recheck_ns = now + cfs_recovery_until_routine_ns(r, pg);
 	g->exposed = group.dirty && !(g->was_whole && cfs_group_only_moves(&group));
 	g->was_whole = !group.dirty;
 	g->signature = signature(r->map, &group);
@@ -139,10 +139,10 @@ static void follow_group(struct cfs_recovery *r, uint32_t pg)
 }
 
 /* @same: for each target, whether the old map has it alike at this index. */
-static void follow_pool(struct cfs_recovery *r, const struct cfs_map_pool *old, enum cfs_pool_id id,
+static void follow_pool(struct cfs_recovery *r, const struct cfs_map *old_map, enum cfs_pool_id id,
 			const bool *same)
 {
-	const struct cfs_map_pool *pool = &r->map->pools[id];
+	const struct cfs_map_pool *pool = &r->map->pools[id], *old = &old_map->pools[id];
 	const uint32_t kept =
 		old->split == pool->split && old->width == pool->width ? old->n_pgs : 0;
 
@@ -152,7 +152,7 @@ static void follow_pool(struct cfs_recovery *r, const struct cfs_map_pool *old, 
 		for (uint32_t i = row * pool->width; alike && i < (row + 1) * pool->width; i++)
 			alike = old->rows[i] == pool->rows[i] && same[pool->rows[i]];
 		if (!alike)
-			follow_group(r, cfs_map_pg(r->map, id, row));
+			follow_group(r, old_map, cfs_map_pg(r->map, id, row));
 	}
 }
 
@@ -167,11 +167,11 @@ static void follow_map(struct cfs_recovery *r, const struct cfs_map *old)
 			  old->targets[i].up == map->targets[i].up &&
 			  old->targets[i].incarnation == map->targets[i].incarnation;
 	for (enum cfs_pool_id id = 0; id < CFS_POOLS; id++)
-		follow_pool(r, &old->pools[id], id, same);
+		follow_pool(r, old, id, same);
 	for (uint32_t i = 0; i < old->n_moves; i++)
-		follow_group(r, old->moves[i].pg);
+		follow_group(r, old, old->moves[i].pg);
 	for (uint32_t i = 0; i < map->n_moves; i++)
-		follow_group(r, map->moves[i].pg);
+		follow_group(r, old, map->moves[i].pg);
 	cfs_recovery_kick(r);
 }
 
@@ -221,7 +221,9 @@ static void follow_split(struct cfs_recovery *r, const struct cfs_map *old, enum
 		part->suspect = whole->suspect || whole->found.gaps || whole->found.partial;
 		part->verified = whole->verified;
 		part->was_whole = whole->was_whole || (!whole->exposed && whole->signature);
+		part->presumed = whole->presumed;
 		part->rechecks = whole->rechecks;
+		part->recheck_lists = whole->recheck_lists;
 		part->recheck_ns = whole->recheck_ns;
 	}
 	for (uint32_t row = 0; row < n_old; row++)
@@ -232,6 +234,7 @@ static void follow_split(struct cfs_recovery *r, const struct cfs_map *old, enum
 			r->active[kept++] = pg;
 	}
 	r->n_active = kept;
+	cfs_recovery_forget_urgent(r);
 }
 
 /* A target that is put back in use is no longer abandoned. */
@@ -457,10 +460,15 @@ static void start_group_sweep(struct cfs_recovery *r)
 			!g->swept || (g->pending_keepers && recovery_now(r) >= g->resweep_ns);
 		struct cfs_placement group;
 
-		if (!cfs_map_is_dirty(r->map, pg) || !due || g->uncounted || g->found.partial ||
-		    g->found.counts.repairable || !cfs_map_locate(r->map, pg, &group) ||
-		    !may_sweep(r, g, &group))
+		if (!cfs_map_is_dirty(r->map, pg) || !due || g->uncounted || g->compares ||
+		    g->found.partial || g->found.counts.repairable ||
+		    !cfs_map_locate(r->map, pg, &group) || !may_sweep(r, g, &group))
 			continue;
+		g->compares = cfs_witness_may_compare(r, pg);
+		if (g->compares) {
+			cfs_recovery_kick(r);
+			continue;
+		}
 		g->sweeping = true;
 		g->sweep_keepers = 0;
 		for (const struct cfs_holder *h = group.holders;
@@ -613,6 +621,12 @@ unsigned cfs_recovery_list_damage(const struct cfs_recovery *r, uint32_t shard,
 
 /* ---- life cycle ---- */
 
+void cfs_recovery_elected(struct cfs_recovery *r, struct cfs_map *map)
+{
+	cfs_map_put(r->inherited);
+	r->inherited = r->meta ? NULL : cfs_map_get(map);
+}
+
 int cfs_recovery_lead(struct cfs_recovery *r, struct cfs_meta *meta, const struct cfs_shard *shard,
 		      struct cfs_map *map)
 {
@@ -628,10 +642,12 @@ int cfs_recovery_lead(struct cfs_recovery *r, struct cfs_meta *meta, const struc
 	r->repaired = r->blocked_ns = r->n_found = r->abandoned.count = 0;
 	r->rebuilding = false;
 	r->rebuilt = r->n_active = 0;
+	cfs_recovery_forget_urgent(r);
 	r->routine_pg = CFS_PG_END;
 	r->started_ns = r->rebuild_started_ns = recovery_now(r);
 	cfs_garbage_lead(r);
 	follow_map(r, &no_map);
+	cfs_recovery_elected(r, NULL);
 	return 0;
 }
 
@@ -683,6 +699,7 @@ void cfs_recovery_free(struct cfs_recovery *r)
 	for (unsigned i = 0; i < CFS_POOLS; i++)
 		for (size_t part = 0; part < CFS_ARRAY_SIZE(r->groups[i]); part++)
 			free(r->groups[i][part]);
+	cfs_map_put(r->inherited);
 	free(r->active);
 	free(r);
 }

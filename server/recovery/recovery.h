@@ -13,6 +13,9 @@
  * A group with lost or unreachable objects stays dirty. It lets go of its previous holders, except
  * for the *keepers*: those that have, or may have, a part of such an object. That may read again.
  *
+ * From format level 5 on, a group that has not moved is first compared by its targets' digests, which
+ * usually saves all these listings (witness.c).
+ *
  * Only the map's dirty marks and moves are durable. A new leader resumes from them, and reads
  * nothing of clean groups. Sweeps also delete what no file or group needs any more.
  *
@@ -54,6 +57,8 @@ struct cfs_recovery *cfs_recovery_new(const struct cfs_recovery_params *p);
 /* After the peers have been closed. Accepts NULL. */
 void cfs_recovery_free(struct cfs_recovery *r);
 
+/* Raft has made this server the leader. @map, or NULL, is the last one of its predecessor. */
+void cfs_recovery_elected(struct cfs_recovery *r, struct cfs_map *map);
 /* Starts from @map's dirty groups. Return: 0 or -ENOMEM. */
 int cfs_recovery_lead(struct cfs_recovery *r, struct cfs_meta *meta, const struct cfs_shard *shard,
 		      struct cfs_map *map);

@@ -5,6 +5,7 @@
  *   recovery.c  the state of each group
  *   schedule.c  which groups are scanned next
  *   scan.c      walks the live objects of one group
+ *   compare.c   compares the targets of one group; witness.c says when that is enough
  *   sweep.c     walks the stored objects of targets
  *   garbage.c   which targets are swept next
  *   audit.c     probes the holders of a batch, and has them pull what they lack
@@ -25,6 +26,8 @@
 #define GARBAGE_LANES_MAX 32u /* targets that are swept at once */
 #define GARBAGE_PAUSE_NS (10 * CFS_NSEC_PER_SEC) /* at least, between passes and after a start */
 #define DAY_NS (86400 * CFS_NSEC_PER_SEC)
+#define ROUTINE_NS (DAY_NS / 2) /* each group is listed once in this time */
+#define SHORTLIST_MAX 256u
 #define FOUND_MAX 256u /* a later sweep finds the rest */
 #define RECOVERY_RETRY_NS (100 * CFS_NSEC_PER_MSEC)
 
@@ -50,6 +53,13 @@ struct group {
 	bool unverified; /* swept, and not scanned since */
 	bool rechecks; /* for late writes, at recheck_ns */
 	bool active; /* it is in the list */
+	bool recheck_lists; /* a comparison will not do for the recheck */
+	bool compares; /* a comparison is due, in place of its sweep */
+	bool differs; /* that has failed */
+	bool presumed; /* its findings rest on a comparison with a witness */
+	bool has_strays; /* their deletion needs a listing */
+	uint8_t down; /* holders */
+	uint32_t witnesses; /* a bit for each slot */
 	uint64_t retry_ns, recheck_ns;
 	struct findings found;
 	struct damaged damaged;
@@ -125,6 +135,7 @@ struct cfs_recovery {
 	struct cfs_meta *meta; /* NULL: not the leader */
 	const struct cfs_shard *shard; /* valid with it */
 	struct cfs_map *map;
+	struct cfs_map *inherited; /* from the election until it leads, or NULL */
 	struct cfs_task task;
 	uint64_t term, versions; /* both only count up */
 	uint64_t next_tick_ns;
@@ -132,6 +143,11 @@ struct cfs_recovery {
 	struct group *groups[CFS_POOLS][2u << CFS_MAP_SPLIT_MAX];
 	/* The groups that may need work or have findings. Periodic passes look at no others. */
 	uint32_t *active, n_active, next_active;
+	/* Of the groups that had a holder down at the last tick, the most urgent ones. */
+	struct shortlist {
+		unsigned rank, down, count;
+		uint32_t pgs[SHORTLIST_MAX];
+	} urgent_counts, urgent_rebuilds;
 	uint32_t routine_pg; /* where the search for a routine check has stopped */
 	bool rebuilding; /* rebalancing waits */
 	struct scan *scans[SCANS_MAX];
@@ -188,20 +204,31 @@ static inline bool is_rebuild(const struct group *g)
 
 /* schedule.c */
 void cfs_recovery_activate(struct cfs_recovery *r, uint32_t pg);
-/* Drops the groups that have come to rest from the list, and sets `rebuilding`. */
+/* Drops the groups at rest from the list, sets `rebuilding`, and finds the urgent ones. */
 void cfs_recovery_prune(struct cfs_recovery *r);
+void cfs_recovery_forget_urgent(struct cfs_recovery *r);
 void cfs_recovery_start_scans(struct cfs_recovery *r);
 void cfs_recovery_free_idle_scans(struct cfs_recovery *r);
 
 /* recovery.c */
 uint64_t cfs_recovery_live_objects(const struct cfs_recovery *r);
-/* After cfs_inquire(): adds the answers of shard 0. */
-void cfs_recovery_answer(const struct cfs_recovery *r, struct cfs_inquiry *inquiry);
 void cfs_recovery_kick(struct cfs_recovery *r);
 /* Whether commits of objects from before the group's last change are still expected. */
 bool cfs_recovery_awaits_writers(const struct cfs_recovery *r, const struct group *g);
 /* A time that all leaders share, for schedules that an election must not restart. */
 uint64_t cfs_recovery_shared_ns(const struct cfs_recovery *r);
+
+/* Until the group's next routine scan. */
+uint64_t cfs_recovery_until_routine_ns(const struct cfs_recovery *r, uint32_t pg);
+
+/* witness.c */
+uint32_t cfs_witness_up_slots(const struct cfs_placement *group);
+/* When r->map has changed the group. @old may be NULL. */
+void cfs_witness_follow(struct cfs_recovery *r, const struct cfs_map *old, uint32_t pg,
+			const struct cfs_placement *group);
+bool cfs_witness_may_compare(const struct cfs_recovery *r, uint32_t pg);
+/* Whether targets that agree have all live objects. */
+bool cfs_witness_vouches(const struct cfs_recovery *r, uint32_t pg);
 
 /* garbage.c */
 void cfs_garbage_lead(struct cfs_recovery *r);
@@ -215,11 +242,15 @@ void cfs_garbage_continue(struct cfs_recovery *r);
 void cfs_recovery_note_vacated(struct cfs_recovery *r, uint32_t target);
 
 /* audit.c */
+/* After cfs_inquire(): adds the answers of shard 0. */
+void cfs_recovery_answer(const struct cfs_recovery *r, struct cfs_inquiry *inquiry);
 void cfs_audit_init(struct audit *a, struct cfs_recovery *r,
 		    void (*done)(struct audit *a, bool ok));
 /* Audits items[0, count) of `pg`. done() is called later. */
 void cfs_audit_start(struct audit *a);
 bool cfs_audit_is_current(const struct audit *a);
+/* As cfs_peer_call(), to a holder of a->group, with the epoch of the group's last change. */
+int cfs_audit_call(struct audit *a, uint32_t holder, struct cfs_peer_call *call);
 /* How many different replicas or fragments are good, and how many more may be on down targets. */
 uint32_t cfs_audit_good(const struct audit *a, const struct audit_item *item, uint32_t *ret_hidden);
 /* How many of the group's own targets are up and have no good one. */

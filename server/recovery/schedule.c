@@ -4,11 +4,15 @@
  *
  * Counting comes first, so that repairs start with the least redundant group. The repair of a large
  * group takes many minutes, so it gives way to a more urgent one, and resumes later.
+ *
+ * After a power cut all groups have to be counted, which takes hours in a large cluster. So those
+ * with a holder down are *urgent*: they are counted first, and rebuilt while the counting goes on.
  */
 #include "server/recovery/recovery_i.h"
 
 #define REFRESH_SCANS 2u
-#define ROUTINE_SCANS 4u
+#define COUNTS_MAX 32u /* they share one budget, so more would only delay the first result */
+#define ROUTINE_SCANS 16u
 #define ROUTINE_SEARCH 4096u /* groups looked at in one step */
 
 enum rank {
@@ -40,28 +44,9 @@ static bool is_at_rest(const struct cfs_recovery *r, uint32_t pg)
 	const struct cfs_replica_counts *counts = &g->found.counts;
 
 	return !(g->uncounted || g->suspect || g->scanning || g->sweeping || g->unverified ||
-		 g->rechecks || g->found.gaps || g->found.partial || counts->down ||
-		 counts->degraded || counts->unreachable || counts->lost || counts->repairable ||
-		 cfs_map_is_dirty(r->map, pg));
-}
-
-void cfs_recovery_prune(struct cfs_recovery *r)
-{
-	const uint64_t now = recovery_now(r);
-	uint32_t kept = 0;
-
-	r->rebuilding = false;
-	for_each_active(pg, r)
-	{
-		struct group *g = group_of(r, pg);
-
-		/* A rebuild that makes no progress may need the space that rebalancing frees. */
-		r->rebuilding |= is_rebuild(g) && (g->scanning || g->retry_ns <= now);
-		g->active = !is_at_rest(r, pg);
-		if (g->active)
-			r->active[kept++] = pg;
-	}
-	r->n_active = kept;
+		 g->rechecks || (g->has_strays && g->presumed) || g->found.gaps ||
+		 g->found.partial || counts->down || counts->degraded || counts->unreachable ||
+		 counts->lost || counts->repairable || cfs_map_is_dirty(r->map, pg));
 }
 
 static unsigned rank_of(const struct group *g, uint64_t now)
@@ -72,12 +57,54 @@ static unsigned rank_of(const struct group *g, uint64_t now)
 		return RANK_COUNT;
 	if (g->found.counts.repairable && g->retry_ns <= now)
 		return is_rebuild(g) ? RANK_REBUILD + g->found.margin : RANK_MOVE;
-	if (g->unverified)
+	if (g->unverified || g->compares)
 		return RANK_VERIFY;
 	if (((g->found.gaps || g->damaged.count || g->found.partial) && g->retry_ns <= now) ||
-	    (g->rechecks && g->recheck_ns <= now))
+	    (g->rechecks && g->recheck_ns <= now) || (g->has_strays && g->presumed))
 		return RANK_RETRY;
 	return g->found.counts.down && g->retry_ns <= now ? RANK_REFRESH : RANK_NONE;
+}
+
+/* Keeps the groups of the lowest rank, and of these the ones that have the most holders down. */
+static void offer(struct shortlist *list, uint32_t pg, unsigned rank, unsigned down)
+{
+	if (!list->count || rank < list->rank || (rank == list->rank && down > list->down)) {
+		list->rank = rank;
+		list->down = down;
+		list->count = 0;
+	}
+	if (rank == list->rank && down == list->down && list->count < SHORTLIST_MAX)
+		list->pgs[list->count++] = pg;
+}
+
+void cfs_recovery_forget_urgent(struct cfs_recovery *r)
+{
+	r->urgent_counts.count = r->urgent_counts.down = r->urgent_rebuilds.count = 0;
+}
+
+void cfs_recovery_prune(struct cfs_recovery *r)
+{
+	const uint64_t now = recovery_now(r);
+	uint32_t kept = 0;
+
+	r->rebuilding = false;
+	cfs_recovery_forget_urgent(r);
+	for_each_active(pg, r)
+	{
+		struct group *g = group_of(r, pg);
+		const unsigned rank = g->down ? rank_of(g, now) : RANK_NONE;
+
+		/* A rebuild that makes no progress may need the space that rebalancing frees. */
+		r->rebuilding |= is_rebuild(g) && (g->scanning || g->retry_ns <= now);
+		g->active = !is_at_rest(r, pg);
+		if (g->active)
+			r->active[kept++] = pg;
+		if (rank == RANK_COUNT)
+			offer(&r->urgent_counts, pg, rank, g->down);
+		else if (is_rebuild_rank(rank))
+			offer(&r->urgent_rebuilds, pg, rank, g->down);
+	}
+	r->n_active = kept;
 }
 
 /* Retries take turns, because the first may be due again before the last has started. */
@@ -172,21 +199,60 @@ static void start_routine(struct cfs_recovery *r, unsigned free_slots)
 	}
 }
 
+/* Returns false if out of memory. */
+static bool start_listed(struct cfs_recovery *r, struct shortlist *list, unsigned *busy,
+			 unsigned *counting)
+{
+	const unsigned parallel = cfs_recovery_parallel(r->map);
+
+	for (; list->count && *busy < parallel + COUNT_SCANS; list->count--) {
+		const uint32_t pg = list->pgs[list->count - 1];
+		const struct running job = { pg, rank_of(group_of(r, pg), recovery_now(r)) };
+
+		if (job.rank != list->rank)
+			continue;
+		if (job.rank == RANK_COUNT ? *counting >= COUNTS_MAX :
+					     *busy - *counting >= parallel)
+			break;
+		if (!start(r, job))
+			return false;
+		++*busy;
+		*counting += job.rank == RANK_COUNT;
+	}
+	return true;
+}
+
+/* While groups wait for their count. One with more holders down is probably less redundant. */
+static bool start_urgent(struct cfs_recovery *r, unsigned *busy, unsigned *counting)
+{
+	if (r->urgent_rebuilds.down >= r->urgent_counts.down &&
+	    !start_listed(r, &r->urgent_rebuilds, busy, counting))
+		return false;
+	return start_listed(r, &r->urgent_counts, busy, counting);
+}
+
 void cfs_recovery_start_scans(struct cfs_recovery *r)
 {
 	const unsigned parallel = cfs_recovery_parallel(r->map);
-	unsigned busy = 0, ending = 0, refreshing = 0, routine = 0, count;
+	unsigned busy = 0, ending = 0, refreshing = 0, routine = 0, counting = 0, count;
 	struct running waiting[COUNT_SCANS];
 
 	for (unsigned slot = 0; slot < SCANS_MAX; slot++)
 		if (is_busy(r, slot)) {
 			busy++;
 			ending += !cfs_scan_is_current(r->scans[slot]);
+			counting += r->running[slot].rank == RANK_COUNT;
 			refreshing += r->running[slot].rank == RANK_REFRESH;
 			routine += r->running[slot].rank == RANK_ROUTINE;
 		}
 	count = find_waiting(r, waiting, COUNT_SCANS);
+	if (count && waiting[0].rank == RANK_COUNT && !start_urgent(r, &busy, &counting))
+		return;
 	for (const struct running *job = waiting; job < waiting + count; job++) {
+		if (group_of(r, job->pg)->scanning)
+			continue;
+		if (job->rank == RANK_COUNT && counting++ >= COUNTS_MAX)
+			return;
 		refreshing += job->rank == RANK_REFRESH;
 		if (refreshing > REFRESH_SCANS)
 			break;

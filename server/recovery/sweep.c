@@ -253,6 +253,18 @@ static bool is_spare(const struct cfs_recovery *r, uint32_t pg, const struct cfs
 	       cfs_recovery_is_intact(r, pg) && !may_repair(group_of(r, pg), stored);
 }
 
+/* False if only digests say that the group is intact. That has it listed. */
+static bool was_listed(struct cfs_recovery *r, uint32_t pg)
+{
+	struct group *g = group_of(r, pg);
+
+	if (!g->presumed)
+		return true;
+	g->has_strays = true;
+	cfs_recovery_activate(r, pg);
+	return false;
+}
+
 /* After a restore, a target that the map does not name may have what the holders lack. */
 static void offer_as_holder(struct cfs_recovery *r, uint32_t target, const struct cfs_oid *stored)
 {
@@ -296,7 +308,7 @@ static void classify(struct sweep *s, const struct cfs_obj_list_entry *entry,
 	} else if (is_holder(&group, target, &entry->oid)) {
 		if (state == CFS_OBJECT_PENDING && s->for_groups && group_of(r, pg)->sweeping)
 			s->pending[s->n_pending++] = *entry;
-	} else if (!answer->kept && is_spare(r, pg, &entry->oid)) {
+	} else if (!answer->kept && is_spare(r, pg, &entry->oid) && was_listed(r, pg)) {
 		doom(s, &entry->oid);
 	} else {
 		if (state == CFS_OBJECT_LIVE)

@@ -1,15 +1,14 @@
 // SPDX-License-Identifier: MIT
 /*
- * digest.c - keeps a store's group digests in step with the map, and answers OBJ_DIGEST.
+ * digest.c - keeps a store's group digests in step with the map, and reads them.
  *
  * The digests are not stored. They are built from the index after each start and each split.
  */
-#include "server/target/serve_i.h"
+#include "server/target/service_i.h"
 
 #include "server/store/label.h"
 
 #include <errno.h>
-#include <stdlib.h>
 
 #define STEP_PAUSE_NS (CFS_NSEC_PER_MSEC / 2) /* about as long as a step takes */
 
@@ -23,12 +22,13 @@ static bool has_redundancy(const struct cfs_map *map)
 
 static void resume(struct cfs_timer *timer)
 {
-	cfs_digests_follow(cfs_container_of(timer, struct cfs_local_target, digests));
+	struct cfs_local_target *t = cfs_container_of(timer, struct cfs_local_target, digests);
+
+	cfs_digests_follow(t, t->home->map);
 }
 
-void cfs_digests_follow(struct cfs_local_target *t)
+void cfs_digests_follow(struct cfs_local_target *t, const struct cfs_map *map)
 {
-	const struct cfs_map *map = cfs_reactor_map(t->home);
 	struct cfs_clock *clock = t->home->clock;
 
 	if (!map || !has_redundancy(map) || cfs_store_build_digests(t->store, map) != -EAGAIN)
@@ -48,9 +48,8 @@ static bool has_corrupt(const struct cfs_damage *damage, uint32_t pg)
 	return false;
 }
 
-uint32_t cfs_digest_execute(struct cfs_request *r)
+uint32_t cfs_digest_execute(struct cfs_request *r, const struct cfs_map *map)
 {
-	const struct cfs_map *map = cfs_reactor_map(r->executor);
 	struct cfs_store *store = r->target->store;
 	int rc;
 
@@ -62,37 +61,4 @@ uint32_t cfs_digest_execute(struct cfs_request *r)
 		return rc == -EAGAIN ? EAGAIN : ENODATA;
 	return (uint32_t)-cfs_store_group_digest(store, r->digest.pg, r->digest.slot,
 						 r->digest.result);
-}
-
-static void answer(struct cfs_request *r)
-{
-	struct object_op *op = cfs_container_of(r, struct object_op, request);
-
-	if (!r->status)
-		cfs_object_op_reply(op, 0, r->digest.result, sizeof(*r->digest.result));
-	cfs_object_op_end(op, r->status);
-}
-
-uint32_t cfs_serve_digest(struct object_op *op, struct cfs_cursor *c)
-{
-	struct cfs_request *r = &op->request;
-	struct cfs_obj_digest_req req;
-	uint32_t status;
-
-	cfs_take_struct(c, &req);
-	status = cfs_cursor_end(c) ? CFS_E_PROTO : cfs_object_op_target(op, req.target);
-	if (status)
-		return status;
-	r->digest.result = malloc(sizeof(*r->digest.result));
-	if (!r->digest.result)
-		return ENOMEM;
-	op->buffer = (void *)r->digest.result;
-	r->digest.pg = cfs_le32_to_cpu(req.pg);
-	r->digest.slot = cfs_le32_to_cpu(req.slot);
-	r->type = CFS_REQUEST_DIGEST;
-	r->target = op->target;
-	r->epoch = cfs_le64_to_cpu(op->hdr.map_epoch);
-	r->done = answer;
-	cfs_request_submit(op->job.reactor, r);
-	return 0;
 }

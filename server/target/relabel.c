@@ -143,7 +143,7 @@ static void tick(struct cfs_timer *timer)
 	cfs_timer_set(t->home->clock, timer, now(t) + TICK_NS);
 	cfs_damage_review(t);
 	cfs_progress_tick(t);
-	cfs_digests_follow(t);
+	cfs_digests_follow(t, cfs_reactor_map(t->home));
 	r->urgent |= update(t) || began_ns < atomic_load(&t->drive.wanted_ns);
 	if ((!r->urgent && now(t) < r->due_ns) || t->dev->stat.gone ||
 	    atomic_load(&t->drive.stalled))

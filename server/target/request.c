@@ -236,7 +236,7 @@ static uint32_t inspect(struct cfs_request *r)
 	if (!is_settled(r))
 		return EAGAIN;
 	if (r->type == CFS_REQUEST_DIGEST)
-		return cfs_digest_execute(r);
+		return cfs_digest_execute(r, cfs_reactor_map(r->executor));
 	if (r->type == CFS_REQUEST_LIST &&
 	    (r->batch.filter != CFS_LIST_ALL || r->batch.only_readable))
 		return cfs_list_filtered(r);

@@ -218,6 +218,30 @@ static uint32_t serve_list(struct object_op *op, struct cfs_cursor *c)
 	return submit(op, CFS_REQUEST_LIST, listed);
 }
 
+static void digested(struct cfs_request *r)
+{
+	end_with(op_of(r), r->status, r->digest.result, sizeof(*r->digest.result));
+}
+
+static uint32_t serve_digest(struct object_op *op, struct cfs_cursor *c)
+{
+	struct cfs_request *r = &op->request;
+	struct cfs_obj_digest_req req;
+	uint32_t status;
+
+	cfs_take_struct(c, &req);
+	status = cfs_cursor_end(c) ? CFS_E_PROTO : cfs_object_op_target(op, req.target);
+	if (status)
+		return status;
+	r->digest.result = malloc(sizeof(*r->digest.result));
+	if (!r->digest.result)
+		return ENOMEM;
+	op->buffer = (void *)r->digest.result;
+	r->digest.pg = cfs_le32_to_cpu(req.pg);
+	r->digest.slot = cfs_le32_to_cpu(req.slot);
+	return submit(op, CFS_REQUEST_DIGEST, digested);
+}
+
 static uint64_t count_objects(const struct cfs_reactor *r)
 {
 	uint64_t objects = 0;
@@ -277,6 +301,8 @@ static uint32_t start(struct object_op *op, struct cfs_msg *msg)
 		return serve_write(op, msg, &c, opcode == CFS_OP_OBJ_PULL);
 	case CFS_OP_OBJ_LOCATE:
 		return cfs_serve_locate(op, &c);
+	case CFS_OP_OBJ_DIGEST:
+		return serve_digest(op, &c);
 	case CFS_OP_OBJ_HEAT:
 		return serve_heat(op, &c);
 	case CFS_OP_OBJ_LIST:

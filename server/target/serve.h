@@ -43,7 +43,7 @@ void cfs_caller_ended(struct cfs_caller *c, int err);
 
 static inline bool cfs_is_object_op(uint16_t opcode)
 {
-	return opcode >= CFS_OP_OBJ_WRITE && opcode <= CFS_OP_OBJ_LOCATE;
+	return opcode >= CFS_OP_OBJ_WRITE && opcode <= CFS_OP_OBJ_DIGEST;
 }
 void cfs_serve_object(struct cfs_caller *c, struct cfs_msg *msg);
 /* Whether the body of an ACCESS request is well-formed. */

@@ -60,7 +60,4 @@ uint32_t cfs_serve_locate(struct object_op *op, struct cfs_cursor *c);
 /* serve.c: sets op->target, or returns why it is not here */
 uint32_t cfs_object_op_target(struct object_op *op, cfs_le32 id);
 
-/* digest.c: 0 if the operation has started, or else the status to end it with. */
-uint32_t cfs_serve_digest(struct object_op *op, struct cfs_cursor *c);
-
 #endif

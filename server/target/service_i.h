@@ -9,7 +9,7 @@
  *   relabel.c    keeping its label current, and noticing failed writes
  *   progress.c   noticing requests that hang
  *   damage.c     a store's corrupt replicas; reread.c reads them again
- *   digest.c     the digests of a store's groups, and OBJ_DIGEST
+ *   digest.c     the digests of a store's groups
  *   request.c    operations on a store, from any reactor
  *   serve.c      OBJ_* messages; serve_read.c OBJ_READ
  *   data_conn.c  connections on data reactors
@@ -236,11 +236,11 @@ void cfs_request_finish(struct cfs_request *r, uint32_t status);
 /* list_filter.c: at home. Returns the status of a CFS_REQUEST_LIST with a filter. */
 uint32_t cfs_list_filtered(struct cfs_request *r);
 
-/* digest.c: at home */
+/* digest.c: at home, with its map or NULL */
 /* Four times a second. */
-void cfs_digests_follow(struct cfs_local_target *t);
+void cfs_digests_follow(struct cfs_local_target *t, const struct cfs_map *map);
 /* Returns the status of a CFS_REQUEST_DIGEST. */
-uint32_t cfs_digest_execute(struct cfs_request *r);
+uint32_t cfs_digest_execute(struct cfs_request *r, const struct cfs_map *map);
 
 /* pull.c */
 void cfs_pull_execute(struct cfs_request *request);

@@ -5,13 +5,14 @@
 #include "lasting.h"
 #include "script.h"
 #include "operator.h"
+#include "restart.h"
 
 #include <getopt.h>
 
 static const char usage[] =
 	"usage: fleet [options]\n"
 	"  --start N    the first seed (1)\n"
-	"  --seeds N    how many seeds to run with faults (1, or 0 with the last four options)\n"
+	"  --seeds N    how many seeds to run with faults (1, or 0 with the last five options)\n"
 	"  --nodes N    3 to 50 nodes; by default the seed chooses\n"
 	"  --s3         with an S3 tier; from 60 seeds on, each of its steps must see a crash\n"
 	"  --operator   make mistakes with disks and state directories; fill disks every fourth seed\n"
@@ -27,12 +28,14 @@ static const char usage[] =
 	"  --trace      print every event, and the servers' logs\n"
 	"  --directed   run the directed tests of recovery\n"
 	"  --scrub      run only those of the scrub\n"
+	"  --restarts   test what restarts and power cuts list, and print the counts\n"
 	"  --costs      test that costs do not grow from 5 to 50 nodes\n"
 	"  --report     the same, and print them\n";
 
 struct options {
 	uint64_t start, seeds, nodes;
 	bool s3, mistakes, fill, split, gray, search, replay, directed, scrub, costs, report;
+	bool restarts;
 };
 
 static unsigned tests, failures;
@@ -136,6 +139,19 @@ static void run_scrub_tests(uint64_t seed)
 	result(world_end(), "each drive scrubs within its budget, and health reports a delay");
 }
 
+static void run_restart_tests(uint64_t seed)
+{
+	result(measure_restarts(seed), "a restart lists nothing, however many objects there are");
+	scenario_missed_changes(seed);
+	result(world_end(), "it lists only the group in which the server has missed a commit");
+	scenario_no_witness(seed);
+	result(world_end(), "targets that have all been restarted do not vouch for each other");
+	scenario_stray_after_restart(seed);
+	result(world_end(), "digests that agree delete no stray");
+	scenario_power_cut(seed);
+	result(world_end(), "after a power cut the shards count, and a rebuild does not wait");
+}
+
 static bool parse_number(const char *text, uint64_t min, uint64_t max, uint64_t *ret)
 {
 	char *end;
@@ -166,6 +182,7 @@ static bool parse_options(int argc, char **argv, struct options *o)
 						 { "trace", no_argument, NULL, 't' },
 						 { "directed", no_argument, NULL, 'd' },
 						 { "scrub", no_argument, NULL, 'u' },
+						 { "restarts", no_argument, NULL, 'R' },
 						 { "costs", no_argument, NULL, 'c' },
 						 { "report", no_argument, NULL, 'r' },
 						 { "help", no_argument, NULL, 'h' },
@@ -191,6 +208,7 @@ static bool parse_options(int argc, char **argv, struct options *o)
 		o->directed |= c == 'd';
 		o->scrub |= c == 'u';
 		o->costs |= c == 'c' || c == 'r';
+		o->restarts |= c == 'R';
 		o->report |= c == 'r';
 		bucket_stays_plain |= c == 'P';
 		search_stays_basic |= c == 'B';
@@ -214,7 +232,7 @@ int main(int argc, char **argv)
 
 	if (!parse_options(argc, argv, &o))
 		return 2;
-	if (!o.seeds && !o.directed && !o.scrub && !o.costs)
+	if (!o.seeds && !o.directed && !o.scrub && !o.costs && !o.restarts)
 		o.seeds = 1;
 	cfs_log_init("fleet", tracing ? NULL : "/dev/null", CFS_LOG_INFO);
 	for (uint64_t i = 0; i < o.seeds; i++) {
@@ -247,6 +265,8 @@ int main(int argc, char **argv)
 	}
 	if (o.directed || o.scrub)
 		run_scrub_tests(o.start);
+	if (o.restarts)
+		run_restart_tests(o.start);
 	if (o.costs)
 		result(measure_costs(o.report), "costs do not grow with the cluster");
 	printf("1..%u\n", tests);

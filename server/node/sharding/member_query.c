@@ -9,6 +9,7 @@
 #include "server/meta/generation.h"
 #include "server/meta/staged.h"
 #include "server/recovery/owners.h"
+#include "server/recovery/screen.h"
 #include "server/s3/locate.h"
 
 #include <errno.h>
@@ -78,6 +79,11 @@ static struct cfs_s3_tier *tier_of(const struct cfs_port *port)
 static void on_objects(struct cfs_port *port, struct cfs_msg *msg)
 {
 	cfs_owner_serve_objects(port->replica->meta, port->caller, msg);
+}
+
+static void on_screen(struct cfs_port *port, struct cfs_msg *msg)
+{
+	cfs_screen_serve(port->replica->host, port->replica->meta, port->caller, msg);
 }
 
 static void on_states(struct cfs_port *port, struct cfs_msg *msg)
@@ -163,6 +169,7 @@ const struct cfs_handler cfs_member_handlers[] = {
 	CFS_HANDLER(CFS_OP_MAP, CFS_FROM_ANY, on_map),
 	CFS_HANDLER(CFS_OP_SHARD_ROUTE, CFS_FROM_ANY, on_route),
 	CFS_HANDLER(CFS_OP_SHARD_OBJECTS, PEER_TO_LEADER, on_objects),
+	CFS_HANDLER(CFS_OP_SHARD_SCREEN, PEER_TO_LEADER, on_screen),
 	CFS_HANDLER(CFS_OP_SHARD_STATES, PEER_TO_LEADER, on_states),
 	CFS_HANDLER(CFS_OP_SHARD_STAGED, PEER_TO_LEADER, on_staged),
 	CFS_HANDLER(CFS_OP_SHARD_LOCATE, PEER_TO_LEADER, on_locate),

@@ -3,7 +3,10 @@
 /* The object table: an entry's life, listing by group, indexing an older state, and repair. */
 #include "selftests/unit/server/meta/state_test.h"
 
+#include "placement/map.h"
 #include "server/meta/objects_i.h"
+#include "server/meta/tier/tally.h"
+#include "server/meta/tier/tier_i.h"
 #include "server/meta/volume/volume.h"
 
 #define FILES 12U
@@ -243,6 +246,99 @@ static void repair(void **arg)
 	state_stop(&s);
 }
 
+static uint32_t tally(struct state *s, uint32_t pg)
+{
+	uint32_t objects;
+
+	assert_int_equal(cfs_meta_tally(s->m, pg, &objects), 0);
+	return objects;
+}
+
+static void tallies_follow_changes(void **arg)
+{
+	uint64_t files[FILES], seq = 0;
+	unsigned seed = 1;
+	struct state s;
+
+	(void)arg;
+	state_start(&s);
+	for (unsigned i = 0; i < FILES; i++)
+		files[i] = state_file(&s, CFS_INO_ROOT, (char[]){ (char)('a' + i), 0 });
+	for (unsigned i = 0; i < 300; i++) {
+		random_change(&s, files, &seed, &seq);
+		for (uint32_t pg = 0; pg < 3 && pg * 100 <= i; pg++)
+			assert_int_equal(tally(&s, pg), count_group(&s, pg));
+	}
+	state_stop(&s);
+}
+
+/* Objects @from to @to of group 1 come or go. */
+static void change_objects(struct state *s, uint64_t from, uint64_t to, bool live, bool commit)
+{
+	const struct cfs_state before = s->m->st;
+	struct cfs_tx t;
+
+	assert_int_equal(cfs_ms_state_begin(s->m, &t), 0);
+	for (uint64_t i = from; i <= to; i++) {
+		const struct cfs_oid oid = oid_of(s->session, in_group(1, i));
+
+		assert_int_equal(live ? cfs_ms_object_set_live(&t, &oid, BLOCK) :
+					cfs_ms_object_set_dead(&t, &oid),
+				 0);
+	}
+	if (commit) {
+		assert_int_equal(cfs_ms_state_commit(s->m, &t), 0);
+	} else {
+		cfs_ms_state_abort(s->m, &t);
+		s->m->st = before;
+	}
+}
+
+static void move_object(struct state *s, uint64_t number, enum cfs_residence residence)
+{
+	const struct cfs_oid oid = oid_of(s->session, in_group(1, number));
+	struct cfs_tier_object o;
+	struct cfs_tx t;
+
+	assert_int_equal(cfs_ms_state_begin(s->m, &t), 0);
+	assert_int_equal(cfs_ms_object_get(&t, &oid, &o), 0);
+	assert_int_equal(cfs_ms_tier_move(&t, &o, residence), 0);
+	assert_int_equal(cfs_ms_state_commit(s->m, &t), 0);
+}
+
+static void large_group_is_tallied_in_steps(void **arg)
+{
+	char dir[] = "/tmp/cfs-objects-XXXXXX";
+	const uint32_t part = 1 | (8 + 5) << CFS_PG_PART_SHIFT;
+	struct state s = { .session = 1000 };
+	uint32_t objects, in_part = 0;
+
+	(void)arg;
+	assert_non_null(mkdtemp(dir));
+	s.m = state_open_at(dir, 64 << 20);
+	s.m->st.objects.phase = CFS_OBJECTS_READY;
+	change_objects(&s, 1, 20000, true, true);
+	assert_int_equal(cfs_meta_tally(s.m, 1, &objects), -EAGAIN);
+	change_objects(&s, 16001, 17000, false, true); /* on both sides of the cursor */
+	assert_int_equal(tally(&s, 1), 19000);
+	for (uint64_t i = 1; i <= 20000; i++) {
+		const struct cfs_oid oid = oid_of(s.session, in_group(1, i));
+
+		in_part += (i <= 16000 || i > 17000) && cfs_group_has(part, &oid);
+	}
+	assert_int_equal(tally(&s, part), in_part);
+	move_object(&s, 1, CFS_EVICTED);
+	assert_int_equal(tally(&s, 1), 18999);
+	move_object(&s, 1, CFS_CACHED);
+	change_objects(&s, 2, 10, false, false);
+	assert_int_equal(cfs_meta_tally(s.m, 1, &objects), -EAGAIN);
+	assert_int_equal(tally(&s, 1), 19000);
+	assert_int_equal(cfs_meta_tally(s.m, UINT16_MAX, &objects), -EINVAL);
+	assert_int_equal(cfs_meta_tally(s.m, 1u << 31, &objects), -EINVAL);
+	cfs_meta_close(s.m);
+	state_rmdir(dir);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -250,6 +346,8 @@ int main(void)
 		cmocka_unit_test(older_state_is_indexed),
 		cmocka_unit_test(snapshots_wait_for_the_index),
 		cmocka_unit_test(repair),
+		cmocka_unit_test(tallies_follow_changes),
+		cmocka_unit_test(large_group_is_tallied_in_steps),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
