@@ -3,7 +3,7 @@
 #include "server/meta/db/db.h"
 
 #include "server/meta/db/digest.h"
-#include "server/meta/db/key_queue.h"
+#include "server/meta/db/export.h"
 #include "server/meta/db/view.h"
 
 int cfs_ms_db_err(int rc)
@@ -63,7 +63,7 @@ static void note_write(struct cfs_tx *t, const struct cfs_key *k)
 {
 	t->writes++;
 	if (t->written)
-		cfs_key_queue_add(t->written, k);
+		cfs_export_note_write(t, k);
 }
 
 static void add_to_digest(struct cfs_tx *t, const MDB_val *key, uint64_t change)

@@ -14,7 +14,29 @@ struct cfs_export {
 	struct cfs_key_queue written;
 	struct cfs_key next; /* the scan continues at or after it */
 	bool scanning;
+	/* Of the exported records whose keys the scan has passed, and that are not pending. */
+	uint64_t digest;
 };
+
+static bool has_scanned(const struct cfs_export *e, const struct cfs_key *key)
+{
+	const int order = memcmp(key->b, e->next.b, cfs_min(key->len, e->next.len));
+
+	return !e->scanning || order < 0 || (!order && key->len < e->next.len);
+}
+
+/* A key that is not pending has its exported value, also if this transaction is aborted later. */
+void cfs_export_note_write(struct cfs_tx *t, const struct cfs_key *key)
+{
+	struct cfs_export *e = cfs_container_of(t->written, struct cfs_export, written);
+	MDB_val value;
+
+	if (e->written.overflowed || cfs_key_queue_has(&e->written, key))
+		return;
+	if (has_scanned(e, key) && !cfs_ms_live_get(t, key, &value))
+		e->digest -= cfs_digest_of(&(MDB_val){ key->len, (void *)key->b }, &value);
+	cfs_key_queue_add(&e->written, key);
+}
 
 int cfs_export_open(struct cfs_db *db, struct cfs_export **ret_export)
 {
@@ -83,15 +105,21 @@ int cfs_export_scan(struct cfs_export *e, struct cfs_records *records, size_t un
 			break;
 		if (key.mv_size > CFS_KEY_MAX)
 			return -EUCLEAN;
-		if (records->len >= until_bytes) {
-			e->next.len = (uint32_t)key.mv_size;
-			memcpy(e->next.b, key.mv_data, key.mv_size);
+		e->next.len = (uint32_t)key.mv_size;
+		memcpy(e->next.b, key.mv_data, key.mv_size);
+		if (records->len >= until_bytes)
 			return 0;
-		}
+		if (!cfs_key_queue_has(&e->written, &e->next))
+			e->digest += cfs_digest_of(&key, &value);
 		rc = append(records, &key, &value);
 	}
 	e->scanning = rc != ENOENT;
 	return rc == ENOENT ? 0 : rc;
+}
+
+static bool is_whole(const struct cfs_export *e)
+{
+	return !e->scanning && !e->written.overflowed && !cfs_key_queue_bytes(&e->written);
 }
 
 int cfs_export_changes(struct cfs_export *e, struct cfs_records *records, size_t until_bytes)
@@ -103,8 +131,11 @@ int cfs_export_changes(struct cfs_export *e, struct cfs_records *records, size_t
 		MDB_val value;
 
 		rc = cfs_ms_live_get(&e->db->rd, &key, &value);
+		if (!rc && has_scanned(e, &key))
+			e->digest += cfs_digest_of(&(MDB_val){ key.len, key.b }, &value);
 		if (rc >= 0)
 			rc = append(records, &(MDB_val){ key.len, key.b }, rc ? NULL : &value);
 	}
-	return rc;
+	return !rc && is_whole(e) && e->db->has_digest && e->digest != e->db->digest ? -EUCLEAN :
+										       rc;
 }

@@ -16,6 +16,8 @@
 struct cfs_db;
 struct cfs_export;
 struct cfs_import;
+struct cfs_key;
+struct cfs_tx;
 
 /* Whole records. It starts zeroed, and its owner frees `bytes`. */
 struct cfs_records {
@@ -31,9 +33,14 @@ struct cfs_export_status {
 
 /* ../file.h has these three for a state. No write transaction may be open for the first two. */
 int cfs_export_open(struct cfs_db *db, struct cfs_export **ret_export);
-/* Appends changed keys until @records has @until_bytes, or none is pending. */
+/*
+ * Appends changed keys until @records has @until_bytes, or none is pending. -EUCLEAN: the records
+ * now make a whole state, but one that does not match the digest.
+ */
 int cfs_export_changes(struct cfs_export *e, struct cfs_records *records, size_t until_bytes);
 void cfs_export_close(struct cfs_export *e);
+/* Before each write of a transaction that has `written`. */
+void cfs_export_note_write(struct cfs_tx *t, const struct cfs_key *key);
 
 /* Appends the next keys until @records has @until_bytes, or the scan is over. */
 int cfs_export_scan(struct cfs_export *e, struct cfs_records *records, size_t until_bytes);

@@ -82,6 +82,11 @@ void cfs_key_queue_add(struct cfs_key_queue *q, const struct cfs_key *key)
 		insert(q, key);
 }
 
+bool cfs_key_queue_has(const struct cfs_key_queue *q, const struct cfs_key *key)
+{
+	return q->slots && *slot_of(q, key) > q->head;
+}
+
 bool cfs_key_queue_take(struct cfs_key_queue *q, struct cfs_key *ret_key)
 {
 	if (q->head == q->end) {

@@ -18,6 +18,7 @@ struct cfs_key_queue {
 };
 
 void cfs_key_queue_add(struct cfs_key_queue *q, const struct cfs_key *key);
+bool cfs_key_queue_has(const struct cfs_key_queue *q, const struct cfs_key *key);
 /* False if it is empty. */
 bool cfs_key_queue_take(struct cfs_key_queue *q, struct cfs_key *ret_key);
 void cfs_key_queue_free(struct cfs_key_queue *q);

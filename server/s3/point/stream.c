@@ -5,6 +5,8 @@
  */
 #include "server/s3/point/image.h"
 
+#include "server/meta/scrub.h"
+
 #define SCAN_STEP_BYTES (64u << 10) /* its pages may have to be read from disk */
 #define CHANGES_STEP_BYTES (1u << 20) /* more than a busy shard changes between two steps */
 #define PENDING_BYTES (1u << 20) /* of keys, beyond which they do not wait for a point */
@@ -59,8 +61,10 @@ static struct cfs_image_part *fill(struct cfs_image *image, enum source source)
 				   cfs_meta_export_changes(image->tier->meta, export,
 							   &part->records, until_bytes);
 	cfs_tier_kick(image->tier);
+	if (rc == -EUCLEAN)
+		cfs_meta_suspect(image->tier->meta);
 	if (rc) {
-		cfs_image_fail(image, strerror(-rc));
+		cfs_image_fail(image, rc == -EUCLEAN ? "the metadata is damaged" : strerror(-rc));
 		return NULL;
 	}
 	if (part->records.len < CFS_IMAGE_PART_BYTES)

@@ -5,6 +5,10 @@
 
 #include "server/meta/db/key_queue.h"
 #include "server/meta/file.h"
+#include "server/meta/scrub.h"
+
+#include <fcntl.h>
+#include <sys/mman.h>
 
 #define FILES 3000u
 
@@ -56,6 +60,8 @@ static void a_scan_beside_changes_gives_the_state(void **unused)
 	assert_int_equal(cfs_import_open(copy.dir, &copy.import), 0);
 	for (unsigned i = 0; i < FILES; i++)
 		toggle(&s, i);
+	assert_int_equal(cfs_meta_verify(s.m),
+			 0); /* so that the export is compared with a digest */
 	assert_int_equal(cfs_meta_export_open(s.m, &export), 0);
 	for (unsigned i = 0; cfs_export_status(export).scanning; i++) {
 		assert_int_equal(cfs_export_scan(export, &records, 1000), 0);
@@ -88,6 +94,54 @@ static void a_scan_beside_changes_gives_the_state(void **unused)
 	cfs_meta_close(imported);
 	state_rmdir(copy.dir);
 	state_stop(&s);
+}
+
+static void flip_each(const struct state *s, const char *text)
+{
+	const size_t bytes = cfs_meta_size(s->m).file_bytes;
+	char path[sizeof(s->dir) + 16], *file;
+	int fd;
+
+	snprintf(path, sizeof(path), "%s/data.mdb", s->dir);
+	fd = open(path, O_RDWR | O_CLOEXEC);
+	file = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+	assert_ptr_not_equal(file, MAP_FAILED);
+	for (char *at = file; (at = memmem(at, (size_t)(file + bytes - at), text, strlen(text)));)
+		*at++ ^= 1;
+	munmap(file, bytes);
+	close(fd);
+}
+
+/* No later pass could find this, because the bit is right again by then. */
+static void a_passing_misread_spoils_the_export(void **unused)
+{
+	(void)unused;
+	for (int in_scan = 0; in_scan <= 1; in_scan++) {
+		struct cfs_records records = { 0 };
+		struct cfs_export *export;
+		struct state s = { 0 };
+
+		state_start(&s);
+		assert_int_equal(cfs_meta_verify(s.m), 0);
+		if (in_scan)
+			state_file(&s, CFS_INO_ROOT, "bit-rot");
+		assert_int_equal(cfs_meta_export_open(s.m, &export), 0);
+		flip_each(&s, "bit-rot");
+		assert_int_equal(cfs_export_scan(export, &records, SIZE_MAX), 0);
+		flip_each(&s, "cit-rot");
+		if (!in_scan) {
+			state_file(&s, CFS_INO_ROOT, "bit-rot");
+			assert_int_equal(cfs_meta_settle(s.m), 0);
+			flip_each(&s, "bit-rot");
+		}
+		assert_int_equal(cfs_meta_export_changes(s.m, export, &records, SIZE_MAX),
+				 -EUCLEAN);
+		flip_each(&s, "cit-rot");
+		assert_int_equal(cfs_meta_verify(s.m), 0);
+		free(records.bytes);
+		cfs_meta_export_close(s.m, export);
+		state_stop(&s);
+	}
 }
 
 static void records_are_checked(void **unused)
@@ -139,6 +193,7 @@ static void the_queue_is_ordered_and_bounded(void **unused)
 int main(void)
 {
 	const struct CMUnitTest tests[] = { cmocka_unit_test(a_scan_beside_changes_gives_the_state),
+					    cmocka_unit_test(a_passing_misread_spoils_the_export),
 					    cmocka_unit_test(records_are_checked),
 					    cmocka_unit_test(the_queue_is_ordered_and_bounded) };
 
