@@ -31,7 +31,7 @@ server/node: sharding
 client: cache core data fs lib nfs bpf fuse transport mount
 client/data: . extents cachefile lease attrs dirty content pages acquire objects read writeback passthrough recall write
 client/fuse: . snapshot caller entries pages ops
-tools/claudefs: . mount cert cluster doctor s3 nfs volume mirror'
+tools/claudefs: . mount cert cluster doctor s3 nfs volume mirror meta'
 
 # Files with this prefix, the prefix of what they must not include, and exceptions after a "+".
 bans='

@@ -51,12 +51,25 @@ enum cfs_recover_action {
 	CFS_MEMBER_ACCEPT = 26,
 	/* The reply is a JSON array: the addresses of running nodes that have data and are no members. */
 	CFS_MEMBER_OUTSIDERS = 27,
+	/*
+	 * Makes a verified image the latest backup. member and value: the "index" and "generation"
+	 * that BACKUP_OPEN has returned with "retained". It succeeds once the log has recorded that.
+	 */
+	CFS_MEMBER_BACKUP_COMMIT = 28,
 };
 /* Follows one of those addresses in messages. */
 #define CFS_OUTSIDER_TEXT "has data of this file system, but is not a member"
 
-/* Offsets of CFS_MEMBER_BACKUP_READ that end a backup. With the first, it replaces the previous one. */
+/*
+ * Offsets of CFS_MEMBER_BACKUP_READ that end a backup. The first is for releases that lack
+ * BACKUP_COMMIT: the backup replaces the previous one, without an acknowledgement.
+ */
 #define CFS_BACKUP_SAVED UINT64_MAX
 #define CFS_BACKUP_DISCARDED (UINT64_MAX - 1)
+/*
+ * This offset keeps the image open, if BACKUP_OPEN has returned a "generation". The reply is one
+ * byte: 1 once all of the image has been read and verified, and until then 0.
+ */
+#define CFS_BACKUP_POLL (UINT64_MAX - 2)
 
 #endif

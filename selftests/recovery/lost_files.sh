@@ -54,7 +54,13 @@ fails "it excludes --json" "exclude each other" cfs meta lost --null --json "$CL
 like "$(lost --null 2>&1 >/dev/full)" "cannot write the list" "a truncated list is reported"
 
 chmod 700 a/many
-try "rsync takes the list" rsync -aHIW --no-implied-dirs --from0 --files-from=list source/ a/
+echo newer >a/many/1
+mv list lost.list
+sed -n '/^    xargs -0/,/--files-from/{s|/backup/|source/|; s|/mnt/claudefs|a|g; p}' "$T_TOP/docs/guide/recovery.md" >remedy
+try "the guide's remedy takes the list" sh -e remedy
+is "$(cat a/many/1)" newer "it spares a file that has been rewritten since"
+cp source/many/1 a/many/1
+try "the damaged files are removed" find a/ -name '*.damaged' -delete
 is "$(stat -c %a a/many)" 700 "a directory keeps its later permissions"
 cluster_sync a
 rmdir a/home/.snap/{one,two}

@@ -6,14 +6,18 @@
 #include "server/meta/file.h"
 #include "server/meta/level.h"
 #include "server/meta/retention.h"
+#include "server/meta/scrub.h"
 
 #include <errno.h>
 #include <jansson.h>
+#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define IDLE_NS (15 * CFS_NSEC_PER_SEC)
+#define CHECK_STEPS 16u /* of 256 KiB, in one job of a helper thread */
 #define TEXT_ENDED "the server has ended the backup"
+#define TEXT_DAMAGED "its metadata is damaged: repeat the command when it has recovered"
 
 struct request {
 	struct cfs_backup *backup;
@@ -26,6 +30,15 @@ struct request {
 static void reply(const struct request *r, uint32_t status, const char *text)
 {
 	cfs_caller_reply(r->caller, r->hdr, status, text, (uint32_t)strlen(text));
+}
+
+static void propose(const struct cfs_replica *replica, enum cfs_retention_kind kind, uint64_t value)
+{
+	const struct cfs_retention_step step = { .kind = cfs_cpu_to_le64(kind),
+						 .value = cfs_cpu_to_le64(value) };
+
+	(void)cfs_shard_propose(replica->shard, CFS_LOG_RETENTION, &step,
+				offsetof(struct cfs_retention_step, oids));
 }
 
 /* ---- encryption ---- */
@@ -102,6 +115,79 @@ static int start_piece(const struct request *r, uint64_t offset, uint32_t len)
 	return 0;
 }
 
+/* ---- verification ---- */
+
+struct cfs_backup_check {
+	pthread_mutex_t lock; /* The helper thread reads under it, so the backup can end any time. */
+	struct cfs_backup *backup; /* NULL once it has ended */
+	struct cfs_meta_image *image;
+	int rc;
+};
+
+static void check_pages(void *arg)
+{
+	struct cfs_backup_check *c = arg;
+
+	for (unsigned i = 0; i < CHECK_STEPS && c->rc == -EAGAIN; i++) {
+		pthread_mutex_lock(&c->lock);
+		c->rc = c->backup ? cfs_meta_image_verify(c->image) : -ECANCELED;
+		pthread_mutex_unlock(&c->lock);
+	}
+}
+
+/* If the record is lost, the objects of the previous backup merely stay longer. */
+static void conclude_if_saved(struct cfs_backup *b)
+{
+	if (!b->saved || b->verdict == -EAGAIN)
+		return;
+	if (!b->verdict && b->index && b->replica->shard)
+		propose(b->replica, CFS_RETENTION_SAVED, b->index);
+	cfs_backup_end(b);
+}
+
+static void pages_checked(void *arg)
+{
+	struct cfs_backup_check *c = arg;
+	struct cfs_backup *b = c->backup;
+	int rc = c->rc;
+
+	if (b && rc == -EAGAIN) {
+		rc = b->clock->ops->offload(b->clock, check_pages, pages_checked, c);
+		if (!rc)
+			return;
+		rc = -ENOMEM;
+	}
+	pthread_mutex_destroy(&c->lock);
+	free(c);
+	if (!b)
+		return;
+	if (rc)
+		cfs_warn("a metadata backup has failed its verification: %s", strerror(-rc));
+	if (rc == -EUCLEAN)
+		cfs_meta_suspect(b->replica->meta);
+	b->check = NULL;
+	b->verdict = rc;
+	conclude_if_saved(b);
+}
+
+static int start_check(struct cfs_backup *b)
+{
+	b->check = malloc(sizeof(*b->check));
+	if (!b->check)
+		return -ENOMEM;
+	*b->check = (struct cfs_backup_check){ PTHREAD_MUTEX_INITIALIZER, b, b->image, -EAGAIN };
+	pages_checked(b->check);
+	return 0;
+}
+
+static void cancel_check(struct cfs_backup *b)
+{
+	pthread_mutex_lock(&b->check->lock);
+	b->check->backup = NULL;
+	pthread_mutex_unlock(&b->check->lock);
+	b->check = NULL;
+}
+
 /* ---- requests ---- */
 
 static uint64_t served_bytes(const struct cfs_backup *b)
@@ -115,6 +201,8 @@ void cfs_backup_end(struct cfs_backup *b)
 		return;
 	if (b->piece)
 		answer_piece(b->piece, -ESTALE);
+	if (b->check)
+		cancel_check(b);
 	explicit_bzero(&b->cipher, sizeof(b->cipher));
 	cfs_timer_cancel(b->clock, &b->idle);
 	cfs_meta_image_close(b->image);
@@ -133,13 +221,10 @@ static void keep_alive(struct cfs_backup *b)
 	cfs_timer_set(b->clock, &b->idle, cfs_clock_boot_ns(b->clock) + IDLE_NS);
 }
 
-static void propose(const struct request *r, enum cfs_retention_kind kind, uint64_t value)
+static void fail_image(const struct request *r, int rc)
 {
-	const struct cfs_retention_step step = { .kind = cfs_cpu_to_le64(kind),
-						 .value = cfs_cpu_to_le64(value) };
-
-	(void)cfs_shard_propose(r->replica->shard, CFS_LOG_RETENTION, &step,
-				offsetof(struct cfs_retention_step, oids));
+	cfs_backup_end(r->backup);
+	reply(r, (uint32_t)-rc, rc == -EUCLEAN ? TEXT_DAMAGED : strerror(-rc));
 }
 
 static void open_image(const struct request *r)
@@ -161,13 +246,13 @@ static void open_image(const struct request *r)
 		return;
 	}
 	if (retains && !cfs_meta_retention_has_begun(meta)) {
-		propose(r, CFS_RETENTION_BEGIN, 0);
+		propose(r->replica, CFS_RETENTION_BEGIN, 0);
 		reply(r, EAGAIN, "");
 		return;
 	}
 	rc = cfs_meta_image_open(meta, &b->image);
 	if (rc) {
-		reply(r, (uint32_t)-rc, strerror(-rc));
+		fail_image(r, rc);
 		return;
 	}
 	if (key_file && cfs_image_cipher_create(key_file, served_bytes(b), why, &b->cipher)) {
@@ -176,61 +261,122 @@ static void open_image(const struct request *r)
 		return;
 	}
 	b->index = retains ? cfs_meta_applied(meta) : 0;
-	b->sent = false;
+	b->sent = b->saved = false;
+	b->verdict = -EAGAIN;
 	b->token = (uint32_t)b->clock->ops->random(b->clock);
 	keep_alive(b);
 	cfs_host_reply_json(r->caller, r->hdr,
-			    json_pack("{s:I, s:s, s:I, s:I, s:I, s:I, s:s%}", "token",
+			    json_pack("{s:I, s:s, s:I, s:I, s:I, s:I, s:I, s:b, s:s%}", "token",
 				      (json_int_t)b->token, "address", r->replica->host->advertise,
 				      "bytes", (json_int_t)served_bytes(b), "founded_ns",
 				      (json_int_t)cfs_meta_founded_ns(meta), "index",
 				      (json_int_t)cfs_meta_applied(meta), "time_ns",
-				      (json_int_t)cfs_meta_time_ns(meta), "key",
-				      b->cipher.envelope.key_id,
+				      (json_int_t)cfs_meta_time_ns(meta), "generation",
+				      (json_int_t)cfs_generation_of(r->replica->raft_term),
+				      "retained", retains, "key", b->cipher.envelope.key_id,
 				      (size_t)(key_file ? CFS_KEY_ID_CHARS : 0)));
+}
+
+static void poll_image(const struct request *r)
+{
+	const uint8_t verified = !r->backup->verdict;
+
+	if (!verified && r->backup->verdict != -EAGAIN) {
+		fail_image(r, r->backup->verdict);
+		return;
+	}
+	keep_alive(r->backup);
+	cfs_caller_reply(r->caller, r->hdr, 0, &verified, sizeof(verified));
+}
+
+static void close_image(const struct request *r, bool saved)
+{
+	struct cfs_backup *b = r->backup;
+
+	b->saved = saved && b->sent;
+	if (b->saved) {
+		cfs_timer_cancel(b->clock, &b->idle);
+		conclude_if_saved(b);
+	} else {
+		cfs_backup_end(b);
+	}
+	reply(r, 0, "");
+}
+
+static void read_piece(const struct request *r, uint64_t offset)
+{
+	struct cfs_backup *b = r->backup;
+	const uint64_t left = served_bytes(b) - offset;
+	const uint32_t len = (uint32_t)cfs_min(left, (uint64_t)CFS_BODY_MAX);
+	const bool encrypts = b->cipher.stored_bytes;
+	int rc = encrypts ? start_piece(r, offset, len) :
+			    cfs_meta_image_read(b->image, offset, r->replica->host->scratch, len);
+
+	if (rc) {
+		fail_image(r, rc);
+		return;
+	}
+	keep_alive(b);
+	if (!encrypts)
+		cfs_caller_reply(r->caller, r->hdr, 0, r->replica->host->scratch, len);
+	if (len < left || b->sent)
+		return;
+	b->sent = true;
+	rc = start_check(b);
+	if (rc)
+		b->verdict = rc;
 }
 
 /* The image stays valid when this server loses its leadership. */
 static void read_image(const struct request *r)
 {
 	const uint64_t offset = cfs_le64_to_cpu(r->body->member);
-	struct cfs_backup *b = r->backup;
-	uint64_t bytes;
-	uint32_t len;
-	int rc = 0;
+	const struct cfs_backup *b = r->backup;
 
-	if (!b->image || cfs_le32_to_cpu(r->body->value) != b->token) {
+	if (!b->image || cfs_le32_to_cpu(r->body->value) != b->token)
 		reply(r, ESTALE, TEXT_ENDED);
-		return;
-	}
-	bytes = served_bytes(b);
-	len = (uint32_t)cfs_min(bytes - cfs_min(offset, bytes), (uint64_t)CFS_BODY_MAX);
-	if (len && b->cipher.stored_bytes)
-		rc = start_piece(r, offset, len);
-	else if (len)
-		rc = cfs_meta_image_read(b->image, offset, r->replica->host->scratch, len);
-	b->sent |= !rc && len && offset + len == bytes;
-	/* If this record is lost, the objects of the previous backup merely stay longer. */
-	if (offset == CFS_BACKUP_SAVED && b->sent && b->index)
-		propose(r, CFS_RETENTION_SAVED, b->index);
-	if (rc || !len)
-		cfs_backup_end(b);
+	else if (offset == CFS_BACKUP_POLL)
+		poll_image(r);
+	else if (offset >= served_bytes(b))
+		close_image(r, offset == CFS_BACKUP_SAVED);
 	else
-		keep_alive(b);
-	if (rc)
-		reply(r, (uint32_t)-rc, strerror(-rc));
-	else if (!b->piece)
-		cfs_caller_reply(r->caller, r->hdr, 0, r->replica->host->scratch, len);
+		read_piece(r, offset);
+}
+
+/* The command repeats the request until the state shows the record. Any leader can answer it. */
+static void commit(const struct request *r)
+{
+	struct cfs_meta *meta = r->replica->meta;
+	const struct cfs_retention state = cfs_meta_retention(meta);
+	const uint64_t index = cfs_le64_to_cpu(r->body->member);
+
+	if (cfs_le32_to_cpu(r->body->value) != cfs_generation_of(r->replica->raft_term) ||
+	    index > cfs_meta_applied(meta)) {
+		reply(r, ESTALE, "the metadata has been recovered or restored meanwhile");
+	} else if (!state.since_ns || index < state.floor) {
+		reply(r, ESTALE,
+		      state.aged ? "it has aged out meanwhile: repeat the command" :
+				   "a later one has been saved meanwhile");
+	} else if (index == state.floor) {
+		reply(r, 0, "");
+	} else {
+		propose(r->replica, CFS_RETENTION_SAVED, index);
+		reply(r, EAGAIN, "");
+	}
 }
 
 void cfs_backup_serve(struct cfs_backup *b, const struct cfs_replica *replica,
 		      struct cfs_caller *caller, const struct cfs_msg *msg)
 {
 	const struct request r = { b, replica, caller, &msg->hdr, msg->body };
+	const uint32_t action = cfs_le32_to_cpu(r.body->action);
 
 	b->clock = replica->host->p.clock;
-	if (cfs_le32_to_cpu(r.body->action) == CFS_MEMBER_BACKUP_OPEN)
+	b->replica = replica;
+	if (action == CFS_MEMBER_BACKUP_OPEN)
 		open_image(&r);
+	else if (action == CFS_MEMBER_BACKUP_COMMIT)
+		commit(&r);
 	else
 		read_image(&r);
 }

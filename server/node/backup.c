@@ -85,20 +85,22 @@ bool cfs_node_recover_request(struct cfs_node *n, struct cfs_caller *caller,
 	const uint32_t shard = (uint8_t)req->addr[0];
 	const uint32_t action = cfs_le32_to_cpu(req->action);
 	const bool needs_leader = action != CFS_MEMBER_BACKUP_READ;
+	const bool of_backup =
+		action <= CFS_MEMBER_BACKUP_READ || action == CFS_MEMBER_BACKUP_COMMIT;
 	char leader[CFS_ADDR_BYTES];
 
-	if (action < CFS_MEMBER_BACKUP_OPEN || action > CFS_MEMBER_OUTSIDERS)
+	if (action < CFS_MEMBER_BACKUP_OPEN || action > CFS_MEMBER_BACKUP_COMMIT)
 		return false;
 	if (shard >= CFS_SHARDS_MAX) {
 		reply(&r, EINVAL, "there is no such shard");
-	} else if (shard && action <= CFS_MEMBER_BACKUP_READ) {
+	} else if (shard && of_backup) {
 		cfs_forward(&n->host, shard, caller, msg);
 	} else if (needs_leader && !cfs_node_is_leader(n)) {
 		cfs_cluster_leader_addr(&n->cluster, leader);
 		reply(&r, CFS_E_NOTLEADER, leader);
 	} else if (needs_leader && !cfs_raft_log_lease(n->root->raft)) {
 		reply(&r, EAGAIN, "");
-	} else if (action <= CFS_MEMBER_BACKUP_READ) {
+	} else if (of_backup) {
 		serve_backup(&r, msg);
 	} else if (action == CFS_MEMBER_OUTSIDERS) {
 		list_outsiders(&r);

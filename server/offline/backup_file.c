@@ -4,15 +4,16 @@
 
 #include "crypt/image.h"
 #include "server/offline/console.h"
+#include "server/offline/new_file.h"
 #include "server/cluster/nodes/lineage.h"
 #include "server/meta/history.h"
 #include "server/meta/file.h"
 #include "server/meta/level.h"
+#include "server/meta/scrub.h"
 
 #include <claudefs/wire_shard.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -50,43 +51,76 @@ static XXH128_canonical_t checksum(const XXH3_state_t *hash)
 	return sum;
 }
 
+static int fail_code(const struct cfs_console *console, const char *path, int rc)
+{
+	return rc ? cfs_console_fail(console, "%s: %s", path, strerror(-rc)) : 0;
+}
+
 static int copy_image(struct cfs_backup_source *source, FILE *out, const char *path,
 		      XXH3_state_t *hash)
 {
 	const uint64_t bytes = cfs_le64_to_cpu(source->head.bytes);
-	static uint8_t buf[CFS_BODY_MAX];
+	uint8_t *buf = malloc(CFS_BODY_MAX);
+	int rc = buf ? 0 : fail_file(source->console, path);
 
-	for (uint64_t offset = 0; offset < bytes; offset += sizeof(buf)) {
-		const uint32_t len = (uint32_t)cfs_min(bytes - offset, (uint64_t)sizeof(buf));
+	for (uint64_t offset = 0; buf && !rc && offset < bytes; offset += CFS_BODY_MAX) {
+		const uint32_t len = (uint32_t)cfs_min(bytes - offset, (uint64_t)CFS_BODY_MAX);
 
-		if (source->read(source, offset, buf, len))
-			return CFS_OFFLINE_FAILED;
+		rc = source->read(source, offset, buf, len);
+		if (rc)
+			break;
 		XXH3_128bits_update(hash, buf, len);
 		if (fwrite(buf, len, 1, out) != 1)
-			return fail_file(source->console, path);
+			rc = fail_file(source->console, path);
 	}
-	return 0;
+	free(buf);
+	return rc;
 }
 
 /* ---- writing ---- */
 
-static bool may_replace(const char *path)
+/* Reads as much of the head as there is. False if the file exists, and is no backup or empty. */
+static bool read_replaced(const char *path, struct cfs_backup_head *head)
 {
-	char magic[sizeof(CFS_BACKUP_MAGIC) - 1];
 	struct stat st;
-	bool is_backup;
 	int fd;
 
+	memset(head, 0, sizeof(*head));
 	if (lstat(path, &st))
 		return true;
 	if (!S_ISREG(st.st_mode) || !st.st_size)
 		return S_ISREG(st.st_mode);
 	fd = open(path, O_RDONLY | O_CLOEXEC);
-	is_backup = fd >= 0 && read(fd, magic, sizeof(magic)) == sizeof(magic) &&
-		    !memcmp(magic, CFS_BACKUP_MAGIC, sizeof(magic));
-	if (fd >= 0)
-		close(fd);
-	return is_backup;
+	if (fd < 0)
+		return false;
+	if (read(fd, head, sizeof(*head)) < 0)
+		head->magic[0] = 0;
+	close(fd);
+	return !memcmp(head->magic, CFS_BACKUP_MAGIC, sizeof(head->magic));
+}
+
+static int examine_replaced(const struct cfs_console *console, const char *path,
+			    struct cfs_backup_head *ret_head)
+{
+	if (read_replaced(path, ret_head))
+		return 0;
+	return cfs_console_fail(
+		console, "%s exists and is not a metadata backup: choose another name", path);
+}
+
+/* Only the later of two backups keeps its objects, so the slower must not take its place. */
+static int check_not_overtaken(const struct cfs_backup_source *source, const char *path,
+			       const struct cfs_backup_head *before)
+{
+	struct cfs_backup_head now;
+
+	if (examine_replaced(source->console, path, &now))
+		return CFS_OFFLINE_FAILED;
+	if (!memcmp(&now, before, sizeof(now)) ||
+	    cfs_le64_to_cpu(now.mark.index) <= cfs_le64_to_cpu(source->head.mark.index))
+		return 0;
+	return cfs_console_fail(source->console, "a later backup has been saved as %s meanwhile",
+				path);
 }
 
 static int write_backup(struct cfs_backup_source *source, FILE *out, const char *path)
@@ -111,40 +145,33 @@ static int write_backup(struct cfs_backup_source *source, FILE *out, const char 
 	return rc;
 }
 
-/* Overwrites @path. */
-static bool sync_parent(char *path)
+int cfs_backup_check_path(const struct cfs_console *console, const char *path)
 {
-	const int fd = open(dirname(path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	const bool synced = fd >= 0 && !fsync(fd);
+	struct cfs_backup_head replaced;
+	struct cfs_new_file file;
 
-	if (fd >= 0)
-		close(fd);
-	return synced;
+	if (examine_replaced(console, path, &replaced) ||
+	    fail_code(console, path, cfs_new_file_open(&file, path)))
+		return CFS_OFFLINE_FAILED;
+	cfs_new_file_close(&file);
+	return 0;
 }
 
 int cfs_backup_save(struct cfs_backup_source *source, const char *path)
 {
-	char temporary[PATH_MAX + 16];
-	FILE *out;
-	int fd, rc;
+	struct cfs_backup_head replaced;
+	struct cfs_new_file file;
+	int rc;
 
-	if (!may_replace(path))
-		return cfs_console_fail(
-			source->console,
-			"%s exists and is not a metadata backup: choose another name", path);
-	snprintf(temporary, sizeof(temporary), "%s.tmp-XXXXXX", path);
-	fd = mkostemp(temporary, O_CLOEXEC);
-	if (fd < 0)
-		return fail_file(source->console, path);
-	out = fdopen(fd, "w");
-	rc = out ? write_backup(source, out, path) : fail_file(source->console, path);
-	if ((out ? fclose(out) : close(fd)) && !rc)
-		rc = fail_file(source->console, path);
-	if (!rc && rename(temporary, path))
-		rc = fail_file(source->console, path);
-	if (rc)
-		unlink(temporary);
-	return rc || sync_parent(temporary) ? rc : fail_file(source->console, path);
+	if (examine_replaced(source->console, path, &replaced) ||
+	    fail_code(source->console, path, cfs_new_file_open(&file, path)))
+		return CFS_OFFLINE_FAILED;
+	rc = write_backup(source, file.stream, path);
+	rc = rc ?: check_not_overtaken(source, path, &replaced);
+	rc = rc ?: fail_code(source->console, path, cfs_new_file_rename(&file, path));
+	rc = rc ?: fail_code(source->console, path, cfs_new_file_sync_directory(&file));
+	cfs_new_file_close(&file);
+	return rc;
 }
 
 struct state_source {
@@ -158,10 +185,23 @@ static int fail_state(const struct cfs_backup_source *source, int rc)
 	return cfs_console_fail(source->console, "cannot read the metadata: %s", strerror(-rc));
 }
 
+/* The last read fails unless the whole state is right. */
+static int read_pages(const struct state_source *s, uint64_t offset, uint8_t *buf, size_t len)
+{
+	int rc = cfs_meta_image_read(s->image, offset, buf, len);
+
+	if (rc || offset + len < cfs_meta_image_bytes(s->image))
+		return rc;
+	do
+		rc = cfs_meta_image_verify(s->image);
+	while (rc == -EAGAIN);
+	return rc;
+}
+
 static int read_state(struct cfs_backup_source *source, uint64_t offset, uint8_t *buf, uint32_t len)
 {
-	const int rc = cfs_meta_image_read(
-		cfs_container_of(source, struct state_source, source)->image, offset, buf, len);
+	const int rc =
+		read_pages(cfs_container_of(source, struct state_source, source), offset, buf, len);
 
 	return rc ? fail_state(source, rc) : 0;
 }
@@ -172,7 +212,7 @@ static int encrypt_state(struct cfs_backup_source *source, uint64_t offset, uint
 	const struct state_source *s = cfs_container_of(source, struct state_source, source);
 	const struct cfs_frames range = cfs_image_range(&s->cipher, offset, len);
 	static uint8_t plain[CFS_BODY_MAX];
-	int rc = cfs_meta_image_read(s->image, range.offset, plain, range.len);
+	int rc = read_pages(s, range.offset, plain, range.len);
 
 	rc = rc ?: cfs_image_encrypt(&s->cipher, offset, len, plain, buf);
 	return rc ? fail_state(source, rc) : 0;
@@ -195,18 +235,29 @@ static struct cfs_mark_rec mark_of(struct cfs_meta *meta)
 		cfs_meta_founded_ns(meta), cfs_meta_applied(meta), cfs_meta_time_ns(meta) });
 }
 
+static int open_source(struct state_source *s, struct cfs_meta *meta, const uint8_t cluster[16],
+		       uint32_t shard)
+{
+	const int rc = cfs_meta_image_open(meta, &s->image);
+
+	if (rc)
+		return fail_state(&s->source, rc);
+	s->source.read = read_state;
+	memcpy(s->source.head.cluster, cluster, sizeof(s->source.head.cluster));
+	s->source.head.shard = cfs_cpu_to_le32(shard);
+	s->source.head.mark = mark_of(meta);
+	s->source.head.bytes = cfs_cpu_to_le64(cfs_meta_image_bytes(s->image));
+	return 0;
+}
+
 int cfs_backup_save_state(const struct cfs_recover_params *params, struct cfs_meta *meta,
 			  const uint8_t cluster[16], uint32_t shard, const char *path)
 {
-	struct state_source s = { .source = { .console = params->console, .read = read_state } };
-	int rc = cfs_meta_image_open(meta, &s.image);
+	struct state_source s = { .source.console = params->console };
+	int rc = open_source(&s, meta, cluster, shard);
 
 	if (rc)
-		return fail_state(&s.source, rc);
-	memcpy(s.source.head.cluster, cluster, sizeof(s.source.head.cluster));
-	s.source.head.shard = cfs_cpu_to_le32(shard);
-	s.source.head.mark = mark_of(meta);
-	s.source.head.bytes = cfs_cpu_to_le64(cfs_meta_image_bytes(s.image));
+		return rc;
 	if (params->config->key_file && cfs_meta_level(meta) >= CFS_LEVEL_4)
 		rc = begin_encryption(&s, params->config->key_file);
 	rc = rc ?: cfs_backup_save(&s.source, path);
@@ -231,49 +282,65 @@ static int open_cipher(const struct cfs_backup_source *source, const uint8_t *fi
 	return 0;
 }
 
-static int extract_image(struct cfs_backup_source *source, FILE *out, const char *path)
+struct extraction {
+	struct cfs_image_cipher cipher;
+	uint8_t piece[CFS_BODY_MAX], plain[CFS_BODY_MAX];
+};
+
+static int extract_pieces(struct cfs_backup_source *source, struct extraction *x, FILE *out,
+			  const char *path)
 {
 	const uint64_t bytes = cfs_le64_to_cpu(source->head.bytes);
-	static uint8_t piece[CFS_BODY_MAX], plain[CFS_BODY_MAX];
-	struct cfs_image_cipher cipher = { 0 };
 
-	for (uint64_t offset = 0; offset < bytes; offset += sizeof(piece)) {
-		ssize_t len = (ssize_t)cfs_min(bytes - offset, (uint64_t)sizeof(piece));
+	for (uint64_t offset = 0; offset < bytes; offset += sizeof(x->piece)) {
+		ssize_t len = (ssize_t)cfs_min(bytes - offset, (uint64_t)sizeof(x->piece));
 
-		if (source->read(source, offset, piece, (uint32_t)len) ||
-		    (!offset && open_cipher(source, piece, &cipher)))
+		if (source->read(source, offset, x->piece, (uint32_t)len) ||
+		    (!offset && open_cipher(source, x->piece, &x->cipher)))
 			return CFS_OFFLINE_FAILED;
-		if (cipher.stored_bytes)
-			len = cfs_image_decrypt(&cipher, offset, (size_t)len, piece, plain);
+		if (x->cipher.stored_bytes)
+			len = cfs_image_decrypt(&x->cipher, offset, (size_t)len, x->piece,
+						x->plain);
 		if (len <= 0)
 			return cfs_console_fail(source->console,
 						"the backup is damaged: it fails authentication");
-		if (fwrite(cipher.stored_bytes ? plain : piece, (size_t)len, 1, out) != 1)
+		if (fwrite(x->cipher.stored_bytes ? x->plain : x->piece, (size_t)len, 1, out) != 1)
 			return fail_file(source->console, path);
 	}
-	return 0;
+	return fflush(out) ? fail_file(source->console, path) : 0;
 }
 
-/* Opens the image as a state in the empty directory @dir. */
-static int unpack(struct cfs_backup_source *source, const char *dir, struct cfs_meta **ret_meta)
+/* Writes the LMDB file into a new file beside @path. After 0, the caller closes that. */
+static int extract_image(struct cfs_backup_source *source, const char *path,
+			 struct cfs_new_file *ret_file)
+{
+	struct extraction *x;
+	int rc = fail_code(source->console, path, cfs_new_file_open(ret_file, path));
+
+	if (rc)
+		return rc;
+	x = calloc(1, sizeof(*x));
+	rc = x ? extract_pieces(source, x, ret_file->stream, path) :
+		 fail_file(source->console, path);
+	free(x);
+	if (rc)
+		cfs_new_file_close(ret_file);
+	return rc;
+}
+
+/* Opens the extracted image as a state in the empty directory @dir. */
+static int open_extracted(const struct cfs_backup_source *source, struct cfs_new_file *file,
+			  const char *dir, struct cfs_meta **ret_meta)
 {
 	struct cfs_meta_params params = { .path = dir,
 					  .map_bytes = CFS_GIB,
 					  .shard = cfs_le32_to_cpu(source->head.shard) };
 	char path[PATH_MAX + 16], why[512];
 	struct cfs_mark_rec mark;
-	FILE *out;
-	int rc;
 
 	snprintf(path, sizeof(path), "%s/data.mdb", dir);
-	out = fopen(path, "wxe");
-	if (!out)
-		return fail_file(source->console, path);
-	rc = extract_image(source, out, path);
-	if (fclose(out) && !rc)
-		rc = fail_file(source->console, path);
-	if (rc)
-		return rc;
+	if (fail_code(source->console, path, cfs_new_file_rename(file, path)))
+		return CFS_OFFLINE_FAILED;
 	memcpy(params.cluster, source->head.cluster, sizeof(params.cluster));
 	if (cfs_meta_open(&params, ret_meta, why, sizeof(why)))
 		return cfs_console_fail(source->console, "%s", why);
@@ -285,19 +352,50 @@ static int unpack(struct cfs_backup_source *source, const char *dir, struct cfs_
 	return cfs_console_fail(source->console, "the image contradicts its header");
 }
 
+static int unpack(struct cfs_backup_source *source, const char *dir, struct cfs_meta **ret_meta)
+{
+	char path[PATH_MAX + 16];
+	struct cfs_new_file file;
+	int rc;
+
+	snprintf(path, sizeof(path), "%s/data.mdb", dir);
+	if (extract_image(source, path, &file))
+		return CFS_OFFLINE_FAILED;
+	rc = open_extracted(source, &file, dir, ret_meta);
+	cfs_new_file_close(&file);
+	return rc;
+}
+
+int cfs_backup_copy_state(const struct cfs_console *console, struct cfs_meta *meta,
+			  const uint8_t cluster[16], uint32_t shard, const char *dir,
+			  struct cfs_meta **ret_copy)
+{
+	struct state_source s = { .source.console = console };
+	const int rc = open_source(&s, meta, cluster, shard) ?: unpack(&s.source, dir, ret_copy);
+
+	cfs_meta_image_close(s.image);
+	return rc;
+}
+
+/* The directory exists only while the state is being opened, which outlives its files. */
 int cfs_backup_open(struct cfs_backup_source *source, struct cfs_meta **ret_meta)
 {
 	const char *parent = source->config ? source->config->state_dir : getenv("TMPDIR");
+	struct cfs_new_file file;
 	char dir[PATH_MAX];
 	int rc;
 
 	snprintf(dir, sizeof(dir), "%s/claudefs-XXXXXX", parent && *parent ? parent : "/var/tmp");
-	if (!mkdtemp(dir))
-		return fail_file(source->console, dir);
-	rc = unpack(source, dir, ret_meta);
-	/* The open state outlives its files, so an interruption leaves none. */
-	cfs_meta_discard(dir);
-	rmdir(dir);
+	if (extract_image(source, dir, &file))
+		return CFS_OFFLINE_FAILED;
+	if (mkdtemp(dir)) {
+		rc = open_extracted(source, &file, dir, ret_meta);
+		cfs_meta_discard(dir);
+		rmdir(dir);
+	} else {
+		rc = fail_file(source->console, dir);
+	}
+	cfs_new_file_close(&file);
 	return rc;
 }
 
@@ -385,6 +483,11 @@ int cfs_backup_load(const struct cfs_recover_params *params, const char *path, c
 	rc = read_head(&f);
 	if (!rc)
 		rc = unpack(&f.source, dir, ret_meta);
+	if (!rc && cfs_meta_verify(*ret_meta) == -EUCLEAN) {
+		cfs_backup_close(*ret_meta);
+		*ret_meta = NULL;
+		rc = refuse(&f, "was taken from damaged metadata");
+	}
 	*ret_head = f.source.head;
 	XXH3_freeState(f.hash);
 	fclose(f.in);

@@ -28,15 +28,23 @@ int cfs_offline_read_map(struct cfs_meta *meta, struct cfs_map **ret_map)
 	return cfs_meta_map(meta, ret_map, &why);
 }
 
+static bool is_suspect(struct cfs_lost_files *l, const struct cfs_oid *object)
+{
+	return !l->screened || cfs_spill_set_has(&l->suspects, object);
+}
+
 int cfs_lost_files_add(struct cfs_lost_files *l, const struct cfs_oid *stored)
 {
-	if (cfs_shard_of(cfs_le64_to_cpu(stored->owner)) != l->shard)
-		return 0;
+	const struct cfs_oid object = cfs_oid_object(stored);
+
+	if (cfs_shard_of(cfs_le64_to_cpu(stored->owner)) != l->shard || !is_suspect(l, &object))
+		return l->suspects.error;
 	return cfs_spill_set_add(&l->stored, stored);
 }
 
 void cfs_lost_files_free(struct cfs_lost_files *l)
 {
+	cfs_spill_set_clear(&l->suspects);
 	cfs_spill_set_clear(&l->stored);
 }
 
@@ -49,14 +57,72 @@ static bool is_in_bucket(struct cfs_meta *meta, const struct cfs_oid *oid)
 	       !cfs_meta_blob(meta, object.blob, &blob) && blob.list != CFS_BLOBS_DAMAGED;
 }
 
+static bool needs_targets(struct cfs_meta *meta, const struct cfs_oid *oid)
+{
+	return !cfs_meta_is_staged(meta, oid) && !is_in_bucket(meta, oid);
+}
+
+/* The original of such a copy may have been discarded since the backup. */
+static bool next_incomplete_move(struct cfs_meta *meta, uint64_t *root)
+{
+	struct cfs_mirror_view end;
+
+	for (; cfs_meta_next_mirror(meta, root, &end); ++*root)
+		if (end.local && end.incomplete)
+			return true;
+	return false;
+}
+
+/* ---- screening ---- */
+
+struct screening {
+	struct cfs_lost_files *files;
+	int (*test)(void *arg, const struct cfs_oid *object);
+	void *arg;
+};
+
+int cfs_lost_files_suspect(struct cfs_lost_files *l, const struct cfs_oid *object)
+{
+	return needs_targets(l->meta, object) ? cfs_spill_set_add(&l->suspects, object) : 0;
+}
+
+static int screen_extent(void *arg, uint64_t ino, const struct cfs_extent *extent)
+{
+	const struct screening *s = arg;
+
+	(void)ino;
+	if (cfs_le32_to_cpu(extent->flags) & CFS_EXT_UNWRITTEN)
+		return 0;
+	if (cfs_meta_extent_is_lost(s->files->meta, extent))
+		return cfs_lost_files_suspect(s->files, &extent->oid);
+	return s->test(s->arg, &extent->oid);
+}
+
+int cfs_lost_files_screen(struct cfs_lost_files *l,
+			  int (*test)(void *arg, const struct cfs_oid *object), void *arg)
+{
+	l->screened = true;
+	return cfs_meta_walk_extents(l->meta, screen_extent, &(struct screening){ l, test, arg });
+}
+
+int cfs_lost_files_end_screening(struct cfs_lost_files *l)
+{
+	uint64_t root = 0;
+
+	return cfs_spill_set_seal(&l->suspects) ?:
+		       l->suspects.batch || next_incomplete_move(l->meta, &root);
+}
+
+/* ---- the report ---- */
+
 /* Replicas count on any target, because recovery finds them there. */
 static enum cfs_file_damage examine(struct cfs_lost_files *l, const struct cfs_extent *extent)
 {
 	struct cfs_placement group;
 	uint32_t found = 0, hidden = 0;
 
-	if (cfs_le32_to_cpu(extent->flags) & CFS_EXT_UNWRITTEN ||
-	    cfs_meta_is_staged(l->meta, &extent->oid) || is_in_bucket(l->meta, &extent->oid))
+	if (cfs_le32_to_cpu(extent->flags) & CFS_EXT_UNWRITTEN || !is_suspect(l, &extent->oid) ||
+	    !needs_targets(l->meta, &extent->oid))
 		return CFS_FILE_INTACT;
 	if (cfs_meta_extent_is_lost(l->meta, extent) ||
 	    !cfs_map_locate(l->map, cfs_map_group(l->map, &extent->oid), &group))
@@ -103,17 +169,13 @@ static void report_name(void *arg, const struct cfs_damaged_name *name)
 	report(w->files, name, name->damage == CFS_FILE_LOST ? "lost" : "unreachable");
 }
 
-/* The original of such a copy may have been discarded since the backup. */
 static void report_moves(struct cfs_lost_files *l)
 {
-	struct cfs_mirror_view end;
 	char path[PATH_MAX];
 
-	for (uint64_t root = 0; cfs_meta_next_mirror(l->meta, &root, &end); root++) {
+	for (uint64_t root = 0; next_incomplete_move(l->meta, &root); root++) {
 		struct cfs_damaged_name name = { .ino = root, .damage = CFS_FILE_LOST };
 
-		if (!end.local || !end.incomplete)
-			continue;
 		name.path = cfs_meta_dir_path(l->meta, root, path, sizeof(path)) ? NULL : path;
 		report(l, &name, "incomplete");
 	}
@@ -126,8 +188,8 @@ static int note_object(void *arg, uint64_t ino, const struct cfs_extent *extent)
 	struct cfs_spill_set *set = damage == CFS_FILE_LOST ? &w->lost : &w->unreachable;
 
 	(void)ino;
-	if (w->files->stored.error)
-		return w->files->stored.error;
+	if (w->files->stored.error || w->files->suspects.error)
+		return w->files->stored.error ?: w->files->suspects.error;
 	return damage ? cfs_spill_set_add(set, &extent->oid) : 0;
 }
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * offline.h - all that the command does to targets and metadata without a running server: format,
- * fsck, backups, forced recovery and restore. Calls block, and are for one thread.
+ * fsck, backups, forced recovery and restore. Calls block, and are for one thread, except
+ * that several threads may save or open images, and look for lost files, of different shards.
  *
  * Unless stated otherwise, a function returns 0 or, after a line on its console, one of the two
  * errors below. Configurations have passed cfs_config_check().
@@ -132,7 +133,12 @@ struct cfs_backup_source {
 
 struct cfs_meta;
 
-/* Replaces @path atomically, and only if it is absent, empty or a backup. */
+/* Whether a backup could be saved there. It changes nothing. */
+int cfs_backup_check_path(const struct cfs_console *console, const char *path);
+/*
+ * Replaces @path atomically, and only if it is absent, empty or a backup. An interruption leaves no
+ * other file; see new_file.h.
+ */
 int cfs_backup_save(struct cfs_backup_source *source, const char *path);
 /*
  * Opens the image as a state whose files are already unlinked. They are in the state directory of
@@ -153,7 +159,7 @@ struct cfs_lost_file {
 	bool restorable; /* it is lost, and a copy can be put at `path` */
 };
 
-/* The caller zeroes it, and sets the members up to `outsiders`. It uses three spill sets. */
+/* The caller zeroes it, and sets the members up to `outsiders`. It uses four spill sets. */
 struct cfs_lost_files {
 	const struct cfs_console *console;
 	struct cfs_meta *meta;
@@ -163,15 +169,25 @@ struct cfs_lost_files {
 	void *arg;
 	bool listed[CFS_MAP_TARGETS_MAX]; /* by index: all its objects have been added */
 	bool outsiders; /* nodes that are not in the map may have any object */
-	struct cfs_spill_set stored;
+	bool screened; /* only `suspects` can be lost */
+	struct cfs_spill_set suspects, stored;
 	uint64_t lost, unreachable; /* names of files */
 };
 
 /* The cluster map in a state of shard 0, for cfs_map_put(). */
 int cfs_offline_read_map(struct cfs_meta *meta, struct cfs_map **ret_map);
+/*
+ * Screening narrows the search to the objects that a quick test does not find. It walks `meta`, and
+ * @test passes those to cfs_lost_files_suspect(), at once or later. The report may then use a later
+ * state, and leaves out whatever that no longer has.
+ */
+int cfs_lost_files_screen(struct cfs_lost_files *l,
+			  int (*test)(void *arg, const struct cfs_oid *object), void *arg);
+int cfs_lost_files_suspect(struct cfs_lost_files *l, const struct cfs_oid *object);
+/* Returns 1 if a report may have any line, 0 if not, or -errno. */
+int cfs_lost_files_end_screening(struct cfs_lost_files *l);
 int cfs_lost_files_add(struct cfs_lost_files *l, const struct cfs_oid *stored);
 int cfs_lost_files_report(struct cfs_lost_files *l);
-/* Forgets the added objects, so that another shard can follow. */
 void cfs_lost_files_free(struct cfs_lost_files *l);
 
 /* ---- forced recovery (docs/internals/recovery.md) ---- */

@@ -169,7 +169,7 @@ static uint32_t serve_batch(struct object_op *op, struct cfs_cursor *c, bool pro
 	if (!alloc_batch(op, count))
 		return ENOMEM;
 	memcpy(op->request.batch.oids, oids, count * sizeof(struct cfs_oid));
-	for (uint32_t i = 0; i < count; i++)
+	for (uint32_t i = 0; !probe && i < count; i++)
 		if (!may_change(op, &op->request.batch.oids[i]))
 			return EPERM;
 	return probe ? submit(op, CFS_REQUEST_PROBE, probed) :
@@ -287,7 +287,7 @@ static uint32_t start(struct object_op *op, struct cfs_msg *msg)
 	if (opcode != CFS_OP_OBJ_WRITE && msg->hdr.payload_len)
 		return CFS_E_PROTO;
 	if (!op->caller->is_server) {
-		if (opcode > CFS_OP_OBJ_LIST && opcode != CFS_OP_OBJ_LOCATE)
+		if (opcode > CFS_OP_OBJ_PROBE && opcode != CFS_OP_OBJ_LOCATE)
 			return CFS_E_PROTO;
 		if (epoch && epoch < atomic_load(&r->service->epoch))
 			return CFS_E_MAPEPOCH;

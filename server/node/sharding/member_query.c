@@ -127,6 +127,7 @@ static void on_admin(struct cfs_port *port, struct cfs_msg *msg)
 		break;
 	case CFS_MEMBER_BACKUP_OPEN:
 	case CFS_MEMBER_BACKUP_READ:
+	case CFS_MEMBER_BACKUP_COMMIT:
 		cfs_backup_serve(&cfs_member_of(r)->backup, r, port->caller, msg);
 		break;
 	case CFS_MEMBER_ACCEPT: /* repeated until the coordinator sees no hold */
