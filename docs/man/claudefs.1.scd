@@ -461,6 +461,9 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	server's metadata in its state directory, discards it, and keeps the file data. No data is
 	deleted until *accept*.
 
+	Both also replace a damaged journal, and keep the file data on its disk: *rejoin* if the
+	other servers have a leader, and *recover* on the only metadata server.
+
 	*recover* covers shard 0. With *--shard* it makes this stopped node the
 	only member of that added shard, which grows again after *accept*.
 
@@ -488,6 +491,7 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	With *key_file*, the server encrypts the image. *lost* must then run on a server, and
 	decrypts the image in its state directory.
 
+	*backup* succeeds once the image is verified, durable and recorded as the latest backup.
 	The latest backup restores every file that has not changed since, until *health* warns that
 	it has aged out: after 8 days, or when the cluster is short of space.
 

@@ -12,6 +12,4 @@ EXCLUSIONS: dict[str, tuple[Trait, ...]] = {
     "gateway-lock-in-snapshot": (Trait.GATEWAY_LOCKS, Trait.SNAPSHOT_LOCKS),
     # One ID that is not in the map stops the whole mirror.
     "unmapped-id": (Trait.ID_MAP, Trait.ACLS),
-    # A server with a damaged journal cannot be repaired.
-    "damaged-journal": (Trait.DAMAGED_JOURNAL,),
 }

@@ -13,7 +13,7 @@ from random import Random
 
 import tree
 from clients import Client, Gateway, Library, Mount
-from cluster import DOWN_OUT_S, Bucket, Server
+from cluster import DOWN_OUT_S, RETRY_S, Bucket, Server
 from history import Kind
 from hosts import Host
 from machines import both_ways, send, until
@@ -24,6 +24,7 @@ LENGTHS_S = (0.2, 1, 1, 3, 3, 6, 6, 10, 15, 22, 35)
 BUCKET_RETURN_S = 30  # a server pauses after its requests have failed
 BLOCK_BYTES = 4096
 DETECTION_S = 45
+REJOIN = b"claudefs cluster rejoin"
 REBUILT = b" is rebuilt: "
 
 
@@ -220,18 +221,26 @@ async def full_system_disk(world: World, choice: Random) -> None:
         await asyncio.gather(*(fill(server, choice.random() < 0.5, choice.uniform(2, 10)) for server in servers))
 
 
-def spoil(path: Path, choice: Random) -> None:
-    """Changes a bit or a whole block that has metadata, which it recognizes by the name of a result."""
+def metadata_places(path: Path) -> list[int]:
+    """It recognizes metadata by the name of a result. The leading dot of the pattern makes the search fast."""
+    owners = [rf"(?<={user}\.)(?<!{tree.RESULTS}/{user}\.)" for user in ("first", "second")]
+    names = re.compile(rf"\.(?:{'|'.join(owners)})\d+-\d+(?![\d\n])".encode())
+    places, end = [], 0
     with path.open("r+b") as file, mmap.mmap(file.fileno(), 0) as image:
-        places, end = [], 0
         with contextlib.suppress(OSError):  # ENXIO after the last extent
             while True:
                 start = os.lseek(file.fileno(), end, os.SEEK_DATA)
                 end = os.lseek(file.fileno(), start, os.SEEK_HOLE)
-                names = re.compile(rb"(?<!" + tree.RESULTS.encode() + rb"/)(first|second)\.\d+-\d+(?![\d\n])")
                 places += [match.start() for match in names.finditer(image, start, end)]
-        if not places:
-            raise Skipped
+    if not places:
+        raise Skipped
+    return places
+
+
+def spoil(path: Path, choice: Random) -> None:
+    """Changes a bit or a whole block that has metadata."""
+    places = metadata_places(path)
+    with path.open("r+b") as file, mmap.mmap(file.fileno(), 0) as image:
         place = choice.choice(places)
         if choice.getrandbits(1):
             image[place + choice.randint(-64, 64)] ^= 1 << choice.randrange(8)
@@ -260,17 +269,60 @@ async def damaged_state(world: World, choice: Random) -> None:
             del service.crashes[crashes:]  # LMDB trusts the structure of its pages
 
 
+async def start_or_rejoin(world: World, server: Server) -> None:
+    """The command fails until the other servers have a leader."""
+    service = server.service
+
+    def asks_to_rejoin() -> bool:
+        return REJOIN in service.log.read_bytes()[offset:]
+
+    while True:
+        offset = service.log.stat().st_size
+        await server.start()
+        await until(lambda: asks_to_rejoin() or service.has_ended() or service.is_ready())
+        if not asks_to_rejoin():
+            return
+        await service.stop()
+        rejoin = await world.cluster.command("cluster", "rejoin", "--yes", "--config", server.config, on=server.machine)
+        world.reached["replaced journals"] += not rejoin.status
+        await asyncio.sleep(RETRY_S)
+
+
+async def recover_single_server(world: World, server: Server) -> None:
+    """fsck tells which shard needs it. A recovery evicts all clients."""
+    cluster, has_recovered = world.cluster, False
+    with contextlib.ExitStack() as periods:
+        for client in [*world.clients, *world.own_mounts]:
+            periods.enter_context(world.period(Kind.LOSS, f"recovery under {client.name}", client.name))
+        for shard in range(1 + world.plan.has(Trait.SHARD)):
+            fsck = await cluster.command("fsck", "--no-s3", "--config", server.config, on=server.machine)
+            if not fsck.status or (not shard and re.search("journal of group [1-9]", fsck.output)):
+                continue
+            options = "--shard", shard, "--yes", "--config", server.config
+            has_recovered |= not (await cluster.command("cluster", "recover", *options, on=server.machine)).status
+        await server.start()
+        world.reached["replaced journals"] += has_recovered
+        if has_recovered:
+            await cluster.insist("cluster", "accept", "--yes", cluster.address)
+
+
 async def damaged_journal(world: World, choice: Random) -> None:
-    """The server finds the damage at its next start. The administrator then runs fsck."""
-    server = server_to_damage(world, choice)
+    """The administrator follows "A damaged journal" of docs/guide/recovery.md.
+
+    A single server stops in order, because otherwise no copy of the damaged entries would be left.
+    """
+    server, is_single = server_to_damage(world, choice), world.plan.has(Trait.SINGLE_SERVER)
+    metadata_places(server.journal)  # skips the event until there is something to damage
     async with world.event("damaged-journal", [Trait.DAMAGED_JOURNAL, Trait.FAILOVER], [server]):
         with suffering(world, server, "damaged journal", Kind.FAULT):
-            await server.kill()
-            server.forget_boot()
+            if is_single:
+                await server.service.stop()
+            else:
+                await server.kill()
+                server.forget_boot()
             with contextlib.suppress(Skipped):
                 spoil(server.journal, choice)
-            await world.cluster.command("fsck", "--repair", "--config", server.config, on=server.machine)
-            await server.start()
+            await (recover_single_server if is_single else start_or_rejoin)(world, server)
 
 
 FAULTS = {

@@ -79,11 +79,11 @@ static void advise_replacement(struct cfs_replica *r, int err)
 
 	if (r->id) /* the cluster replaces this member */
 		return;
-	snprintf(r->host->why + len, sizeof(r->host->why) - len,
-		 "; %srestore %s from a backup or, in a cluster, format it with --target-id "
-		 "%" PRIu32,
-		 err == -EIO ? "if this lasts, " : "", r->journal_target.path,
-		 r->journal_target.id);
+	snprintf(
+		r->host->why + len, sizeof(r->host->why) - len,
+		"; %srun 'claudefs cluster rejoin' if other metadata servers have a quorum, or else "
+		"'claudefs cluster recover'; both keep the file data on %s",
+		err == -EIO ? "if this lasts, " : "", r->journal_target.path);
 }
 
 static int state_dir_error(struct cfs_replica *r)

@@ -6,6 +6,7 @@
 #include "server/store/journals.h"
 
 #include <errno.h>
+#include <raft.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -59,11 +60,9 @@ static struct cfs_store_stat store_stat(const struct cfs_journal_io *io)
 	return stat;
 }
 
-int cfs_journal_io_open(struct cfs_journal_io *io)
+static int read_log(struct cfs_journal_io *io)
 {
 	static const struct cfs_raft_user user = { .checkpointed = on_done, .failed = on_failed };
-	const int rc =
-		cfs_journal_open(io->store, io->member, &io->journal, io->why, sizeof(io->why));
 	const struct cfs_raft_params params = {
 		.clock = cfs_loop_clock(io->loop),
 		.journal = io->journal,
@@ -73,7 +72,13 @@ int cfs_journal_io_open(struct cfs_journal_io *io)
 		.arg = io
 	};
 
-	return rc ? rc : cfs_raft_log_create(&params, &io->log, io->why, sizeof(io->why));
+	return cfs_raft_log_create(&params, &io->log, io->why, sizeof(io->why));
+}
+
+int cfs_journal_io_open(struct cfs_journal_io *io)
+{
+	return cfs_journal_open(io->store, io->member, &io->journal, io->why, sizeof(io->why)) ?:
+		       read_log(io);
 }
 
 void cfs_journal_io_close(struct cfs_journal_io *io)
@@ -162,6 +167,55 @@ int cfs_journal_io_load(struct cfs_journal_io *io, const char *dir, struct cfs_m
 	else
 		*ret_meta = meta;
 	return rc;
+}
+
+static int open_damaged(struct cfs_journal_io *io, uint64_t known)
+{
+	cfs_journal_io_close(io);
+	return explain(io, "cannot read the journal",
+		       cfs_journal_open_damaged(io->store, io->member, known, &io->journal));
+}
+
+int cfs_journal_io_salvage(struct cfs_journal_io *io, const char *dir, struct cfs_meta **ret_meta)
+{
+	int rc = open_damaged(io, 0) ?: read_log(io);
+
+	if (!rc && !cfs_raft_log_last(io->log))
+		rc = explain(io, "its beginning is missing", -EUCLEAN);
+	rc = rc ?: cfs_journal_io_load(io, dir, ret_meta);
+	cfs_journal_io_close(io);
+	return rc;
+}
+
+static int apply_command(void *meta, const struct cfs_journal_entry *e)
+{
+	return e->kind == RAFT_COMMAND ? apply(meta, e->index, e->data, e->len) : 0;
+}
+
+int cfs_journal_io_salvage_onto(struct cfs_journal_io *io, struct cfs_meta *meta)
+{
+	uint64_t index, term;
+	const void *manifest;
+	uint32_t len;
+	int rc = open_damaged(io, cfs_meta_applied(meta));
+
+	if (rc)
+		return rc;
+	if (!cfs_journal_last_snapshot(io->journal, &index, &term, &manifest, &len) &&
+	    index > cfs_meta_applied(meta))
+		rc = -ESTALE;
+	rc = rc ?: cfs_meta_group(meta, true);
+	rc = rc ?: cfs_journal_load(io->journal, apply_command, meta);
+	rc = rc ?: cfs_meta_group(meta, false);
+	cfs_journal_io_close(io);
+	return explain(io, "cannot apply the log", rc);
+}
+
+int cfs_journal_io_empty(struct cfs_journal_io *io)
+{
+	cfs_journal_io_close(io);
+	return explain(io, "cannot empty the journal", cfs_journal_empty(io->store, io->member)) ?:
+		       cfs_journal_io_open(io);
 }
 
 int cfs_journal_io_seed(struct cfs_journal_io *io, const char *dir, struct cfs_meta *meta,

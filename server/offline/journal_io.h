@@ -10,6 +10,8 @@
 #include "server/raft/checkpoint.h"
 #include "server/raft/raft_salvage.h"
 
+#include <errno.h>
+
 /* The caller sets the first four members, and zeroes the rest. */
 struct cfs_journal_io {
 	struct cfs_loop *loop;
@@ -36,5 +38,19 @@ int cfs_journal_io_load(struct cfs_journal_io *io, const char *dir, struct cfs_m
 int cfs_journal_io_seed(struct cfs_journal_io *io, const char *dir, struct cfs_meta *meta,
 			struct cfs_raft_seed seed);
 int cfs_journal_io_discard(struct cfs_journal_io *io);
+
+/* ---- a damaged journal, which need not be open. The first two leave it closed and unchanged ---- */
+
+static inline bool cfs_journal_io_means_damage(int rc)
+{
+	return rc == -EUCLEAN || rc == -EIO;
+}
+
+/* As cfs_journal_io_load(), up to the first entry that is missing. */
+int cfs_journal_io_salvage(struct cfs_journal_io *io, const char *dir, struct cfs_meta **ret_meta);
+/* As cfs_journal_io_replay(), likewise. -ESTALE: @meta is behind the checkpoint. */
+int cfs_journal_io_salvage_onto(struct cfs_journal_io *io, struct cfs_meta *meta);
+/* Empties it unread, and opens it. */
+int cfs_journal_io_empty(struct cfs_journal_io *io);
 
 #endif

@@ -79,6 +79,8 @@ bool cfs_recover_is_unused(const struct cfs_recover *r)
 {
 	struct cfs_raft_stat log;
 
+	if (r->is_damaged)
+		return false;
 	cfs_raft_log_stat(r->journal.log, &log);
 	return cfs_generation_is_unused(log.last_term, log.last) &&
 	       cfs_raft_log_only_voter(r->journal.log);
@@ -89,9 +91,10 @@ static uint32_t newest_used_generation(const struct cfs_recover *r)
 {
 	struct cfs_raft_stat log;
 
+	if (!cfs_recover_is_unused(r) || !r->stored.meta)
+		return r->generation;
 	cfs_raft_log_stat(r->journal.log, &log);
-	if (!cfs_recover_is_unused(r) || !r->stored.meta ||
-	    r->generation != cfs_generation_of(log.last_term))
+	if (r->generation != cfs_generation_of(log.last_term))
 		return r->generation;
 	return cfs_max(r->generation_before,
 		       cfs_min(r->generation, cfs_meta_replaced_generation(r->stored.meta)));
@@ -266,6 +269,8 @@ int cfs_recover_store(struct cfs_recover *r, const struct cfs_recover_state *sta
 		    seed.n_learners < CFS_ARRAY_SIZE(learners))
 			learners[seed.n_learners++] =
 				(struct cfs_raft_member){ (uint64_t)node->id + 1, node->addr };
+	if (cfs_recover_empty_damaged(r))
+		return CFS_OFFLINE_FAILED;
 	if (cfs_journal_io_seed(&r->journal, state->dir, state->meta, seed))
 		return recover_fail(r, "%s: %s", r->journal_disk->path, r->journal.why);
 	recover_say(r, "Done. Start this server and the storage nodes.");

@@ -7,6 +7,7 @@
  *   recover_server.c      the configuration, state directory and targets
  *   recover_survey.c      asks the other nodes
  *   recover_generation.c  turns a state into the start of a generation, and stores it
+ *   recover_damaged.c     what is left of a damaged journal
  *   recover_shard.c       what differs for an added shard
  */
 #ifndef CFS_SERVER_OFFLINE_RECOVER_I_H
@@ -41,6 +42,7 @@ struct cfs_recover {
 	struct cfs_store *stores[CFS_NODE_TARGETS_MAX];
 	const struct cfs_disk *journal_disk;
 	struct cfs_journal_io journal;
+	bool is_damaged; /* the journal is, or its checkpoint; then it is not open */
 	struct cfs_recover_state stored, image; /* from the journal; from a backup */
 
 	/* the newest that any disk, state or node has shown */
@@ -57,6 +59,7 @@ struct cfs_recover {
 int cfs_recover_open(struct cfs_recover *r);
 /* Of the disk with that index in `disks`. Return: 0, or -errno with a line in @why. */
 int cfs_recover_open_store(struct cfs_recover *r, size_t index, char *why, size_t len);
+/* It also succeeds if the journal is damaged. */
 int cfs_recover_open_journal(struct cfs_recover *r);
 int cfs_recover_make_dir(struct cfs_recover *r, struct cfs_recover_state *state, const char *name);
 void cfs_recover_note_mark(struct cfs_recover *r, uint64_t index, uint64_t time_ns,
@@ -78,6 +81,16 @@ bool cfs_recover_is_unused(const struct cfs_recover *r);
 int cfs_recover_examine(struct cfs_recover *r, struct cfs_meta *meta);
 int cfs_recover_begin_generation(struct cfs_recover *r, struct cfs_meta *meta);
 int cfs_recover_store(struct cfs_recover *r, const struct cfs_recover_state *state);
+
+/* recover_damaged.c */
+/* Says so, with the journal's `why`, and closes the journal. */
+void cfs_recover_note_damage(struct cfs_recover *r);
+/* Opens `stored` from the journal. If the checkpoint is damaged, it notes that and succeeds. */
+int cfs_recover_load(struct cfs_recover *r);
+/* Opens `stored` with as much as the working copy and the damaged journal have, or leaves it NULL. */
+int cfs_recover_salvage(struct cfs_recover *r);
+/* Makes a damaged journal an open and empty one. */
+int cfs_recover_empty_damaged(struct cfs_recover *r);
 
 /* recover_shard.c */
 /* Opens the shard's newest journal on this node or, if there is none, only chooses a disk. */

@@ -138,13 +138,13 @@ int cfs_recover_open_journal(struct cfs_recover *r)
 	io->store = r->stores[index];
 	if (!rc)
 		rc = cfs_journal_io_open(io);
+	if (io->store && cfs_journal_io_means_damage(rc)) {
+		cfs_recover_note_damage(r);
+		return 0;
+	}
 	if (rc)
-		return recover_fail(r,
-				    "%s: %s; a disk with a damaged journal must be replaced by one "
-				    "that is formatted with --target-id %" PRIu32
-				    ", which loses the file data that only this disk has",
-				    r->journal_disk->path, io->why[0] ? io->why : strerror(-rc),
-				    r->journal_disk->peek.target_id);
+		return recover_fail(r, "%s: %s", r->journal_disk->path,
+				    io->why[0] ? io->why : strerror(-rc));
 	cfs_raft_log_stat(io->log, &log);
 	cfs_recover_note_mark(r, 0, 0, cfs_generation_of(log.term));
 	return 0;

@@ -32,7 +32,7 @@ void cfs_recover_name_shards(const struct cfs_recover *r, struct cfs_meta *meta)
 			list);
 }
 
-static int open_member(struct cfs_recover *r, const struct cfs_disk *disk, uint32_t member)
+static void select_member(struct cfs_recover *r, const struct cfs_disk *disk, uint32_t member)
 {
 	cfs_journal_io_close(&r->journal);
 	r->journal_disk = disk;
@@ -40,6 +40,11 @@ static int open_member(struct cfs_recover *r, const struct cfs_disk *disk, uint3
 					      .store = r->stores[disk - r->disks.items],
 					      .address = r->config->advertise,
 					      .member = member };
+}
+
+static int open_member(struct cfs_recover *r, const struct cfs_disk *disk, uint32_t member)
+{
+	select_member(r, disk, member);
 	return cfs_journal_io_open(&r->journal) ?
 		       recover_fail(r, "%s: %s", disk->path, r->journal.why) :
 		       0;
@@ -48,6 +53,8 @@ static int open_member(struct cfs_recover *r, const struct cfs_disk *disk, uint3
 struct choice {
 	const struct cfs_disk *disk;
 	struct cfs_raft_stat log; /* zeros: the disk has none */
+	const struct cfs_disk *damaged_disk; /* with a journal that does not open, or NULL */
+	uint32_t damaged_member;
 };
 
 static void consider_disk(struct cfs_recover *r, unsigned index, struct choice *best)
@@ -62,13 +69,20 @@ static void consider_disk(struct cfs_recover *r, unsigned index, struct choice *
 	if (!best->disk && !store.zone_bytes)
 		best->disk = disk;
 	for (unsigned i = 0; i < count; i++) {
-		if (cfs_member_shard(members[i]) != r->shard || open_member(r, disk, members[i]))
+		if (cfs_member_shard(members[i]) != r->shard)
 			continue;
+		if (open_member(r, disk, members[i])) {
+			best->damaged_disk = disk;
+			best->damaged_member = members[i];
+			continue;
+		}
 		cfs_raft_log_stat(r->journal.log, &log);
 		cfs_recover_note_mark(r, 0, 0, cfs_generation_of(log.last_term));
 		if (log.last_term == best->log.last_term ? log.last > best->log.last :
-							   log.last_term > best->log.last_term)
-			*best = (struct choice){ disk, log };
+							   log.last_term > best->log.last_term) {
+			best->disk = disk;
+			best->log = log;
+		}
 	}
 	cfs_journal_io_close(&r->journal);
 }
@@ -91,16 +105,20 @@ int cfs_recover_shard_open(struct cfs_recover *r)
 	if (!best.disk)
 		return recover_fail(r, "a shard needs a readable target that is not zoned");
 	r->journal_disk = best.disk;
+	r->is_damaged = best.damaged_disk && !best.log.id;
+	if (r->is_damaged)
+		select_member(r, best.damaged_disk, best.damaged_member);
 	return best.log.id ? open_member(r, best.disk, (uint32_t)best.log.id) : 0;
 }
 
 static int check_need(const struct cfs_recover *r, const struct cfs_shard_survey *shard)
 {
 	const char *better = NULL;
-	struct cfs_raft_stat log;
+	struct cfs_raft_stat log = { .last = cfs_meta_applied(r->stored.meta) };
 	size_t others = 0;
 
-	cfs_raft_log_stat(r->journal.log, &log);
+	if (!r->is_damaged)
+		cfs_raft_log_stat(r->journal.log, &log);
 	for (unsigned i = 0; i < shard->n_members; i++) {
 		const struct cfs_surveyed_member *m = &shard->members[i];
 
@@ -110,7 +128,7 @@ static int check_need(const struct cfs_recover *r, const struct cfs_shard_survey
 		if (m->applied > log.last)
 			better = m->addr;
 	}
-	if (others && others + 1 > shard->n_members / 2)
+	if (others && others + !r->is_damaged > shard->n_members / 2)
 		return recover_fail(r,
 				    "shard %" PRIu32
 				    " has a quorum with this node: start it instead",

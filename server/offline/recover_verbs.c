@@ -15,11 +15,14 @@
 #include <inttypes.h>
 #include <string.h>
 
+/* Of a damaged journal, only the end of what has been salvaged is known. */
 static struct cfs_raft_stat log_stat(const struct cfs_recover *r)
 {
-	struct cfs_raft_stat stat;
+	struct cfs_raft_stat stat = { .last = r->stored.meta ? cfs_meta_applied(r->stored.meta) :
+							       0 };
 
-	cfs_raft_log_stat(r->journal.log, &stat);
+	if (r->journal.log)
+		cfs_raft_log_stat(r->journal.log, &stat);
 	return stat;
 }
 
@@ -77,6 +80,36 @@ static int check_need(const struct cfs_recover *r)
 	return 0;
 }
 
+/* A damaged journal has no say in a quorum. */
+static int check_need_of_salvage(const struct cfs_recover *r)
+{
+	for (const struct cfs_recover_peer *peer = r->peers; peer < r->peers + r->n_peers; peer++)
+		if (peer->has_leader)
+			return recover_fail(r,
+					    "the cluster has a quorum, as %s has a leader: run "
+					    "'claudefs cluster rejoin' instead",
+					    peer->addr);
+	return r->n_peers ? recover_fail(r,
+					 "%s has an intact journal: stop it, and run this command "
+					 "there",
+					 r->peers[0].addr) :
+			    0;
+}
+
+/* It outlasts the moment at which the damaged journal is empty. */
+static int save_salvaged(const struct cfs_recover *r)
+{
+	char path[PATH_MAX + 64];
+
+	snprintf(path, sizeof(path), "%s/salvaged.meta", r->config->state_dir);
+	if (cfs_backup_save_state(r->params, r->stored.meta, r->journal_disk->peek.cluster,
+				  r->shard, path))
+		return CFS_OFFLINE_FAILED;
+	recover_say(r, "The metadata is also saved as %s: restore that after an interruption.",
+		    path);
+	return 0;
+}
+
 static void describe_loss(const struct cfs_recover *r, const char *what, struct cfs_meta *meta,
 			  uint64_t last_index)
 {
@@ -99,23 +132,23 @@ static int recover(struct cfs_recover *r)
 {
 	if (cfs_recover_open(r) || cfs_recover_open_journal(r))
 		return CFS_OFFLINE_FAILED;
-	if (!log_stat(r).used)
+	if ((log_stat(r).used && cfs_recover_load(r)) || (r->is_damaged && cfs_recover_salvage(r)))
+		return CFS_OFFLINE_FAILED;
+	if (!r->stored.meta)
 		return recover_fail(r,
 				    "%s has no metadata: use another server, or 'claudefs meta "
 				    "restore'",
 				    r->journal_disk->path);
-	if (cfs_recover_make_dir(r, &r->stored, "recover"))
-		return CFS_OFFLINE_FAILED;
-	if (cfs_journal_io_load(&r->journal, r->stored.dir, &r->stored.meta))
-		return recover_fail(r, "%s: %s", r->journal_disk->path, r->journal.why);
-	if (cfs_recover_examine(r, r->stored.meta) || cfs_recover_survey(r) || check_need(r))
+	if (cfs_recover_examine(r, r->stored.meta) || cfs_recover_survey(r) ||
+	    (r->is_damaged ? check_need_of_salvage(r) : check_need(r)))
 		return CFS_OFFLINE_FAILED;
 	describe_loss(r, "This server's metadata", r->stored.meta, log_stat(r).last);
 	recover_say(
 		r,
 		"This server becomes the only voter. Make sure that the others are really down.");
 	if (cfs_recover_begin_generation(r, r->stored.meta) ||
-	    cfs_recover_report_losses(r, r->stored.meta) || r->params->confirm(r->params))
+	    cfs_recover_report_losses(r, r->stored.meta) || r->params->confirm(r->params) ||
+	    (r->is_damaged && save_salvaged(r)))
 		return CFS_OFFLINE_FAILED;
 	return cfs_recover_store(r, &r->stored);
 }
@@ -226,19 +259,48 @@ static int discard_working_copy(const struct cfs_recover *r)
 	return rc ? recover_fail(r, "%s: %s", dir, strerror(-rc)) : 0;
 }
 
+/* Only a leader proves that the others have every committed entry. */
+static const struct cfs_recover_peer *find_quorum(const struct cfs_recover *r)
+{
+	for (const struct cfs_recover_peer *peer = r->peers; peer < r->peers + r->n_peers; peer++)
+		if (peer->has_leader && cfs_generation_of(peer->last_term) >= r->generation)
+			return peer;
+	return NULL;
+}
+
+static int rejoin_damaged(struct cfs_recover *r)
+{
+	const struct cfs_recover_peer *quorum = find_quorum(r);
+
+	if (!quorum)
+		return recover_fail(r, "no other metadata server has a leader: start them, or use "
+				       "'claudefs cluster recover' or 'claudefs meta restore'");
+	recover_say(r, "The damaged journal will be replaced by that of %s. The file data stays.",
+		    quorum->addr);
+	if (r->params->confirm(r->params) || discard_working_copy(r) ||
+	    cfs_recover_empty_damaged(r))
+		return CFS_OFFLINE_FAILED;
+	recover_say(r, "Done. Start this server.");
+	return 0;
+}
+
 static int rejoin(struct cfs_recover *r)
 {
 	const struct cfs_recover_peer *successor;
 
 	if (cfs_recover_open(r) || cfs_recover_open_journal(r))
 		return CFS_OFFLINE_FAILED;
-	if (!log_stat(r).last) {
+	if (!r->is_damaged && !log_stat(r).last) {
 		recover_say(r, "This server has no metadata to discard: start it.");
 		return 0;
 	}
 	if (cfs_recover_survey(r))
 		return CFS_OFFLINE_FAILED;
-	successor = find_successor(r);
+	successor = r->is_damaged ? NULL : find_successor(r);
+	if (!successor && !r->is_damaged && find_quorum(r) && cfs_recover_load(r))
+		return CFS_OFFLINE_FAILED;
+	if (r->is_damaged)
+		return rejoin_damaged(r);
 	if (!successor)
 		return fail_without_successor(r);
 	if (load_discarded(r, successor))
@@ -285,14 +347,10 @@ static int load_replaced(struct cfs_recover *r)
 {
 	struct cfs_map *map;
 
-	if (!r->journal.log || !log_stat(r).used)
-		return 0;
-	if (cfs_recover_make_dir(r, &r->stored, "recover"))
+	if ((log_stat(r).used && cfs_recover_load(r)) || (r->is_damaged && cfs_recover_salvage(r)))
 		return CFS_OFFLINE_FAILED;
-	if (cfs_journal_io_load(&r->journal, r->stored.dir, &r->stored.meta)) {
-		recover_say(r, "The present metadata cannot be saved: %s", r->journal.why);
+	if (!r->stored.meta)
 		return 0;
-	}
 	cfs_recover_note_mark(r, cfs_meta_applied(r->stored.meta), cfs_meta_time_ns(r->stored.meta),
 			      0);
 	if (!cfs_offline_read_map(r->stored.meta, &map)) {

@@ -623,6 +623,69 @@ out:
 	return rc;
 }
 
+/* Moves on to the next record of the segment that may continue the stream. False: it has none. */
+static bool skip_damage(struct walk *w, uint32_t seg, uint32_t *block)
+{
+	const struct cfs_seg_id id = cfs_seg_ident(w->j->st, seg);
+
+	while (++*block < w->sc.end) {
+		const struct cfs_disk_rec *rec = cfs_scan_get(&w->sc, *block, 1);
+
+		if (!rec || !cfs_rec_check(rec, &id, *block) || !is_journal_rec(w->j, rec) ||
+		    cfs_le64_to_cpu(rec->epoch) < w->epoch ||
+		    cfs_le64_to_cpu(rec->seq) <= w->expected || cfs_le64_to_cpu(rec->seq) >= w->limit)
+			continue;
+		w->expected = cfs_le64_to_cpu(rec->seq);
+		w->gap = true;
+		return true;
+	}
+	return false;
+}
+
+static int salvage_segment(struct walk *w, uint32_t i)
+{
+	struct cfs_journal *j = w->j;
+	const struct cfs_seg *segs = j->st->segs;
+	uint32_t block = CFS_DISK_SEG_HDR_BLOCKS;
+
+	w->gap |= i && w->expected != segs[j->segs[i].seg].first_seq;
+	w->expected = segs[j->segs[i].seg].first_seq;
+	w->limit = i + 1 < j->n_segs ? segs[j->segs[i + 1].seg].first_seq : UINT64_MAX;
+	walk_segment(w, j->segs[i].seg);
+	do {
+		if (follow(w, &j->segs[i], &block) == -ENOMEM)
+			return -ENOMEM;
+	} while (skip_damage(w, j->segs[i].seg, &block));
+	return 0;
+}
+
+static bool has_entry(const struct cfs_journal *j, uint64_t index)
+{
+	return index >= j->base && index - j->base < j->n_owner && j->owner[index - j->base];
+}
+
+int cfs_journal_salvage(struct cfs_journal *j, uint64_t known)
+{
+	struct cfs_store *st = j->st;
+	struct walk w = { .j = j };
+	int rc = cfs_scan_init(&w.sc, st->dev);
+	uint64_t end;
+
+	for (uint32_t i = 0; i < st->n_segs && !rc; i++)
+		if (st->segs[i].state == CFS_SS_JOURNAL && st->segs[i].owner == j->group)
+			rc = cfs_jseg_add(j, i);
+	if (j->n_segs)
+		qsort_r(j->segs, j->n_segs, sizeof(*j->segs), compare_seq, st);
+	for (uint32_t i = 0; i < j->n_segs && !rc; i++)
+		rc = salvage_segment(&w, i);
+	cfs_scan_exit(&w.sc);
+	j->load_from = cfs_max(known, j->snap_index) + 1;
+	for (end = j->load_from; has_entry(j, end);)
+		end++;
+	drop_from(j, end);
+	return rc;
+}
+
 /* the record that has stream number `seq`; marks are in that order */
 static const struct cfs_jmark *find_mark(const struct cfs_journal *j, uint64_t seq)
 {

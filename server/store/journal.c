@@ -4,6 +4,7 @@
  * journal_i.h for the state; jwrite.c writes, jload.c reads.
  */
 #include "server/store/journal_i.h"
+#include "server/store/journals.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -143,7 +144,8 @@ static void journal_free(struct cfs_journal *j)
 	free(j->move_hdr.buf);
 	free(j->manifest);
 	free(j->manifest_next);
-	cfs_dev_mem_del(j->st->dev, j->ring);
+	if (j->ring)
+		cfs_dev_mem_del(j->st->dev, j->ring);
 	free(j->ring);
 	free(j->segs);
 	free(j);
@@ -233,6 +235,33 @@ int cfs_journal_open(struct cfs_store *st, uint32_t group, struct cfs_journal **
 	j = NULL;
 out:
 	journal_free(j);
+	return rc;
+}
+
+int cfs_journal_open_damaged(struct cfs_store *st, uint32_t group, uint64_t known,
+			     struct cfs_journal **ret_j)
+{
+	const int slot = cfs_vote_slot(st, group);
+	struct cfs_journal *j = slot < 0 ? NULL : calloc(1, sizeof(*j));
+	int rc;
+
+	if (!j)
+		return slot < 0 ? slot : -ENOMEM;
+	j->st = st;
+	j->group = group;
+	j->slot = (uint32_t)slot;
+	j->failed = true; /* so it refuses every write */
+	j->rec_max = cfs_journal_rec_max(st);
+	j->manifest = malloc(CFS_MANIFEST_MAX);
+	st->n_journals++;
+	cfs_list_init(&j->node); /* The store has no work for it. */
+	cfs_list_init(&j->queue);
+	cfs_list_init(&j->flight);
+	rc = j->manifest ? cfs_journal_salvage(j, known) : -ENOMEM;
+	if (rc)
+		cfs_journal_close(j);
+	else
+		*ret_j = j;
 	return rc;
 }
 

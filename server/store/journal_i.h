@@ -105,6 +105,7 @@ struct cfs_journal {
 void cfs_journal_pump(struct cfs_journal *j);
 void cfs_jreq_finish_later(struct cfs_jreq *r, int err);
 int cfs_journal_recover(struct cfs_journal *j, char *errbuf, size_t errlen);
+int cfs_journal_salvage(struct cfs_journal *j, uint64_t known);	/* see cfs_journal_open_damaged() */
 uint32_t cfs_journal_rec_max(const struct cfs_store *st);	/* bytes of a record */
 void cfs_journal_forget_found(struct cfs_journal *j);
 /* the next segment, whose first record will be `first_seq` */

@@ -42,26 +42,54 @@ bool cfs_journal_quiesce(struct cfs_journal *j)
 	return !j->releasing && !j->moving && !j->outstanding;
 }
 
+static bool is_segment_of(const struct cfs_seg *s, uint32_t group)
+{
+	return s->state == CFS_SS_JOURNAL && s->owner == group;
+}
+
+static int free_segment(struct cfs_store *store, struct cfs_seg *s)
+{
+	const uint32_t seg = (uint32_t)(s - store->segs);
+	const int rc = cfs_seg_hdr_write_sync(store, seg, CFS_SEG_FREE);
+
+	if (rc)
+		return rc;
+	store->n_journal--;
+	s->owner = 0;
+	s->first_seq = 0;
+	cfs_seg_release(store, seg);
+	cfs_store_kick(store);
+	return 0;
+}
+
 int cfs_journal_erase(struct cfs_store *store, uint32_t group)
 {
 	struct cfs_seg *newest = NULL;
-	int rc;
 
 	if (store->zoned)
 		return -EOPNOTSUPP;
 	for (struct cfs_seg *s = store->segs; s < store->segs + store->n_segs; s++)
-		if (s->state == CFS_SS_JOURNAL && s->owner == group &&
-		    (!newest || s->seq > newest->seq))
+		if (is_segment_of(s, group) && (!newest || s->seq > newest->seq))
 			newest = s;
 	if (!newest)
 		return cfs_vote_erase(store, group);
-	rc = cfs_seg_hdr_write_sync(store, (uint32_t)(newest - store->segs), CFS_SEG_FREE);
-	if (rc)
-		return rc;
-	store->n_journal--;
-	newest->owner = 0;
-	newest->first_seq = 0;
-	cfs_seg_release(store, (uint32_t)(newest - store->segs));
-	cfs_store_kick(store);
-	return -EAGAIN;
+	return free_segment(store, newest) ?: -EAGAIN;
+}
+
+/* The oldest segment goes first, because a member must not vote with a log that has lost its end. */
+int cfs_journal_empty(struct cfs_store *store, uint32_t group)
+{
+	for (;;) {
+		struct cfs_seg *oldest = NULL;
+		int rc;
+
+		for (struct cfs_seg *s = store->segs; s < store->segs + store->n_segs; s++)
+			if (is_segment_of(s, group) && (!oldest || s->seq < oldest->seq))
+				oldest = s;
+		if (!oldest)
+			return 0;
+		rc = free_segment(store, oldest);
+		if (rc)
+			return rc;
+	}
 }
