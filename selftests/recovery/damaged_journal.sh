@@ -62,6 +62,19 @@ comes_back() { # WHAT
 servers_begin
 server_make 1 ""
 health_expect healthy 0 1
+cluster_mount a
+mkdir a/one-bit
+put later
+cluster_umount a
+servers_stop 1
+try "a short record gets a wrong bit" cluster_flip 1.img one-bit
+server_start 1
+health_expect healthy 0 1
+servers_stop 1
+try "the start has corrected it on the disk" server_fsck 1
+server_start 1
+health_expect healthy 0 1
+
 damage_single one
 is_refused 1 "claudefs cluster recover"
 declines "no other metadata server" "a single server cannot rejoin" cluster rejoin --config 1.conf --yes

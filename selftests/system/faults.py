@@ -226,12 +226,11 @@ def metadata_places(path: Path) -> list[int]:
     owners = [rf"(?<={user}\.)(?<!{tree.RESULTS}/{user}\.)" for user in ("first", "second")]
     names = re.compile(rf"\.(?:{'|'.join(owners)})\d+-\d+(?![\d\n])".encode())
     places, end = [], 0
-    with path.open("r+b") as file, mmap.mmap(file.fileno(), 0) as image:
-        with contextlib.suppress(OSError):  # ENXIO after the last extent
-            while True:
-                start = os.lseek(file.fileno(), end, os.SEEK_DATA)
-                end = os.lseek(file.fileno(), start, os.SEEK_HOLE)
-                places += [match.start() for match in names.finditer(image, start, end)]
+    with path.open("r+b") as file, mmap.mmap(file.fileno(), 0) as image, contextlib.suppress(OSError):
+        while True:  # until ENXIO after the last extent
+            start = os.lseek(file.fileno(), end, os.SEEK_DATA)
+            end = os.lseek(file.fileno(), start, os.SEEK_HOLE)
+            places += [match.start() for match in names.finditer(image, start, end)]
     if not places:
         raise Skipped
     return places

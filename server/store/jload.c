@@ -194,7 +194,8 @@ struct walk {
 	uint32_t lost_zone; /* that may have been a part of it; UINT32_MAX: there is none */
 };
 
-static int mark_add(struct cfs_journal *j, uint64_t seq, uint32_t seg, uint32_t block)
+static int mark_add(struct cfs_journal *j, uint64_t seq, uint32_t seg, uint32_t block,
+		    bool corrected)
 {
 	if (j->n_marks == j->cap_marks) {
 		uint64_t cap = j->cap_marks ? j->cap_marks * 2 : 1024;
@@ -205,7 +206,7 @@ static int mark_add(struct cfs_journal *j, uint64_t seq, uint32_t seg, uint32_t 
 		j->marks = p;
 		j->cap_marks = cap;
 	}
-	j->marks[j->n_marks++] = (struct cfs_jmark){ seq, seg, block };
+	j->marks[j->n_marks++] = (struct cfs_jmark){ seq, seg, block, corrected };
 	return 0;
 }
 
@@ -282,11 +283,13 @@ static int follow(struct walk *w, struct cfs_jseg *js, uint32_t *block)
 {
 	struct cfs_journal *j = w->j;
 	const struct cfs_disk_rec *rec;
+	uint32_t corrected = w->corrected;
 
 	while ((rec = get_record(w, js->seg, *block))) {
 		uint32_t blocks = cfs_le32_to_cpu(rec->blocks);
-		int rc = mark_add(j, w->expected, js->seg, *block);
+		int rc = mark_add(j, w->expected, js->seg, *block, w->corrected != corrected);
 
+		corrected = w->corrected;
 		j->bytes += (uint64_t)blocks * BLK;
 		if (!rc && cfs_rec_type_of(rec) == CFS_REC_JOURNAL)
 			rc = apply_entries(j, rec, js, &w->gap);
@@ -551,6 +554,25 @@ static int settle(struct walk *w)
 	return rc;
 }
 
+/* Otherwise fsck would go on reporting these bits. A torn write leaves the record as it was. */
+static void store_corrections(struct walk *w)
+{
+	const struct cfs_journal *j = w->j;
+	struct cfs_store *st = j->st;
+
+	for (const struct cfs_jmark *m = j->marks; m < j->marks + j->n_marks; m++) {
+		const struct cfs_disk_rec *rec;
+
+		if (!m->corrected)
+			continue;
+		walk_segment(w, m->seg);
+		rec = read_marked(st, &w->sc, m);
+		if (rec)
+			(void)st->dev->ops->write_sync(st->dev, cfs_seg_off(st, m->seg, m->block), rec,
+						       cfs_le32_to_cpu(rec->blocks) * BLK);
+	}
+}
+
 /* a zone is continued only if nothing lies behind the stream's end */
 static int continue_zone(struct cfs_journal *j)
 {
@@ -605,6 +627,8 @@ int cfs_journal_recover(struct cfs_journal *j, char *errbuf, size_t errlen)
 	}
 	report_mismatches(&w);
 	j->dropped_corrupt_end = w.bit_error;
+	if (!st->zoned)
+		store_corrections(&w);
 	rc = settle(&w);
 	/* An unknown segment may be an empty successor, whose header would cut off what is appended
 	 * here. What a failed journal left behind its end has this epoch, and would count again. */

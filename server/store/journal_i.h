@@ -50,7 +50,7 @@ struct cfs_jreq {		/* in the priv of an append or snapshot */
 	bool resnap;		/* AGAIN: begins with the snapshot */
 } __attribute__((may_alias));
 
-struct cfs_jmark { uint64_t seq; uint32_t seg, block; };	/* a record, for loading */
+struct cfs_jmark { uint64_t seq; uint32_t seg, block; bool corrected; };	/* a record, for loading */
 
 struct cfs_journal {
 	struct cfs_list node;
