@@ -156,8 +156,9 @@ struct cfs_report_reply {
 _Static_assert(sizeof(struct cfs_report_reply) == 96, "cfs_report_reply");
 
 /*
- * OBJ_PROBE and OBJ_PULL are for servers. They, and OBJ_LIST, fail with EAGAIN until the target has
- * a map as new as the header's epoch, and has completed every change admitted under an older one.
+ * OBJ_PULL is for servers. OBJ_PROBE and OBJ_LIST are also for administrators, though older servers
+ * refuse their probes. All three fail with EAGAIN until the target has a map as new as the header's
+ * epoch, and has completed every change admitted under an older one.
  *
  * OBJ_PROBE: struct cfs_obj_delete_req and its ids. The reply has one byte for each.
  */
