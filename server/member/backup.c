@@ -197,6 +197,7 @@ static uint64_t served_bytes(const struct cfs_backup *b)
 
 void cfs_backup_end(struct cfs_backup *b)
 {
+	cfs_key_poll_end(&b->key);
 	if (!b->image)
 		return;
 	if (b->piece)
@@ -250,16 +251,26 @@ static void open_image(const struct request *r)
 		reply(r, EAGAIN, "");
 		return;
 	}
+	if (key_file && !cfs_key_poll(&b->key, b->clock, key_file)) {
+		reply(r, EAGAIN, "");
+		return;
+	}
+	if (b->key.rc) {
+		reply(r, ENOKEY, b->key.why);
+		cfs_backup_end(b);
+		return;
+	}
 	rc = cfs_meta_image_open(meta, &b->image);
 	if (rc) {
 		fail_image(r, rc);
 		return;
 	}
-	if (key_file && cfs_image_cipher_create(key_file, served_bytes(b), why, &b->cipher)) {
+	if (key_file && cfs_image_cipher_of_key(&b->key.key, served_bytes(b), why, &b->cipher)) {
 		cfs_backup_end(b);
 		reply(r, ENOKEY, why);
 		return;
 	}
+	cfs_key_poll_end(&b->key);
 	b->index = retains ? cfs_meta_applied(meta) : 0;
 	b->sent = b->saved = false;
 	b->verdict = -EAGAIN;

@@ -8,6 +8,7 @@
 #define CFS_SERVER_REPLICA_BACKUP_H
 
 #include "crypt/image.h"
+#include "crypt/key_reading.h"
 #include "server/member/replica.h"
 
 #include <claudefs/wire_recover.h>
@@ -23,6 +24,7 @@ struct cfs_backup {
 	struct cfs_backup_check *check; /* the verification that is under way, or NULL */
 	const struct cfs_replica *replica;
 	struct cfs_timer idle;
+	struct cfs_key_poll key; /* before the image is opened */
 	struct cfs_image_cipher cipher;
 	struct cfs_backup_piece *piece; /* that a helper thread is encrypting, or NULL */
 };

@@ -14,10 +14,14 @@ int cfs_image_cipher_create(const char *key_file, uint64_t plain_bytes, char why
 	struct cfs_keyring ring CFS_KEYRING_WIPED = { 0 };
 	const int rc = cfs_key_file_read(key_file, &ring, why);
 
-	if (rc)
-		return rc;
+	return rc ?: cfs_image_cipher_of_key(ring.keys, plain_bytes, why, ret_cipher);
+}
+
+int cfs_image_cipher_of_key(const struct cfs_cipher_key *key, uint64_t plain_bytes,
+			    char why[CFS_KEY_WHY_MAX], struct cfs_image_cipher *ret_cipher)
+{
 	if (cfs_cipher_key_generate(&ret_cipher->key) ||
-	    cfs_envelope_wrap(ring.keys, &ret_cipher->key, &ret_cipher->envelope)) {
+	    cfs_envelope_wrap(key, &ret_cipher->key, &ret_cipher->envelope)) {
 		snprintf(why, CFS_KEY_WHY_MAX, "GnuTLS cannot create a data key");
 		return -EIO;
 	}

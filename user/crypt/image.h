@@ -16,9 +16,12 @@ struct cfs_image_cipher {
 	struct cfs_cipher_key key;
 };
 
-/* Both return 0, or -errno with one line in @why. */
+/* These return 0, or -errno with one line in @why. */
 int cfs_image_cipher_create(const char *key_file, uint64_t plain_bytes, char why[CFS_KEY_WHY_MAX],
 			    struct cfs_image_cipher *ret_cipher);
+/* The same with the current key of a key file that has been read. */
+int cfs_image_cipher_of_key(const struct cfs_cipher_key *key, uint64_t plain_bytes,
+			    char why[CFS_KEY_WHY_MAX], struct cfs_image_cipher *ret_cipher);
 /* Leaves @cipher alone if the first piece shows a plain image. @key_file may be NULL. */
 int cfs_image_cipher_open(struct cfs_image_cipher *cipher, const char *key_file,
 			  const uint8_t *first_piece, uint64_t stored_bytes,

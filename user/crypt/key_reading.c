@@ -5,6 +5,8 @@
  */
 #include "crypt/key_reading.h"
 
+#include "base/base.h"
+
 #include <errno.h>
 #include <pthread.h>
 #include <semaphore.h>
@@ -16,6 +18,7 @@
 
 #define TIMEOUT_S 5
 #define HUNG_MAX 16u
+#define RESULT_NS (2 * CFS_NSEC_PER_SEC)
 
 /* What the two threads share. The one that sets `is_left` second frees it. */
 struct attempt {
@@ -140,4 +143,31 @@ void cfs_key_reading_cancel(struct cfs_key_reading *reading)
 {
 	if (reading)
 		reading->done = NULL;
+}
+
+static void poll_done(void *arg, const struct cfs_key_result *result)
+{
+	struct cfs_key_poll *poll = arg;
+
+	poll->reading = NULL;
+	poll->valid_until_ns = cfs_clock_boot_ns(poll->clock) + RESULT_NS;
+	poll->rc = result->rc;
+	poll->key = result->ring.keys[0];
+	memcpy(poll->why, result->why, sizeof(poll->why));
+}
+
+bool cfs_key_poll(struct cfs_key_poll *poll, struct cfs_clock *clock, const char *path)
+{
+	if (cfs_clock_boot_ns(clock) < poll->valid_until_ns)
+		return true;
+	poll->clock = clock;
+	if (!poll->reading)
+		poll->reading = cfs_key_reading_start(clock, path, poll_done, poll);
+	return false;
+}
+
+void cfs_key_poll_end(struct cfs_key_poll *poll)
+{
+	cfs_key_reading_cancel(poll->reading);
+	explicit_bzero(poll, sizeof(*poll));
 }

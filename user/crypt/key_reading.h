@@ -28,4 +28,19 @@ struct cfs_key_reading *cfs_key_reading_start(struct cfs_clock *clock, const cha
 /* Afterwards `done` is not called. Accepts NULL. */
 void cfs_key_reading_cancel(struct cfs_key_reading *reading);
 
+/* A reading for a request that its client repeats. Starts zeroed. */
+struct cfs_key_poll {
+	struct cfs_clock *clock;
+	struct cfs_key_reading *reading;
+	uint64_t valid_until_ns; /* of the result, because the file may change */
+	int rc;
+	char why[CFS_KEY_WHY_MAX];
+	struct cfs_cipher_key key; /* the current one */
+};
+
+/* False until `rc`, `why` and `key` are set. Then use them, and call cfs_key_poll_end(). */
+bool cfs_key_poll(struct cfs_key_poll *poll, struct cfs_clock *clock, const char *path);
+/* Cancels the reading, and wipes its result. */
+void cfs_key_poll_end(struct cfs_key_poll *poll);
+
 #endif
