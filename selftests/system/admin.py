@@ -192,6 +192,28 @@ async def replace_node(world: World, choice: Random) -> None:
         cluster.servers.append(new)
 
 
+async def revoke_node(world: World, choice: Random) -> None:
+    """Of two new nodes, each of which may have a certificate with the other's host name, one is revoked."""
+    cluster = world.cluster
+    if world.reached["revoke-node"]:
+        raise Skipped
+    async with procedure(world, "revoke-node", [Trait.JOIN]):
+        nodes = [await cluster.new_server(f"new{next(world.numbers)}", is_voter=False) for _ in range(2)]
+        names = [node.name for node in nodes]
+        certificates = choice.sample(names, len(names))
+        for node, certificate in zip(nodes, certificates):
+            await cluster.join(node, "--storage", "--size", TARGET_SIZE, node.journal, certificate=certificate)
+            node.use_own_host_name()
+            await node.start()
+        while not set(names) <= {node["name"] for node in await cluster.document("node", "ls")}:
+            await asyncio.sleep(RETRY_S)
+        await cluster.command("cert", "revoke", cluster.ca, names[0], cluster.address)
+        if re.search(rf"revoked +{certificates[1]}$", await cluster.insist("cert", "ls", cluster.ca), re.MULTILINE):
+            world.violations.append(Violation(f"the revocation of {names[0]} shuts out {names[1]}"))
+        for node in nodes:
+            await node.kill()
+
+
 ROUTINES = {
     "snapshot": snapshot,
     "sync-mirror": sync_mirror,
@@ -205,4 +227,5 @@ ROUTINES = {
     "join-node": join_node,
     "replace-node": replace_node,
     "reinstall": reinstall,
+    "revoke-node": revoke_node,
 }

@@ -37,6 +37,9 @@ class Server(Host):
         self.state.mkdir()
         await must("mount", "-t", "tmpfs", "-o", f"size={SYSTEM_DISK_SIZE},mode=700", "system", self.state)
 
+    def use_own_host_name(self) -> None:
+        self.service.command[:0] = "unshare", "--uts", "sh", "-c", 'hostname "$0" && exec "$@"', self.name
+
     def forget_boot(self) -> None:
         """A server trusts unsynced pages of its state only within one boot."""
         for live in self.state.rglob("live"):
@@ -94,9 +97,9 @@ class Cluster:
         identity = "--cluster", self.uuid, "--target-id", server.id
         await must("claudefs", "format", "--size", TARGET_SIZE, *identity, server.journal)
 
-    async def join(self, server: Server, *arguments: object) -> str:
+    async def join(self, server: Server, *arguments: object, certificate: str = "") -> str:
         """Lets `cluster join` write the configuration, and adds the settings that all servers have."""
-        tls = await self.credentials("server", server.name)
+        tls = await self.credentials("server", certificate or server.name)
         options = ["--listen", server.endpoint, "--config", server.config, "--state-dir", server.state]
         options += ["--tls", tls] if tls else []
         output = await self.insist("cluster", "join", *options, self.address, *arguments, on=server.machine)

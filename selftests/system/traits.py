@@ -49,6 +49,7 @@ PREREQUISITES: dict[str, Trait] = {
     "sync-mirror": Trait.MIRROR,
     "promote": Trait.MIRROR,
     "evict-to-bucket": Trait.S3,
+    "revoke-node": Trait.TLS,
 }
 
 # These events have their trait whichever victim they choose.
@@ -57,6 +58,7 @@ EVENT_TRAITS = {
     "full-system-disk": Trait.FULL_SYSTEM_DISK,
     "join-node": Trait.JOIN,
     "replace-node": Trait.JOIN,
+    "revoke-node": Trait.JOIN,
     "reinstall": Trait.REINSTALL,
 }
 
