@@ -96,7 +96,8 @@ static void damage_branches(const struct state *s)
 
 		memcpy(&flags, page + PAGE_FLAGS_AT, sizeof(flags));
 		memcpy(&second_node, page + PAGE_NODES_AT + 2, sizeof(second_node));
-		if (flags == PAGE_IS_BRANCH && second_node + NODE_KEY_AT + 8 < getpagesize())
+		if (flags == PAGE_IS_BRANCH &&
+		    second_node + NODE_KEY_AT + 8 < (unsigned)getpagesize())
 			page[second_node + NODE_KEY_AT + 8] ^= 1;
 	}
 	munmap(file.iov_base, file.iov_len);
