@@ -397,7 +397,8 @@ static int read_in_page(const struct open_file *file, void *bytes, size_t size, 
 	if (err || off >= file_size)
 		return err;
 	kernel_lock_page(page);
-	if (!page->uptodate || start + size > page->size) {
+	/* As in Linux, a read that crosses the end of the file does not fill a valid page again. */
+	if (!page->uptodate || start + cfs_min((uint64_t)size, file_size - off) > page->size) {
 		page->uptodate = false;
 		err = request_read(file, page->bytes, PAGE_BYTES, off - start, &page->size);
 		page->uptodate = !err;
