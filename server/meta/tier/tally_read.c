@@ -30,7 +30,7 @@ static int complete(struct cfs_meta *m, uint32_t name)
 	int rc = 0;
 
 	if (!m->tallies)
-		m->tallies = (struct cfs_tally **)calloc((size_t)NAMES, sizeof(*m->tallies));
+		m->tallies = (struct cfs_tally **)calloc((size_t)NAMES, sizeof(struct cfs_tally *));
 	if (m->tallies && !m->tallies[name])
 		m->tallies[name] = calloc(1, sizeof(struct cfs_tally));
 	if (!m->tallies || !m->tallies[name])
