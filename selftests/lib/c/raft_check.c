@@ -395,7 +395,12 @@ static void check_commit(const struct member *m)
 
 static void check_election(const struct member *m)
 {
-	const struct group *group = &checker.groups[m->group];
+	struct group *group = &checker.groups[m->group];
+
+	/* The id of a removed shard is used again, and the new log begins with term 1. */
+	if (m->group && m->log->raft.current_term == 1)
+		*group = (struct group){ .commit_term = 0 };
+
 	const uint64_t term = position_in(m->log, group->commit.index).term;
 	const bool compacted = group->commit.index < m->log->elog.first;
 
