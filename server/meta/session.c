@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* session.c - reads the records of sessions, and releases the inodes and marks of one that ends. */
 #include "server/meta/meta_i.h"
-#include "server/meta/standing.h"
 #include "server/meta/writers.h"
 
 int cfs_ms_session_get(struct cfs_tx *t, uint64_t session, struct cfs_session_rec *ret_rec)
@@ -135,17 +134,6 @@ bool cfs_meta_session_holds(struct cfs_meta *m, uint64_t session)
 	return cfs_ms_state_rd(m, &t) ||
 	       cfs_ms_db_seek(t, &locked, locked.len, &key, &v) != ENOENT ||
 	       cfs_ms_db_seek(t, &held, held.len, &key, &v) != ENOENT;
-}
-
-int cfs_ms_standing_get(struct cfs_tx *t, uint64_t session, struct cfs_standing_rec *ret_rec)
-{
-	struct cfs_key k;
-	int rc;
-
-	*ret_rec = (struct cfs_standing_rec){ .standing = cfs_cpu_to_le32(CFS_STANDING_PLAIN) };
-	cfs_key_u64(&k, CFS_KEY_STANDING, session);
-	rc = cfs_ms_db_get_fixed(t, &k, ret_rec, sizeof(*ret_rec));
-	return rc == ENOENT ? 0 : rc;
 }
 
 static int drop_succession(struct cfs_tx *t, enum cfs_key_type type, uint64_t id)

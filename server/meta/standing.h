@@ -9,6 +9,7 @@
 #ifndef CFS_SERVER_META_STANDING_H
 #define CFS_SERVER_META_STANDING_H
 
+#include "server/meta/db/db.h"
 #include "server/meta/meta.h"
 
 #include <claudefs/wire_silence.h>
@@ -56,11 +57,22 @@ struct cfs_tx;
 
 int cfs_ms_op_standing(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 int cfs_ms_op_revoke(struct cfs_tx *t, const uint8_t *body, uint32_t len);
-int cfs_ms_standing_get(struct cfs_tx *t, uint64_t session, struct cfs_standing_rec *ret_rec);
 int cfs_ms_standing_put(struct cfs_tx *t, uint64_t session, enum cfs_standing standing);
 /* Deletes both kinds of keys. */
 int cfs_ms_standing_drop(struct cfs_tx *t, uint64_t session);
 /* op_lock.c: deletes the session's locks and lock lease on one file. */
 int cfs_ms_lock_drop_file(struct cfs_tx *t, uint64_t session, uint64_t ino);
+
+static inline int cfs_ms_standing_get(struct cfs_tx *t, uint64_t session,
+				      struct cfs_standing_rec *ret_rec)
+{
+	struct cfs_key k;
+	int rc;
+
+	*ret_rec = (struct cfs_standing_rec){ .standing = cfs_cpu_to_le32(CFS_STANDING_PLAIN) };
+	cfs_key_u64(&k, CFS_KEY_STANDING, session);
+	rc = cfs_ms_db_get_fixed(t, &k, ret_rec, sizeof(*ret_rec));
+	return rc == ENOENT ? 0 : rc;
+}
 
 #endif
