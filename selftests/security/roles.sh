@@ -76,7 +76,7 @@ cat >expected <<-END
 	lease_return          ok      ok      ok      ok      ok      ok      ok      ok
 	resume                ok      ok      ok      ok      ok      ok      ok      ok
 	outcome:other         EIO     EIO     EIO     EIO     EIO     EIO     EIO     EIO
-	writer                ok      ok      ok      EROFS   ok      ok      ok      ENOENT
+	writer                ok      ok      ok      EROFS   EACCES  EACCES  ok      ENOENT
 	session_close         ok      ok      ok      ok      ok      ok      ok      ok
 	session_close:other   session session session session session session session session
 	status                ok      ok      ok      ok      ok      ok      EACCES  EACCES
