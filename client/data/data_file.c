@@ -40,6 +40,7 @@ int cfs_data_open(struct cfs_data *d, int flags)
 	if ((flags & O_ACCMODE) != O_RDONLY ||
 	    (!d->n_open && !cfs_dirty_any(d) && !cfs_dirty_is_flushing(d)))
 		d->opener = cfs_payer_current();
+	cfs_pages_note_open(d);
 	count_open(d, flags);
 	cfs_data_use(d);
 	if (!(flags & O_TRUNC))

@@ -312,7 +312,7 @@ int cfs_pages_refresh(struct cfs_data *d)
 	return d->pages.outlived ? cfs_pages_drop_all(d) : 0;
 }
 
-/* Closed files keep their pages, because an open waits for the session. Snapshots never change. */
+/* Closed files keep their pages, until cfs_pages_note_open(). Snapshots never change. */
 static bool expire(struct cfs_data *d, void *unused)
 {
 	(void)unused;

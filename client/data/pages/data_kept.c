@@ -26,6 +26,14 @@ void cfs_pages_keep(struct cfs_data *d)
 		d->pages.kept = cfs_attrs_key(d, &d->pages.kept_key);
 }
 
+/* A session's deadline drops only the pages of open files. These have no key, so they never match. */
+void cfs_pages_note_open(struct cfs_data *d)
+{
+	if (d->g->p.inval_pages && !d->n_open && cfs_lease_mode(d) != CFS_LEASE_NONE &&
+	    !cfs_client_live(d->g->c, d->ino))
+		d->pages.kept = true;
+}
+
 static void forget(struct cfs_data *d)
 {
 	d->pages.kept = false;

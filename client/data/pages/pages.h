@@ -29,6 +29,8 @@ void cfs_pages_free(struct cfs_data *d);
 bool cfs_pages_may_keep(const struct cfs_data *d);
 /* Before the lease ends, instead of dropping them. */
 void cfs_pages_keep(struct cfs_data *d);
+/* Before an open is counted. */
+void cfs_pages_note_open(struct cfs_data *d);
 /* With a new lease's attributes. */
 void cfs_pages_validate(struct cfs_data *d);
 /* Before an open returns, and before the inode is forgotten. Drops the lock. */

@@ -402,9 +402,9 @@ static unsigned reclaim(struct cfs_shard *s, struct shard_sess *sess, uint64_t i
 	dir = S_ISDIR(cfs_le32_to_cpu(attr.mode));
 	if (dir && mode > CFS_LEASE_SHARED)
 		mode = CFS_LEASE_SHARED;
-	/* It may have got this lease since its return, and its entries may be older than that. */
-	if (dir && !trusted && !sess->leases_known)
-		return CFS_LEASE_NONE;
+	/* It may have got this lease since its return, and what it has cached may be older than that. */
+	if (!trusted && !sess->leases_known && (dir || sess->silence.standing == CFS_STANDING_PLAIN))
+		mode = CFS_LEASE_NONE;
 	/* A lease that is being recalled is confirmed, because that recall needs its write-back. */
 	if (!trusted || (l && l->breaking))
 		mode = cfs_min(mode, l ? (unsigned)l->mode : 0u);

@@ -78,6 +78,7 @@ struct cfs_client {
 	unsigned id;
 	struct cfs_data_ctx *data;
 	bool dead;			/* session lost: requests fail */
+	bool lapsed;			/* its deadline has passed */
 	uint64_t granted;		/* atomic: bytes of the space grant in use */
 };
 
@@ -953,9 +954,8 @@ void cfs_thread_drop(struct cfs_client *c)
 
 bool cfs_client_live(struct cfs_client *c, uint64_t ino)
 {
-	(void)c;
 	(void)ino;
-	return true;
+	return !c->lapsed;
 }
 
 bool cfs_call_fenced(struct cfs_client *c, uint64_t ino)

@@ -598,6 +598,13 @@ static void test_new_leader(void **state)
 		fake_sent_free(m);
 		assert_int_equal(item.mode, CFS_LEASE_NONE);
 	}
+	/* Nor does that of a file for its content. */
+	assert_int_equal(client_open(t->c, ino, CFS_LEASE_SHARED, 0, NULL), 0);
+	t1 = client_send(t->c, CFS_OP_RECLAIM, -1, t->buf, body_lease(t->buf, ino, CFS_LEASE_SHARED, 0, CFS_RECLAIM_LAST));
+	assert_int_equal(client_reply(t->c, t1, &m), 0);
+	memcpy(&item, m->body + sizeof(list), sizeof(item));
+	fake_sent_free(m);
+	assert_int_equal(item.mode, CFS_LEASE_NONE);
 }
 
 /* 8: unlinked while open elsewhere */
