@@ -24,12 +24,15 @@ static struct group {
 } groups[GROUPS_MAX];
 static unsigned n_groups;
 
+static bool may_have_lost_changes(const struct group *group)
+{
+	return group->mount->nowsync && was_exposed(group->mount, EXPOSED_DIRTY, group->begin_ns);
+}
+
 static bool group_succeeded(const struct process *p, const struct group *group, int err)
 {
-	const bool may_be_lost =
-		group->mount->nowsync && was_exposed(group->mount, EXPOSED_DIRTY, group->begin_ns);
-
-	if (may_be_lost && (err == ENOENT || err == ESTALE || err == EEXIST || err == EIO))
+	if (may_have_lost_changes(group) &&
+	    (err == ENOENT || err == ESTALE || err == EEXIST || err == EIO))
 		return false;
 	return succeeded(p, err, group->names[0]);
 }
@@ -113,6 +116,8 @@ static bool change_entry(struct process *p, struct group *group)
 	begin_change(group, to, group->inos[from]);
 	begin_change(group, from, 0);
 	err = sys_rename(p, group->dir, group->names[from], group->names[to]);
+	if (may_have_lost_changes(group)) /* so the source may have been an earlier inode */
+		group->inos[to] = ANY_VALUE;
 	end_change(p, group, to, err);
 	return end_change(p, group, from, err);
 }
