@@ -130,6 +130,29 @@ server_start 2
 health_expect healthy 0 2
 try "it votes again" wait_for 60 voters_are 2 3
 nodes_verify "no file is lost"
+
+diag "the only intact journal is behind"
+servers_stop 1
+cluster_mount a
+mkdir a/spoil-six
+cluster_sync a
+cluster_umount a
+servers_stop 2 3
+for i in 2 3; do try "journal $i is spoiled" spoil $i spoil-six; done
+server_start 1
+try "the server that is behind runs" wait_for 30 lacks_quorum 1
+try "a damaged server with newer metadata is recovered" cfs cluster recover --config 2.conf --yes || exit
+server_start 2
+try "the one that is behind is fenced" wait_for 60 has_ended 1
+try "the recovered one leads" wait_for 30 servers_led
+for i in 1 3; do try "server $i rejoins" cfs cluster rejoin --config $i.conf --yes; done
+try "the other damaged server has saved its metadata" grep -q spoil-six state3/discarded-*.meta
+start 1 3
+try "all vote again" wait_for 60 voters_are 2 3
+nodes_verify "no file is lost"
+cluster_mount a
+try "nor is the latest change" test -d a/spoil-six
+cluster_umount a
 servers_stop
 try "fsck" server_fsck 2
 cluster_end

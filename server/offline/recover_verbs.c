@@ -41,6 +41,12 @@ static bool has_newer_log(const struct cfs_recover_peer *peer, const struct cfs_
 	return peer->last_index > own->last;
 }
 
+static int fail_unfenceable(const struct cfs_recover *r, const struct cfs_recover_peer *peer)
+{
+	return recover_fail(r, "%s runs an older release, which cannot be fenced: stop it",
+			    peer->addr);
+}
+
 static int check_need(const struct cfs_recover *r)
 {
 	const struct cfs_raft_stat own = log_stat(r);
@@ -74,26 +80,39 @@ static int check_need(const struct cfs_recover *r)
 				    "%s has newer metadata, up to log entry %" PRIu64
 				    ": stop it, and run this command there",
 				    better->addr, better->last_index);
-	if (older)
-		return recover_fail(r, "%s runs an older release, which cannot be fenced: stop it",
-				    older->addr);
-	return 0;
+	return older ? fail_unfenceable(r, older) : 0;
 }
 
-/* A damaged journal has no say in a quorum. */
+static bool peers_may_elect(const struct cfs_recover *r)
+{
+	unsigned servers = 0;
+
+	for (uint32_t i = 0; i < r->map->n_nodes; i++)
+		servers += r->map->nodes[i].metadata;
+	return r->n_peers > 1 && 2 * r->n_peers >= servers;
+}
+
+/* A damaged journal has no say in a quorum, but it may have more left than an intact one has. */
 static int check_need_of_salvage(const struct cfs_recover *r)
 {
-	for (const struct cfs_recover_peer *peer = r->peers; peer < r->peers + r->n_peers; peer++)
+	const struct cfs_recover_peer *better = NULL, *older = NULL;
+
+	for (const struct cfs_recover_peer *peer = r->peers; peer < r->peers + r->n_peers; peer++) {
 		if (peer->has_leader)
 			return recover_fail(r,
 					    "the cluster has a quorum, as %s has a leader: run "
 					    "'claudefs cluster rejoin' instead",
 					    peer->addr);
-	return r->n_peers ? recover_fail(r,
-					 "%s has an intact journal: stop it, and run this command "
-					 "there",
-					 r->peers[0].addr) :
-			    0;
+		if (peer->last_index >= log_stat(r).last || peers_may_elect(r))
+			better = peer;
+		if (!peer->can_be_fenced)
+			older = peer;
+	}
+	if (better)
+		return recover_fail(r,
+				    "%s has an intact journal: stop it, and run this command there",
+				    better->addr);
+	return older ? fail_unfenceable(r, older) : 0;
 }
 
 /* It outlasts the moment at which the damaged journal is empty. */
@@ -213,10 +232,18 @@ static int check_later_changes(const struct cfs_recover *r,
 			    count, cfs_offline_time_text(recovered_ns, text));
 }
 
-static int load_discarded(struct cfs_recover *r, const struct cfs_recover_peer *successor)
+static int review_discarded(const struct cfs_recover *r, const struct cfs_recover_peer *successor)
 {
 	char text[32];
 
+	recover_say(r, "This server's metadata ends at log entry %" PRIu64 ", of %s.",
+		    log_stat(r).last,
+		    cfs_offline_time_text(cfs_meta_wall_ns(r->stored.meta), text));
+	return check_later_changes(r, successor);
+}
+
+static int load_discarded(struct cfs_recover *r, const struct cfs_recover_peer *successor)
+{
 	if (!log_stat(r).used)
 		return 0;
 	if (cfs_recover_make_dir(r, &r->stored, "recover"))
@@ -227,10 +254,7 @@ static int load_discarded(struct cfs_recover *r, const struct cfs_recover_peer *
 			       recover_fail(
 				       r, "the metadata cannot be saved (%s): --force discards it",
 				       r->journal.why);
-	recover_say(r, "This server's metadata ends at log entry %" PRIu64 ", of %s.",
-		    log_stat(r).last,
-		    cfs_offline_time_text(cfs_meta_wall_ns(r->stored.meta), text));
-	return check_later_changes(r, successor);
+	return review_discarded(r, successor);
 }
 
 static int save_discarded(const struct cfs_recover *r)
@@ -268,6 +292,34 @@ static const struct cfs_recover_peer *find_quorum(const struct cfs_recover *r)
 	return NULL;
 }
 
+static bool has_generation(struct cfs_meta *meta, uint32_t generation)
+{
+	struct cfs_map *map;
+	bool has;
+
+	if (cfs_offline_read_map(meta, &map))
+		return false;
+	has = cfs_generation_of(map->epoch) == generation;
+	cfs_map_put(map);
+	return has;
+}
+
+/* Opens `stored` if the others have been recovered without it, because they may lack its changes. */
+static int salvage_discarded(struct cfs_recover *r, const struct cfs_recover_peer *quorum)
+{
+	const uint32_t generation = cfs_generation_of(quorum->last_term);
+
+	if (!generation)
+		return 0;
+	if (cfs_recover_salvage(r) && !r->params->force)
+		return recover_fail(r, "the metadata cannot be saved: --force discards it");
+	if (r->stored.meta && has_generation(r->stored.meta, generation)) {
+		cfs_meta_close_unsealed(r->stored.meta);
+		r->stored.meta = NULL;
+	}
+	return r->stored.meta ? review_discarded(r, quorum) : 0;
+}
+
 static int rejoin_damaged(struct cfs_recover *r)
 {
 	const struct cfs_recover_peer *quorum = find_quorum(r);
@@ -275,9 +327,11 @@ static int rejoin_damaged(struct cfs_recover *r)
 	if (!quorum)
 		return recover_fail(r, "no other metadata server has a leader: start them, or use "
 				       "'claudefs cluster recover' or 'claudefs meta restore'");
+	if (salvage_discarded(r, quorum))
+		return CFS_OFFLINE_FAILED;
 	recover_say(r, "The damaged journal will be replaced by that of %s. The file data stays.",
 		    quorum->addr);
-	if (r->params->confirm(r->params) || discard_working_copy(r) ||
+	if (r->params->confirm(r->params) || save_discarded(r) || discard_working_copy(r) ||
 	    cfs_recover_empty_damaged(r))
 		return CFS_OFFLINE_FAILED;
 	recover_say(r, "Done. Start this server.");
