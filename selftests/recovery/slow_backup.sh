@@ -77,6 +77,18 @@ try "meta lost downloads all shards at once" wait_for 30 hold_has 3
 interrupt KILL
 is "$(files)" "$ALL" "... and leaves no file either"
 
+# An image of several pieces is still open when its first write stalls.
+cluster_mount a
+head -c 1M /dev/urandom | split -b 4000 - a/small
+cluster_umount a
+hold_backup fwrite 3
+cfs meta lost "$NODES_ADDR" >lost.log &
+lost_pid=$!
+try "meta lost waits for a backup" wait_for 30 grep -q "waiting for a backup of shard 0" lost.log
+hold_finish "^0 saved" "... which succeeds"
+wait "$lost_pid"
+is $? 0 "... and so does meta lost"
+
 # The leader may find the damage by itself first, and then another server sends a sound image.
 cluster_mount a
 mkdir a/sound-name

@@ -2,6 +2,7 @@
 /* download.c - see meta_i.h. */
 #include "tools/claudefs/meta/meta_i.h"
 
+#include "base/boottime.h"
 #include "rpc/conn.h"
 
 #include <errno.h>
@@ -14,6 +15,8 @@
 #define KEEP_ALIVE_S 4 /* The leader waits for 15 s. */
 #define POLL_MIN_US 1000u
 #define POLL_MAX_US 250000u
+#define BUSY_MAX_NS (3600 * CFS_NSEC_PER_SEC)
+#define BUSY_PAUSE_US 500000u
 #define UNCOMMITTED "the file is written, but does not count as the latest backup: "
 
 static uint32_t shard_of(const struct meta_download *d)
@@ -163,6 +166,31 @@ static const char *server_to_ask(const struct meta_download *d)
 	return shard_of(d) ? d->addr : d->shards->server;
 }
 
+static bool is_busy(int status)
+{
+	return status == EBUSY;
+}
+
+/* A leader serves one image at a time. `meta lost` takes hours, so it waits for a backup to end. */
+static int request_image(const struct meta_download *d, const struct cfs_member_req *req,
+			 bool waits, json_t **ret_reply)
+{
+	const uint64_t end_ns = cfs_boot_ns() + BUSY_MAX_NS;
+
+	*ret_reply = NULL;
+	for (bool is_first = true; waits && cfs_boot_ns() < end_ns; is_first = false) {
+		if (cmd_admin_try(d->shards->verb, server_to_ask(d), req, is_busy, ret_reply))
+			return CMD_FAIL;
+		if (*ret_reply)
+			return CMD_OK;
+		if (is_first)
+			cmd_fail(CMD_OK, d->shards->verb,
+				 "waiting for a backup of shard %" PRIu32 " to end", shard_of(d));
+		usleep(BUSY_PAUSE_US);
+	}
+	return cmd_admin_call(d->shards->verb, server_to_ask(d), req, "", ret_reply);
+}
+
 static int open_image(struct meta_download *d, bool for_lost)
 {
 	const struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_BACKUP_OPEN),
@@ -172,7 +200,7 @@ static int open_image(struct meta_download *d, bool for_lost)
 	json_t *reply;
 	int rc;
 
-	if (cmd_admin_call(d->shards->verb, server_to_ask(d), &req, "", &reply))
+	if (request_image(d, &req, for_lost, &reply))
 		return CMD_FAIL;
 	take_reply(d, reply);
 	json_decref(reply);
