@@ -93,6 +93,9 @@ sleep 3 # for several of its reports
 is "$(replacements)" "$before" "its disk does not count as the node's"
 servers_stop 6
 
+join 9 --storage 7.img
+like "$(<join9.log)" "7.img holds ClaudeFS target $gone" "a replaced disk is not taken for the node's"
+
 diag "reinstalled nodes"
 servers_stop 3 4
 rm -r 3.conf state3 4.conf state4

@@ -45,8 +45,13 @@ const char *cfs_offline_time_text(uint64_t time_ns, char text[32]);
 struct cfs_target_identity {
 	uint8_t cluster[16];
 	uint32_t target_id;
+	uint64_t incarnation;
 	bool opened; /* by a server, since it was formatted */
 };
+struct cfs_target;
+/* Whether the map's target with the ID of @disk is on another disk now. */
+bool cfs_offline_is_replaced(const struct cfs_target_identity *disk,
+			     const struct cfs_target *target);
 /* Both return 0 or -errno. */
 int cfs_offline_identify(struct cfs_dev *dev, struct cfs_target_identity *ret_identity);
 int cfs_offline_identify_at(const char *path, struct cfs_target_identity *ret_identity);

@@ -7,6 +7,7 @@
 #include "server/node/config_probe.h"
 #include "server/node/twins.h"
 #include "server/store/label.h"
+#include "server/target/service.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -21,8 +22,16 @@ int cfs_offline_identify(struct cfs_dev *dev, struct cfs_target_identity *ret_id
 		return rc;
 	memcpy(ret_identity->cluster, peek.cluster, sizeof(peek.cluster));
 	ret_identity->target_id = peek.target_id;
+	ret_identity->incarnation = peek.incarnation;
 	ret_identity->opened = peek.opened;
 	return 0;
+}
+
+/* A map of version 1 has no incarnations. */
+bool cfs_offline_is_replaced(const struct cfs_target_identity *disk,
+			     const struct cfs_target *target)
+{
+	return target->incarnation && !cfs_same_disk(target->incarnation, disk->incarnation);
 }
 
 int cfs_offline_identify_at(const char *path, struct cfs_target_identity *ret_identity)

@@ -94,6 +94,7 @@ int cfs_store_peek(struct cfs_dev *dev, struct cfs_store_peek *ret, char *errbuf
 		return rc;
 	}
 	*ret = (struct cfs_store_peek){ .target_id = cfs_le32_to_cpu(sb.target_id),
+					.incarnation = cfs_le64_to_cpu(sb.label_time_ns),
 					.opened = sb.epoch != 0,
 					.has_journal = has_journal,
 					.label = decode(&sb) };

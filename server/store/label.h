@@ -31,6 +31,7 @@ struct cfs_label {
 struct cfs_store_peek {
 	uint8_t cluster[16];
 	uint32_t target_id;
+	uint64_t incarnation; /* as in cfs_store_stat */
 	bool opened; /* since it was formatted */
 	bool has_journal;
 	struct cfs_label label;

@@ -10,16 +10,18 @@
 
 #define VERB "cluster"
 
-/* NULL if the disk is blank, unreadable, or not in use in this cluster. */
+/* NULL if the disk is blank, unreadable, replaced, or not in use in this cluster. */
 static const struct cfs_target *identify(const struct cmd_setup *s, const struct cfs_map *map,
 					 const char *path)
 {
 	struct cfs_target_identity disk;
+	const struct cfs_target *target;
 
 	if (cfs_offline_identify_at(path, &disk) || !disk.opened ||
 	    memcmp(disk.cluster, s->cluster, sizeof(disk.cluster)) != 0)
 		return NULL;
-	return cfs_map_target(map, disk.target_id);
+	target = cfs_map_target(map, disk.target_id);
+	return target && !cfs_offline_is_replaced(&disk, target) ? target : NULL;
 }
 
 static int adopt(struct cmd_setup *s, const struct cfs_map_node *node, bool has_first_target)
