@@ -45,12 +45,18 @@ try "all have their names" wait_for 60 nodes_are "store1:up store2:up store3:up 
 like "$(revoke store3)" "store3 uses the certificate store2, and not store3" "crossed names are refused"
 like "$(revoke store6)" "store6 is in use on store5" "so is a certificate on a host that is called like another"
 like "$(revoke stranger)" "no certificate has that name" "and an unknown name"
+claudefs cert token ca server store4 >/dev/null 2>&1
+like "$(revoke store4)" "cancelled, but a node has that name too" "a token does not hide a node"
+claudefs cert issue ca client store1 client
+like "$(revoke store1)" "is a client or an admin, and a node too" "nor does a client"
 is "$(revoked)" "" "nothing is revoked"
 
 servers_stop 4 5
 try "two nodes are down" wait_for 30 nodes_are "store1:up store2:up store3:up store4:down store5:down"
 like "$(revoke store5)" "do not answer, and either may have" "a doubtful name is refused"
-like "$(revoke store4)" "^1 of 10.79.0.4 revoked" "a certificate that is named by address is found"
+said=$(revoke store4)
+like "$? $said" "^1 .*may have the newer certificate store6" "a newer certificate that it may have is reported"
+like "$said" "^1 of 10.79.0.4 revoked" "a certificate that is named by address is found"
 like "$(revoke store5 --force)" "^1 of store5 revoked" "--force takes the name of a certificate"
 like "$(revoke 3)" "^1 of store2 revoked" "an ID means the certificate that the node uses"
 try "that node is shut out" wait_for 60 nodes_are "store1:up store2:up store3:down store4:down store5:down"

@@ -170,9 +170,9 @@ static int make_token(struct job *j)
 	return CMD_OK;
 }
 
-/* Sets @ret_name if the operand is a node. The name of a client, admin or token hits no server. */
+/* Sets @ret_choice if the operand is a node. A client's, admin's or token's name hits no server. */
 static int resolve(struct job *j, struct cmd_cert_cluster *cluster, bool had_tokens,
-		   struct cmd_cert_name *ret_name)
+		   struct cmd_cert_choice *ret_choice)
 {
 	const char *text = j->args[1], *servers;
 	int rc = CMD_OK;
@@ -181,11 +181,12 @@ static int resolve(struct job *j, struct cmd_cert_cluster *cluster, bool had_tok
 		return CMD_OK;
 	if (cfs_ca_open(j->args[0], j->why, &j->ca))
 		return failed(j);
+	servers = cmd_cert_servers(cluster);
 	if (cmd_cert_is_issued(j->ca, text, CFS_CERT_SERVER) ||
-	    (!had_tokens && !cmd_cert_is_issued(j->ca, text, 0))) {
-		servers = cmd_cert_servers(cluster);
-		rc = servers ? cmd_cert_resolve(j->ca, servers, text, ret_name) : CMD_FAIL;
-	}
+	    (!had_tokens && !cmd_cert_is_issued(j->ca, text, 0)))
+		rc = servers ? cmd_cert_resolve(j->ca, servers, text, ret_choice) : CMD_FAIL;
+	else if (servers)
+		rc = cmd_cert_check_is_no_node(j->ca, servers, text);
 	cfs_ca_close(j->ca);
 	j->ca = NULL;
 	return rc;
@@ -196,13 +197,13 @@ static int revoke_name(struct job *j)
 {
 	struct cmd_cert_cluster cluster = { .access = j->access, .given = j->args[2] };
 	int n, tokens = cfs_token_cancel(j->args[0], j->args[1], j->why);
-	struct cmd_cert_name of_node = { "" };
+	struct cmd_cert_choice of_node = { .name.text = "" };
 	const char *name = j->args[1];
 
 	if (tokens >= 0 && resolve(j, &cluster, tokens, &of_node))
 		return CMD_FAIL;
-	if (of_node.text[0] && strcmp(of_node.text, name) != 0) {
-		name = of_node.text;
+	if (of_node.name.text[0] && strcmp(of_node.name.text, name) != 0) {
+		name = of_node.name.text;
 		tokens = cfs_token_cancel(j->args[0], name, j->why);
 	}
 	if (tokens < 0 || cfs_ca_open(j->args[0], j->why, &j->ca))
@@ -218,7 +219,14 @@ static int revoke_name(struct job *j)
 	else if (n < 0)
 		puts("[]");
 	fflush(stdout);
-	return n < 0 ? CMD_OK : cmd_cert_publish_if_known(&cluster, j->args[0], j->json);
+	if (n >= 0 && cmd_cert_publish_if_known(&cluster, j->args[0], j->json))
+		return CMD_FAIL;
+	if (!of_node.alternative.text[0])
+		return CMD_OK;
+	return cmd_fail(CMD_FAIL, "cert",
+			"%s does not answer, and may have the newer certificate %s instead: "
+			"check claudefs cert ls, and revoke that too if so",
+			j->args[1], of_node.alternative.text);
 }
 
 static int publish(struct job *j)

@@ -7,6 +7,7 @@
 #include "tools/claudefs/cmd.h"
 #include "tools/claudefs/node_operand.h"
 
+#include <claudefs/wire_map.h>
 #include <ctype.h>
 #include <jansson.h>
 #include <string.h>
@@ -119,8 +120,38 @@ static int check_certificate(const struct cfs_ca *ca, const json_t *rows, const 
 		      label_of(user), id_of(user));
 }
 
+static bool is_of_a_node(const json_t *rows, const char *name)
+{
+	for (size_t i = 0; i < json_array_size(rows); i++) {
+		const char *address = text_of(json_array_get(rows, i), "address");
+
+		if (address && !strcmp(cmd_cert_name_of_address(address).text, name))
+			return true;
+	}
+	return find_user(rows, NULL, name);
+}
+
+/* A valid server's certificate that is newer than those of @name, and that nothing accounts for. */
+static struct cmd_cert_name find_alternative(const struct cfs_ca *ca, const json_t *rows,
+					     const char *name)
+{
+	struct cmd_cert_name found = { "" };
+	struct cfs_identity who;
+	bool revoked;
+
+	for (unsigned i = 0; cfs_ca_issued(ca, i, &who, &revoked); i++) {
+		if (who.role != CFS_CERT_SERVER)
+			continue;
+		if (!strcmp(who.name, name))
+			found.text[0] = 0;
+		else if (!revoked && !is_of_a_node(rows, who.name))
+			snprintf(found.text, sizeof(found.text), "%s", who.name);
+	}
+	return found;
+}
+
 static int resolve_node(const struct cfs_ca *ca, const json_t *rows, const json_t *node,
-			const char *text, struct cmd_cert_name *ret_name)
+			const char *text, struct cmd_cert_choice *ret_choice)
 {
 	const struct cmd_cert_name usual = cmd_cert_name_of_address(text_of(node, "address") ?: "");
 	const bool names_certificate = cmd_cert_is_issued(ca, text, 0);
@@ -143,12 +174,14 @@ static int resolve_node(const struct cfs_ca *ca, const json_t *rows, const json_
 		return REFUSE("%s and %s do not answer, and either may have the certificate "
 			      "%s; " OR_FORCE,
 			      label_of(node), label_of(other), name);
-	snprintf(ret_name->text, sizeof(ret_name->text), "%s", name);
+	snprintf(ret_choice->name.text, sizeof(ret_choice->name.text), "%s", name);
+	if (!used)
+		ret_choice->alternative = find_alternative(ca, rows, name);
 	return CMD_OK;
 }
 
 int cmd_cert_resolve(const struct cfs_ca *ca, const char *servers, const char *text,
-		     struct cmd_cert_name *ret_name)
+		     struct cmd_cert_choice *ret_choice)
 {
 	const struct cfs_member_req list = { .action = cfs_cpu_to_le32(CFS_MEMBER_LIST) };
 	json_auto_t *rows = NULL;
@@ -163,6 +196,43 @@ int cmd_cert_resolve(const struct cfs_ca *ca, const char *servers, const char *t
 			"'%.80s' matches %u nodes: give an ID from claudefs node ls; " OR_FORCE,
 			text, count);
 	ask_nodes(rows);
-	return count ? resolve_node(ca, rows, node, text, ret_name) :
+	return count ? resolve_node(ca, rows, node, text, ret_choice) :
 		       check_certificate(ca, rows, text);
+}
+
+/* NULL unless a leader answers at once. */
+static json_t *try_list_nodes(const char *servers)
+{
+	const struct cfs_member_req list = { .action = cfs_cpu_to_le32(CFS_MEMBER_LIST) };
+	static char reply[CFS_BODY_MAX];
+	char leader[CFS_ADDR_BYTES];
+	uint32_t len = 0;
+	int rc = cmd_call_server(servers, CFS_OP_MEMBER, &list, sizeof(list), reply, sizeof(reply),
+				 &len);
+
+	if (rc == CFS_E_NOTLEADER && len && len < sizeof(leader)) {
+		snprintf(leader, sizeof(leader), "%.*s", (int)len, reply);
+		rc = cmd_call_server(leader, CFS_OP_MEMBER, &list, sizeof(list), reply,
+				     sizeof(reply), &len);
+	}
+	return rc ? NULL : json_loadb(reply, len, 0, NULL);
+}
+
+int cmd_cert_check_is_no_node(const struct cfs_ca *ca, const char *servers, const char *text)
+{
+	json_auto_t *rows = try_list_nodes(servers);
+	const json_t *node = NULL;
+
+	for (size_t i = 0; i < json_array_size(rows); i++)
+		if (!strcmp(label_of(json_array_get(rows, i)), text))
+			node = json_array_get(rows, i);
+	if (!node)
+		return CMD_OK;
+	if (!cmd_cert_is_issued(ca, text, 0))
+		return REFUSE("the join tokens of %s are cancelled, but a node has that name too: "
+			      "to shut it out, give its ID, %lld",
+			      text, id_of(node));
+	return REFUSE("%s is a client or an admin, and a node too: for the node, give its ID, "
+		      "%lld; " OR_FORCE,
+		      text, id_of(node));
 }
