@@ -40,4 +40,6 @@ simulate --seeds 10 --with wrong-bits --with names --with files
 simulate --seeds 120 --with temporary --with attributes --with stalls
 # The outcome of a chmod from before an eviction does not bring back an old mtime.
 TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --seed 20185012
+# A session that is late for a new leader keeps no outdated entries, pages or write-backs.
+simulate --seeds 300 --with level3 --with outages --with failovers --with files --with lost-replies
 done_testing
