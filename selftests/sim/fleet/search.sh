@@ -26,6 +26,8 @@ else
 	regression 802424
 	# This one has an encrypted bucket.
 	regression 1779
+	# ok-to-stop is asked while a member leaves its shard without a replacement.
+	search --start 31110449
 	# Journals have shrunk some targets since their weights were taken, and another is removed.
 	search --start 20244035
 	# What finished moves have left on their sources does not expire the trash.

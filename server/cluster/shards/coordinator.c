@@ -200,6 +200,21 @@ struct cfs_raft_group cfs_coordinator_group(const struct cfs_coordinator *c, uin
 	return group;
 }
 
+struct cfs_raft_group cfs_coordinator_next_group(const struct cfs_coordinator *c, uint32_t shard)
+{
+	const struct cfs_shard_entry *e = &c->table.shards[shard];
+	struct cfs_raft_group group = { 0 };
+
+	for (uint64_t i = 0; i < e->n_members; i++) {
+		if (e->members[i].state != CFS_MEMBER_STAYS)
+			continue;
+		group.voters++;
+		if (cfs_coordinator_condition(c, shard, i) >= MEMBER_LEARNER)
+			group.targets[group.count++] = (uint32_t)e->members[i].target;
+	}
+	return group;
+}
+
 /* ---- the view ---- */
 
 static struct cfs_shard_status status_of(const struct cfs_coordinator *c, uint32_t shard)

@@ -52,6 +52,8 @@ struct cfs_raft_group {
 };
 /* Of an added shard. */
 struct cfs_raft_group cfs_coordinator_group(const struct cfs_coordinator *c, uint32_t shard);
+/* The same once its leaving members have left, and its new ones vote. */
+struct cfs_raft_group cfs_coordinator_next_group(const struct cfs_coordinator *c, uint32_t shard);
 
 /* Whether the target, or its node, has reported too little free space for a new member. */
 bool cfs_coordinator_lacks_space(const struct cfs_coordinator *c, uint32_t shard, uint32_t target);
