@@ -101,7 +101,8 @@ SIGTERM, SIGINT
 SIGHUP
 	Reopen the log file, reload *background_rate*, *drive_rate* and the TLS credentials, and
 	close connections that those no longer allow. Log a warning for each other key that has
-	changed since the start, and so is not applied.
+	changed since the start, and so is not applied. While the files of the credentials hang,
+	the server goes on with the old ones.
 
 SIGKILL
 	No acknowledged operation is lost.

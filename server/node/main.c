@@ -25,6 +25,7 @@
 #include "server/member/host.h"
 #include "server/s3/crypt/bucket.h"
 #include "server/node/config_probe.h"
+#include "server/node/creds_reload.h"
 #include "sched/sched.h"
 #include "server/config/config_list.h"
 #include "server/node/disks.h"
@@ -59,6 +60,7 @@ struct server {
 	struct cfs_process process;
 	struct cfs_config config;
 	struct cfs_creds *creds;	/* NULL: in the clear */
+	struct cfs_creds_reload creds_reload;
 	struct cfs_loop *loop;
 	struct cfs_clock *clock;
 	struct cfs_net *net, *local_net;
@@ -485,22 +487,12 @@ static void reopen_log(struct server *s)
 		cfs_info("log file opened anew");
 }
 
-static void reload_creds(struct server *s)
-{
-	char why[CFS_CREDS_WHY_MAX];
-	int rc = s->creds ? cfs_creds_reload(s->creds, why) : 0;
-
-	if (rc < 0)
-		cfs_err("going on with the old credentials: %s", why);
-	else if (rc)
-		cfs_info("credentials read anew from %s", s->config.tls);
-}
-
 static void on_hangup(struct server *s)
 {
 	want_reopen = 0;
 	reopen_log(s);
-	reload_creds(s);
+	if (s->creds)
+		cfs_creds_reload_request(&s->creds_reload);
 	cfs_reload_config(&s->reload, s->node);
 }
 
@@ -722,6 +714,8 @@ int main(int argc, char **argv)
 		goto out;
 	}
 	s.config.link.creds = s.creds;
+	s.creds_reload.creds = s.creds;
+	s.creds_reload.dir = s.config.tls;
 	if (o.check) {
 		rc = check(&s);
 		if (!rc && o.print)
@@ -758,6 +752,8 @@ int main(int argc, char **argv)
 		cfs_info("stopped");
 out:
 	cfs_process_exit(p);
+	if (!cfs_creds_reload_end(&s.creds_reload))
+		_exit(rc);	/* its thread still uses the credentials and GnuTLS */
 	cfs_creds_close(s.creds);
 	cfs_reload_free(&s.reload);
 	json_decref(o.file);

@@ -354,7 +354,7 @@ int cfs_creds_reload(struct cfs_creds *creds, char why[CFS_CREDS_WHY_MAX])
 	uint64_t hash = 0;
 	int rc = 0;
 
-	pthread_mutex_lock(&creds->reloading);
+	pthread_mutex_lock(&creds->reading);
 	for (unsigned i = 0; i < TLS_FILES && !rc; i++) {
 		rc = cfs_pem_read(creds->dir, file_names[i], i == TLS_KEY, why, &pem[i]);
 		if (!rc)
@@ -362,6 +362,7 @@ int cfs_creds_reload(struct cfs_creds *creds, char why[CFS_CREDS_WHY_MAX])
 		else if (rc == -ENOENT && i == TLS_CRL)
 			rc = 0;
 	}
+	pthread_mutex_lock(&creds->reloading);
 	if (!rc && (!creds->keys || creds->files_hash != hash))
 		rc = keys_replace(creds, pem, hash, why) ?: 1;
 	for (unsigned i = 0; rc > 0 && i < TLS_FILES; i++)
@@ -370,6 +371,7 @@ int cfs_creds_reload(struct cfs_creds *creds, char why[CFS_CREDS_WHY_MAX])
 	snprintf(creds->failure, sizeof(creds->failure), "%s", rc < 0 ? why : "");
 	pthread_mutex_unlock(&creds->lock);
 	pthread_mutex_unlock(&creds->reloading);
+	pthread_mutex_unlock(&creds->reading);
 	for (unsigned i = 0; i < TLS_FILES; i++)
 		cfs_pem_free(&pem[i]);
 	return rc;
@@ -392,6 +394,7 @@ static struct cfs_creds *creds_new(const char *dir, enum cfs_cert_role role)
 	if (!creds)
 		return NULL;
 	pthread_mutex_init(&creds->lock, NULL);
+	pthread_mutex_init(&creds->reading, NULL);
 	pthread_mutex_init(&creds->reloading, NULL);
 	creds->role = role;
 	memcpy(creds->dir, dir, strlen(dir) + 1);
@@ -444,6 +447,7 @@ void cfs_creds_close(struct cfs_creds *creds)
 	for (unsigned i = 0; i < TLS_FILES; i++)
 		cfs_pem_free(&creds->files[i]);
 	cfs_pem_free(&creds->adopted);
+	pthread_mutex_destroy(&creds->reading);
 	pthread_mutex_destroy(&creds->reloading);
 	pthread_mutex_destroy(&creds->lock);
 	free(creds);

@@ -80,6 +80,7 @@ enum tls_file { TLS_CA, TLS_CRL, TLS_CERT, TLS_KEY, TLS_FILES };
 
 struct cfs_creds {
 	pthread_mutex_t lock; /* of `keys` and `failure` */
+	pthread_mutex_t reading; /* of the files, which can hang. Before `reloading` */
 	pthread_mutex_t reloading; /* of the three below, and held to replace `keys`. Before `lock` */
 	gnutls_datum_t files[TLS_FILES]; /* what `keys` was made from */
 	uint64_t files_hash;
