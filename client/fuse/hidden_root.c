@@ -69,10 +69,15 @@ void cfs_hidden_root_serve(struct cfs_client *c, const struct fuse_in_header *in
 	struct fuse_attr_out own = { .attr = attr };
 	const bool reachable = state_of(c) == CFS_ROOT_UNATTACHED;
 
-	if (reachable && in->opcode == FUSE_LOOKUP)
+	if (reachable && in->opcode == FUSE_LOOKUP) {
+		/* The kernel decides by these while invalidations overtake its GETATTR requests. */
+		child.attr.mode = c->kernel->root_permissions.mode;
+		child.attr.uid = c->kernel->root_permissions.uid;
+		child.attr.gid = c->kernel->root_permissions.gid;
 		reply(c, in, 0, &child, sizeof(child));
-	else if (reachable && in->opcode == FUSE_GETATTR)
+	} else if (reachable && in->opcode == FUSE_GETATTR) {
 		reply(c, in, 0, &own, sizeof(own));
-	else
+	} else {
 		reply(c, in, ESTALE, NULL, 0);
+	}
 }

@@ -21,6 +21,11 @@ enum cfs_root_state {
 	CFS_ROOT_HIDDEN, /* only a file handle can name the FUSE root, and it is stale */
 };
 
+/* Those of the root directory when it is mounted. */
+struct cfs_root_permissions {
+	uint32_t mode, uid, gid;
+};
+
 void cfs_root_set_state(struct cfs_client *c, enum cfs_root_state state);
 bool cfs_root_is_plain(const struct cfs_client *c);
 /* Whether other processes can reach the mount. */

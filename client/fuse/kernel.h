@@ -19,6 +19,7 @@ struct cfs_kernel {
 	struct fuse_session *se; /* NULL until the mount exists */
 	uint32_t device; /* atomic: of the mount, as major << 20 | minor; 0: not known yet */
 	enum cfs_root_state root; /* atomic */
+	struct cfs_root_permissions root_permissions; /* set before the root is looked up */
 	struct cfs_offered *offered; /* after a takeover, else NULL */
 	struct cfs_frozen *frozen; /* atomic; NULL unless the mount declines opens */
 	struct cfs_entries entries;

@@ -552,6 +552,11 @@ static int check_root(struct mounted *m)
 	if (rc)
 		return fail(m, rc, "%s does not show its root directory: %s", m->servers[0],
 			    strerror(rc < 0 ? -rc : rc < 512 ? rc : EIO));
+	m->c->kernel->root_permissions = (struct cfs_root_permissions){
+		.mode = cfs_le32_to_cpu(rep.attr.mode),
+		.uid = cfs_le32_to_cpu(rep.attr.uid),
+		.gid = cfs_le32_to_cpu(rep.attr.gid),
+	};
 	cfs_fs_statfs_prime(m->c);
 	return 0;
 }
