@@ -80,8 +80,9 @@ static bool is_one_of_five_voters(const struct server *s)
 }
 
 /* Five voters tolerate that, so both replacements must be allowed, and the cluster must recover. */
-static void abandon_two_journals(struct server *first)
+void event_two_journals(void)
 {
+	struct server *first = &world->servers[pick(5)];
 	struct server *both[] = { first, &world->servers[(first->index + 1 + pick(4)) % 5] };
 
 	if (!rest() || !leader())
@@ -101,10 +102,8 @@ static void abandon_two_journals(struct server *first)
 void event_abandon(void)
 {
 	const uint32_t target = world->map->targets[pick(world->map->n_targets)].id;
-	struct server *s = server_of(target);
+	const struct server *s = server_of(target);
 
-	if (world->shape.metadata == 5 && s->index < 5 && target == s->index)
-		abandon_two_journals(s);
 	if ((is_metadata(s) && target == s->index) || !rest() || !is_used(target))
 		return;
 	if (pick(2) && can_assess_loss(s)) {

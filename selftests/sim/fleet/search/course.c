@@ -44,6 +44,7 @@ static const struct {
 	[WITH_SHARD_OUTAGES] = { "shard-outages", 70 },
 	[WITH_CORRUPT_BLOBS] = { "corrupt-blobs", 60 },
 	[WITH_DAMAGED_STATES] = { "damaged-states", 25 },
+	[WITH_TWO_JOURNALS] = { "two-journals", 70 },
 };
 
 #define WEIGHT_MAX 8U
@@ -88,6 +89,7 @@ static const struct event interludes[] = {
 	{ event_shard_outage, WITH_SHARD_OUTAGES, 2 },
 	{ event_corrupt_blob, WITH_CORRUPT_BLOBS, 3 },
 	{ event_damaged_state, WITH_DAMAGED_STATES, 2 },
+	{ event_two_journals, WITH_TWO_JOURNALS, 3 },
 };
 
 static unsigned below(struct cfs_rng *rng, unsigned n)
@@ -147,6 +149,11 @@ static void create_world(uint64_t seed, unsigned nodes)
 	if (!search_stays_basic)
 		choose_features(&rng, BASIC_FEATURES, FEATURES);
 	search.with[WITH_SHARD_OUTAGES] &= search.with[WITH_SHARDS] && shape.nodes > shape.metadata;
+	search.with[WITH_TWO_JOURNALS] &= shape.metadata == 5;
+	if (search.with[WITH_TWO_JOURNALS]) { /* the model cannot assess a loss of compacted data */
+		search.with[WITH_DESTRUCTION] = true;
+		search.with[WITH_COMPACTION] = shape.compacts = false;
+	}
 	search.with[WITH_CORRUPT_BLOBS] &= search.with[WITH_S3];
 	if (search.with[WITH_STAGING])
 		shape.disk_bytes = STAGING_DISK_BYTES;

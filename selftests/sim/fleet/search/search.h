@@ -74,6 +74,7 @@ enum feature {
 	WITH_SHARD_OUTAGES,
 	WITH_CORRUPT_BLOBS,
 	WITH_DAMAGED_STATES,
+	WITH_TWO_JOURNALS,
 	FEATURES
 };
 
@@ -361,6 +362,7 @@ void compaction_verify(void);
 
 /* abandon.c */
 void event_abandon(void);
+void event_two_journals(void);
 
 /* promises.c */
 /* At rest. */
