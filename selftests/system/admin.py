@@ -12,7 +12,7 @@ from cluster import RETRY_S, TARGET_SIZE, Server
 from faults import suffering, traits_of_absence
 from history import Kind, View, Violation
 from hosts import Host
-from machines import Failure, Machine, run
+from machines import Failure, Machine, Result, run
 from traits import Trait
 from world import Skipped, World
 
@@ -57,14 +57,29 @@ async def backup(world: World, _: Random) -> None:
         world.backup = path, begin
 
 
-async def list_lost(world: World, _: Random) -> None:
+def lost_arguments(world: World) -> list[object]:
+    """With a key file, the command needs a server's configuration. It gets one that no event strikes."""
+    cluster, config = world.cluster, world.directory / "lost.conf"
+    if not cluster.key_file:
+        return ["meta", "lost", cluster.address]
+    if not config.exists():
+        settings = f"state_dir = {world.directory}", f"key_file = {cluster.key_file}"
+        config.write_text("\n".join(["[server]", *settings, "[target.0]", f"path = {world.directory}/unused", ""]))
+    tls = ["--tls", cluster.env["CLAUDEFS_TLS"]] if cluster.ca else []
+    return ["meta", "lost", "--config", config, *tls, cluster.address]
+
+
+def judge_lost(world: World, begin: float, result: Result) -> None:
     """No event destroys all copies of any data."""
+    if lost := [line for line in result.output.splitlines() if line.startswith("lost:")]:
+        world.violations.append(Violation(f"meta lost names {len(lost)} files, such as '{lost[0]}'"))
+    world.accept(begin, result)
+
+
+async def list_lost(world: World, _: Random) -> None:
     async with procedure(world, "list-lost", []):
         begin = time.monotonic()
-        result = await world.cluster.command("meta", "lost", world.cluster.address)
-        if lost := [line for line in result.output.splitlines() if line.startswith("lost:")]:
-            world.violations.append(Violation(f"meta lost names {len(lost)} files, such as '{lost[0]}'"))
-        world.accept(begin, result)
+        judge_lost(world, begin, await world.cluster.command(*lost_arguments(world)))
 
 
 async def evict_client(world: World, choice: Random) -> None:

@@ -4,12 +4,14 @@ import asyncio
 import json
 import os
 import re
+import shutil
 import uuid
 from pathlib import Path
 from typing import Any
 
 from hosts import Host
 from machines import Machine, Network, Result, must, run
+from manager import Manager
 
 LEASE_S = 4
 DOWN_OUT_S = 12
@@ -19,7 +21,8 @@ SYSTEM_DISK_SIZE = "160M"
 IDS_PER_NODE = 16
 BOOT_ID_BYTES = 36
 RETRY_S = 0.5
-SERVER_SETTINGS = "sched = off", f"lease_ms = {LEASE_S * 1000}", "checkpoint_bytes = 1M"
+CHECKPOINT_SETTING = "checkpoint_bytes = 1M"
+SERVER_SETTINGS = "sched = off", f"lease_ms = {LEASE_S * 1000}", CHECKPOINT_SETTING
 CLUSTER_SETTINGS = (f"down_out_seconds = {DOWN_OUT_S}",)
 
 
@@ -32,6 +35,9 @@ class Server(Host):
         self.id = 0  # of the node, and of its first target
         self.is_voter = self.has_metadata = is_voter
         self.service = self.add_service("claudefsd", ["claudefsd", "--config", self.config], " serving on ")
+        self.key_file = self.directory / "keys/cluster.key"
+        self.manager = Manager(self.name)
+        self.service.env = self.manager.env
 
     async def make_system_disk(self) -> None:
         self.state.mkdir()
@@ -54,6 +60,7 @@ class Cluster:
         self.servers: list[Server] = []
         self.chosen_ids: set[int] = set()  # by `cluster join`
         self.ca: Path | None = None
+        self.key_file: Path | None = None  # each server has a copy
         self.last_section = ""  # of each configuration
         self.env: dict[str, str] = {}
 
@@ -70,6 +77,13 @@ class Cluster:
         await must("claudefs", "cert", "init", self.ca)
         self.env["CLAUDEFS_TLS"] = await self.credentials("admin", "operator")
 
+    async def enable_encryption(self) -> None:
+        self.key_file = self.directory / "cluster.key"
+        await must("claudefs", "key", "create", self.key_file)
+
+    def settings_of(self, server: Server) -> list[str]:
+        return [*SERVER_SETTINGS, *([f"key_file = {server.key_file}"] if self.key_file else [])]
+
     async def credentials(self, role: str, name: str, *restrictions: str) -> str:
         """Returns their directory, or an empty string without TLS."""
         if not self.ca:
@@ -80,12 +94,15 @@ class Cluster:
     async def new_server(self, name: str, is_voter: bool) -> Server:
         server = Server(await self.network.add(name), self.directory, is_voter)
         await server.make_system_disk()
+        if self.key_file:
+            server.key_file.parent.mkdir()
+            shutil.copy(self.key_file, server.key_file)
         return server
 
     async def configure(self, server: Server) -> None:
         tls = await self.credentials("server", server.name)
         members = " ".join(f"{voter.id}@{voter.endpoint}" for voter in self.voters)
-        lines = ["[server]", f"listen = {server.endpoint}", f"state_dir = {server.state}", *SERVER_SETTINGS]
+        lines = ["[server]", f"listen = {server.endpoint}", f"state_dir = {server.state}", *self.settings_of(server)]
         lines += [f"tls = {tls}" if tls else "", "" if server.is_voter else "role = storage"]
         lines += ["[cluster]", *CLUSTER_SETTINGS]
         if not server.is_voter:
@@ -104,7 +121,7 @@ class Cluster:
         options += ["--tls", tls] if tls else []
         output = await self.insist("cluster", "join", *options, self.address, *arguments, on=server.machine)
         text = server.config.read_text()
-        for section, settings in ("[server]", SERVER_SETTINGS), ("[cluster]", CLUSTER_SETTINGS):
+        for section, settings in ("[server]", self.settings_of(server)), ("[cluster]", CLUSTER_SETTINGS):
             text = text.replace(section, "\n".join([section, *settings]))
         server.config.write_text(text + self.last_section)
         return output

@@ -23,7 +23,13 @@ from world import World
 ISOLATE = ["unshare", "--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child"]
 INIT = ["bash", "-c", '"$@"; exit $?', "init"]
 ALL_REACHED_SEEDS = len(FEATURES) + len(EVENTS)  # so many seeds must reach all that are not excluded
-INSPECTIONS = {"backup": "inspection of a backup view", "snapshot": "inspection of a copy view"}
+OUTCOMES = {
+    "backup": "inspection of a backup view",
+    "snapshot": "inspection of a copy view",
+    "long-log": "replays with progress",
+    "slow-list-lost": "commands held in mkdtemp",
+    "interrupted-backup": "commands held in fsync",
+}
 
 
 class Parser(argparse.ArgumentParser):
@@ -132,7 +138,7 @@ class Search:
         print(f"# reached: {counts}; {len(pairs)} pairs of overlapping events")
         if options.seeds >= ALL_REACHED_SEEDS and not options.only and not options.included:
             expected = selectable(wishes_of(options), list(EVENTS))
-            expected += [inspection for name, inspection in INSPECTIONS.items() if name in expected]
+            expected += [outcome for name, outcome in OUTCOMES.items() if name in expected]
             missed = sorted(name for name in expected if not self.reached[name])
             self.report("the seeds reach every feature and event", [f"never reached: {name}" for name in missed])
         print(f"1..{self.results}")

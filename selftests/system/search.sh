@@ -7,12 +7,15 @@
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/system/lib.sh
 . "$T_TOP/selftests/system/lib.sh"
+# shellcheck source=selftests/lib/failures/hold.sh
+. "$T_TOP/selftests/lib/failures/hold.sh"
 
+hold_begin
 if [ "${T_SEARCH-}" ]; then
 	read -ra options <<<"$T_SEARCH"
 	system_search "${options[@]}"
 else
-	system_search --start "$T_SEED" --seeds "$(long 47 200)" --parallel 3
+	system_search --start "$T_SEED" --seeds "$(long 53 200)" --parallel 3
 	system_search --start $((T_SEED + 1000)) --seeds 3 --parallel 3 --long-outage 150
 fi
 done_testing

@@ -19,11 +19,13 @@ from faults import FAULTS
 from handover import HANDOVERS
 from history import Call, Op, Period, View, Violation
 from machines import Failure
+from slow_commands import SLOW_COMMANDS
 from traits import Trait
+from watchdog import WATCHED_FAULTS
 from world import World
 
-PROCEDURES = ROUTINES | HANDOVERS
-EVENTS: dict[str, Callable[[World, Random], Coroutine[Any, Any, None]]] = FAULTS | PROCEDURES
+PROCEDURES = ROUTINES | HANDOVERS | SLOW_COMMANDS
+EVENTS: dict[str, Callable[[World, Random], Coroutine[Any, Any, None]]] = FAULTS | WATCHED_FAULTS | PROCEDURES
 FAULT_LANES, ADMINISTRATORS = 2, 2
 FIRST_EVENT_S = 2  # the users have begun to work by then
 FIRST_EVENT_WAIT_S = 60  # for a victim that another event controls
@@ -64,7 +66,7 @@ class Seed:
         for client in self.world.clients:
             await client.start_users()
         end, events = time.monotonic() + self.seconds, self.world.plan.events
-        faults, procedures = [name for name in events if name in FAULTS], [n for n in events if n in PROCEDURES]
+        faults, procedures = [n for n in events if n not in PROCEDURES], [n for n in events if n in PROCEDURES]
         lanes = [self.lane(f"faults {number}", faults, end) for number in range(FAULT_LANES)]
         lanes += [self.lane(f"administrator {number}", procedures, end) for number in range(ADMINISTRATORS)]
         lanes += [self.first_event(event, end) for event in self.world.plan.first_events]

@@ -9,6 +9,7 @@ class Trait(enum.StrEnum):
     SINGLE_SERVER = enum.auto()
     STORAGE_NODES = enum.auto()  # two of them hold all file data
     TLS = enum.auto()
+    KEY_FILE = enum.auto()
     S3 = enum.auto()
     SHARD = enum.auto()  # the users' volume is on an added shard
     ERASURE = enum.auto()
@@ -33,6 +34,7 @@ class Trait(enum.StrEnum):
     FULL_SYSTEM_DISK = enum.auto()
     DAMAGED_STATE = enum.auto()
     DAMAGED_JOURNAL = enum.auto()
+    HUNG_KEY = enum.auto()
     JOIN = enum.auto()
     REINSTALL = enum.auto()
 
@@ -50,12 +52,14 @@ PREREQUISITES: dict[str, Trait] = {
     "promote": Trait.MIRROR,
     "evict-to-bucket": Trait.S3,
     "revoke-node": Trait.TLS,
+    "hung-key": Trait.KEY_FILE,
 }
 
 # These events have their trait whichever victim they choose.
 EVENT_TRAITS = {
     "takeover": Trait.CLIENT_AWAY,
     "full-system-disk": Trait.FULL_SYSTEM_DISK,
+    "hung-key": Trait.HUNG_KEY,
     "join-node": Trait.JOIN,
     "replace-node": Trait.JOIN,
     "revoke-node": Trait.JOIN,
@@ -69,6 +73,7 @@ IMPOSSIBLE = [
     (Trait.SINGLE_SERVER, Trait.JOIN),
     (Trait.SINGLE_SERVER, Trait.REINSTALL),
     (Trait.REINSTALL, Trait.REINSTALL),  # a join needs a running metadata server
+    (Trait.HUNG_KEY, Trait.JOIN),  # a revocation writes ca.crl beside the TLS key
     (Trait.STORAGE_NODES, Trait.ERASURE),
     (Trait.CLIENT_AWAY, Trait.STARVED_JOBS),
 ]

@@ -51,6 +51,8 @@ class World:
         self.cluster = cluster = Cluster("server", self.directory, self.network, await self.network.add("console"))
         if has(Trait.TLS):
             await cluster.enable_tls()
+        if has(Trait.KEY_FILE):
+            await cluster.enable_encryption()
         if has(Trait.S3):
             self.bucket = Bucket(await self.network.add("bucket"), self.directory)
             cluster.last_section = self.bucket.section
