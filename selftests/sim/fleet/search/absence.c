@@ -27,6 +27,20 @@ static int64_t data_capacity_bytes(void)
 	return (int64_t)(sum / cfs_map_replicas(world->map));
 }
 
+/* Each of their bytes can take one from statfs, which follows the fullest targets. */
+static int64_t checkpoint_bytes(void)
+{
+	uint64_t sum = 0;
+
+	for_each_server(s)
+	{
+		for (uint32_t shard = 0; shard < SHARDS; shard++)
+			if (member_of(s, shard))
+				sum += member_of(s, shard)->replica.space.last_bytes;
+	}
+	return (int64_t)sum;
+}
+
 static bool is_blocked(void)
 {
 	uint32_t target;
@@ -38,12 +52,13 @@ static void watch_absence(bool is_rebuilt, int64_t spare_before)
 {
 	const uint64_t expired = search.expired_files;
 	const int64_t first = spare_bytes();
-	const int64_t capacity = data_capacity_bytes();
+	const int64_t capacity = data_capacity_bytes() - checkpoint_bytes();
 	int64_t last, journal_growth;
 
 	run_for(ABSENCE_NS);
 	last = spare_bytes();
-	journal_growth = cfs_max(capacity - data_capacity_bytes(), (int64_t)0);
+	journal_growth =
+		cfs_max(capacity - (data_capacity_bytes() - checkpoint_bytes()), (int64_t)0);
 	note("the free space above a tenth goes from %" PRId64 " to %" PRId64 " KiB, and %" PRIu64
 	     " files expire",
 	     first / 1024, last / 1024, search.expired_files - expired);
