@@ -110,6 +110,9 @@ static int open_request(struct cfs_data *d, unsigned mode, uint64_t off, unsigne
 	}
 	if (rc)
 		return rc;
+	/* The lease that it raises may have lapsed. Only the renewal shows that the content is current. */
+	if (cfs_lease_mode(d) != CFS_LEASE_NONE && !cfs_client_live(d->g->c, d->ino))
+		return CFS_DATA_UNLEASED;
 	if (mode == CFS_LEASE_EXCL) {
 		cfs_acquire_note_contention(d, cfs_le32_to_cpu(b->rep.valid) & CFS_V_CONTENDED, &b->rep.attr);
 		if (d->acquire.through_ms)

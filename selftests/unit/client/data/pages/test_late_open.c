@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /*
- * An open after the session's deadline drops the pages that the closed file has kept.
+ * An open after the session's deadline drops the pages that the closed file has kept, and does not
+ * raise its lease.
  * lane: gate
  */
 #include "selftests/unit/client/data/fake_server.h"
@@ -46,9 +47,29 @@ static void pages_do_not_outlive_the_deadline(void **state)
 	fake_stop(0, 0);
 }
 
+static void a_lapsed_lease_is_not_raised(void **state)
+{
+	struct cfs_data *d;
+
+	(void)state;
+	fake_reset();
+	fake_start(0, &(const struct cfs_data_params){ .inval_pages = count_drop });
+	d = fake_get(0, 1);
+	drops_of_open(d);
+	for (unsigned is_live = 0; is_live < 2; is_live++) {
+		fake.clients[0].lapsed = !is_live;
+		assert_int_equal(cfs_data_open(d, O_WRONLY | O_TRUNC), 0);
+		assert_int_equal(cfs_data_excl(&fake.clients[0], 1), is_live);
+		cfs_data_release(d, O_WRONLY | O_TRUNC);
+	}
+	cfs_data_put(d);
+	fake_stop(0, 0);
+}
+
 int main(void)
 {
-	const struct CMUnitTest tests[] = { cmocka_unit_test(pages_do_not_outlive_the_deadline) };
+	const struct CMUnitTest tests[] = { cmocka_unit_test(pages_do_not_outlive_the_deadline),
+					    cmocka_unit_test(a_lapsed_lease_is_not_raised) };
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
