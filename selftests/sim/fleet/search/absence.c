@@ -8,6 +8,7 @@
 #include "server/cluster/outlook.h"
 
 #define ABSENCE_NS (25 * SECOND)
+#define LOOK_NS (100 * MS)
 #define FILE_BYTES_MAX ((int64_t)FILE_OBJECTS_MAX * OBJECT_BYTES_MAX)
 
 /* Negative while space is short. */
@@ -53,9 +54,12 @@ static void watch_absence(bool is_rebuilt, int64_t spare_before)
 	const uint64_t expired = search.expired_files;
 	const int64_t first = spare_bytes();
 	const int64_t capacity = data_capacity_bytes() - checkpoint_bytes();
-	int64_t last, journal_growth;
+	int64_t last, least = first, journal_growth;
 
-	run_for(ABSENCE_NS);
+	for (uint64_t ns = 0; ns < ABSENCE_NS; ns += LOOK_NS) {
+		run_for(LOOK_NS);
+		least = cfs_min(least, spare_bytes());
+	}
 	last = spare_bytes();
 	journal_growth =
 		cfs_max(capacity - (data_capacity_bytes() - checkpoint_bytes()), (int64_t)0);
@@ -65,8 +69,9 @@ static void watch_absence(bool is_rebuilt, int64_t spare_before)
 	reach_if(is_blocked(), RARE_REBUILD_BLOCKED);
 	if (is_blocked() && first > 0 && last + journal_growth < -(int64_t)SEGMENT_BYTES)
 		fail("a blocked rebuild has made space short");
-	/* With less to spare, a journal's next segment fills the cluster even without an outage. */
-	if (is_rebuilt || spare_before < (int64_t)SEGMENT_BYTES || search.expired_files == expired)
+	/* With less to spare, the journals' growth fills the cluster even without an outage. */
+	if (is_rebuilt || spare_before < cfs_max((int64_t)SEGMENT_BYTES, first - least) ||
+	    search.expired_files == expired)
 		return;
 	reach_if(true, RARE_EXPIRY_IN_OUTAGE);
 	if (last > WRITE_COST * FILE_BYTES_MAX && search.expired_files > expired + 1)
