@@ -39,7 +39,7 @@ const struct cfs_objects_rep *cfs_owner_objects_reply(const struct cfs_msg *repl
 struct cfs_object_question {
 	struct cfs_oid oid;
 	cfs_le32 unreadable; /* 1: from its targets */
-	cfs_le32 deletes; /* 1: the asker deletes what is not needed, so that must be confirmed */
+	cfs_le32 deletes; /* 1: what is not needed is deleted or not repaired, so that must be confirmed */
 };
 struct cfs_object_answer {
 	uint8_t state; /* enum cfs_object_state */

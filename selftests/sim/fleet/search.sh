@@ -28,6 +28,8 @@ else
 	regression 1779
 	# ok-to-stop is asked while a member leaves its shard without a replacement.
 	search --start 31110449
+	# A wrong bit hides an object from the backfill of a replaced drive.
+	search --start 31120635
 	# Journals have shrunk some targets since their weights were taken, and another is removed.
 	search --start 20244035
 	# What finished moves have left on their sources does not expire the trash.
