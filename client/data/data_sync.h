@@ -46,8 +46,8 @@ void cfs_data_unstored(struct cfs_client *c, void (*cb)(void *arg, const struct 
 		       void *arg);
 
 /*
- * Takes the leases again for the dirty data that an eviction has stranded, so that the leader can
- * recall it. Fails only if it is given up; other errors are reported for their files.
+ * Takes the leases again for the dirty data that is stranded, so that the leader can recall it.
+ * Fails only if it is given up; other errors are reported for their files.
  */
 int cfs_data_reclaim_stranded(struct cfs_client *c);
 

@@ -69,10 +69,13 @@ static int ask(struct cfs_data *d, bool open, unsigned mode, uint64_t off, unsig
 
 	cfs_data_unlock(d);
 	/* a lost session has taken our lease along, and a new one may give another */
-	for (unsigned tries = 0; tries < SESSION_TRIES; tries++) {
+	for (unsigned tries = 0; tries < SESSION_TRIES;) {
+		const uint64_t session = cfs_client_session(d->g->c, d->ino);
+
 		rc = cfs_call(d->g->c, &call);
 		if (rc != CFS_E_BADSESSION || (!open && how & CFS_WANT_ONCE) || cfs_client_await_session(d->g->c, d->ino))
 			break;
+		tries += session == cfs_client_session(d->g->c, d->ino);
 	}
 	if (!rc)
 		rc = parse_rep(d, b, call.rep_len);

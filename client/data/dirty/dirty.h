@@ -54,6 +54,7 @@ void cfs_dirty_reopened(struct cfs_data *d);
 /* Forgets stranded data. */
 void cfs_dirty_unstrand(struct cfs_data *d);
 bool cfs_dirty_any_evicted(const struct cfs_data_ctx *g);
+bool cfs_dirty_any_stranded(const struct cfs_data_ctx *g);
 
 /* ---- loss.c ---- */
 

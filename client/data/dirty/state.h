@@ -100,7 +100,8 @@ struct cfs_flusher_work {
 
 struct cfs_mount_dirty {
 	uint64_t bytes; /* atomic: dirty, stranded and being written back */
-	uint64_t n_evicted; /* atomic: files that an eviction has stranded */
+	uint64_t n_stranded,
+		n_evicted; /* atomic: stranded files, and those of them that were evicted */
 	uint64_t n_saved; /* atomic: files moved to the recovery directory */
 	struct cfs_flusher_work work;
 	pthread_mutex_t lock; /* for the rest; nests inside an inode's lock */

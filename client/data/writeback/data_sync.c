@@ -143,7 +143,7 @@ static bool reclaim(struct cfs_data *d, void *arg)
 {
 	int *rc = arg;
 
-	if (cfs_dirty_is_evicted(d) && cfs_client_live(d->g->c, d->ino))
+	if (cfs_dirty_is_stranded(d) && cfs_client_live(d->g->c, d->ino))
 		*rc = cfs_acquire_resolve(d);
 	return !cfs_given_up(*rc);
 }
@@ -153,7 +153,7 @@ int cfs_data_reclaim_stranded(struct cfs_client *c)
 	struct cfs_data_ctx *g = cfs_data_ctx_of(c);
 	int rc = 0;
 
-	if (g && cfs_dirty_any_evicted(g))
+	if (g && cfs_dirty_any_stranded(g))
 		cfs_data_for_each((struct cfs_data_walk){ .g = g }, reclaim, &rc);
 	return cfs_given_up(rc) ? rc : 0;
 }
