@@ -30,6 +30,8 @@ else
 	search --start 31110449
 	# A wrong bit hides an object from the backfill of a replaced drive.
 	search --start 31120635
+	# A node is down while fallocate has reserved most of the free space.
+	search --start 31122273
 	# Journals have shrunk some targets since their weights were taken, and another is removed.
 	search --start 20244035
 	# What finished moves have left on their sources does not expire the trash.

@@ -288,6 +288,7 @@ struct raw_sums {
 	uint64_t size_bytes; /* of the targets that are in */
 	uint64_t total_bytes,
 		free_bytes; /* the same without the free space of those that are down */
+	uint64_t down_free_bytes; /* what those two leave out */
 	uint64_t written_bytes; /* since the last pass */
 	bool impaired; /* some group has a target that takes no writes */
 	bool uncertain; /* some target is crowded, or has yet to report to this leader */
@@ -315,7 +316,10 @@ static struct raw_sums sum_targets(const struct outlook_space *s, const struct c
 		sums.uncertain |= (cfs_le32_to_cpu(report->flags) & CFS_TARGET_REPORT_CROWDED) != 0;
 		sums.total_bytes +=
 			offers_space ? cfs_le64_to_cpu(report->total_bytes) : used_bytes(report);
-		sums.free_bytes += offers_space ? cfs_le64_to_cpu(report->free_bytes) : 0;
+		if (offers_space)
+			sums.free_bytes += cfs_le64_to_cpu(report->free_bytes);
+		else
+			sums.down_free_bytes += cfs_le64_to_cpu(report->free_bytes);
 	}
 	return sums;
 }
@@ -366,6 +370,17 @@ static uint64_t withheld_bytes(const struct outlook_space *s, const struct cfs_s
 		       s->down_bytes);
 }
 
+/* Reservations do not shrink with the capacity, so a share of it would understate an outage. */
+static uint64_t free_bytes_on_down_targets(const struct outlook_space *s,
+					   const struct raw_sums *sums, uint64_t free_bytes,
+					   uint32_t replicas)
+{
+	const uint64_t all_up_bytes = cfs_min((sums->free_bytes + sums->down_free_bytes) / replicas,
+					      minus(s->fits_bytes, sums->written_bytes));
+
+	return sums->down_free_bytes ? minus(all_up_bytes, free_bytes) : 0;
+}
+
 struct cfs_space cfs_outlook_space(struct cfs_cluster_node *n)
 {
 	const struct outlook_space *s = &n->outlook->space;
@@ -382,7 +397,10 @@ struct cfs_space cfs_outlook_space(struct cfs_cluster_node *n)
 				   minus(s->fits_bytes, sums.written_bytes));
 	space.free_bytes = cfs_min(space.free_bytes, space.total_bytes);
 	if (track_disturbance(n, &sums))
-		space.withheld_bytes = withheld_bytes(s, &space, cfs_map_replicas(map));
+		space.withheld_bytes =
+			cfs_max(withheld_bytes(s, &space, cfs_map_replicas(map)),
+				free_bytes_on_down_targets(s, &sums, space.free_bytes,
+							   cfs_map_replicas(map)));
 	if (sums.uncertain) /* how much data it holds is not known */
 		space.withheld_bytes =
 			cfs_max(space.withheld_bytes, space.total_bytes - space.free_bytes);
