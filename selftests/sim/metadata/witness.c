@@ -9,6 +9,7 @@
  */
 #include "witness.h"
 #include "server/meta/marks.h"
+#include "server/meta/ops/spent_ids.h"
 
 #include "server/meta/staged.h"
 #include "server/meta/repack.h"
@@ -901,6 +902,7 @@ static void apply_record(struct apply *a)
 	case CFS_LOG_MOVER:
 	case CFS_LOG_LOOKED:
 	case CFS_LOG_MARKS:
+	case CFS_LOG_SPEND_IDS:
 		return;
 	case CFS_LOG_RELOCATE:
 		do_relocate(a);
