@@ -248,10 +248,19 @@ static void prune_abandoned(struct target_set *set, const struct cfs_map *map)
 	}
 }
 
+static void note_write_quorum(struct cfs_recovery *r, const struct cfs_map *map)
+{
+	const uint32_t quorum = cfs_map_write_quorum(map, CFS_POOL_REPLICATED);
+
+	if (!r->least_write_quorum || quorum < r->least_write_quorum)
+		r->least_write_quorum = quorum;
+}
+
 int cfs_recovery_set_map(struct cfs_recovery *r, struct cfs_map *map)
 {
 	struct cfs_map *old = r->map;
 
+	note_write_quorum(r, map);
 	if (!r->meta)
 		return 0;
 	if (make_tables(r, map)) {
@@ -633,6 +642,7 @@ int cfs_recovery_lead(struct cfs_recovery *r, struct cfs_meta *meta, const struc
 	static const struct cfs_map no_map;
 
 	CFS_ASSERT(!r->meta);
+	note_write_quorum(r, map);
 	if (make_tables(r, map))
 		return -ENOMEM;
 	r->meta = meta;

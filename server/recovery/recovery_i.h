@@ -139,6 +139,8 @@ struct cfs_recovery {
 	struct cfs_task task;
 	uint64_t term, versions; /* both only count up */
 	uint64_t next_tick_ns;
+	/* The lowest write quorum of replicas in any map since this server's start. */
+	uint32_t least_write_quorum;
 	/* By part and named group. A table stays after a split, for the work that is under way. */
 	struct group *groups[CFS_POOLS][2u << CFS_MAP_SPLIT_MAX];
 	/* The groups that may need work or have findings. Periodic passes look at no others. */

@@ -158,6 +158,14 @@ static void next_pending(struct sweep *s)
 	cfs_audit_start(a);
 }
 
+/* An uncommitted object may be older than a rise in the number of replicas. */
+static uint32_t least_write_quorum(const struct audit *a)
+{
+	return a->group.pool == CFS_POOL_REPLICATED ?
+		       a->recovery->least_write_quorum :
+		       cfs_map_write_quorum(a->recovery->map, a->group.pool);
+}
+
 /*
  * Whether an uncommitted object lacks good copies because reads have failed. With fewer copies than
  * a write needs, it will not be committed: it was never written completely, or has been deleted
@@ -179,7 +187,7 @@ static bool is_misread(const struct audit *a, const struct audit_item *item, boo
 		on_own_target |= expected && corrupt && i < a->group.width;
 	}
 	return failed && cfs_audit_good(a, item, &hidden) < a->group.data &&
-	       (on_own_target || copies >= cfs_map_write_quorum(a->recovery->map, a->group.pool));
+	       (on_own_target || copies >= least_write_quorum(a));
 }
 
 /*

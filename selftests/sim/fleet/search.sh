@@ -32,6 +32,8 @@ else
 	search --start 31120635
 	# A node is down while fallocate has reserved most of the free space.
 	search --start 31122273
+	# The only copy of an uncommitted object is misread while a drain runs and replicas are added.
+	search --start 31121612
 	# Journals have shrunk some targets since their weights were taken, and another is removed.
 	search --start 20244035
 	# What finished moves have left on their sources does not expire the trash.
