@@ -91,7 +91,7 @@ _claudefs()
 	client) [[ $verb != client || $cur = -* ]] || { _claudefs_words "$cur" 'ls evict'; return; } ;;
 	enable) _claudefs_words "$cur" 'erasure'; return ;;
 	member) _claudefs_words "$cur" 'ls add remove copies --dry-run --json --tls --config --help'; return ;;
-	cert) _claudefs_words "$cur" 'init issue token revoke publish ls --uses --seconds --config --tls --days --read-only --root-squash --confine --json --help'; return ;;
+	cert) _claudefs_words "$cur" 'init issue token revoke publish ls --uses --seconds --config --tls --days --read-only --root-squash --confine --force --json --help'; return ;;
 	esac
 	case $verb:$cur in
 	cluster:-*) _claudefs_words "$cur" '--listen --advertise --config --state-dir --size --rack --tls --no-tls --force --members --copies
@@ -114,7 +114,7 @@ _claudefs()
 	bench:-*) _claudefs_words "$cur" '--seconds --jobs --size --json --help' ;;
 	member:-*) _claudefs_words "$cur" '--dry-run --json --tls --config --help' ;;
 	client:-*) _claudefs_words "$cur" '--json --tls --config --help' ;;
-	cert:-*) _claudefs_words "$cur" '--uses --seconds --config --tls --days --read-only --root-squash --confine --json --help' ;;
+	cert:-*) _claudefs_words "$cur" '--uses --seconds --config --tls --days --read-only --root-squash --confine --force --json --help' ;;
 	s3:-*)
 		if [ "${COMP_WORDS[2]-}" = restore ]; then
 			_claudefs_words "$cur" '--config --list --point --size --force --take-over --no-owner-check --json --help'
