@@ -97,6 +97,7 @@ class Service:
                 stdout=log,
                 stderr=log,
                 env=os.environ | self.env,
+                cwd=self.log.parent,  # so that a core dump goes with its seed; `crashes` decides whether that fails
             )
 
     async def supervise(self) -> None:
