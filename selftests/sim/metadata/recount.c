@@ -344,6 +344,7 @@ static bool stays(struct cfs_tx *tx, const MDB_val *key)
 		return !cfs_ms_evicted_get(tx, cfs_key_get_u64(bytes, 1), &session);
 	case CFS_KEY_EVICTED:
 	case CFS_KEY_EVICTION:
+	case CFS_KEY_SPENT_ID:
 	case CFS_KEY_WORN: /* the compactor looks again after minutes */
 		return true;
 	default:
