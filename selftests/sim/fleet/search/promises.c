@@ -346,7 +346,7 @@ static bool shards_are_spread(void)
 			const struct server *s = server_of(t->id);
 
 			nodes |= (uint64_t)(member_of(s, shard) != NULL) << s->index;
-			candidates |= (uint64_t)space_suits_shard(t) << s->index;
+			candidates |= (uint64_t)space_suits_shard(t, shard) << s->index;
 		}
 		if (is_crowded(nodes, candidates))
 			return false;

@@ -132,7 +132,7 @@ static bool lacks_nodes(uint32_t shard)
 	{
 		bool suits = false;
 
-		for_each_target(t) suits |= server_of(t->id) == s && space_suits_shard(t);
+		for_each_target(t) suits |= server_of(t->id) == s && space_suits_shard(t, shard);
 		members += member_of(s, shard) != NULL;
 		candidates += suits && !member_of(s, shard);
 	}

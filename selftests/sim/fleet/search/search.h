@@ -340,7 +340,7 @@ void space_write_all(void);
 /* Whether some target has so little free space that a backfill may have to wait. */
 bool space_is_tight(void);
 /* Whether the target could take a member of a shard. */
-bool space_suits_shard(const struct cfs_target *t);
+bool space_suits_shard(const struct cfs_target *t, uint32_t shard);
 /* Takes note of the free space that a command's preview has announced. */
 void space_expect(const json_t *preview);
 /* Checks a drain or removal that was refused for a lack of space. */

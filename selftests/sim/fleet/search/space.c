@@ -57,9 +57,13 @@ static struct cfs_store_stat stat_of(const struct cfs_target *t)
 	return stat;
 }
 
-bool space_suits_shard(const struct cfs_target *t)
+bool space_suits_shard(const struct cfs_target *t, uint32_t shard)
 {
-	return t->state == CFS_TARGET_IN && stat_of(t).free_bytes >= SHARD_FREE_BYTES;
+	const struct cfs_replica *r = leading_replica(shard);
+	const uint64_t checkpoint_bytes = r ? r->space.used_bytes : 0;
+
+	return t->state == CFS_TARGET_IN &&
+	       stat_of(t).free_bytes >= SHARD_FREE_BYTES + checkpoint_bytes;
 }
 
 bool space_is_tight(void)
