@@ -36,6 +36,8 @@ else
 	search --start 31121612
 	# A replaced drive has room for a new member, but not for its checkpoint too.
 	search --start 31140132
+	# A node is removed while its member replaces another one.
+	search --start 31140969
 	# Journals have shrunk some targets since their weights were taken, and another is removed.
 	search --start 20244035
 	# What finished moves have left on their sources does not expire the trash.

@@ -248,10 +248,13 @@ static void review_member(struct cfs_coordinator *c, uint32_t shard, uint64_t in
 	} else if (cfs_member_must_leave(m, t) ||
 		   (t->state == CFS_TARGET_OUT && cfs_cluster_shuns(c->node, t)) ||
 		   (condition == MEMBER_DOWN && is_overdue(c, t, &s->members[index]))) {
+		/* The node of a member that is still leaving may then take the replacement. */
+		const bool can_wait = condition > MEMBER_FAILED && count_staying(e) < e->n_members;
+
 		m->state = CFS_MEMBER_LEAVES;
 		/* Only a removal goes ahead without a replacement. */
 		if (!cfs_shard_plan_member(c, shard, NULL) &&
-		    (t->state != CFS_TARGET_REMOVED || !count_staying(e)))
+		    (t->state != CFS_TARGET_REMOVED || !count_staying(e) || can_wait))
 			m->state = CFS_MEMBER_STAYS;
 	}
 	if (m->state != CFS_MEMBER_STAYS)
