@@ -38,6 +38,8 @@ else
 	search --start 31140132
 	# A node is removed while its member replaces another one.
 	search --start 31140969
+	# A state is damaged while its last pages are free, and its file ends before them.
+	search --start 31142073
 	# Journals have shrunk some targets since their weights were taken, and another is removed.
 	search --start 20244035
 	# What finished moves have left on their sources does not expire the trash.

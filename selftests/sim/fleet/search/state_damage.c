@@ -12,7 +12,9 @@
 
 #include <fcntl.h>
 #include <limits.h>
+#include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define DETECTION_NS (120 * SECOND)
@@ -21,16 +23,20 @@
 /* Changes each copy of the object's key, also those on free pages. Returns whether it found one. */
 static bool spoil_key(const struct cfs_replica *r, const struct object *o)
 {
-	const size_t bytes = cfs_meta_size(r->meta).file_bytes;
 	const unsigned bit = pick(3 * CHAR_BIT); /* of the sequence number, so the order changes */
 	char path[PATH_MAX];
 	bool found = false;
 	struct cfs_key key;
+	struct stat status;
 	uint8_t *file;
+	size_t bytes;
 	int fd;
 
 	snprintf(path, sizeof(path), "%s/data.mdb", r->shard_dir);
 	fd = open(path, O_RDWR | O_CLOEXEC);
+	if (fstat(fd, &status))
+		abort();
+	bytes = (size_t)status.st_size; /* LMDB may count pages that it has not written */
 	file = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
 	CFS_ASSERT(file != MAP_FAILED);
 	cfs_key_object(&key, &o->oid);
