@@ -40,6 +40,8 @@ else
 	search --start 31140969
 	# A state is damaged while its last pages are free, and its file ends before them.
 	search --start 31142073
+	# The wrong bit is in the key of a file that a user then moves to the trash.
+	search --start 31142363
 	# Journals have shrunk some targets since their weights were taken, and another is removed.
 	search --start 20244035
 	# What finished moves have left on their sources does not expire the trash.

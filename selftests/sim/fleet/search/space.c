@@ -162,8 +162,12 @@ static unsigned check_trash(void)
 	const struct cfs_replica *leaders[SHARDS];
 	unsigned count = 0;
 
-	for (uint32_t shard = 0; shard < SHARDS; shard++)
-		leaders[shard] = leading_replica(shard);
+	for (uint32_t shard = 0; shard < SHARDS; shard++) {
+		const struct server *s = leader_of(shard);
+
+		/* A damaged state hides objects that the other members still have. */
+		leaders[shard] = s && !s->has_damaged_state ? leading_replica(shard) : NULL;
+	}
 	for_each_file(f)
 	{
 		const struct cfs_replica *r = leaders[f->volume->shard];
