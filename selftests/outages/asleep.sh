@@ -30,13 +30,18 @@ ended() { # PID: nothing of it runs or sleeps any more
 
 # ---- without anybody beside it: what there is to mend
 serve alone
-kill -KILL "$client"
-sleep 2
-sleeping >/dev/null && ok "alone: it is killed, and sleeps on" || not_ok "alone: it is killed, and sleeps on"
-tap_gone "$reader" && not_ok "alone: its caller waits" || ok "alone: its caller waits"
-mount -t fusectl none ctl
-echo 1 >"ctl/$connection/abort"
-try "alone: only the end of the connection ends it" wait_for 10 ended "$client"
+if grep -qs 'invalidate.*killable' /proc/"$client"/task/*/stack; then
+	kill -KILL "$client"
+	try "alone: this kernel lets the signal end that sleep" wait_for 10 ended "$client"
+else
+	kill -KILL "$client"
+	sleep 2
+	sleeping >/dev/null && ok "alone: it is killed, and sleeps on" || not_ok "alone: it is killed, and sleeps on"
+	tap_gone "$reader" && not_ok "alone: its caller waits" || ok "alone: its caller waits"
+	mount -t fusectl none ctl
+	echo 1 >"ctl/$connection/abort"
+	try "alone: only the end of the connection ends it" wait_for 10 ended "$client"
+fi
 wait "$client" "$reader" 2>/dev/null
 umount file
 
