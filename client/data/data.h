@@ -140,6 +140,8 @@ int cfs_data_cachedir(struct cfs_client *c);		/* its descriptor; borrowed */
 
 /* open(2) and last close(2); open takes SHARED if no lease is held (one request), nothing if one is */
 int cfs_data_open(struct cfs_data *d, int flags);
+/* Whether reads through an open with these flags move an old access time. */
+bool cfs_open_is_access(int flags);
 void cfs_data_release(struct cfs_data *d, int flags);	/* waits for nothing */
 /* open(2) by the process before (takeover.h): the server knows, and nothing is asked */
 void cfs_data_open_inherited(struct cfs_data *d);

@@ -5,6 +5,11 @@
 
 #include <fcntl.h>
 
+bool cfs_open_is_access(int flags)
+{
+	return (flags & O_ACCMODE) != O_WRONLY && !(flags & O_NOATIME);
+}
+
 static void count_open(struct cfs_data *d, int flags)
 {
 	d->n_open++;
@@ -12,6 +17,7 @@ static void count_open(struct cfs_data *d, int flags)
 	cfs_readahead_opened(d);
 	d->n_writers += (flags & O_ACCMODE) != O_RDONLY;
 	d->n_mappers += (flags & O_ACCMODE) == O_RDWR;
+	d->n_accessors += cfs_open_is_access(flags);
 }
 
 static void count_close(struct cfs_data *d, int flags)
@@ -21,6 +27,7 @@ static void count_close(struct cfs_data *d, int flags)
 	/* the flags of an inherited open were not counted */
 	d->n_writers -= d->n_writers && (flags & O_ACCMODE) != O_RDONLY;
 	d->n_mappers -= d->n_mappers && (flags & O_ACCMODE) == O_RDWR;
+	d->n_accessors -= d->n_accessors && cfs_open_is_access(flags);
 }
 
 int cfs_data_open(struct cfs_data *d, int flags)

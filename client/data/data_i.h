@@ -104,6 +104,7 @@ struct cfs_data {
 	bool was_closed; /* at least once */
 	unsigned n_writers; /* of those, open for writing */
 	unsigned n_mappers; /* and of those, for reading too, which allows writable mappings */
+	unsigned n_accessors; /* opens with cfs_open_is_access() */
 	/* cfs_data_use() */
 	bool used; /* atomic: touched since the eviction clock's hand came by */
 	uint64_t used_ms;

@@ -35,8 +35,9 @@ struct cfs_data_usage cfs_data_usage(struct cfs_client *c, uint64_t ino);
 /*
  * Gets the shared leases, extents and inline data of up to CFS_BATCH_MAX regular files in one batch.
  * It leaves out files of which this client already has state. False: a reply is missing.
+ * Each lease counts as an access, unless @noatime.
  */
-bool cfs_data_lease_ahead(struct cfs_client *c, const uint64_t *inos, unsigned n);
+bool cfs_data_lease_ahead(struct cfs_client *c, const uint64_t *inos, unsigned n, bool noatime);
 /* Is there room for files that may never be opened? They take at most 3/4 of the limit. */
 bool cfs_data_may_speculate(struct cfs_client *c);
 bool cfs_data_is_leased(struct cfs_data *d);

@@ -268,7 +268,7 @@ int cfs_op_open_for(struct cfs_op *op, const struct cfs_attr *attr, struct cfs_f
 		return err;
 	err = cfs_op_errno(cfs_victim_wait(op->c, fh->i->ino));
 	if (!err)
-		err = cfs_op_errno_stale(cfs_data_open(fh->i->data, O_RDONLY));
+		err = cfs_op_errno_stale(cfs_data_open(fh->i->data, fh->flags));
 	if (err) {
 		fh_free(op->c, fh);
 		return err == ENOENT ? ESTALE : err;
@@ -337,12 +337,12 @@ int cfs_fs_open(struct cfs_op *op, uint64_t ino, struct cfs_open *open)
 	if (!err)
 		err = refusal(op, &open->attr, open->flags);
 	if (!err && !(open->flags & (O_ACCMODE | O_TRUNC | O_DIRECT)))
-		cfs_prefetch_open(op->c, &open->attr);
+		cfs_prefetch_open(op->c, &open->attr, open->flags & O_NOATIME);
 	if (!err)
 		err = fh_new(op, &open->attr, open->flags, &fh);
 	if (!err) {
 		if ((open->flags & O_ACCMODE) == O_RDONLY && !cfs_data_is_leased(fh->i->data))
-			cfs_prefetch_cold_open(op->c, &open->attr);
+			cfs_prefetch_cold_open(op->c, &open->attr, open->flags & O_NOATIME);
 		err = cfs_op_errno(cfs_victim_wait(op->c, ino));
 		if (!err)
 			err = cfs_op_errno(open_data(op, fh, open));

@@ -25,7 +25,6 @@ struct cfs_fs {
 	int64_t atime_sweep_s; /* atime.c: when it last swept */
 	struct cfs_fhtab *fhtab; /* the open files that the front end has */
 	bool has_syncfs; /* the front end passes on syncfs(2) and waits for the unmount */
-	bool ends_abruptly; /* the client is part of a program that may never disconnect */
 	bool leaves_locks; /* atomic: it sends no more unlocks (claudefs_leave_locks()) */
 	bool waits_hold_threads; /* each wait for a lock keeps a thread of the front end */
 	void (*deadline_changed)(struct cfs_client *c);

@@ -180,7 +180,6 @@ static int create_client(struct claudefs *fs, const struct claudefs_config *conf
 	if (rc)
 		return rc;
 	fs->c->short_lease = fs->short_lease;
-	fs->c->fs->ends_abruptly = true;
 	return cfs_jobs_create_with(fs->c, CFS_DETACHED_MAX, &fs->detached);
 }
 

@@ -177,7 +177,7 @@ static void read_window(struct reader *r, struct claudefs_whole_file *files, uns
 			readable[n_readable++] = inos[i];
 	}
 	if (!r->stop && !cfs_lib_begin(&call, r->q.fs, r->q.caller)) {
-		cfs_data_lease_ahead(r->q.fs->c, readable, n_readable);
+		cfs_data_lease_ahead(r->q.fs->c, readable, n_readable, false);
 		cfs_lib_end(&call);
 	}
 	start_reads(r, files, inos, n);

@@ -21,7 +21,7 @@ static const char *obstacle(struct cfs_client *c)
 	if (!cfs_client_reports_atimes(c))
 		return "it was mounted with noatime";
 	if (creds && cfs_creds_identity(creds).rights.read_only)
-		return "the certificate is read-only";
+		return "the certificate is read-only, and the cluster is not upgraded";
 	return "the cluster is below format level 4";
 }
 

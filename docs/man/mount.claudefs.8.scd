@@ -228,7 +228,7 @@ docs/guide/tuning.md says which options suit which workload.
 
 *relatime*, *noatime*
 	Whether opening a file for reading moves its access time, about once a day. Default:
-	*relatime*, which needs format level 4 and a certificate that may write. *atime* and
+	*relatime*, which needs format level 4. *atime* and
 	*strictatime* mean the same. A remount does not change this, and the mount table always
 	shows noatime. See docs/guide/purge.md.
 

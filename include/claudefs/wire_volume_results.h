@@ -89,7 +89,7 @@ struct cfs_volume_info {
 	uint64_t limit_inodes;
 	uint64_t trash_s; /* 0: the trash is off */
 	uint64_t snapshots;
-	uint64_t pad0;
+	uint64_t atimes_since_s; /* wall time from which accesses are recorded; 0: unknown */
 };
 
 /* CFS_QUERY_JUNCTIONS */

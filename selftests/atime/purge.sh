@@ -88,6 +88,15 @@ is "$(files)" "log open read remote running slow unpacked" "and takes only the u
 try "which are in the trash" claudefs trash restore a/scratch/unused
 is "$(<seen/scratch/unused)" data "with their data"
 
+claudefs volume create --shard 1 a/home >/dev/null
+claudefs volume move --yes a/home --shard 0 >/dev/null
+try "the arrival of another volume does not stop it" follow_guide
+claudefs volume move --yes --force a/scratch/far --shard 0 >/dev/null
+fails "that of a nested one does" "too short" follow_guide
+try "until that is removed" claudefs trash off a/scratch/far
+claudefs rm -r a/scratch/far >/dev/null
+try "and the purge runs again" follow_guide
+
 claudefs shard add "$CLUSTER_ADDR" >/dev/null
 claudefs volume create --shard 2 a/scratch/young >/dev/null
 claudefs trash on a/scratch/young >/dev/null

@@ -15,17 +15,15 @@ python_use gate
 python_install
 
 with_fs() { # CODE
-	"$python" -c "import claudefs, os, time
+	"$python" -c "import claudefs, os
 fs = claudefs.ClaudeFileSystem('$CLUSTER_ADDR')
 $1"
 }
-# This ends as abruptly as the workers of a multiprocessing.Pool. A run may leave some accesses to
-# the next one.
+# This ends as abruptly as the workers of a multiprocessing.Pool.
 worker_has_reported() {
 	with_fs '
 for n in range(100):
     fs.cat_file(f"/pool/{n}")
-time.sleep(0.1)
 os._exit(0)' && [ "$(accessed seen/pool | wc -w)" = 100 ]
 }
 
@@ -42,6 +40,6 @@ fs.cat(["/ways/batch1", "/ways/batch2"])
 fs.cat_ranges(["/ways/range"], [1], [3])
 fs.info("/ways/info")'
 is "$(accessed seen/ways)" "batch1 batch2 cat open range" "its exit reports the accesses"
-try "a recurring worker keeps all its files in use" wait_for 20 worker_has_reported
+try "a worker that ends abruptly keeps all its files in use" worker_has_reported
 cluster_end
 done_testing

@@ -39,6 +39,13 @@ is "$(accessed seen/ways)" "direct exec library rdwr read" "reads move the acces
 is "$(stat -c '%y %z' seen/ways/*)" "$times" "and no other time"
 is "$(stat -c %x a/ways/read)" "$(stat -c %x seen/ways/read)" "the reader sees the stored one"
 
+make_old a/ways/{killed,source}
+cluster_mount doomed
+cat doomed/ways/killed >/dev/null
+cluster_kill9 doomed
+try "a clone reads its source" claudefs clone a/ways/source a/copy
+like "$(accessed seen/ways)" "killed .* source" "that counts, as does the read of a killed client"
+
 make_old a/set/{here,there,chmod,again}
 cat a/set/* >/dev/null
 touch -a -d '80 days ago' a/set/{here,again} seen/set/there
@@ -47,22 +54,23 @@ cat a/set/again >/dev/null
 atime_report a
 is "$(accessed seen/set)" "again chmod" "only utimes overrides an earlier access"
 
-make_old a/not/{flag,option,written,snapshot,certificate}
+make_old a/not/{flag,option,written,snapshot} a/certificate
 mkdir a/not/.snap/s
+claudefs clone a/not/.snap/s/snapshot a/restored >/dev/null
 read_noatime a/not/flag
 cat seen/not/option a/not/.snap/s/snapshot >/dev/null
 echo more >>a/not/written
 claudefs cert issue --read-only tls client reader tls/reader >/dev/null
 cluster_mount reader "relatime,tls=$T_DIR/tls/reader"
 CLUSTER_ADDR=$CLUSTER_ADDR:/not/.snap/s cluster_mount frozen relatime
-try "restricted mounts read" cat reader/not/certificate frozen/snapshot
-is "$(reports a) $(reports seen) $(reports reader)" "yes no no" "client ls says who reports"
+try "restricted mounts read" cat reader/certificate frozen/snapshot
+is "$(accessed seen | grep -o certificate)" certificate "a read-only certificate counts"
+is "$(reports a) $(reports seen) $(reports reader)" "yes no yes" "client ls says who reports"
 is "$(claudefs client ls "$CLUSTER_ADDR" | awk 'NR == 1 { print $7, $8 }')" "certificate name" \
 	"a pipe gets the columns of the releases"
 like "$(script -qc "claudefs client ls $CLUSTER_ADDR" /dev/null)" " atime " "a terminal gets one more"
 try "the mount of a snapshot does not" wait_for 30 reports_none frozen
-like "$(<client-reader.log)" "not recorded: the certificate is read-only" "relatime warns"
-like "$(<client-frozen.log)" "not recorded: the mount shows a snapshot" "also for a snapshot"
+like "$(<client-frozen.log)" "not recorded: the mount shows a snapshot" "relatime warns"
 like "$(claudefs mount -o remount,relatime none seen 2>&1)" "with noatime" "and in a remount"
 cluster_umount reader
 cluster_umount frozen

@@ -54,6 +54,7 @@ static const struct route records[] = {
 	[RECORD(STANDING)] = { .stages = LOGGED, .applied = standing_record_applied },
 	[RECORD(REVOKE)] = { .stages = LOGGED, .applied = standing_record_applied },
 	[RECORD(MARKS)] = { .stages = LOGGED, .finished = marks_record_applied },
+	[RECORD(ATIMES)] = { .stages = LOGGED, .finished = atime_record_applied },
 	[RECORD(DEAD_DONE)] = { .stages = LOGGED, .finished = dead_done_applied },
 	[RECORD(INDEX)] = { .stages = LOGGED, .finished = index_applied },
 	[RECORD(PURGE)] = { .stages = LOGGED, .finished = purge_applied },

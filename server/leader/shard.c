@@ -117,6 +117,7 @@ static void cancel_all(struct cfs_shard *s)
 	while (!cfs_list_empty(&s->own_ops))
 		request_cancel(s, cfs_list_first(&s->own_ops, struct shard_op, sess_link),
 			       CFS_E_NOTLEADER);
+	s->logs_opens = false;
 	sess_drop_all(s);
 	cfs_list_for_each(pos, &s->conn_list) {
 		struct shard_conn *c = cfs_list_entry(pos, struct shard_conn, link);
@@ -343,6 +344,7 @@ int cfs_shard_create(const struct cfs_shard_params *p, struct cfs_shard **ret_sh
 	cfs_list_init(&s->doubted);
 	cfs_list_init(&s->presuming);
 	cfs_list_init(&s->range_list);
+	cfs_list_init(&s->atime_waiters);
 	cfs_slab_init(&s->op_pool, sizeof(struct shard_op));
 	cfs_slab_init(&s->key_pool, sizeof(struct shard_key));
 	cfs_list_init(&s->leases.storms);

@@ -220,6 +220,7 @@ enum wait_reason {
 	WAIT_PAUSE, /* for the end of a cut */
 	WAIT_TURN, /* until other events have had their turn */
 	WAIT_MARK, /* until its dirty mark is durable */
+	WAIT_ATIME, /* until its access is recorded */
 	WAIT_BATCH, /* for space in a log entry */
 	WAIT_COMMIT,
 };
@@ -259,6 +260,8 @@ struct cfs_shard {
 	uint64_t next_order, next_tag;
 	uint64_t op_bytes;
 	uint64_t atime_bytes;	 /* the bodies of CFS_LOG_ATIMES in progress */
+	struct cfs_list atime_waiters; /* op.wait_link */
+	bool logs_opens;	 /* a CFS_LOG_ATIMES for some of those is in progress */
 	struct cfs_list run;	 /* op.wait_link */
 	struct cfs_list ready_q; /* op.wait_link */
 	struct cfs_list urgent;	 /* op.wait_link: new records and imposed verdicts, which run first */

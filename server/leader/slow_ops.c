@@ -97,6 +97,7 @@ static void explain(const struct cfs_shard *s, const struct shard_op *op, struct
 		slow->shard = op->intent ? (uint32_t)op->intent->msg.shard : s->p.shard;
 		break;
 	case WAIT_MARK:
+	case WAIT_ATIME:
 	case WAIT_BATCH:
 	case WAIT_COMMIT:
 		slow->cause = CFS_SLOW_COMMIT;

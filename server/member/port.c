@@ -66,8 +66,7 @@ struct cfs_hello_rep cfs_port_hello_reply(const struct cfs_port *port)
 	const struct cfs_rights *rights = cfs_port_rights(port);
 	const uint64_t withheld = rights->read_only || rights->root_squash ? CFS_FEAT_DELEGATE : 0;
 	const struct cfs_replica *r = port->replica;
-	const bool has_atimes =
-		!rights->read_only && r->meta && cfs_meta_level(r->meta) >= CFS_LEVEL_4;
+	const bool has_atimes = r->meta && cfs_meta_level(r->meta) >= CFS_LEVEL_4;
 	const bool has_writers = r->meta && cfs_meta_level(r->meta) >= CFS_LEVEL_5;
 	struct cfs_hello_rep rep = {
 		.version = cfs_cpu_to_le32(CFS_WIRE_VERSION),

@@ -2,7 +2,7 @@
 /* atime.c - see atime.h. */
 #include "server/meta/atime.h"
 
-#include "server/meta/meta_i.h"
+#include "server/meta/volume/volume_i.h"
 
 static int get_file(struct cfs_tx *t, cfs_le64 ino, struct cfs_inode *ret_in)
 {
@@ -43,21 +43,62 @@ bool cfs_meta_atime_moves(struct cfs_meta *m, const struct cfs_atime_item *seen,
 	return moves(seen, &in, now_s);
 }
 
+static int record(struct cfs_tx *t, const struct cfs_atime_item *seen)
+{
+	struct cfs_inode in;
+	int rc = get_file(t, seen->ino, &in);
+
+	if (!rc && moves(seen, &in, t->now.sec))
+		rc = cfs_ms_inode_accessed(t, &in);
+	return cfs_min(rc, 0);
+}
+
 int cfs_ms_op_atimes(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 {
 	if (t->version < CFS_LOG_VERSION_LEVEL_4 || !cfs_atime_body_is_valid(len))
 		return CFS_E_PROTO;
 	for (size_t at = 0; at < len; at += sizeof(struct cfs_atime_item)) {
 		struct cfs_atime_item seen;
-		struct cfs_inode in;
 		int rc;
 
 		memcpy(&seen, body + at, sizeof(seen));
-		rc = get_file(t, seen.ino, &in);
-		if (!rc && moves(&seen, &in, t->now.sec))
-			rc = cfs_ms_inode_accessed(t, &in);
-		if (rc < 0)
+		rc = record(t, &seen);
+		if (rc)
 			return rc;
 	}
 	return 0;
+}
+
+int cfs_ms_atime_read(struct cfs_tx *t, uint64_t ino)
+{
+	const struct cfs_atime_item seen = { .ino = cfs_cpu_to_le64(ino),
+					     .change = cfs_cpu_to_le64(CFS_ATIME_CHANGE_UNKNOWN) };
+
+	return t->m->st.level >= CFS_LEVEL_5 ? record(t, &seen) : 0;
+}
+
+int cfs_ms_atimes_restart(struct cfs_tx *t, uint64_t root)
+{
+	struct cfs_volume volume;
+	int rc;
+
+	if (t->version >= CFS_LOG_VERSION_LEVEL_4)
+		t->m->st.clocks.atimes_since_s = (uint64_t)t->now.sec;
+	if (t->m->st.level < CFS_LEVEL_5)
+		return 0;
+	rc = cfs_ms_volume_get(t, root, &volume);
+	volume.arrived_s = (uint64_t)t->now.sec;
+	return rc ? cfs_ms_optional(rc) : cfs_ms_volume_put(t, root, &volume);
+}
+
+uint64_t cfs_ms_atimes_since_s(const struct cfs_tx *t, const struct cfs_volume *volume)
+{
+	const struct cfs_clocks_state *clocks = &t->m->st.clocks;
+
+	if (!clocks->atimes_base_s)
+		return clocks->atimes_since_s;
+	/* The clock has stepped back since the volume arrived, which has moved the base. */
+	if (volume->arrived_s > clocks->atimes_since_s + CFS_ATIME_STALE_S)
+		return clocks->atimes_base_s;
+	return cfs_max(clocks->atimes_base_s, volume->arrived_s);
 }

@@ -10,6 +10,7 @@
 #define CFS_LOG_ATIMES 0x102eu /* body as of CFS_OP_ATIMES */
 
 struct cfs_tx;
+struct cfs_volume;
 
 static inline bool cfs_atime_body_is_valid(uint32_t len)
 {
@@ -25,5 +26,17 @@ bool cfs_meta_atime_moves(struct cfs_meta *m, const struct cfs_atime_item *seen,
 			  struct cfs_atime_item *ret_stored);
 
 int cfs_ms_op_atimes(struct cfs_tx *t, const uint8_t *body, uint32_t len);
+
+/* Records that the present entry reads the file @ino, if that still exists. From level 5 on. */
+int cfs_ms_atime_read(struct cfs_tx *t, uint64_t ino);
+
+/*
+ * Starts the record of a volume again, because its earlier accesses were on another shard or site.
+ * The shard's own date moves too, for the scripts that know no other.
+ */
+int cfs_ms_atimes_restart(struct cfs_tx *t, uint64_t root);
+
+/* The wall time from which all accesses to @volume are recorded, or 0 below level 4. */
+uint64_t cfs_ms_atimes_since_s(const struct cfs_tx *t, const struct cfs_volume *volume);
 
 #endif

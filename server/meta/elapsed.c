@@ -76,8 +76,12 @@ void cfs_ms_clocks_advance(struct cfs_tx *t, const struct cfs_log_hdr *hdr)
 			cfs_max(s->clocks.elapsed_ns, cfs_le64_to_cpu(hdr->elapsed_ns));
 	t->now = cfs_meta_wall(t->m);
 	if (s->level >= CFS_LEVEL_4 &&
-	    (!s->clocks.atimes_since_s || has_stepped(old_ahead_s, s->clocks.ahead_s)))
+	    (!s->clocks.atimes_since_s || has_stepped(old_ahead_s, s->clocks.ahead_s))) {
 		s->clocks.atimes_since_s = (uint64_t)t->now.sec;
+		s->clocks.atimes_base_s = 0;
+	}
+	if (s->level >= CFS_LEVEL_5 && !s->clocks.atimes_base_s)
+		s->clocks.atimes_base_s = s->clocks.atimes_since_s;
 }
 
 int cfs_ms_shortage_set(struct cfs_tx *t, struct cfs_shortage_ages ages)
@@ -90,7 +94,9 @@ int cfs_ms_shortage_set(struct cfs_tx *t, struct cfs_shortage_ages ages)
 
 static size_t record_bytes(enum cfs_level level)
 {
-	return level >= CFS_LEVEL_4 ? sizeof(struct cfs_clocks_state) :
+	if (level >= CFS_LEVEL_5)
+		return sizeof(struct cfs_clocks_state);
+	return level == CFS_LEVEL_4 ? offsetof(struct cfs_clocks_state, atimes_base_s) :
 				      offsetof(struct cfs_clocks_state, shortage);
 }
 

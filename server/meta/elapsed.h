@@ -14,7 +14,7 @@
  *
  * key       value
  * CLOCKS    cfs_clocks_state as le64 words. Since state version 11. It ends before `shortage`
- *           below state version 12. Missing words are zero
+ *           below state version 12, and before `atimes_base_s` below 13. Missing words are zero
  */
 #ifndef CFS_SERVER_META_ELAPSED_H
 #define CFS_SERVER_META_ELAPSED_H
@@ -34,6 +34,7 @@ struct cfs_clocks_state {
 	uint64_t point_ns; /* the elapsed time of the newest S3 recovery point's image */
 	struct cfs_shortage_ages shortage;
 	uint64_t atimes_since_s; /* wall time from which accesses are recorded; 0: the next entry's */
+	uint64_t atimes_base_s; /* the same, but the arrival of a volume leaves it alone (atime.h) */
 };
 
 const struct cfs_clocks_state *cfs_meta_clocks(const struct cfs_meta *m);

@@ -184,14 +184,15 @@ static int print_volume(void *arg, const struct volume_row *row)
 
 	if (report->args->json) {
 		report_json(report,
-			    json_pack("{s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:s*}", "id",
+			    json_pack("{s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:s*}", "id",
 				      (json_int_t)info->root, "shard",
 				      (json_int_t)cfs_shard_of(info->root), "bytes",
 				      (json_int_t)info->bytes, "inodes", (json_int_t)info->inodes,
 				      "limit_bytes", (json_int_t)info->limit_bytes, "limit_inodes",
 				      (json_int_t)info->limit_inodes, "snapshots",
 				      (json_int_t)info->snapshots, "trash_seconds",
-				      (json_int_t)info->trash_s, "claim",
+				      (json_int_t)info->trash_s, "atimes_since",
+				      (json_int_t)info->atimes_since_s, "claim",
 				      claim.text[0] ? claim.text : NULL),
 			    path);
 		return 0;

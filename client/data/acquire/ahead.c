@@ -8,8 +8,11 @@
 #include "client/data/acquire/acquire.h"
 #include "client/data/data_warm.h"
 
+#include <claudefs/wire_atime.h>
+
 struct ahead {
 	struct cfs_rpc_batch batch;
+	uint32_t open_flags; /* CFS_OPEN_* */
 	struct {
 		struct cfs_data *d;
 		struct cfs_open_req req;
@@ -58,18 +61,20 @@ static bool add(struct ahead *a, struct cfs_data *d)
 	a->files[index].req = (struct cfs_open_req){
 		.ino = cfs_cpu_to_le64(d->ino),
 		.want = cfs_cpu_to_le32(CFS_LEASE_SHARED),
+		.flags = cfs_cpu_to_le32(a->open_flags),
 		.max_extents = cfs_cpu_to_le32(CFS_DATA_EXTENTS_ASK),
 	};
 	a->batch.requests[a->batch.n++].fixed = &a->files[index].req;
 	return true;
 }
 
-bool cfs_data_lease_ahead(struct cfs_client *c, const uint64_t *inos, unsigned n)
+bool cfs_data_lease_ahead(struct cfs_client *c, const uint64_t *inos, unsigned n, bool noatime)
 {
 	struct cfs_data_ctx *g = cfs_data_ctx_of(c);
 	struct ahead a = { .batch = { .opcode = CFS_OP_OPEN,
 				      .fixed_len = sizeof(struct cfs_open_req),
-				      .done = opened } };
+				      .done = opened },
+			   .open_flags = noatime ? CFS_OPEN_NOATIME : 0 };
 
 	CFS_ASSERT(n <= CFS_BATCH_MAX);
 	for (unsigned i = 0; g && i < n; i++) {

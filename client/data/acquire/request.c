@@ -4,6 +4,8 @@
 
 #include "client/core/stall.h"
 
+#include <claudefs/wire_atime.h>
+
 #define LIVE_PAUSE_MS	10u
 #define GIVE_UP_MS	60000u
 #define SESSION_TRIES	3u
@@ -50,6 +52,7 @@ static int ask(struct cfs_data *d, bool open, unsigned mode, uint64_t off, unsig
 	struct cfs_open_req oreq = {
 		.ino = cfs_cpu_to_le64(d->ino), .want = cfs_cpu_to_le32(mode),
 		.flags = cfs_cpu_to_le32((d->n_open ? CFS_OPEN_KEEP : 0) | (through ? CFS_OPEN_THROUGH : 0) |
+					 (d->n_accessors ? 0 : CFS_OPEN_NOATIME) |
 					 (tests_locks ? CFS_OPEN_TEST_LOCKS : 0) | (cfs_pages_mapping_waits(d) ? CFS_OPEN_MAPPED : 0)),
 		.off = cfs_cpu_to_le64(off),
 		.max_extents = cfs_cpu_to_le32(CFS_DATA_EXTENTS_ASK),

@@ -108,7 +108,7 @@ void cfs_in_order_step(struct cfs_client *c, struct cfs_dir_page *page,
 	progress->laps++;
 	if (!s.n_files || !s.n_small)
 		return;
-	if (!cfs_data_lease_ahead(c, s.small, s.n_small))
+	if (!cfs_data_lease_ahead(c, s.small, s.n_small, progress->noatime))
 		progress->marker = 0;
 	for (unsigned i = 0; i < s.n_small; i++)
 		if (s.small[i] != s.opened)
@@ -153,7 +153,7 @@ static void restart_at_origin(struct cfs_dir_scan *scan, uint64_t ino)
 	scan->origin.expected = false;
 }
 
-void cfs_prefetch_open(struct cfs_client *c, const struct cfs_attr *attr)
+void cfs_prefetch_open(struct cfs_client *c, const struct cfs_attr *attr, bool noatime)
 {
 	struct cfs_dir_scans *scans = &c->fs->prefetch->scans[CFS_SCAN_IN_ORDER];
 	const uint64_t ino = cfs_attr_ino(attr);
@@ -167,6 +167,7 @@ void cfs_prefetch_open(struct cfs_client *c, const struct cfs_attr *attr)
 		restart_at_origin(scan, ino);
 	if (scan && scan->last_ino != ino) {
 		scan->progress.before_marker = scan->last_ino;
+		scan->progress.noatime = noatime;
 		scan->last_ino = ino;
 		scan->misses++;
 		due = scan->progress.marker == ino && scan->misses <= scan->progress.price;

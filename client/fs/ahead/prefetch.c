@@ -204,7 +204,8 @@ static void fetch_files(struct cfs_client *c, struct cfs_dir_page *page,
 	good = cfs_has_data(c) && !cfs_page_fetch(c, &files.page, CFS_READDIR_PLUS, CFS_BATCH_MS);
 	for (unsigned i = 0; i < files.n && good; i += CFS_BATCH_MAX)
 		good = cfs_has_data(c) &&
-		       cfs_data_lease_ahead(c, files.inos + i, cfs_min(files.n - i, CFS_BATCH_MAX));
+		       cfs_data_lease_ahead(c, files.inos + i, cfs_min(files.n - i, CFS_BATCH_MAX),
+					    progress->noatime);
 	if (good && !files.page.eof) {
 		progress->cookie = files.page.last;
 	} else {
@@ -213,7 +214,7 @@ static void fetch_files(struct cfs_client *c, struct cfs_dir_page *page,
 	}
 }
 
-void cfs_prefetch_cold_open(struct cfs_client *c, const struct cfs_attr *attr)
+void cfs_prefetch_cold_open(struct cfs_client *c, const struct cfs_attr *attr, bool noatime)
 {
 	struct cfs_dir_scans *scans = &c->fs->prefetch->scans[CFS_SCAN_FILES];
 	const uint64_t ino = cfs_attr_ino(attr);
@@ -226,6 +227,7 @@ void cfs_prefetch_cold_open(struct cfs_client *c, const struct cfs_attr *attr)
 	scan = cfs_dir_scans_lock(scans, cfs_le64_to_cpu(attr->parent), true);
 	/* A file that is opened again and again counts once. */
 	if (scan->last_ino != ino && cfs_boot_ns() >= scan->progress.rest_until_ns) {
+		scan->progress.noatime = noatime;
 		scan->last_ino = ino;
 		scan->misses++;
 		paid = scan->misses >= FILES_PRICE;

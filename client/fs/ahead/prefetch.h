@@ -30,11 +30,11 @@ bool cfs_prefetch_attrs_used(struct cfs_client *c, uint64_t dir);
 void cfs_prefetch_attr_missed(struct cfs_client *c, uint64_t dir);
 
 /* This file is being opened for reading, and has no lease. Never blocks. */
-void cfs_prefetch_cold_open(struct cfs_client *c, const struct cfs_attr *attr);
+void cfs_prefetch_cold_open(struct cfs_client *c, const struct cfs_attr *attr, bool noatime);
 
 /* A listing of @dir has reached its first regular file, in the page that begins at @start. */
 void cfs_prefetch_first_listed(struct cfs_client *c, uint64_t dir, uint64_t start, uint64_t ino);
 /* This file is about to be opened for reading. May block, and overwrite the thread's buffer. */
-void cfs_prefetch_open(struct cfs_client *c, const struct cfs_attr *attr);
+void cfs_prefetch_open(struct cfs_client *c, const struct cfs_attr *attr, bool noatime);
 
 #endif

@@ -21,6 +21,7 @@ struct cfs_scan_progress {
 	uint64_t marker; /* in_order.c: the file whose open starts the next step, or 0 */
 	uint64_t before_marker; /* the file that was opened before it */
 	uint32_t n_ahead; /* files from the marker on that are being fetched */
+	bool noatime; /* the open that has paid for the step is no access */
 };
 
 struct cfs_dir_scan {

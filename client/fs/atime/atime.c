@@ -3,9 +3,11 @@
 #include "client/fs/atime/atime.h"
 
 #include "client/cache/open_table.h"
+#include "client/data/data.h"
 #include "client/fs/op.h"
 
 #include <claudefs/wire_volume.h>
+#include <fcntl.h>
 #include <stdlib.h>
 
 #define SWEEP_S INT64_C(1200)
@@ -36,7 +38,7 @@ static void accessed(struct cfs_client *c, const struct cfs_attr *attr)
 
 void cfs_atime_opened(struct cfs_client *c, const struct cfs_attr *attr, int flags)
 {
-	if (cfs_atime_counts_open(flags) && !(flags & O_TRUNC))
+	if (cfs_open_is_access(flags) && !(flags & O_TRUNC))
 		accessed(c, attr);
 }
 

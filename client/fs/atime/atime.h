@@ -8,14 +8,6 @@
 
 #include "client/fs/atime/queue.h"
 
-#include <fcntl.h>
-
-/* Whether an open with these flags counts at once. */
-static inline bool cfs_atime_counts_open(int flags)
-{
-	return (flags & O_ACCMODE) != O_WRONLY && !(flags & O_NOATIME);
-}
-
 /* Whether the client's accesses to this shard are recorded. */
 bool cfs_atime_is_on(const struct cfs_mds *m);
 void cfs_atime_opened(struct cfs_client *c, const struct cfs_attr *attr, int flags);

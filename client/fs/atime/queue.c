@@ -11,22 +11,21 @@
 #include <time.h>
 
 #define QUEUED_MAX 262144u /* 22 MiB */
-#define DELAY_NS (15 * CFS_NSEC_PER_SEC) /* 10,000 clients send 667 partial batches a second */
 #define TIMEOUT_MS 5000u
-#define OVERDUE_S (INT64_C(3) * 86400) /* the age of an access time that may near a purge */
-#define OVERDUE_SHARE 4u /* at most one in so many accesses to such files waits for a batch */
+/* So many batches go at once between two heartbeats. Each further one collects for a while. */
+#define PROMPT_BATCHES 8u
+#define COLLECT_NS (50 * CFS_NSEC_PER_MSEC)
 
 struct access {
 	struct cfs_hnode node;
 	struct cfs_list link;
 	struct cfs_atime_item item;
-	uint64_t queued_ns;
 };
 
 struct queue {
 	struct cfs_list accesses; /* oldest first */
 	unsigned length;
-	uint64_t overdue_total, overdue_waiting; /* see is_overdue() */
+	unsigned n_batches; /* since the last heartbeat */
 	bool has_job;
 	bool stalled; /* atomic: a drain has failed since the last heartbeat */
 };
@@ -87,7 +86,6 @@ static struct access *add(struct cfs_atime_queues *queues, uint64_t ino)
 		queues->dropped++;
 		return NULL;
 	}
-	access->queued_ns = cfs_boot_ns();
 	cfs_htable_add(&queues->by_inode, &access->node, ino);
 	cfs_list_add_tail(&queue->accesses, &access->link);
 	queue->length++;
@@ -102,21 +100,6 @@ static void discard(struct cfs_atime_queues *queues, struct access *access)
 	free(access);
 }
 
-static bool has_batch(const struct queue *queue)
-{
-	return queue->length >= CFS_ATIME_ITEMS_MAX ||
-	       queue->overdue_waiting * OVERDUE_SHARE > queue->overdue_total;
-}
-
-static bool is_due(const struct queue *queue)
-{
-	if (!queue->length)
-		return false;
-	return has_batch(queue) ||
-	       cfs_list_first(&queue->accesses, struct access, link)->queued_ns + DELAY_NS <=
-		       cfs_boot_ns();
-}
-
 /* ---- sending ---- */
 
 /* Accesses from before the first heartbeat were queued without knowing the leader's time. */
@@ -127,7 +110,6 @@ static void fill_batch(const struct cfs_mds *m, struct batch *batch)
 
 	batch->n = 0;
 	pthread_mutex_lock(&queues->lock);
-	queues->shards[m->shard].overdue_waiting = 0;
 	cfs_list_for_each_safe(pos, next, &queues->shards[m->shard].accesses) {
 		struct access *access = cfs_list_entry(pos, struct access, link);
 
@@ -191,6 +173,17 @@ static bool send_batch(const struct cfs_mds *m, uint32_t timeout_ms)
 	return sent;
 }
 
+static void collect(struct cfs_atime_queues *queues, struct queue *queue)
+{
+	bool waits;
+
+	pthread_mutex_lock(&queues->lock);
+	waits = queue->n_batches++ >= PROMPT_BATCHES && queue->length < CFS_ATIME_ITEMS_MAX;
+	pthread_mutex_unlock(&queues->lock);
+	if (waits)
+		nanosleep(&(struct timespec){ .tv_nsec = COLLECT_NS }, NULL);
+}
+
 static void send_job(struct cfs_client *c, void *mds)
 {
 	const struct cfs_mds *m = mds;
@@ -199,10 +192,10 @@ static void send_job(struct cfs_client *c, void *mds)
 	bool more = true;
 
 	while (more) {
-		const bool sent = send_batch(m, TIMEOUT_MS);
-
+		collect(queues, queue);
+		more = send_batch(m, TIMEOUT_MS);
 		pthread_mutex_lock(&queues->lock);
-		more = sent && is_due(queue);
+		more = more && queue->length;
 		queue->has_job = more;
 		pthread_mutex_unlock(&queues->lock);
 	}
@@ -215,7 +208,7 @@ static void start_job_if_due(struct cfs_mds *m)
 	bool starts;
 
 	pthread_mutex_lock(&queues->lock);
-	starts = !queue->has_job && is_due(queue);
+	starts = !queue->has_job && queue->length;
 	queue->has_job |= starts;
 	pthread_mutex_unlock(&queues->lock);
 	if (starts && cfs_jobs_submit(m->jobs, send_job, m)) {
@@ -227,7 +220,12 @@ static void start_job_if_due(struct cfs_mds *m)
 
 void cfs_atime_send_due(struct cfs_mds *m)
 {
-	__atomic_store_n(&m->c->fs->atimes->shards[m->shard].stalled, false, __ATOMIC_RELAXED);
+	struct cfs_atime_queues *queues = m->c->fs->atimes;
+
+	__atomic_store_n(&queues->shards[m->shard].stalled, false, __ATOMIC_RELAXED);
+	pthread_mutex_lock(&queues->lock);
+	queues->shards[m->shard].n_batches = 0;
+	pthread_mutex_unlock(&queues->lock);
 	start_job_if_due(m);
 }
 
@@ -271,36 +269,21 @@ void cfs_atime_drain(struct cfs_client *c)
 
 /* ---- single files ---- */
 
-/*
- * Programs with the library often end without a disconnect, as the workers of a pool do, and a daily
- * job would lose the same accesses in every run. So they report long unused files in batches that
- * start small, which takes about 30 more requests. This machine's clock only decides that haste.
- */
-static bool is_overdue(const struct cfs_client *c, const struct cfs_atime_item *item)
-{
-	return c->fs->ends_abruptly &&
-	       (int64_t)cfs_le64_to_cpu(item->atime.sec) < time(NULL) - OVERDUE_S;
-}
-
 void cfs_atime_enqueue(struct cfs_client *c, const struct cfs_atime_item *item)
 {
 	const uint64_t ino = cfs_le64_to_cpu(item->ino);
 	struct cfs_atime_queues *queues = c->fs->atimes;
-	struct queue *queue = &queues->shards[cfs_shard_of(ino)];
-	const bool overdue = is_overdue(c, item);
+	struct cfs_mds *m = cfs_mds_of(c, ino);
 	struct access *access;
-	bool starts;
 
 	pthread_mutex_lock(&queues->lock);
 	access = find(queues, ino) ?: add(queues, ino);
 	if (access)
 		access->item = *item;
-	queue->overdue_total += overdue;
-	queue->overdue_waiting += overdue;
-	starts = overdue || queue->length == CFS_ATIME_ITEMS_MAX;
 	pthread_mutex_unlock(&queues->lock);
-	if (starts)
-		start_job_if_due(cfs_mds_of(c, ino));
+	/* Before the first heartbeat, this machine's clock decides whether a request is worth it. */
+	if (cfs_mds_atimes_since_s(m) || cfs_atime_is_stale(item->atime, time(NULL)))
+		start_job_if_due(m);
 }
 
 bool cfs_atime_is_queued(struct cfs_client *c, uint64_t ino)

@@ -2,6 +2,9 @@
 /*
  * queue.h - the accesses that wait to be reported, in one queue for each shard. Thread-safe. An
  * access stays queued until the leader has answered, so it outlasts failovers and evictions.
+ *
+ * A leader records by itself the opens that reach it, unless it runs release 0.4. The reports add
+ * the opens that a lease has covered, and bring the new access times into the cache.
  */
 #ifndef CFS_CLIENT_FS_ATIME_QUEUE_H
 #define CFS_CLIENT_FS_ATIME_QUEUE_H
@@ -23,7 +26,7 @@ bool cfs_atime_is_queued(struct cfs_client *c, uint64_t ino);
 void cfs_atime_cancel(struct cfs_client *c, uint64_t ino);
 struct cfs_atime_counts cfs_atime_count(const struct cfs_client *c);
 
-/* After a heartbeat: has a job send the accesses that have waited long enough. */
+/* After a heartbeat: has a job send the accesses that an outage has held back. */
 void cfs_atime_send_due(struct cfs_mds *m);
 /* Sends the queues of the shards that respond, and waits a few seconds at most for each reply. */
 void cfs_atime_flush(struct cfs_client *c);

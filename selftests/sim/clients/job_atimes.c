@@ -9,11 +9,12 @@
 
 #define OLD_FILES_MAX 64u
 #define OLD_S 1000u /* the first of the access times that the job sets */
+#define LARGE_BYTES (2 * CFS_MIB) /* No client leases such a file ahead, which is an access. */
 
 static struct old_file {
 	const struct mount *reader; /* NULL unless the job has completed */
 	uint64_t ino, set_s;
-	bool accessed;
+	bool accessed, is_large;
 } old_files[OLD_FILES_MAX];
 static unsigned n_old_files;
 
@@ -51,6 +52,7 @@ void job_atime(struct process *p)
 		return;
 	*old = (struct old_file){ .ino = file.inode->ino, .set_s = OLD_S };
 	(void)sys_write(&file, name, strlen(name), 0); /* other jobs check the data */
+	old->is_large = !one_in(4) && !sys_truncate(&file, LARGE_BYTES);
 	sys_close(&file);
 	ok = backdate(p, old);
 	for (unsigned n = 1 + pick(4); ok && n && think(p); n--)
@@ -73,7 +75,7 @@ void check_atimes(struct process *p)
 		    !was_exposed(p->mount, EXPOSED_DIRTY, 0))
 			fail("inode %" PRIu64 " has lost the mtime that was set", old->ino);
 		atime_s = cfs_le64_to_cpu(attr.atime.sec);
-		if ((atime_s != old->set_s) != old->accessed)
+		if (old->accessed ? atime_s == old->set_s : atime_s != old->set_s && old->is_large)
 			fail("inode %" PRIu64 " was last %s, but has the access time %" PRIu64,
 			     old->ino, old->accessed ? "read" : "backdated", atime_s);
 		if (old->accessed)

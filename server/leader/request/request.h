@@ -75,6 +75,7 @@ struct open_state {
 	bool recalled; /* It has recalled the attributes from other sessions' directory leases. */
 	bool recalled_own; /* It has done so for its own session too. */
 	bool contended; /* It will be told to write through. */
+	bool is_unlogged_access; /* It counts as an access, which no record has yet. */
 };
 
 struct getattr_state {

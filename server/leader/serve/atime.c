@@ -1,16 +1,102 @@
 // SPDX-License-Identifier: MIT
-/* atime.c - logs the reported accesses that move an access time, without keys or recalls. */
+/*
+ * atime.c - logs the accesses that move an access time, without keys or recalls: those of OPENs,
+ * before they get the file's content, and those that clients report for cached files.
+ */
 #include "server/leader/serve/serve.h"
 #include "server/meta/atime.h"
 
 /* Reports on their way through the log, beyond which further ones wait at their clients. */
 #define LOGGING_BYTES_MAX (256 * CFS_KIB)
+#define OPENS_MAX 256u /* in one record */
+#define FIRST_NOATIME_VERSION 0x0004u /* an older client cannot ask for noatime */
+
+static int64_t wall_s(const struct cfs_shard *s)
+{
+	return (int64_t)(cfs_clock_real_ns(s->p.clock) / CFS_NSEC_PER_SEC);
+}
 
 bool atime_is_recorded(const struct cfs_shard *s, const struct shard_conn *c)
 {
-	return c->reports_atimes && !c->sess->rights.read_only &&
-	       cfs_meta_level(s->p.meta) >= CFS_LEVEL_4;
+	return c->reports_atimes && cfs_meta_level(s->p.meta) >= CFS_LEVEL_4;
 }
+
+/* ---- opens ---- */
+
+bool atime_counts_open(const struct shard_conn *c, enum cfs_lease_mode want, uint32_t flags)
+{
+	if (c->version < FIRST_NOATIME_VERSION)
+		return want != CFS_LEASE_NONE;
+	return c->reports_atimes && want == CFS_LEASE_SHARED && !(flags & CFS_OPEN_NOATIME);
+}
+
+static bool needs_record(struct cfs_shard *s, const struct shard_op *op,
+			 struct cfs_atime_item *ret_item)
+{
+	const struct cfs_atime_item file = { .ino = cfs_cpu_to_le64(op->ino),
+					     .change = cfs_cpu_to_le64(CFS_ATIME_CHANGE_UNKNOWN) };
+
+	return op->open.is_unlogged_access &&
+	       cfs_meta_atime_moves(s->p.meta, &file, wall_s(s), ret_item);
+}
+
+static bool log_opens(struct cfs_shard *s, const struct cfs_atime_item *items, unsigned n)
+{
+	const uint32_t len = n * (uint32_t)sizeof(*items);
+
+	s->logs_opens = n && !record_log(s, CFS_LOG_ATIMES, 0, items, len);
+	if (s->logs_opens)
+		s->atime_bytes += len;
+	return s->logs_opens;
+}
+
+enum verdict atime_await(struct cfs_shard *s, struct shard_op *op, const struct cfs_attr *attr)
+{
+	struct cfs_atime_item item;
+
+	if (!cfs_atime_is_stale(attr->atime, wall_s(s)) || cfs_ino_is_view(op->ino) ||
+	    cfs_meta_level(s->p.meta) < CFS_LEVEL_4 || !needs_record(s, op, &item))
+		return VERDICT_NEXT;
+	if (!s->logs_opens) {
+		if (!log_opens(s, &item, 1))
+			return VERDICT_RETRY;
+		op->open.is_unlogged_access = false;
+	}
+	return request_park(s, op, WAIT_ATIME, &s->atime_waiters);
+}
+
+/* One record is on its way at a time. The OPENs that have arrived meanwhile share the next one. */
+int atime_record_applied(struct cfs_shard *s, struct shard_op *op, const struct applied *applied)
+{
+	struct cfs_atime_item items[OPENS_MAX];
+	struct shard_op *opens[OPENS_MAX];
+	struct cfs_list *pos, *next;
+	unsigned n = 0;
+
+	(void)applied;
+	if (cfs_le16_to_cpu(op->hdr.opcode) == CFS_OP_ATIMES)
+		return 0;
+	cfs_list_for_each_safe(pos, next, &s->atime_waiters) {
+		struct shard_op *open = cfs_list_entry(pos, struct shard_op, wait_link);
+
+		if (n == OPENS_MAX)
+			break;
+		if (needs_record(s, open, &items[n]))
+			opens[n++] = open;
+		else
+			request_wake(s, open);
+	}
+	if (log_opens(s, items, n)) {
+		while (n)
+			opens[--n]->open.is_unlogged_access = false;
+		return 0;
+	}
+	while (!cfs_list_empty(&s->atime_waiters))
+		request_wake(s, cfs_list_first(&s->atime_waiters, struct shard_op, wait_link));
+	return 0;
+}
+
+/* ---- reports ---- */
 
 static void log_items(struct cfs_shard *s, struct shard_conn *c, struct cfs_msg_hdr hdr,
 		      const struct cfs_builder *items)
@@ -37,7 +123,7 @@ static uint32_t refusal(const struct cfs_shard *s, uint32_t len)
 
 void atime_request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
 {
-	const int64_t now_s = (int64_t)(cfs_clock_real_ns(s->p.clock) / CFS_NSEC_PER_SEC);
+	const int64_t now_s = wall_s(s);
 	const uint32_t len = cfs_le32_to_cpu(msg->hdr.body_len);
 	const uint32_t status = refusal(s, len);
 	struct cfs_builder moving;

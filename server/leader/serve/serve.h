@@ -104,7 +104,13 @@ uint32_t delegate_admit(struct cfs_shard *s, const struct shard_op *op);
 void delegate_applied(struct cfs_shard *s, struct shard_op *op, uint32_t n_applied);
 /* For CFS_RECLAIM_RANGES. The session then holds the whole file, beside others that reclaim it. */
 bool range_reclaim(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino, bool trusted);
+/* Whether the client's reads from its cache are recorded too. */
 bool atime_is_recorded(const struct cfs_shard *s, const struct shard_conn *c);
+/* Whether an OPEN with these CFS_OPEN_ @flags is an access. */
+bool atime_counts_open(const struct shard_conn *c, enum cfs_lease_mode want, uint32_t flags);
+/* Lets such an OPEN wait until the file's access time is recent. */
+enum verdict atime_await(struct cfs_shard *s, struct shard_op *op, const struct cfs_attr *attr);
+effect_fn atime_record_applied;
 
 /* ---- answer.c ---- */
 

@@ -88,7 +88,7 @@ static int check_volume(struct cfs_ck *c, struct cfs_ck_iter *it)
 	const uint64_t root = cfs_key_get_u64(it->k.b, 1);
 	struct cfs_volume volume, counted;
 	struct cfs_snapshot newest;
-	int rc = cfs_ms_words_decode(&it->v, &volume, sizeof(volume), NULL);
+	int rc = cfs_ms_volume_get(c->t, root, &volume);
 
 	if (rc)
 		return rc;

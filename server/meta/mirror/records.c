@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* records.c - reads and writes the keys of mirror.h. */
+#include "server/meta/atime.h"
 #include "mirror_config/summary.h"
 #include "server/meta/mirror/mirror_i.h"
 
@@ -94,10 +95,10 @@ int cfs_ms_end_put(struct cfs_tx *t, const struct cfs_meta_end *end)
 	struct cfs_key k;
 	int rc = cfs_ms_optional(cfs_ms_mirror_get(t, end->root, &old));
 
+	if (!rc && exposes_old_atimes(&old, end))
+		rc = cfs_ms_atimes_restart(t, end->root);
 	if (rc)
 		return rc;
-	if (t->version >= CFS_LOG_VERSION_LEVEL_4 && exposes_old_atimes(&old, end))
-		t->m->st.clocks.atimes_since_s = (uint64_t)t->now.sec;
 	cfs_mirrors_count(&t->m->st.mirrors, &old, -1);
 	cfs_mirrors_count(&t->m->st.mirrors, &end->m, 1);
 	cfs_key_u64(&k, CFS_KEY_MIRROR, end->root);

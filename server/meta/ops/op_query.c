@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* op_query.c - answers QUERY: the totals of a directory, and the lists of wire_volume.h. */
+#include "server/meta/atime.h"
 #include "server/meta/cover/cover_i.h"
 #include "server/meta/junction/junction_i.h"
 #include "server/meta/rollback/rollback_i.h"
@@ -70,6 +71,7 @@ static int volume_row(struct listing *l, uint64_t *cursor, struct cfs_volume_row
 		return rc;
 	row->info.volume.trash_s = cfs_cpu_to_le64(volume.trash_on ? volume.trash_seconds : 0);
 	row->info.volume.snapshots = cfs_cpu_to_le64(volume.snapshots);
+	row->info.volume.atimes_since_s = cfs_cpu_to_le64(cfs_ms_atimes_since_s(l->t, &volume));
 	return 0;
 }
 

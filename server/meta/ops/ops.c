@@ -85,7 +85,7 @@ static const struct cfs_meta_op requests[] = {
 	[CFS_OP_DELEGATE] = { .kind = CFS_OP_KIND_LEASE, .scope = CFS_OP_SCOPE_INODE,  },
 	[CFS_OP_RANGE] = { .kind = CFS_OP_KIND_LEASE, .scope = CFS_OP_SCOPE_INODE, .no_permission = true },
 	[CFS_OP_OUTCOME] = { .kind = CFS_OP_KIND_LEASE, .scope = CFS_OP_SCOPE_ANY, .read_only = true, .no_permission = true },
-	[CFS_OP_ATIMES] = { .kind = CFS_OP_KIND_LEASE, .scope = CFS_OP_SCOPE_SPECIAL },
+	[CFS_OP_ATIMES] = { .kind = CFS_OP_KIND_LEASE, .scope = CFS_OP_SCOPE_SPECIAL, .read_only = true },
 	[CFS_OP_LOOKUP] = { .kind = CFS_OP_KIND_READ, .scope = CFS_OP_SCOPE_INODE, .read_only = true, .in_views = true, .read = cfs_ms_read_lookup },
 	[CFS_OP_GETATTR] = { .kind = CFS_OP_KIND_READ, .scope = CFS_OP_SCOPE_INODE, .read_only = true, .no_permission = true, .in_views = true, .read = cfs_ms_read_getattr },
 	[CFS_OP_READDIR] = { .kind = CFS_OP_KIND_READ, .scope = CFS_OP_SCOPE_INODE, .read_only = true, .in_views = true, .read = cfs_ms_read_readdir },

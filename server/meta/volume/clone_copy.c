@@ -5,6 +5,7 @@
  * Permissions and owners follow `cp -a`. A positive result here fails the job, not the record, so it
  * may come after writes. Only the leader's own snapshot is safe from deletion meanwhile.
  */
+#include "server/meta/atime.h"
 #include "server/meta/volume/volume_i.h"
 
 #include <unistd.h>
@@ -215,7 +216,10 @@ static int copy_inode(struct step *s, const struct cfs_inode *from, const struct
 	t->m->st.inodes++;
 	t->m->st.dirs += S_ISDIR(to->mode);
 	s->job.offset = 0;
-	rc = copy_xattrs(s, from, to);
+	if (s->job.own_epoch && S_ISREG(from->mode))
+		rc = cfs_ms_atime_read(t, from->ino);
+	if (!rc)
+		rc = copy_xattrs(s, from, to);
 	if (!rc)
 		rc = copy_inline(s, from, to);
 	if (!rc)

@@ -55,7 +55,8 @@ int cfs_ms_convert_inode(struct cfs_tx *t, struct cfs_inode *in)
 int cfs_ms_volume_begin(struct cfs_tx *t, const struct cfs_volume *outer, struct cfs_inode *root)
 {
 	const struct cfs_volume volume = { .trash_on = outer->trash_on,
-					   .trash_seconds = outer->trash_seconds };
+					   .trash_seconds = outer->trash_seconds,
+					   .arrived_s = outer->arrived_s };
 
 	cfs_ms_volumes(t)->volumes++;
 	cfs_ms_volumes(t)->trash_volumes += volume.trash_on;

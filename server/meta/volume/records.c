@@ -44,9 +44,22 @@ const struct cfs_volumes_state *cfs_meta_volumes(const struct cfs_meta *m)
 	return &m->st.volumes;
 }
 
+static size_t volume_bytes(bool has_arrived)
+{
+	return has_arrived ? sizeof(struct cfs_volume) : offsetof(struct cfs_volume, arrived_s);
+}
+
 int cfs_ms_volume_get(struct cfs_tx *t, uint64_t root, struct cfs_volume *ret)
 {
-	return cfs_ms_words_get(t, CFS_KEY_VOLUME, root, ret, sizeof(*ret), NULL);
+	struct cfs_key k;
+	MDB_val v;
+	int rc;
+
+	*ret = (struct cfs_volume){ 0 };
+	cfs_key_u64(&k, CFS_KEY_VOLUME, root);
+	rc = cfs_ms_db_get(t, &k, &v);
+	return rc ? rc :
+		    cfs_ms_words_decode(&v, ret, volume_bytes(v.mv_size >= sizeof(*ret)), NULL);
 }
 
 int cfs_ms_volume_put(struct cfs_tx *t, uint64_t root, const struct cfs_volume *volume)
@@ -54,7 +67,7 @@ int cfs_ms_volume_put(struct cfs_tx *t, uint64_t root, const struct cfs_volume *
 	struct cfs_key k;
 
 	cfs_key_u64(&k, CFS_KEY_VOLUME, root);
-	return cfs_ms_words_put(t, &k, volume, sizeof(*volume), NULL);
+	return cfs_ms_words_put(t, &k, volume, volume_bytes(volume->arrived_s), NULL);
 }
 
 int cfs_ms_dirsum_get(struct cfs_tx *t, uint64_t dir, struct cfs_dirsum *ret,

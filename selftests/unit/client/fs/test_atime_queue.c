@@ -5,12 +5,15 @@
  */
 #define cfs_call_again fake_call
 #define cfs_jobs_submit fake_submit
+#define nanosleep fake_sleep
 #include "client/fs/atime/queue.c" // NOLINT(bugprone-suspicious-include): its callees are replaced
 
 #include <setjmp.h>
 #include <stdarg.h>
 
 #include <cmocka.h>
+
+#define READS_IN_A_PAUSE 100u
 
 static struct cfs_fs fs;
 static struct cfs_client client;
@@ -20,8 +23,6 @@ static uint64_t n_requests, n_reported;
 int fake_call(struct cfs_client *c, struct cfs_call *call)
 {
 	(void)c;
-	if (leader_is_down)
-		return -ETIMEDOUT;
 	n_requests++;
 	n_reported += call->body->iov_len / sizeof(struct cfs_atime_item);
 	call->rep_len = 1; /* final, and without an item to cache */
@@ -31,6 +32,8 @@ int fake_call(struct cfs_client *c, struct cfs_call *call)
 int fake_submit(struct cfs_jobs *j, void (*fn)(struct cfs_client *c, void *arg), void *arg)
 {
 	(void)j;
+	if (leader_is_down) /* An earlier job is still waiting for it. */
+		return -EAGAIN;
 	fn(&client, arg);
 	return 0;
 }
@@ -39,7 +42,7 @@ static int set_up(void **state)
 {
 	(void)state;
 	n_requests = n_reported = 0;
-	leader_is_down = fs.ends_abruptly = false;
+	leader_is_down = false;
 	client.fs = &fs;
 	client.mds[0].c = &client;
 	return cfs_atime_queues_create(&fs.atimes);
@@ -57,6 +60,14 @@ static void read_old_file(uint64_t ino)
 	cfs_atime_enqueue(&client, &(struct cfs_atime_item){ .ino = cfs_cpu_to_le64(ino) });
 }
 
+int fake_sleep(const struct timespec *length, struct timespec *rest)
+{
+	(void)length, (void)rest;
+	for (uint64_t n = 1; n <= READS_IN_A_PAUSE; n++)
+		read_old_file(QUEUED_MAX + n);
+	return 0;
+}
+
 static void test_an_overflow_drops_and_counts_only_the_excess(void **state)
 {
 	(void)state;
@@ -70,19 +81,19 @@ static void test_an_overflow_drops_and_counts_only_the_excess(void **state)
 	cfs_atime_send_due(&client.mds[0]);
 	assert_int_equal(n_reported, QUEUED_MAX);
 	assert_int_equal(n_requests, QUEUED_MAX / CFS_ATIME_ITEMS_MAX);
-	read_old_file(QUEUED_MAX + 1);
-	assert_int_equal(cfs_atime_count(&client).queued, 1);
+	assert_int_equal(cfs_atime_count(&client).queued, 0);
 }
 
-static void test_the_library_holds_back_at_most_a_quarter(void **state)
+static void test_the_first_accesses_go_at_once_and_later_ones_in_batches(void **state)
 {
 	(void)state;
-	fs.ends_abruptly = true;
-	for (uint64_t n = 1; n <= 10000; n++) {
+	for (uint64_t n = 1; n <= PROMPT_BATCHES; n++) {
 		read_old_file(n);
-		assert_true(n - n_reported <= n / 4);
+		assert_int_equal(n_reported, n);
 	}
-	assert_in_range(n_requests, 1, 35);
+	read_old_file(PROMPT_BATCHES + 1);
+	assert_int_equal(n_requests, PROMPT_BATCHES + 1);
+	assert_int_equal(n_reported, PROMPT_BATCHES + 1 + READS_IN_A_PAUSE);
 }
 
 int main(void)
@@ -90,8 +101,9 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(test_an_overflow_drops_and_counts_only_the_excess,
 						set_up, tear_down),
-		cmocka_unit_test_setup_teardown(test_the_library_holds_back_at_most_a_quarter,
-						set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+			test_the_first_accesses_go_at_once_and_later_ones_in_batches, set_up,
+			tear_down),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -295,6 +295,7 @@ static void test_access_times(void **state)
 	};
 	const uint64_t inos[] = { f.file, f.secret, f.in };
 	struct cfs_atime_item items[CFS_ARRAY_SIZE(inos)], stored[CFS_ARRAY_SIZE(inos)];
+	struct client *read_only;
 
 	(void)state;
 	for (size_t i = 0; i < CFS_ARRAY_SIZE(inos); i++) {
@@ -308,9 +309,8 @@ static void test_access_times(void **state)
 	assert_int_equal(client_call(f.tenant, CFS_OP_ATIMES, -1, items, sizeof(items), NULL, 0),
 			 EOPNOTSUPP);
 	cfs_shard_raise_level(f.w->shard, CFS_LEVEL_4);
-	assert_int_equal(client_call(client_new_as(f.w, "reader", &reader), CFS_OP_ATIMES, -1,
-				     items, sizeof(items), NULL, 0),
-			 EROFS);
+	read_only =
+		client_new_as(f.w, "reader", &reader); /* Its session's record raises the level. */
 	assert_int_equal(client_call(f.tenant, CFS_OP_ATIMES, -1, items, sizeof(items) - 1, NULL,
 				     0),
 			 CFS_E_PROTO);
@@ -326,6 +326,9 @@ static void test_access_times(void **state)
 			 0);
 	assert_int_equal(stored[0].atime.sec, atime_of(f.file));
 	assert_int_equal(stored[1].ino, 0);
+	assert_int_equal(client_call(read_only, CFS_OP_ATIMES, -1, items, sizeof(items), NULL, 0),
+			 0);
+	assert_int_not_equal(atime_of(f.secret), 0);
 }
 
 int main(void)
