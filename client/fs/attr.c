@@ -157,20 +157,34 @@ static struct cfs_time time_of(const struct timespec *ts)
 				  .nsec = cfs_cpu_to_le32((uint32_t)ts->tv_nsec) };
 }
 
+/* Return: 0 or -errno. @ret_attr has no inode number if the server was not asked. */
+static int resize_data(struct cfs_op *op, struct cfs_data *d, const struct cfs_setattr *set,
+		       struct cfs_attr *ret_attr)
+{
+	const uint32_t loss_mark = cfs_data_loss_mark(d);
+	int rc = cfs_data_setsize(d, set->size, false, ret_attr);
+
+	if (rc)
+		return rc;
+	if (!set->sync || ret_attr->ino || cfs_data_pass(d))
+		return -cfs_op_settle(op, d, loss_mark);
+	rc = cfs_data_flush(d);
+	return rc ? rc : cfs_data_lost_since(d, loss_mark);
+}
+
 /*
  * The size alone, by the data path, which knows whether the server must be asked. *f gets the attributes after it.
  * Return: 0 or errno.
  */
-static int set_size(struct cfs_op *op, uint64_t ino, uint64_t size, struct cfs_fh *fh,
-		    struct found *f)
+static int set_size(struct cfs_op *op, uint64_t ino, const struct cfs_setattr *set,
+		    struct cfs_fh *fh, struct found *f)
 {
 	struct cfs_attr attr = { .ino = 0 };
 	struct cfs_client *c = op->c;
 	struct cfs_data *d = NULL;
-	uint32_t loss_mark;
 	int rc = 0;
 
-	if (size > CFS_FILE_SIZE_MAX)
+	if (set->size > CFS_FILE_SIZE_MAX)
 		return EFBIG;
 	if (!fh || !fh->i->data) {
 		rc = cfs_op_getattr(op, ino, &attr);
@@ -186,10 +200,7 @@ static int set_size(struct cfs_op *op, uint64_t ino, uint64_t size, struct cfs_f
 			return ENOMEM;
 		attr.ino = 0;
 	}
-	loss_mark = cfs_data_loss_mark(d ? d : fh->i->data);
-	rc = cfs_data_setsize(d ? d : fh->i->data, size, false, &attr);
-	if (!rc)
-		rc = -cfs_op_settle(op, d ? d : fh->i->data, loss_mark);
+	rc = resize_data(op, d ? d : fh->i->data, set, &attr);
 	if (d)
 		cfs_data_put(d);
 	if (rc)
@@ -353,12 +364,12 @@ int cfs_fs_setattr(struct cfs_op *op, uint64_t ino, struct cfs_fh *fh,
 		err = cfs_privs_setattr(op, ino, set);
 	if (err)
 		return err;
-	if (!resize && set_with_data(op, ino, set, valid, e))
+	if (!resize && !set->sync && set_with_data(op, ino, set, valid, e))
 		return 0;
 	if (resize) {
 		cfs_busy_begin(c, ino);
 		cfs_busy_end_later(c, ino);
-		err = set_size(op, ino, set->size, fh, &f);
+		err = set_size(op, ino, set, fh, &f);
 		valid &= ~(CFS_SA_KILLPRIV | CFS_SA_MTIME_NOW |
 			   CFS_SA_CTIME); /* these come with a new size */
 	}

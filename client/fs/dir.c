@@ -16,8 +16,6 @@
 
 #include <stdlib.h>
 
-#define COOKIE_DOT	1u
-#define COOKIE_DOTDOT	2u
 #define SPECULATE_MAX	16384u	/* entries of a listing that get attributes although none has been examined: 20 MiB in the kernel */
 
 struct cfs_dirbuf {
@@ -290,19 +288,19 @@ static uint64_t dotdot_of(struct cfs_op *op, uint64_t dir)
 
 int cfs_fs_readdir(struct cfs_op *op, struct cfs_fh *fh, uint64_t off, struct cfs_listing *l)
 {
-	uint64_t dir = fh->i->ino, cookie = off <= COOKIE_DOTDOT ? 0 : off;
+	uint64_t dir = fh->i->ino, cookie = off <= CFS_COOKIE_DOTDOT ? 0 : off;
 	struct cfs_dirbuf *b = fh->dir;
 	int err = 0;
 	bool plus;
 
-	if (off < COOKIE_DOT && l->fits(l, "."))
-		add_dots(l, ".", dir, COOKIE_DOT);
-	if (off < COOKIE_DOTDOT && !l->fits(l, ".."))
+	if (off < CFS_COOKIE_DOT && l->fits(l, "."))
+		add_dots(l, ".", dir, CFS_COOKIE_DOT);
+	if (off < CFS_COOKIE_DOTDOT && !l->fits(l, ".."))
 		return l->n_added ? 0 : EINVAL;
-	if (off < COOKIE_DOTDOT)
-		add_dots(l, "..", dotdot_of(op, dir), COOKIE_DOTDOT);
+	if (off < CFS_COOKIE_DOTDOT)
+		add_dots(l, "..", dotdot_of(op, dir), CFS_COOKIE_DOTDOT);
 	pthread_mutex_lock(&b->lock);
-	if (off <= COOKIE_DOTDOT) { /* from the start means as it is now */
+	if (off <= CFS_COOKIE_DOTDOT) { /* from the start means as it is now */
 		b->filled = false;
 		b->n_bare = b->n_listed = b->n_files = 0;
 	}

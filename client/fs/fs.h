@@ -51,6 +51,7 @@ struct cfs_setattr {
 	uint64_t size;
 	struct cfs_time atime, mtime, ctime;
 	bool unprivileged; /* a truncation clears the set-id bits */
+	bool sync; /* the size and the mtime must not wait for a write-back */
 };
 
 /* Guarded. @fh may be NULL. */
@@ -91,6 +92,8 @@ struct cfs_setxattr {
 int cfs_fs_setxattr(struct cfs_op *op, uint64_t ino, const struct cfs_setxattr *set);
 
 /* ---- directories ---- */
+
+enum { CFS_COOKIE_DOT = 1, CFS_COOKIE_DOTDOT };
 
 struct cfs_listed {
 	const char *name;

@@ -57,8 +57,8 @@ static int import_changes(struct claudefs_changes *dst, const struct claudefs_ch
 
 	if (rc)
 		return rc;
-	if (!dst->mask || (dst->mask & ~(uint32_t)SET_ALL) || dst->reserved ||
-	    ((dst->mask & CLAUDEFS_SET_SIZE) && dst->size < 0) ||
+	if (!(dst->mask & SET_ALL) || (dst->mask & ~(uint32_t)(SET_ALL | CLAUDEFS_SET_SYNC)) ||
+	    dst->reserved || ((dst->mask & CLAUDEFS_SET_SIZE) && dst->size < 0) ||
 	    ((dst->mask & CLAUDEFS_SET_UID) && dst->uid == UINT32_MAX) ||
 	    ((dst->mask & CLAUDEFS_SET_GID) && dst->gid == UINT32_MAX) ||
 	    !is_valid_time(dst->mask, CLAUDEFS_SET_ATIME, CLAUDEFS_SET_ATIME_NOW, &dst->atime) ||
@@ -148,6 +148,7 @@ static struct cfs_setattr to_setattr(const struct cfs_lib_call *call, const stru
 		.gid = changes->gid,
 		.size = (uint64_t)changes->size,
 		.unprivileged = !cfs_lib_is_root(call),
+		.sync = changes->mask & CLAUDEFS_SET_SYNC,
 	};
 
 	for (size_t i = 0; i < CFS_ARRAY_SIZE(bits); i++)
@@ -191,6 +192,7 @@ static int setattr(struct claudefs *fs, const struct claudefs_caller *caller, ui
 {
 	struct claudefs_changes changes;
 	struct cfs_lib_call call;
+	bool may_be_cached;
 	int rc = import_changes(&changes, given);
 
 	if (!rc)
@@ -198,9 +200,10 @@ static int setattr(struct claudefs *fs, const struct claudefs_caller *caller, ui
 	if (rc)
 		return rc;
 	rc = apply_changes(&call, ino, file, &changes, ret_attr);
-	if (file)
+	may_be_cached = rc || !(changes.mask & CLAUDEFS_SET_SYNC);
+	if (may_be_cached && file)
 		cfs_lib_hold_file(&call, file);
-	else if (changes.mask & CLAUDEFS_SET_SIZE) /* it may be cached, and no fsync will follow */
+	else if (may_be_cached && (changes.mask & CLAUDEFS_SET_SIZE)) /* no fsync will follow */
 		cfs_session_want_full_lease(fs->c);
 	cfs_lib_end(&call);
 	return rc;

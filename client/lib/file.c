@@ -131,7 +131,7 @@ static int open_or_create(struct cfs_lib_call *call, const struct cfs_attr *dir,
 	int rc = cfs_lib_lock(call, mk->dir, 0);
 
 	if (!rc)
-		rc = cfs_lib_find(call, mk->dir, mk->name, attr);
+		rc = cfs_lib_find(call, mk->dir, mk->name, CFS_LOOKUP_CURRENT, attr);
 	if (rc == -ENOENT) {
 		rc = create_new(call, dir, *mk, open, attr);
 		cfs_lib_unlock(call);

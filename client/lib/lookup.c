@@ -37,14 +37,14 @@ int cfs_lib_stat(struct cfs_lib_call *call, uint64_t ino, struct cfs_attr *ret_a
 }
 
 int cfs_lib_find(struct cfs_lib_call *call, uint64_t dir, const char *name,
-		 struct cfs_attr *ret_attr)
+		 enum cfs_lookup_attr want, struct cfs_attr *ret_attr)
 {
 	struct cfs_entry entry;
 	int err;
 
 	if (dir == call->fs->root && cfs_lib_is_dots(name))
 		return cfs_lib_stat(call, dir, ret_attr);
-	err = cfs_fs_lookup(&call->op, dir, name, CFS_LOOKUP_CURRENT, &entry);
+	err = cfs_fs_lookup(&call->op, dir, name, want, &entry);
 	if (!err) {
 		cfs_upcall_store(call, dir, name, &entry);
 		err = entry.attr.ino ? 0 : ENOENT;
@@ -55,12 +55,12 @@ int cfs_lib_find(struct cfs_lib_call *call, uint64_t dir, const char *name,
 }
 
 static int lookup(struct cfs_lib_call *call, uint64_t dir, const char *name,
-		  struct cfs_attr *ret_attr)
+		  enum cfs_lookup_attr want, struct cfs_attr *ret_attr)
 {
 	struct cfs_attr dir_attr;
 	const int rc = cfs_lib_enter_dir(call, dir, name, &dir_attr);
 
-	return rc ? rc : cfs_lib_find(call, dir, name, ret_attr);
+	return rc ? rc : cfs_lib_find(call, dir, name, want, ret_attr);
 }
 
 int claudefs_lookup(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t dir,
@@ -72,7 +72,7 @@ int claudefs_lookup(struct claudefs *fs, const struct claudefs_caller *caller, u
 
 	if (rc)
 		return rc;
-	rc = lookup(&call, cfs_lib_ino(fs, dir), name, &attr);
+	rc = lookup(&call, cfs_lib_ino(fs, dir), name, CFS_LOOKUP_CURRENT, &attr);
 	if (!rc)
 		cfs_abi_export_attr(&attr, ret_attr);
 	cfs_lib_end(&call);
@@ -105,9 +105,12 @@ static int follow_link(struct cfs_lib_call *call, uint64_t ino, struct remainder
 	return rc ? rc : prepend(path, target);
 }
 
-static int walk(struct cfs_lib_call *call, uint64_t dir, struct remainder *path, bool follow_last,
+static int walk(struct cfs_lib_call *call, uint64_t dir, struct remainder *path, unsigned flags,
 		struct cfs_attr *attr)
 {
+	const enum cfs_lookup_attr want =
+		flags & CLAUDEFS_WALK_STORED ? CFS_LOOKUP_STORED : CFS_LOOKUP_CURRENT;
+	const bool follow_last = !(flags & CLAUDEFS_WALK_NOFOLLOW);
 	unsigned n_links = 0;
 
 	for (;;) {
@@ -124,7 +127,7 @@ static int walk(struct cfs_lib_call *call, uint64_t dir, struct remainder *path,
 		len = strcspn(path->next, "/");
 		memcpy(name, path->next, cfs_min(len, sizeof(name) - 1));
 		path->next += len;
-		rc = lookup(call, dir, name, attr);
+		rc = lookup(call, dir, name, want, attr);
 		if (rc)
 			return rc;
 		if (S_ISLNK(cfs_perm_mode(attr)) && (*path->next || follow_last)) {
@@ -151,7 +154,7 @@ int claudefs_walk(struct claudefs *fs, const struct claudefs_caller *caller, uin
 	struct cfs_attr attr = { .ino = 0 };
 	int rc;
 
-	if (!path || (flags & ~(unsigned)CLAUDEFS_WALK_NOFOLLOW))
+	if (!path || (flags & ~(unsigned)(CLAUDEFS_WALK_NOFOLLOW | CLAUDEFS_WALK_STORED)))
 		return -EINVAL;
 	if (!*path)
 		return -ENOENT;
@@ -164,8 +167,7 @@ int claudefs_walk(struct claudefs *fs, const struct claudefs_caller *caller, uin
 		rc = cfs_lib_begin(&call, fs, caller);
 	if (rc)
 		return rc;
-	rc = walk(&call, cfs_lib_ino(fs, dir), &remainder, !(flags & CLAUDEFS_WALK_NOFOLLOW),
-		  &attr);
+	rc = walk(&call, cfs_lib_ino(fs, dir), &remainder, flags, &attr);
 	if (!rc)
 		cfs_abi_export_attr(&attr, ret_attr);
 	cfs_lib_end(&call);

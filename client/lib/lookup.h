@@ -10,7 +10,7 @@ int cfs_lib_enter_dir(struct cfs_lib_call *call, uint64_t dir, const char *name,
 		      struct cfs_attr *ret_dir_attr);
 /* These check no permissions, and offer their result to the application's cache. */
 int cfs_lib_find(struct cfs_lib_call *call, uint64_t dir, const char *name,
-		 struct cfs_attr *ret_attr);
+		 enum cfs_lookup_attr want, struct cfs_attr *ret_attr);
 int cfs_lib_stat(struct cfs_lib_call *call, uint64_t ino, struct cfs_attr *ret_attr);
 
 static inline bool cfs_lib_is_dots(const char *name)

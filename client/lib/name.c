@@ -22,7 +22,7 @@ static int refuse_new_name(struct cfs_lib_call *call, uint64_t dir, const char *
 
 	if (refusal != -EACCES && refusal != -EPERM)
 		return refusal;
-	return cfs_lib_find(call, dir, name, &attr) ? refusal : -EEXIST;
+	return cfs_lib_find(call, dir, name, CFS_LOOKUP_STORED, &attr) ? refusal : -EEXIST;
 }
 
 static bool needs_cap_mknod(const struct cfs_mk *mk)
@@ -189,7 +189,7 @@ static int remove_entry(struct cfs_lib_call *call, uint64_t dir, const char *nam
 		return -EISDIR;
 	if (cfs_lib_is_dots(name))
 		return name[1] ? -ENOTEMPTY : -EINVAL;
-	rc = cfs_lib_find(call, dir, name, &victim);
+	rc = cfs_lib_find(call, dir, name, CFS_LOOKUP_STORED, &victim);
 	if (!rc)
 		rc = may_remove(call, &dir_attr, &victim, is_rmdir);
 	if (rc)
@@ -267,10 +267,10 @@ static int resolve_rename(struct cfs_lib_call *call, struct rename_side *from,
 		return -EBUSY;
 	if (cfs_lib_is_dots(to->name))
 		return flags & CLAUDEFS_RENAME_NOREPLACE ? -EEXIST : -EBUSY;
-	rc = cfs_lib_find(call, from->dir, from->name, &from->attr);
+	rc = cfs_lib_find(call, from->dir, from->name, CFS_LOOKUP_STORED, &from->attr);
 	if (rc)
 		return rc;
-	rc = cfs_lib_find(call, to->dir, to->name, &to->attr);
+	rc = cfs_lib_find(call, to->dir, to->name, CFS_LOOKUP_STORED, &to->attr);
 	if (rc == -ENOENT && !(flags & CLAUDEFS_RENAME_EXCHANGE))
 		return 0;
 	return !rc && (flags & CLAUDEFS_RENAME_NOREPLACE) ? -EEXIST : rc;

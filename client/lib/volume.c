@@ -245,7 +245,7 @@ static int clone_tree(struct cfs_lib_call *call, uint64_t source, uint64_t dir, 
 
 	if (rc)
 		return rc;
-	rc = cfs_lib_find(call, dir, name, &attr);
+	rc = cfs_lib_find(call, dir, name, CFS_LOOKUP_CURRENT, &attr);
 	if (rc != -ENOENT)
 		return rc ? rc : -EEXIST;
 	req.source = cfs_cpu_to_le64(source);

@@ -245,7 +245,11 @@ void claudefs_cancel_destroy(struct claudefs_cancel *cancel);
 int claudefs_lookup(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t dir,
 		    const char *name, struct claudefs_attr *ret_attr);
 
-enum claudefs_walk_flag { CLAUDEFS_WALK_NOFOLLOW = 1 /* a symbolic link in the last component */ };
+enum claudefs_walk_flag {
+	CLAUDEFS_WALK_NOFOLLOW = 1, /* a symbolic link in the last component */
+	/* Do not wait for a file's writers. Its size and times may lack what they have cached. */
+	CLAUDEFS_WALK_STORED = 2
+};
 
 /*
  * Resolves @path from @dir, through at most 40 symbolic links. Absolute paths and link targets
@@ -265,12 +269,14 @@ enum claudefs_set_flag {
 	CLAUDEFS_SET_ATIME = 1 << 4,
 	CLAUDEFS_SET_MTIME = 1 << 5,
 	CLAUDEFS_SET_ATIME_NOW = 1 << 6, /* the server's time; excludes CLAUDEFS_SET_ATIME */
-	CLAUDEFS_SET_MTIME_NOW = 1 << 7 /* likewise */
+	CLAUDEFS_SET_MTIME_NOW = 1 << 7, /* likewise */
+	/* The changes are durable on return. Otherwise a size or mtime may be cached like a write. */
+	CLAUDEFS_SET_SYNC = 1 << 8
 };
 
 struct claudefs_changes {
 	uint32_t struct_size;
-	uint32_t mask; /* enum claudefs_set_flag; at least one */
+	uint32_t mask; /* enum claudefs_set_flag; at least one attribute */
 	uint32_t mode, uid, gid;
 	uint32_t reserved;
 	int64_t size;

@@ -222,16 +222,29 @@ static int take_stores(struct cfs_client *c, uint64_t ino)
 	return cfs_op_errno(rc);
 }
 
+/*
+ * No fsync can follow a truncation by name. knfsd sends none after any SETATTR, although NFS
+ * requires it to be durable, and a caller that this client cannot see may be knfsd.
+ */
+static bool must_be_durable(const struct cfs_op *op, const struct cfs_setattr *set,
+			    const struct fuse_file_info *fi)
+{
+	if (set->valid & CFS_SA_SIZE)
+		return !fi;
+	return !op->tid || cfs_knfsd_is_caller(op->tid);
+}
+
 static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set,
 		       struct fuse_file_info *fi)
 {
-	const struct cfs_setattr set = decode_setattr(st, to_set);
+	struct cfs_setattr set = decode_setattr(st, to_set);
 	struct cfs_op op = cfs_fuse_begin(req);
 	struct cfs_inode *renewed = NULL;
 	struct cfs_fh *fh = NULL;
 	struct cfs_entry entry;
 	int err = to_set ? 0 : empty_setattr(&op, ino);
 
+	set.sync = must_be_durable(&op, &set, fi);
 	if (fi && (set.valid & CFS_SA_SIZE)) {
 		fh = cfs_fuse_file(&op, fi);
 		if (!fh)
