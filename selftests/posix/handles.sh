@@ -35,6 +35,9 @@ check() { # WHEN MOUNT
 	is "$(handle read "$T_DIR/$2" <"$T_DIR/file")" "text" "$1: a file"
 	is "$(handle path "$T_DIR/$2" <"$T_DIR/dir")" "x/y/z" "$1: a directory, and where it lies"
 	is "$(handle path "$T_DIR/$2" <"$T_DIR/top")" "." "$1: the root"
+	for kept in "${kept_dirs[@]}"; do
+		is "$(handle path "$T_DIR/$2" <"$T_DIR/${kept//\//_}")" "$kept" "$1: $kept"
+	done
 }
 
 cluster_start
@@ -44,6 +47,9 @@ echo text >"$T_DIR/a/x/y/f"
 handle get "$T_DIR/a/x/y/f" >"$T_DIR/file"
 handle get "$T_DIR/a/x/y/z" >"$T_DIR/dir"
 handle get "$T_DIR/a" >"$T_DIR/top"
+mkdir -p "$T_DIR/a/old/dir" && mkdir "$T_DIR/a/old/.snap/s"
+kept_dirs=(old/.snap/s/dir .snap)
+for kept in "${kept_dirs[@]}"; do handle get "$T_DIR/a/$kept" >"$T_DIR/${kept//\//_}"; done
 ls -R "$T_DIR/a" >/dev/null
 check "known" a
 cluster_umount a
@@ -54,6 +60,7 @@ try "a remount drops the unused dentries of this mount only" mount -i -o remount
 check "forgotten" a
 cluster_mount b
 check "on another mount" b
+is "$(env -C "$T_DIR/b/old" ls -a | xargs)" ". .. dir" "the search for a name leaves no .snap in listings"
 rm "$T_DIR/b/x/y/f"
 is "$(handle read "$T_DIR/a" <"$T_DIR/file")" "Stale file handle" "a file that is gone"
 is "$(handle read "$T_DIR/b" <"$T_DIR/file")" "Stale file handle" "also where it was removed"

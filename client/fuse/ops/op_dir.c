@@ -25,6 +25,15 @@ static void set_kept(struct cfs_fh *fh, struct cfs_kept_listing *kept)
 	__atomic_store_n(&cfs_fuse_fh(fh)->listing, kept, __ATOMIC_RELEASE);
 }
 
+/*
+ * To resolve the handle of a directory, the kernel searches its parent's listing for the name
+ * (get_name() in fs/exportfs/expfs.c). Any other reader has O_DIRECTORY or O_LARGEFILE.
+ */
+static bool searches_name(const struct cfs_fh *fh)
+{
+	return fh->flags == O_RDONLY;
+}
+
 static void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct cfs_op op = cfs_fuse_begin(req);
@@ -40,7 +49,8 @@ static void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 		return;
 	}
 	fi->fh = fh->id;
-	set_kept(fh, cfs_kept_listing_open(op.c, ino, fi));
+	fi->keep_cache = searches_name(fh); /* it neither uses nor drops the kernel's copy */
+	set_kept(fh, searches_name(fh) ? NULL : cfs_kept_listing_open(op.c, ino, fi));
 	cfs_persist_fh_offer(op.c->persist, fh->id, &record);
 	cfs_op_finish(&op);
 	if (fuse_reply_open(req, fi)) { /* interrupted: no RELEASEDIR will come */
@@ -111,6 +121,15 @@ static void add(struct cfs_listing *listing, const struct cfs_listed *item)
 			fuse_add_direntry(req, at, room, item->name, &e.attr, (off_t)item->cookie);
 }
 
+/* `.snap` is no entry, but the handles below it need its name. It takes the place of ".". */
+static void add_snapdir(struct cfs_listing *listing, uint64_t dir)
+{
+	add(listing, &(struct cfs_listed){ .name = CFS_SNAPDIR_NAME,
+					   .ino = cfs_ino_in_slot(dir, CFS_SLOT_SNAPDIR),
+					   .mode = S_IFDIR,
+					   .cookie = CFS_COOKIE_DOT });
+}
+
 static void list(fuse_req_t req, size_t size, off_t off, const struct fuse_file_info *fi, bool plus)
 {
 	struct cfs_op op = cfs_fuse_begin(req);
@@ -120,14 +139,18 @@ static void list(fuse_req_t req, size_t size, off_t off, const struct fuse_file_
 		.op = &op,
 		.size = cfs_min(size, (size_t)CFS_BODY_MAX)
 	};
-	int err;
+	int err = 0;
 
 	if (!fh)
 		return;
 	d.kept = kept_of(fh);
 	d.cookie = (uint64_t)off;
 	d.buf = cfs_thread_io_buf(op.t);
-	err = cfs_frozen_check(&op, fh->i->ino, cfs_fs_readdir(&op, fh, (uint64_t)off, &d.listing));
+	if (!off && searches_name(fh) && !cfs_ino_is_view(fh->i->ino))
+		add_snapdir(&d.listing, fh->i->ino);
+	else
+		err = cfs_fs_readdir(&op, fh, (uint64_t)off, &d.listing);
+	err = cfs_frozen_check(&op, fh->i->ino, err);
 	if (err) {
 		cfs_fuse_status(&op, err);
 		return;
