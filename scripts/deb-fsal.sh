@@ -14,6 +14,7 @@ ganesha=$(dpkg-query -W -f '${Version}' nfs-ganesha)
 umask 022
 rm -rf "$root"
 install -D -s -m 644 "$B/release/lib/ganesha/libfsalclaudefs.so" "$fsal"
+install -D -m 644 deploy/systemd/nfs-ganesha.conf "$root/usr/lib/systemd/system/nfs-ganesha.service.d/claudefs.conf"
 install -D -m 644 docs/guide/pnfs.md "$doc/pnfs.md"
 cat - LICENSES/MIT.txt >"$doc/copyright" <<END
 libfsalclaudefs.so uses NFS-Ganesha as a shared library, and contains macros and
@@ -40,6 +41,10 @@ Priority: optional
 Description: ClaudeFS module for the NFS-Ganesha server
  Exports a ClaudeFS file system over NFS 4.0 to 4.2, with pNFS files layouts.
 END
+for script in postinst postrm; do
+	printf '#!/bin/sh\nset -e\n[ ! -d /run/systemd/system ] || systemctl daemon-reload\n' >"$root/DEBIAN/$script"
+	chmod 755 "$root/DEBIAN/$script"
+done
 dpkg-deb --root-owner-group --build "$root" "$B/deb" >/dev/null
 rm -rf "$root"
 ls "$B/deb/$name"_*.deb

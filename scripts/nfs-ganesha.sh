@@ -90,7 +90,7 @@ configure() { # SERVERS PORT PLUGINS
 	EOF
 }
 
-# Ganesha keeps running without an export that it could not create.
+# Ganesha may keep running without an export that it could not create.
 failure() {
 	grep -m 1 -E ':(FSAL :CRIT :claudefs|CONFIG :CRIT|EXPORT :CRIT|[A-Z_ ]+ :FATAL)|Cannot bind' "$log" |
 		sed -E 's/.* :(CRIT|FATAL|WARN) ://'

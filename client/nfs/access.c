@@ -47,18 +47,20 @@ static fsal_status_t test_access(struct fsal_obj_handle *obj, fsal_accessflags_t
 	const fsal_accessflags_t wanted = FSAL_MODE_MASK(access);
 	fsal_accessflags_t denied = 0;
 	struct claudefs_attr attr;
-	struct claudefs *fs;
+	struct cfs_nfs_export *own;
+	uint64_t ino;
 	int rc;
 
 	if (!wanted || entry->sub_handle->fsal != own_module || !export ||
 	    export->fsal != own_module)
 		return test_mode(obj, access, ret_allowed, ret_denied, owner_passes);
-	fs = container_of(export, struct cfs_nfs_export, base)->fs;
-	rc = claudefs_getattr(fs, &cfs_nfs_root, obj->fileid, &attr);
+	own = container_of(export, struct cfs_nfs_export, base);
+	ino = cfs_nfs_ino_in(own, entry->sub_handle);
+	rc = claudefs_getattr(own->fs, &cfs_nfs_root, ino, &attr);
 	if (!rc && !(attr.flags & CLAUDEFS_ATTR_ACL))
 		return test_mode(obj, access, ret_allowed, ret_denied, owner_passes);
 	if (!rc && !(owner_passes && attr.uid == op_ctx->creds.caller_uid))
-		rc = find_denied(fs, obj->fileid, wanted, &denied);
+		rc = find_denied(own->fs, ino, wanted, &denied);
 	if (rc)
 		denied = wanted;
 	if (ret_allowed)

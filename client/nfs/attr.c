@@ -43,16 +43,21 @@ void cfs_nfs_export_attrs(const struct claudefs_attr *attr, struct fsal_attrlist
 static fsal_status_t getattrs(struct fsal_obj_handle *obj, struct fsal_attrlist *attrs)
 {
 	struct claudefs_attr attr;
-	int rc = claudefs_getattr(cfs_nfs_fs(), &cfs_nfs_root, obj->fileid, &attr);
+	int rc = claudefs_getattr(cfs_nfs_fs(), &cfs_nfs_root, cfs_nfs_ino(obj), &attr);
 
-	if (!rc)
+	if (!rc) {
 		cfs_nfs_export_attrs(&attr, attrs);
+		attrs->fileid = obj->fileid;
+	}
+	/* Ganesha would discard the object, although an exported directory can return. */
+	if (rc == -ESTALE && cfs_nfs_object(obj)->path)
+		rc = -ENOENT;
 	if (rc && (attrs->request_mask & ATTR_RDATTR_ERR))
 		attrs->valid_mask = ATTR_RDATTR_ERR;
 	return cfs_nfs_status(rc);
 }
 
-/* Applies the attributes in @mask. @file and @ret_attr may be NULL. */
+/* Applies the attributes in @mask durably, because no COMMIT follows. @file and @ret_attr may be NULL. */
 static int apply(uint64_t ino, struct claudefs_file *file, const struct fsal_attrlist *attrs,
 		 attrmask_t mask, struct claudefs_attr *ret_attr)
 {
@@ -91,6 +96,7 @@ static int apply(uint64_t ino, struct claudefs_file *file, const struct fsal_att
 		return -EOPNOTSUPP;
 	if (!changes.mask)
 		return 0;
+	changes.mask |= CLAUDEFS_SET_SYNC;
 	return file ? claudefs_fsetattr(file, &caller, &changes, ret_attr) :
 		      claudefs_setattr(cfs_nfs_fs(), &caller, ino, &changes, ret_attr);
 }
@@ -121,7 +127,7 @@ static fsal_status_t setattr(struct fsal_obj_handle *obj, bool bypass, struct st
 			rc = cfs_nfs_use_begin(cfs_nfs_fs(), obj->fileid, state, true, &use);
 	}
 	if (!rc)
-		rc = apply(obj->fileid, use.file, attrs, attrs->valid_mask, NULL);
+		rc = apply(cfs_nfs_ino(obj), use.file, attrs, attrs->valid_mask, NULL);
 	if (use.file)
 		cfs_nfs_use_end(&use);
 	return cfs_nfs_status(rc);

@@ -16,11 +16,13 @@
 
 void cfs_nfs_free_state(struct state_t *base); /* open.c */
 
-#if GANESHA_VERSION_MAJOR == 4 && FSAL_MAJOR_VERSION == 11
+#if GANESHA_VERSION_MAJOR == 4 && GANESHA_VERSION_MINOR == 3 && FSAL_MAJOR_VERSION == 11
 
 #define CFS_NFS_DIR_CHANGE(dir)
 #define CFS_NFS_DS_DROPS_WRITE_STATUS true
 #define CFS_NFS_EMPTY_READ_FREES_BUFFER false
+#define CFS_NFS_LOCK_HOLDER_TOO_LONG true
+#define CFS_NFS_READ_PLUS_LACKS_CONTENT true
 #define CFS_NFS_ENCODE_FILE_LAYOUT(...) FSAL_encode_file_layout(__VA_ARGS__)
 
 static inline void cfs_nfs_free_export_state(struct fsal_export *export, struct state_t *state)
@@ -55,12 +57,14 @@ static inline size_t cfs_nfs_write_size(const struct fsal_io_arg *arg)
 	return arg->iov[0].iov_len;
 }
 
-#elif GANESHA_VERSION_MAJOR == 6 && FSAL_MAJOR_VERSION == 13
+#elif GANESHA_VERSION_MAJOR == 6 && GANESHA_VERSION_MINOR == 5 && FSAL_MAJOR_VERSION == 13
 
 #define CFS_NFS_DIR_CHANGE(dir) \
 	, struct fsal_attrlist *dir##_before, struct fsal_attrlist *dir##_after
 #define CFS_NFS_DS_DROPS_WRITE_STATUS false
 #define CFS_NFS_EMPTY_READ_FREES_BUFFER true
+#define CFS_NFS_LOCK_HOLDER_TOO_LONG true
+#define CFS_NFS_READ_PLUS_LACKS_CONTENT true
 #define CFS_NFS_ENCODE_FILE_LAYOUT(...) FSAL_encode_file_layout(__VA_ARGS__, false)
 
 static inline void cfs_nfs_compat_export_ops(struct export_ops *ops)

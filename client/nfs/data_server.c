@@ -44,8 +44,8 @@ static nfsstat4 to_nfs(int64_t rc)
 	switch (rc) {
 	case -EBADMSG:
 		return NFS4ERR_BADHANDLE;
-	case -ESTALE:
-		return NFS4ERR_STALE;
+	case -EAGAIN:
+		return NFS4ERR_DELAY;
 	default:
 		return rc < 0 ? posix2nfs4_error((int)-rc) : NFS4_OK;
 	}

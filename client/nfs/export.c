@@ -8,6 +8,8 @@
 #include <mdcache_ext.h>
 #include <netdb.h>
 #include <nfs_core.h>
+#include <nfs_init.h>
+#include <sal_functions.h>
 #include <sys/random.h>
 
 enum { TEXT_MAX = 4096, WRITEBACK_MS = 5000 };
@@ -50,26 +52,12 @@ static fsal_status_t lookup_path(struct fsal_export *base, const char *path,
 	struct claudefs_attr attr;
 	int rc = cfs_nfs_upcalls_start(export);
 
+	if (!rc && export->top.path) {
+		*ret_obj = cfs_nfs_top_create(ret_attrs);
+		return cfs_nfs_status(0);
+	}
 	if (!rc)
-		rc = claudefs_walk(export->fs, &cfs_nfs_root, CLAUDEFS_ROOT_INO, path, 0, &attr);
-	if (!rc)
-		*ret_obj = cfs_nfs_object_create(&attr, ret_attrs);
-	return cfs_nfs_status(rc);
-}
-
-static fsal_status_t host_to_key(struct fsal_export *base, struct gsh_buffdesc *fh)
-{
-	fh->len = MIN(fh->len, CFS_NFS_KEY_SIZE);
-	return cfs_nfs_status(0);
-}
-
-static fsal_status_t create_handle(struct fsal_export *base, struct gsh_buffdesc *fh,
-				   struct fsal_obj_handle **ret_obj,
-				   struct fsal_attrlist *ret_attrs)
-{
-	struct claudefs_attr attr;
-	const int rc = cfs_nfs_resolve(export_of(base), fh, &attr);
-
+		rc = claudefs_getattr(export->fs, &cfs_nfs_root, CLAUDEFS_ROOT_INO, &attr);
 	if (!rc)
 		*ret_obj = cfs_nfs_object_create(&attr, ret_attrs);
 	return cfs_nfs_status(rc);
@@ -78,8 +66,10 @@ static fsal_status_t create_handle(struct fsal_export *base, struct gsh_buffdesc
 static fsal_status_t get_usage(struct fsal_export *base, struct fsal_obj_handle *obj,
 			       fsal_dynamicfsinfo_t *ret_info)
 {
+	struct cfs_nfs_export *export = export_of(base);
 	struct claudefs_usage usage;
-	const int rc = claudefs_statfs_at(export_of(base)->fs, &cfs_nfs_root, obj->fileid, &usage);
+	const int rc =
+		claudefs_statfs_at(export->fs, &cfs_nfs_root, cfs_nfs_ino_in(export, obj), &usage);
 
 	if (!rc)
 		*ret_info = (fsal_dynamicfsinfo_t){ .total_bytes = usage.total_bytes,
@@ -112,6 +102,7 @@ static void destroy(struct cfs_nfs_export *export)
 	cfs_nfs_upcalls_destroy(export->upcalls);
 	cfs_nfs_data_server_destroy(export->data_server);
 	free_export_ops(&export->base);
+	gsh_free(export->top.path);
 	gsh_free(export);
 }
 
@@ -127,11 +118,9 @@ static void init_ops(struct export_ops *ops)
 	ops->prepare_unexport = prepare_unexport;
 	ops->release = release;
 	ops->lookup_path = lookup_path;
-	ops->wire_to_host = cfs_nfs_wire_to_host;
-	ops->host_to_key = host_to_key;
-	ops->create_handle = create_handle;
 	ops->get_fs_dynamic_info = get_usage;
 	ops->get_write_verifier = cfs_nfs_get_write_verifier;
+	cfs_nfs_handle_ops(ops);
 	cfs_nfs_state_ops(ops);
 	cfs_nfs_layout_export_ops(ops);
 }
@@ -190,17 +179,34 @@ static int refuse(int rc, const char *why)
 	return rc;
 }
 
-/* Ganesha would notice only when it is too late for an orderly exit. */
-static int check_path(const struct cfs_nfs_export *export, const char *path)
+/* False once Ganesha serves clients, as during a reload of its configuration. */
+static bool is_starting(void)
 {
-	struct claudefs_attr attr;
-	int rc = claudefs_walk(export->fs, &cfs_nfs_root, CLAUDEFS_ROOT_INO, path, 0, &attr);
+	return nfs_init_wait_timeout(0) == ETIMEDOUT;
+}
 
-	if (!rc && !S_ISDIR(attr.mode))
-		rc = -ENOTDIR;
+/*
+ * A Ganesha that started without the export would call its handles stale. Waiting here instead would
+ * block SIGTERM, so the service manager has to try again.
+ */
+static int attach(struct cfs_nfs_export *export, const struct options *options)
+{
+	const char *path = CTX_FULLPATH(op_ctx);
+	int rc = connect_cluster(export, options);
+
+	if (rc && is_starting())
+		LogFatal(COMPONENT_FSAL, "claudefs: exiting, so that NFS clients wait for %s",
+			 path);
 	if (rc)
-		LogCrit(COMPONENT_FSAL, "claudefs: cannot export %s: %s", path, strerror(-rc));
-	return rc;
+		return rc;
+	rc = cfs_nfs_top_bind(export, path);
+	if (rc)
+		LogCrit(COMPONENT_FSAL, "claudefs: cannot export %s until it is a directory: %s",
+			path, strerror(-rc));
+	/* The grace period has begun, and the path may have waited for a shard. This rewinds it. */
+	if (is_starting())
+		nfs_start_grace(NULL);
+	return 0;
 }
 
 static int start(struct cfs_nfs_export *export, const struct options *options)
@@ -218,9 +224,7 @@ static int start(struct cfs_nfs_export *export, const struct options *options)
 		return refuse(rc, rc == -EINVAL ? "Data_Servers must list 1 to 64 different "
 						  "IPV4-ADDRESS[:PORT], separated by commas" :
 						  "cannot start a thread");
-	rc = connect_cluster(export, options);
-	if (!rc)
-		rc = check_path(export, CTX_FULLPATH(op_ctx));
+	rc = attach(export, options);
 	if (rc)
 		return rc;
 	rc = cfs_nfs_data_server_create(export);

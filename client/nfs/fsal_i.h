@@ -19,8 +19,16 @@
 
 enum { CFS_NFS_IO_MAX = 1 << 20 };
 
+/* The exported directory, unless that is the root of the file system. */
+struct cfs_nfs_top {
+	char *path; /* NULL for the root of the file system */
+	uint64_t hash; /* of the path */
+	_Atomic uint64_t ino; /* what the path has named last, or 0 */
+};
+
 struct cfs_nfs_export {
 	struct fsal_export base;
+	struct cfs_nfs_top top;
 	struct claudefs *fs;
 	uint64_t fs_id; /* from the cluster's UUID */
 	uint64_t instance; /* random: the part of the write verifier that a restart changes */
@@ -29,18 +37,25 @@ struct cfs_nfs_export {
 	struct cfs_nfs_data_server *data_server;
 };
 
-/* A file handle, in little-endian. Ganesha's cache key is the part before the generation. */
+/*
+ * A file handle, in little-endian. Ganesha's cache key is the part before the generation. The handle
+ * of an exported directory has the inode number 0 and the hash of its path, and is its own key.
+ */
 struct cfs_nfs_fh {
 	uint64_t fs_id, ino, generation;
 };
 
-#define CFS_NFS_KEY_SIZE offsetof(struct cfs_nfs_fh, generation)
+static inline size_t cfs_nfs_key_size(const struct cfs_nfs_fh *fh)
+{
+	return fh->ino ? offsetof(struct cfs_nfs_fh, generation) : sizeof(*fh);
+}
 
 /* The exports of one cluster share objects, so an object refers to none of them. */
 struct cfs_nfs_object {
 	struct fsal_obj_handle base;
 	struct cfs_nfs_fh fh;
 	struct fsal_share share; /* under base.obj_lock */
+	char *path; /* of an exported directory, which the object stands for; otherwise NULL */
 };
 
 /* An NFS open or lock state. Ganesha may close it while I/O uses it. */
@@ -94,6 +109,19 @@ int cfs_nfs_may_use(struct claudefs *fs, uint64_t ino, int mode);
 void cfs_nfs_wrap_access(const struct fsal_export *export);
 void cfs_nfs_unwrap_access(void);
 
+/* ---- admission.c ---- */
+
+/* What a request may wait for. A listing waits for its entries, while lookups do not. */
+enum cfs_nfs_wait { CFS_NFS_WAIT_INODE, CFS_NFS_WAIT_LISTING };
+
+int cfs_nfs_admission_init(void);
+void cfs_nfs_admission_fini(void);
+/*
+ * Counts this thread against @ino until its request ends or is admitted to something else.
+ * -EAGAIN: too many threads are there, so the client must repeat the request. Never blocks.
+ */
+int cfs_nfs_admit(uint64_t ino, enum cfs_nfs_wait wait);
+
 /* ---- export.c ---- */
 
 fsal_status_t cfs_nfs_create_export(struct fsal_module *module, void *parse_node,
@@ -106,11 +134,26 @@ void cfs_nfs_init_object_ops(void);
 /* @ret_attrs may be NULL. */
 struct fsal_obj_handle *cfs_nfs_object_create(const struct claudefs_attr *attr,
 					      struct fsal_attrlist *ret_attrs);
-/* Finds the inode of a handle. -EBADMSG: malformed; -ESTALE: gone or foreign. */
+/* The same for the directory of an export that is bound to its path (top.c). */
+struct fsal_obj_handle *cfs_nfs_top_create(struct fsal_attrlist *ret_attrs);
+/* Admits the request, and finds the inode. -EBADMSG: malformed; -ESTALE: gone or foreign. */
 int cfs_nfs_resolve(const struct cfs_nfs_export *export, const struct gsh_buffdesc *wire,
 		    struct claudefs_attr *ret_attr);
-fsal_status_t cfs_nfs_wire_to_host(struct fsal_export *export, fsal_digesttype_t type,
-				   struct gsh_buffdesc *wire, int flags);
+void cfs_nfs_handle_ops(struct export_ops *ops);
+
+/* ---- top.c ---- */
+
+/* Binds the export to @path, even if that fails to name a directory now. */
+int cfs_nfs_top_bind(struct cfs_nfs_export *export, const char *path);
+/* The inode that @obj stands for now. 0 if there is none, which the library calls stale. */
+uint64_t cfs_nfs_ino_in(struct cfs_nfs_export *export, struct fsal_obj_handle *obj);
+/* The same for the directory of a bound export. */
+uint64_t cfs_nfs_top_ino(struct cfs_nfs_export *export);
+
+static inline uint64_t cfs_nfs_ino(struct fsal_obj_handle *obj)
+{
+	return cfs_nfs_ino_in(cfs_nfs_export(), obj);
+}
 
 /* ---- attr.c ---- */
 

@@ -137,12 +137,13 @@ static void read_object(struct fsal_obj_handle *obj, bool bypass, fsal_async_cb 
 			struct fsal_io_arg *arg, void *done_arg)
 {
 	const struct cfs_nfs_io io = io_of(obj, arg, arg->iov[0].iov_len);
+	const bool may_be_read_plus = op_ctx->nfs_vers == NFS_V4 && op_ctx->nfs_minorvers >= 2;
 	int64_t n = cfs_nfs_check_io(obj, arg->state, FSAL_O_READ, bypass);
 
 	if (!n)
 		n = cfs_nfs_read(&io, arg->iov[0].iov_base, &arg->end_of_file);
 	arg->io_amount = (size_t)MAX(n, 0);
-	if (n >= 0 && op_ctx->nfs_vers == NFS_V4 && op_ctx->nfs_minorvers >= 2)
+	if (CFS_NFS_READ_PLUS_LACKS_CONTENT && n >= 0 && may_be_read_plus)
 		describe_content(arg);
 	done(obj, cfs_nfs_status(n), arg, done_arg);
 }

@@ -52,7 +52,7 @@ static int open_for_locks(uint64_t ino, struct cfs_nfs_state *state)
 		return 0;
 	rc = claudefs_open(cfs_nfs_fs(), &cfs_nfs_root, ino, O_RDWR, &state->file);
 	state->writable = !rc;
-	if (rc == -EPERM) /* immutable */
+	if (rc) /* as in a snapshot or a replica, or for an immutable file */
 		rc = claudefs_open(cfs_nfs_fs(), &cfs_nfs_root, ino, O_RDONLY, &state->file);
 	return rc;
 }

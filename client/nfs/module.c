@@ -37,6 +37,10 @@ static struct fsal_module module = {
 
 static MODULE_INIT void load(void)
 {
+	if (cfs_nfs_admission_init()) {
+		LogCrit(COMPONENT_FSAL, "claudefs: cannot create a thread-specific key");
+		return;
+	}
 	if (register_fsal(&module, "CLAUDEFS", FSAL_MAJOR_VERSION, FSAL_MINOR_VERSION,
 			  FSAL_ID_EXPERIMENTAL))
 		return; /* Ganesha has logged the reason */
@@ -44,12 +48,14 @@ static MODULE_INIT void load(void)
 	module.m_ops.fsal_pnfs_ds_ops = cfs_nfs_data_server_ops;
 	cfs_nfs_layout_module_ops(&module.m_ops);
 	cfs_nfs_init_object_ops();
-	cfs_nfs_shorten_lock_holder();
+	if (CFS_NFS_LOCK_HOLDER_TOO_LONG)
+		cfs_nfs_shorten_lock_holder();
 }
 
 static MODULE_FINI void unload(void)
 {
 	cfs_nfs_unwrap_access();
+	cfs_nfs_admission_fini();
 	if (unregister_fsal(&module))
 		LogCrit(COMPONENT_FSAL, "claudefs: the FSAL is unloaded while in use");
 }

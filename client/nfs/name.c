@@ -4,14 +4,41 @@
 
 enum { READDIR_BATCH = 64 };
 
+/* Ganesha asks for the parent of each directory that a request uses. */
+static fsal_status_t lookup_parent(struct fsal_obj_handle *dir, struct fsal_obj_handle **ret_obj,
+				   struct fsal_attrlist *ret_attrs)
+{
+	const struct cfs_nfs_export *export = cfs_nfs_export();
+	const uint64_t ino = cfs_nfs_ino(dir), top = export->top.ino;
+	struct claudefs_attr attr;
+	const int rc =
+		ino == top ? -ENOENT : claudefs_lookup(export->fs, &cfs_nfs_root, ino, "..", &attr);
+
+	if (!rc)
+		*ret_obj = attr.ino == top ? cfs_nfs_top_create(ret_attrs) :
+					     cfs_nfs_object_create(&attr, ret_attrs);
+	return cfs_nfs_status(rc);
+}
+
+/*
+ * Ganesha holds a lock that every request for the directory needs, so this must not wait for a
+ * file's writers. It never trusts these attributes.
+ */
 static fsal_status_t lookup(struct fsal_obj_handle *dir, const char *name,
 			    struct fsal_obj_handle **ret_obj, struct fsal_attrlist *ret_attrs)
 {
-	/* Ganesha asks for the parent of each directory that a request uses. */
-	const struct claudefs_caller caller = strcmp(name, "..") ? cfs_nfs_caller() : cfs_nfs_root;
+	const struct claudefs_caller caller = cfs_nfs_caller();
 	struct claudefs_attr attr;
-	const int rc = claudefs_lookup(cfs_nfs_fs(), &caller, dir->fileid, name, &attr);
+	int rc;
 
+	if (!strcmp(name, ".."))
+		return lookup_parent(dir, ret_obj, ret_attrs);
+	if (strchr(name, '/'))
+		return cfs_nfs_status(-EINVAL);
+	rc = claudefs_walk(cfs_nfs_fs(), &caller, cfs_nfs_ino(dir), name,
+			   CLAUDEFS_WALK_NOFOLLOW | CLAUDEFS_WALK_STORED, &attr);
+	if (!rc)
+		rc = cfs_nfs_admit(attr.ino, CFS_NFS_WAIT_INODE);
 	if (!rc)
 		*ret_obj = cfs_nfs_object_create(&attr, ret_attrs);
 	return cfs_nfs_status(rc);
@@ -40,8 +67,10 @@ static fsal_status_t list(struct fsal_obj_handle *obj, fsal_cookie_t *whence, vo
 	struct claudefs_dirent *entries;
 	struct claudefs_dir *dir;
 	bool more = true;
-	int n = claudefs_opendir(cfs_nfs_fs(), &caller, obj->fileid, &dir);
+	int n = cfs_nfs_admit(obj->fileid, CFS_NFS_WAIT_LISTING);
 
+	if (!n)
+		n = claudefs_opendir(cfs_nfs_fs(), &caller, cfs_nfs_ino(obj), &dir);
 	if (n)
 		return cfs_nfs_status(n);
 	entries = gsh_malloc(READDIR_BATCH * sizeof(*entries));
@@ -65,12 +94,12 @@ static uint32_t mode_of(const struct fsal_attrlist *attrs)
 	return attrs->valid_mask & ATTR_MODE ? attrs->mode & ALLPERMS : S_IRWXU;
 }
 
-static fsal_status_t created(int rc, const struct fsal_obj_handle *dir, const char *name,
+static fsal_status_t created(int rc, struct fsal_obj_handle *dir, const char *name,
 			     const struct fsal_attrlist *attrs, struct claudefs_attr *attr,
 			     struct fsal_obj_handle **ret_obj, struct fsal_attrlist *ret_attrs)
 {
 	if (!rc)
-		rc = cfs_nfs_finish_create(dir->fileid, name, NULL, attrs, attr);
+		rc = cfs_nfs_finish_create(cfs_nfs_ino(dir), name, NULL, attrs, attr);
 	*ret_obj = rc ? NULL : cfs_nfs_object_create(attr, ret_attrs);
 	return cfs_nfs_status(rc);
 }
@@ -81,8 +110,8 @@ static fsal_status_t make_dir(struct fsal_obj_handle *dir, const char *name,
 {
 	const struct claudefs_caller caller = cfs_nfs_caller();
 	struct claudefs_attr attr;
-	const int rc =
-		claudefs_mkdir(cfs_nfs_fs(), &caller, dir->fileid, name, mode_of(attrs), &attr);
+	const int rc = claudefs_mkdir(cfs_nfs_fs(), &caller, cfs_nfs_ino(dir), name, mode_of(attrs),
+				      &attr);
 
 	return created(rc, dir, name, attrs, &attr, ret_obj, ret_attrs);
 }
@@ -101,7 +130,7 @@ static fsal_status_t make_node(struct fsal_obj_handle *dir, const char *name,
 	int rc = -EINVAL;
 
 	if (type < CFS_ARRAY_SIZE(formats) && formats[type])
-		rc = claudefs_mknod(cfs_nfs_fs(), &caller, dir->fileid, name,
+		rc = claudefs_mknod(cfs_nfs_fs(), &caller, cfs_nfs_ino(dir), name,
 				    formats[type] | mode_of(attrs), (uint32_t)attrs->rawdev.major,
 				    (uint32_t)attrs->rawdev.minor, &attr);
 	return created(rc, dir, name, attrs, &attr, ret_obj, ret_attrs);
@@ -113,7 +142,8 @@ static fsal_status_t make_symlink(struct fsal_obj_handle *dir, const char *name,
 {
 	const struct claudefs_caller caller = cfs_nfs_caller();
 	struct claudefs_attr attr;
-	const int rc = claudefs_symlink(cfs_nfs_fs(), &caller, dir->fileid, name, target, &attr);
+	const int rc =
+		claudefs_symlink(cfs_nfs_fs(), &caller, cfs_nfs_ino(dir), name, target, &attr);
 
 	return created(rc, dir, name, attrs, &attr, ret_obj, ret_attrs);
 }
@@ -136,7 +166,7 @@ static fsal_status_t make_link(struct fsal_obj_handle *obj, struct fsal_obj_hand
 	const struct claudefs_caller caller = cfs_nfs_caller();
 
 	return cfs_nfs_status(
-		claudefs_link(cfs_nfs_fs(), &caller, obj->fileid, dir->fileid, name, NULL));
+		claudefs_link(cfs_nfs_fs(), &caller, obj->fileid, cfs_nfs_ino(dir), name, NULL));
 }
 
 static fsal_status_t move(struct fsal_obj_handle *obj, struct fsal_obj_handle *old_dir,
@@ -146,8 +176,8 @@ static fsal_status_t move(struct fsal_obj_handle *obj, struct fsal_obj_handle *o
 {
 	const struct claudefs_caller caller = cfs_nfs_caller();
 
-	return cfs_nfs_status(claudefs_rename(cfs_nfs_fs(), &caller, old_dir->fileid, old_name,
-					      new_dir->fileid, new_name, 0));
+	return cfs_nfs_status(claudefs_rename(cfs_nfs_fs(), &caller, cfs_nfs_ino(old_dir), old_name,
+					      cfs_nfs_ino(new_dir), new_name, 0));
 }
 
 static fsal_status_t remove_name(struct fsal_obj_handle *dir, struct fsal_obj_handle *obj,
@@ -156,8 +186,9 @@ static fsal_status_t remove_name(struct fsal_obj_handle *dir, struct fsal_obj_ha
 	const struct claudefs_caller caller = cfs_nfs_caller();
 
 	if (obj->type == DIRECTORY)
-		return cfs_nfs_status(claudefs_rmdir(cfs_nfs_fs(), &caller, dir->fileid, name));
-	return cfs_nfs_status(claudefs_unlink(cfs_nfs_fs(), &caller, dir->fileid, name));
+		return cfs_nfs_status(
+			claudefs_rmdir(cfs_nfs_fs(), &caller, cfs_nfs_ino(dir), name));
+	return cfs_nfs_status(claudefs_unlink(cfs_nfs_fs(), &caller, cfs_nfs_ino(dir), name));
 }
 
 void cfs_nfs_name_ops(struct fsal_obj_ops *ops)

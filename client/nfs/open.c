@@ -114,7 +114,8 @@ static int truncate_file(struct claudefs_file *file)
 {
 	const struct claudefs_caller caller = cfs_nfs_caller();
 	const struct claudefs_changes changes = {
-		.struct_size = sizeof(changes), .mask = CLAUDEFS_SET_SIZE | CLAUDEFS_SET_MTIME_NOW
+		.struct_size = sizeof(changes),
+		.mask = CLAUDEFS_SET_SIZE | CLAUDEFS_SET_MTIME_NOW | CLAUDEFS_SET_SYNC,
 	};
 
 	return claudefs_fsetattr(file, &caller, &changes, NULL);
@@ -216,7 +217,7 @@ static fsal_status_t open_state(struct fsal_obj_handle *obj, struct state_t *bas
 	if (how != FSAL_NO_CREATE) {
 		if (is_exclusive(how))
 			set_common_verifier(attrs, verifier, false);
-		rc = create(obj->fileid, name, state, flags, attrs, ret_obj, ret_attrs);
+		rc = create(cfs_nfs_ino(obj), name, state, flags, attrs, ret_obj, ret_attrs);
 		if (rc != -EEXIST || how == FSAL_GUARDED)
 			return cfs_nfs_status(rc);
 	}

@@ -28,6 +28,12 @@ fsal_status_t cfs_nfs_status(int64_t rc)
 		return fsalstat(ERR_FSAL_XATTR2BIG, err);
 	case EBADMSG:
 		return fsalstat(ERR_FSAL_BADHANDLE, err);
+	/* Ganesha would make these DELAY, which clients repeat without end. */
+	case EBUSY:
+		return fsalstat(ERR_FSAL_FILE_OPEN, err);
+	case ETIMEDOUT:
+	case ETIME:
+		return fsalstat(ERR_FSAL_IO, err);
 	default:
 		return fsalstat(posix2fsal_error(err), err);
 	}

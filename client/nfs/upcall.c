@@ -42,7 +42,7 @@ static void recall_entry(void *arg, uint64_t dir, const char *name, enum claudef
 static void invalidate(const struct cfs_nfs_upcalls *upcalls, uint64_t ino)
 {
 	struct cfs_nfs_fh fh = { .fs_id = htole64(upcalls->fs_id), .ino = htole64(ino) };
-	struct gsh_buffdesc key = { &fh, CFS_NFS_KEY_SIZE };
+	struct gsh_buffdesc key = { &fh, cfs_nfs_key_size(&fh) };
 	const fsal_status_t status =
 		upcalls->ganesha->invalidate(upcalls->ganesha, &key, FSAL_UP_INVALIDATE_CACHE);
 

@@ -29,7 +29,7 @@ static fsal_status_t get(struct fsal_obj_handle *obj, xattrkey4 *key, xattrvalue
 	int len = import_name(key, &name);
 
 	if (!len)
-		len = claudefs_getxattr(cfs_nfs_fs(), &caller, obj->fileid, name.text,
+		len = claudefs_getxattr(cfs_nfs_fs(), &caller, cfs_nfs_ino(obj), name.text,
 					value->utf8string_val, value->utf8string_len);
 	/* A buffer of length 0 has only measured a value that has grown. */
 	if (len > 0 && value->utf8string_val && (u_int)len > value->utf8string_len)
@@ -50,7 +50,7 @@ static fsal_status_t set(struct fsal_obj_handle *obj, setxattr_option4 option, x
 	int rc = (unsigned)option < CFS_ARRAY_SIZE(flags) ? import_name(key, &name) : -EINVAL;
 
 	if (!rc)
-		rc = claudefs_setxattr(cfs_nfs_fs(), &caller, obj->fileid, name.text,
+		rc = claudefs_setxattr(cfs_nfs_fs(), &caller, cfs_nfs_ino(obj), name.text,
 				       value->utf8string_val, value->utf8string_len, flags[option]);
 	return cfs_nfs_status(rc);
 }
@@ -62,7 +62,7 @@ static fsal_status_t remove_one(struct fsal_obj_handle *obj, xattrkey4 *key)
 	int rc = import_name(key, &name);
 
 	if (!rc)
-		rc = claudefs_removexattr(cfs_nfs_fs(), &caller, obj->fileid, name.text);
+		rc = claudefs_removexattr(cfs_nfs_fs(), &caller, cfs_nfs_ino(obj), name.text);
 	return cfs_nfs_status(rc);
 }
 
@@ -72,7 +72,7 @@ static fsal_status_t list(struct fsal_obj_handle *obj, count4 max_bytes, nfs_coo
 	const struct claudefs_caller caller = cfs_nfs_caller();
 	char *names = gsh_malloc(XATTR_LIST_MAX);
 	const int len =
-		claudefs_listxattr(cfs_nfs_fs(), &caller, obj->fileid, names, XATTR_LIST_MAX);
+		claudefs_listxattr(cfs_nfs_fs(), &caller, cfs_nfs_ino(obj), names, XATTR_LIST_MAX);
 	const fsal_status_t status = len < 0 ? cfs_nfs_status(len) :
 					       fsal_listxattr_helper(names, (size_t)len, max_bytes,
 								     cookie, ret_eof, ret_names);

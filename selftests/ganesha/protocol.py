@@ -7,19 +7,11 @@ import sys
 from pathlib import Path
 
 import nfs41
-from nfs41 import Client
+from nfs41 import Client, status
 from passthrough import check, done, eventually
 
 PORT = {"mds": 20490, "ds1": 20491, "ds2": 20492}
 DS_DROPS_WRITE_STATUS = "V4." in subprocess.check_output(["ganesha.nfsd", "-v"], text=True)
-
-
-def status(call, *arguments):
-    try:
-        call(*arguments)
-        return 0
-    except nfs41.Refused as refusal:
-        return refusal.args[0]
 
 
 def send(gateway, number):

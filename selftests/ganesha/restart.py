@@ -84,9 +84,22 @@ def leftover():
     check(eventually(lambda: is_free("forgotten")), True, "until the successor grants a new one")
 
 
+def snapshot():
+    Path("a/kept").write_text("text")
+    Path("a/.snap/s").mkdir()
+    file = nfs.open(".snap/s/kept", os.O_RDONLY)
+    nfs.lock(file, Lock.SHARED)
+    check(nfs.read(file, 0, 9), b"text", "a file in a snapshot is read under a lock")
+    stop(signal.SIGTERM)
+    start()
+    check(file.lost, False, "that lock is reclaimed too")
+    nfs.close(file)
+
+
 nfs = NfsAccess(PORT, "client")
 inheritance(signal.SIGTERM)
 inheritance(signal.SIGKILL)
 eviction()
 leftover()
+snapshot()
 done()

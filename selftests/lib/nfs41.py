@@ -7,6 +7,8 @@ import struct
 UNSTABLE, FILE_SYNC = 0, 2
 IO, ACCESS, STALE, DENIED, LOCKED, SHARE_DENIED, LAYOUTUNAVAILABLE = 5, 13, 70, 10010, 10012, 10015, 10059
 FBIG, ROFS, DQUOT, ATTRNOTSUPP = 27, 30, 69, 10032
+NOENT, DELAY, FILE_OPEN = 2, 10008, 10046
+SIZE, FILEID, MODE, TIME_MODIFY, TIME_MODIFY_SET = 4, 20, 33, 53, 54
 ANONYMOUS = bytes(16)
 XIDS = itertools.count(1)  # without sessions, a repeated one gets a cached reply
 
@@ -25,6 +27,18 @@ def hyper(value):
 
 def opaque(data):
     return words(len(data)) + data + bytes(-len(data) % 4)
+
+
+def bitmap(bit):
+    return words(2, 1 << bit & 0xffffffff, 1 << bit >> 32)
+
+
+def status(call, *arguments):
+    try:
+        call(*arguments)
+        return 0
+    except Refused as refusal:
+        return refusal.args[0]
 
 
 class Reply:
@@ -108,6 +122,21 @@ class Client:
 
     def lookup(self, name):
         return self.call(words(24), words(15) + opaque(name.encode()), words(10)).result().result().opaque()
+
+    def root(self):
+        return self.call(words(24), words(10)).result().opaque()
+
+    def get(self, handle, bit):
+        """Returns the attribute as a number."""
+        reply = self.on(handle, words(9) + bitmap(bit))
+        reply.take(4 * reply.word())
+        return int.from_bytes(reply.opaque(), "big")
+
+    def set(self, handle, bit, value, stateid=ANONYMOUS):
+        self.on(handle, words(34) + stateid + bitmap(bit) + opaque(value))
+
+    def rename(self, handle, old, new):
+        self.call(words(22) + opaque(handle), words(32), words(29) + opaque(old.encode()) + opaque(new.encode()))
 
     def child(self, handle, name):
         return self.call(words(22) + opaque(handle), words(15) + opaque(name.encode()), words(10)).result().result().opaque()
