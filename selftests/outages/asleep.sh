@@ -30,7 +30,8 @@ ended() { # PID: nothing of it runs or sleeps any more
 
 # ---- without anybody beside it: what there is to mend
 serve alone
-if grep -qs 'invalidate.*killable' /proc/"$client"/task/*/stack; then
+killable=$(grep -hs 'invalidate.*killable' /proc/"$client"/task/*/stack)
+if [ "$killable" ]; then
 	kill -KILL "$client"
 	try "alone: this kernel lets the signal end that sleep" wait_for 10 ended "$client"
 else
@@ -61,7 +62,7 @@ for where in hidden usual; do
 	try "watched, $where: the client is gone" wait_for 10 ended "$client"
 	wait "$client" 2>/dev/null
 	try "watched, $where: the process beside it, too" wait_for 10 tap_gone "$beside"
-	like "$(cat said)" "connection $connection is aborted" "watched, $where: it says so"
+	[ "$killable" ] || like "$(cat said)" "connection $connection is aborted" "watched, $where: it says so"
 	umount file
 done
 
