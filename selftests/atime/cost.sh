@@ -43,7 +43,8 @@ for reader in "${READERS[@]}"; do
 	try "$reader reports them unasked" wait_for 60 has_reported "$reader"
 done
 entries=$(($(counter batches) - entries))
-try "in $entries log entries" test $entries -le $((FILES / 100))
+# The 32 leases that a reader takes at a time need two entries.
+try "in $entries log entries" test $entries -le $((FILES / 8))
 is "$(counter breaks_sent)" "$recalls" "without a recall"
 is "$(accessed a/set | wc -w)" "$FILES" "all access times have moved"
 is "$(snapshots)" "$before" "the snapshot has not grown, and differs in nothing"
