@@ -74,11 +74,25 @@ void cfs_damage_load(struct cfs_local_target *t)
 		verify_all(t, "has changed since it was closed");
 }
 
+/* The leader counts only committed objects, so it may have heard of a corrupt replica too early. */
+void cfs_damage_remind(struct cfs_local_target *t)
+{
+	struct cfs_damage *damage = &t->damage;
+	const uint64_t last_ns = cfs_max(damage->reminded_ns, damage->changed_ns);
+
+	if (!damage->was_missed ||
+	    now(t) < last_ns + cfs_min(last_ns - damage->changed_ns, ROUND_PAUSE_MAX_NS))
+		return;
+	damage->reminded_ns = now(t);
+	damage->untold = true;
+}
+
 /* What did not fit into the list is looked for as soon as most of it has been repaired. */
 void cfs_damage_review(struct cfs_local_target *t)
 {
 	struct cfs_damage *damage = &t->damage;
 
+	cfs_damage_remind(t);
 	if (damage->untold && now(t) >= damage->changed_ns + QUIET_NS) {
 		cfs_damage_touch(t);
 		cfs_target_publish(t);
@@ -110,7 +124,7 @@ struct cfs_oid_filter cfs_damage_filter(const struct cfs_local_target *t)
 /* It starts from the time, so that it differs after a restart. */
 void cfs_damage_touch(struct cfs_local_target *t)
 {
-	t->damage.untold = false;
+	t->damage.untold = t->damage.was_missed = false;
 	t->damage.generation = cfs_max(t->damage.generation + 1, cfs_clock_real_ns(t->home->clock));
 }
 
@@ -193,6 +207,15 @@ void cfs_damage_note_read(struct cfs_damage *damage, const struct cfs_oid *oid)
 {
 	if (cfs_damage_has(damage, oid))
 		(void)cfs_oid_set_add(&damage->promising, oid); /* else it waits for its turn */
+}
+
+void cfs_damage_note_failure(struct cfs_local_target *t, const struct cfs_oid *oid)
+{
+	struct cfs_damage *damage = &t->damage;
+
+	damage->was_missed |= cfs_damage_has(damage, oid) &&
+			      damage->corrupt.count <= CFS_CORRUPT_FEW &&
+			      now(t) >= damage->changed_ns + QUIET_NS;
 }
 
 static bool is_round_due(const struct cfs_local_target *t)

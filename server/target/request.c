@@ -195,6 +195,8 @@ static void read_done(struct cfs_store_read *rd, int err)
 	r->target->n_reads -= err != 0;
 	if (!err)
 		cfs_damage_note_read(&r->target->damage, &rd->oid);
+	else
+		cfs_damage_note_failure(r->target, &rd->oid);
 	store_done(r, err);
 }
 

@@ -60,7 +60,8 @@ struct cfs_damage {
 	bool shrunk; /* `filter`, `groups` and `hashes` cover former members too */
 	uint32_t replacing; /* repairs between the deletion of a replica and the end of its write */
 	bool untold; /* the list has changed since the last touch */
-	uint64_t changed_ns;
+	bool was_missed; /* a reader has needed one of those since then */
+	uint64_t changed_ns, reminded_ns;
 	uint64_t round_ns; /* when the last round of rereads ended */
 	uint32_t round_left;
 	struct cfs_oid_filter doubtful; /* from before this start; constant, for the scrub to read */
@@ -219,6 +220,9 @@ void cfs_damage_prune(struct cfs_local_target *t, const struct cfs_oid *oids, ui
 void cfs_damage_replaced(struct cfs_local_target *t, const struct cfs_oid *oid, int err);
 /* A read of the replica, or of a part of it, has succeeded. */
 void cfs_damage_note_read(struct cfs_damage *damage, const struct cfs_oid *oid);
+void cfs_damage_note_failure(struct cfs_local_target *t, const struct cfs_oid *oid);
+/* After failed reads of its replicas, has the list reported again. The pauses double up to 300 s. */
+void cfs_damage_remind(struct cfs_local_target *t);
 /* Takes the next corrupt replica that is due to be read again. False if there is none. */
 bool cfs_damage_next_due(struct cfs_local_target *t, struct cfs_oid *ret);
 /* Has the leader count the group of this replica again. */

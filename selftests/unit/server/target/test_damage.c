@@ -94,6 +94,33 @@ static void test_rereads(void **state)
 	assert_int_equal(count_rereads(9000), 0);
 }
 
+static unsigned count_reminders(uint64_t until_s, bool reads_fail)
+{
+	unsigned count = 0;
+
+	for (; now_s < until_s; now_s++) {
+		cfs_damage_touch(&target);
+		if (reads_fail)
+			cfs_damage_note_failure(&target, oid(0));
+		cfs_damage_remind(&target);
+		count += target.damage.untold;
+	}
+	return count;
+}
+
+/* The object may have been committed since the leader last looked. */
+static void test_failed_reads_are_reported_again(void **state)
+{
+	(void)state;
+	begin(1);
+	assert_int_equal(count_reminders(100, false), 0);
+	assert_int_equal(count_reminders(101, true), 1);
+	assert_int_equal(count_reminders(400, true), 1);
+	assert_int_equal(count_reminders(3400, true), 10);
+	begin(MANY);
+	assert_int_equal(count_reminders(400, true), 0);
+}
+
 /* A new leader learns only from the report that the deleted replica has not been written again. */
 static void test_failed_replacement(void **state)
 {
@@ -132,9 +159,12 @@ static void test_set_matches_model(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(test_long_list),	  cmocka_unit_test(test_full_list),
-		cmocka_unit_test(test_rereads),		  cmocka_unit_test(test_failed_replacement),
+		cmocka_unit_test(test_long_list),
+		cmocka_unit_test(test_full_list),
+		cmocka_unit_test(test_rereads),
+		cmocka_unit_test(test_failed_replacement),
 		cmocka_unit_test(test_set_matches_model),
+		cmocka_unit_test(test_failed_reads_are_reported_again),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
