@@ -124,6 +124,21 @@ static bool can_write_without(const struct server *s)
 	return false;
 }
 
+/* Several corrupt replicas make a target doubt the others, until it has read them. */
+static bool is_verifying(const struct cfs_target *t)
+{
+	struct cfs_service *service = server_of(t->id)->node->host.service;
+
+	for (unsigned i = 0; i < cfs_service_n_targets(service); i++) {
+		struct cfs_target_status status;
+
+		cfs_service_status(service, i, &status);
+		if (status.id == t->id && status.verifying)
+			return true;
+	}
+	return false;
+}
+
 /* Each object has all its replicas, or is lost anyway. */
 static bool is_plainly_safe(const struct server *s)
 {
@@ -136,7 +151,7 @@ static bool is_plainly_safe(const struct server *s)
 			return false;
 	for_each_target(t)
 	{
-		if (!t->up)
+		if (!t->up || is_verifying(t))
 			return false;
 	}
 	for_each_object(o)
