@@ -42,6 +42,10 @@ else
 	search --start 31142073
 	# The wrong bit is in the key of a file that a user then moves to the trash.
 	search --start 31142363
+	# A rebuild could complete only groups that have a full target.
+	search --start 32001291
+	# ok-to-stop is asked while a target verifies all its objects.
+	search --start 32002265
 	# Journals have shrunk some targets since their weights were taken, and another is removed.
 	search --start 20244035
 	# What finished moves have left on their sources does not expire the trash.

@@ -19,6 +19,7 @@
 /* Moves that cannot all fit leave this much free, so that writers go on and no trash expires. */
 #define LEFT_FREE_PERCENT 15u
 #define LEAST_FREE_PERCENT 12u /* where some targets are fuller than that already */
+#define SHORT_PERCENT 10u
 #define HALVINGS_MAX 4u
 #define ROUNDING_PART 100000u /* a planned capacity is more exact than this */
 
@@ -517,6 +518,17 @@ static void share_spare_space(struct cfs_cluster_node *n, const struct cfs_map *
 	}
 }
 
+/* The first complete group ends the degraded writes, which may be all that avoids a full target. */
+static bool would_displace_writers(struct cfs_cluster_node *n, const struct cfs_map *next)
+{
+	const struct cfs_space space = cfs_outlook_space(n);
+	const uint64_t wanted =
+		space.total_bytes / 100 * SHORT_PERCENT + cfs_replica_reserved_in_cluster(n->root);
+
+	return n->outlook->space.writable && !n->host->map->pools[CFS_POOL_REPLICATED].complete &&
+	       free_after(n, next, NULL) < cfs_min(wanted, space.free_bytes / 2);
+}
+
 /*
  * Each pool is taken to hold all data, and no move to have copied any. Both can only delay a move,
  * until the reports show what the earlier ones have taken.
@@ -539,6 +551,8 @@ static void find_headroom(struct cfs_cluster_node *n, const struct cfs_map *next
 	}
 	allow_for_full_targets(n, next);
 	share_spare_space(n, next);
+	if (would_displace_writers(n, next))
+		memset(plan->headroom, 0, next->n_targets * sizeof(plan->headroom[0]));
 	/* Writers need some groups on the targets that are left, however full those are. */
 	for (uint32_t i = 0; i < next->n_targets && !s->writable; i++)
 		plan->headroom[i] =
