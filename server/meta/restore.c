@@ -26,6 +26,12 @@ static int drop_map(struct cfs_tx *t, const struct cfs_key *k, const MDB_val *v)
 	return cfs_ms_db_del(t, k);
 }
 
+static int drop_key(struct cfs_tx *t, const struct cfs_key *k, const MDB_val *v)
+{
+	(void)v;
+	return cfs_ms_db_del(t, k);
+}
+
 static int purge(struct cfs_tx *t, void *arg)
 {
 	const int rc = cfs_ms_op_purge(t);
@@ -70,6 +76,8 @@ int cfs_meta_restore_begin(struct cfs_meta *m, uint64_t epoch)
 	tier->changed_index = ++m->st.applied;
 	tier->hold = 0;
 	rc = cfs_ms_for_each(m, CFS_KEY_MAP, 1, drop_map);
+	if (!rc) /* the new cluster's founder decides that again */
+		rc = cfs_ms_for_each(m, CFS_KEY_REQUIRED, 1, drop_key);
 	if (!rc)
 		rc = cfs_ms_end_sessions(m);
 	if (!rc)

@@ -178,6 +178,8 @@ enum cfs_key_type {
 	CFS_KEY_ROLLBACK = 0xa9,
 	CFS_KEY_ROLLBACK_ITEM = 0xaa,
 	CFS_KEY_SPENT_ID = 0xac, /* ops/spent_ids.h */
+	CFS_KEY_DATA_KEY = 0xc0, /* these two: encryption.h */
+	CFS_KEY_REQUIRED = 0xc1,
 };
 
 struct cfs_state_rec {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* ops.c - see ops.h. */
 #include "server/meta/atime.h"
+#include "server/meta/encryption.h"
 #include "server/meta/generation.h"
 #include "server/meta/junction/junction_i.h"
 #include "server/meta/ops_i.h"
@@ -210,6 +211,9 @@ static const struct cfs_meta_op records[] = {
 	[CFS_LOG_SPEND_IDS - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
 						.slotless = true,
 						.apply = cfs_ms_op_spend_ids },
+	[CFS_LOG_REQUIRE_ENCRYPTION - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
+							 .slotless = true,
+							 .apply = cfs_ms_op_require_encryption },
 };
 
 const struct cfs_meta_op *cfs_op_of(uint16_t opcode)

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* op_tier.c - applies CFS_LOG_TIER records; see enum cfs_tier_action. */
+#include "server/meta/encryption.h"
+#include "server/meta/level.h"
 #include "server/meta/tier/tier_i.h"
 #include "server/meta/volume/records.h"
 
@@ -407,6 +409,11 @@ static int audited(struct cfs_tx *t, const struct record *r)
 	return 0;
 }
 
+static int set_data_key(struct cfs_tx *t, const struct record *r)
+{
+	return r->count ? cfs_ms_set_data_key(t, r->items) : CFS_E_PROTO;
+}
+
 static const struct {
 	int (*apply)(struct cfs_tx *t, const struct record *r);
 	uint32_t item_bytes, items_max;
@@ -429,6 +436,7 @@ static const struct {
 	[CFS_TIER_AUDITED] = { audited, 1, 0 },
 	[CFS_TIER_OMIT] = { omit_all, sizeof(struct cfs_oid), CFS_TIER_STEP },
 	[CFS_TIER_MISREAD] = { set_misread, sizeof(struct cfs_oid), CFS_TIER_STEP },
+	[CFS_TIER_DATA_KEY] = { set_data_key, sizeof(struct cfs_envelope), 1 },
 };
 
 int cfs_ms_op_tier(struct cfs_tx *t, const uint8_t *body, uint32_t len)
@@ -445,7 +453,8 @@ int cfs_ms_op_tier(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	if (!action || action >= CFS_ARRAY_SIZE(actions) || len % actions[action].item_bytes ||
 	    len / actions[action].item_bytes > actions[action].items_max ||
 	    (action == CFS_TIER_AUDITED && t->version < CFS_LOG_VERSION_LEVEL_3) ||
-	    (action >= CFS_TIER_OMIT && t->version < CFS_LOG_VERSION_LEVEL_4))
+	    (action >= CFS_TIER_OMIT && t->version < CFS_LOG_VERSION_LEVEL_4) ||
+	    (action == CFS_TIER_DATA_KEY && t->version < cfs_level_log_version(CFS_LEVEL_5)))
 		return CFS_E_PROTO;
 	if (t->m->st.objects.phase != CFS_OBJECTS_READY ||
 	    (action != CFS_TIER_LEAD && !cfs_ms_tier_on(t)))

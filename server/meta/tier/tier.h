@@ -124,6 +124,7 @@ enum cfs_tier_action {
 	CFS_TIER_AUDITED, /* sets `audited_blob` to `id`; since log version 10 */
 	CFS_TIER_OMIT, /* cfs_oid[]: the open recovery point goes on without them; since version 11 */
 	CFS_TIER_MISREAD, /* cfs_oid[]: sets their `misread` to `value`; since version 11 */
+	CFS_TIER_DATA_KEY, /* one cfs_envelope (encryption.h); since version 12 */
 };
 
 struct cfs_tier_log {
