@@ -92,7 +92,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* cert ls [--json] [_CA_]++
 *claudefs* s3 status|flush [--json] [--config _FILE_] [--tls _DIR_] [_HOST_[:_PORT_] | _MOUNTPOINT_]++
 *claudefs* s3 where|evict|pin|unpin [--json] [--tls _DIR_] _PATH_...++
-*claudefs* s3 take-over [--force] [--json] [--tls _DIR_] [_HOST_[:_PORT_] | _MOUNTPOINT_]++
+*claudefs* s3 take-over [--force] [--abandon-key] [--json] [--tls _DIR_] [_HOST_[:_PORT_] | _MOUNTPOINT_]++
 *claudefs* s3 restore --config _FILE_ [--list] [--point _ID_] [--size _SIZE_] [--force] [--json] [--take-over] [--no-owner-check]++
 *claudefs* nfs export [--read-only] [--no-root-squash] [--security-label] [--json] _DIR_ _CLIENT_...++
 *claudefs* nfs unexport [--json] _DIR_++
@@ -553,6 +553,9 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	for the bucket, or that its prefix is empty. The cluster fences all other copies of itself,
 	uploads again what is missing and still on flash, and deletes the blobs that it does not
 	know. Without *--force*, it changes nothing and exits 1.
+
+	It refuses a prefix that would leave the cluster's blobs under two data keys, or partly
+	plain. *--abandon-key* accepts that, and gives up the data that is only in S3.
 
 *s3 restore*
 	Rebuilds the file system from the newest recovery point in its bucket, as a single server

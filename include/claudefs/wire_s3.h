@@ -65,6 +65,8 @@ struct cfs_s3_req { /* followed by le64 inode numbers */
 	cfs_le64 ticket, index; /* FLUSH, TAKE_OVER, EVICT: 0, and then those of a reply */
 };
 _Static_assert(sizeof(struct cfs_s3_req) == 32, "cfs_s3_req");
+/* As `off` of TAKE_OVER: the prefix may have, or get, another data key than the cluster's blobs. */
+#define CFS_S3_ABANDON_KEY 1u
 /*
  * In a command's first request, `index` is for the event history: a random number, by which repeats
  * are known, with the number of paths in these bits. The first inode is that of a path.

@@ -17,3 +17,26 @@ write_markers() { # DIRECTORY: in a name, an extended attribute, a small file an
 }
 has_markers() { grep -q "$MARKER" "$1/$MARKER" && cmp "$1/large" <(yes "$MARKER" 2>&- | head -c 1M); }
 shows_marker() { grep -rlF "$MARKER" "$@"; } # PATH...
+
+# ---- changes of the prefix; these need s3.sh and tier.sh ----
+take_over() { cfs s3 take-over --force "$@" "$CLUSTER_ADDR"; } # [OPTION]
+data_key_id() { s3_get "$1/owner" | sed -n 's/^encrypted //p'; } # PREFIX
+copy_keys() { # FROM TO START: of the keys below those prefixes
+	local key keys
+	keys=$(s3_ls "$1/$3") && [ "$keys" ] || return
+	while read -r key _; do
+		s3_get "$key" >object && s3_put "$2/${key#*/}" object || return
+	done <<<"$keys"
+}
+restart_on() { # PREFIX KEY
+	cluster_stop
+	set_key "$2"
+	tier_configure claudefsd.conf "prefix = $1"
+	cluster_restart
+}
+store_in_bucket() { # NAME: a file that is not on flash
+	cluster_mount a
+	tier_write "a/$1" 1
+	tier_evict "a/$1"
+	cluster_umount a
+}

@@ -25,7 +25,9 @@ try "a plain bucket shows the marker" shows_marker s3/objects
 restart_with_key key
 tier_expect_health "a key stops the tier" 'S3 is unavailable: the prefix is not encrypted'
 try "no data key is stored" s3_has_none fs/data-key/
-restart_with_key ''
+restart_on second key
+fails "nor can a take-over encrypt the rest of the data" 'blobs are not encrypted' take_over
+restart_on fs ''
 cluster_mount a
 try "the files are intact without the key" has_markers a
 cluster_end

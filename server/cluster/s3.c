@@ -82,6 +82,11 @@ static bool was_removed(void *node, struct cfs_shard_ref shard)
 	       cfs_directory_is_gone(d, shard);
 }
 
+static bool have_blobs(void *node)
+{
+	return cfs_cluster_s3_has_data(node);
+}
+
 struct lookup {
 	struct cfs_job job;
 	struct cfs_cluster_node *node;
@@ -225,7 +230,7 @@ void cfs_cluster_s3_locate(struct cfs_cluster_node *n, struct cfs_caller *caller
 
 int cfs_cluster_s3_open(struct cfs_cluster_node *n)
 {
-	static const struct cfs_tier_shards shards = { shards_digest, was_removed };
+	static const struct cfs_tier_shards shards = { shards_digest, was_removed, have_blobs };
 	/* A storage node uses its bucket only for reads and for added shards. */
 	struct cfs_bucket *bucket = n->host->p.storage ? NULL : n->host->p.bucket;
 	const struct cfs_recall_params recall = {

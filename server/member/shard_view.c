@@ -155,6 +155,8 @@ size_t cfs_shard_view_encode(void *out, const struct cfs_shard_view *view,
 		at += cfs_words_put(at, &view->status[i].load.trash, OFFER_BYTES);
 	if (view->level >= CFS_LEVEL_4)
 		at += cfs_words_put(at, &view->withheld_bytes, sizeof(view->withheld_bytes));
+	if (view->level >= CFS_LEVEL_5)
+		at += cfs_words_put(at, &view->key_tag, sizeof(view->key_tag));
 	return (size_t)(at - (uint8_t *)out);
 }
 
@@ -187,6 +189,8 @@ struct cfs_shard_view *cfs_shard_view_decode(const void *body, size_t len,
 		cfs_words_take(&c, &view->status[i].load.trash, OFFER_BYTES);
 	if (view->level >= CFS_LEVEL_4)
 		cfs_words_take(&c, &view->withheld_bytes, sizeof(view->withheld_bytes));
+	if (view->level >= CFS_LEVEL_5)
+		cfs_words_take(&c, &view->key_tag, sizeof(view->key_tag));
 	if (cfs_cursor_end(&c)) {
 		cfs_shard_view_put(view);
 		return NULL;

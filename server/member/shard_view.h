@@ -92,6 +92,7 @@ struct cfs_shard_view {
 	struct cfs_shard_status status[CFS_SHARDS_MAX];
 	uint64_t level; /* enum cfs_level; sent last, and only from level 3 on. Else 0 */
 	uint64_t withheld_bytes; /* of the free space; sent after that, from level 4 on */
+	uint64_t key_tag; /* server/s3/cluster_key.h; sent after that, from level 5 on */
 	uint64_t made_ns; /* not after it was asked for */
 	_Atomic unsigned refs;
 	struct cfs_target_report targets[]; /* by index in the map; zeros: no report */

@@ -25,6 +25,7 @@ struct claim {
 	struct cfs_bucket_entry found;
 	uint64_t asked_ns;
 	char text[CFS_S3_OWNER_BYTES + 1];
+	struct cfs_envelope data_key;
 };
 
 bool cfs_claim_is_fresh(struct cfs_s3_tier *t)
@@ -44,6 +45,7 @@ static void submit(struct claim *c, const char *key)
 {
 	snprintf(c->call.req.key, sizeof(c->call.req.key), "%s", key);
 	c->call.req.urgent = true;
+	c->call.req.data_key = cfs_cluster_key_offer(c->job.tier, &c->data_key);
 	c->asked = true;
 	c->asked_ns = tier_now(c->job.tier);
 	cfs_tier_call(c->job.tier, &c->call);
@@ -82,7 +84,8 @@ static void refuse(struct cfs_s3_tier *t, bool final, const char *why)
 		cfs_err("S3: %s", why);
 	snprintf(t->term.refusal, sizeof(t->term.refusal), "%s", why);
 	t->term.refusal_is_final = final;
-	t->term.claimed = t->term.owner = t->term.holds_token = t->taking_over = false;
+	t->term.claimed = t->term.owner = t->term.holds_token = false;
+	t->taking_over = t->abandons_key = false;
 }
 
 static bool is_encrypted(const struct cfs_s3_tier *t)
@@ -119,6 +122,16 @@ static bool awaits_key(struct cfs_s3_tier *t)
 		 "the leader has no key_file to encrypt the bucket, although %s has one", holder);
 	refuse(t, true, why);
 	return true;
+}
+
+/* Only a take-over that abandons the old key overrules this. */
+static bool has_key_conflict(struct cfs_s3_tier *t)
+{
+	const char *conflict = cfs_cluster_key_conflict(t);
+
+	if (conflict)
+		refuse(t, false, conflict);
+	return conflict;
 }
 
 /* Only a cluster that has used a prefix can have lost it to a restore. */
@@ -164,13 +177,14 @@ static void judge(struct claim *c)
 			       "the prefix has no owner, so this cluster's blobs are elsewhere: "
 			       "check endpoint, bucket and prefix; if the bucket was emptied or "
 			       "replaced, see claudefs s3 take-over");
-		else if (!awaits_level(t) && !look_for_data(c) && !awaits_key(t))
+		else if (!awaits_level(t) && !look_for_data(c) && !awaits_key(t) &&
+			 !has_key_conflict(t))
 			write_owner(c);
 	} else if (req->rc && req->rc != -ERANGE) {
 		return;
 	} else if (cfs_s3_owner_is(req->get.buf, req->rc ? 0 : req->get.size,
 				   cfs_service_cluster(t->p.service), why)) {
-		if (look_for_data(c))
+		if (look_for_data(c) || has_key_conflict(t))
 			return;
 		if (!t->term.claimed) {
 			t->term.claim_check = ++t->term.checks_wanted;

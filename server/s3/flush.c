@@ -61,6 +61,7 @@ uint32_t cfs_tier_take_over(struct cfs_s3_tier *t, const struct cfs_s3_req *req,
 	if (!req->ticket) {
 		cfs_warn("S3: an administrator declares this metadata the current one");
 		t->taking_over = t->term.restart = true;
+		t->abandons_key = cfs_le64_to_cpu(req->off) == CFS_S3_ABANDON_KEY;
 		cfs_tier_kick(t);
 	}
 	*ret_reply =

@@ -422,6 +422,8 @@ static void step(struct cfs_timer *timer)
 	if (!tier_state(t)->epoch)
 		return;
 	do_chores(t);
+	if (t->term.owner && !cfs_cluster_key_record(t))
+		return;
 	for (enum tier_job_id id = TIER_VERIFY; id < TIER_JOBS; id++)
 		if (id <= TIER_POINT || (t->term.owner && t->term.first_id && !t->taking_over))
 			job_types[id]->step(t->jobs[id]);
@@ -456,7 +458,7 @@ void cfs_tier_resign(struct cfs_s3_tier *t)
 	end_term(t);
 	t->meta = NULL;
 	t->shard = NULL;
-	t->taking_over = false;
+	t->taking_over = t->abandons_key = false;
 }
 
 bool cfs_tier_busy(const struct cfs_s3_tier *t)

@@ -22,6 +22,7 @@ struct json_t;
 struct cfs_tier_shards {
 	uint64_t (*digest)(void *arg); /* changes when one comes or goes; 0: there never was one */
 	bool (*was_removed)(void *arg, struct cfs_shard_ref shard);
+	bool (*have_blobs)(void *arg); /* any of them, or shard 0 itself */
 };
 
 struct cfs_tier_params {
@@ -37,6 +38,7 @@ struct cfs_tier_params {
 	bool (*find_key_holder)(void *arg, const char **ret_name);
 	double (*flash_share)(void *arg); /* this shard's part of the data that can be evicted */
 	const struct cfs_tier_shards *shards; /* NULL on an added shard */
+	uint64_t (*cluster_key_tag)(void *arg); /* on an added shard: that of shard 0 */
 	void *arg;
 };
 

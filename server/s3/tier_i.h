@@ -71,6 +71,7 @@ struct cfs_s3_tier {
 	struct cfs_shard *shard;
 	bool stale; /* the jobs are of an earlier term */
 	bool taking_over; /* an administrator has declared this state the current one */
+	bool abandons_key; /* and has allowed another data key, until that is recorded */
 	struct tier_probe *probe;
 	unsigned in_flight; /* operations that use the jobs' memory */
 	struct tier_job *jobs[TIER_JOBS];
@@ -78,7 +79,7 @@ struct cfs_s3_tier {
 	/* of this term */
 	struct tier_term {
 		uint64_t logged, applied; /* records */
-		uint64_t start_record, lead_record, chore_record;
+		uint64_t start_record, lead_record, chore_record, key_record;
 		uint64_t refused; /* of those applied; each is a bug */
 		bool started; /* the state has all records of earlier terms */
 		bool restart; /* the jobs are to be replaced, as for a new term */
@@ -299,6 +300,15 @@ enum blob_verdict cfs_verify_blob(struct cfs_s3_tier *t, uint64_t id);
 void cfs_verify_forget(struct cfs_s3_tier *t, uint64_t id);
 /* Drops the incomplete flash copies of an object, if its blob is present. */
 void cfs_verify_then_lose(struct cfs_s3_tier *t, const struct cfs_oid *oid);
+
+/* cluster_key.c */
+/* The data key for a prefix that has none, in @buffer; or NULL. */
+const struct cfs_envelope *cfs_cluster_key_offer(const struct cfs_s3_tier *t,
+						 struct cfs_envelope *buffer);
+/* After `owner` was read: why a claim would leave blobs under two keys, or NULL. */
+const char *cfs_cluster_key_conflict(const struct cfs_s3_tier *t);
+/* For the owner of the prefix. False while uploads have to wait. */
+bool cfs_cluster_key_record(struct cfs_s3_tier *t);
 
 /* probe.c */
 struct tier_probe *cfs_probe_new(struct cfs_s3_tier *t);

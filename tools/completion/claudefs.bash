@@ -119,7 +119,7 @@ _claudefs()
 		if [ "${COMP_WORDS[2]-}" = restore ]; then
 			_claudefs_words "$cur" '--config --list --point --size --force --take-over --no-owner-check --json --help'
 		else
-			_claudefs_words "$cur" '--force --json --tls --config --help'
+			_claudefs_words "$cur" '--force --abandon-key --json --tls --config --help'
 		fi ;;
 	nfs:-*) _claudefs_words "$cur" '--read-only --no-root-squash --security-label --json --help' ;;
 	doctor:-*) _claudefs_words "$cur" '--report --config --json --help' ;;

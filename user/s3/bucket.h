@@ -8,7 +8,7 @@
 #define CFS_S3_BUCKET_H
 
 #include "base/clock.h"
-#include "crypt/frames.h"
+#include "crypt/envelope.h"
 
 #include <stddef.h>
 #include <sys/uio.h>
@@ -105,6 +105,8 @@ struct cfs_bucket_req {
 	 * such a PUT is undefined while it runs, and after its success.
 	 */
 	bool padded;
+	/* For the key `owner`, or NULL: a prefix that has no data key gets this one. */
+	const struct cfs_envelope *data_key;
 	/* An application waits for it: it is not queued behind other requests. */
 	bool urgent;
 	struct cfs_clock *reply_to;
@@ -147,6 +149,7 @@ struct cfs_bucket_stat {
 	struct cfs_bucket_usage purposes[CFS_BUCKET_PURPOSES]; /* the parts of these totals */
 	bool versioned; /* at the last PUT: the bucket keeps what is deleted */
 	bool encrypted; /* by this program, with a key file */
+	struct cfs_envelope data_key; /* of the prefix; zeros unless it is in use */
 	const char *credentials; /* their source, for messages; owned by the bucket */
 	char warning[256]; /* about the credentials or the key, or empty */
 };

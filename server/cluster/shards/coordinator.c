@@ -9,6 +9,7 @@
 #include "server/meta/history.h"
 #include "server/meta/shards.h"
 #include "server/member/load.h"
+#include "server/s3/cluster_key.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -254,6 +255,7 @@ static int publish(struct cfs_coordinator *c)
 		view->level = cfs_meta_level(n->root->meta);
 	view->head.s3 = n->tier != NULL;
 	view->head.s3_tiered = cfs_cluster_s3_is_tiered(n);
+	view->key_tag = cfs_cluster_key_tag(n->root->meta);
 	view->head.total_bytes = space.total_bytes;
 	view->head.free_bytes = space.free_bytes;
 	view->withheld_bytes = space.withheld_bytes;

@@ -11,6 +11,11 @@ static bool all_share_mode(void *runner)
 	return cfs_directory_view(((struct cfs_runner *)runner)->host.directory)->head.s3_tiered;
 }
 
+static uint64_t cluster_key_tag(void *runner)
+{
+	return cfs_directory_view(((struct cfs_runner *)runner)->host.directory)->key_tag;
+}
+
 static double flash_share(void *runner)
 {
 	return cfs_replica_flash_share(&((struct cfs_runner *)runner)->member.replica);
@@ -27,6 +32,7 @@ static struct cfs_s3_tier *make_tier(struct cfs_runner *r)
 				     .address = r->host.advertise,
 				     .all_share_mode = all_share_mode,
 				     .flash_share = flash_share,
+				     .cluster_key_tag = cluster_key_tag,
 				     .arg = r };
 
 	r->bucket = cfs_s3_shard_bucket(

@@ -36,6 +36,7 @@ struct crypt_bucket {
 	atomic_bool is_plain;
 	pthread_mutex_t lock;
 	char warning[CFS_KEY_WHY_MAX];
+	struct cfs_envelope data_key;
 };
 
 struct operation {
@@ -108,6 +109,7 @@ static void fail(struct operation *op, int rc, const char *why)
 static void start_check(struct crypt_bucket *b)
 {
 	uint32_t retry_ms = cfs_list_empty(&b->waiting) ? CHECK_RETRY_MS : UINT32_MAX;
+	const struct cfs_envelope *offered = NULL;
 	bool claiming = false;
 
 	if (b->check_runs)
@@ -116,11 +118,12 @@ static void start_check(struct crypt_bucket *b)
 		struct operation *op = cfs_list_first(&b->waiting, struct operation, link);
 
 		claiming |= op->outer->verb == CFS_BUCKET_PUT && is_owner(op->outer);
+		offered = op->outer->data_key ?: offered;
 		retry_ms = cfs_min(retry_ms, op->outer->retry_ms);
 		move_to(&b->checking, op);
 	}
 	b->check_runs = true;
-	cfs_data_key_check(&b->key, claiming, retry_ms);
+	cfs_data_key_check(&b->key, claiming, offered, retry_ms);
 }
 
 static void await_check(struct operation *op)
@@ -323,6 +326,7 @@ static void key_checked(struct cfs_data_key *k)
 
 	pthread_mutex_lock(&b->lock);
 	memcpy(b->warning, k->warning, sizeof(b->warning));
+	b->data_key = k->state == CFS_PREFIX_UNLOCKED ? k->envelope : (struct cfs_envelope){ 0 };
 	pthread_mutex_unlock(&b->lock);
 	b->is_plain = k->state == CFS_PREFIX_PLAIN;
 	cfs_list_for_each_safe(link, next, &b->checking) {
@@ -389,6 +393,7 @@ static void crypt_stat(const struct cfs_bucket *bucket, struct cfs_bucket_stat *
 	b->key.p.store->ops->stat(b->key.p.store, ret_stat);
 	ret_stat->encrypted = b->key.p.key_file;
 	pthread_mutex_lock(&b->lock);
+	ret_stat->data_key = b->data_key;
 	if (b->warning[0])
 		snprintf(ret_stat->warning, sizeof(ret_stat->warning), "%s", b->warning);
 	pthread_mutex_unlock(&b->lock);

@@ -245,13 +245,40 @@ static void evaluate_copies(struct cfs_data_key *k, const struct cfs_keyring *ri
 		refuse(k, k->warning);
 }
 
+/* Blobs that were copied here ahead of their key are welcome, so the prefix need not be empty. */
+static void take_offered_key(struct cfs_data_key *k, const struct cfs_keyring *ring)
+{
+	const bool is_wanted = k->claiming || cfs_owner_is_marked(&k->owner.req, NULL);
+	char why[CFS_KEY_WHY_MAX];
+
+	if (cfs_envelope_unwrap(k->offered, ring, "this cluster's data", why, &k->key))
+		refuse(k, why);
+	else if (cfs_envelope_wrap(ring->keys, &k->key, &k->envelope))
+		refuse(k, "GnuTLS cannot wrap the data key");
+	else if (!is_wanted)
+		finish(k, CFS_PREFIX_UNCLAIMED);
+	else if (!k->writes)
+		store_copy(k, k->copies);
+	else
+		refuse(k, "the bucket does not return the data key that was just stored");
+}
+
+static bool is_lost(const struct cfs_data_key *k)
+{
+	const struct cfs_bucket_req *owner = &k->owner.req;
+
+	if (k->p.key_file && k->offered && cfs_owner_is_marked(owner, k->offered->data_key_id))
+		return false;
+	return cfs_owner_is_marked(owner, NULL);
+}
+
 static void evaluate_without_copy(struct cfs_data_key *k, const struct cfs_keyring *ring)
 {
 	if (has_failed(&k->copies[0]) || has_failed(&k->copies[1]))
 		give_up(k, &k->copies[!has_failed(&k->copies[0])]);
 	else if (k->state == CFS_PREFIX_UNLOCKED)
 		repair_copies(k);
-	else if (cfs_owner_is_marked(&k->owner.req, NULL))
+	else if (is_lost(k))
 		refuse(k, "the bucket has lost both copies of its data key: " TEXT_LOST);
 	else if (!k->p.key_file)
 		finish(k, CFS_PREFIX_UNCLAIMED);
@@ -259,6 +286,8 @@ static void evaluate_without_copy(struct cfs_data_key *k, const struct cfs_keyri
 		give_up(k, &k->owner);
 	else if (!ring->count)
 		refuse(k, k->warning);
+	else if (k->offered)
+		take_offered_key(k, ring);
 	else if (cfs_cipher_key_generate(&k->key) ||
 		 cfs_envelope_wrap(ring->keys, &k->key, &k->envelope))
 		refuse(k, "GnuTLS cannot create a data key");
@@ -327,8 +356,10 @@ static void read_all(struct cfs_data_key *k)
 	}
 }
 
-void cfs_data_key_check(struct cfs_data_key *k, bool claiming, uint32_t retry_ms)
+void cfs_data_key_check(struct cfs_data_key *k, bool claiming, const struct cfs_envelope *offered,
+			uint32_t retry_ms)
 {
+	k->offered = offered;
 	k->claiming = claiming;
 	k->retry_ms = retry_ms;
 	k->writes = 0;

@@ -42,6 +42,7 @@ struct cfs_data_key {
 
 	enum cfs_prefix_state state;
 	struct cfs_cipher_key key; /* while it is unlocked */
+	struct cfs_envelope envelope; /* of `key`, or of the key that is being created */
 	struct cfs_bucket_req failure; /* only its results; rc is 0 if the last check succeeded */
 	char warning[CFS_KEY_WHY_MAX];
 	atomic_bool closing; /* any thread sets it: the store takes no more requests */
@@ -49,17 +50,21 @@ struct cfs_data_key {
 
 	/* private */
 	bool claiming;
+	const struct cfs_envelope *offered;
 	uint32_t retry_ms;
 	unsigned pending, writes, listings;
 	void (*next)(struct cfs_data_key *k);
 	struct cfs_key_call owner, copies[CFS_DATA_KEY_COPIES], other;
 	uint8_t owner_text[CFS_MARKED_OWNER_BYTES];
-	struct cfs_envelope envelope; /* of `key`, or of the key that is being created */
 	struct iovec body;
 	struct cfs_bucket_entry entry;
 };
 
-/* Ends with checked(); one runs at a time. With @claiming, an empty prefix gets a data key. */
-void cfs_data_key_check(struct cfs_data_key *k, bool claiming, uint32_t retry_ms);
+/*
+ * Ends with checked(); one runs at a time. With @claiming, a prefix without a data key gets one:
+ * @offered, or if that is NULL a new one. @offered also replaces the loss of both its copies.
+ */
+void cfs_data_key_check(struct cfs_data_key *k, bool claiming, const struct cfs_envelope *offered,
+			uint32_t retry_ms);
 
 #endif

@@ -18,13 +18,13 @@
 struct request {
 	enum cfs_s3_action action;
 	struct cmd_access access;
-	bool json, force;
+	bool json, force, abandon_key;
 };
 
 static const char usage[] =
 	"Usage: claudefs s3 status|flush [OPTION]... [HOST[:PORT]|MOUNT]\n"
 	"       claudefs s3 where|evict|pin|unpin [OPTION]... PATH...\n"
-	"       claudefs s3 take-over [--force] [OPTION]... [HOST[:PORT]|MOUNT]\n"
+	"       claudefs s3 take-over [--force [--abandon-key]] [HOST[:PORT]|MOUNT]\n"
 	"       claudefs s3 restore --config FILE [OPTION]...\n"
 	"  status   backlog, blobs, errors, requests by purpose, and the recovery point\n"
 	"  flush    upload all data; in cache mode, also make a recovery point\n"
@@ -33,7 +33,8 @@ static const char usage[] =
 	"  pin      bring them to flash and keep them there; new files inherit the pin\n"
 	"  unpin    let them be evicted again\n"
 	"  take-over  resume after a rollback, or with an emptied or replaced bucket;\n"
-	"           without --force, only say what that means\n"
+	"           without --force, only say what that means. --abandon-key allows\n"
+	"           another data key, and gives up what only the old one can read\n"
 	"  restore  rebuild the file system from the bucket; see restore --help\n"
 	"  --json   print the result as JSON\n" CMD_ACCESS_HELP
 	"Commands wait until the work is done, and give up after 120 s without progress\n"
@@ -139,10 +140,12 @@ static void add_unreadable(struct unreadable_blobs *blobs, const json_t *reply)
 }
 
 /* Repeats a FLUSH or TAKE_OVER until it is done, on one shard after the other. */
-static int await(const struct s3_cluster *cluster, enum cfs_s3_action action,
+static int await(const struct s3_cluster *cluster, enum cfs_s3_action action, bool abandon_key,
 		 struct unreadable_blobs *ret_blobs)
 {
-	struct cfs_s3_req req = { .action = cfs_cpu_to_le32(action), .index = s3_command_id(0) };
+	struct cfs_s3_req req = { .action = cfs_cpu_to_le32(action),
+				  .off = cfs_cpu_to_le64(abandon_key ? CFS_S3_ABANDON_KEY : 0),
+				  .index = s3_command_id(0) };
 	struct s3_progress progress = { 0 };
 	bool done = false, moving = true;
 	int rc = CMD_OK;
@@ -162,6 +165,7 @@ static int await(const struct s3_cluster *cluster, enum cfs_s3_action action,
 			add_unreadable(ret_blobs, reply);
 		if (done && s3_number(reply, "next_shard")) {
 			req = (struct cfs_s3_req){ .action = req.action,
+						   .off = req.off,
 						   .shard = cfs_cpu_to_le32(
 							   take_next_shard(reply)) };
 			progress.moved_ns = cfs_boot_ns();
@@ -182,7 +186,7 @@ static int flush(const struct s3_cluster *cluster)
 {
 	struct unreadable_blobs blobs = { 0 };
 
-	if (s3_sync(cluster) || await(cluster, CFS_S3_FLUSH, &blobs))
+	if (s3_sync(cluster) || await(cluster, CFS_S3_FLUSH, false, &blobs))
 		return CMD_FAIL;
 	if (blobs.damaged)
 		return cmd_fail(CMD_FAIL, "s3",
@@ -211,7 +215,7 @@ static int take_over(const struct s3_cluster *cluster, const struct request *req
 			"metadata does not know from the prefix, and uploads again what is "
 			"missing there and still on flash. First shut down every other copy "
 			"of it; to keep that copy's data instead, see claudefs s3 restore");
-	if (await(cluster, CFS_S3_TAKE_OVER, &blobs))
+	if (await(cluster, CFS_S3_TAKE_OVER, request->abandon_key, &blobs))
 		return CMD_FAIL;
 	if (!request->json)
 		printf("this cluster writes to the prefix again; %" PRIu64
@@ -252,13 +256,14 @@ int cmd_s3(int argc, char **argv)
 		{ "evict", "", 1, CMD_ANY_NUMBER },
 		{ "pin", "", 1, CMD_ANY_NUMBER },
 		{ "unpin", "", 1, CMD_ANY_NUMBER },
-		{ "take-over", "force", 0, 1 },
+		{ "take-over", "force abandon-key", 0, 1 },
 		{ 0 },
 	};
 	struct request request = { .action = CFS_S3_STATUS };
 	const struct cmd_option options[] = {
 		{ "json", .flag = &request.json },
 		{ "force", .flag = &request.force },
+		{ "abandon-key", .flag = &request.abandon_key },
 		CMD_ACCESS_OPTIONS(&request.access),
 		{ 0 },
 	};

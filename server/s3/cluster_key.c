@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: MIT
+/*
+ * cluster_key.c - keeps all blobs of a cluster under one data key, whichever prefix it is given.
+ *
+ * From format level 5, shard 0 records the prefix's envelope before its first upload, and a new
+ * prefix gets that key. Without a record, the administrator has to copy it there.
+ */
+#include "server/s3/cluster_key.h"
+
+#include "base/hash.h"
+#include "server/meta/encryption.h"
+#include "server/s3/tier_i.h"
+
+#define TEXT_OR_ABANDON ", or give up what is only in S3 with claudefs s3 take-over --abandon-key"
+
+static uint64_t tag_of(const struct cfs_envelope *envelope)
+{
+	if (!envelope->magic[0])
+		return CFS_KEY_TAG_PLAIN;
+	return cfs_hash64(envelope->data_key_id, CFS_KEY_ID_CHARS, 0) | (CFS_KEY_TAG_PLAIN + 1);
+}
+
+uint64_t cfs_cluster_key_tag(struct cfs_meta *meta)
+{
+	struct cfs_envelope envelope;
+
+	return cfs_meta_data_key(meta, &envelope) ? CFS_KEY_TAG_NONE : tag_of(&envelope);
+}
+
+static uint64_t recorded_tag(const struct cfs_s3_tier *t)
+{
+	return t->p.shards ? cfs_cluster_key_tag(t->meta) : t->p.cluster_key_tag(t->p.arg);
+}
+
+/* CFS_KEY_TAG_NONE: the prefix is to be encrypted, and has no data key yet. */
+static uint64_t read_prefix_key(const struct cfs_s3_tier *t, struct cfs_envelope *ret_envelope)
+{
+	struct cfs_bucket_stat stat;
+
+	t->p.bucket->ops->stat(t->p.bucket, &stat);
+	*ret_envelope = stat.data_key;
+	return stat.encrypted && !stat.data_key.magic[0] ? CFS_KEY_TAG_NONE : tag_of(ret_envelope);
+}
+
+const struct cfs_envelope *cfs_cluster_key_offer(const struct cfs_s3_tier *t,
+						 struct cfs_envelope *buffer)
+{
+	if (!t->p.shards || t->abandons_key || cfs_meta_data_key(t->meta, buffer))
+		return NULL;
+	return cfs_envelope_is_intact(buffer) ? buffer : NULL;
+}
+
+/* An added shard always waits for shard 0, which knows whether any other has blobs. */
+const char *cfs_cluster_key_conflict(const struct cfs_s3_tier *t)
+{
+	struct cfs_envelope envelope;
+	const uint64_t found = read_prefix_key(t, &envelope), recorded = recorded_tag(t);
+
+	if (t->abandons_key || (found && found == recorded) ||
+	    (t->p.shards && !t->p.shards->have_blobs(t->p.arg)))
+		return NULL;
+	if (recorded == CFS_KEY_TAG_PLAIN)
+		return "this cluster's blobs are not encrypted: remove key_file" TEXT_OR_ABANDON;
+	if (!found && !cfs_cluster_key_offer(t, &envelope))
+		return "the prefix lacks the data key of this cluster's blobs: copy data-key/0 "
+		       "from the old prefix" TEXT_OR_ABANDON;
+	if (!found || !recorded)
+		return NULL;
+	if (found == CFS_KEY_TAG_PLAIN)
+		return "this cluster's blobs are encrypted: set key_file" TEXT_OR_ABANDON;
+	return "the prefix has another data key than this cluster's blobs: "
+	       "check the prefix" TEXT_OR_ABANDON;
+}
+
+/* The envelope also changes with `claudefs key change`. Its record precedes those of later blobs. */
+bool cfs_cluster_key_record(struct cfs_s3_tier *t)
+{
+	struct cfs_envelope envelope, recorded;
+	const uint64_t found = read_prefix_key(t, &envelope);
+
+	if (!found || !tier_is_applied(t, t->term.key_record))
+		return true;
+	if (cfs_meta_level(t->meta) < CFS_LEVEL_5 || found == recorded_tag(t))
+		t->abandons_key = false;
+	if (!t->p.shards || cfs_meta_level(t->meta) < CFS_LEVEL_5 ||
+	    (!cfs_meta_data_key(t->meta, &recorded) &&
+	     !memcmp(&recorded, &envelope, sizeof(envelope))))
+		return true;
+	if (cfs_cluster_key_conflict(t))
+		return false;
+	t->term.key_record =
+		cfs_tier_log(t, &(struct tier_record){ CFS_TIER_DATA_KEY, .items = &envelope,
+						       .item_bytes = sizeof(envelope) });
+	return t->term.key_record;
+}

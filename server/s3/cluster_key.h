@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: MIT */
+/* cluster_key.h - names the data key that a cluster has recorded, in one word. */
+#ifndef CFS_SERVER_S3_CLUSTER_KEY_H
+#define CFS_SERVER_S3_CLUSTER_KEY_H
+
+#include <stdint.h>
+
+struct cfs_meta;
+
+/* Any other tag comes from the id of a data key. */
+#define CFS_KEY_TAG_NONE 0u
+#define CFS_KEY_TAG_PLAIN 1u
+
+/* @meta is the state of shard 0. */
+uint64_t cfs_cluster_key_tag(struct cfs_meta *meta);
+
+#endif
