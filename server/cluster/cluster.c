@@ -113,12 +113,13 @@ const char *cfs_cluster_busy(const struct cfs_cluster_node *n)
 {
 	if ((n->recovery_peers && cfs_peers_busy(n->recovery_peers)) || cfs_vitals_busy(n->vitals))
 		return "connections to other nodes are closing";
-	return NULL;
+	return cfs_probe_busy(n->standby.probe) ? "requests to S3 are under way" : NULL;
 }
 
 void cfs_cluster_free(struct cfs_cluster_node *n)
 {
 	cfs_members_free(n);
+	free(n->standby.probe);
 	free(n->rivals);
 	free(n->coordinator);
 	free(n->outlook);

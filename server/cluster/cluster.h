@@ -15,6 +15,7 @@
  *   events.h      the event history
  *   names.h       the nodes' host names
  *   s3.h          connects the S3 tier
+ *   s3_standby.h  which nodes can use the bucket, and so should lead
  */
 #ifndef CFS_SERVER_CLUSTER_CLUSTER_H
 #define CFS_SERVER_CLUSTER_CLUSTER_H
@@ -28,6 +29,7 @@
 #include "server/cluster/nodes/lineage.h"
 #include "server/cluster/map/map.h"
 #include "server/cluster/nodes/membership.h"
+#include "server/cluster/s3_standby.h"
 #include "server/cluster/vitals/vitals.h"
 #include "server/recovery/recovery.h"
 #include "server/member/replica.h"
@@ -61,6 +63,7 @@ struct cfs_cluster_node {
 	struct cfs_contacts contacts;
 	struct cfs_lineage lineage;
 	struct cfs_recall *recall;
+	struct cfs_s3_standby standby;
 	/* on a metadata server */
 	struct node_members *members;
 	struct cfs_membership *membership;

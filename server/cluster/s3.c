@@ -15,8 +15,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define TEXT_NO_SECTION "there is data in S3, but its configuration has no [s3] section"
-
 uint32_t cfs_cluster_s3_mode(const struct cfs_cluster_node *n)
 {
 	return !n->host->p.bucket ? 0 : n->host->p.s3.mode == CFS_S3_CACHE ? 1 : 2;
@@ -97,17 +95,16 @@ struct lookup {
 	struct cfs_locate_req req;
 };
 
-static struct cfs_meta *usable_state(void *node)
+struct cfs_meta *cfs_cluster_s3_state(const struct cfs_cluster_node *n)
 {
-	const struct cfs_cluster_node *n = node;
-
 	return n->host->phase == CFS_HOST_SERVING && !n->root->restoring ? n->root->meta : NULL;
 }
 
 static int answer_as_leader(struct cfs_cluster_node *n, struct cfs_locate *locate)
 {
-	const int rc =
-		usable_state(n) ? cfs_locate_as_leader(n->root->meta, n->tier, locate) : -EAGAIN;
+	const int rc = cfs_cluster_s3_state(n) ?
+			       cfs_locate_as_leader(n->root->meta, n->tier, locate) :
+			       -EAGAIN;
 
 	return rc || n->tier ? rc : -EIO;
 }
@@ -204,12 +201,12 @@ static void locate_blob(void *node, struct cfs_locate *locate)
 
 	if (shard && (n->tier || may_ask))
 		ask_shard(n->host, shard, locate);
-	else if (n->tier && !locate->hot && usable_state(n) &&
+	else if (n->tier && !locate->hot && cfs_cluster_s3_state(n) &&
 		 !cfs_locate_is_lost(n->root->meta, locate) &&
 		 !cfs_locate_in(n->root->meta, locate) &&
 		 (locate->ino || locate->objects->blob != locate->bad_blob))
 		locate->done(locate, 0);
-	else if (n->root->raft_leads && usable_state(n))
+	else if (n->root->raft_leads && cfs_cluster_s3_state(n))
 		confirm_and_answer(n, locate);
 	else if (!cfs_cluster_leader_addr(n, locate->leader))
 		locate->done(locate, -EAGAIN);
@@ -222,7 +219,7 @@ static void locate_blob(void *node, struct cfs_locate *locate)
 void cfs_cluster_s3_locate(struct cfs_cluster_node *n, struct cfs_caller *caller,
 			   const struct cfs_msg *msg)
 {
-	if (n->tier && usable_state(n))
+	if (n->tier && cfs_cluster_s3_state(n))
 		cfs_locate_serve(n->root->meta, n->tier, caller, msg);
 	else
 		cfs_caller_reply(caller, &msg->hdr, CFS_E_GRACE, NULL, 0);
@@ -254,10 +251,15 @@ int cfs_cluster_s3_open(struct cfs_cluster_node *n)
 					      .find_key_holder = find_key_holder,
 					      .arg = n,
 					      .address = n->host->advertise };
+	const struct cfs_probe_params probe = { .clock = n->host->p.clock,
+						.bucket = n->host->p.bucket,
+						.cluster = n->host->cluster,
+						.address = n->host->advertise };
 
+	n->standby.probe = probe.bucket ? cfs_probe_new(&probe) : NULL;
 	n->recall = cfs_recall_new(&recall);
 	n->tier = bucket ? cfs_tier_new(&tier) : NULL;
-	if (!n->recall || (bucket && !n->tier))
+	if (!n->recall || (bucket && !n->tier) || (probe.bucket && !n->standby.probe))
 		return -ENOMEM;
 	if (n->host->p.storage)
 		cfs_recall_enable(n->recall);
@@ -301,11 +303,9 @@ static void note_credentials(const struct cfs_bucket *bucket, struct cfs_notes *
 		cfs_notes_add(notes, CFS_NOTE_WARNING, "%s", stat.warning);
 }
 
-void cfs_cluster_s3_notes(struct cfs_cluster_node *n, struct cfs_notes *notes)
+void cfs_cluster_s3_notes(struct cfs_cluster_node *n, bool has_shards, struct cfs_notes *notes)
 {
-	char leader[CFS_ADDR_BYTES], why[CFS_BUCKET_WHY_MAX];
-	struct cfs_tier_problem problem;
-	struct cfs_meta *meta = usable_state(n);
+	char why[CFS_BUCKET_WHY_MAX];
 
 	if (n->tier && n->host->p.s3.mode == CFS_S3_TIERED && other_mode(n, false))
 		cfs_notes_add(notes, CFS_NOTE_WARNING, "its [s3] mode is tiered, but %s has cache",
@@ -314,17 +314,7 @@ void cfs_cluster_s3_notes(struct cfs_cluster_node *n, struct cfs_notes *notes)
 		note_credentials(n->host->p.bucket, notes);
 	if (n->recall && cfs_recall_failure(n->recall, why))
 		cfs_notes_add(notes, CFS_NOTE_WARNING, "reads of evicted data fail: %s", why);
-	if (n->host->p.storage || n->root->raft_leads)
-		return;
-	if (!n->tier && meta && cfs_cluster_s3_has_data(n))
-		cfs_notes_add(notes, CFS_NOTE_DEGRADED, TEXT_NO_SECTION);
-	if (n->tier &&
-	    cfs_tier_standby_problem(
-		    n->tier, meta && cfs_cluster_leader_addr(n, leader) ? meta : NULL, &problem))
-		cfs_notes_add(notes,
-			      problem.severity == CFS_TIER_UNKNOWN ? CFS_NOTE_UNKNOWN :
-								     CFS_NOTE_DEGRADED,
-			      "%s", problem.text);
+	cfs_s3_standby_update(n, has_shards, notes);
 }
 
 static bool has_note(const struct cfs_notes *notes, const char *start)
@@ -344,7 +334,7 @@ enum cfs_s3_access cfs_cluster_s3_access(const struct cfs_cluster_node *n, const
 		return cfs_tier_has_access(n->tier) ? CFS_S3_ACCESS_WORKS :
 						      CFS_S3_ACCESS_UNVERIFIED;
 	}
-	if (has_note(notes, CFS_TIER_TEXT_NO_ACCESS) || has_note(notes, TEXT_NO_SECTION))
+	if (has_note(notes, CFS_TIER_TEXT_NO_ACCESS) || has_note(notes, CFS_TEXT_NO_S3_SECTION))
 		return CFS_S3_ACCESS_FAILS;
 	return has_note(notes, CFS_TIER_TEXT_UNVERIFIED) ? CFS_S3_ACCESS_UNVERIFIED :
 							   CFS_S3_ACCESS_WORKS;

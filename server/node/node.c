@@ -115,7 +115,7 @@ static void add_notes(void *arg, struct cfs_notes *notes)
 	cfs_scrub_notes(n->host.service, notes);
 	cfs_member_notes(&n->member, notes);
 	cfs_agent_notes(n->agent, notes);
-	cfs_cluster_s3_notes(&n->cluster, notes);
+	cfs_cluster_s3_notes(&n->cluster, cfs_agent_has_members(n->agent), notes);
 	cfs_revocation_notes(n->host.p.creds, notes);
 	cfs_revocations_notes(n->revocations, notes);
 }
@@ -325,6 +325,7 @@ void cfs_node_abandon(struct cfs_node *n)
 	CFS_ASSERT(n->host.phase == CFS_HOST_STOPPING || n->host.phase == CFS_HOST_STOPPED);
 	cfs_member_abandon(&n->member);
 	cfs_agent_abandon(n->agent);
+	cfs_probe_abandon(n->cluster.standby.probe);
 	if (n->host.service)
 		cfs_service_abandon(n->host.service);
 	CFS_ASSERT(!cfs_node_busy(n));

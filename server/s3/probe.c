@@ -1,23 +1,25 @@
 // SPDX-License-Identifier: MIT
 /*
- * probe.c - a metadata server that does not lead checks its own access to the bucket. It serves
- * reads from there, and may lead at any time.
+ * probe.c - see probe.h.
  *
  * Every round reads the owner. Once a minute, a round also finds the newest blob, which a copy of
  * the bucket would lack, and stores and deletes a key under "probe/".
  */
-#include "server/s3/tier_i.h"
+#include "server/s3/probe.h"
 
 #include "base/crc32c.h"
+#include "server/s3/tier_i.h"
 
 #include <stdio.h>
 
 #define THOROUGH_NS (60 * TIER_SECOND)
+#define VALID_NS (2 * TIER_CHECK_NS) /* of a round that has passed */
+#define STEADY_NS (VALID_NS + 5 * TIER_SECOND) /* with time for a round and its report */
 #define RETRY_NS TIER_SECOND
 #define RETRY_MS 3000u
 
-struct tier_probe {
-	struct cfs_s3_tier *tier;
+struct cfs_probe {
+	struct cfs_probe_params p;
 	struct cfs_bucket_req req;
 	struct iovec body;
 	struct cfs_bucket_entry found;
@@ -27,35 +29,64 @@ struct tier_probe {
 	uint64_t blob; /* that this round looks for; 0: none */
 	uint64_t missed_blob; /* in the previous round; the state may just have been behind */
 	uint64_t ended_ns, passed_ns, thorough_ns;
+	uint64_t worked_ns, working_since_ns, failing_since_ns;
+	bool fails_late; /* after the owner has been read */
 	char why[CFS_BUCKET_WHY_MAX]; /* of the last round; empty: it did not fail */
 };
 
-struct tier_probe *cfs_probe_new(struct cfs_s3_tier *t)
+static uint64_t now(const struct cfs_probe *p)
 {
-	struct tier_probe *p = calloc(1, sizeof(*p));
+	return cfs_clock_boot_ns(p->p.clock);
+}
+
+static bool within(const struct cfs_probe *p, uint64_t then_ns, uint64_t ns)
+{
+	return then_ns && now(p) - then_ns < ns;
+}
+
+struct cfs_probe *cfs_probe_new(const struct cfs_probe_params *params)
+{
+	struct cfs_probe *p = calloc(1, sizeof(*p));
 
 	if (p)
-		p->tier = t;
+		p->p = *params;
 	return p;
 }
 
-bool cfs_probe_busy(const struct tier_probe *p)
+bool cfs_probe_busy(const struct cfs_probe *p)
 {
-	return p->busy;
+	return p && p->busy;
 }
 
-void cfs_probe_abandon(struct tier_probe *p)
+void cfs_probe_abandon(struct cfs_probe *p)
 {
-	p->busy = false;
+	if (p)
+		p->busy = false;
+}
+
+static void note_success(struct cfs_probe *p)
+{
+	if (p->failing_since_ns || !within(p, p->worked_ns, VALID_NS))
+		p->working_since_ns = now(p);
+	p->worked_ns = now(p);
+	p->failing_since_ns = 0;
+}
+
+static void note_failure(struct cfs_probe *p)
+{
+	p->fails_late = p->req.verb != CFS_BUCKET_GET;
+	if (!p->failing_since_ns)
+		p->failing_since_ns = now(p);
 }
 
 /* @why NULL: the round has no result. Empty: it has passed. */
-static void end_round(struct tier_probe *p, const char *why)
+static void end_round(struct cfs_probe *p, const char *why)
 {
 	p->busy = false;
-	p->ended_ns = tier_now(p->tier);
+	p->ended_ns = now(p);
 	if (!why)
 		return;
+	(why[0] ? note_failure : note_success)(p);
 	if (why[0] && !p->why[0])
 		cfs_warn("S3: %s", why);
 	else if (!why[0] && p->why[0])
@@ -66,17 +97,17 @@ static void end_round(struct tier_probe *p, const char *why)
 		p->thorough_ns = p->passed_ns;
 }
 
-static void submit(struct tier_probe *p, void (*done)(struct cfs_bucket_req *req))
+static void submit(struct cfs_probe *p, void (*done)(struct cfs_bucket_req *req))
 {
 	p->req.retry_ms = RETRY_MS;
 	p->req.urgent = true;
-	p->req.reply_to = p->tier->p.clock;
+	p->req.reply_to = p->p.clock;
 	p->req.done = done;
-	cfs_bucket_submit(p->tier->p.bucket, &p->req);
+	cfs_bucket_submit(p->p.bucket, &p->req);
 }
 
 /* Ends the round if the request has failed. */
-static bool has_failed(struct tier_probe *p)
+static bool has_failed(struct cfs_probe *p)
 {
 	if (p->req.rc)
 		end_round(p, p->req.rc == -ECANCELED || p->req.deferred ? NULL : p->req.why);
@@ -84,9 +115,9 @@ static bool has_failed(struct tier_probe *p)
 }
 
 /* The key is the same at every start, so that a crash leaves none behind for long. */
-static void prepare_own_key(struct tier_probe *p, enum cfs_bucket_verb verb)
+static void prepare_own_key(struct cfs_probe *p, enum cfs_bucket_verb verb)
 {
-	const char *address = p->tier->p.address;
+	const char *address = p->p.address;
 
 	p->req = (struct cfs_bucket_req){ .verb = verb };
 	snprintf(p->req.key, sizeof(p->req.key), "probe/server-%08" PRIx32,
@@ -95,7 +126,7 @@ static void prepare_own_key(struct tier_probe *p, enum cfs_bucket_verb verb)
 
 static void key_deleted(struct cfs_bucket_req *req)
 {
-	struct tier_probe *p = cfs_container_of(req, struct tier_probe, req);
+	struct cfs_probe *p = cfs_container_of(req, struct cfs_probe, req);
 
 	if (!has_failed(p))
 		end_round(p, "");
@@ -104,7 +135,7 @@ static void key_deleted(struct cfs_bucket_req *req)
 /* The leader reports a full bucket. */
 static void key_stored(struct cfs_bucket_req *req)
 {
-	struct tier_probe *p = cfs_container_of(req, struct tier_probe, req);
+	struct cfs_probe *p = cfs_container_of(req, struct cfs_probe, req);
 
 	if (!(req->rc == -EIO && req->space == CFS_BUCKET_FULL) && has_failed(p))
 		return;
@@ -114,7 +145,7 @@ static void key_stored(struct cfs_bucket_req *req)
 
 static void blob_listed(struct cfs_bucket_req *req)
 {
-	struct tier_probe *p = cfs_container_of(req, struct tier_probe, req);
+	struct cfs_probe *p = cfs_container_of(req, struct cfs_probe, req);
 	char why[CFS_BUCKET_WHY_MAX];
 
 	if (has_failed(p))
@@ -136,17 +167,17 @@ static void blob_listed(struct cfs_bucket_req *req)
 
 static void owner_read(struct cfs_bucket_req *req)
 {
-	struct tier_probe *p = cfs_container_of(req, struct tier_probe, req);
+	struct cfs_probe *p = cfs_container_of(req, struct cfs_probe, req);
 	char why[CFS_BUCKET_WHY_MAX];
 
-	if (req->rc == -ENOENT) {
-		end_round(p, p->claimed ?
-				     "the prefix has no owner: check endpoint, bucket and prefix" :
-				     NULL);
+	if (req->rc == -ENOENT && !p->claimed) {
+		note_success(p); /* this node could claim it */
+		end_round(p, NULL);
+	} else if (req->rc == -ENOENT) {
+		end_round(p, "the prefix has no owner: check endpoint, bucket and prefix");
 	} else if (req->rc != -ERANGE && has_failed(p)) {
 		return;
-	} else if (!cfs_s3_owner_is(req->get.buf, req->rc ? 0 : req->get.size,
-				    cfs_service_cluster(p->tier->p.service), why)) {
+	} else if (!cfs_s3_owner_is(req->get.buf, req->rc ? 0 : req->get.size, p->p.cluster, why)) {
 		end_round(p, why);
 	} else if (!p->claimed || !p->thorough) {
 		end_round(p, p->claimed ? "" : NULL);
@@ -158,17 +189,16 @@ static void owner_read(struct cfs_bucket_req *req)
 	}
 }
 
-static void start_round(struct tier_probe *p, struct cfs_meta *meta)
+static void start_round(struct cfs_probe *p, struct cfs_meta *meta)
 {
 	struct cfs_blob blob;
 
 	p->busy = true;
-	p->claimed = cfs_meta_tier(meta)->epoch;
-	p->thorough = !tier_within(p->tier, p->thorough_ns, THOROUGH_NS);
-	p->blob =
-		p->thorough && !cfs_meta_newest_blob(meta, &blob) && blob.list < CFS_BLOBS_DAMAGED ?
-			blob.id :
-			0;
+	p->claimed = !meta || cfs_meta_tier(meta)->epoch;
+	p->thorough = !within(p, p->thorough_ns, THOROUGH_NS);
+	p->blob = 0;
+	if (p->thorough && meta && !cfs_meta_newest_blob(meta, &blob))
+		p->blob = blob.list < CFS_BLOBS_DAMAGED ? blob.id : 0;
 	p->req = (struct cfs_bucket_req){ .verb = CFS_BUCKET_GET,
 					  .key = CFS_S3_OWNER_KEY,
 					  .get = { .buf = (uint8_t *)p->text,
@@ -176,15 +206,16 @@ static void start_round(struct tier_probe *p, struct cfs_meta *meta)
 	submit(p, owner_read);
 }
 
-bool cfs_tier_standby_problem(struct cfs_s3_tier *t, struct cfs_meta *meta,
-			      struct cfs_tier_problem *ret)
+void cfs_probe_drive(struct cfs_probe *p, struct cfs_meta *meta)
 {
-	struct tier_probe *p = t->probe;
-
-	if (meta && !p->busy && !tier_within(t, p->passed_ns, TIER_CHECK_NS) &&
-	    !tier_within(t, p->ended_ns, p->why[0] ? RETRY_NS : RETRY_NS / 4))
+	if (!p->busy && !within(p, p->passed_ns, TIER_CHECK_NS) &&
+	    !within(p, p->ended_ns, p->why[0] ? RETRY_NS : RETRY_NS / 4))
 		start_round(p, meta);
-	if (tier_within(t, p->passed_ns, 2 * TIER_CHECK_NS))
+}
+
+bool cfs_probe_problem(const struct cfs_probe *p, struct cfs_tier_problem *ret)
+{
+	if (within(p, p->passed_ns, VALID_NS))
 		return false;
 	ret->severity = p->why[0] ? CFS_TIER_DEGRADED : CFS_TIER_UNKNOWN;
 	if (p->why[0])
@@ -192,4 +223,17 @@ bool cfs_tier_standby_problem(struct cfs_s3_tier *t, struct cfs_meta *meta,
 	else
 		snprintf(ret->text, sizeof(ret->text), CFS_TIER_TEXT_UNVERIFIED);
 	return true;
+}
+
+/* Other nodes may need THOROUGH_NS longer to meet a fault that only a thorough round shows. */
+enum cfs_bucket_use cfs_probe_use(const struct cfs_probe *p)
+{
+	if (p->failing_since_ns)
+		return within(p, p->failing_since_ns,
+			      STEADY_NS + (p->fails_late ? THOROUGH_NS : 0)) ?
+			       CFS_USE_FAILING :
+			       CFS_USE_UNUSABLE;
+	return within(p, p->worked_ns, VALID_NS) && !within(p, p->working_since_ns, STEADY_NS) ?
+		       CFS_USE_USABLE :
+		       CFS_USE_UNSETTLED;
 }

@@ -437,11 +437,7 @@ struct cfs_s3_tier *cfs_tier_new(const struct cfs_tier_params *p)
 		return NULL;
 	t->p = *p;
 	t->timer.fn = step;
-	t->probe = cfs_probe_new(t);
-	if (t->probe)
-		return t;
-	free(t);
-	return NULL;
+	return t;
 }
 
 void cfs_tier_lead(struct cfs_s3_tier *t, struct cfs_meta *meta, struct cfs_shard *shard)
@@ -463,15 +459,13 @@ void cfs_tier_resign(struct cfs_s3_tier *t)
 
 bool cfs_tier_busy(const struct cfs_s3_tier *t)
 {
-	return t && (t->in_flight || cfs_probe_busy(t->probe));
+	return t && t->in_flight;
 }
 
 void cfs_tier_abandon(struct cfs_s3_tier *t)
 {
-	if (!t)
-		return;
-	t->in_flight = 0;
-	cfs_probe_abandon(t->probe);
+	if (t)
+		t->in_flight = 0;
 }
 
 void cfs_tier_free(struct cfs_s3_tier *t)
@@ -481,6 +475,5 @@ void cfs_tier_free(struct cfs_s3_tier *t)
 	CFS_ASSERT(!cfs_tier_busy(t) && !t->meta);
 	cfs_timer_cancel(t->p.clock, &t->timer);
 	free_jobs(t);
-	free(t->probe);
 	free(t);
 }

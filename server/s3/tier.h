@@ -95,12 +95,4 @@ bool cfs_tier_lacks_access(const struct cfs_s3_tier *t);
 /* On the leader: whether it has read the prefix's owner, and no request fails. */
 bool cfs_tier_has_access(const struct cfs_s3_tier *t);
 
-/*
- * probe.c. A metadata server that does not lead calls it at least once a second, which drives the
- * checks of its own access to the bucket. True with *ret unless they have recently succeeded.
- * @meta is NULL while the server follows no leader; no check starts then.
- */
-bool cfs_tier_standby_problem(struct cfs_s3_tier *t, struct cfs_meta *meta,
-			      struct cfs_tier_problem *ret);
-
 #endif

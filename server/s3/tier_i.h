@@ -72,7 +72,6 @@ struct cfs_s3_tier {
 	bool stale; /* the jobs are of an earlier term */
 	bool taking_over; /* an administrator has declared this state the current one */
 	bool abandons_key; /* and has allowed another data key, until that is recorded */
-	struct tier_probe *probe;
 	unsigned in_flight; /* operations that use the jobs' memory */
 	struct tier_job *jobs[TIER_JOBS];
 	struct tier_counters counters;
@@ -309,11 +308,6 @@ const struct cfs_envelope *cfs_cluster_key_offer(const struct cfs_s3_tier *t,
 const char *cfs_cluster_key_conflict(const struct cfs_s3_tier *t);
 /* For the owner of the prefix. False while uploads have to wait. */
 bool cfs_cluster_key_record(struct cfs_s3_tier *t);
-
-/* probe.c */
-struct tier_probe *cfs_probe_new(struct cfs_s3_tier *t);
-bool cfs_probe_busy(const struct tier_probe *p);
-void cfs_probe_abandon(struct tier_probe *p);
 
 /* unreadable.c: decides what happens to the objects that @pack could not read from flash. */
 struct cfs_pack;

@@ -114,6 +114,7 @@ bool cfs_heartbeat_report(struct cfs_heartbeat *h, struct cfs_report *ret)
 	ret->head = (struct cfs_node_report){
 		.applied = cfs_cpu_to_le64(raft.applied),
 		.flags = cfs_cpu_to_le32(configured_flags(&n->host->p) | h->key.flags |
+					 (uint32_t)n->standby.use << CFS_REPORT_USE_SHIFT |
 					 (raft.rejoining ? CFS_REPORT_REJOINING : 0) |
 					 (h->stopping ? CFS_REPORT_STOPPING : 0)),
 		.n_targets = cfs_cpu_to_le32(cfs_service_n_targets(n->host->service)),
@@ -376,8 +377,10 @@ static void tick(struct cfs_timer *timer)
 	cfs_timer_set(h->node->host->p.clock, timer, now(h) + TICK_NS);
 	cfs_lineage_tick(h->node);
 	cfs_contacts_update(&h->node->contacts, h->node->host);
-	if (!h->node->host->p.storage)
-		cfs_membership_tick(h->node->membership);
+	if (h->node->host->p.storage)
+		return;
+	cfs_membership_tick(h->node->membership);
+	cfs_s3_standby_tick(h->node);
 }
 
 bool cfs_heartbeat_retire(struct cfs_heartbeat *h)

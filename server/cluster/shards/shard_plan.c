@@ -412,7 +412,19 @@ static int leading_node(const struct cfs_coordinator *c, uint32_t shard)
 	return t ? (int)t->node : -1;
 }
 
-/* A handover interrupts its shard briefly, so it must narrow the difference between two nodes. */
+/* A handover interrupts its shard briefly, so it must restore uploads, or even out two nodes. */
+static bool is_better_leader(const struct cfs_coordinator *c, uint32_t to, uint32_t from,
+			     const uint8_t *leaders)
+{
+	const struct cfs_survey *survey = &c->node->membership->survey;
+	const enum cfs_bucket_use old_use = cfs_reported_use(survey->nodes[from]);
+	const enum cfs_bucket_use new_use = cfs_reported_use(survey->nodes[to]);
+
+	if (old_use == CFS_USE_UNUSABLE && new_use == CFS_USE_USABLE)
+		return true;
+	return new_use < CFS_USE_FAILING && leaders[to] + 1 < leaders[from];
+}
+
 static void choose_successor(struct cfs_coordinator *c, uint32_t shard, uint8_t *leaders)
 {
 	const struct cfs_shard_entry *e = &c->table.shards[shard];
@@ -428,7 +440,7 @@ static void choose_successor(struct cfs_coordinator *c, uint32_t shard, uint8_t 
 		    cfs_cluster_shuns(c->node, t) ||
 		    cfs_coordinator_condition(c, shard, i) != MEMBER_FOLLOWER ||
 		    coordinator_now(c) < s->members[i].first_ns + STEADY_NS ||
-		    leaders[t->node] + 1 >= leaders[from] ||
+		    !is_better_leader(c, t->node, (uint32_t)from, leaders) ||
 		    (best && leaders[t->node] >= leaders[best->node]))
 			continue;
 		best = t;
@@ -447,6 +459,7 @@ void cfs_shard_plan_leaders(struct cfs_coordinator *c)
 	if (coordinator_now(c) < c->balanced_ns + BALANCE_EVERY_NS)
 		return;
 	c->balanced_ns = coordinator_now(c);
+	cfs_membership_survey(c->node->membership);
 	for (uint32_t shard = 0; shard < c->table.n_shards; shard++)
 		if (leading_node(c, shard) >= 0)
 			leaders[leading_node(c, shard)]++;

@@ -312,6 +312,13 @@ struct cfs_runner *cfs_agent_runner(const struct cfs_shard_agent *a, uint32_t sh
 	return r && cfs_runner_serves(r) ? r : NULL;
 }
 
+bool cfs_agent_has_members(const struct cfs_shard_agent *a)
+{
+	for_each_running(slot, a)
+		return true;
+	return false;
+}
+
 bool cfs_agent_uses_target(const struct cfs_shard_agent *a, uint32_t target)
 {
 	for_each_running(slot, a)

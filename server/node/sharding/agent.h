@@ -17,6 +17,7 @@ struct cfs_shard_agent *cfs_agent_new(struct cfs_cluster_node *node);
 void cfs_agent_start(struct cfs_shard_agent *a);
 /* NULL unless this node serves the shard now. */
 struct cfs_runner *cfs_agent_runner(const struct cfs_shard_agent *a, uint32_t shard);
+bool cfs_agent_has_members(const struct cfs_shard_agent *a);
 /* Whether a member has its journal open on this target. */
 bool cfs_agent_uses_target(const struct cfs_shard_agent *a, uint32_t target);
 /* How many connections the members have accepted. */
