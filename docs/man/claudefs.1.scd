@@ -9,7 +9,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* cluster init --listen _HOST:PORT_ [--members _HOST:PORT_,... [--copies _N_] [--cluster _UUID_]] [--advertise _HOST:PORT_] [--config _FILE_] [--state-dir _DIR_] [--journal _DEVICE_] [--size _SIZE_] [--rack _NAME_] [--tls _DIR_ | --no-tls] [--token _TOKEN_] [--start] [--force] _TARGET_...++
 *claudefs* cluster join [--listen _HOST:PORT_] [--storage] [--first-id _N_] [_OPTION_]... _SERVER_ _TARGET_...++
 *claudefs* cluster join --token _TOKEN_ [--tls _DIR_] _SERVER_ [_MOUNTPOINT_]++
-*claudefs* cluster enable erasure [--config _FILE_] [--tls _DIR_] [_SERVER_]++
+*claudefs* cluster enable erasure|encryption [--config _FILE_] [--tls _DIR_] [_SERVER_]++
 *claudefs* cluster finalize [--config _FILE_] [--tls _DIR_] [_SERVER_]++
 *claudefs* cluster recover [--config _FILE_] [--shard _N_] [--yes] [--finalize] [--no-s3]++
 *claudefs* cluster rejoin [--config _FILE_] [--yes] [--force]++
@@ -449,6 +449,11 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 *cluster enable erasure*
 	Allows erasure-coded layouts in a cluster that was not made by *cluster init*. Upgrade all
 	clients first: older ones get EIO when they read erasure-coded data.
+
+*cluster enable encryption*
+	Refuses, from then on, every node that lacks *encryption = required* in *claudefsd.conf*(5).
+	Every node must be up with that setting, and the cluster must have format level 5. It cannot
+	be undone. *cluster join* then checks the drives, and writes the setting.
 
 *cluster finalize*
 	Ends an upgrade: the cluster starts to use the current formats, and refuses older servers

@@ -97,6 +97,8 @@ Quote the whole name, or rename the file.
 
 *encryption* = optional | required
 	With *required*, refuse a target or state directory that is not on LUKS2. Default: optional.
+	A cluster whose founders all have it requires it of every node; see also *cluster enable
+	encryption* in *claudefs*(1).
 
 *pid_file* = _FILE_
 	Default: none.

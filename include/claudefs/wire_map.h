@@ -144,6 +144,7 @@ enum cfs_verdict {
 	CFS_VERDICT_DUPLICATE, /* another running node has the same disks */
 	CFS_VERDICT_OUTDATED, /* the node cannot follow the active format level */
 	CFS_VERDICT_FENCED, /* its log is of an earlier generation */
+	CFS_VERDICT_PLAIN, /* it lacks `encryption = required`, which the cluster has */
 };
 struct cfs_report_reply {
 	char leader[CFS_ADDR_BYTES]; /* empty: not known */

@@ -13,4 +13,13 @@
 #define CFS_REPORT_COPIES_SHIFT 12
 #define CFS_REPORT_COPIES_MASK 0xfu
 
+/* The node has `encryption = required`, and so uses no drive without LUKS2. */
+#define CFS_REPORT_LUKS_REQUIRED 0x40u
+
+/* A flag of struct cfs_targets_msg: the cluster requires that setting of every node. */
+#define CFS_TARGETS_ENCRYPTED 4u
+
+/* A MEMBER action without operands, after which it does. Format level 5. */
+enum cfs_setup_action { CFS_MEMBER_ENABLE_ENCRYPTION = 49 };
+
 #endif

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "server/cluster/shards/coordinator.h"
 #include "server/cluster/map/maintenance.h"
+#include "server/cluster/nodes/encryption.h"
 #include "server/cluster/nodes/members_i.h"
 #include "server/cluster/nodes/outsiders.h"
 #include "server/cluster/map/planner.h"
@@ -530,6 +531,43 @@ static int set_copies(const struct admin *a)
 	return propose(a);
 }
 
+/* The reason why @node, which is not known to comply, holds up a change of the whole cluster. */
+static int refuse_for(const struct admin *a, const struct cfs_map_node *node, const char *lack)
+{
+	const struct cfs_roster *roster = &a->node->membership->roster;
+
+	switch (cfs_roster_node_live(roster, cfs_roster_find(roster, node->addr))) {
+	case CFS_LIVE_UNKNOWN:
+		return EAGAIN;
+	case CFS_LIVE_DOWN:
+		return REFUSE(a, EHOSTDOWN, "node %" PRIu32 " (%s) is down: start it or remove it",
+			      node->id, name_of(a, node->addr));
+	default:
+		return REFUSE(a, EPERM, "node %" PRIu32 " (%s) %s", node->id,
+			      name_of(a, node->addr), lack);
+	}
+}
+
+static int enable_encryption(const struct admin *a)
+{
+	struct cfs_membership *ms = a->node->membership;
+	const struct cfs_map_node *node;
+	int status;
+
+	if (cfs_encryption_is_required(a->node))
+		return 0;
+	if (cfs_meta_level(a->node->root->meta) < CFS_LEVEL_5)
+		return REFUSE(a, EPERM, "it needs format level 5: run claudefs cluster finalize");
+	cfs_membership_survey(ms);
+	node = cfs_encryption_find_plain(a->node, a->map);
+	if (node)
+		return refuse_for(a, node, "lacks encryption = required: set it, and restart it");
+	ms->wants_encryption = true;
+	status = propose(a);
+	ms->wants_encryption = false;
+	return status;
+}
+
 static int finalize(const struct admin *a)
 {
 	struct cfs_membership *ms = a->node->membership;
@@ -549,17 +587,7 @@ static int finalize(const struct admin *a)
 		rc = cfs_membership_propose_at(ms, a->map, CFS_LEVEL_MAX);
 		return !rc || rc == -EAGAIN ? EAGAIN : REFUSE(a, -rc, "%s", strerror(-rc));
 	}
-	switch (cfs_roster_node_live(&ms->roster, cfs_roster_find(&ms->roster, node->addr))) {
-	case CFS_LIVE_UNKNOWN:
-		return EAGAIN;
-	case CFS_LIVE_DOWN:
-		return REFUSE(a, EHOSTDOWN, "node %" PRIu32 " (%s) is down: start it or remove it",
-			      node->id, name_of(a, node->addr));
-	default:
-		return REFUSE(a, EPERM,
-			      "node %" PRIu32 " (%s) runs an older release: upgrade it first",
-			      node->id, name_of(a, node->addr));
-	}
+	return refuse_for(a, node, "runs an older release: upgrade it first");
 }
 
 static int dispatch(const struct admin *a)
@@ -577,6 +605,8 @@ static int dispatch(const struct admin *a)
 		a->map->erasure = true;
 		return a->node->host->map->erasure ? 0 : propose(a);
 	}
+	if (cfs_le32_to_cpu(a->req->action) == CFS_MEMBER_ENABLE_ENCRYPTION)
+		return enable_encryption(a);
 	if (!a->req->member)
 		return CFS_E_PROTO;
 	if (cfs_le32_to_cpu(a->req->action) == CFS_MEMBER_NEW_IDS)

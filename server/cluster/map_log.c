@@ -4,8 +4,10 @@
 #include "placement/map_delta.h"
 #include "placement/map_feed.h"
 #include "server/cluster/shards/coordinator.h"
+#include "server/cluster/nodes/encryption.h"
 #include "server/cluster/s3.h"
 #include "server/meta/elapsed.h"
+#include "server/meta/encryption.h"
 #include "server/meta/history.h"
 
 #include <errno.h>
@@ -53,15 +55,22 @@ static bool is_sound(const struct cfs_map *base, const void *bytes, size_t len)
 	return sound;
 }
 
+static struct cfs_log_rec bare_record(uint16_t opcode)
+{
+	return (struct cfs_log_rec){ .opcode = cfs_cpu_to_le16(opcode),
+				     .slot = cfs_cpu_to_le32(CFS_SLOT_NONE) };
+}
+
 static int propose(struct cfs_cluster_node *n, const struct cfs_map_bytes *bytes,
-		   enum cfs_level level, uint64_t *ret_index)
+		   enum cfs_level level, bool requires_encryption, uint64_t *ret_index)
 {
 	const size_t body = bytes->len;
 	/* It may be this leader's first entry, which has to record the gap before it: see history.h. */
 	const bool noop = level > CFS_LEVEL_1 && !cfs_shard_is_leader(n->root->shard);
+	const uint16_t records = 1 + noop + requires_encryption;
 	size_t len = cfs_align_up(
-		sizeof(struct cfs_log_hdr) + (1u + noop) * sizeof(struct cfs_log_rec) + body, 8);
-	struct cfs_log_rec *rec;
+		sizeof(struct cfs_log_hdr) + records * sizeof(struct cfs_log_rec) + body, 8);
+	struct cfs_log_rec *rec, *last;
 	struct cfs_log_hdr *hdr;
 	uint8_t *buf;
 	int rc;
@@ -74,7 +83,7 @@ static int propose(struct cfs_cluster_node *n, const struct cfs_map_bytes *bytes
 	hdr = (struct cfs_log_hdr *)(void *)buf;
 	hdr->magic = cfs_cpu_to_le32(CFS_LOG_MAGIC);
 	hdr->version = cfs_cpu_to_le16(cfs_level_log_version(level));
-	hdr->n = cfs_cpu_to_le16(1 + noop);
+	hdr->n = cfs_cpu_to_le16(records);
 	cfs_log_hdr_stamp(hdr, cfs_clock_real_ns(n->host->p.clock),
 			  cfs_meta_time_ns(n->root->meta));
 	rec = (struct cfs_log_rec *)(void *)(buf + sizeof(*hdr));
@@ -82,10 +91,11 @@ static int propose(struct cfs_cluster_node *n, const struct cfs_map_bytes *bytes
 	rec->body_len = cfs_cpu_to_le32((uint32_t)body);
 	rec->slot = cfs_cpu_to_le32(CFS_SLOT_NONE);
 	memcpy(rec + 1, bytes->data, body);
+	last = (struct cfs_log_rec *)(void *)(buf + len);
 	if (noop)
-		((struct cfs_log_rec *)(void *)(buf + len))[-1] =
-			(struct cfs_log_rec){ .opcode = cfs_cpu_to_le16(CFS_LOG_NOOP),
-					      .slot = rec->slot };
+		*--last = bare_record(CFS_LOG_NOOP);
+	if (requires_encryption)
+		*--last = bare_record(CFS_LOG_REQUIRE_ENCRYPTION);
 	rc = is_sound(n->host->map, rec + 1, body) ?
 		     cfs_raft_log_propose(n->root->raft, buf, len, ret_index) :
 		     -EINVAL;
@@ -97,7 +107,8 @@ int cfs_cluster_propose_map(struct cfs_cluster_node *n, const struct cfs_map *ma
 			    enum cfs_level level, uint64_t *ret_index)
 {
 	struct cfs_map_bytes *bytes = cfs_map_pack(n->host->map, map);
-	const int rc = bytes ? propose(n, bytes, level, ret_index) : -ENOMEM;
+	const bool requires_encryption = cfs_encryption_is_due(n, map, level);
+	const int rc = bytes ? propose(n, bytes, level, requires_encryption, ret_index) : -ENOMEM;
 
 	cfs_map_bytes_put(bytes);
 	return rc;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* root.c - ties the member of shard 0 to the cluster, whose map and membership it carries. */
 #include "server/cluster/outlook.h"
+#include "server/cluster/nodes/encryption.h"
 #include "server/cluster/nodes/rivals.h"
 #include "server/cluster/s3.h"
 #include "server/node/node_i.h"
@@ -56,7 +57,7 @@ static void root_ready(void *node)
 
 	if (rc)
 		fail_start(cluster->host, rc);
-	else
+	else if (!cfs_encryption_is_required(cluster) || cfs_encryption_demand(cluster))
 		cfs_rivals_check(cluster, meet_members);
 }
 

@@ -6,6 +6,7 @@
 #include "server/target/backfill.h"
 #include "server/meta/elapsed.h"
 #include "server/node/node_i.h"
+#include "server/cluster/nodes/encryption.h"
 #include "server/cluster/nodes/fence.h"
 #include "server/node/links.h"
 #include "server/meta/db/numa.h"
@@ -346,6 +347,7 @@ char *cfs_node_status(struct cfs_node *n)
 			 raft_json(n), "shard", shard_json(n), "map", map_json(n), "objects",
 			 objects, "targets", targets);
 	json_object_set_new(root, "founding", founding_json(n));
+	json_object_set_new(root, "encryption", cfs_encryption_needs_json(&n->cluster));
 	json_object_set_new(root, "tls", cfs_creds_json(n->host.p.creds));
 	json_object_set_new(root, "ops", cfs_service_opstat_json(n->host.service));
 	json_object_set_new(root, "refilled_objects", json_integer(COUNT(n, BACKFILLED)));

@@ -207,10 +207,11 @@ static void print_encryption(const json_t *all)
 	const bool backups = json_is_true(json_object_get(all, "backups"));
 
 	if (targets || state_dirs || backups)
-		printf("encrypted %lld of %lld targets, %lld of %lld state directories%s%s\n",
+		printf("encrypted %lld of %lld targets, %lld of %lld state directories%s%s%s\n",
 		       targets, number(all, "targets"), state_dirs, number(all, "state_dirs"),
 		       backups ? ", backups" : "",
-		       json_is_true(json_object_get(all, "bucket")) ? ", the bucket" : "");
+		       json_is_true(json_object_get(all, "bucket")) ? ", the bucket" : "",
+		       json_is_true(json_object_get(all, "required")) ? "; required" : "");
 }
 
 void health_print(json_t *report)

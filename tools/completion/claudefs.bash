@@ -89,7 +89,7 @@ _claudefs()
 	meta) [[ $cur = -* ]] || { _claudefs_words "$cur" 'backup restore lost'; return; } ;;
 	nfs) [[ $cur = -* ]] || { _claudefs_words "$cur" 'export unexport ls'; return; } ;;
 	client) [[ $verb != client || $cur = -* ]] || { _claudefs_words "$cur" 'ls evict'; return; } ;;
-	enable) _claudefs_words "$cur" 'erasure'; return ;;
+	enable) _claudefs_words "$cur" 'erasure encryption'; return ;;
 	member) _claudefs_words "$cur" 'ls add remove copies --dry-run --json --tls --config --help'; return ;;
 	cert) _claudefs_words "$cur" 'init issue token revoke publish ls --uses --seconds --config --tls --days --read-only --root-squash --confine --force --json --help'; return ;;
 	esac

@@ -35,6 +35,7 @@ static const struct command {
 	{ CFS_MEMBER_TARGET_DRAIN, TARGET, "target drain", NULL },
 	{ CFS_MEMBER_TARGET_WEIGHT, TARGET, "target weight", " MiB=" },
 	{ CFS_MEMBER_ENABLE_ERASURE, NO_OPERAND, "cluster enable erasure", NULL },
+	{ CFS_MEMBER_ENABLE_ENCRYPTION, NO_OPERAND, "cluster enable encryption", NULL },
 	{ CFS_MEMBER_FINALIZE, NO_OPERAND, "cluster finalize", NULL },
 	{ CFS_MEMBER_ACCEPT, NO_OPERAND, "cluster accept", NULL },
 	{ CFS_MEMBER_BACKUP_OPEN, NO_OPERAND, "meta", NULL },

@@ -3,6 +3,7 @@
 #include "server/cluster/nodes/admission.h"
 
 #include "base/hash.h"
+#include "server/cluster/nodes/encryption.h"
 #include "server/cluster/nodes/fence.h"
 #include "server/cluster/nodes/members_i.h"
 #include "server/meta/history.h"
@@ -96,6 +97,9 @@ void cfs_admission_judge(struct cfs_membership *ms, struct cfs_roster_entry *ent
 		verdict = CFS_VERDICT_FENCED;
 	else if (verdict == CFS_VERDICT_ACCEPTED && is_duplicate(ms, entry))
 		verdict = CFS_VERDICT_DUPLICATE;
+	else if (verdict <= CFS_VERDICT_ACCEPTED &&
+		 cfs_encryption_refuses(ms->node, &entry->report))
+		verdict = CFS_VERDICT_PLAIN;
 	if (verdict == entry->verdict)
 		return;
 	if (verdict > CFS_VERDICT_ACCEPTED)
@@ -148,11 +152,15 @@ static void yield_if_younger(struct cfs_cluster_node *n, const struct cfs_report
 }
 
 /* That file system's leader may have deposed this server with its higher term. */
-void cfs_admission_follow(struct cfs_membership *ms, const struct cfs_report *report)
+void cfs_admission_follow(struct cfs_membership *ms, const struct cfs_report *report,
+			  struct cfs_report_reply *reply)
 {
 	const uint64_t theirs = cfs_le64_to_cpu(report->facts.mark.founded_ns);
 	const struct cfs_replica *root = ms->node->root;
 
+	/* A storage node would fetch the map from here, and then take data. */
+	if (cfs_encryption_refuses(ms->node, report))
+		reply->verdict = cfs_cpu_to_le32(CFS_VERDICT_PLAIN);
 	if (ms->node->host->phase == CFS_HOST_SERVING && theirs &&
 	    theirs < cfs_meta_founded_ns(root->meta) && !cfs_report_has(report, CFS_REPORT_STORAGE))
 		yield_if_younger(ms->node, report);
@@ -179,8 +187,9 @@ void cfs_admission_reply(struct cfs_membership *ms, const struct cfs_roster_entr
 {
 	if (is_strange_server(ms, entry))
 		yield_if_younger(ms->node, &entry->report);
-	else if (ms->node->root->raft_leads && cfs_raft_log_lease(ms->node->root->raft) &&
-		 !awaits_move(ms, entry))
+	else if (entry->verdict == CFS_VERDICT_PLAIN ||
+		 (ms->node->root->raft_leads && cfs_raft_log_lease(ms->node->root->raft) &&
+		  !awaits_move(ms, entry)))
 		fill_reply(ms, entry->verdict, reply);
 }
 
@@ -190,6 +199,8 @@ bool cfs_admission_tick(struct cfs_membership *ms)
 	struct cfs_report_reply reply = { .inventory = 0 };
 	enum cfs_verdict own;
 
+	if (cfs_encryption_is_required(n) && !cfs_encryption_demand(n))
+		return false;
 	cfs_lineage_anchor(n);
 	own = cfs_lineage_judge(n, &n->lineage.mark, &n->lineage.oldest);
 	for (unsigned i = 0; i < ms->roster.count; i++)

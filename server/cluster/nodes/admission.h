@@ -29,6 +29,7 @@ void cfs_admission_reply(struct cfs_membership *ms, const struct cfs_roster_entr
 bool cfs_admission_is_complete(const struct cfs_membership *ms, const struct cfs_report *report,
 			       const struct cfs_target_report *target, uint64_t *cache);
 /* With each report, on a server that does not lead. */
-void cfs_admission_follow(struct cfs_membership *ms, const struct cfs_report *report);
+void cfs_admission_follow(struct cfs_membership *ms, const struct cfs_report *report,
+			  struct cfs_report_reply *reply);
 
 #endif

@@ -2,6 +2,9 @@
 /* encryption.c - see encryption.h. */
 #include "server/cluster/nodes/encryption.h"
 
+#include "server/meta/encryption.h"
+
+#include <errno.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -45,6 +48,60 @@ void cfs_key_watch_update(struct cfs_key_watch *watch, const struct cfs_node_par
 			return; /* the S3 tier has reported it */
 	if (watch->warning[0])
 		cfs_notes_add(notes, CFS_NOTE_WARNING, "%s", watch->warning);
+}
+
+bool cfs_encryption_is_required(const struct cfs_cluster_node *n)
+{
+	return n->root->meta && !n->root->restoring && cfs_meta_requires_encryption(n->root->meta);
+}
+
+bool cfs_encryption_refuses(const struct cfs_cluster_node *n, const struct cfs_report *report)
+{
+	return !cfs_report_has(report, CFS_REPORT_LUKS_REQUIRED) && cfs_encryption_is_required(n);
+}
+
+bool cfs_encryption_demand(struct cfs_cluster_node *n)
+{
+	struct cfs_host *host = n->host;
+
+	if (host->p.luks_required || host->p.offline)
+		return true;
+	snprintf(host->why, sizeof(host->why), "this node %s", cfs_verdict_text(CFS_VERDICT_PLAIN));
+	cfs_host_fail(host, -ESTALE, host->why);
+	return false;
+}
+
+const struct cfs_map_node *cfs_encryption_find_plain(const struct cfs_cluster_node *n,
+						     const struct cfs_map *map)
+{
+	const struct cfs_roster *roster = &n->membership->roster;
+
+	for (uint32_t i = 0; i < map->n_nodes; i++) {
+		const struct cfs_roster_entry *entry = cfs_roster_find(roster, map->nodes[i].addr);
+
+		if (cfs_roster_node_live(roster, entry) != CFS_LIVE_UP ||
+		    !cfs_report_has(&entry->report, CFS_REPORT_LUKS_REQUIRED))
+			return &map->nodes[i];
+	}
+	return NULL;
+}
+
+bool cfs_encryption_is_due(const struct cfs_cluster_node *n, const struct cfs_map *map,
+			   enum cfs_level level)
+{
+	return level >= CFS_LEVEL_5 && (!n->host->map || n->membership->wants_encryption) &&
+	       !cfs_encryption_find_plain(n, map) && !cfs_encryption_is_required(n);
+}
+
+/* Until the cluster has formed, the other founders follow this one. */
+json_t *cfs_encryption_needs_json(const struct cfs_cluster_node *n)
+{
+	const struct cfs_node_params *p = &n->host->p;
+	const bool founds = !p->storage && !n->host->map;
+
+	return json_pack("{s:b, s:b}", "required",
+			 founds ? p->luks_required : cfs_encryption_is_required(n), "key_file",
+			 p->key_file != NULL);
 }
 
 bool cfs_encryption_is_known(const struct cfs_cluster_node *n)
@@ -109,6 +166,29 @@ static void compare_keys(const struct cfs_cluster_node *n, json_t *warnings)
 				     others, cfs_node_name(n, example)));
 }
 
+static void compare_settings(const struct cfs_cluster_node *n, json_t *warnings)
+{
+	const char *example = NULL;
+	unsigned with = 0, without = 0;
+
+	for (uint32_t i = 0; i < n->host->map->n_nodes; i++) {
+		const struct cfs_roster_entry *entry = n->membership->survey.nodes[i];
+
+		if (entry && cfs_report_has(&entry->report, CFS_REPORT_LUKS_REQUIRED)) {
+			with++;
+		} else if (entry && cfs_report_level(&entry->report) >= CFS_LEVEL_5) {
+			example = n->host->map->nodes[i].addr;
+			without++;
+		}
+	}
+	if (with && without)
+		json_array_append_new(
+			warnings,
+			json_sprintf("nodes that may store plain data, although others require "
+				     "encryption: %u, such as %s",
+				     without, cfs_node_name(n, example)));
+}
+
 void cfs_encryption_report(const struct cfs_cluster_node *n, json_t *report)
 {
 	const struct cfs_survey *survey = &n->membership->survey;
@@ -131,9 +211,11 @@ void cfs_encryption_report(const struct cfs_cluster_node *n, json_t *report)
 	if (n->tier && cfs_tier_has_access(n->tier))
 		bucket = json_boolean(keyed);
 	json_object_set_new(report, "encryption",
-			    json_pack("{s:i, s:i, s:i, s:i, s:b, s:o}", "targets", targets,
+			    json_pack("{s:i, s:i, s:i, s:i, s:b, s:o, s:b}", "targets", targets,
 				      "encrypted_targets", luks_targets, "state_dirs", nodes,
 				      "encrypted_state_dirs", luks_nodes, "backups", keyed,
-				      "bucket", bucket));
+				      "bucket", bucket, "required", cfs_encryption_is_required(n)));
+	if (!cfs_encryption_is_required(n))
+		compare_settings(n, json_object_get(report, "warnings"));
 	compare_keys(n, json_object_get(report, "warnings"));
 }

@@ -25,6 +25,24 @@ void cfs_key_watch_update(struct cfs_key_watch *watch, const struct cfs_node_par
 			  struct cfs_notes *notes);
 void cfs_key_watch_end(struct cfs_key_watch *watch);
 
+/*
+ * A cluster can require `encryption = required` of every node. The setting makes the node check its
+ * own drives before it writes anything, which no verdict of another server could.
+ */
+bool cfs_encryption_is_required(const struct cfs_cluster_node *n);
+/* Whether that rules out the node of this report. */
+bool cfs_encryption_refuses(const struct cfs_cluster_node *n, const struct cfs_report *report);
+/* If this node lacks the setting, it fails, and the result is false. */
+bool cfs_encryption_demand(struct cfs_cluster_node *n);
+/* On the leader: a node of @map that is not known to be up with the setting, or NULL. */
+const struct cfs_map_node *cfs_encryption_find_plain(const struct cfs_cluster_node *n,
+						     const struct cfs_map *map);
+/* Whether the log entry of @map adds the requirement: at the founding, or on request. */
+bool cfs_encryption_is_due(const struct cfs_cluster_node *n, const struct cfs_map *map,
+			   enum cfs_level level);
+/* For STATUS: what a further node needs. */
+struct json_t *cfs_encryption_needs_json(const struct cfs_cluster_node *n);
+
 /* On the leader: whether every other node has reported, or has had the time to. */
 bool cfs_encryption_is_known(const struct cfs_cluster_node *n);
 /* On the leader: the name of another node that has reported a key file, or NULL. */

@@ -99,6 +99,7 @@ static uint32_t configured_flags(const struct cfs_node_params *p)
 	return (p->storage ? CFS_REPORT_STORAGE : 0) |
 	       (p->tls_migration ? CFS_REPORT_TLS_MIGRATION : 0) |
 	       (p->dedicated_journal ? CFS_REPORT_DEDICATED_JOURNAL : 0) |
+	       (p->luks_required ? CFS_REPORT_LUKS_REQUIRED : 0) |
 	       (p->state_on_luks ? CFS_REPORT_STATE_ON_LUKS : 0) |
 	       p->copies << CFS_REPORT_COPIES_SHIFT;
 }

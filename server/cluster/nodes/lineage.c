@@ -310,6 +310,9 @@ const char *cfs_verdict_text(enum cfs_verdict verdict)
 	case CFS_VERDICT_DUPLICATE:
 		return "is a copy of a node that is running: stop it, or format its targets with "
 		       "unused ids";
+	case CFS_VERDICT_PLAIN:
+		return "may store plain data, which the cluster forbids: put its targets and state "
+		       "directory on LUKS2, and set encryption = required";
 	default:
 		return "runs a release that cannot follow the cluster's format level: upgrade it";
 	}

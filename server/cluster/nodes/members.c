@@ -9,6 +9,8 @@
  */
 #include "server/cluster/nodes/members_i.h"
 
+#include "server/cluster/nodes/encryption.h"
+
 #include <claudefs/wire_recover.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -316,6 +318,7 @@ static void tell(const struct node_members *ms, const struct member *to,
 		.term = cfs_cpu_to_le64(st->term),
 		.flags = cfs_cpu_to_le32(
 			(st->used || ms->n->lineage.earlier_life ? CFS_TARGETS_USED : 0) |
+			(cfs_encryption_is_required(ms->n) ? CFS_TARGETS_ENCRYPTED : 0) |
 			(has_log || ms->met ? 0 : CFS_TARGETS_WAITS)),
 		.list = cfs_cpu_to_le64(ms->list),
 		.role = (uint8_t)self->role,
@@ -472,6 +475,9 @@ int cfs_members_heard(struct cfs_cluster_node *n, const struct cfs_msg *msg)
 		return -EPROTO;
 	m = know(ms, cfs_le64_to_cpu(req.member), req.addr);
 	if (!m || is_impostor(ms, m, req.addr) || m == ms->m || is_former_holder(ms, m, &req))
+		return 0;
+	/* An empty log begins only after this message, so no entry reaches a plain drive. */
+	if (cfs_le32_to_cpu(req.flags) & CFS_TARGETS_ENCRYPTED && !cfs_encryption_demand(n))
 		return 0;
 	memcpy(m->said, req.addr, sizeof(m->said));
 	m->flags = cfs_le32_to_cpu(req.flags);

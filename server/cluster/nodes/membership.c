@@ -2,6 +2,7 @@
 /* membership.c - takes the nodes' reports, and proposes each next map; see membership.h. */
 #include "server/cluster/nodes/admission.h"
 #include "server/cluster/cluster.h"
+#include "server/cluster/nodes/encryption.h"
 #include "server/cluster/nodes/fence.h"
 #include "server/cluster/map/planner.h"
 #include "server/cluster/outlook.h"
@@ -358,7 +359,7 @@ void cfs_membership_on_report(struct cfs_membership *ms, const struct cfs_report
 		cfs_admission_judge(ms, entry);
 		cfs_admission_reply(ms, entry, reply);
 	} else {
-		cfs_admission_follow(ms, report);
+		cfs_admission_follow(ms, report, reply);
 	}
 	if (news) {
 		cfs_lineage_update_floor(ms->node);

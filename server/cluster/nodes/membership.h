@@ -42,6 +42,7 @@ struct cfs_membership {
 		uint64_t until_ns;
 	} removal;
 	struct cfs_id_grants grants;
+	bool wants_encryption; /* while `cluster enable encryption` proposes a map */
 	uint32_t n_down;
 	struct cfs_down_target {
 		uint32_t id;

@@ -9,6 +9,7 @@
 #include "tools/claudefs/cert/join_token.h"
 #include "setup_address.h"
 
+#include <claudefs/wire_setup.h>
 #include <jansson.h>
 #include <limits.h>
 #include <stdlib.h>
@@ -58,11 +59,16 @@ static int join(struct cmd_cluster_args *args)
 
 static int enable(struct cmd_cluster_args *args)
 {
-	const struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_ENABLE_ERASURE) };
+	struct cfs_member_req req = { 0 };
 	const char *server;
 
-	if (strcmp(args->operands[0], "erasure") != 0)
-		return cmd_fail(CMD_USAGE, VERB, "the only feature to enable is erasure");
+	if (strcmp(args->operands[0], "erasure") == 0)
+		req.action = cfs_cpu_to_le32(CFS_MEMBER_ENABLE_ERASURE);
+	else if (strcmp(args->operands[0], "encryption") == 0)
+		req.action = cfs_cpu_to_le32(CFS_MEMBER_ENABLE_ENCRYPTION);
+	else
+		return cmd_fail(CMD_USAGE, VERB,
+				"the features to enable are erasure and encryption");
 	server = cmd_find_cluster(VERB, &args->access,
 				  args->n_operands > 1 ? args->operands[1] : NULL);
 	return server ? cmd_admin_call(VERB, server, &req, "", NULL) : CMD_FAIL;
@@ -159,13 +165,13 @@ static const char usage[] =
 	"Usage: claudefs cluster init --listen HOST[:PORT] [OPTION]... TARGET...\n"
 	"       claudefs cluster join [OPTION]... SERVER TARGET...\n"
 	"       claudefs cluster join --token TOKEN [--tls DIR] SERVER [MOUNTPOINT]\n"
-	"       claudefs cluster enable erasure [--tls DIR] [SERVER]\n"
+	"       claudefs cluster enable erasure|encryption [--tls DIR] [SERVER]\n"
 	"       claudefs cluster finalize [--tls DIR] [SERVER]\n"
 	"       claudefs cluster recover [--shard N] [--yes] [--finalize] [--no-s3]\n"
 	"       claudefs cluster rejoin [--yes] [--force]\n"
 	"       claudefs cluster accept [--tls DIR] [--yes] [--force] [SERVER]\n"
 	"init sets up a cluster's first server, and join each further server or client.\n"
-	"enable allows erasure-coded layouts, which older clients cannot read.\n"
+	"enable allows erasure codes, which older clients cannot read, or requires LUKS2.\n"
 	"finalize ends an upgrade: newer formats are used, and there is no way back.\n"
 	"recover makes this stopped server the only voter, after a majority is lost.\n"
 	"rejoin lets a former voter return after that; accept allows deleting again.\n"

@@ -7,6 +7,7 @@
 
 #include "tools/claudefs/cmd.h"
 #include "tools/claudefs/cmd_offline.h"
+#include "crypt/luks.h"
 #include "dev/nvme.h"
 #include "setup_address.h"
 #include "setup_tls.h"
@@ -15,6 +16,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <jansson.h>
 #include <libgen.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -100,6 +102,8 @@ static int put_config(FILE *file, const struct cmd_setup *s, const struct cfs_ne
 		fputs("role = storage\n", file);
 	if (s->journal)
 		fputs("dedicated_journal = on\n", file);
+	if (s->luks_required)
+		fputs("encryption = required\n", file);
 	if (s->rack)
 		fprintf(file, "rack = %s\n", s->rack);
 	rc = put_directory(file, "state_dir", s->state_dir);
@@ -272,12 +276,44 @@ static int check_files(const struct cmd_setup *s)
 	return CMD_OK;
 }
 
+void cmd_setup_take_encryption(struct cmd_setup *s, const json_t *status)
+{
+	const json_t *needs = json_object_get(status, "encryption");
+
+	s->luks_required |= json_is_true(json_object_get(needs, "required"));
+	s->needs_key_file |= json_is_true(json_object_get(needs, "key_file"));
+}
+
+static int check_on_luks(const char *kind, const char *path)
+{
+	return cfs_is_on_luks(path) ?
+		       CMD_OK :
+		       cmd_fail(CMD_FAIL, VERB, "%s %s is not on LUKS2, which the cluster requires",
+				kind, path);
+}
+
+/* Names every drive that has to change. */
+static int check_encryption(const struct cmd_setup *s)
+{
+	struct cfs_config defaults;
+	int rc = cfs_config_init(&defaults) ?
+			 cmd_fail(CMD_FAIL, VERB, "out of memory") :
+			 check_on_luks("state directory", s->state_dir ?: defaults.state_dir);
+
+	cfs_config_free(&defaults);
+	for (unsigned i = 0; i < s->n_targets; i++)
+		rc = check_on_luks("target", s->targets[i]) ?: rc;
+	return rc;
+}
+
 int cmd_setup_server(struct cmd_setup *setup, char ret_address[CMD_ADDRESS_BYTES])
 {
 	static struct cfs_new_target targets[CFS_NODE_TARGETS_MAX];
 	sigset_t deferred, old;
 	int rc = check_files(setup);
 
+	if (!rc && setup->luks_required)
+		rc = check_encryption(setup);
 	if (!rc)
 		rc = cmd_setup_check_reachable(setup);
 
@@ -299,6 +335,11 @@ int cmd_setup_server(struct cmd_setup *setup, char ret_address[CMD_ADDRESS_BYTES
 	}
 	if (!rc)
 		warn_of_sparse_stores(setup);
+	if (!rc && setup->needs_key_file)
+		cmd_fail(CMD_OK, VERB,
+			 "warning: this server lacks the cluster's key: copy the key file from "
+			 "another server, and set key_file in %s",
+			 setup->config);
 	sigprocmask(SIG_SETMASK, &old, NULL);
 	return rc;
 }

@@ -8,6 +8,7 @@
 #define CMD_ADDRESS_BYTES 64u
 
 struct cmd_new_tls;
+struct json_t;
 
 /* Optional strings are NULL if absent, and numbers 0. */
 struct cmd_setup {
@@ -23,6 +24,7 @@ struct cmd_setup {
 	uint64_t size;
 	uint8_t cluster[16];
 	bool storage, force, start;
+	bool luks_required, needs_key_file; /* as the cluster says */
 	bool keeps_targets, lacks_journal; /* of a reinstalled node: nothing is formatted */
 	/* If set, it replaces `first_id` once all checks have passed. Returns an exit code. */
 	int (*obtain_ids)(struct cmd_setup *s);
@@ -53,6 +55,9 @@ static inline uint32_t cmd_setup_target_id(const struct cmd_setup *s, unsigned i
  * @ret_address is where others reach the server. Returns an exit code, after a message.
  */
 int cmd_setup_server(struct cmd_setup *setup, char ret_address[CMD_ADDRESS_BYTES]);
+
+/* Takes what a server's status says about encryption. That of an earlier release says nothing. */
+void cmd_setup_take_encryption(struct cmd_setup *s, const struct json_t *status);
 
 /* The first of the given options that the configuration @c does not have, or NULL. */
 const char *cmd_setup_difference(const struct cmd_setup *s, const struct cfs_config *c);

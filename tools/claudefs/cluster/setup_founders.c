@@ -42,8 +42,8 @@ static int take_member(struct founding *f, json_t *member)
 	return 0;
 }
 
-/* Return: 0, or an error for cmd_fail_server(). */
-static int ask(const char *server, struct founding *f)
+/* Also tells @s what the cluster needs. Return: 0, or an error for cmd_fail_server(). */
+static int ask(struct cmd_setup *s, const char *server, struct founding *f)
 {
 	static char reply[CFS_BODY_MAX];
 	json_auto_t *status = NULL;
@@ -57,6 +57,7 @@ static int ask(const char *server, struct founding *f)
 	if (rc)
 		return rc;
 	status = json_loadb(reply, len, 0, NULL);
+	cmd_setup_take_encryption(s, status);
 	if (!json_object_get(status, "founding"))
 		return 0;
 	if (json_unpack(status, "{s:{s:s, s:s}, s:{s:o, s:i}}", "node", "cluster", &uuid, "address",
@@ -120,7 +121,7 @@ static int find_self(struct cmd_setup *s, const struct founding *f)
 int cmd_founders_learn(struct cmd_setup *s, const char *server)
 {
 	struct founding *f = &founding;
-	const int rc = ask(server, f);
+	const int rc = ask(s, server, f);
 
 	if (rc)
 		return cmd_fail_server(VERB, server, rc);
@@ -155,7 +156,7 @@ int cmd_founders_agree(struct cmd_setup *s)
 	if (s->tls && cmd_use_tls(VERB, s->tls))
 		return CMD_FAIL;
 	for (unsigned i = 0; i < s->n_members; i++) {
-		if (strcmp(s->members[i], cmd_setup_self(s)) == 0 || ask(s->members[i], f) ||
+		if (strcmp(s->members[i], cmd_setup_self(s)) == 0 || ask(s, s->members[i], f) ||
 		    !f->n_members)
 			continue;
 		if (memcmp(f->cluster, s->cluster, sizeof(s->cluster)) != 0)
