@@ -46,6 +46,8 @@ else
 	search --start 32001291
 	# ok-to-stop is asked while a target verifies all its objects.
 	search --start 32002265
+	# Only the cleaner finds out that unreadable objects strand the space which statfs has called free.
+	search --start 32010786
 	# Journals have shrunk some targets since their weights were taken, and another is removed.
 	search --start 20244035
 	# What finished moves have left on their sources does not expire the trash.

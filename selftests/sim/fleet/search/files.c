@@ -279,7 +279,7 @@ static uint32_t store(struct user_file *f, uint32_t n_objects)
 			search.written_bytes += OBJECT_BYTES_MAX;
 			continue;
 		}
-		if (status != ENOSPC || !promised || !is_stable())
+		if (status != ENOSPC || !promised || !is_stable() || misreads_take_space())
 			return status;
 		if (now() > end_ns)
 			fail("data that a grant covers cannot be stored; statfs has %" PRIu64

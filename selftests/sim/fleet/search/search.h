@@ -339,6 +339,8 @@ void space_fill_leaving(uint32_t percent);
 void space_write_all(void);
 /* Whether some target has so little free space that a backfill may have to wait. */
 bool space_is_tight(void);
+/* Whether a cleaner has found that failed reads keep it from freeing much of its target. */
+bool misreads_take_space(void);
 /* Whether the target could take a member of a shard. */
 bool space_suits_shard(const struct cfs_target *t, uint32_t shard);
 /* Takes note of the free space that a command's preview has announced. */

@@ -78,7 +78,7 @@ bool space_is_tight(void)
 	return space_now().free_bytes < space_now().total_bytes / 5; /* reservations count here */
 }
 
-static bool misreads_take_space(void)
+bool misreads_take_space(void)
 {
 	for_each_target(t)
 	{
@@ -467,7 +467,7 @@ void space_write_all(void)
 	done += pour(said - done, 4, WRITE_COVERED, false);
 	done += pour(said - done, 1, WRITE_COVERED, false);
 	taken = sizes - cfs_min(sizes, sum_of_sizes());
-	if (done + taken + held_by_cleaners() < least_writable(said))
+	if (done + taken + held_by_cleaners() < least_writable(said) && !misreads_take_space())
 		fail("statfs has called %" PRIu64 " KiB free, but only %" PRIu64
 		     " can be written, and journals have taken %" PRIu64,
 		     said >> 10, done >> 10, taken >> 10);
