@@ -133,6 +133,33 @@ struct cfs_damage_rep {
 	} items[CFS_DAMAGE_ITEMS_MAX];
 };
 
+/* What a file loses in a round, because an identity map lacks an ID. */
+enum cfs_omission {
+	CFS_OMIT_OWNER = 1, /* these two become CFS_OVERFLOW_ID, and the set-ID bits are cleared */
+	CFS_OMIT_GROUP = 2,
+	CFS_OMIT_ACL =
+		4, /* entries; the remaining ones grant their subjects no more than those did */
+	CFS_OMIT_CAPABILITY = 8,
+	CFS_OMISSIONS = 15,
+};
+
+#define CFS_OVERFLOW_ID 65534u
+
+/*
+ * CFS_QUERY_MIRROR_INEXACT lists the files whose latest transfer, in either direction, has omitted
+ * something. It takes `list.cursor`, and replies with this, as words, without its unused items. The
+ * list is empty below format level 5. Older leaders answer EINVAL.
+ */
+#define CFS_INEXACT_ITEMS_MAX 256u
+struct cfs_inexact_rep {
+	uint64_t cursor; /* for the next request; 0: the end */
+	uint64_t n;
+	struct cfs_inexact_item {
+		uint64_t ino; /* in the base, for CFS_QUERY_MIRROR_PATH */
+		uint64_t omissions; /* enum cfs_omission */
+	} items[CFS_INEXACT_ITEMS_MAX];
+};
+
 /*
  * CFS_QUERY_MIRROR_RANGES takes up to CFS_DAMAGE_ITEMS_MAX ranges as words in the name, and the
  * serial of `base`, else ESTALE. It replies with a page that has their data in the base. In its
@@ -231,6 +258,11 @@ enum cfs_mirror_verb {
 	 * named snapshot. EMLINK: the root has too many. EINVAL below format level 4.
 	 */
 	CFS_MIRROR_KEEP,
+	/*
+	 * For the primary's agent, before it sends a page: the name has a cfs_inexact_item, as words,
+	 * for each of its inodes with omissions or CFS_DIFF_WAS_INEXACT. EINVAL below format level 5.
+	 */
+	CFS_MIRROR_NOTE,
 	CFS_MIRROR_VERBS,
 };
 
@@ -244,6 +276,17 @@ enum cfs_undo_progress { CFS_UNDO_DONE, CFS_UNDO_MORE, CFS_UNDO_LAST };
 #define CFS_PAGE_RECORDS_MAX 512u
 #define CFS_PAGE_DATA_MAX (8u << 20) /* the sum of its extents */
 
+/* The IDs of the primary's site that its maps translate. Without ranges, those are all. */
+#define CFS_MAPPED_RANGES_MAX 128u
+struct cfs_diff_ids {
+	struct cfs_mapped_ids {
+		uint64_t n;
+		struct cfs_mapped_range {
+			uint64_t first, count;
+		} ranges[CFS_MAPPED_RANGES_MAX];
+	} users, groups;
+};
+
 /* Of any QUERY or CONTROL. */
 static inline uint32_t cfs_volume_name_max(enum cfs_volume_action action)
 {
@@ -251,6 +294,8 @@ static inline uint32_t cfs_volume_name_max(enum cfs_volume_action action)
 		return 2 * CFS_NAME_MAX + 1;
 	if (action == CFS_QUERY_MIRROR_RANGES)
 		return CFS_DAMAGE_ITEMS_MAX * sizeof(struct cfs_mirror_range);
+	if (action == CFS_QUERY_MIRROR_DIFF)
+		return sizeof(struct cfs_diff_cursor) + sizeof(struct cfs_diff_ids);
 	return action == CFS_CONTROL_MIRROR ? CFS_PAGE_BYTES_MAX : CFS_NAME_MAX;
 }
 
@@ -258,6 +303,9 @@ static inline uint32_t cfs_volume_name_max(enum cfs_volume_action action)
  * CFS_QUERY_MIRROR_DIFF takes a cursor as words in the name, and the serials of `base` and `next`,
  * else ESTALE. It replies with a page: this as words, and then records, perhaps none. Its extents
  * name the primary's objects.
+ *
+ * For a leader that knows CFS_QUERY_MIRROR_INEXACT, a cfs_diff_ids as words may follow the cursor. The
+ * page then omits what has other IDs, and each of its inodes has CFS_DIFF_XATTRS.
  */
 struct cfs_diff_page {
 	struct cfs_diff_cursor from, to;
@@ -299,7 +347,10 @@ enum cfs_diff_flag {
 	CFS_DIFF_XATTRS = 2, /* those that follow replace all */
 	CFS_DIFF_DATA = 4, /* it has changed, and any inline data is included */
 	CFS_DIFF_IMMUTABLE = 8,
+	CFS_DIFF_WAS_INEXACT = 16, /* the primary lists it */
 };
+
+#define CFS_DIFF_OMISSIONS_SHIFT 8 /* of an enum cfs_omission among those flags */
 
 struct cfs_diff_inode {
 	cfs_le64 size;

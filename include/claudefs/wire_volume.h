@@ -184,6 +184,7 @@ enum cfs_volume_action {
 	CFS_QUERY_MIRROR_RANGES,
 	CFS_QUERY_MIRROR_WRITER,
 	CFS_QUERY_ROLLBACK = 28, /* wire_rollback.h */
+	CFS_QUERY_MIRROR_INEXACT = 32, /* wire_mirror.h */
 
 	/* CONTROL; reply: cfs_control_rep. These need CFS_VOLUME_ADMIN: */
 	/*

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Owners, groups, ACLs and capabilities are translated in both directions. An unmapped ID stops
-# the round and names the file, until the file or the map is corrected.
+# no round and widens no access, and both ends list the file until it is sent exactly.
 # lane: ci
 # parallel: yes
 # timeout: 900
@@ -11,6 +11,11 @@
 
 named_entries() { getfacl -cnE "$1" | grep -E ':[0-9]+:' | xargs; }
 capability() { getfattr --only-values -n security.capability "$1" | od -An -v -tu4 | xargs; }
+acl() { getfacl -cnE "$1" | xargs; }
+inexact() { # DIR
+	claudefs mirror status --json "$1" |
+		json "' '.join(sorted(f['path'] + ':' + '+'.join(f['unmapped']) for f in j['inexact']))"
+}
 set_capability() { # FILE WORD...
 	python3 -c 'import os, struct, sys
 words = [struct.pack("<I", int(word)) for word in sys.argv[2:]]
@@ -34,18 +39,48 @@ is "$(named_entries b/v/dir)" "user:8003:-w- user:9003:r-- group:7004:--x defaul
 is "$(capability b/v/v2)" "$V3 500" "a capability gains a root ID"
 is "$(capability b/v/v3)" "$V2" "or loses it"
 
-touch a/v/dir/$'odd\nname'
-chown 3000 a/v/dir/odd*
-expect_failure a/v b/v '/v/dir/odd.*x0aname: owner 3000 is not in the uid map' "an unmapped owner"
-is "$(find b/v/dir -type f)" "" "the replica is unchanged"
-chown 1000 a/v/dir/odd*
-try "correcting the file cures it" claudefs mirror sync a/v
-setfacl -m g:3000:r a/v/file
-expect_failure a/v b/v '/v/file: ACL group 3000 is not in the gid map' "an unmapped ACL entry"
+touch a/v/{owned,denied,grouped,capable,other,gone}
+chown 3000:3000 a/v/{owned,gone}
+chmod 6755 a/v/owned
+setfacl --set u::rw,u:3000:-,u:1003:rw,g::r,g:1004:rw,o::r a/v/denied
+setfacl --set u::rw,g::rw,g:3000:rw,m::r,o::rw a/v/grouped
+setfacl -m d:u:3000:x a/v/dir
+# shellcheck disable=SC2086
+set_capability a/v/capable $V3 3000
+setfattr -n user.kept -v yes a/v/capable
+like "$(claudefs mirror sync a/v 2>&1)" '/v/owned: it is inexact: unmapped owner, group' \
+	"a round with unmapped IDs warns"
+try "and brings the other files" test -e b/v/other
+is "$(stat -c '%u:%g %a' b/v/owned)" "65534:65534 755" "an unmapped owner gets no set-ID bits"
+is "$(acl b/v/denied)" "user::rw- user:9003:rw- group::--- group:7004:--- mask::rw- other::---" \
+	"a user who was denied gains nothing through a group or as anybody"
+is "$(acl b/v/grouped)" "user::rw- group::rw- mask::r-- other::r--" "nor does a masked group"
+like "$(acl b/v/dir)" 'default:group::--x default:mask::rwx default:other::--x$' "nor an heir"
+is "$(getfattr -m - b/v/capable | xargs)" "# file: b/v/capable user.kept" "a capability is omitted"
+rm a/v/gone
+echo more >>a/v/denied
+try "a round that changes only the data" claudefs mirror sync a/v
+is "$(stat -c %a b/v/denied)" 660 "keeps the narrow mode"
+listed="/v/capable:capability /v/denied:acl /v/dir:acl /v/grouped:acl /v/owned:owner+group"
+is "$(inexact a/v)" "$listed" "the primary lists those files"
+is "$(inexact b/v)" "$listed" "and so does the replica"
+touch a/v/$'odd\nname'
+chown 3000 a/v/odd*
+try "another round" claudefs mirror sync a/v
+like "$(claudefs mirror status b/v)" 'inexact: +\(unmapped owner\) /v/odd.*x0aname' "names are escaped"
+
+rm a/v/odd*
+chown 1000:1000 a/v/owned
+setfacl -x d:u:3000 a/v/dir
 echo '3000 6000 1' >>gids
 claudefs mirror set a/v --gid-map gids
-try "extending the map cures it" claudefs mirror sync a/v
-is "$(named_entries b/v/file)" "group:6000:r--" "with the new range"
+touch a/v/grouped
+setfacl -m g:3000:r a/v/file
+try "a round after corrections" claudefs mirror sync a/v
+is "$(named_entries b/v/file) $(named_entries b/v/grouped)" "group:6000:r-- group:6000:rw-" \
+	"uses the extended map"
+listed="/v/capable:capability /v/denied:acl"
+is "$(inexact a/v), $(inexact b/v)" "$listed, $listed" "and shortens both lists"
 
 try "the replica is promoted" claudefs mirror promote b/v
 chown 8009:7009 b/v/file
@@ -56,5 +91,9 @@ is "$(stat -c %u:%g a/v/file) $(named_entries a/v/file)" "2009:1009 user:1000:--
 	"uses the inverse maps"
 is "$(capability a/v/copy)" "$V2" "also for capabilities"
 chgrp 1000 b/v/file
-expect_failure b/v a/v '/v/file: group 1000 is not in the gid map' "an ID of the wrong site"
+chmod 600 b/v/capable
+try "a round with an ID of the wrong site, and with an inexact file" claudefs mirror sync b/v
+is "$(stat -c %g a/v/file) $(inexact a/v)" "65534 /v/denied:acl /v/file:group" "is reported too"
+is "$(named_entries a/v/denied)" "user:1003:rw- user:3000:--- group:1004:rw-" \
+	"an original that is not sent back stays exact"
 mirror_end

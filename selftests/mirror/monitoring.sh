@@ -23,7 +23,7 @@ site_in a claudefs shard add "$CLUSTER_ADDR" >/dev/null
 claudefs volume create --shard 0 a/v
 claudefs volume create --shard 1 "a/$odd"
 for volume in v "$odd"; do
-	mirror_pair "$volume" --interval 1s --uid-map <(echo 0 0 1)
+	mirror_pair "$volume" --interval 1s
 	try "$volume is mirrored" claudefs mirror sync "a/$volume"
 done
 is "$(claudefs mirror ls a | grep -c ^primary)" 2 "ls covers both shards"
@@ -31,7 +31,9 @@ try "and so does health" wait_for 30 says a "healthy.*/v: primary, lag [0-9]+ s.
 try "also at the replica" wait_for 30 says b "healthy.*/v: replica"
 is "$(metric mirrors) $(metric mirrors_failing) $(metric mirrors_lagging)" "2 0 0" "metrics count them"
 
-install -o 77 /dev/null "a/$odd/stranger"
+mkdir "a/$odd/stranger"
+try "a directory of a replica gets a snapshot" wait_for 30 mkdir "b/$odd/stranger/.snap/kept"
+rmdir "a/$odd/stranger"
 try "an error on shard 1 degrades health" wait_for 30 says a "degraded.*! mirror /$odd: .*stranger"
 try "at both sites" wait_for 30 says b "degraded.*! mirror /$odd: .*stranger"
 is "$(metric 'mirror_info{.*path="\/<b>\\"odd",role="primary",error=".*stranger.*"}')" 1 "a metric has the error"
@@ -53,7 +55,7 @@ for i in {1..70}; do claudefs mirror add "a/new$i" --replica --address "${SITE_H
 try "the list is bounded, and keeps the paused end" wait_for 30 says a "healthy.*/$odd: primary.* 8 more"
 try "excessive lag degrades health" wait_for 330 eval 'sleep 2; says a "degraded.*odd is 3[0-9][0-9] s behind"'
 like "$(metric mirrors_lagging) $(metric 'mirror_lag_seconds{.*odd"}')" '^1 3[0-9][0-9]$' "and is a metric"
-claudefs mirror set "a/$odd" --uid-map <(echo 0 0 100)
+rmdir "b/$odd/stranger/.snap/kept"
 claudefs mirror resume "a/$odd"
 try "a round restores health" wait_for 60 says a healthy
 mirror_end

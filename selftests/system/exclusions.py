@@ -10,6 +10,4 @@ EXCLUSIONS: dict[str, tuple[Trait, ...]] = {
     "early-gateway": (Trait.GATEWAY_RESTART, Trait.FAILOVER),
     # A gateway refuses locks in snapshots.
     "gateway-lock-in-snapshot": (Trait.GATEWAY_LOCKS, Trait.SNAPSHOT_LOCKS),
-    # One ID that is not in the map stops the whole mirror.
-    "unmapped-id": (Trait.ID_MAP, Trait.ACLS),
 }

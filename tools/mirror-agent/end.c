@@ -25,6 +25,7 @@ static const char *const purposes[CFS_MIRROR_VERBS] = {
 	[CFS_MIRROR_BEGIN] = "start a round on the replica",
 	[CFS_MIRROR_RECEIVE] = "update the replica",
 	[CFS_MIRROR_COMMIT] = "commit the round",
+	[CFS_MIRROR_NOTE] = "list the inexact files",
 };
 
 int cfs_end_check(struct cfs_end *end, int rc, const char *what)

@@ -24,6 +24,10 @@ struct sender {
 	struct cfs_end *end;
 	struct cfs_mirror mirror; /* with the point to send */
 	struct cfs_repair *repair; /* or NULL */
+	struct cfs_translation translation;
+	bool omits; /* the shard leaves out what has other IDs than these */
+	struct cfs_diff_ids ids;
+	bool warned; /* that the shard cannot list those files */
 	_Atomic uint64_t failed_ms; /* when a read first failed, or 0 */
 	struct cfs_stages stages;
 };
@@ -35,7 +39,7 @@ static int fail_translation(struct cfs_end *end, const struct cfs_translation *t
 	if (rc == -ENOENT)
 		return cfs_tunnel_fail(
 			&end->tunnel,
-			"%s: %s %u is not in the %s map; change the file, or extend the map",
+			"%s: %s %u is not in the %s map; extend the map, or upgrade the servers",
 			name.text, t->what, t->id, t->is_group ? "gid" : "uid");
 	return cfs_tunnel_fail(&end->tunnel, "%s: cannot translate its %s: %s", name.text, t->what,
 			       strerror(-rc));
@@ -45,11 +49,10 @@ static int load_page(const struct sender *s, struct cfs_diff_cursor cursor,
 		     struct cfs_page_job *job)
 {
 	struct cfs_end *end = s->end;
-	struct cfs_translation t = { .uids = &end->config.uids,
-				     .gids = &end->config.gids,
-				     .from_side = (unsigned)s->mirror.side };
+	struct cfs_translation t = s->translation;
 	uint8_t *translated = job->plain + sizeof(struct cfs_parcel_head);
-	int rc = cfs_site_diff(&end->site, &s->mirror, &cursor, job->spare, &job->page);
+	int rc = cfs_site_diff(&end->site, &s->mirror, &cursor, s->omits ? &s->ids : NULL,
+			       job->spare, &job->page);
 
 	if (!rc) {
 		rc = cfs_translate_page(&t, &job->page, translated);
@@ -138,10 +141,45 @@ static void pack_page(void *arg, struct cfs_page_job *job)
 			    0;
 }
 
+static void note_omissions(struct sender *s, const struct cfs_page *page)
+{
+	struct cfs_inexact_item items[CFS_PAGE_RECORDS_MAX];
+	struct cfs_site_request request = { .name = items };
+	size_t n = 0;
+	int rc;
+
+	for (unsigned i = 0; i < page->n_records; i++) {
+		const struct cfs_diff_rec *rec = page->records[i];
+		const struct cfs_diff_inode *in = (const void *)(rec + 1);
+		const uint32_t flags = cfs_le16_to_cpu(rec->kind) == CFS_DIFF_REC_INODE ?
+					       cfs_le32_to_cpu(in->flags) :
+					       0;
+		const uint32_t omissions = flags >> CFS_DIFF_OMISSIONS_SHIFT;
+
+		if (omissions || flags & CFS_DIFF_WAS_INEXACT)
+			items[n++] =
+				(struct cfs_inexact_item){ cfs_le64_to_cpu(rec->other), omissions };
+	}
+	if (!n || s->warned)
+		return;
+	request.name_len = n * sizeof(items[0]);
+	cfs_words_convert(items, items, request.name_len);
+	rc = cfs_site_control(&s->end->site, CFS_MIRROR_NOTE, request, NULL);
+	s->warned = rc == -EINVAL;
+	if (s->warned)
+		cfs_warn("mirror %016" PRIx64 ": files with unmapped IDs are not copied exactly; "
+			 "after claudefs cluster finalize, mirror status lists such files",
+			 s->end->site.id);
+	else if (rc)
+		cfs_end_refused(s->end, CFS_MIRROR_NOTE, rc, 0);
+}
+
 static void send_page(void *arg, struct cfs_page_job *job)
 {
-	const struct sender *s = arg;
+	struct sender *s = arg;
 
+	if (s->omits && s->end->tunnel.state == CFS_TUNNEL_OPEN)
+		note_omissions(s, &job->page);
 	if (job->packed_len)
 		cfs_tunnel_send(&s->end->tunnel, CFS_TUNNEL_PARCEL_ZSTD, job->spare,
 				job->packed_len);
@@ -149,16 +187,20 @@ static void send_page(void *arg, struct cfs_page_job *job)
 		cfs_tunnel_send(&s->end->tunnel, CFS_TUNNEL_PARCEL, job->plain, job->plain_len);
 }
 
-/* A round that has begun keeps its point, so correcting a file would no longer help it. */
-static int check_identities(const struct sender *s)
+static int prepare_maps(struct sender *s)
 {
-	_Alignas(uint64_t) uint8_t buffers[2][sizeof(struct cfs_parcel_head) + CFS_PAGE_BYTES_MAX];
-	struct cfs_page_job job = { .plain = buffers[0], .spare = buffers[1] };
+	struct cfs_end *end = s->end;
+	int rc;
 
-	while (job.page.span.to.phase <= CFS_DIFF_CONTENT)
-		if (cfs_tunnel_peek(&s->end->tunnel, 0) < 0 || load_page(s, job.page.span.to, &job))
-			return -ECANCELED;
-	return 0;
+	s->translation = (struct cfs_translation){ .uids = &end->config.uids,
+						   .gids = &end->config.gids,
+						   .from_side = (unsigned)s->mirror.side };
+	if (!end->config.uids.n && !end->config.gids.n)
+		return 0;
+	cfs_translate_ids(&s->translation, &s->ids);
+	rc = cfs_site_probe_omissions(&end->site);
+	s->omits = !rc;
+	return rc == -EINVAL ? 0 : cfs_end_check(end, rc, "list the changes");
 }
 
 static int begin(struct sender *s)
@@ -171,8 +213,6 @@ static int begin(struct sender *s)
 	    cfs_end_read(end, &record))
 		return -ECANCELED;
 	s->mirror = record.mirror;
-	if ((end->config.uids.n || end->config.gids.n) && check_identities(s))
-		return -ECANCELED;
 	return cfs_tunnel_send_words(&end->tunnel, CFS_TUNNEL_BEGIN, &s->mirror.next,
 				     sizeof(s->mirror.next));
 }
@@ -209,10 +249,12 @@ int cfs_round_send(struct cfs_end *end, bool resume)
 			    .process = pack_page,
 			    .deliver = send_page },
 	};
-	int rc = resume ? 0 : begin(&s);
+	int rc = prepare_maps(&s);
 
 	if (resume)
 		s.stages.cursor = end->peer.mirror.cursor;
+	else if (!rc)
+		rc = begin(&s);
 	if (!rc && end->peer.mirror.agent & CFS_AGENT_MARKS)
 		rc = send_mark(end);
 	if (!rc) {

@@ -179,19 +179,34 @@ int cfs_site_control(const struct cfs_site *site, enum cfs_mirror_verb verb,
 	return len < 0 ? len : -(int)cfs_le64_to_cpu(rep.mirror.error);
 }
 
-int cfs_site_diff(const struct cfs_site *site, const struct cfs_mirror *mirror,
-		  const struct cfs_diff_cursor *cursor, uint8_t *buf, struct cfs_page *ret_page)
+int cfs_site_probe_omissions(const struct cfs_site *site)
 {
-	struct cfs_diff_cursor words;
+	const struct cfs_site_request request = { .args.list.cursor = UINT64_MAX };
+	struct cfs_inexact_rep rep;
+	const int len = ask(site, CFS_QUERY_MIRROR_INEXACT, &request, &rep, sizeof(rep));
+
+	return cfs_min(len, 0);
+}
+
+int cfs_site_diff(const struct cfs_site *site, const struct cfs_mirror *mirror,
+		  const struct cfs_diff_cursor *cursor, const struct cfs_diff_ids *ids,
+		  uint8_t *buf, struct cfs_page *ret_page)
+{
+	struct {
+		struct cfs_diff_cursor cursor;
+		struct cfs_diff_ids ids;
+	} words;
 	const struct cfs_site_request request = {
 		.args.mirror_diff.base_serial = mirror->base.serial,
 		.args.mirror_diff.next_serial = mirror->next.serial,
 		.name = &words,
-		.name_len = sizeof(words),
+		.name_len = ids ? sizeof(words) : sizeof(words.cursor),
 	};
 	int len;
 
-	cfs_words_convert(&words, cursor, sizeof(words));
+	cfs_words_convert(&words.cursor, cursor, sizeof(*cursor));
+	if (ids)
+		cfs_words_convert(&words.ids, ids, sizeof(*ids));
 	len = ask(site, CFS_QUERY_MIRROR_DIFF, &request, buf, CFS_PAGE_BYTES_MAX);
 	return len < 0 ? len : cfs_page_decode(ret_page, buf, (size_t)len);
 }

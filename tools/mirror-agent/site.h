@@ -45,9 +45,12 @@ int cfs_site_round_is_marked(const struct cfs_site *site);
 /* @ret_result may be NULL. A failure that concerns one inode is returned too, and sets it. */
 int cfs_site_control(const struct cfs_site *site, enum cfs_mirror_verb verb,
 		     struct cfs_site_request request, struct cfs_mirror_result *ret_result);
-/* Reads the page at @cursor into @buf, which has CFS_PAGE_BYTES_MAX bytes. */
+/* -EINVAL: the leader is too old to omit unmapped IDs from a page. */
+int cfs_site_probe_omissions(const struct cfs_site *site);
+/* Reads the page at @cursor into @buf, which has CFS_PAGE_BYTES_MAX bytes. @ids may be NULL. */
 int cfs_site_diff(const struct cfs_site *site, const struct cfs_mirror *mirror,
-		  const struct cfs_diff_cursor *cursor, uint8_t *buf, struct cfs_page *ret_page);
+		  const struct cfs_diff_cursor *cursor, const struct cfs_diff_ids *ids,
+		  uint8_t *buf, struct cfs_page *ret_page);
 
 /* The same for the data that @n ranges have in the base. */
 int cfs_site_ranges(const struct cfs_site *site, const struct cfs_mirror *mirror,
@@ -62,9 +65,9 @@ struct cfs_site_name {
 
 /* For messages: the end of an inode's path, not escaped, or else its number. */
 struct cfs_site_name cfs_site_name(const struct cfs_site *site, uint64_t ino);
-/* Static text for an error of these requests. */
 /* Names a client because of which a lossless freeze is refused, if the leader knows one. */
 bool cfs_site_lost_writer(const struct cfs_site *site, struct cfs_site_name *ret_name);
+/* Static text for an error of these requests. */
 const char *cfs_site_strerror(int rc);
 
 #endif

@@ -22,9 +22,16 @@ static int map_id(struct cfs_translation *t, const char *what, bool is_group, cf
 
 static int map_inode(struct cfs_translation *t, struct cfs_diff_inode *inode)
 {
-	const int rc = map_id(t, "owner", false, &inode->uid);
+	const uint32_t omissions = cfs_le32_to_cpu(inode->flags) >> CFS_DIFF_OMISSIONS_SHIFT;
 
-	return rc ? rc : map_id(t, "group", true, &inode->gid);
+	if (omissions & CFS_OMIT_OWNER)
+		inode->uid = cfs_cpu_to_le32(CFS_OVERFLOW_ID);
+	else if (map_id(t, "owner", false, &inode->uid))
+		return -ENOENT;
+	if (!(omissions & CFS_OMIT_GROUP))
+		return map_id(t, "group", true, &inode->gid);
+	inode->gid = cfs_cpu_to_le32(CFS_OVERFLOW_ID);
+	return 0;
 }
 
 static uint64_t acl_rank(const struct posix_acl_xattr_entry *entry)
@@ -101,6 +108,21 @@ static int map_record(struct cfs_translation *t, struct cfs_diff_rec *rec, size_
 	    is_xattr(rec, XATTR_NAME_POSIX_ACL_DEFAULT))
 		return map_acl(t, value, cfs_le32_to_cpu(rec->value_len));
 	return t->uids->n && is_xattr(rec, XATTR_NAME_CAPS) ? map_capability(t, rec, space) : 0;
+}
+
+static void list_mapped(const struct cfs_idmap *map, unsigned side, struct cfs_mapped_ids *ret)
+{
+	_Static_assert(CFS_IDMAP_RANGES_MAX == CFS_MAPPED_RANGES_MAX, "all ranges fit");
+	*ret = (struct cfs_mapped_ids){ .n = map->n };
+	for (unsigned i = 0; i < map->n; i++)
+		ret->ranges[i] = (struct cfs_mapped_range){ map->ranges[i].first[side],
+							    map->ranges[i].count };
+}
+
+void cfs_translate_ids(const struct cfs_translation *t, struct cfs_diff_ids *ret_ids)
+{
+	list_mapped(t->uids, t->from_side, &ret_ids->users);
+	list_mapped(t->gids, t->from_side, &ret_ids->groups);
 }
 
 int cfs_translate_page(struct cfs_translation *t, const struct cfs_page *page, uint8_t *to)

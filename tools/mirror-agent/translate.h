@@ -16,9 +16,12 @@ struct cfs_translation {
 	bool is_group;
 };
 
+/* What the shard must know to omit everything that cannot be translated. */
+void cfs_translate_ids(const struct cfs_translation *t, struct cfs_diff_ids *ret_ids);
+
 /*
  * Writes the translated page to @to, which has CFS_PAGE_BYTES_MAX bytes. Returns its length; -ENOENT
- * for an unmapped ID; -EINVAL for a malformed xattr; or -EMSGSIZE.
+ * for an unmapped ID that the shard has not omitted; -EINVAL for a malformed xattr; or -EMSGSIZE.
  */
 int cfs_translate_page(struct cfs_translation *t, const struct cfs_page *page, uint8_t *to);
 

@@ -54,7 +54,7 @@ static int check_extra(struct cfs_ck *c, struct cfs_ck_iter *it)
 
 static int check_origin(struct cfs_ck *c, struct cfs_ck_iter *it)
 {
-	uint64_t ino = cfs_key_get_u64(it->k.b, 1);
+	uint64_t ino = cfs_key_get_u64(it->k.b, it->k.b[0] == CFS_KEY_INEXACT ? CFS_KEY_ID_LEN : 1);
 	const int rc = it->k.b[0] == CFS_KEY_RECEIVED ?
 			       cfs_ms_words_decode(&it->v, &ino, sizeof(ino), NULL) :
 			       0;
@@ -77,6 +77,8 @@ int cfs_ck_mirrors(struct cfs_ck *c)
 		rc = cfs_ck_each(c, CFS_KEY_ORIGIN, check_origin);
 	if (!rc)
 		rc = cfs_ck_each(c, CFS_KEY_RECEIVED, check_origin);
+	if (!rc)
+		rc = cfs_ck_each(c, CFS_KEY_INEXACT, check_origin);
 	if (rc)
 		return rc;
 	cfs_ck_counter(c, "mirrors", &have->ends, c->seen.mirrors.ends);

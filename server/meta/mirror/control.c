@@ -103,6 +103,7 @@ static cfs_mirror_fn *const verbs[CFS_MIRROR_VERBS] = {
 	[CFS_MIRROR_RECEIVE] = cfs_ms_mirror_receive,
 	[CFS_MIRROR_COMMIT] = cfs_ms_mirror_commit,
 	[CFS_MIRROR_KEEP] = cfs_ms_mirror_keep,
+	[CFS_MIRROR_NOTE] = cfs_ms_mirror_note,
 };
 
 int cfs_ms_control_mirror(struct cfs_tx *t, const struct cfs_volume_call *call,
@@ -115,6 +116,8 @@ int cfs_ms_control_mirror(struct cfs_tx *t, const struct cfs_volume_call *call,
 	if (args->verb == CFS_MIRROR_REANCHOR)
 		return cfs_ms_mirror_reanchor(t, call, dir);
 	if (args->verb == CFS_MIRROR_KEEP && t->version < CFS_LOG_VERSION_LEVEL_4)
+		return EINVAL;
+	if (args->verb >= CFS_MIRROR_NOTE && t->version < CFS_LOG_VERSION_LEVEL_5)
 		return EINVAL;
 	rc = args->verb < CFS_MIRROR_VERBS ? cfs_ms_end_get(t, dir->ino, &c.end) : EINVAL;
 	if (args->verb == CFS_MIRROR_ADD)

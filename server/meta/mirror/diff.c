@@ -163,6 +163,32 @@ static int load_inode(struct cfs_diff *d, struct cfs_diff_side *side)
 	return cfs_ms_optional(rc);
 }
 
+/* A container has no owner, and an identity map may lack 0. */
+static int adapt_inode(struct cfs_diff *d)
+{
+	struct cfs_tx *t = cfs_diff_enter(d, &d->to, false);
+	struct cfs_inode *in = &d->to.in, root;
+
+	if (in->flags & CFS_IF_CONTAINER) {
+		const int rc = cfs_ms_inode_get(t, d->end->root, &root);
+
+		if (rc)
+			return cfs_ms_required(rc);
+		in->uid = root.uid;
+		in->gid = root.gid;
+	}
+	return d->ids && in->ino ? cfs_ms_omit(t, d->ids, in, &d->omissions) : 0;
+}
+
+static int load_inodes(struct cfs_diff *d)
+{
+	int rc = load_inode(d, &d->from);
+
+	if (!rc)
+		rc = load_inode(d, &d->to);
+	return rc ? rc : adapt_inode(d);
+}
+
 static int inode_step(struct cfs_diff *d)
 {
 	cfs_le64 digest;
@@ -201,8 +227,8 @@ static int advance(struct cfs_diff *d)
 		cfs_changes_rewind(&d->changes);
 		return 0;
 	}
-	if (!rc && !d->loaded && !(rc = load_inode(d, &d->from)))
-		rc = load_inode(d, &d->to);
+	if (!rc && !d->loaded)
+		rc = load_inodes(d);
 	if (!rc)
 		rc = inode_step(d);
 	d->loaded = rc != ENOENT;
@@ -212,11 +238,13 @@ static int advance(struct cfs_diff *d)
 }
 
 int cfs_ms_diff(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t from, uint64_t to,
-		const struct cfs_diff_cursor *cursor, struct cfs_ms_out *page)
+		const struct cfs_diff_cursor *cursor, const struct cfs_diff_ids *ids,
+		struct cfs_ms_out *page)
 {
 	struct cfs_diff d = { .t = t,
 			      .end = end,
 			      .at = *cursor,
+			      .ids = ids,
 			      .page = page,
 			      .left = KEYS_PER_ITEM * (int32_t)cfs_ms_step_items(t) };
 	int rc =

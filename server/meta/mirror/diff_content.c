@@ -16,6 +16,7 @@ bool cfs_ms_data_differs(const struct cfs_inode *a, const struct cfs_inode *b)
 		 a->n_extents != b->n_extents || a->inline_len != b->inline_len));
 }
 
+/* After an omission the two ends have different xattrs, so with maps all are replaced. */
 static int xattrs_differ(struct cfs_diff *d, bool *ret)
 {
 	struct cfs_change change = { .ino = d->at.ino };
@@ -23,8 +24,21 @@ static int xattrs_differ(struct cfs_diff *d, bool *ret)
 			       cfs_ms_changes_next(d->t, &d->changes, CFS_CHANGED_XATTRS, &change) :
 			       0;
 
-	*ret = change.ino == d->at.ino;
+	*ret = d->ids || change.ino == d->at.ino;
 	return cfs_ms_optional(rc);
+}
+
+static int omission_flags(struct cfs_diff *d, uint32_t *ret_flags)
+{
+	uint64_t listed = 0;
+	int rc = 0;
+
+	if (d->ids) {
+		cfs_ms_view_leave(d->t);
+		rc = cfs_ms_inexact_get(d->t, d->end, d->at.ino, &listed);
+	}
+	*ret_flags = d->omissions << CFS_DIFF_OMISSIONS_SHIFT | (listed ? CFS_DIFF_WAS_INEXACT : 0);
+	return rc;
 }
 
 static int add_inode(struct cfs_diff *d)
@@ -37,9 +51,12 @@ static int add_inode(struct cfs_diff *d)
 		uint8_t bytes[CFS_INLINE_MAX];
 	} value;
 	struct cfs_key k;
+	uint32_t omitted;
 	bool xattrs;
 	int rc = len > sizeof(value.bytes) ? -EUCLEAN : xattrs_differ(d, &xattrs);
 
+	if (!rc)
+		rc = omission_flags(d, &omitted);
 	cfs_key_u64(&k, CFS_KEY_INLINE, in->ino);
 	if (!rc && len)
 		rc = cfs_ms_db_get_fixed(cfs_diff_enter(d, &d->to, false), &k, value.bytes, len);
@@ -51,20 +68,11 @@ static int add_inode(struct cfs_diff *d)
 		.uid = cfs_cpu_to_le32(in->uid),
 		.gid = cfs_cpu_to_le32(in->gid),
 		.rdev = cfs_cpu_to_le32(in->rdev),
-		.flags = cfs_cpu_to_le32((d->from.in.ino ? 0 : CFS_DIFF_NEW) |
+		.flags = cfs_cpu_to_le32(omitted | (d->from.in.ino ? 0 : CFS_DIFF_NEW) |
 					 (xattrs ? CFS_DIFF_XATTRS : 0) |
 					 (data ? CFS_DIFF_DATA : 0) |
 					 (in->flags & CFS_IF_IMMUTABLE ? CFS_DIFF_IMMUTABLE : 0)),
 	};
-	if (in->flags & CFS_IF_CONTAINER) { /* it has no owner, and an identity map may lack 0 */
-		struct cfs_inode root;
-
-		rc = cfs_ms_inode_get(cfs_diff_enter(d, &d->to, false), d->end->root, &root);
-		if (rc)
-			return cfs_ms_required(rc);
-		value.head.uid = cfs_cpu_to_le32(root.uid);
-		value.head.gid = cfs_cpu_to_le32(root.gid);
-	}
 	cfs_ts_put(&value.head.atime, in->atime);
 	cfs_ts_put(&value.head.mtime, in->mtime);
 	cfs_ts_put(&value.head.ctime, in->ctime);
@@ -88,14 +96,15 @@ static int add_xattrs(struct cfs_diff *d)
 	cfs_key_u64(&k, CFS_KEY_XATTR, d->at.ino);
 	for (rc = cfs_ms_db_seek(t, &k, k.len, &key, &v); !rc;
 	     rc = cfs_ms_db_next(t, &k, k.len, &key, &v)) {
-		if (seen++ < d->at.at)
+		struct cfs_diff_item item = { .kind = CFS_DIFF_REC_XATTR,
+					      .name = (const char *)key.mv_data + k.len,
+					      .name_len = key.mv_size - k.len,
+					      .value = v.mv_data,
+					      .value_len = v.mv_size };
+
+		if (seen++ < d->at.at || (d->ids && cfs_ms_omit_xattr(t, d->ids, &item)))
 			continue;
-		rc = cfs_diff_add(d,
-				  (struct cfs_diff_item){ .kind = CFS_DIFF_REC_XATTR,
-							  .name = (const char *)key.mv_data + k.len,
-							  .name_len = key.mv_size - k.len,
-							  .value = v.mv_data,
-							  .value_len = v.mv_size });
+		rc = cfs_diff_add(d, item);
 		if (rc)
 			return rc;
 		d->at.at = seen;

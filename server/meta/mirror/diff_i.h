@@ -30,6 +30,8 @@ struct cfs_diff {
 	struct cfs_diff_cursor at;
 	bool loaded; /* the sides and `id` are of the cursor's inode */
 	uint64_t id;
+	const struct cfs_diff_ids *ids; /* or NULL */
+	uint32_t omissions; /* from to.in */
 	struct cfs_ms_out *page;
 	struct cfs_diff_ranges *ranges; /* instead of a page, or NULL */
 	uint32_t records, data_bytes;
@@ -55,6 +57,17 @@ static inline struct cfs_tx *cfs_diff_enter(struct cfs_diff *d, struct cfs_diff_
 }
 
 int cfs_diff_content_step(struct cfs_diff *d);
+
+/* ---- omit.c ---- */
+
+/* Changes the mode and the counts of xattrs to what the replica will have. */
+int cfs_ms_omit(struct cfs_tx *t, const struct cfs_diff_ids *ids, struct cfs_inode *in,
+		uint32_t *ret_omissions);
+/* True if the xattr is left out. Otherwise its value may change, and is valid until the next call. */
+bool cfs_ms_omit_xattr(struct cfs_tx *t, const struct cfs_diff_ids *ids,
+		       struct cfs_diff_item *item);
+
+/* ---- diff_content.c ---- */
 
 /* For two states of one inode. */
 bool cfs_ms_data_differs(const struct cfs_inode *a, const struct cfs_inode *b);

@@ -10,6 +10,8 @@
  * MIRROR_CONFIG  root      the bytes of its configuration
  * ORIGIN         inode     cfs_origin. Snapshots preserve it, and it lasts as long as the inode
  * RECEIVED       end, id   the inode with that origin
+ * INEXACT        root, ino cfs_inexact, for as long as the inode. Since state version 13
+ * INEXACT        0, ino    that root
  * DISCARDED      directory nothing, for good: its files live on under other numbers
  */
 #ifndef CFS_SERVER_META_MIRROR_MIRROR_H
@@ -23,7 +25,7 @@
 struct cfs_mirrors_state {
 	uint64_t ends;
 	uint64_t read_only, working; /* those that are not primary; that show a snapshot */
-	uint64_t has_origins;
+	uint64_t has_origins; /* or inexact files */
 };
 
 struct cfs_mirror_extra {
@@ -39,6 +41,11 @@ _Static_assert(sizeof(struct cfs_mirror_extra) == 80, "cfs_mirror_extra");
 struct cfs_origin {
 	uint64_t end; /* `self` of the one that received the inode; other ends ignore the record */
 	uint64_t id;
+};
+
+struct cfs_inexact {
+	uint64_t end; /* as in cfs_origin */
+	uint64_t omissions; /* enum cfs_omission */
 };
 
 struct cfs_mirror_view {

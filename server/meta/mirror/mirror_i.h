@@ -59,9 +59,13 @@ void cfs_changes_rewind(struct cfs_changes *c);
 
 /* ---- diff.c ---- */
 
-/* One page from the snapshot @from to @to, in either order. Epoch 0 is an empty volume. */
+/*
+ * One page from the snapshot @from to @to, in either order. Epoch 0 is an empty volume. @ids is NULL
+ * without identity maps.
+ */
 int cfs_ms_diff(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t from, uint64_t to,
-		const struct cfs_diff_cursor *cursor, struct cfs_ms_out *page);
+		const struct cfs_diff_cursor *cursor, const struct cfs_diff_ids *ids,
+		struct cfs_ms_out *page);
 uint64_t cfs_ms_inode_digest(const struct cfs_inode *in);
 
 /* ---- receive.c ---- */
@@ -122,6 +126,18 @@ cfs_mirror_fn cfs_ms_mirror_discard;
 cfs_mirror_fn cfs_ms_mirror_add, cfs_ms_mirror_configure, cfs_ms_mirror_remove;
 cfs_mirror_fn cfs_ms_mirror_freeze, cfs_ms_mirror_thaw, cfs_ms_mirror_hand_over;
 cfs_mirror_fn cfs_ms_mirror_take_over, cfs_ms_mirror_force, cfs_ms_mirror_yield;
+
+/* ---- inexact.c ---- */
+
+/* 0 for a file that is not listed. */
+int cfs_ms_inexact_get(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t ino,
+		       uint64_t *ret_omissions);
+int cfs_ms_inexact_set(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t ino,
+		       uint64_t omissions);
+int cfs_ms_inexact_drop(struct cfs_tx *t, uint64_t ino);
+int cfs_ms_list_inexact(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t cursor,
+			struct cfs_ms_out *o);
+cfs_mirror_fn cfs_ms_mirror_note;
 
 /* ---- keep.c ---- */
 

@@ -121,16 +121,21 @@ static int diff(struct cfs_tx *t, const struct cfs_meta_end *end,
 {
 	const struct cfs_mirror *m = &end->m;
 	struct cfs_diff_cursor cursor;
+	struct cfs_diff_ids ids = { .users.n = 0 };
+	const bool has_ids = call->name_len == sizeof(cursor) + sizeof(ids);
 	int rc;
 
-	if (call->name_len != sizeof(cursor))
+	if (has_ids)
+		cfs_words_convert(&ids, call->name + sizeof(cursor), sizeof(ids));
+	if ((!has_ids && call->name_len != sizeof(cursor)) ||
+	    cfs_max(ids.users.n, ids.groups.n) > CFS_MAPPED_RANGES_MAX)
 		return EINVAL;
 	if (m->role == CFS_MIRROR_REPLICA || !m->next.serial ||
 	    call->args.mirror_diff.base_serial != m->base.serial ||
 	    call->args.mirror_diff.next_serial != m->next.serial)
 		return ESTALE;
 	cfs_words_convert(&cursor, call->name, sizeof(cursor));
-	rc = cfs_ms_diff(t, end, m->base.epoch, m->next.epoch, &cursor, o);
+	rc = cfs_ms_diff(t, end, m->base.epoch, m->next.epoch, &cursor, has_ids ? &ids : NULL, o);
 	return rc ? rc : cfs_ms_complete_page(t, end, m->next.epoch, o);
 }
 
@@ -168,6 +173,8 @@ int cfs_ms_query_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, st
 		return cfs_ms_list_damage(t, &end, call, o);
 	case CFS_QUERY_MIRROR_RANGES:
 		return cfs_ms_list_ranges(t, &end, call, o);
+	case CFS_QUERY_MIRROR_INEXACT:
+		return cfs_ms_list_inexact(t, &end, call->args.list.cursor, o);
 	case CFS_QUERY_MIRROR_WRITER: /* Only the leader knows. */
 		return 0;
 	default:

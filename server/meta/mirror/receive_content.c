@@ -124,6 +124,8 @@ int cfs_receive_inode(struct cfs_receiver *r)
 		rc = resize(r->t, in, &u);
 	if (!rc)
 		rc = cfs_receive_settings(r, cfs_le32_to_cpu(u.head.settings));
+	if (!rc && r->end->m.work != CFS_MIRROR_REVERTING)
+		rc = cfs_ms_inexact_set(r->t, r->end, in->ino, u.flags >> CFS_DIFF_OMISSIONS_SHIFT);
 	if (rc)
 		return rc;
 	in->mode = u.mode;

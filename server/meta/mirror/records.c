@@ -191,8 +191,10 @@ int cfs_ms_origin_drop(struct cfs_tx *t, const struct cfs_inode *in)
 	struct cfs_origin origin;
 	struct cfs_key k;
 	uint64_t ino;
-	int rc = origin_get(t, in->ino, &origin);
+	int rc = cfs_ms_inexact_drop(t, in->ino);
 
+	if (!rc)
+		rc = origin_get(t, in->ino, &origin);
 	if (rc)
 		return cfs_ms_optional(rc);
 	cfs_key_u64x2(&k, CFS_KEY_RECEIVED, origin.end, origin.id);

@@ -10,8 +10,10 @@
 int mirror_add(const struct args *args);
 int mirror_set(const struct args *args);
 
-/* damage.c: warns of each file that lacks data, and adds `damaged_files` and `files` to @result */
-void mirror_report_damage(const struct end *end, json_t *result);
+/* flaws.c */
+enum flaw_output { FLAWS_SILENT, FLAWS_WARN, FLAWS_PRINT };
+/* Names the files that lack data or were not copied exactly, also in @result. */
+void mirror_report_flaws(struct end *end, enum flaw_output output, json_t *result);
 
 /* show.c */
 int mirror_list(const struct args *args);

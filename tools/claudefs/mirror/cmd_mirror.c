@@ -52,7 +52,7 @@ static int report_with_damage(const struct args *args, struct end *end, int err)
 	fflush(stdout);
 	result = mirror_describe(end);
 	warn_if_incomplete(end);
-	mirror_report_damage(end, result);
+	mirror_report_flaws(end, FLAWS_WARN, result);
 	return report_result(args, result, end->path);
 }
 

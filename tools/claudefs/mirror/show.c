@@ -212,10 +212,15 @@ int mirror_status(const struct args *args)
 	MIRROR_END(end);
 	const struct cfs_mirror *m = &end.state;
 	const int err = end_open(&end, args->path);
+	json_auto_t *result = NULL;
 
-	if (err || args->json)
-		return mirror_result(args, &end, err);
-	end_query_status(&end);
+	if (err)
+		return end_fail(&end, err);
+	result = mirror_describe(&end);
+	if (args->json) {
+		mirror_report_flaws(&end, FLAWS_SILENT, result);
+		return report_result(args, json_incref(result), end.path);
+	}
 	terminal_wrap();
 	printf("mirror:       %016" PRIx64 "\n", m->id);
 	printf("role:         %s\n", cfs_mirror_role_name(m));
@@ -241,5 +246,7 @@ int mirror_status(const struct args *args)
 	printf("link traffic: %s\n", cell_bytes(m->link_bytes).text);
 	printf("held space:   %s\n", cell_bytes(end.status.held_bytes).text);
 	print_settings(&end);
+	fflush(stdout);
+	mirror_report_flaws(&end, FLAWS_PRINT, result);
 	return CMD_OK;
 }
