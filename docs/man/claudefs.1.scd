@@ -339,10 +339,14 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	the *--address* of that site's agents. At the first site, *add --to* reads the token from a
 	file, or with *-* from standard input.
 
+	If _VOLUME_ is a directory of volumes, the mirror carries all of them, also later ones, and
+	each action applies to all. That needs format level 5 at both sites.
+
 	The first site's settings apply in both directions: *--interval* between rounds (default 1m),
 	*--bandwidth* in bytes per second (default 0, no limit), and *--uid-map* and *--gid-map*. Each
 	line of a map has an ID at the first site, the ID at the second site, and a count. Once files
-	have been sent, *set* can only extend a map.
+	have been sent, *set* can only extend a map. A file with an unmapped ID is copied without that
+	ID, and *status* lists it.
 
 	After a restore or a forced recovery, a cluster's ends stay disconnected until *resume --force*.
 

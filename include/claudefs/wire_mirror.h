@@ -11,7 +11,7 @@
 
 #include <claudefs/wire_volume.h>
 
-#define CFS_MIRRORS_MAX 256u /* ends on one shard; EMLINK */
+#define CFS_MIRRORS_MAX 256u /* ends on one shard, besides the members of trees; EMLINK */
 #define CFS_MIRROR_CONFIG_MAX 10240u /* bytes */
 #define CFS_MIRROR_ERROR_MAX 1024u
 
@@ -39,7 +39,17 @@ enum cfs_mirror_order {
 	CFS_ORDER_RESYNC = 8,
 	/* Set by every restore and forced recovery, since the original may still serve the peer. */
 	CFS_ORDER_RESTORED = 16,
+
+	/* The rest is not ordered, but describes the end. See wire_mirror_tree.h. */
+	CFS_ORDER_TOP = 32,
+	CFS_ORDER_MEMBER = 64,
+	CFS_ORDER_GUARDED =
+		128, /* it belongs to the move of a replica, so it is read-only in any role */
+	/* A member has moved, and so shares no point with its peer. Its next point or role clears this. */
+	CFS_ORDER_MOVED = 256,
 };
+
+#define CFS_ORDER_KINDS (CFS_ORDER_TOP | CFS_ORDER_MEMBER | CFS_ORDER_GUARDED)
 
 enum cfs_diff_phase {
 	CFS_DIFF_DETACH,
@@ -186,12 +196,17 @@ struct cfs_inexact_rep {
  */
 #define CFS_MIRROR_LOSSLESS 1u
 #define CFS_MIRROR_MOVE_COPY 2u /* that of a move's ADD of side 1 */
+/* From format level 5 on: */
+#define CFS_MIRROR_TOP 3u /* ADD of side 0 makes the top of a tree */
+#define CFS_MIRROR_GUARDED_COPY \
+	4u /* as CFS_MIRROR_MOVE_COPY, for an original with CFS_ORDER_GUARDED */
 
 enum cfs_mirror_verb {
 	/*
 	 * Makes the end `self` of the mirror `id`, with the name as its configuration. ENOTDIR: no
 	 * volume's root, or `/`. EEXIST. EXDEV: it has a nested volume. ENOTEMPTY: a replica must
-	 * start empty. EBUSY: it is being converted.
+	 * start empty. EBUSY: it is being converted. The original of a move may be a member of a
+	 * tree, which it then leaves.
 	 */
 	CFS_MIRROR_ADD,
 	CFS_MIRROR_CONFIGURE, /* the name replaces the configuration unless it is empty */
@@ -199,7 +214,7 @@ enum cfs_mirror_verb {
 	/*
 	 * Makes the caller the agent, and `peer` the peer unless that is 0. EBUSY: another session
 	 * is the agent, and `preempt` is 0. EKEYREJECTED: it has another peer. EKEYREVOKED: it has
-	 * CFS_ORDER_RESTORED.
+	 * CFS_ORDER_RESTORED. EPROTONOSUPPORT: it belongs to a tree, and `knows_trees` is 0.
 	 */
 	CFS_MIRROR_CLAIM,
 	/*
@@ -210,7 +225,8 @@ enum cfs_mirror_verb {
 	CFS_MIRROR_REVERT,
 	CFS_MIRROR_FORCE, /* then makes it the primary. ENODATA: it has no complete round */
 	CFS_MIRROR_REMOVE, /* then makes it an ordinary, writable volume */
-	CFS_MIRROR_DISCARD, /* a replica gives up its base, so that those three empty it */
+	/* A replica gives up its base, so that those three empty it. ENOTEMPTY: a member has snapshots. */
+	CFS_MIRROR_DISCARD,
 
 	/* The rest is for the agent; ESTALE for other sessions. */
 	CFS_MIRROR_REPORT, /* updates the counters; the name becomes the last error */
@@ -228,7 +244,8 @@ enum cfs_mirror_verb {
 	 * With CFS_ORDER_RESYNC, and frozen or an idle replica: keeps the tree in a snapshot with
 	 * the name, and becomes a replica of `term` that reverts to its point with this `serial`,
 	 * or with 0 to nothing. From format level 3 on it then shows that tree until its next
-	 * commit, and FORCE and REMOVE return to it. EAGAIN as for a snapshot.
+	 * commit, and FORCE and REMOVE return to it. EAGAIN as for a snapshot. A member takes no
+	 * snapshot if it has nothing to lose. If it is a replica, it needs neither order nor name.
 	 */
 	CFS_MIRROR_YIELD,
 	/*
@@ -263,6 +280,17 @@ enum cfs_mirror_verb {
 	 * for each of its inodes with omissions or CFS_DIFF_WAS_INEXACT. EINVAL below format level 5.
 	 */
 	CFS_MIRROR_NOTE,
+
+	/* Trees, from format level 5 on. The first two are for the top's agent. */
+	CFS_MIRROR_BRANCH, /* makes a new replica a top */
+	CFS_MIRROR_PASSED, /* a pass over the members has ended */
+	CFS_MIRROR_JOIN, /* makes the volume the member `id` of `tree`. It fails as ADD does */
+	/*
+	 * The `ino` of the last two need not exist. This one has all clients write back their data in
+	 * the tree's volumes on that shard. ENOLCK: it has done so, except for a silent client.
+	 */
+	CFS_MIRROR_FLUSH,
+	CFS_MIRROR_FORGET, /* deletes the record of a member's removal */
 	CFS_MIRROR_VERBS,
 };
 

@@ -185,6 +185,7 @@ enum cfs_volume_action {
 	CFS_QUERY_MIRROR_WRITER,
 	CFS_QUERY_ROLLBACK = 28, /* wire_rollback.h */
 	CFS_QUERY_MIRROR_INEXACT = 32, /* wire_mirror.h */
+	CFS_QUERY_MIRROR_MEMBERS, /* wire_mirror_tree.h */
 
 	/* CONTROL; reply: cfs_control_rep. These need CFS_VOLUME_ADMIN: */
 	/*

@@ -170,11 +170,18 @@ struct cfs_mirror_ranges_args {
 	uint64_t base_serial;
 };
 
+/* CFS_QUERY_MIRROR_MEMBERS */
+struct cfs_mirror_members_args {
+	uint64_t tree;
+	uint64_t cursor;
+	uint64_t pad0[4];
+};
+
 /* ---- the verbs of CFS_CONTROL_MIRROR ---- */
 
 /* CFS_MIRROR_ADD */
 struct cfs_mirror_add_args {
-	uint64_t move; /* 0, CFS_MIRROR_LOSSLESS or CFS_MIRROR_MOVE_COPY */
+	uint64_t move; /* 0, or CFS_MIRROR_LOSSLESS and its like */
 	uint64_t id;
 	uint64_t self;
 	uint64_t interval_s;
@@ -199,7 +206,7 @@ struct cfs_mirror_order_args {
 
 /* CFS_MIRROR_CLAIM */
 struct cfs_mirror_claim_args {
-	uint64_t pad0;
+	uint64_t knows_trees;
 	uint64_t peer;
 	uint64_t pad1[2];
 	uint64_t preempt;
@@ -264,6 +271,30 @@ struct cfs_mirror_reanchor_args {
 	uint64_t life;
 };
 
+/* CFS_MIRROR_PASSED */
+struct cfs_mirror_passed_args {
+	uint64_t pass_ns; /* the members that are in step are at most so far behind */
+	uint64_t cycle_ns;
+	uint64_t flags; /* enum cfs_pass_flag */
+	uint64_t pad0[2];
+};
+
+/* CFS_MIRROR_JOIN */
+struct cfs_mirror_join_args {
+	uint64_t tree;
+	uint64_t id; /* below 2^63 */
+	uint64_t side;
+	uint64_t flags; /* enum cfs_join_flag */
+	uint64_t pad0;
+};
+
+/* CFS_MIRROR_FLUSH */
+struct cfs_mirror_flush_args {
+	uint64_t tree;
+	uint64_t lossless; /* it fails as a lossless freeze would */
+	uint64_t pad0[3];
+};
+
 struct cfs_mirror_args {
 	uint64_t verb; /* enum cfs_mirror_verb */
 	union {
@@ -279,6 +310,9 @@ struct cfs_mirror_args {
 		struct cfs_mirror_receive_args receive;
 		struct cfs_mirror_commit_args commit;
 		struct cfs_mirror_reanchor_args reanchor;
+		struct cfs_mirror_passed_args passed;
+		struct cfs_mirror_join_args join;
+		struct cfs_mirror_flush_args flush;
 	};
 };
 
@@ -306,6 +340,7 @@ union cfs_volume_args {
 	struct cfs_mirror_path_args mirror_path;
 	struct cfs_mirror_damage_args mirror_damage;
 	struct cfs_mirror_ranges_args mirror_ranges;
+	struct cfs_mirror_members_args mirror_members;
 	struct cfs_mirror_args mirror;
 };
 _Static_assert(sizeof(union cfs_volume_args) == 48, "cfs_volume_args");

@@ -14,6 +14,9 @@ from machines import Failure, run
 from traits import Trait
 from world import RETURN_S, World
 
+HOMES = ("ann", "bob", "cid")
+HOME_CHANGES = 8
+
 
 async def start_mount(world: World, volume: Path, *options: str) -> Mount:
     """It tries again until it is admitted."""
@@ -72,26 +75,58 @@ async def move_writer(world: World, choice: Random) -> None:
             await new.end()
 
 
+async def compare_homes(world: World, top: Path, replica: Path) -> None:
+    await world.cluster.insist("mirror", "sync", top)
+    found = [await run("sh", "-c", 'cd "$1" && ls -A && grep -r "" . | sort', "sh", path) for path in (top, replica)]
+    if not found[0].status and not found[0].output.count("grep:") and found[0].output != found[1].output:
+        world.violations.append(Violation(f"{top} has {found[0].output!r}, but its replica {found[1].output!r}"))
+
+
+async def change_homes(world: World, choice: Random, top: Path, replica: Path) -> None:
+    """Volumes come, go, trade names and move while their directory is mirrored."""
+    for step in range(HOME_CHANGES):
+        home, other = (top / name for name in choice.sample(HOMES, 2))
+        change = choice.choice(("write", "write", "rename", "remove", "move")) if step > 1 else "write"
+        if change == "write":
+            await run("mkdir", "-p", home)
+            await write(home / f"file{step}", f"text{step}", "fsync")
+        elif change == "rename":
+            await run("mv", "-T", home, other)
+        elif change == "remove":
+            await run("rm", "-r", home)
+        elif world.plan.has(Trait.SHARD) and not (await run("test", "-d", home)).status:
+            await world.cluster.insist("volume", "move", "--yes", "--shard", choice.getrandbits(1), home)
+        if choice.getrandbits(1):
+            await compare_homes(world, top, replica)
+
+
 async def promote(world: World, choice: Random) -> None:
-    """A planned promotion meets a writer that is silent."""
+    """A planned promotion, of a volume or of a directory of volumes, meets a writer that is silent."""
     assert world.mirror
     mirror, lost = world.mirror, "a planned promotion has lost a write"
     async with procedure(world, "promote", []):
         volume = await new_volume(world, "project")
+        is_tree = choice.randrange(3) > 0
+        file = Path("writer/file" if is_tree else "file")
+        if is_tree:
+            await world.cluster.insist("volume", "auto", volume)
+            await run("mkdir", volume / file.parent)
         replica = await mirror.add(volume)
+        if is_tree:
+            await change_homes(world, choice, volume, replica)
         await world.cluster.insist("mirror", "sync", volume)
         writer = await start_mount(world, volume)
-        has_written = await write(writer.point / "file", "result")
+        has_written = await write(writer.point / file, "result")
         async with silenced(world, writer):
             await asyncio.sleep(length(choice))
             is_promoted = not (await mirror.site.command("mirror", "promote", replica)).status
             if is_promoted and has_written:
-                await expect(world, replica / "file", "result", lost)
+                await expect(world, replica / file, "result", lost)
         is_stored = await writer.end() and not writer.has_saved_data()
         if not is_promoted:
             await mirror.site.insist("mirror", "promote", replica)
         if has_written and is_stored:
-            await expect(world, replica / "file", "result", lost)
+            await expect(world, replica / file, "result", lost)
         await mirror.site.insist("mirror", "remove", replica)
         await world.cluster.insist("mirror", "remove", "--force", volume)
 

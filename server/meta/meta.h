@@ -238,6 +238,7 @@ enum cfs_barrier_kind {
 	CFS_BARRIER_CUT,	/* a snapshot: no client may have dirty data when its record is logged */
 	CFS_BARRIER_POLICY,	/* quotas or the trash change */
 	CFS_BARRIER_PROBE,	/* only finds out whether a lossless freeze would be refused */
+	CFS_BARRIER_TREE,	/* as the former, for all volumes of a mirror's tree; it fails after sparing a silent client */
 	CFS_BARRIER_FREEZE,	/* the volume becomes read-only, so no writer may follow the recalls */
 	CFS_BARRIER_SWITCH,	/* a replica shows a new state: instead, all that has changed is recalled */
 };

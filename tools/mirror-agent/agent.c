@@ -45,7 +45,7 @@ int cfs_agent_claim(const struct cfs_agent *agent, struct cfs_site *site)
 
 	if (rc)
 		return rc;
-	rc = cfs_site_control(site, CFS_MIRROR_CLAIM, none, NULL);
+	rc = cfs_site_control(site, CFS_MIRROR_CLAIM, cfs_site_claim(0, false), NULL);
 	if (!rc)
 		rc = cfs_site_read(site, &record);
 	if (!rc && record.mirror.role == CFS_MIRROR_FROZEN)

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "tools/mirror-agent/dialogue.h"
+#include "tools/mirror-agent/lane.h"
 #include "tools/mirror-agent/wait.h"
 #include "net/socket.h"
 
@@ -22,7 +23,8 @@ struct limit {
 
 static pthread_mutex_t limits_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct limit handshakes = { .total = 256, .per_key = 32 }; /* by host */
-static struct limit dialogues = { .total = KEYS_MAX, .per_key = 4 }; /* by mirror */
+static struct limit dialogues = { .total = KEYS_MAX,
+				  .per_key = 4 + 2 * CFS_LANES_MAX }; /* by mirror */
 
 struct caller {
 	struct cfs_agent *agent;
@@ -68,7 +70,7 @@ static void serve(void *arg)
 	const bool admitted = limit_enter(&dialogues, caller->site.id);
 
 	if (admitted && !cfs_agent_connect(caller->agent, &caller->site.fs)) {
-		cfs_dialogue_run(&caller->site, &caller->socket, caller->agent->exit_fd, NULL);
+		cfs_dialogue_run(caller->agent, &caller->site, &caller->socket, NULL);
 		claudefs_disconnect(caller->site.fs, NULL, 0);
 	} else {
 		cfs_agent_socket_close(&caller->socket);

@@ -12,34 +12,13 @@
 
 enum { REDIAL_MIN_MS = 250, REDIAL_MAX_MS = 5000 };
 
-struct attempt {
-	struct cfs_agent_socket socket;
-	char error[CFS_MIRROR_ERROR_MAX];
-};
-
-static bool reach_locally(struct cfs_agent *agent, struct attempt *attempt)
+static bool reach_locally(struct cfs_agent *agent, struct cfs_attempt *attempt)
 {
 	const int rc = cfs_answer_locally(agent, &attempt->socket);
 
 	snprintf(attempt->error, sizeof(attempt->error), "cannot reach the other end: %s",
 		 cfs_site_strerror(rc));
 	return !rc;
-}
-
-/* The next attempt starts at another address, since an agent may answer and yet be unable to work. */
-static bool reach(struct cfs_dialer *dialer, uint64_t id, const struct cfs_mirror_config *config,
-		  struct attempt *attempt)
-{
-	for (unsigned i = 0; i < config->n_addresses; i++) {
-		const char *address = config->addresses[dialer->address++ % config->n_addresses];
-		const char *why = cfs_handshake_dial(address, id, config, &attempt->socket);
-
-		if (!why)
-			return true;
-		snprintf(attempt->error, sizeof(attempt->error),
-			 "cannot connect to the agent at %.300s: %s", address, why);
-	}
-	return false;
 }
 
 static void report(const struct cfs_site *site, const struct cfs_site_record *record,
@@ -61,16 +40,15 @@ static bool claim_and_serve(struct cfs_dialer *dialer, const struct cfs_agent_en
 			    const struct cfs_site_record *record,
 			    const struct cfs_mirror_config *config)
 {
-	struct attempt attempt = { .error = "the other site has no address" };
+	struct cfs_attempt attempt;
 	struct cfs_site site = end->site;
 	bool again = false;
 
 	if (cfs_agent_claim(end->agent, &site))
 		return false;
 	if (config->local ? reach_locally(end->agent, &attempt) :
-			    reach(dialer, site.id, config, &attempt))
-		again = cfs_dialogue_run(&site, &attempt.socket, end->agent->exit_fd,
-					 &dialer->step);
+			    cfs_handshake_reach(site.id, config, &dialer->address, &attempt))
+		again = cfs_dialogue_run(end->agent, &site, &attempt.socket, &dialer->step);
 	else
 		report(&site, record, attempt.error);
 	claudefs_disconnect(site.fs, NULL, 0);

@@ -6,22 +6,14 @@
 #ifndef CFS_MIRROR_DIALOGUE_H
 #define CFS_MIRROR_DIALOGUE_H
 
+#include "tools/mirror-agent/agent.h"
 #include "tools/mirror-agent/end.h"
-
-/*
- * Side 0's back-off after a failed step. It reconnects at once and waits while connected, so that
- * it sees new requests at either end.
- */
-struct cfs_backoff {
-	uint64_t requests; /* cfs_roles_requests() at the failure */
-	uint64_t delay_ms, until_ms;
-};
 
 /*
  * Takes @socket, and serves the end until the connection ends. @backoff is NULL on side 1.
  * Returns whether side 0 should reconnect without a delay.
  */
-bool cfs_dialogue_run(const struct cfs_site *site, struct cfs_agent_socket *socket, int exit_fd,
-		      struct cfs_backoff *backoff);
+bool cfs_dialogue_run(const struct cfs_agent *agent, const struct cfs_site *site,
+		      struct cfs_agent_socket *socket, struct cfs_backoff *backoff);
 
 #endif

@@ -26,6 +26,7 @@ static const char *const purposes[CFS_MIRROR_VERBS] = {
 	[CFS_MIRROR_RECEIVE] = "update the replica",
 	[CFS_MIRROR_COMMIT] = "commit the round",
 	[CFS_MIRROR_NOTE] = "list the inexact files",
+	[CFS_MIRROR_PASSED] = "record the state of the volumes",
 };
 
 int cfs_end_check(struct cfs_end *end, int rc, const char *what)
@@ -45,15 +46,24 @@ int cfs_end_read(struct cfs_end *end, struct cfs_site_record *ret_record)
 								    cfs_tunnel_stop(&end->tunnel);
 }
 
+int cfs_end_refuse_freeze(struct cfs_end *end, const struct cfs_site *site, int rc)
+{
+	struct cfs_site_name name;
+
+	if (rc == -ENOLCK && cfs_site_lost_writer(site, &name))
+		return cfs_tunnel_fail(
+			&end->tunnel,
+			"cannot %s: client %s may have unstored writes: let it reconnect, or evict it",
+			purposes[CFS_MIRROR_FREEZE], name.text);
+	return cfs_end_check(end, rc, purposes[CFS_MIRROR_FREEZE]);
+}
+
 int cfs_end_refused(struct cfs_end *end, enum cfs_mirror_verb verb, int rc, uint64_t ino)
 {
 	struct cfs_site_name name;
 
-	if (rc == -ENOLCK && verb == CFS_MIRROR_FREEZE && cfs_site_lost_writer(&end->site, &name))
-		return cfs_tunnel_fail(
-			&end->tunnel,
-			"cannot %s: client %s may have unstored writes: let it reconnect, or evict it",
-			purposes[verb], name.text);
+	if (verb == CFS_MIRROR_FREEZE)
+		return cfs_end_refuse_freeze(end, &end->site, rc);
 	if (!ino)
 		return cfs_end_check(end, rc, purposes[verb]);
 	name = cfs_site_name(&end->site, ino);
@@ -101,6 +111,7 @@ static int report_locked(struct cfs_end *end, const char *error, uint64_t syncs_
 	request.name = error;
 	request.name_len = strlen(error);
 	request.args.mirror.report.link_bytes = atomic_exchange(&end->tunnel.bytes, 0);
+	end->link_bytes += request.args.mirror.report.link_bytes;
 	end->reported_ms = cfs_agent_now_ms();
 	return cfs_end_check(end, cfs_site_control(&end->site, CFS_MIRROR_REPORT, request, NULL),
 			     "record the mirror's status");
@@ -132,11 +143,17 @@ static bool round_is_outdated(struct cfs_end *end)
 	/* A new promotion needs this round anyway. */
 	return cfs_end_read(end, &now) || now.config_hash != end->own.config_hash ||
 	       now.mirror.role != before->role ||
-	       (now.mirror.orders != before->orders &&
+	       ((now.mirror.orders ^ before->orders) & ~(uint64_t)CFS_ORDER_MOVED &&
 		now.mirror.orders != (before->orders | CFS_ORDER_PROMOTE));
 }
 
-void *cfs_end_monitor(void *arg)
+/* The error of a top may be that of a member. */
+static bool error_is_obsolete(const struct cfs_end *end)
+{
+	return end->progressed && !(end->in_round && end->own.mirror.orders & CFS_ORDER_TOP);
+}
+
+static void *monitor(void *arg)
 {
 	struct cfs_end *end = arg;
 
@@ -145,10 +162,17 @@ void *cfs_end_monitor(void *arg)
 		pthread_mutex_lock(&end->lock);
 		if (!cfs_agent_sleep(end->exit_fd, 0) || (end->in_round && round_is_outdated(end)))
 			cfs_tunnel_stop(&end->tunnel);
-		else if (cfs_agent_now_ms() >=
-			 end->reported_ms + (end->in_round ? ROUND_REPORT_MS : IDLE_REPORT_MS))
-			report_locked(end, end->progressed ? "" : NULL, 0);
+		else if (end->site.id &&
+			 cfs_agent_now_ms() >= end->reported_ms + (end->in_round ? ROUND_REPORT_MS :
+										   IDLE_REPORT_MS))
+			report_locked(end, error_is_obsolete(end) ? "" : NULL, 0);
 		pthread_mutex_unlock(&end->lock);
 	}
 	return NULL;
+}
+
+int cfs_end_start_monitor(struct cfs_end *end, pthread_t *ret_thread)
+{
+	return cfs_end_check(end, -pthread_create(ret_thread, NULL, monitor, end),
+			     "start a thread");
 }

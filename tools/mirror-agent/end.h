@@ -11,32 +11,52 @@
 #include "tools/mirror-agent/site.h"
 #include "tools/mirror-agent/tunnel.h"
 
-/* From the replica: about once a second while it applies pages, and after the commit. */
+/* From the replica: about once a second while it applies pages, and after the commit or suspension. */
 struct cfs_round_progress {
 	uint64_t bytes, committed;
 };
 
+/*
+ * Side 0's back-off after a failed step. It reconnects at once and waits while connected, so that
+ * it sees new requests at either end.
+ */
+struct cfs_backoff {
+	uint64_t requests; /* cfs_roles_requests() at the failure */
+	uint64_t delay_ms, until_ms;
+};
+
 struct cfs_end {
-	struct cfs_site site;
+	struct cfs_site site; /* a lane changes it under `lock`; its id is 0 between visits */
 	struct cfs_tunnel tunnel;
 	int exit_fd; /* readable once the agent is to exit */
 
 	/* As of the last exchange, and constant during a step. */
 	struct cfs_end_state own, peer;
 	struct cfs_mirror_config config; /* of side 0 */
+	uint64_t config_hash; /* of that */
+	struct cfs_site_record record; /* the latest one read */
+	struct cfs_backoff backoff;
+	bool stepping; /* either end is taking a step */
 
 	uint64_t round_ms; /* when the last complete round began, modulo 2^64 */
 	unsigned catch_ups; /* rounds since a promotion was ordered */
 	bool caught_up;
-	bool resynced; /* the peer has given way since the last round */
+	bool wants_round; /* before its interval has passed */
+	bool suspended; /* the last round has used up its turn, and is to be resumed */
 
 	/* Shared with the monitor thread. */
 	pthread_mutex_t lock; /* for reports and in_round */
 	bool in_round;
 	uint64_t reported_ms;
+	uint64_t link_bytes; /* reported so far */
 	_Atomic uint64_t round_bytes;
 	atomic_bool progressed; /* the round advances, so an earlier error is obsolete */
 };
+
+static inline const struct cfs_end_state *cfs_end_side(const struct cfs_end *end, uint64_t side)
+{
+	return end->own.mirror.side == side ? &end->own : &end->peer;
+}
 
 /* Fails if @rc, the result of the attempt to do @what, is an error. */
 int cfs_end_check(struct cfs_end *end, int rc, const char *what);
@@ -47,13 +67,15 @@ int cfs_end_control(struct cfs_end *end, enum cfs_mirror_verb verb, struct cfs_s
 		    struct cfs_mirror_result *ret_result);
 /* Fails with the message for a verb's error. @ino is the inode concerned, or 0. */
 int cfs_end_refused(struct cfs_end *end, enum cfs_mirror_verb verb, int rc, uint64_t ino);
+/* The same for the freeze of @site, which may be a member of the end's tree. */
+int cfs_end_refuse_freeze(struct cfs_end *end, const struct cfs_site *site, int rc);
 
 /* Records the counters, and @error unless that is NULL. Also works once the tunnel has stopped. */
 int cfs_end_report(struct cfs_end *end, const char *error, uint64_t syncs_done);
 
 /* During a round, a new order or configuration stops the tunnel, so that it applies at once. */
 void cfs_end_set_in_round(struct cfs_end *end, bool in_round);
-/* A thread that sends keepalives and reports until the tunnel of the end @arg stops. */
-void *cfs_end_monitor(void *arg);
+/* Starts a thread that sends keepalives and reports until the tunnel stops. The caller joins it. */
+int cfs_end_start_monitor(struct cfs_end *end, pthread_t *ret_thread);
 
 #endif

@@ -93,9 +93,8 @@ static int connect_to(const struct cfs_addr *addr)
 	return err ? -err : fd;
 }
 
-const char *cfs_handshake_dial(const char *address, uint64_t id,
-			       const struct cfs_mirror_config *config,
-			       struct cfs_agent_socket *ret_socket)
+static const char *dial(const char *address, uint64_t id, const struct cfs_mirror_config *config,
+			struct cfs_agent_socket *ret_socket)
 {
 	const gnutls_datum_t key = { (unsigned char *)config->secret, sizeof(config->secret) };
 	struct cfs_addr addrs[CFS_ADDRS_MAX];
@@ -120,6 +119,22 @@ const char *cfs_handshake_dial(const char *address, uint64_t id,
 	if (!rc)
 		*ret_socket = s;
 	return conclude(&s, rc);
+}
+
+bool cfs_handshake_reach(uint64_t id, const struct cfs_mirror_config *config, unsigned *address,
+			 struct cfs_attempt *ret_attempt)
+{
+	snprintf(ret_attempt->error, sizeof(ret_attempt->error), "the other site has no address");
+	for (unsigned i = 0; i < config->n_addresses; i++) {
+		const char *name = config->addresses[(*address)++ % config->n_addresses];
+		const char *why = dial(name, id, config, &ret_attempt->socket);
+
+		if (!why)
+			return true;
+		snprintf(ret_attempt->error, sizeof(ret_attempt->error),
+			 "cannot connect to the agent at %.300s: %s", name, why);
+	}
+	return false;
 }
 
 struct lookup {

@@ -8,6 +8,7 @@
 
 #include "mirror_config/config.h"
 
+#include <claudefs/wire_mirror.h>
 #include <gnutls/gnutls.h>
 
 struct cfs_agent_socket {
@@ -20,11 +21,18 @@ struct cfs_agent_socket {
 /* Finds the configuration of side 1: 0 or -errno. The peer is not authenticated yet. */
 typedef int cfs_find_config_fn(void *arg, uint64_t id, struct cfs_mirror_config *ret_config);
 
-/* Returns NULL, or static text that says why it failed. */
-const char *cfs_handshake_dial(const char *address, uint64_t id,
-			       const struct cfs_mirror_config *config,
-			       struct cfs_agent_socket *ret_socket);
-/* The same for an accepted socket, which it closes on failure. */
+struct cfs_attempt {
+	struct cfs_agent_socket socket;
+	char error[CFS_MIRROR_ERROR_MAX];
+};
+
+/*
+ * Tries the addresses from *@address on, and advances that: the next attempt starts at another one,
+ * since an agent may answer and yet be unable to work. False: see the error.
+ */
+bool cfs_handshake_reach(uint64_t id, const struct cfs_mirror_config *config, unsigned *address,
+			 struct cfs_attempt *ret_attempt);
+/* Returns NULL, or closes the socket and returns static text that says why it failed. */
 const char *cfs_handshake_accept(struct cfs_agent_socket *socket, cfs_find_config_fn *find,
 				 void *arg);
 void cfs_agent_socket_close(struct cfs_agent_socket *socket);

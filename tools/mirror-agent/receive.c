@@ -53,11 +53,24 @@ static int check_settings(const struct receiver *r, const struct cfs_page *page)
 	return 0;
 }
 
+static bool is_suspended(struct cfs_end *end)
+{
+	uint64_t word;
+
+	if (!end->suspended && cfs_tunnel_peek(&end->tunnel, -1) == CFS_TUNNEL_SUSPEND)
+		end->suspended = !cfs_tunnel_receive_words(&end->tunnel, CFS_TUNNEL_SUSPEND, &word,
+							   sizeof(word));
+	return end->suspended;
+}
+
 static int fetch_page(void *arg, struct cfs_page_job *job)
 {
 	const struct receiver *r = arg;
-	const int len = receive_parcel(&r->end->tunnel, job);
+	int len;
 
+	if (is_suspended(r->end))
+		return -EAGAIN;
+	len = receive_parcel(&r->end->tunnel, job);
 	if (len < 0 || cfs_parcel_decode(&job->page, job->plain, (size_t)len) ||
 	    memcmp(&job->page.span.from, &r->stages.cursor, sizeof(r->stages.cursor)) != 0)
 		return cfs_tunnel_reject(&r->end->tunnel, "page");
@@ -213,7 +226,9 @@ int cfs_round_receive(struct cfs_end *end, bool resume)
 	    cfs_tunnel_receive_words(&end->tunnel, CFS_TUNNEL_MARK, &mark, sizeof(mark)))
 		return -ECANCELED;
 	cfs_stages_start(&r.stages);
-	if (cfs_stages_finish(&r.stages) ||
+	if (cfs_stages_finish(&r.stages))
+		return -ECANCELED;
+	if (!end->suspended &&
 	    cfs_end_control(end, CFS_MIRROR_COMMIT,
 			    (struct cfs_site_request){ .args.mirror.commit.marked = mark }, NULL))
 		return -ECANCELED;

@@ -30,6 +30,14 @@ static bool gives_way(const struct cfs_mirror *end, const struct cfs_mirror *oth
 	       !(other->orders & CFS_ORDER_RESYNC);
 }
 
+/* The volume that has moved has lost its points, so the replica must be copied again. */
+static bool must_renew(const struct cfs_mirror *end, const struct cfs_mirror *other)
+{
+	return end->orders & CFS_ORDER_MEMBER && (end->orders | other->orders) & CFS_ORDER_MOVED &&
+	       is_replica(end) && !is_replica(other) &&
+	       (end->base.serial || end->term > other->term);
+}
+
 static bool has_point(const struct cfs_mirror *end, uint64_t serial)
 {
 	return serial &&
@@ -75,7 +83,9 @@ static struct cfs_agent_step prepare(const struct cfs_mirror *end, const struct 
 	if (must_thaw(end, other))
 		return step(CFS_STEP_THAW, 0);
 	if (!gives_way(end, other))
-		return step(CFS_STEP_WAIT, 0);
+		return must_renew(end, other) ?
+			       (struct cfs_agent_step){ .kind = CFS_STEP_YIELD, .renews = true } :
+			       step(CFS_STEP_WAIT, 0);
 	return end->role == CFS_MIRROR_PRIMARY ? step(CFS_STEP_FREEZE, 0) :
 						 step(CFS_STEP_YIELD, common_point(end, other));
 }

@@ -8,6 +8,7 @@
 #define CFS_AGENT_REPAIRS 1u
 #define CFS_AGENT_MARKS 2u
 #define CFS_AGENT_LOSSES 4u /* it accepts CFS_PIECE_LOST */
+#define CFS_AGENT_TREES 8u
 
 /* What the agents exchange, as words. */
 struct cfs_end_state {
@@ -38,6 +39,7 @@ struct cfs_agent_step {
 	uint64_t serial; /* the point that it concerns; 0 for a new round */
 	const char *conflict; /* static text */
 	bool planned; /* of a FREEZE: for a promotion, which must lose nothing */
+	bool renews; /* of a YIELD: it follows a move, and gives up nothing */
 };
 
 struct cfs_agent_step cfs_roles_decide(const struct cfs_end_state *own,

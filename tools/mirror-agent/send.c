@@ -18,6 +18,7 @@ enum {
 	READ_ATTEMPTS = 4,
 	REREAD_MS = 10000, /* from a round's first failed read until it gives up on any data */
 	REREAD_PAUSE_MS = 1000,
+	TURN_MS = 10000, /* of a round in a tree, so that a large one holds up no other volume */
 };
 
 struct sender {
@@ -28,6 +29,8 @@ struct sender {
 	bool omits; /* the shard leaves out what has other IDs than these */
 	struct cfs_diff_ids ids;
 	bool warned; /* that the shard cannot list those files */
+	uint64_t until_ms; /* of its turn */
+	bool suspended; /* no further page is fetched */
 	_Atomic uint64_t failed_ms; /* when a read first failed, or 0 */
 	struct cfs_stages stages;
 };
@@ -65,13 +68,20 @@ static int load_page(const struct sender *s, struct cfs_diff_cursor cursor,
 
 static int fetch_page(void *arg, struct cfs_page_job *job)
 {
-	const struct sender *s = arg;
+	struct sender *s = arg;
 
+	if (s->suspended)
+		return -EAGAIN;
+	job->suspends = false;
 	job->repairs = s->repair && s->repair->next < s->repair->n;
 	if (job->repairs)
 		return cfs_repair_list(s->end, s->repair,
 				       job->plain + sizeof(struct cfs_parcel_head), &job->page);
-	return load_page(s, s->stages.cursor, job);
+	if (load_page(s, s->stages.cursor, job))
+		return -ECANCELED;
+	s->suspended = job->suspends =
+		job->page.span.to.phase != CFS_DIFF_END && cfs_agent_now_ms() >= s->until_ms;
+	return 0;
 }
 
 /* A move discards its original, so it must copy everything. */
@@ -185,6 +195,9 @@ static void send_page(void *arg, struct cfs_page_job *job)
 				job->packed_len);
 	else
 		cfs_tunnel_send(&s->end->tunnel, CFS_TUNNEL_PARCEL, job->plain, job->plain_len);
+	if (job->suspends)
+		cfs_tunnel_send_words(&s->end->tunnel, CFS_TUNNEL_SUSPEND, &(uint64_t){ 0 },
+				      sizeof(uint64_t));
 }
 
 static int prepare_maps(struct sender *s)
@@ -258,12 +271,16 @@ int cfs_round_send(struct cfs_end *end, bool resume)
 	if (!rc && end->peer.mirror.agent & CFS_AGENT_MARKS)
 		rc = send_mark(end);
 	if (!rc) {
+		s.until_ms = s.mirror.orders & (CFS_ORDER_TOP | CFS_ORDER_MEMBER) ?
+				     cfs_agent_now_ms() + TURN_MS :
+				     UINT64_MAX;
 		cfs_stages_start(&s.stages);
 		await_commit(end);
 		rc = cfs_stages_finish(&s.stages);
 	}
 	free(s.repair);
-	if (rc)
+	end->suspended = s.suspended;
+	if (rc || s.suspended)
 		return rc;
 	return cfs_end_control(end, CFS_MIRROR_ADVANCE,
 			       (struct cfs_site_request){ .args.mirror.point.serial =

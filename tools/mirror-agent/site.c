@@ -9,6 +9,7 @@
 #include <claudefs/wire_mirror_age.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <xxhash.h>
 
 /* Returns the length of the reply. */
@@ -74,32 +75,56 @@ static int ask_rows(const struct cfs_site *site, enum cfs_volume_action action,
 	return len - (int)sizeof(ret_rows->head);
 }
 
-int cfs_site_list(struct claudefs *fs, uint32_t shard, struct cfs_site ret_ends[CFS_MIRRORS_MAX])
+int cfs_site_rows(const struct cfs_site *site, enum cfs_volume_action action, cfs_site_row_fn *fn,
+		  void *arg)
 {
-	const struct cfs_site site = {
-		.fs = fs, .root = (uint64_t)shard << CFS_INO_SHARD_SHIFT | CFS_INO_ROOT
-	};
 	struct cfs_site_request request = { .args.list.cursor = 0 };
 	struct cfs_volume_row row;
 	struct rows rows;
-	unsigned n = 0;
+	int rc;
 
 	do {
-		const int len = ask_rows(&site, CFS_QUERY_MIRRORS, &request, &rows);
+		const int len = ask_rows(site, action, &request, &rows);
 
-		if (len < 0)
-			return len;
-		for (size_t at = 0; at + sizeof(row) <= (size_t)len && n < CFS_MIRRORS_MAX;) {
+		rc = cfs_min(len, 0);
+		for (size_t at = 0; !rc && at + sizeof(row) <= (size_t)len;) {
+			const char *path = rows.bytes + at + sizeof(row);
+
 			memcpy(&row, rows.bytes + at, sizeof(row));
-			ret_ends[n++] =
-				(struct cfs_site){ fs, cfs_le64_to_cpu(row.info.mirror.root),
-						   cfs_le64_to_cpu(row.info.mirror.id) };
 			at += cfs_align_up(sizeof(row) + cfs_le16_to_cpu(row.path_len) +
 						   cfs_le16_to_cpu(row.name_len),
 					   8);
+			rc = at > (size_t)len ? -EPROTO : fn(arg, &row, path);
 		}
-	} while (request.args.list.cursor);
-	return (int)n;
+	} while (!rc && request.args.list.cursor);
+	return rc;
+}
+
+struct ends {
+	struct claudefs *fs;
+	struct cfs_site *sites;
+	unsigned n;
+};
+
+static int add_end(void *arg, const struct cfs_volume_row *row, const char *path)
+{
+	struct ends *ends = arg;
+
+	(void)path;
+	if (ends->n < CFS_MIRRORS_MAX)
+		ends->sites[ends->n++] =
+			(struct cfs_site){ ends->fs, cfs_le64_to_cpu(row->info.mirror.root),
+					   cfs_le64_to_cpu(row->info.mirror.id) };
+	return 0;
+}
+
+int cfs_site_list(struct claudefs *fs, uint32_t shard, struct cfs_site ret_ends[CFS_MIRRORS_MAX])
+{
+	const struct cfs_site site = cfs_site_of_shard(fs, shard);
+	struct ends ends = { .fs = fs, .sites = ret_ends };
+	const int rc = cfs_site_rows(&site, CFS_QUERY_MIRRORS, add_end, &ends);
+
+	return rc ? rc : (int)ends.n;
 }
 
 bool cfs_site_is_responsive(const struct cfs_site *site)
@@ -241,6 +266,46 @@ int cfs_site_damage(const struct cfs_site *site, uint64_t flags, struct cfs_dama
 		return len < 0 ? len : -EPROTO;
 	cfs_words_convert(rep, rep, (size_t)len);
 	return rep->n == ((size_t)len - head) / sizeof(rep->items[0]) ? 0 : -EPROTO;
+}
+
+int cfs_site_members(const struct cfs_site *site, uint64_t tree, struct cfs_tree_rep *rep)
+{
+	const struct cfs_site_request request = { .args.mirror_members = {
+							  .tree = tree, .cursor = rep->cursor } };
+	const size_t head = offsetof(struct cfs_tree_rep, items);
+	const int len = ask(site, CFS_QUERY_MIRROR_MEMBERS, &request, rep, sizeof(*rep));
+
+	if (len < (int)head)
+		return len < 0 ? len : -EPROTO;
+	cfs_words_convert(rep, rep, (size_t)len);
+	return rep->n == ((size_t)len - head) / sizeof(rep->items[0]) ? 0 : -EPROTO;
+}
+
+int cfs_site_tree(const struct cfs_site *site, uint64_t *ret_tree)
+{
+	const struct cfs_site_request request = { .args.mirror_status.flags =
+							  CFS_MIRROR_STATUS_TREE };
+	struct {
+		struct cfs_mirror_status status;
+		struct cfs_tree_status tree;
+	} reply = { .tree.tree = 0 };
+	const int len = ask(site, CFS_QUERY_MIRROR_STATUS, &request, &reply, sizeof(reply));
+
+	*ret_tree = cfs_le64_to_cpu(reply.tree.tree);
+	return cfs_min(len, 0);
+}
+
+int cfs_site_new_volume(const struct cfs_site *site, const char *name)
+{
+	const struct cfs_site_request request = {
+		.args.new_volume = { .shard = CFS_VOLUME_ANY_SHARD, .umask = S_IRWXG | S_IRWXO },
+		.name = name,
+		.name_len = strlen(name),
+	};
+	union cfs_control_rep rep = { 0 };
+	const int len = ask(site, CFS_CONTROL_NEW_VOLUME, &request, &rep, sizeof(rep));
+
+	return cfs_min(len, 0);
 }
 
 struct cfs_site_name cfs_site_name(const struct cfs_site *site, uint64_t ino)

@@ -6,6 +6,7 @@
 #include "tools/mirror-agent/page.h"
 
 #include <claudefs/claudefs.h>
+#include <claudefs/wire_mirror_tree.h>
 
 /* One end, as reached through one session. */
 struct cfs_site {
@@ -28,6 +29,25 @@ struct cfs_site_request {
 	const void *name;
 	size_t name_len;
 };
+
+static inline struct cfs_site_request cfs_site_claim(uint64_t peer, bool preempt)
+{
+	return (struct cfs_site_request){
+		.args.mirror.claim = { .knows_trees = true, .peer = peer, .preempt = preempt }
+	};
+}
+
+/* For the requests that concern a whole shard. */
+static inline struct cfs_site cfs_site_of_shard(struct claudefs *fs, uint32_t shard)
+{
+	return (struct cfs_site){ .fs = fs,
+				  .root = (uint64_t)shard << CFS_INO_SHARD_SHIFT | CFS_INO_ROOT };
+}
+
+/* @path is not terminated. An error ends the listing, and is returned. */
+typedef int cfs_site_row_fn(void *arg, const struct cfs_volume_row *row, const char *path);
+int cfs_site_rows(const struct cfs_site *site, enum cfs_volume_action action, cfs_site_row_fn *fn,
+		  void *arg);
 
 bool cfs_site_has_shard(struct claudefs *fs, uint32_t shard);
 /* Returns the number of ends on a shard. -ESTALE: the shard does not exist. */
@@ -58,6 +78,13 @@ int cfs_site_ranges(const struct cfs_site *site, const struct cfs_mirror *mirror
 		    struct cfs_page *ret_page);
 /* Replaces @rep, at first zeros, by the next part of the list. @flags: enum cfs_damage_flag. */
 int cfs_site_damage(const struct cfs_site *site, uint64_t flags, struct cfs_damage_rep *rep);
+
+/* The same for the members of @tree on the shard of @site. */
+int cfs_site_members(const struct cfs_site *site, uint64_t tree, struct cfs_tree_rep *rep);
+/* The top that the end belongs to, or 0. */
+int cfs_site_tree(const struct cfs_site *site, uint64_t *ret_tree);
+/* Makes a volume in the root, which only an administrator can enter. */
+int cfs_site_new_volume(const struct cfs_site *site, const char *name);
 
 struct cfs_site_name {
 	char text[CFS_MIRROR_ERROR_MAX / 2];

@@ -17,6 +17,7 @@ struct cfs_page_job {
 	size_t plain_len, packed_len;
 	ZSTD_CCtx *zstd;
 	bool repairs; /* it precedes the difference */
+	bool suspends; /* the round's turn ends with it */
 	bool reserved; /* it holds a space grant */
 };
 

@@ -15,26 +15,40 @@
 /* A planned promotion freezes the primary after a round this short, or after so many rounds. */
 enum { SHORT_ROUND_MS = 2000, CATCH_UPS_MAX = 4 };
 
+int cfs_step_carry(struct cfs_end *end, struct cfs_agent_step step)
+{
+	const bool resume = step.serial;
+
+	if (!resume)
+		end->round_bytes = 0;
+	end->suspended = false;
+	return step.kind == CFS_STEP_SEND ? cfs_round_send(end, resume) :
+					    cfs_round_receive(end, resume);
+}
+
+void cfs_step_count_catch_up(struct cfs_end *end, uint64_t took_ms)
+{
+	if (end->peer.mirror.orders & CFS_ORDER_PROMOTE)
+		end->caught_up = ++end->catch_ups >= CATCH_UPS_MAX || took_ms <= SHORT_ROUND_MS;
+}
+
 static int run_round(struct cfs_end *end, struct cfs_agent_step step)
 {
 	const uint64_t start_ms = cfs_agent_now_ms();
 	const bool resume = step.serial;
 	int rc;
 
-	if (!resume)
-		end->round_bytes = 0;
 	cfs_end_set_in_round(end, true);
-	rc = step.kind == CFS_STEP_SEND ? cfs_round_send(end, resume) :
-					  cfs_round_receive(end, resume);
+	rc = cfs_step_carry(end, step);
 	cfs_end_set_in_round(end, false);
 	if (rc)
 		return rc;
-	end->resynced = false;
-	if (!resume)
+	if (!resume) {
+		end->wants_round = false;
 		end->round_ms = start_ms;
-	if (!resume && (end->peer.mirror.orders & CFS_ORDER_PROMOTE))
-		end->caught_up = ++end->catch_ups >= CATCH_UPS_MAX ||
-				 cfs_agent_now_ms() - start_ms <= SHORT_ROUND_MS;
+	}
+	if (!resume && !end->suspended && !end->caught_up)
+		cfs_step_count_catch_up(end, cfs_agent_now_ms() - start_ms);
 	/* The point of a resumed round may be older than a sync request. */
 	return cfs_end_report(end, "", resume ? 0 : end->own.mirror.syncs_asked);
 }
@@ -58,7 +72,7 @@ static int change_role(struct cfs_end *end, enum cfs_mirror_verb verb,
 {
 	const int rc = cfs_end_control(end, verb, request, NULL);
 
-	if (!rc)
+	if (!rc && !(end->own.mirror.orders & CFS_ORDER_MEMBER))
 		cfs_info("mirror %016" PRIx64 ": side %" PRIu64 " is now the %s", end->site.id,
 			 end->own.mirror.side,
 			 verb == CFS_MIRROR_TAKE_OVER ? "primary" : "replica");
@@ -121,7 +135,8 @@ int cfs_step_take(struct cfs_end *end, struct cfs_agent_step step)
 	case CFS_STEP_TAKE_OVER:
 		return change_role(end, CFS_MIRROR_TAKE_OVER, request);
 	case CFS_STEP_YIELD:
-		return yield(end, request);
+		return step.renews ? cfs_end_control(end, CFS_MIRROR_YIELD, request, NULL) :
+				     yield(end, request);
 	}
 	return 0;
 }

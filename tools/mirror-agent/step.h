@@ -7,4 +7,8 @@
 
 int cfs_step_take(struct cfs_end *end, struct cfs_agent_step step);
 
+/* The parts of a CFS_STEP_SEND or CFS_STEP_RECEIVE that a top needs too. The first may suspend it. */
+int cfs_step_carry(struct cfs_end *end, struct cfs_agent_step step);
+void cfs_step_count_catch_up(struct cfs_end *end, uint64_t took_ms);
+
 #endif

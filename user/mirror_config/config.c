@@ -100,20 +100,21 @@ int cfs_mirror_config_decode(const void *json, size_t len, struct cfs_mirror_con
 	json_auto_t *root = json_loadb(json, len, JSON_REJECT_DUPLICATES, NULL);
 	json_t *addresses = NULL, *uids = NULL, *gids = NULL;
 	struct cfs_mirror_config config = { .local = false };
-	json_int_t bandwidth = 0;
+	json_int_t bandwidth = 0, member = 0;
 	const char *secret;
 	int local = 0;
 
-	if (json_unpack(root, "{s:s,s?o,s?I,s?o,s?o,s?b}", "secret", &secret, "addresses",
+	if (json_unpack(root, "{s:s,s?o,s?I,s?o,s?o,s?b,s?I}", "secret", &secret, "addresses",
 			&addresses, "bandwidth", &bandwidth, "uid_map", &uids, "gid_map", &gids,
-			"local", &local))
+			"local", &local, "member", &member))
 		return -EINVAL;
 	if (!cfs_hex_decode(secret, sizeof(config.secret), config.secret) || bandwidth < 0 ||
-	    !decode_addresses(addresses, &config) || !decode_map(uids, &config.uids) ||
-	    !decode_map(gids, &config.gids))
+	    member < 0 || !decode_addresses(addresses, &config) ||
+	    !decode_map(uids, &config.uids) || !decode_map(gids, &config.gids))
 		return -EINVAL;
 	config.bandwidth = (uint64_t)bandwidth;
 	config.local = local;
+	config.member = (uint64_t)member;
 	*ret_config = config;
 	return 0;
 }
@@ -144,6 +145,9 @@ char *cfs_mirror_config_encode(const struct cfs_mirror_config *config)
 			 (json_int_t)config->bandwidth, "local", config->local);
 	if (!root || !encode_map(root, "uid_map", &config->uids) ||
 	    !encode_map(root, "gid_map", &config->gids))
+		return NULL;
+	if (config->member &&
+	    json_object_set_new(root, "member", json_integer((json_int_t)config->member)))
 		return NULL;
 	return json_dumps(root, JSON_COMPACT);
 }

@@ -20,6 +20,7 @@ struct cfs_mirror_config {
 	uint64_t bandwidth; /* bytes per second; 0: unlimited */
 	struct cfs_idmap uids, gids; /* without ranges: the identity */
 	bool local; /* both ends are in one cluster, for `volume move` */
+	uint64_t member; /* the id under which that volume then returns to its tree, or 0 */
 };
 
 /* Returns 0 or -EINVAL. Unknown keys are ignored. */

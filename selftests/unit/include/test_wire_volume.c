@@ -101,6 +101,8 @@ static void test_requests(void **state)
 	REQUEST(CFS_QUERY_MIRROR_DAMAGE,
 		.mirror_damage = { .from_ino = 1, .from_offset = 2, .flags = 3 });
 	REQUEST(CFS_QUERY_MIRROR_RANGES, .mirror_ranges = { .base_serial = 1 });
+	REQUEST(CFS_QUERY_MIRROR_INEXACT, .list = { .cursor = 1 });
+	REQUEST(CFS_QUERY_MIRROR_MEMBERS, .mirror_members = { .tree = 1, .cursor = 2 });
 	REQUEST(CFS_QUERY_ROLLBACK, .rollback_job = { .id = 1, .miss = 2 });
 	REQUEST(CFS_CONTROL_VOLUME, 0);
 	REQUEST(CFS_CONTROL_LIMIT_DIR, .limit = { .owner = 1, .bytes = 2, .inodes = 3 });
@@ -146,6 +148,9 @@ static void test_mirror_verbs(void **state)
 	VERB(CFS_MIRROR_RECEIVE, .receive = { .data_bytes = 1 });
 	VERB(CFS_MIRROR_COMMIT, .commit = { .marked = 1 });
 	VERB(CFS_MIRROR_REANCHOR, .reanchor = { .dir = 1, .life = 2 });
+	VERB(CFS_MIRROR_PASSED, .passed = { .pass_ns = 1, .cycle_ns = 2, .flags = 3 });
+	VERB(CFS_MIRROR_JOIN, .join = { .tree = 1, .id = 2, .side = 3, .flags = 4 });
+	VERB(CFS_MIRROR_FLUSH, .flush = { .tree = 1, .lossless = 2 });
 }
 
 static void test_results(void **state)

@@ -34,21 +34,34 @@ void revoke_note_doubt(struct cfs_shard *s, struct shard_sess *sess, uint64_t in
 		silence->n_volumes = SILENCE_VOLUMES_MAX + 1;
 }
 
+static bool doubts_tree(struct cfs_shard *s, const struct shard_silence *silence, uint64_t top)
+{
+	for (uint32_t i = 0; i < cfs_min(silence->n_volumes, (uint32_t)SILENCE_VOLUMES_MAX); i++)
+		if (cfs_meta_tree_of(s->p.meta, silence->volumes[i]) == top)
+			return true;
+	return false;
+}
+
 const struct shard_sess *revoke_find_doubt(struct cfs_shard *s, uint64_t ino)
 {
 	const uint64_t volume = cfs_meta_volume_of(s->p.meta, ino);
 	const struct cfs_list *pos;
 
-	cfs_list_for_each(pos, &s->doubted)
-		if (doubts_volume(cfs_list_entry(pos, struct shard_silence, doubt_link), volume))
-			return cfs_list_entry(pos, struct shard_sess, silence.doubt_link);
+	cfs_list_for_each(pos, &s->doubted) {
+		const struct shard_sess *sess =
+			cfs_list_entry(pos, struct shard_sess, silence.doubt_link);
+
+		if (doubts_volume(&sess->silence, volume) || doubts_tree(s, &sess->silence, ino))
+			return sess;
+	}
 	return NULL;
 }
 
 bool revoke_spares(struct shard_op *op, const struct shard_sess *holder)
 {
 	if (holder->silence.standing != CFS_STANDING_SILENT || !op->barrier || !op->barrier->top ||
-	    (op->barrier->kind != CFS_BARRIER_CUT && !op->barrier->lossless))
+	    (op->barrier->kind != CFS_BARRIER_CUT && op->barrier->kind != CFS_BARRIER_TREE &&
+	     !op->barrier->lossless))
 		return false;
 	if (op->barrier->lossless) {
 		op->barrier->shard->spared.top = op->barrier->top;

@@ -7,6 +7,8 @@ bool barrier_includes(const struct shard_barrier *b, uint64_t ino)
 {
 	struct cfs_meta *m = b->shard->p.meta;
 
+	if (b->kind == CFS_BARRIER_TREE)
+		return cfs_meta_tree_of(m, cfs_meta_volume_of(m, ino)) == b->top;
 	return cfs_meta_is_below(m, ino, b->top, true) &&
 	       (b->kind != CFS_BARRIER_CUT || cfs_meta_volumes(m)->converting ||
 		cfs_meta_volume_of(m, ino) == cfs_meta_volume_of(m, b->top));

@@ -168,8 +168,12 @@ static uint32_t patch_query(struct cfs_shard *s, const struct cfs_msg *msg, uint
 		cfs_get_le32((const uint8_t *)msg->body + offsetof(struct cfs_volume_req, action));
 	struct cfs_mirror_rep *rep = (void *)s->out;
 
-	if (action == CFS_QUERY_MIRROR_WRITER)
-		return name_lost_writer(s, cfs_get_le64(msg->body));
+	if (action == CFS_QUERY_MIRROR_WRITER) {
+		const uint64_t ino = cfs_get_le64(msg->body),
+			       top = cfs_meta_tree_of(s->p.meta, ino);
+
+		return name_lost_writer(s, top && s->spared.top != ino ? top : ino);
+	}
 	if (action == CFS_QUERY_MIRROR)
 		rep->now_ns = cfs_cpu_to_le64(
 			rep->now_ns ? cfs_le64_to_cpu(rep->now_ns) + cfs_shard_idle_ns(s) :

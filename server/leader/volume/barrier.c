@@ -381,7 +381,7 @@ enum verdict barrier_pass(struct cfs_shard *s, struct shard_op *op, const struct
 		return VERDICT_RETRY; /* no memory */
 	/* None is granted meanwhile, but a rename may have brought some in. */
 	verdict = range_recall_below(s, op, op->barrier) ?: barrier_advance(op->barrier);
-	if (verdict || !op->barrier->lossless ||
+	if (verdict || !(op->barrier->lossless || kind == CFS_BARRIER_TREE) ||
 	    !(op->has_writer || op->unstored || barrier_missed_session(s, op->barrier->top)))
 		return verdict;
 	return request_fail(op, op->has_writer ? ETXTBSY : ENOLCK);

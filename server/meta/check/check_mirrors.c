@@ -52,6 +52,23 @@ static int check_extra(struct cfs_ck *c, struct cfs_ck_iter *it)
 	return cfs_ck_iter_del(c, it);
 }
 
+/* Without an end it is the record of a removal, which would have the agent delete a replica. */
+static int check_tree(struct cfs_ck *c, struct cfs_ck_iter *it)
+{
+	const uint64_t root = cfs_key_get_u64(it->k.b, 1);
+	struct cfs_volume volume;
+	struct cfs_mirror m;
+	int rc = cfs_ms_mirror_get(c->t, root, &m);
+
+	if (rc != ENOENT)
+		return rc;
+	rc = cfs_ms_volume_get(c->t, root, &volume);
+	if (rc)
+		return cfs_ms_optional(rc);
+	cfs_ck_say(c, "mirror of volume %" PRIu64 ": it is recorded as removed, but exists", root);
+	return cfs_ck_iter_del(c, it);
+}
+
 static int check_origin(struct cfs_ck *c, struct cfs_ck_iter *it)
 {
 	uint64_t ino = cfs_key_get_u64(it->k.b, it->k.b[0] == CFS_KEY_INEXACT ? CFS_KEY_ID_LEN : 1);
@@ -71,6 +88,10 @@ int cfs_ck_mirrors(struct cfs_ck *c)
 	const struct cfs_mirrors_state before = *have;
 	int rc = cfs_ck_each(c, CFS_KEY_MIRROR, check_end);
 
+	if (!rc)
+		rc = cfs_ck_each(c, CFS_KEY_MIRROR_MEMBER, check_end);
+	if (!rc)
+		rc = cfs_ck_each(c, CFS_KEY_MIRROR_TREE, check_tree);
 	if (!rc)
 		rc = cfs_ck_each(c, CFS_KEY_MIRROR_EXTRA, check_extra);
 	if (!rc)

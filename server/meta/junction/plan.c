@@ -47,7 +47,7 @@ static int may_add(struct cfs_tx *t, const struct cfs_volume_call *call, struct 
 	if (!rc)
 		rc = cfs_ms_live_dir(t, call->ino, ret_dir);
 	if (!rc)
-		rc = cfs_ms_unmirrored(t, ret_dir->volume, EMEDIUMTYPE);
+		rc = cfs_ms_may_nest(t, ret_dir);
 	return rc ? rc : cfs_ms_may_add(t, call, ret_dir, &d);
 }
 

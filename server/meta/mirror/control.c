@@ -25,6 +25,8 @@ int cfs_ms_mirror_configure(struct cfs_mirror_call *c)
 
 	if (call->name_len > CFS_MIRROR_CONFIG_MAX)
 		return E2BIG;
+	if (c->end.m.orders & CFS_ORDER_MEMBER)
+		return EINVAL;
 	if (call->args.mirror.configure.interval_s)
 		c->end.m.seconds = call->args.mirror.configure.interval_s;
 	cfs_key_u64(&k, CFS_KEY_MIRROR_CONFIG, c->end.root);
@@ -37,6 +39,8 @@ static int order(struct cfs_mirror_call *c)
 	struct cfs_mirror *m = &c->end.m;
 
 	if (args->set & CFS_ORDER_PROMOTE && m->role != CFS_MIRROR_REPLICA)
+		return EINVAL;
+	if ((args->set | args->clear) & (CFS_ORDER_KINDS | CFS_ORDER_MOVED))
 		return EINVAL;
 	m->orders = (m->orders | args->set) & ~args->clear;
 	m->syncs_asked += args->syncs;
@@ -55,6 +59,8 @@ static int claim(struct cfs_mirror_call *c)
 
 	if (rc || (m->peer && peer != m->peer) || peer == m->self)
 		return rc ? rc : EKEYREJECTED;
+	if (c->end.tree.top && !args->knows_trees)
+		return EPROTONOSUPPORT;
 	if (m->agent && m->agent != c->t->session && !args->preempt)
 		return EBUSY;
 	m->agent = c->t->session;
@@ -104,7 +110,18 @@ static cfs_mirror_fn *const verbs[CFS_MIRROR_VERBS] = {
 	[CFS_MIRROR_COMMIT] = cfs_ms_mirror_commit,
 	[CFS_MIRROR_KEEP] = cfs_ms_mirror_keep,
 	[CFS_MIRROR_NOTE] = cfs_ms_mirror_note,
+	[CFS_MIRROR_BRANCH] = cfs_ms_mirror_branch,
+	[CFS_MIRROR_PASSED] = cfs_ms_mirror_passed,
+	[CFS_MIRROR_JOIN] = cfs_ms_mirror_join,
 };
+
+bool cfs_ms_mirror_needs_no_root(const struct cfs_tx *t, const struct cfs_volume_call *call)
+{
+	const uint64_t verb = call->args.mirror.verb;
+
+	return call->action == CFS_CONTROL_MIRROR && t->m->st.level >= CFS_LEVEL_5 &&
+	       (verb == CFS_MIRROR_FLUSH || verb == CFS_MIRROR_FORGET);
+}
 
 int cfs_ms_control_mirror(struct cfs_tx *t, const struct cfs_volume_call *call,
 			  struct cfs_inode *dir, union cfs_control_rep *rep)
@@ -119,10 +136,14 @@ int cfs_ms_control_mirror(struct cfs_tx *t, const struct cfs_volume_call *call,
 		return EINVAL;
 	if (args->verb >= CFS_MIRROR_NOTE && t->version < CFS_LOG_VERSION_LEVEL_5)
 		return EINVAL;
+	if (args->verb == CFS_MIRROR_FLUSH) /* its barrier has done the work */
+		return 0;
+	if (args->verb == CFS_MIRROR_FORGET)
+		return cfs_ms_mirror_forget(t, call->ino);
 	rc = args->verb < CFS_MIRROR_VERBS ? cfs_ms_end_get(t, dir->ino, &c.end) : EINVAL;
-	if (args->verb == CFS_MIRROR_ADD)
-		rc = rc == ENOKEY ? 0 : rc ? rc : EEXIST;
-	if (!rc && args->verb >= CFS_MIRROR_REPORT && c.end.m.agent != t->session)
+	if (args->verb == CFS_MIRROR_ADD || args->verb == CFS_MIRROR_JOIN)
+		rc = rc == ENOKEY ? 0 : rc;
+	else if (!rc && args->verb >= CFS_MIRROR_REPORT && c.end.m.agent != t->session)
 		rc = ESTALE;
 	if (!rc)
 		rc = verbs[args->verb](&c);
@@ -177,6 +198,15 @@ int cfs_ms_fp_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, struc
 		if (fp->barrier_kind == CFS_BARRIER_FREEZE || fp->lossless)
 			fp->barrier = call->ino;
 		return 0;
+	case CFS_MIRROR_JOIN:
+		fp->barrier_kind = CFS_BARRIER_FREEZE;
+		fp->barrier = args->join.flags & CFS_JOIN_REPLICA ? call->ino : 0;
+		return 0;
+	case CFS_MIRROR_FLUSH:
+		fp->barrier_kind = CFS_BARRIER_TREE;
+		fp->barrier = args->flush.tree;
+		fp->lossless = args->flush.lossless;
+		return 0;
 	case CFS_MIRROR_REANCHOR:
 		return reanchor_footprint(t, call->ino, fp);
 	case CFS_MIRROR_CLAIM:
@@ -185,8 +215,9 @@ int cfs_ms_fp_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, struc
 		fp->barrier = call->ino;
 		return 0;
 	case CFS_MIRROR_YIELD: {
-		const int rc = cfs_ms_snapdir_footprint(t, call->ino, call->name, call->name_len,
-							true, fp);
+		const int rc = call->name_len ? cfs_ms_snapdir_footprint(t, call->ino, call->name,
+									 call->name_len, true, fp) :
+						0;
 
 		fp->reach = CFS_REACH_ALL;
 		return rc;

@@ -59,6 +59,11 @@ static struct cfs_damage_span span_of(const struct cfs_damage_source *source, ui
 	return known ? source->spans.of[i] : (struct cfs_damage_span){ .first = 1 };
 }
 
+bool cfs_ms_has_damage(const struct cfs_tx *t, uint64_t root)
+{
+	return span_of(t->m->damage, root, false).last != 0;
+}
+
 static bool is_damaged(const struct scan *s, const struct cfs_ext *e)
 {
 	struct cfs_meta *m = s->t->m;

@@ -31,12 +31,17 @@ int cfs_diff_add(struct cfs_diff *d, struct cfs_diff_item item)
 	return 0;
 }
 
-/* Renaming a replica's root changes its ctime. */
-uint64_t cfs_ms_inode_digest(const struct cfs_inode *in)
+static bool is_top(const struct cfs_meta_end *end, uint64_t ino)
+{
+	return end->m.orders & CFS_ORDER_TOP && ino == end->root;
+}
+
+/* Renaming a replica's root changes its ctime. The two ends of a tree can have different volumes. */
+uint64_t cfs_ms_inode_digest(const struct cfs_meta_end *end, const struct cfs_inode *in)
 {
 	const uint64_t fields[] = { in->mode,
-				    in->size,
-				    in->nlink,
+				    is_top(end, in->ino) ? 0 : in->size,
+				    is_top(end, in->ino) ? 0 : in->nlink,
 				    in->rdev,
 				    in->inline_len,
 				    in->n_xattrs,
@@ -98,6 +103,20 @@ static int get_entry(struct cfs_diff *d, struct cfs_diff_side *side, struct cfs_
 	return rc ? cfs_ms_optional(rc) : cfs_ms_dent_decode(&(MDB_val){ k.len, k.b }, &v, ret);
 }
 
+/* The volumes in a top are mirrored by themselves. */
+static int hide_volume(struct cfs_diff *d, struct cfs_diff_side *side, struct cfs_dent *entry)
+{
+	struct cfs_inode in;
+	int rc;
+
+	if (!(d->end->m.orders & CFS_ORDER_TOP) || !S_ISDIR(entry->mode))
+		return 0;
+	rc = cfs_ms_inode_get(cfs_diff_enter(d, side, false), entry->ino, &in);
+	if (rc == ENOENT || (!rc && in.view.is_stub))
+		entry->ino = 0;
+	return cfs_ms_optional(rc);
+}
+
 /* Lists the names that @side has and @other lacks. */
 static int names_step(struct cfs_diff *d, struct cfs_diff_side *side, struct cfs_diff_side *other,
 		      enum cfs_diff_kind kind)
@@ -109,6 +128,8 @@ static int names_step(struct cfs_diff *d, struct cfs_diff_side *side, struct cfs
 		rc = get_entry(d, other, &theirs);
 	if (!rc)
 		rc = get_entry(d, side, &own);
+	if (!rc)
+		rc = hide_volume(d, side, &own.d);
 	if (!rc && own.d.ino &&
 	    (own.d.ino != theirs.d.ino || own.name_len != theirs.name_len ||
 	     memcmp(own.name, theirs.name, own.name_len) != 0)) {
@@ -140,6 +161,11 @@ static int find_inode(struct cfs_diff *d)
 	if (rc >= 0 && found.ino >= common) {
 		cfs_key_u64(&k, CFS_KEY_INODE, cfs_max(d->at.ino, common));
 		rc = common < side->view.snap.frontier ? scan(d, side, &k, &found.ino) : ENOENT;
+	}
+	/* The agent changes the times of a replica's top when it adds or removes a volume. */
+	if (rc >= 0 && d->end->m.orders & CFS_ORDER_TOP && d->at.ino <= d->end->root) {
+		found.ino = rc ? d->end->root : cfs_min(found.ino, d->end->root);
+		rc = 0;
 	}
 	if (rc || found.ino >= side->view.snap.frontier)
 		return rc ? rc : ENOENT;
@@ -206,7 +232,7 @@ static int inode_step(struct cfs_diff *d)
 	case CFS_DIFF_ATTACH:
 		return names_step(d, &d->to, &d->from, CFS_DIFF_REC_ATTACH);
 	case CFS_DIFF_VERIFY:
-		digest = cfs_cpu_to_le64(cfs_ms_inode_digest(&d->to.in));
+		digest = cfs_cpu_to_le64(cfs_ms_inode_digest(d->end, &d->to.in));
 		if (d->to.in.ino)
 			rc = cfs_diff_add(d, (struct cfs_diff_item){ .kind = CFS_DIFF_REC_VERIFY,
 								     .value = &digest,

@@ -6,6 +6,8 @@
  * type           key       value
  * MIRRORS        -         cfs_mirrors_state; absent: zeros
  * MIRROR         root      cfs_mirror, its last error
+ * MIRROR_MEMBER  root      the same, for a member of a tree. Since state version 13
+ * MIRROR_TREE    root      cfs_mirror_tree, of a top or member; without an end, of a removed member
  * MIRROR_EXTRA   root      cfs_mirror_extra. Since state version 11, from the end's next change on
  * MIRROR_CONFIG  root      the bytes of its configuration
  * ORIGIN         inode     cfs_origin. Snapshots preserve it, and it lasts as long as the inode
@@ -19,7 +21,7 @@
 
 #include "server/meta/meta.h"
 
-#include <claudefs/wire_mirror.h>
+#include <claudefs/wire_mirror_tree.h>
 
 /* These spare other shards all lookups. */
 struct cfs_mirrors_state {
@@ -37,6 +39,16 @@ struct cfs_mirror_extra {
 	uint64_t frozen_ns; /* when it last became CFS_MIRROR_FROZEN */
 };
 _Static_assert(sizeof(struct cfs_mirror_extra) == 80, "cfs_mirror_extra");
+
+struct cfs_mirror_tree {
+	uint64_t top; /* its root, which may be on another shard; 0: the end belongs to no tree */
+	uint64_t id; /* of a member */
+	/* Of a top: */
+	uint64_t pass_ns, complete_ns; /* elapsed times at which the last such passes began */
+	uint64_t data_ns; /* the second as a wall time, or 0 */
+	uint64_t marked; /* CFS_PASS_MARKED */
+};
+_Static_assert(sizeof(struct cfs_mirror_tree) == 48, "cfs_mirror_tree");
 
 struct cfs_origin {
 	uint64_t end; /* `self` of the one that received the inode; other ends ignore the record */
@@ -59,11 +71,13 @@ struct cfs_mirror_view {
 	char error[CFS_MIRROR_ERROR_MAX + 1];
 };
 
-/* The first end at or after *root. */
+/* The first end at or after *root. A top stands for its members. */
 bool cfs_meta_next_mirror(struct cfs_meta *m, uint64_t *root, struct cfs_mirror_view *ret);
 
 /* Also of an inode that a replica still shows. 0 if there is none. */
 uint64_t cfs_meta_volume_of(struct cfs_meta *m, uint64_t ino);
+/* The top of the tree that the volume belongs to, or 0. */
+uint64_t cfs_meta_tree_of(struct cfs_meta *m, uint64_t volume);
 bool cfs_meta_is_read_only(struct cfs_meta *m, uint64_t ino);
 
 /**

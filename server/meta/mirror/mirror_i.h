@@ -14,8 +14,20 @@ struct cfs_meta_end {
 	uint64_t root;
 	struct cfs_mirror m; /* role 0: it is to be deleted */
 	struct cfs_mirror_extra extra; /* not stored below format level 3 */
+	struct cfs_mirror_tree tree; /* not stored, or deleted, if its `top` is 0 */
 	struct cfs_tail error;
 };
+
+/* The elapsed time as of which the replica has everything. */
+static inline uint64_t cfs_mirror_data_elapsed_ns(const struct cfs_meta_end *end)
+{
+	return end->m.orders & CFS_ORDER_TOP ? end->tree.complete_ns : end->extra.base_ns;
+}
+
+static inline bool cfs_mirror_is_writable(const struct cfs_mirror *m)
+{
+	return m->role == CFS_MIRROR_PRIMARY && !(m->orders & CFS_ORDER_GUARDED);
+}
 
 int cfs_ms_mirror_get(struct cfs_tx *t, uint64_t root, struct cfs_mirror *ret);
 int cfs_ms_end_get(struct cfs_tx *t, uint64_t root, struct cfs_meta_end *ret); /* ENOKEY */
@@ -66,7 +78,7 @@ void cfs_changes_rewind(struct cfs_changes *c);
 int cfs_ms_diff(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t from, uint64_t to,
 		const struct cfs_diff_cursor *cursor, const struct cfs_diff_ids *ids,
 		struct cfs_ms_out *page);
-uint64_t cfs_ms_inode_digest(const struct cfs_inode *in);
+uint64_t cfs_ms_inode_digest(const struct cfs_meta_end *end, const struct cfs_inode *in);
 
 /* ---- receive.c ---- */
 
@@ -76,6 +88,8 @@ int cfs_ms_receive(struct cfs_tx *t, struct cfs_meta_end *end, const uint8_t *pa
 
 /* ---- damage.c: CFS_QUERY_MIRROR_DAMAGE and CFS_QUERY_MIRROR_RANGES ---- */
 
+/* As far as the leader knows. */
+bool cfs_ms_has_damage(const struct cfs_tx *t, uint64_t root);
 int cfs_ms_list_damage(struct cfs_tx *t, const struct cfs_meta_end *end,
 		       const struct cfs_volume_call *call, struct cfs_ms_out *o);
 int cfs_ms_list_ranges(struct cfs_tx *t, const struct cfs_meta_end *end,
@@ -117,15 +131,28 @@ int cfs_ms_point_is_marked(struct cfs_tx *t, const struct cfs_mirror_point *poin
 /* EAGAIN while a clone or removal runs in the volume. */
 int cfs_ms_without_jobs(const struct cfs_mirror_call *c);
 cfs_mirror_fn cfs_ms_revert_begin;
+/* Gives up all that an idle end has, except its `tree`, and marks it for deletion. */
+cfs_mirror_fn cfs_ms_end_release;
 /* Makes what a replica still shows during a resync, if anything, the state that it reverts to. */
 cfs_mirror_fn cfs_ms_return_to_kept;
 
 cfs_mirror_fn cfs_ms_mirror_snapshot, cfs_ms_mirror_advance, cfs_ms_mirror_begin;
 cfs_mirror_fn cfs_ms_mirror_receive, cfs_ms_mirror_commit, cfs_ms_mirror_revert;
 cfs_mirror_fn cfs_ms_mirror_discard;
-cfs_mirror_fn cfs_ms_mirror_add, cfs_ms_mirror_configure, cfs_ms_mirror_remove;
+cfs_mirror_fn cfs_ms_mirror_add, cfs_ms_mirror_join, cfs_ms_mirror_configure, cfs_ms_mirror_remove;
 cfs_mirror_fn cfs_ms_mirror_freeze, cfs_ms_mirror_thaw, cfs_ms_mirror_hand_over;
 cfs_mirror_fn cfs_ms_mirror_take_over, cfs_ms_mirror_force, cfs_ms_mirror_yield;
+
+/* ---- tree.c ---- */
+
+int cfs_ms_tree_get(struct cfs_tx *t, uint64_t root, struct cfs_mirror_tree *ret);
+void cfs_mirror_make_top(struct cfs_meta_end *end);
+/* Whether the live volume differs from its base. */
+int cfs_ms_end_has_changed(struct cfs_tx *t, const struct cfs_meta_end *end, bool *ret);
+int cfs_ms_list_members(struct cfs_tx *t, const struct cfs_mirror_members_args *args,
+			struct cfs_ms_out *o);
+int cfs_ms_mirror_forget(struct cfs_tx *t, uint64_t root);
+cfs_mirror_fn cfs_ms_mirror_branch, cfs_ms_mirror_passed;
 
 /* ---- inexact.c ---- */
 

@@ -136,7 +136,10 @@ int cfs_receive_settings(struct cfs_receiver *r, uint32_t settings)
 	const uint32_t mask = S_ISDIR(in->mode) ? SETTINGS :
 			      S_ISREG(in->mode) ? CFS_IF_INHERITED :
 						  0;
-	const uint32_t changed = r->end->extra.move ? (in->flags ^ settings) & mask : 0;
+	const bool is_top = r->end->m.orders & CFS_ORDER_TOP && in->ino == r->end->root &&
+			    r->end->m.work != CFS_MIRROR_REVERTING;
+	const uint32_t carried = r->end->extra.move ? mask : is_top ? CFS_IF_AUTO_VOLUMES : 0;
+	const uint32_t changed = (in->flags ^ settings) & carried;
 
 	in->flags ^= changed;
 	return changed & CFS_IF_PINNED && in->n_extents ? pin_extents(r->t, in) : 0;

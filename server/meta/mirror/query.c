@@ -32,6 +32,8 @@ static int status_of(struct cfs_tx *t, const struct cfs_meta_end *end,
 		.move = end->extra.move,
 		.life = t->m->st.shards.life,
 	};
+	if (m->orders & CFS_ORDER_TOP)
+		ret->data_ns = end->tree.data_ns;
 	for (size_t i = 0; !rc && i < CFS_ARRAY_SIZE(epochs); i++) {
 		rc = cfs_ms_optional(cfs_ms_snapshot_get(t, epochs[i], &snap, NULL));
 		ret->held_bytes += snap.held_bytes;
@@ -54,7 +56,7 @@ bool cfs_meta_next_mirror(struct cfs_meta *m, uint64_t *root, struct cfs_mirror_
 	*ret = (struct cfs_mirror_view){
 		.mirror = end.m,
 		.has_ages = now_ns,
-		.lag_ns = now_ns - end.extra.base_ns,
+		.lag_ns = now_ns - cfs_mirror_data_elapsed_ns(&end),
 		.silent_ns = now_ns - end.extra.contact_ns,
 		.stalled_ns = now_ns - end.extra.progress_ns,
 		.frozen_ns = now_ns - end.extra.frozen_ns,
@@ -70,15 +72,16 @@ static int describe(struct cfs_tx *t, const struct cfs_meta_end *end, struct cfs
 {
 	struct cfs_mirror_rep rep = { .mirror = end->m, .error_len = end->error.len };
 	const uint64_t now_ns = cfs_ms_elapsed_ns(t);
-	MDB_val config;
+	MDB_val config = { 0, "" };
 	int rc = cfs_ms_check_agent(t, &rep.mirror);
 
-	if (!rc)
+	if (!rc && !(end->m.orders & CFS_ORDER_MEMBER))
 		rc = config_get(t, end->root, &config);
 	if (rc)
 		return rc;
 	if (now_ns)
-		rep.now_ns = cfs_mirror_lag_origin_ns(&end->m) + (now_ns - end->extra.base_ns);
+		rep.now_ns = cfs_mirror_lag_origin_ns(&end->m) +
+			     (now_ns - cfs_mirror_data_elapsed_ns(end));
 	rep.config_len = config.mv_size;
 	cfs_words_convert(&rep, &rep, sizeof(rep));
 	cfs_ms_out_add(o, &rep, sizeof(rep));
@@ -95,6 +98,8 @@ static int add_mark(struct cfs_tx *t, const struct cfs_meta_end *end, struct cfs
 
 	if (!rc)
 		rc = cfs_ms_point_is_marked(t, &end->m.next, &next);
+	if (end->m.orders & CFS_ORDER_TOP)
+		base = end->tree.marked;
 	marks = cfs_cpu_to_le64((base ? CFS_MIRROR_MARK_BASE : 0) |
 				(next ? CFS_MIRROR_MARK_NEXT : 0));
 	cfs_ms_out_add(o, &marks, sizeof(marks));
@@ -107,13 +112,19 @@ static int status(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t fla
 	const uint64_t now_ns = end->m.next.serial ? cfs_ms_elapsed_ns(t) : 0;
 	const cfs_le64 age_ns = cfs_cpu_to_le64(now_ns ? now_ns - end->extra.next_ns : 0);
 	struct cfs_mirror_status rep;
-	const int rc = status_of(t, end, &rep);
+	struct cfs_tree_status tree = { end->tree.top, end->tree.pass_ns - end->tree.complete_ns };
+	int rc = status_of(t, end, &rep);
 
 	cfs_words_convert(&rep, &rep, sizeof(rep));
 	cfs_ms_out_add(o, &rep, sizeof(rep));
 	if (flags & CFS_MIRROR_STATUS_AGE)
 		cfs_ms_out_add(o, &age_ns, sizeof(age_ns));
-	return !rc && flags & CFS_MIRROR_STATUS_MARK ? add_mark(t, end, o) : rc;
+	if (!rc && flags & CFS_MIRROR_STATUS_MARK)
+		rc = add_mark(t, end, o);
+	cfs_words_convert(&tree, &tree, sizeof(tree));
+	if (flags & CFS_MIRROR_STATUS_TREE)
+		cfs_ms_out_add(o, &tree, sizeof(tree));
+	return rc;
 }
 
 static int diff(struct cfs_tx *t, const struct cfs_meta_end *end,
@@ -156,8 +167,11 @@ static int name_inode(struct cfs_tx *t, const struct cfs_volume_call *call, stru
 int cfs_ms_query_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, struct cfs_ms_out *o)
 {
 	struct cfs_meta_end end;
-	const int rc = cfs_ms_end_get(t, call->ino, &end);
+	int rc;
 
+	if (call->action == CFS_QUERY_MIRROR_MEMBERS)
+		return cfs_ms_list_members(t, &call->args.mirror_members, o);
+	rc = cfs_ms_end_get(t, call->ino, &end);
 	if (rc)
 		return rc;
 	switch (call->action) {

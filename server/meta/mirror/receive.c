@@ -5,7 +5,7 @@
 static int verify(struct cfs_receiver *r)
 {
 	return r->value_len == sizeof(cfs_le64) &&
-			       cfs_get_le64(r->value) == cfs_ms_inode_digest(&r->in) ?
+			       cfs_get_le64(r->value) == cfs_ms_inode_digest(r->end, &r->in) ?
 		       0 :
 		       EBADMSG;
 }

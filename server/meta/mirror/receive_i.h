@@ -28,7 +28,7 @@ typedef int cfs_receive_fn(struct cfs_receiver *r);
 cfs_receive_fn cfs_receive_detach, cfs_receive_delete, cfs_receive_attach;
 cfs_receive_fn cfs_receive_inode, cfs_receive_xattr, cfs_receive_range;
 
-/* For a move. The caller writes the inode, and sees to the junction's name. */
+/* For a move, and for the root of a top. The caller writes the inode, and sees to the junction's name. */
 int cfs_receive_settings(struct cfs_receiver *r, uint32_t settings);
 int cfs_receive_new_junction(struct cfs_receiver *r, struct cfs_inode *ret);
 int cfs_receive_end_junction(struct cfs_receiver *r, struct cfs_inode *in);

@@ -27,9 +27,40 @@ int cfs_ms_mirrors_store(struct cfs_tx *t)
 
 /* ---- ends ---- */
 
+/* Members have keys of their own, so that the lists of ends need not pass over them. */
+static enum cfs_key_type key_type(const struct cfs_mirror *m)
+{
+	return m->orders & CFS_ORDER_MEMBER ? CFS_KEY_MIRROR_MEMBER : CFS_KEY_MIRROR;
+}
+
+static int record_get(struct cfs_tx *t, uint64_t root, struct cfs_mirror *ret,
+		      struct cfs_tail *ret_error)
+{
+	const int rc = cfs_ms_words_get(t, CFS_KEY_MIRROR, root, ret, sizeof(*ret), ret_error);
+
+	return rc == ENOENT ? cfs_ms_words_get(t, CFS_KEY_MIRROR_MEMBER, root, ret, sizeof(*ret),
+					       ret_error) :
+			      rc;
+}
+
 int cfs_ms_mirror_get(struct cfs_tx *t, uint64_t root, struct cfs_mirror *ret)
 {
-	return cfs_ms_words_get(t, CFS_KEY_MIRROR, root, ret, sizeof(*ret), NULL);
+	return record_get(t, root, ret, NULL);
+}
+
+static bool is_in_tree(const struct cfs_mirror *m)
+{
+	return m->orders & (CFS_ORDER_TOP | CFS_ORDER_MEMBER);
+}
+
+static int tree_put(struct cfs_tx *t, const struct cfs_mirror *old, const struct cfs_meta_end *end)
+{
+	struct cfs_key k;
+
+	cfs_key_u64(&k, CFS_KEY_MIRROR_TREE, end->root);
+	if (end->tree.top)
+		return cfs_ms_words_put(t, &k, &end->tree, sizeof(end->tree), NULL);
+	return is_in_tree(old) ? cfs_ms_db_del(t, &k) : 0;
 }
 
 /* For an end from before level 3, only the wall clock knows the age of its data. */
@@ -66,9 +97,12 @@ static int extra_put(struct cfs_tx *t, const struct cfs_meta_end *end)
 
 int cfs_ms_end_get(struct cfs_tx *t, uint64_t root, struct cfs_meta_end *ret)
 {
-	int rc = cfs_ms_words_get(t, CFS_KEY_MIRROR, root, &ret->m, sizeof(ret->m), &ret->error);
+	int rc = record_get(t, root, &ret->m, &ret->error);
 
 	ret->root = root;
+	ret->tree = (struct cfs_mirror_tree){ .top = 0 };
+	if (!rc && is_in_tree(&ret->m))
+		rc = cfs_ms_required(cfs_ms_tree_get(t, root, &ret->tree));
 	if (!rc)
 		rc = extra_get(t, ret);
 	return rc == ENOENT ? ENOKEY : ret->error.len > CFS_MIRROR_ERROR_MAX ? -EUCLEAN : rc;
@@ -79,7 +113,7 @@ void cfs_mirrors_count(struct cfs_mirrors_state *s, const struct cfs_mirror *m, 
 	const uint64_t one = m->role ? (uint64_t)sign : 0;
 
 	s->ends += one;
-	s->read_only += m->role == CFS_MIRROR_PRIMARY ? 0 : one;
+	s->read_only += cfs_mirror_is_writable(m) ? 0 : one;
 	s->working += m->work == CFS_MIRROR_IDLE && !m->shown ? 0 : one;
 }
 
@@ -101,9 +135,13 @@ int cfs_ms_end_put(struct cfs_tx *t, const struct cfs_meta_end *end)
 		return rc;
 	cfs_mirrors_count(&t->m->st.mirrors, &old, -1);
 	cfs_mirrors_count(&t->m->st.mirrors, &end->m, 1);
-	cfs_key_u64(&k, CFS_KEY_MIRROR, end->root);
-	rc = end->m.role ? cfs_ms_words_put(t, &k, &end->m, sizeof(end->m), &end->error) :
-			   cfs_ms_db_del(t, &k);
+	if (old.role && (!end->m.role || key_type(&old) != key_type(&end->m)))
+		rc = cfs_ms_del_id(t, key_type(&old), end->root);
+	cfs_key_u64(&k, key_type(&end->m), end->root);
+	if (!rc && end->m.role)
+		rc = cfs_ms_words_put(t, &k, &end->m, sizeof(end->m), &end->error);
+	if (!rc)
+		rc = tree_put(t, &old, end);
 	if (!rc)
 		rc = extra_put(t, end);
 	return rc ? rc : cfs_ms_mirrors_store(t);

@@ -61,14 +61,16 @@ static int fence(struct cfs_tx *t, const struct cfs_key *k, const MDB_val *v)
 	const int rc = cfs_ms_end_get(t, cfs_key_get_u64(k->b, 1), &end);
 
 	(void)v;
-	end.m.orders = (end.m.orders & CFS_ORDER_PAUSE) | CFS_ORDER_RESTORED;
+	end.m.orders = (end.m.orders & (CFS_ORDER_PAUSE | CFS_ORDER_KINDS)) | CFS_ORDER_RESTORED;
 	return rc ? rc : cfs_ms_end_put(t, &end);
 }
 
 int cfs_ms_mirrors_restored(struct cfs_meta *m)
 {
-	const int rc = cfs_ms_for_each(m, CFS_KEY_ANCHOR, ANCHOR_BATCH, adopt_new_copy);
+	int rc = cfs_ms_for_each(m, CFS_KEY_ANCHOR, ANCHOR_BATCH, adopt_new_copy);
 
+	if (!rc)
+		rc = cfs_ms_for_each(m, CFS_KEY_MIRROR_MEMBER, CFS_MIRRORS_MAX, fence);
 	return rc ? rc : cfs_ms_for_each(m, CFS_KEY_MIRROR, CFS_MIRRORS_MAX, fence);
 }
 

@@ -69,11 +69,29 @@ static int point_replace(struct cfs_mirror_call *c, uint64_t serial, struct cfs_
 	return rc ? rc : cfs_ms_point_take(c, serial, point);
 }
 
+/* The totals of a top include its members. */
+static int without_own_jobs(const struct cfs_mirror_call *c)
+{
+	struct cfs_dirsum sum;
+	MDB_val v;
+	int rc;
+
+	for (uint64_t job = 0; !(rc = cfs_ms_next_id(c->t, CFS_KEY_JOB, &job, &v)); job++) {
+		rc = cfs_ms_dirsum_get(c->t, job, &sum, NULL);
+		if (rc < 0 || (!rc && sum.volume == c->end.root))
+			return rc ? rc : EAGAIN;
+	}
+	return cfs_ms_optional(rc);
+}
+
 int cfs_ms_without_jobs(const struct cfs_mirror_call *c)
 {
 	struct cfs_dirsum sum;
-	const int rc = cfs_ms_required(cfs_ms_dirsum_get(c->t, c->end.root, &sum, NULL));
+	int rc;
 
+	if (c->end.m.orders & CFS_ORDER_TOP)
+		return without_own_jobs(c);
+	rc = cfs_ms_required(cfs_ms_dirsum_get(c->t, c->end.root, &sum, NULL));
 	return !rc && sum.total.v[CFS_TOTAL_JOBS] > !!c->end.m.limbo ? EAGAIN : rc;
 }
 
@@ -111,6 +129,7 @@ int cfs_ms_mirror_snapshot(struct cfs_mirror_call *c)
 	c->end.extra.next_ns = c->end.extra.progress_ns = cfs_ms_elapsed_ns(c->t);
 	m->final = m->role == CFS_MIRROR_FROZEN;
 	m->round_bytes = 0;
+	m->orders &= ~(uint64_t)CFS_ORDER_MOVED;
 	if (m->final)
 		rc = cfs_ms_without_jobs(c);
 	return rc ? rc : point_replace(c, serial, &m->next);
@@ -170,12 +189,17 @@ int cfs_ms_mirror_begin(struct cfs_mirror_call *c)
 	const struct cfs_mirror_begin_args *args = &c->call->args.mirror.begin;
 	struct cfs_mirror *m = &c->end.m;
 	struct cfs_usage now;
-	const int rc = usage_of(c, &now);
+	int rc = usage_of(c, &now);
 
 	if (rc || m->role != CFS_MIRROR_REPLICA || m->work != CFS_MIRROR_IDLE ||
 	    args->base_serial != m->base.serial || !args->next_serial ||
 	    args->next_serial == args->base_serial)
 		return rc ? rc : EINVAL;
+	rc = check_quotas(c, &now,
+			  (struct cfs_usage){ .bytes = args->bytes, .inodes = args->inodes });
+	/* Clients must go on seeing the volumes that a top has now. */
+	if (!rc && m->orders & CFS_ORDER_TOP && !m->shown)
+		rc = point_replace(c, m->base.serial, &m->base);
 	m->next = (struct cfs_mirror_point){ .serial = args->next_serial,
 					     .bytes = args->bytes,
 					     .inodes = args->inodes };
@@ -184,8 +208,7 @@ int cfs_ms_mirror_begin(struct cfs_mirror_call *c)
 	m->shown = m->shown ? m->shown : m->base.epoch;
 	m->round_bytes = 0;
 	c->end.extra.next_ns = c->end.extra.progress_ns = cfs_ms_elapsed_ns(c->t);
-	return check_quotas(c, &now,
-			    (struct cfs_usage){ .bytes = args->bytes, .inodes = args->inodes });
+	return rc;
 }
 
 /* All that the round has added stays, whatever the primary has announced. */
@@ -261,11 +284,26 @@ int cfs_ms_return_to_kept(struct cfs_mirror_call *c)
 	return rc;
 }
 
+static int may_discard(const struct cfs_mirror_call *c)
+{
+	struct cfs_totals total;
+	int rc;
+
+	if (c->end.m.role != CFS_MIRROR_REPLICA || c->end.m.orders & CFS_ORDER_TOP)
+		return EINVAL;
+	if (!(c->end.m.orders & CFS_ORDER_MEMBER))
+		return 0;
+	rc = cfs_ms_tree_totals(c->t, c->root, &total);
+	return !rc && total.v[CFS_TOTAL_SNAPSHOT_DIRS] ? ENOTEMPTY : rc;
+}
+
 int cfs_ms_mirror_discard(struct cfs_mirror_call *c)
 {
 	struct cfs_mirror *m = &c->end.m;
-	int rc = m->role == CFS_MIRROR_REPLICA ? cfs_ms_revert_begin(c) : EINVAL;
+	int rc = may_discard(c);
 
+	if (!rc)
+		rc = cfs_ms_revert_begin(c);
 	m->shown = m->shown ? m->shown : m->base.epoch;
 	c->end.extra.kept = (struct cfs_mirror_point){ 0 };
 	if (!rc)

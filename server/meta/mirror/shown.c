@@ -36,7 +36,7 @@ int cfs_ms_writable(struct cfs_tx *t, uint64_t volume)
 	struct cfs_mirror m;
 	const int rc = t->m->st.mirrors.read_only ? cfs_ms_mirror_get(t, volume, &m) : ENOENT;
 
-	return !rc && m.role != CFS_MIRROR_PRIMARY ? EROFS : cfs_ms_optional(rc);
+	return !rc && !cfs_mirror_is_writable(&m) ? EROFS : cfs_ms_optional(rc);
 }
 
 bool cfs_meta_is_read_only(struct cfs_meta *m, uint64_t ino)

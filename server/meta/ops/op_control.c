@@ -37,7 +37,9 @@ static int check_mirror(struct cfs_tx *t, const struct cfs_volume_call *call,
 		return dir->volume == dir->ino ? 0 : cfs_ms_unmirrored(t, dir->volume, EMEDIUMTYPE);
 	case CFS_CONTROL_NEW_VOLUME:
 	case CFS_CONTROL_AUTO_VOLUMES:
-		return cfs_ms_unmirrored(t, dir->volume, EMEDIUMTYPE);
+		return cfs_ms_may_nest(t, dir);
+	case CFS_CONTROL_EXCHANGE: /* clients would not see it during a round of a replica's top */
+		return cfs_ms_may_arrange(t, dir, false) == EBUSY ? EBUSY : 0;
 	case CFS_CONTROL_REMOVE:
 	case CFS_CONTROL_CLONE:
 		return cfs_ms_writable(t, dir->volume);
@@ -60,7 +62,8 @@ static int prepare(struct cfs_tx *t, const uint8_t *body, uint32_t len,
 	if (ret_call->action < CFS_CONTROL_SCHEDULE && !cfs_ms_trash_restores_volume(t, ret_call) &&
 	    !ret_call->caller.admin)
 		return EPERM;
-	if (ret_call->action == CFS_CONTROL_CLONE_CANCEL) /* its directory may be gone */
+	if (ret_call->action == CFS_CONTROL_CLONE_CANCEL || /* its directory may be gone */
+	    cfs_ms_mirror_needs_no_root(t, ret_call))
 		return 0;
 	if (cfs_ms_is_foreign(t, ret_call->source))
 		return EXDEV;

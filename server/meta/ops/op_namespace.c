@@ -31,6 +31,24 @@ static int target_get(struct cfs_tx *t, uint64_t ino, struct cfs_inode *ret_in)
 	return rc == ENOENT ? -EUCLEAN : rc;
 }
 
+/* The same for the entry `name`, which in a replica's top may change if it is a volume. */
+static int dir_get_for(struct cfs_tx *t, uint64_t ino, const char *name, uint32_t len, bool as_agent,
+		       struct cfs_inode *ret_dir)
+{
+	struct cfs_inode in;
+	struct cfs_dent d;
+	int rc = dir_get(t, ino, ret_dir);
+
+	if (rc != EROFS || cfs_ino_is_view(ino))
+		return rc;
+	rc = cfs_ms_dent_find(t, ino, name, len, &d);
+	if (!rc)
+		rc = target_get(t, d.ino, &in);
+	if (rc || !(in.flags & (CFS_IF_VOLUME | CFS_IF_JUNCTION)))
+		return rc < 0 ? rc : EROFS;
+	return cfs_ms_may_arrange(t, ret_dir, as_agent);
+}
+
 /* dir: the directory that got the name, or NULL */
 static void make_reply(struct cfs_tx *t, const struct cfs_inode *in, const struct cfs_inode *dir)
 {
@@ -199,6 +217,8 @@ int cfs_ms_op_mknode(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 		return cfs_ms_snapdir_mkdir(t, &req, name);
 	if (!rc)
 		rc = dir_get(t, cfs_le64_to_cpu(req.dir), &dir);
+	if (rc == EROFS && t->makes_volume)
+		rc = cfs_ms_may_arrange(t, &dir, false);
 	if (rc)
 		return rc;
 	tmp = cfs_le32_to_cpu(req.flags) & CFS_MK_TMPFILE;
@@ -342,7 +362,7 @@ int cfs_ms_op_unlink(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	if (!rc && cfs_ino_slot(cfs_le64_to_cpu(req.dir)) == CFS_SLOT_SNAPDIR)
 		return cfs_ms_snapdir_rmdir(t, &req, name);
 	if (!rc)
-		rc = dir_get(t, cfs_le64_to_cpu(req.dir), &dir);
+		rc = dir_get_for(t, cfs_le64_to_cpu(req.dir), name, cfs_le32_to_cpu(req.name_len), false, &dir);
 	if (!rc)
 		rc = cfs_ms_dent_find(t, dir.ino, name, cfs_le32_to_cpu(req.name_len), &d);
 	if (!rc)
@@ -459,6 +479,8 @@ static int rename_check(struct cfs_tx *t, struct rename *r, const char *new_name
 		rc = cfs_ms_may_cross(t, r->od.ino, r->nd->ino, !a_dir && r->a.nlink == 1);
 	if (!rc && exchange)
 		rc = cfs_ms_may_cross(t, r->nd->ino, r->od.ino, !b_dir && r->b.nlink == 1);
+	if (!rc && r->nd != &r->od && (r->a.flags | (exchange ? r->b.flags : 0)) & CFS_IF_VOLUME)
+		rc = cfs_ms_unmirrored(t, r->od.volume, EXDEV); /* a member stays in its top */
 	if (!rc && r->nd != &r->od)
 		rc = cfs_ms_may_adopt(t, r->nd, &r->a);
 	if (!rc && r->nd != &r->od && exchange)
@@ -572,7 +594,7 @@ int cfs_ms_op_rename(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	if (!rc)
 		rc = cfs_ms_dent_name_check(new, new_len);
 	if (!rc)
-		rc = dir_get(t, cfs_le64_to_cpu(req.old_dir), &r.od);
+		rc = dir_get_for(t, cfs_le64_to_cpu(req.old_dir), old, old_len, true, &r.od);
 	if (rc)
 		return rc;
 	r.nd = &r.od;

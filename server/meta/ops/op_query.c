@@ -439,7 +439,7 @@ int cfs_ms_read_query(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 		return cfs_ms_query_rollback(t, &call, o);
 	if ((call.action >= CFS_QUERY_MIRRORS && call.action <= CFS_QUERY_MIRROR_PATH) ||
 	    (call.action >= CFS_QUERY_MIRROR_STATUS && call.action <= CFS_QUERY_MIRROR_WRITER) ||
-	    call.action == CFS_QUERY_MIRROR_INEXACT) {
+	    call.action == CFS_QUERY_MIRROR_INEXACT || call.action == CFS_QUERY_MIRROR_MEMBERS) {
 		if (!call.caller.admin)
 			return EPERM;
 		return call.action == CFS_QUERY_MIRRORS ? list(&l, mirror_row, o) :

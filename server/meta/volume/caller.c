@@ -93,6 +93,8 @@ int cfs_ms_may_add(struct cfs_tx *t, const struct cfs_volume_call *call,
 		rc = cfs_ms_permit(t, &call->caller, dir, W_OK | X_OK);
 	if (!rc)
 		rc = cfs_ms_inode_may_write(t, dir);
+	if (rc == EROFS && call->action == CFS_CONTROL_NEW_VOLUME && call->caller.admin)
+		rc = cfs_ms_may_arrange(t, dir, false);
 	if (rc)
 		return rc;
 	rc = cfs_ms_dent_find(t, dir->ino, call->name, call->name_len, ret_d);

@@ -48,7 +48,7 @@ int cfs_ms_classify_subdir(struct cfs_tx *t, const struct cfs_inode *dir, struct
 	rc = cfs_ms_unless_moving(t, dir->volume, EBUSY);
 	if (rc)
 		return rc;
-	rc = cfs_ms_unmirrored(t, dir->volume, EMEDIUMTYPE);
+	rc = cfs_ms_may_nest(t, dir);
 	if (rc) /* an automatic volume becomes a plain directory */
 		return rc < 0 || t->remote_root || t->makes_volume ? rc : 0;
 	if (t->remote_root) {

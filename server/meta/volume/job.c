@@ -174,7 +174,7 @@ int cfs_ms_control_remove(struct cfs_tx *t, const struct cfs_volume_call *call,
 	if (!rc)
 		rc = may_remove_entry(t, &call->caller, dir, &top);
 	if (!rc)
-		rc = cfs_ms_unmirrored(t, top.ino, EMEDIUMTYPE);
+		rc = cfs_ms_may_detach(t, top.ino);
 	if (!rc)
 		rc = cfs_ms_tree_totals(t, &top, &total);
 	if (!rc)

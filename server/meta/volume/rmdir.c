@@ -15,8 +15,8 @@ int cfs_ms_may_end(struct cfs_tx *t, const struct cfs_inode *dir, bool keeps_tra
 	if (!(dir->flags & CFS_IF_VOLUME))
 		return 0;
 	rc = cfs_ms_required(cfs_ms_volume_get(t, dir->ino, &volume));
-	if (!rc)
-		rc = cfs_ms_unmirrored(t, dir->ino, EBUSY);
+	if (!rc && cfs_ms_unmirrored(t, dir->ino, EBUSY))
+		rc = cfs_ms_mirror_may_end(t, dir->ino);
 	if (!rc)
 		rc = cfs_ms_tree_totals(t, dir, &total);
 	if (!rc && volume.trash_on && total.v[CFS_TOTAL_DETACHED_INODES])
@@ -26,7 +26,7 @@ int cfs_ms_may_end(struct cfs_tx *t, const struct cfs_inode *dir, bool keeps_tra
 	rc = cfs_ms_trash_is_host(t, dir->ino);
 	if (rc != ENOENT)
 		return rc ? rc : ENOTEMPTY;
-	return volume.newest ? EBUSY : 0;
+	return volume.newest ? cfs_ms_mirror_may_end(t, dir->ino) : 0;
 }
 
 int cfs_ms_may_rmdir(struct cfs_tx *t, const struct cfs_inode *dir)
@@ -49,7 +49,9 @@ int cfs_ms_dir_removed(struct cfs_tx *t, struct cfs_inode *dir)
 		rc = cfs_ms_settings_put(t, dir->ino, &(struct cfs_dir_settings){ 0 });
 	if (rc || !(dir->flags & CFS_IF_VOLUME))
 		return rc;
+	rc = cfs_ms_mirror_ended(t, dir);
 	dir->flags &= ~CFS_IF_VOLUME;
-	rc = cfs_ms_volume_end(t, dir->ino);
+	if (!rc)
+		rc = cfs_ms_volume_end(t, dir->ino);
 	return rc ? rc : cfs_ms_trash_bequeath(t, dir);
 }

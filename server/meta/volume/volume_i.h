@@ -443,6 +443,18 @@ int cfs_ms_shown_open(struct cfs_tx *t, uint64_t volume, struct cfs_view *ret_vi
 int cfs_ms_shown_enter(struct cfs_tx *t, uint64_t ino, struct cfs_view *view);
 int cfs_ms_shown_inode(struct cfs_tx *t, uint64_t ino, int rc, struct cfs_inode *in);
 
+/* 0, or EMEDIUMTYPE if a mirror would leave a volume in @dir out. */
+int cfs_ms_may_nest(struct cfs_tx *t, const struct cfs_inode *dir);
+/* For a read-only @dir: 0 if it is a replica's top, whose volumes may come and go. EROFS, EBUSY. */
+int cfs_ms_may_arrange(struct cfs_tx *t, const struct cfs_inode *dir, bool as_agent);
+/* 0, or why CFS_CONTROL_REMOVE cannot take the root of an end. */
+int cfs_ms_may_detach(struct cfs_tx *t, uint64_t ino);
+/* EBUSY if a mirror, or a snapshot other than a member's points, keeps the volume. */
+int cfs_ms_mirror_may_end(struct cfs_tx *t, uint64_t root);
+/* Before the volume is removed. */
+int cfs_ms_mirror_ended(struct cfs_tx *t, struct cfs_inode *root);
+
+bool cfs_ms_mirror_needs_no_root(const struct cfs_tx *t, const struct cfs_volume_call *call);
 cfs_control_fn cfs_ms_control_mirror;
 int cfs_ms_fp_mirror(struct cfs_tx *t, const struct cfs_volume_call *call,
 		     struct cfs_footprint *fp);

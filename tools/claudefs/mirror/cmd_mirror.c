@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* cmd_mirror.c - `claudefs mirror`: the table of actions, and those that give orders. */
 #include "tools/claudefs/mirror/actions.h"
+#include "tools/claudefs/mirror/tree.h"
 
 static const char usage[] =
 	"Usage: claudefs mirror add --replica --address HOST[:PORT][,...] DIR >TOKENFILE\n"
@@ -10,7 +11,8 @@ static const char usage[] =
 	"       claudefs mirror sync [--restart] DIR\n"
 	"       claudefs mirror pause|resync DIR\n"
 	"       claudefs mirror promote|remove|resume [--force] DIR\n"
-	"Mirrors a volume to another cluster. Both sites run claudefs-mirror(8).\n"
+	"Mirrors a volume, or a directory of volumes, to another cluster. Both sites run\n"
+	"claudefs-mirror(8).\n"
 	"  add      makes an empty replica and prints its token, or mirrors DIR to that\n"
 	"           replica\n"
 	"  sync     waits for a new round; --restart gives up an unfinished one first\n"
@@ -56,22 +58,39 @@ static int report_with_damage(const struct args *args, struct end *end, int err)
 	return report_result(args, result, end->path);
 }
 
+static int restart_member(void *arg, struct end *member)
+{
+	(void)arg;
+	return member->state.next.serial ? end_order(member, CFS_ORDER_RESTART, 0) : 0;
+}
+
 static int sync_now(const struct args *args)
 {
 	MIRROR_END(end);
-	const int err = end_open(&end, args->path);
+	const int err = end_open_whole(&end, args->path);
 
+	if (!err && args->restart && end_is_top(&end) &&
+	    tree_each_member(&end, restart_member, NULL))
+		return CMD_FAIL;
 	return report_with_damage(args, &end, err ? err : end_sync(&end, args->restart));
 }
 
 static int pause_end(const struct args *args)
 {
 	MIRROR_END(end);
-	int err = end_open(&end, args->path);
+	int err = end_open_whole(&end, args->path);
 
 	if (!err)
 		err = end_order(&end, CFS_ORDER_PAUSE, CFS_ORDER_PROMOTE | CFS_ORDER_RESYNC);
 	return mirror_result(args, &end, err);
+}
+
+static int resume_member(void *arg, struct end *member)
+{
+	(void)arg;
+	return member->state.orders & CFS_ORDER_RESTORED ?
+		       end_order(member, 0, CFS_ORDER_RESTORED) :
+		       0;
 }
 
 static int resume_end(const struct args *args)
@@ -81,13 +100,32 @@ static int resume_end(const struct args *args)
 
 	if (!err && end.state.orders & CFS_ORDER_RESTORED && (!args->force || end.config.local))
 		err = EKEYREVOKED;
+	if (!err && args->force && end_is_top(&end) && tree_each_member(&end, resume_member, NULL))
+		return CMD_FAIL;
 	if (!err)
 		err = end_order(&end, 0, CFS_ORDER_PAUSE | CFS_ORDER_RESTORED);
 	return mirror_result(args, &end, err);
 }
 
+struct removal {
+	bool force;
+	uint64_t members;
+};
+
+static int remove_member(void *arg, struct end *member)
+{
+	struct removal *removal = arg;
+
+	removal->members++;
+	return member->state.role == CFS_MIRROR_REPLICA && !removal->force ?
+		       EROFS :
+		       end_undo(member, CFS_MIRROR_REMOVE);
+}
+
+/* A top goes first, which stops its agents. Repeating the command finds the members that are left. */
 static int remove_end(const struct args *args)
 {
+	struct removal removal = { .force = args->force };
 	MIRROR_END(end);
 	int err = end_open(&end, args->path);
 
@@ -95,31 +133,53 @@ static int remove_end(const struct args *args)
 		return args_fail(
 			end.path,
 			"a removed replica can never rejoin its mirror: use promote to fail over, or --force");
+	removal.force |= !err;
 	if (!err)
 		err = end_undo(&end, CFS_MIRROR_REMOVE);
-	return err ? end_fail(&end, err) : report_result(args, json_object(), end.path);
+	if ((err == ENOKEY || (!err && end_is_top(&end))) &&
+	    tree_each_member(&end, remove_member, &removal))
+		return CMD_FAIL;
+	return err && !removal.members ? end_fail(&end, err) :
+					 report_result(args, json_object(), end.path);
 }
 
+static int force_member(void *arg, struct end *member)
+{
+	const int err =
+		member->state.role == CFS_MIRROR_PRIMARY ? 0 : end_undo(member, CFS_MIRROR_FORCE);
+
+	(void)arg;
+	if (err == ENODATA)
+		args_fail(member->path,
+			  "warning: it has no complete round, and stays an empty replica");
+	return err == ENODATA ? 0 : err;
+}
+
+/* A top goes first, so that its agents leave the members alone. */
 static int force_promotion(const struct args *args, struct end *end)
 {
 	const bool was_replica = end->state.role == CFS_MIRROR_REPLICA;
 	const int err = end_undo(end, CFS_MIRROR_FORCE);
 
+	if (!err && end_is_top(end) && tree_each_member(end, force_member, NULL))
+		return args_fail(end->path,
+				 "some volumes are not promoted yet: repeat the command");
+	end_query_status(end);
 	if (!err && was_replica && !args->json)
 		printf("Promoted with the data of %s, which is %s old.\n"
 		       "When the former primary is back, run claudefs mirror resync there.\n",
-		       report_time(end->state.base.serial).text, mirror_lag(end).text);
+		       report_time(end->status.data_ns).text, mirror_lag(end).text);
 	return report_with_damage(args, end, err);
 }
 
 static int promote(const struct args *args)
 {
 	MIRROR_END(end);
-	const int err = end_open(&end, args->path);
+	const int err = end_open_whole(&end, args->path);
 
 	if (err)
 		return end_fail(&end, err);
-	if (end.state.role == CFS_MIRROR_PRIMARY)
+	if (end.state.role == CFS_MIRROR_PRIMARY && !(args->force && end_is_top(&end)))
 		return args_fail(end.path,
 				 "it is the primary already: promote applies to the replica");
 	if (args->force)
@@ -155,11 +215,20 @@ static int yield(struct end *end, struct newest_snapshot *saved)
 	return err ? err : volume_list(end->dir, &request, note_snapshot, saved);
 }
 
+/* The agents resync the members that are primaries at both sites by themselves. */
+static int resync_member(void *arg, struct end *member)
+{
+	(void)arg;
+	return member->state.role == CFS_MIRROR_REPLICA && *member->error ?
+		       end_order(member, CFS_ORDER_RESYNC, 0) :
+		       0;
+}
+
 static int resync(const struct args *args)
 {
 	struct newest_snapshot saved = { .id = 0 };
 	MIRROR_END(end);
-	int err = end_open(&end, args->path);
+	int err = end_open_whole(&end, args->path);
 	json_t *result;
 
 	if (!err)
@@ -171,6 +240,11 @@ static int resync(const struct args *args)
 	}
 	if (*saved.name && saved.incomplete)
 		report_incomplete(saved.name);
+	if (!err && end_is_top(&end)) {
+		if (!args->json)
+			puts("Each volume with divergent changes gets a snapshot of its own: see claudefs snapshot ls.");
+		tree_each_member(&end, resync_member, NULL);
+	}
 	if (!err)
 		err = end_sync(&end, false);
 	if (err)

@@ -38,6 +38,13 @@ int end_open(struct end *end, const char *path)
 	return err ? err : end_query(end);
 }
 
+int end_open_whole(struct end *end, const char *path)
+{
+	const int err = end_open(end, path);
+
+	return !err && end_is_member(end) ? EISNAM : err;
+}
+
 int end_query(struct end *end)
 {
 	const struct volume_request request = { .action = CFS_QUERY_MIRROR };
@@ -50,7 +57,9 @@ int end_query(struct end *end)
 		return err;
 	cfs_words_convert(&rep, io.bytes, sizeof(rep));
 	if (rep.error_len > CFS_MIRROR_ERROR_MAX || rep.config_len > CFS_MIRROR_CONFIG_MAX ||
-	    sizeof(rep) + rep.error_len + rep.config_len > io.len ||
+	    sizeof(rep) + rep.error_len + rep.config_len > io.len)
+		return EPROTO;
+	if (!(rep.mirror.orders & CFS_ORDER_MEMBER) &&
 	    cfs_mirror_config_decode(texts + rep.error_len, rep.config_len, &end->config))
 		return EPROTO;
 	end->state = rep.mirror;
@@ -62,20 +71,23 @@ int end_query(struct end *end)
 
 void end_query_status(struct end *end)
 {
-	const struct volume_request request = {
-		.action = CFS_QUERY_MIRROR_STATUS,
-		.args.mirror_status.flags = CFS_MIRROR_STATUS_AGE | CFS_MIRROR_STATUS_MARK
-	};
+	const struct volume_request request = { .action = CFS_QUERY_MIRROR_STATUS,
+						.args.mirror_status.flags =
+							CFS_MIRROR_STATUS_AGE |
+							CFS_MIRROR_STATUS_MARK |
+							CFS_MIRROR_STATUS_TREE };
 	struct {
 		struct cfs_mirror_status status;
 		uint64_t age_ns;
 		uint64_t mark;
+		struct cfs_tree_status tree;
 	} reply = { .status.data_ns = end->state.base.serial };
 	struct cfs_ioc_volume io;
 
 	if (!volume_call(end->dir, &request, &io) && io.len % sizeof(uint64_t) == 0)
 		cfs_words_convert(&reply, io.bytes, cfs_min((size_t)io.len, sizeof(reply)));
 	end->status = reply.status;
+	end->tree = reply.tree;
 	end->round_age_ns = reply.age_ns;
 	end->incomplete = reply.mark & CFS_MIRROR_MARK_BASE;
 }
@@ -118,7 +130,11 @@ int end_add(struct end *end, uint64_t id, unsigned side, uint64_t seconds)
 					  .args.mirror.add.interval_s = seconds };
 	const int err = draw_id(&request.args.mirror.add.self);
 
-	if (end->config.local)
+	if (end_is_top(end))
+		request.args.mirror.add.move = CFS_MIRROR_TOP;
+	else if (end->state.orders & CFS_ORDER_GUARDED)
+		request.args.mirror.add.move = CFS_MIRROR_GUARDED_COPY;
+	else if (end->config.local)
 		request.args.mirror.add.move = side ? CFS_MIRROR_MOVE_COPY : CFS_MIRROR_LOSSLESS;
 	return err ? err : store_config(end, CFS_MIRROR_ADD, request);
 }
@@ -284,6 +300,8 @@ static const char *explain(const struct end *end, int err)
 	switch (err) {
 	case ENOKEY:
 		return "not the root of a mirrored volume: see claudefs mirror ls";
+	case EISNAM:
+		return "it is mirrored with its directory: run the command there";
 	case ECANCELED:
 		return "the mirror is paused: run claudefs mirror resume";
 	case EKEYREVOKED:

@@ -3,6 +3,7 @@
 #include "claudefs/ioctl.h"
 #include "rpc/codec.h"
 #include "tools/claudefs/mirror/actions.h"
+#include "tools/claudefs/mirror/tree.h"
 
 enum { NAMED_MAX = 1000, TEXT_SIZE = 128 };
 
@@ -151,6 +152,8 @@ void mirror_report_flaws(struct end *end, enum flaw_output output, json_t *resul
 			    { output, "inexact", 0, report_need(json_array()) } };
 	const int err = search_end(&s, end);
 
+	if (end_is_top(end))
+		tree_each_member(end, search_end, &s);
 	if (err && (err != EINVAL || output == FLAWS_WARN))
 		args_fail(end->path, "cannot look for damaged files: %s; see claudefs health",
 			  err == EINVAL ? "the servers are too old" : args_explain(err));

@@ -11,7 +11,7 @@
 #include "base/hash.h"
 #include "tools/claudefs/access.h"
 #include "tools/claudefs/inode_number.h"
-#include "tools/claudefs/mirror/end.h"
+#include "tools/claudefs/mirror/tree.h"
 #include "tools/claudefs/s3/s3_verbs.h"
 #include "tools/claudefs/volume/create.h"
 #include "tools/claudefs/volume/place.h"
@@ -58,6 +58,10 @@ static int look(struct move *m)
 	if (reopen(m, m->place->name, m->args->path, &m->named) ||
 	    reopen(m, m->spare_name, m->spare_path, &m->spare))
 		return CMD_FAIL;
+	if (end_is_member(&m->named)) { /* it leaves its tree when it becomes the end of a move */
+		m->named.config.member = m->named.state.id;
+		m->named.state = (struct cfs_mirror){ .id = 0 };
+	}
 	if (m->named.state.id && !m->named.config.local)
 		return args_fail(m->args->path, "it is mirrored: run claudefs mirror remove first");
 	if (m->spare.state.id && m->spare.state.id != m->named.state.id)
@@ -148,6 +152,8 @@ static int confirm(const struct move *m)
 		     "locks, working directories, NFS handles, and mounts of the volume or a part of it.\n"
 		     "Files lose their reservations and shared data. What is removed meanwhile does not reach\n"
 		     "the new trash.");
+		if (m->named.config.member)
+			puts("It is not mirrored meanwhile, and is then copied to its replica in full.");
 		announce_fetch(m);
 	}
 	fflush(stdout);
@@ -175,10 +181,20 @@ static int add_spare(struct move *m)
 	    ioctl(m->spare.dir, CFS_IOC_SET_LAYOUT, &layout))
 		return args_status(m->spare_path, errno);
 	m->spare.config = m->named.config;
+	m->spare.state.orders = m->named.state.orders & CFS_ORDER_GUARDED;
 	err = volume_control(m->spare.dir, &no_default_quota, NULL);
 	if (!err)
 		err = end_add(&m->spare, m->named.state.id, 1, INTERVAL_SECONDS);
 	return end_fail(&m->spare, err);
+}
+
+static int release(struct end *end)
+{
+	const int err = end->config.member && end->state.role != CFS_MIRROR_REPLICA ?
+				tree_rejoin(end) :
+				ENOKEY;
+
+	return end_fail(end, err == ENOKEY ? end_undo(end, CFS_MIRROR_REMOVE) : err);
 }
 
 /* The first end checks the volume's writers, before anything else can evict a stalled one. */
@@ -197,7 +213,9 @@ static int add_ends(struct move *m)
 	while (err == EBUSY && volume_retry(&waited_us));
 	if (err == EBUSY)
 		return args_fail(m->args->path,
-				 "a clone or removal is running in it: try again later");
+				 m->named.config.member ?
+					 "its mirror is in a round: try again later" :
+					 "a clone or removal is running in it: try again later");
 	if (err == EXDEV)
 		return args_fail(m->args->path,
 				 "it contains other volumes: run claudefs cluster finalize first");
@@ -206,7 +224,7 @@ static int add_ends(struct move *m)
 	if (!add_spare(m))
 		return CMD_OK;
 	if (m->spare.dir < 0)
-		end_fail(&m->named, end_undo(&m->named, CFS_MIRROR_REMOVE));
+		release(&m->named);
 	return CMD_FAIL;
 }
 
@@ -245,6 +263,7 @@ static int exchange(struct move *m)
 						.name = names,
 						.args.exchange.first_root = root_of(&m->named),
 						.args.exchange.second_root = root_of(&m->spare) };
+	uint32_t waited_us = 0;
 	int err;
 
 	if (m->named.state.role != CFS_MIRROR_REPLICA || m->spare.state.role != CFS_MIRROR_PRIMARY)
@@ -252,8 +271,12 @@ static int exchange(struct move *m)
 			m->spare_path,
 			"it was promoted by hand: choose one copy, and remove both mirrors");
 	err = move_settings(m->named.dir, m->spare.dir);
-	return args_status(m->args->path,
-			   err ? err : volume_control(m->place->dir, &request, NULL));
+	if (err)
+		return args_status(m->args->path, err);
+	do
+		err = volume_control(m->place->dir, &request, NULL);
+	while (err == EBUSY && volume_retry(&waited_us));
+	return args_status(m->args->path, err);
 }
 
 /* ---- ending ---- */
@@ -327,8 +350,7 @@ static int remove_spare(struct move *m)
 /* After the exchange this completes the move, and before it, it cancels it. */
 static int conclude(struct move *m)
 {
-	return take_over(m) || remove_spare(m) ||
-	       (m->named.state.id && end_fail(&m->named, end_undo(&m->named, CFS_MIRROR_REMOVE)));
+	return take_over(m) || remove_spare(m) || (m->named.state.id && release(&m->named));
 }
 
 static int run(struct move *m)

@@ -2,6 +2,7 @@
 /* setup.c - `claudefs mirror add` and `set`. Options are checked before anything changes. */
 #include "mirror_config/token.h"
 #include "tools/claudefs/mirror/actions.h"
+#include "tools/claudefs/mirror/tree.h"
 #include "tools/claudefs/volume/create.h"
 
 #include <unistd.h>
@@ -100,7 +101,9 @@ static int refuse_add(const struct end *end, int err)
 	case EEXIST:
 		return args_fail(end->path, "it is mirrored already: see claudefs mirror status");
 	case EXDEV:
-		return args_fail(end->path, "it has nested volumes: mirror each of them instead");
+		return args_fail(
+			end->path,
+			"it has nested volumes: run claudefs cluster finalize, or mirror each of them");
 	case ENOTEMPTY:
 		return args_fail(end->path, "a replica must start empty: choose a new path");
 	case EBUSY:
@@ -115,6 +118,27 @@ static int refuse_add(const struct end *end, int err)
 	}
 }
 
+/* The directory's own files and attributes are mirrored too, so it must be a volume itself. */
+static int prepare_tree(struct end *end)
+{
+	struct volume_totals totals;
+	bool is_tree = false;
+	int err = tree_examine(end, &is_tree);
+
+	if (err == EXDEV)
+		return args_fail(
+			end->path,
+			"it has nested volumes that are not directly in it: mirror their directories instead");
+	if (!err && is_tree)
+		err = volume_totals(end->dir, false, &totals);
+	if (err || !is_tree)
+		return end_fail(end, err);
+	end->state.orders = CFS_ORDER_TOP;
+	return totals.flags & CFS_TOTALS_VOLUME ?
+		       CMD_OK :
+		       volume_create(&(const struct args){ .path = end->path });
+}
+
 static int add_primary(const struct args *args)
 {
 	uint64_t id = 0, seconds = DEFAULT_SECONDS;
@@ -126,6 +150,8 @@ static int add_primary(const struct args *args)
 	code = read_token(args->to, &id, &end.config);
 	if (!code)
 		code = apply_options(args, &end, &seconds);
+	if (!code)
+		code = prepare_tree(&end);
 	if (code)
 		return code;
 	err = end_add(&end, id, 0, seconds);
@@ -152,7 +178,7 @@ static int store_replica(const struct args *args, struct end *end)
 		err = end_draw_identity(&id, end->config.secret);
 		return err ? err : end_add(end, id, 1, DEFAULT_SECONDS);
 	}
-	if (err || !end->state.side || end->config.local)
+	if (err || !end->state.side || end->config.local || end_is_member(end))
 		return err ? err : EEXIST;
 	err = -cfs_mirror_config_set_addresses(&end->config, args->address);
 	return err ? err : end_configure(end, 0);
@@ -197,7 +223,7 @@ int mirror_set(const struct args *args)
 	if (!args->address && !args->interval && !args->bandwidth && !args->uid_map &&
 	    !args->gid_map)
 		return args_misuse("set needs a setting to change (see claudefs mirror --help)");
-	code = end_fail(&end, end_open(&end, args->path));
+	code = end_fail(&end, end_open_whole(&end, args->path));
 	if (!code)
 		code = apply_options(args, &end, &seconds);
 	return code ? code : mirror_result(args, &end, end_configure(&end, seconds));

@@ -3,6 +3,7 @@
 #include "base/escape.h"
 #include "mirror_config/summary.h"
 #include "tools/claudefs/mirror/actions.h"
+#include "tools/claudefs/mirror/tree.h"
 #include "tools/claudefs/terminal.h"
 
 static const char *state_name(const struct end *end)
@@ -24,6 +25,11 @@ static const char *state_name(const struct end *end)
 	if (!m->peer)
 		return "new";
 	return m->next.serial ? "sending" : "idle";
+}
+
+static const char *kind_name(const struct end *end)
+{
+	return end_is_top(end) ? "tree" : end_is_member(end) ? "member" : "volume";
 }
 
 static struct cell time_span(uint64_t seconds)
@@ -133,7 +139,10 @@ static void add_settings(json_t *object, const struct end *end)
 json_t *mirror_describe(struct end *end)
 {
 	const struct cfs_mirror *m = &end->state;
-	json_t *object = report_need(json_pack(
+	json_t *object;
+
+	tree_inherit(end);
+	object = report_need(json_pack(
 		"{s:o,s:s,s:s,s:b,s:b,s:b,s:b}", "id", json_sprintf("%016" PRIx64, m->id), "role",
 		cfs_mirror_role_name(m), "state", state_name(end), "agent", m->agent != 0, "paused",
 		!!(m->orders & CFS_ORDER_PAUSE), "promoting", !!(m->orders & CFS_ORDER_PROMOTE),
@@ -141,6 +150,7 @@ json_t *mirror_describe(struct end *end)
 
 	report_set_name(object, "error", end->error);
 	end_query_status(end);
+	json_object_set_new(object, "kind", json_string(kind_name(end)));
 	json_object_set_new(object, "incomplete", json_boolean(end->incomplete));
 	add_numbers(object, end);
 	add_progress(object, end);
@@ -166,6 +176,7 @@ static int print_row(void *arg, const struct volume_row *row)
 		report_json(report, mirror_describe(&end), path);
 		return 0;
 	}
+	tree_inherit(&end);
 	REPORT_ROW(report, path, cfs_mirror_role_name(&end.state), state_name(&end),
 		   mirror_lag(&end).text, report_duration(end.state.seconds).text);
 	return 0;
@@ -223,6 +234,9 @@ int mirror_status(const struct args *args)
 	}
 	terminal_wrap();
 	printf("mirror:       %016" PRIx64 "\n", m->id);
+	if (end_is_top(&end) || end_is_member(&end))
+		printf("kind:         %s a directory of volumes\n",
+		       end_is_top(&end) ? "all of" : "a member of");
 	printf("role:         %s\n", cfs_mirror_role_name(m));
 	printf("state:        %s\n", state_name(&end));
 	if (m->orders & (CFS_ORDER_PROMOTE | CFS_ORDER_RESYNC))

@@ -16,6 +16,7 @@
 	}
 #define RECEIVING(serial_) .work = CFS_MIRROR_RECEIVING, .next.serial = (serial_)
 #define ORDER(name) .orders = CFS_ORDER_##name
+#define MOVED .orders = CFS_ORDER_MEMBER | CFS_ORDER_MOVED
 
 static const struct row {
 	struct cfs_end_state own, peer;
@@ -44,6 +45,12 @@ static const struct row {
 	{ END(PRIMARY, 1), END(PRIMARY, 1, .term = 1), CFS_STEP_CONFLICT, 0 },
 	{ END(PRIMARY, 1), END(REPLICA, 3), CFS_STEP_CONFLICT, 0 },
 	{ END(PRIMARY, 1), END(REPLICA, 1, .term = 1), CFS_STEP_CONFLICT, 0 },
+	{ END(REPLICA, 1, ORDER(MEMBER)), END(PRIMARY, 0, MOVED), CFS_STEP_YIELD, 0 },
+	{ END(REPLICA, 3, MOVED), END(PRIMARY, 1, ORDER(MEMBER)), CFS_STEP_YIELD, 0 },
+	{ END(REPLICA, 0, ORDER(MEMBER), .term = 1), END(PRIMARY, 0, MOVED), CFS_STEP_YIELD, 0 },
+	{ END(REPLICA, 0, ORDER(MEMBER)), END(PRIMARY, 0, MOVED), CFS_STEP_RECEIVE, 0 },
+	{ END(REPLICA, 1, ORDER(MEMBER)), END(PRIMARY, 0, ORDER(MEMBER)), CFS_STEP_CONFLICT, 0 },
+	{ END(REPLICA, 1), END(PRIMARY, 0, MOVED), CFS_STEP_CONFLICT, 0 },
 };
 
 static void test_table(void **state)

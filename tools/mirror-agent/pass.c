@@ -1,0 +1,314 @@
+// SPDX-License-Identifier: MIT
+/* pass.c - see pass.h. */
+#include "tools/mirror-agent/pass.h"
+
+#include "base/escape.h"
+#include "tools/mirror-agent/lane.h"
+#include "tools/mirror-agent/step.h"
+#include "tools/mirror-agent/wait.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { RETRY_MS = 200, MSEC_PER_SEC = 1000 };
+
+/* In `flags` of CFS_TASK_CONCLUDE, beside enum cfs_pass_flag. */
+enum { PASS_AGAIN = 256 /* another one follows at once */ };
+
+enum { EITHER_SIDE = 2 };
+
+struct pass {
+	struct cfs_end *top;
+	struct cfs_tree *tree;
+	struct cfs_cycle *cycle;
+	uint64_t start_ms;
+	unsigned source; /* the side of the primary top */
+	unsigned goal; /* the side whose members are to be the primaries, or EITHER_SIDE */
+	bool is_full; /* it visits all changed members, and not only those that the cycle waits for */
+	struct cfs_arrangement arrangement;
+	bool is_current; /* every member */
+	bool again;
+	uint64_t link_bytes;
+};
+
+static void end_cycle(struct cfs_cycle *cycle)
+{
+	free(cycle->pairs);
+	*cycle = (struct cfs_cycle){ .is_open = false };
+}
+
+void cfs_tree_release(struct cfs_tree *tree)
+{
+	end_cycle(&tree->cycle);
+	cfs_survey_release(&tree->surveys.of[0]);
+	cfs_survey_release(&tree->surveys.of[1]);
+}
+
+/* ---- either side ---- */
+
+static int conclude(struct cfs_end *top, const struct cfs_task *task)
+{
+	const struct cfs_task_head *head = &task->head;
+	const struct cfs_site_request request = {
+		.args.mirror.passed = { .pass_ns = head->pass_ms * CFS_NSEC_PER_MSEC,
+					.cycle_ns = head->cycle_ms * CFS_NSEC_PER_MSEC,
+					.flags = head->flags &
+						 (CFS_PASS_COMPLETE | CFS_PASS_MARKED) }
+	};
+	const bool is_complete = head->flags & CFS_PASS_COMPLETE;
+	char error[CFS_MIRROR_ERROR_MAX];
+
+	top->wants_round = head->flags & PASS_AGAIN;
+	top->tunnel.bytes += head->link_bytes;
+	if (is_complete) {
+		top->round_ms = cfs_agent_now_ms() - head->cycle_ms;
+		cfs_step_count_catch_up(top, head->cycle_ms);
+	}
+	if (cfs_end_control(top, CFS_MIRROR_PASSED, request, NULL))
+		return -ECANCELED;
+	if (!top->wants_round && !is_complete) /* side 0 closes the tunnel with the error */
+		return 0;
+	return cfs_end_report(top, cfs_escape_message(task->text, error, sizeof(error)),
+			      is_complete ? head->syncs_done : 0);
+}
+
+/* ---- side 1 ---- */
+
+static int follow(struct cfs_end *top, struct cfs_tree *tree, struct cfs_agent_step round)
+{
+	struct cfs_task task;
+
+	while (!cfs_task_receive(top, &task)) {
+		if (task.head.kind == CFS_TASK_CONCLUDE)
+			return conclude(top, &task);
+		if (task.head.kind == CFS_TASK_ROUND ? cfs_step_carry(top, round) :
+						       cfs_task_serve(top, &tree->surveys, &task))
+			break;
+	}
+	return -ECANCELED;
+}
+
+/* ---- side 0 ---- */
+
+/*
+ * The members change sides while the primary top is frozen, so that no volume comes or goes. If the
+ * promotion is withdrawn after that, they are promoted back.
+ */
+static void begin(struct pass *p)
+{
+	const struct cfs_end *top = p->top;
+	const struct cfs_mirror *primary = &cfs_end_side(top, p->source)->mirror;
+	const bool promotes = cfs_end_side(top, !p->source)->mirror.orders & CFS_ORDER_PROMOTE;
+	const bool frozen = primary->role == CFS_MIRROR_FROZEN;
+	struct cfs_cycle *cycle = p->cycle;
+
+	p->goal = frozen ? !p->source : promotes ? EITHER_SIDE : p->source;
+	if (cycle->frozen != frozen)
+		end_cycle(cycle);
+	p->is_full = !cycle->is_open ||
+		     (p->start_ms - p->tree->full_ms) / MSEC_PER_SEC >= primary->seconds;
+	if (!cycle->is_open)
+		*cycle = (struct cfs_cycle){
+			.is_open = true,
+			.frozen = frozen,
+			.start_ms = p->start_ms,
+			.syncs = { top->own.mirror.syncs_asked, top->peer.mirror.syncs_asked },
+		};
+}
+
+static const struct cfs_tree_item *top_item(const struct pass *p, unsigned side)
+{
+	return &p->tree->surveys.of[side].rows[0].item;
+}
+
+static int survey(struct pass *p)
+{
+	const enum cfs_flush flush = p->cycle->frozen ? CFS_FLUSH_LOSSLESS :
+				     p->is_full	      ? CFS_FLUSH_LIVING :
+							CFS_FLUSH_NONE;
+
+	for (unsigned side = 0; side < 2; side++) {
+		const struct cfs_task task = {
+			.head = { .kind = CFS_TASK_SURVEY,
+				  .flags = side == p->source ? flush : CFS_FLUSH_NONE }
+		};
+
+		if (cfs_task_request(p->top, &p->tree->surveys, side, &task, NULL))
+			return -ECANCELED;
+	}
+	p->cycle->marked |= top_item(p, p->source)->flags & CFS_SURVEY_MARKED;
+	return 0;
+}
+
+static bool is_in_step(const struct cfs_tree_item *a, const struct cfs_tree_item *b)
+{
+	return a->serial && a->serial == b->serial &&
+	       !((a->flags | b->flags) & (CFS_TREE_CHANGED | CFS_TREE_UNFINISHED));
+}
+
+static bool is_at_rest(const struct pass *p, const struct cfs_pair *pair)
+{
+	const struct cfs_tree_item *ends = pair->ends;
+	const unsigned primary =
+		p->goal == EITHER_SIDE ? ends[0].role == CFS_MIRROR_REPLICA : p->goal;
+
+	return is_in_step(&ends[0], &ends[1]) && ends[primary].role == CFS_MIRROR_PRIMARY &&
+	       ends[!primary].role == CFS_MIRROR_REPLICA &&
+	       !((ends[0].flags | ends[1].flags) & CFS_TREE_FAILED) &&
+	       (ends[0].orders | ends[1].orders) == CFS_ORDER_MEMBER;
+}
+
+/* A top becomes a replica beside members that are primaries at both sites only by a resync. */
+static void plan_visit(const struct pass *p, struct cfs_pair *pair)
+{
+	const struct cfs_tree_item *ends = pair->ends;
+	const struct cfs_pair *before = p->cycle->pairs ?
+						bsearch(pair, p->cycle->pairs, p->cycle->n_pairs,
+							sizeof(*pair), cfs_pair_compare) :
+						NULL;
+	const bool unfinished = (ends[0].flags | ends[1].flags) & CFS_TREE_UNFINISHED;
+
+	pair->began = before && before->began;
+	pair->current = is_at_rest(p, pair) || (before && before->current);
+	pair->visits = !is_at_rest(p, pair) && (!pair->current || unfinished || p->is_full);
+	pair->due = !(pair->began && unfinished);
+	if (ends[0].role != CFS_MIRROR_REPLICA && ends[1].role != CFS_MIRROR_REPLICA)
+		pair->orders[!p->source] = CFS_ORDER_RESYNC;
+	else if (p->goal != EITHER_SIDE && ends[!p->goal].role != CFS_MIRROR_REPLICA)
+		pair->orders[p->goal] = CFS_ORDER_PROMOTE;
+}
+
+static int visit_members(struct pass *p)
+{
+	struct cfs_arrangement *a = &p->arrangement;
+	const unsigned problems = a->problems.n;
+	unsigned unsettled = 0;
+
+	for (size_t i = 0; i < a->n; i++)
+		plan_visit(p, &a->pairs[i]);
+	if (cfs_lanes_run(p->top, p->tree->agent, a, &p->link_bytes))
+		return -ECANCELED;
+	p->is_current = !a->unfinished;
+	for (struct cfs_pair *pair = a->pairs; pair < a->pairs + a->n; pair++) {
+		const bool settled =
+			pair->settled && (p->goal == EITHER_SIDE || pair->primary == p->goal);
+
+		pair->current |= settled;
+		p->is_current &= pair->current;
+		unsettled += pair->visits && !settled;
+	}
+	p->again |= a->unfinished || unsettled > a->problems.n - problems;
+	return 0;
+}
+
+/* A round that begins while the top is frozen is its final one, after which it hands over. */
+static int carry_top(struct pass *p, struct cfs_agent_step round)
+{
+	struct cfs_cycle *cycle = p->cycle;
+
+	if (cycle->frozen && (!p->is_current || p->arrangement.problems.n))
+		return 0;
+	if (!cycle->frozen && !p->arrangement.touched &&
+	    is_in_step(top_item(p, 0), top_item(p, 1))) {
+		cycle->top_current = true;
+		return 0;
+	}
+	if (cfs_task_send(p->top, &(struct cfs_task){ .head.kind = CFS_TASK_ROUND }) ||
+	    cfs_step_carry(p->top, round))
+		return -ECANCELED;
+	cycle->top_began |= !round.serial;
+	cycle->top_current |= cycle->top_began && !p->top->suspended;
+	p->again |= p->top->suspended || !cycle->top_current;
+	return 0;
+}
+
+/*
+ * A volume that changes during the survey can look like a problem, and the top's round can free a name.
+ * So only the second pass in a row reports them.
+ */
+static void describe_problems(struct pass *p, char ret_text[CFS_MIRROR_ERROR_MAX])
+{
+	const struct cfs_problems *problems = &p->arrangement.problems;
+	const bool retries = problems->n && !p->tree->has_retried && !p->top->record.error[0] &&
+			     !p->cycle->frozen;
+	const int len = problems->n > 1 ?
+				snprintf(ret_text, CFS_MIRROR_ERROR_MAX,
+					 "%u volumes are not up to date, such as ", problems->n) :
+				snprintf(ret_text, CFS_MIRROR_ERROR_MAX, "volume ");
+
+	snprintf(ret_text + len, CFS_MIRROR_ERROR_MAX - (size_t)len, "%s", problems->first);
+	if (!problems->n || retries)
+		*ret_text = '\0';
+	p->tree->has_retried = problems->n;
+	p->again = retries || (p->again && !(problems->n && p->cycle->frozen));
+}
+
+static int finish(struct pass *p)
+{
+	struct cfs_end *top = p->top;
+	struct cfs_cycle *cycle = p->cycle;
+	const bool is_complete = p->is_current && cycle->top_current && !p->arrangement.problems.n;
+	const uint64_t now_ms = cfs_agent_now_ms();
+	struct cfs_task task = { .head.kind = CFS_TASK_CONCLUDE };
+	bool retries;
+
+	describe_problems(p, task.text);
+	retries = p->arrangement.problems.n && !*task.text;
+	if (p->is_full)
+		p->tree->full_ms = p->start_ms;
+	task.head.flags = (is_complete ? CFS_PASS_COMPLETE : 0) |
+			  (cycle->marked ? CFS_PASS_MARKED : 0) | (p->again ? PASS_AGAIN : 0);
+	task.head.pass_ms =
+		now_ms - (p->arrangement.has_unreachable ? top->round_ms : p->tree->full_ms);
+	task.head.cycle_ms = now_ms - cycle->start_ms;
+	task.head.link_bytes = p->link_bytes;
+	task.head.syncs_done = cycle->syncs[1];
+	if (cfs_task_send(top, &task))
+		return -ECANCELED;
+	task.head.syncs_done = cycle->syncs[0];
+	if (is_complete)
+		end_cycle(cycle);
+	if (conclude(top, &task))
+		return -ECANCELED;
+	if (retries)
+		cfs_agent_sleep(top->tunnel.stop_fd, RETRY_MS);
+	return is_complete || p->again ? 0 : cfs_tunnel_fail(&top->tunnel, "%s", task.text);
+}
+
+static int lead(struct cfs_end *top, struct cfs_tree *tree, struct cfs_agent_step round)
+{
+	struct pass p = { .top = top,
+			  .tree = tree,
+			  .cycle = &tree->cycle,
+			  .start_ms = cfs_agent_now_ms(),
+			  .source = round.kind == CFS_STEP_RECEIVE };
+	/* Until a top has had a round, it cannot be promoted. Later its failures must not stop the members. */
+	const bool top_first = !cfs_end_side(top, p.source)->mirror.base.serial;
+	int rc;
+
+	begin(&p);
+	rc = survey(&p);
+	if (!rc)
+		rc = cfs_arrange(top, &tree->surveys, p.source, &p.arrangement);
+	if (!rc && top_first)
+		rc = carry_top(&p, round);
+	if (!rc && !(p.cycle->frozen && p.arrangement.problems.n))
+		rc = visit_members(&p);
+	free(p.cycle->pairs);
+	p.cycle->pairs = p.arrangement.pairs;
+	p.cycle->n_pairs = p.arrangement.n;
+	if (!rc && !top_first)
+		rc = carry_top(&p, round);
+	return rc ? rc : finish(&p);
+}
+
+int cfs_pass_run(struct cfs_end *top, struct cfs_tree *tree, struct cfs_agent_step round)
+{
+	int rc;
+
+	cfs_end_set_in_round(top, true);
+	rc = top->own.mirror.side ? follow(top, tree, round) : lead(top, tree, round);
+	cfs_end_set_in_round(top, false);
+	return rc;
+}

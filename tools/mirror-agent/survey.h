@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: MIT */
+/* survey.h - the volumes of a tree at one site, at the start of a pass. Functions fail as in end.h. */
+#ifndef CFS_MIRROR_SURVEY_H
+#define CFS_MIRROR_SURVEY_H
+
+#include "tools/mirror-agent/end.h"
+
+/* Beside enum cfs_tree_flag. */
+enum cfs_survey_flag {
+	CFS_SURVEY_UNREACHABLE = 256, /* its shard has not answered, so it may be a member */
+	CFS_SURVEY_NESTED = 512, /* it is not in the top's root; the name is a path */
+	CFS_SURVEY_MARKED = 1024, /* of the top: a silent client may have data for some volume */
+};
+
+struct cfs_surveyed {
+	struct cfs_tree_item item; /* its id is 0 for a volume that is no member */
+	char name[CFS_NAME_MAX + 1]; /* empty if it is not in the directory */
+};
+
+/* Starts as zeros. The top comes first, and the rest is in the order of their ids. */
+struct cfs_survey {
+	struct cfs_surveyed *rows;
+	size_t n, capacity;
+};
+
+enum cfs_flush { CFS_FLUSH_NONE, CFS_FLUSH_LIVING, CFS_FLUSH_LOSSLESS };
+
+/* Replaces @survey. Whatever was written before the call and could be flushed counts as a change. */
+int cfs_survey_take(struct cfs_end *top, enum cfs_flush flush, struct cfs_survey *survey);
+void cfs_survey_release(struct cfs_survey *survey);
+
+uint64_t cfs_survey_hash(const struct cfs_survey *survey);
+int cfs_survey_send(struct cfs_end *top, const struct cfs_survey *survey);
+int cfs_survey_receive(struct cfs_end *top, uint64_t n, struct cfs_survey *survey);
+
+#endif

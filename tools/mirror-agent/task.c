@@ -1,0 +1,233 @@
+// SPDX-License-Identifier: MIT
+/* task.c - see task.h. */
+#include "tools/mirror-agent/task.h"
+
+#include "base/escape.h"
+#include "base/log.h"
+#include "tools/mirror-agent/wait.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+enum { DROP_MS = 5000, ERRNO_MAX = 4095 };
+
+static const struct claudefs_caller superuser = { .struct_size = sizeof(superuser) };
+
+static struct cfs_site member_of(const struct cfs_end *top, const struct cfs_surveyed *row)
+{
+	return (struct cfs_site){ top->site.fs, row->item.root, row->item.id };
+}
+
+static int join(const struct cfs_end *top, uint64_t root, uint64_t id, uint64_t flags)
+{
+	const struct cfs_site volume = { .fs = top->site.fs, .root = root };
+	const struct cfs_site_request request = { .args.mirror.join = {
+							  .tree = top->site.root,
+							  .id = id,
+							  .side = top->own.mirror.side,
+							  .flags = flags & CFS_JOIN_REPLICA } };
+
+	return cfs_site_control(&volume, CFS_MIRROR_JOIN, request, NULL);
+}
+
+/* Only a lookup follows a junction to its root. */
+static int create(const struct cfs_end *top, const struct cfs_task *task, uint64_t *ret_root)
+{
+	struct claudefs_attr attr = { .ino = 0 };
+	int rc = cfs_site_new_volume(&top->site, task->text);
+
+	if (!rc)
+		rc = claudefs_lookup(top->site.fs, &superuser, top->site.root, task->text, &attr);
+	*ret_root = attr.ino;
+	return rc ? rc : join(top, *ret_root, task->head.id, CFS_JOIN_REPLICA);
+}
+
+static int rename_volume(const struct cfs_end *top, struct cfs_surveyed *row, const char *name)
+{
+	const uint64_t dir = top->site.root;
+	const int rc = claudefs_rename(top->site.fs, &superuser, dir, row->name, dir, name,
+				       CLAUDEFS_RENAME_NOREPLACE);
+
+	if (!rc)
+		snprintf(row->name, sizeof(row->name), "%.*s", (int)CFS_NAME_MAX, name);
+	return rc;
+}
+
+/* A second DISCARD would start the work again. */
+static int discard(const struct cfs_site *member)
+{
+	struct cfs_mirror_status status;
+	struct cfs_site_record record;
+	int rc = cfs_site_read(member, &record);
+
+	if (!rc)
+		rc = cfs_site_status(member, &status);
+	if (!rc && record.mirror.orders & CFS_ORDER_RESTORED)
+		return -EKEYREVOKED;
+	if (rc || (record.mirror.work == CFS_MIRROR_REVERTING && !record.mirror.base.epoch &&
+		   !status.data_ns))
+		return rc;
+	return cfs_site_control(member, CFS_MIRROR_DISCARD, (struct cfs_site_request){ 0 }, NULL);
+}
+
+/* It stays a replica to the end, so nothing can be written to it and lost. */
+static int drop(const struct cfs_end *top, const struct cfs_surveyed *row)
+{
+	const uint64_t until_ms = cfs_agent_now_ms() + DROP_MS;
+	const struct cfs_site member = member_of(top, row);
+	struct cfs_mirror_result result = { .progress = CFS_UNDO_MORE };
+	char name[4 * sizeof(row->name)];
+	int rc = discard(&member);
+
+	while (!rc && result.progress != CFS_UNDO_DONE) {
+		const struct cfs_site_request request = { .args.mirror.undo.progress =
+								  result.progress };
+
+		rc = cfs_agent_now_ms() < until_ms ?
+			     cfs_site_control(&member, CFS_MIRROR_REVERT, request, &result) :
+			     -EAGAIN;
+	}
+	if (!rc)
+		rc = claudefs_rmdir(member.fs, &superuser, top->site.root, row->name);
+	if (!rc)
+		cfs_info("mirror %016" PRIx64
+			 ": deleted the replica %s, as its primary was removed",
+			 top->site.id, cfs_escape(row->name, name, sizeof(name)));
+	return rc;
+}
+
+static int blame(const struct cfs_site *member, const char *text)
+{
+	char error[CFS_MIRROR_ERROR_MAX];
+	struct cfs_site_request request = { .name = cfs_escape_message(text, error,
+								       sizeof(error)) };
+	struct cfs_site_record record;
+	int rc = cfs_site_read(member, &record);
+
+	if (rc || strcmp(record.error, error) == 0)
+		return rc;
+	request.name_len = strlen(error);
+	rc = cfs_site_control(member, CFS_MIRROR_CLAIM, cfs_site_claim(0, true), NULL);
+	return rc ? rc : cfs_site_control(member, CFS_MIRROR_REPORT, request, NULL);
+}
+
+static int work_on(const struct cfs_end *top, struct cfs_surveyed *row, const struct cfs_task *task)
+{
+	const struct cfs_site member = member_of(top, row);
+
+	switch (task->head.kind) {
+	case CFS_TASK_JOIN:
+		return join(top, member.root, task->head.id, task->head.flags);
+	case CFS_TASK_RENAME:
+		return rename_volume(top, row, task->text);
+	case CFS_TASK_DROP:
+		return member.id ? drop(top, row) : -EINVAL;
+	case CFS_TASK_FORGET:
+		return cfs_site_control(&member, CFS_MIRROR_FORGET, (struct cfs_site_request){ 0 },
+					NULL);
+	case CFS_TASK_BLAME:
+		return blame(&member, task->text);
+	default:
+		return -EINVAL;
+	}
+}
+
+/* Once the mirror is removed, or another agent has it, its volumes must be left alone. */
+static int carry_out(struct cfs_end *top, struct cfs_survey *survey, const struct cfs_task *task,
+		     uint64_t *ret_value)
+{
+	struct claudefs_attr attr;
+	struct cfs_site_record record;
+
+	if (cfs_end_read(top, &record))
+		return -ECANCELED;
+	switch (task->head.kind) {
+	case CFS_TASK_SURVEY:
+		return cfs_survey_take(top, (enum cfs_flush)task->head.flags, survey);
+	case CFS_TASK_CREATE:
+		return create(top, task, ret_value);
+	case CFS_TASK_LOOK_UP:
+		return claudefs_lookup(top->site.fs, &superuser, top->site.root, task->text, &attr);
+	default:
+		if (!task->head.row || task->head.row >= survey->n)
+			return cfs_tunnel_reject(&top->tunnel, "task");
+		return work_on(top, &survey->rows[task->head.row], task);
+	}
+}
+
+/* ---- messages ---- */
+
+int cfs_task_send(struct cfs_end *top, const struct cfs_task *task)
+{
+	struct cfs_task message = *task;
+
+	cfs_words_convert(&message.head, &task->head, sizeof(task->head));
+	return cfs_tunnel_send(&top->tunnel, CFS_TUNNEL_TASK, &message,
+			       sizeof(task->head) + strlen(task->text));
+}
+
+int cfs_task_receive(struct cfs_end *top, struct cfs_task *ret_task)
+{
+	const int len =
+		cfs_tunnel_receive(&top->tunnel, CFS_TUNNEL_TASK, ret_task, sizeof(*ret_task) - 1);
+
+	if (len < (int)sizeof(ret_task->head))
+		return cfs_tunnel_reject(&top->tunnel, "task");
+	cfs_words_convert(&ret_task->head, &ret_task->head, sizeof(ret_task->head));
+	ret_task->text[(size_t)len - sizeof(ret_task->head)] = '\0';
+	return 0;
+}
+
+static int ask_peer(struct cfs_end *top, struct cfs_surveys *surveys, const struct cfs_task *task,
+		    uint64_t *ret_value)
+{
+	const bool surveys_peer = task->head.kind == CFS_TASK_SURVEY;
+	struct cfs_task_result result;
+	struct cfs_task message = *task;
+
+	if (surveys_peer)
+		message.head.id = surveys->peer_hash;
+	if (cfs_task_send(top, &message) ||
+	    cfs_tunnel_receive_words(&top->tunnel, CFS_TUNNEL_RESULT, &result, sizeof(result)))
+		return -ECANCELED;
+	if (result.error > ERRNO_MAX || result.error == ECANCELED || (surveys_peer && result.error))
+		return cfs_tunnel_reject(&top->tunnel, "result");
+	*ret_value = result.value;
+	if (!surveys_peer || (!result.value && surveys->peer_hash))
+		return -(int)result.error;
+	if (cfs_survey_receive(top, result.value, &surveys->of[1]))
+		return -ECANCELED;
+	surveys->peer_hash = cfs_survey_hash(&surveys->of[1]);
+	return 0;
+}
+
+int cfs_task_request(struct cfs_end *top, struct cfs_surveys *surveys, unsigned side,
+		     const struct cfs_task *task, uint64_t *ret_value)
+{
+	uint64_t value = 0;
+	int rc = -ECANCELED;
+
+	if (top->tunnel.state == CFS_TUNNEL_OPEN)
+		rc = side ? ask_peer(top, surveys, task, &value) :
+			    carry_out(top, &surveys->of[0], task, &value);
+	if (ret_value)
+		*ret_value = value;
+	return rc;
+}
+
+int cfs_task_serve(struct cfs_end *top, struct cfs_surveys *surveys, const struct cfs_task *task)
+{
+	struct cfs_survey *survey = &surveys->of[1];
+	struct cfs_task_result result = { .value = 0 };
+	const int rc = carry_out(top, survey, task, &result.value);
+	const bool sends_rows = !rc && task->head.kind == CFS_TASK_SURVEY &&
+				cfs_survey_hash(survey) != task->head.id;
+
+	result.error = (uint64_t)-rc;
+	if (sends_rows)
+		result.value = survey->n;
+	if (cfs_tunnel_send_words(&top->tunnel, CFS_TUNNEL_RESULT, &result, sizeof(result)))
+		return -ECANCELED;
+	return sends_rows ? cfs_survey_send(top, survey) : 0;
+}
