@@ -80,9 +80,21 @@ static bool was_removed(void *node, struct cfs_shard_ref shard)
 	       cfs_directory_is_gone(d, shard);
 }
 
-static bool have_blobs(void *node)
+/* The table learns of a shard's first blob only seconds later, so every added shard counts. */
+static bool may_have_blobs(void *node)
 {
-	return cfs_cluster_s3_has_data(node);
+	struct cfs_meta *meta = ((struct cfs_cluster_node *)node)->root->meta;
+	const struct cfs_s3_state *tier = cfs_meta_tier(meta);
+	struct cfs_shard_table table;
+
+	if (tier->blob_bytes || !tier->epoch)
+		return tier->blob_bytes;
+	if (cfs_shard_table_read(meta, &table))
+		return true;
+	for (uint32_t i = 1; i < table.n_shards; i++)
+		if (cfs_shard_may_have_files(&table.shards[i]))
+			return true;
+	return false;
 }
 
 struct lookup {
@@ -227,7 +239,7 @@ void cfs_cluster_s3_locate(struct cfs_cluster_node *n, struct cfs_caller *caller
 
 int cfs_cluster_s3_open(struct cfs_cluster_node *n)
 {
-	static const struct cfs_tier_shards shards = { shards_digest, was_removed, have_blobs };
+	static const struct cfs_tier_shards shards = { shards_digest, was_removed, may_have_blobs };
 	/* A storage node uses its bucket only for reads and for added shards. */
 	struct cfs_bucket *bucket = n->host->p.storage ? NULL : n->host->p.bucket;
 	const struct cfs_recall_params recall = {

@@ -50,14 +50,14 @@ const struct cfs_envelope *cfs_cluster_key_offer(const struct cfs_s3_tier *t,
 	return cfs_envelope_is_intact(buffer) ? buffer : NULL;
 }
 
-/* An added shard always waits for shard 0, which knows whether any other has blobs. */
+/* An added shard always waits for shard 0, which knows whether any other may have blobs. */
 const char *cfs_cluster_key_conflict(const struct cfs_s3_tier *t)
 {
 	struct cfs_envelope envelope;
 	const uint64_t found = read_prefix_key(t, &envelope), recorded = recorded_tag(t);
 
 	if (t->abandons_key || (found && found == recorded) ||
-	    (t->p.shards && !t->p.shards->have_blobs(t->p.arg)))
+	    (t->p.shards && !t->p.shards->may_have_blobs(t->p.arg)))
 		return NULL;
 	if (recorded == CFS_KEY_TAG_PLAIN)
 		return "this cluster's blobs are not encrypted: remove key_file" TEXT_OR_ABANDON;

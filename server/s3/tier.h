@@ -22,7 +22,7 @@ struct json_t;
 struct cfs_tier_shards {
 	uint64_t (*digest)(void *arg); /* changes when one comes or goes; 0: there never was one */
 	bool (*was_removed)(void *arg, struct cfs_shard_ref shard);
-	bool (*have_blobs)(void *arg); /* any of them, or shard 0 itself */
+	bool (*may_have_blobs)(void *arg); /* any of them, or shard 0 itself */
 };
 
 struct cfs_tier_params {
