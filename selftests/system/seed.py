@@ -18,14 +18,16 @@ from excuses import ALL_FAULTS, Excuses
 from faults import FAULTS
 from handover import HANDOVERS
 from history import Call, Op, Period, View, Violation
+from keys import KEY_FAULTS, KEY_PROCEDURES
 from machines import Failure
 from slow_commands import SLOW_COMMANDS
 from traits import Trait
 from watchdog import WATCHED_FAULTS
 from world import World
 
-PROCEDURES = ROUTINES | HANDOVERS | SLOW_COMMANDS
-EVENTS: dict[str, Callable[[World, Random], Coroutine[Any, Any, None]]] = FAULTS | WATCHED_FAULTS | PROCEDURES
+PROCEDURES = ROUTINES | HANDOVERS | SLOW_COMMANDS | KEY_PROCEDURES
+EVENTS: dict[str, Callable[[World, Random], Coroutine[Any, Any, None]]]
+EVENTS = FAULTS | WATCHED_FAULTS | KEY_FAULTS | PROCEDURES
 FAULT_LANES, ADMINISTRATORS = 2, 2
 FIRST_EVENT_S = 2  # the users have begun to work by then
 FIRST_EVENT_WAIT_S = 60  # for a victim that another event controls

@@ -35,6 +35,8 @@ class Trait(enum.StrEnum):
     DAMAGED_STATE = enum.auto()
     DAMAGED_JOURNAL = enum.auto()
     HUNG_KEY = enum.auto()
+    KEY_CHANGE = enum.auto()
+    BUCKET_CUT = enum.auto()
     JOIN = enum.auto()
     REINSTALL = enum.auto()
 
@@ -53,6 +55,8 @@ PREREQUISITES: dict[str, Trait] = {
     "evict-to-bucket": Trait.S3,
     "revoke-node": Trait.TLS,
     "hung-key": Trait.KEY_FILE,
+    "change-key": Trait.KEY_FILE,
+    "cut-off-bucket": Trait.S3,
 }
 
 # These events have their trait whichever victim they choose.
@@ -60,6 +64,8 @@ EVENT_TRAITS = {
     "takeover": Trait.CLIENT_AWAY,
     "full-system-disk": Trait.FULL_SYSTEM_DISK,
     "hung-key": Trait.HUNG_KEY,
+    "change-key": Trait.KEY_CHANGE,
+    "cut-off-bucket": Trait.BUCKET_CUT,
     "join-node": Trait.JOIN,
     "replace-node": Trait.JOIN,
     "revoke-node": Trait.JOIN,
@@ -74,6 +80,10 @@ IMPOSSIBLE = [
     (Trait.SINGLE_SERVER, Trait.REINSTALL),
     (Trait.REINSTALL, Trait.REINSTALL),  # a join needs a running metadata server
     (Trait.HUNG_KEY, Trait.JOIN),  # a revocation writes ca.crl beside the TLS key
+    (Trait.KEY_CHANGE, Trait.KEY_CHANGE),
+    (Trait.KEY_CHANGE, Trait.JOIN),  # a node that is being set up would miss it
+    (Trait.KEY_CHANGE, Trait.BUCKET_CUT),  # the command needs the bucket on each server
+    (Trait.BUCKET_CUT, Trait.BUCKET_CUT),  # some voter must be left that can upload
     (Trait.STORAGE_NODES, Trait.ERASURE),
     (Trait.CLIENT_AWAY, Trait.STARVED_JOBS),
 ]
