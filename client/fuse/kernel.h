@@ -5,6 +5,7 @@
 
 #include "client/fs/front.h"
 #include "client/fuse/caller/knfsd.h"
+#include "client/fuse/caller/knfsd_turns.h"
 #include "client/fuse/entries/dir_access.h"
 #include "client/fuse/entries/entries.h"
 #include "client/fuse/entries/follow.h"
@@ -33,6 +34,7 @@ struct cfs_kernel {
 	struct cfs_pins *pins;
 	struct cfs_write_order *write_order;
 	struct cfs_knfsd knfsd;
+	struct cfs_knfsd_turn knfsd_turns[CFS_KNFSD_TURNS];
 	struct cfs_stored_sizes stored_sizes;
 	uint64_t pages[CFS_KERNEL_PAGES]; /* notify.c; atomic bits by inode hash: it ever had pages */
 	uint64_t acls[CFS_KERNEL_PAGES]; /* the same: it ever had an ACL */

@@ -8,6 +8,7 @@
 #   knfsd_start, knfsd_stop  what nfs-server.service does
 #   knfsd_mount PATH DIR [OPTIONS]
 #   knfsd_count DIR OP       prints how many such requests the NFS mount at DIR has sent
+#   knfsd_errors DIR OP      and how many of them have failed
 # shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 if [ ! -d /gateway ]; then
@@ -36,7 +37,9 @@ knfsd_setup() {
 knfsd_start() { exportfs -r; rpc.nfsd -N 3 -V 4.2 --grace-time 10 8; }
 knfsd_stop() { rpc.nfsd 0 && exportfs -au && exportfs -f; }
 knfsd_mount() { mkdir -p "$2" && mount.nfs4 "127.0.0.1:$1" "$2" -o "vers=4.2${3:+,$3}"; }
-knfsd_count() {
-	awk -v dir="$T_DIR/$1" -v op="$2:" '$1 == "device" {here = $5 == dir} here && $1 == op {print $2}' \
-		/proc/self/mountstats
+knfsd_statistic() { # DIR OP COLUMN
+	awk -v dir="$T_DIR/$1" -v op="$2:" -v column="$3" \
+		'$1 == "device" {here = $5 == dir} here && $1 == op {print $column}' /proc/self/mountstats
 }
+knfsd_count() { knfsd_statistic "$1" "$2" 2; }
+knfsd_errors() { knfsd_statistic "$1" "$2" 10; }

@@ -40,8 +40,16 @@ static bool get_attr(struct cfs_op *op, uint64_t ino, const struct fuse_file_inf
 		     struct cfs_entry *ret_entry)
 {
 	struct cfs_fh *fh = fi && fi->fh ? cfs_fuse_find_file(op, fi) : NULL;
-	int err = cfs_fs_getattr(op, ino, fh, ret_entry);
+	struct cfs_knfsd_turn *turn = NULL;
+	/* A read must not fail for another request's sake. */
+	int err = fh ? 0 : cfs_knfsd_turn_begin(op->c->kernel->knfsd_turns, ino, op->tid, &turn);
 
+	if (err) {
+		cfs_fuse_status(op, err);
+		return false;
+	}
+	err = cfs_fs_getattr(op, ino, fh, ret_entry);
+	cfs_knfsd_turn_end(turn);
 	if (!err && !fh && cfs_told_access_refresh(op, &ret_entry->attr))
 		err = cfs_fs_getattr(op, ino, fh, ret_entry);
 	if (!err && cfs_dir_access_refresh(op, &ret_entry->attr))

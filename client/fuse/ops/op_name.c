@@ -3,15 +3,29 @@
 #include "client/fuse/adapter.h"
 #include "client/fuse/snapshot/frozen.h"
 
+/* The kernel looks up "." for a file handle whose inode it lacks. That waits as GETATTR does. */
+static int look_up(struct cfs_op *op, uint64_t dir, const char *name, struct cfs_entry *ret_entry)
+{
+	struct cfs_knfsd_turn *turn = NULL;
+	int err = 0;
+
+	if (!strcmp(name, "."))
+		err = cfs_knfsd_turn_begin(op->c->kernel->knfsd_turns, dir, op->tid, &turn);
+	if (!err)
+		err = cfs_fs_lookup(op, dir, name, CFS_LOOKUP_STORED, ret_entry);
+	cfs_knfsd_turn_end(turn);
+	return err;
+}
+
 static void op_lookup(fuse_req_t req, fuse_ino_t dir, const char *name)
 {
 	struct cfs_op op = cfs_fuse_begin(req);
 	struct fuse_entry_param e;
-	struct cfs_entry entry;
+	struct cfs_entry entry = { .entry_timeout = 0 };
 	int err;
 
 	op.retry = cfs_pin_wanted(op.c, op.tid);
-	err = cfs_frozen_check(&op, dir, cfs_fs_lookup(&op, dir, name, CFS_LOOKUP_STORED, &entry));
+	err = cfs_frozen_check(&op, dir, look_up(&op, dir, name, &entry));
 	/* The kernel caches a negative entry only if it comes as one. */
 	if (!err && !entry.attr.ino && !(entry.entry_timeout > 0) && !cfs_frozen_of(op.c))
 		err = ENOENT;

@@ -23,11 +23,15 @@ check_handles() { # WHEN
 	is "$answer" "$1" "$1: a file's handle works"
 	ask list "$dir_handle"
 	is "$answer" f "$1: a directory's handle works"
+	ask list "$kept_handle"
+	is "$answer" old "$1: so does one in a snapshot"
 }
 
 mkdir -p a/x/y/z && touch a/x/y/z/f a/x/doomed
 ask hold p/x/y/z/f && file_handle=$answer
 ask hold p/x/y/z && dir_handle=$answer
+mkdir -p a/past/dir && touch a/past/dir/old && mkdir a/past/.snap/s
+ask hold p/past/.snap/s/dir && kept_handle=$answer
 ask hold p/x/doomed && doomed_handle=$answer
 rm a/x/doomed
 ask read "$doomed_handle"

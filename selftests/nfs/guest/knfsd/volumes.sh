@@ -6,6 +6,7 @@ try "an NFS client takes a snapshot" mkdir p/kept/.snap/s
 echo after >p/kept/file
 exportfs -f && echo 3 >/proc/sys/vm/drop_caches
 is "$(cat {a,p,n}/kept/.snap/s/file p/kept/file | xargs)" "before before before after" "all clients read it"
+try "it can be locked for reading" flock -s p/kept/.snap/s/file true
 like "$(touch p/kept/.snap/s/new 2>&1)" "Read-only" "it is read-only"
 like "$(rmdir n/kept/.snap/s 2>&1)" "not permitted" "squashed root cannot delete it"
 try "its owner can" rmdir p/kept/.snap/s
