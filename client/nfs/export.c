@@ -204,8 +204,10 @@ static int attach(struct cfs_nfs_export *export, const struct options *options)
 		LogCrit(COMPONENT_FSAL, "claudefs: cannot export %s until it is a directory: %s",
 			path, strerror(-rc));
 	/* The grace period has begun, and the path may have waited for a shard. This rewinds it. */
-	if (is_starting())
+	if (is_starting()) {
 		nfs_start_grace(NULL);
+		nfs_wait_for_grace_enforcement(); /* ends it if no client has state to reclaim */
+	}
 	return 0;
 }
 
