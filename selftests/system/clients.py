@@ -127,20 +127,23 @@ class Library(Client):
 class Gateway(Client):
     """Its users stand for other machines, and outlive it. They reach it on its loopback interface."""
 
+    exported, port = tree.VOLUME, NFS_PORT  # the port is part of the name by which a successor is known
+
     async def prepare(self) -> None:
         await super().prepare()
         plugins = Path(os.environ["T_BIN"]).with_name("lib") / "ganesha"
         env = {"NFS_PLUGINS": str(plugins), "NFS_TLS": self.tls, "NFS_GRACE_S": str(NFS_LEASE_S)}
-        env["NFS_PATH"] = f"/{tree.VOLUME}"
+        env["NFS_PATH"] = f"/{self.exported}"
         shutil.rmtree(self.cache)
-        await must(TOP / "scripts/nfs-ganesha.sh", "configure", self.directory, self.cluster.address, NFS_PORT, env=env)
+        await must(TOP / "scripts/nfs-ganesha.sh", "configure", self.directory, self.cluster.address, self.port, env=env)
         files = "-f", self.directory / "ganesha.conf", "-p", self.directory / "ganesha.pid"
         self.service = self.add_service("ganesha", ["ganesha.nfsd", "-F", "-L", "STDOUT", *files])
+        self.service.final_statuses = []  # as in deploy/systemd/nfs-ganesha.conf
         self.service.env["DBUS_SYSTEM_BUS_ADDRESS"] = f"unix:path={self.directory}/no-bus"
         self.service.env["LD_PRELOAD"] = str(plugins / "bind_address.so")
 
     def access(self) -> list[object]:
-        return ["--nfs", NFS_PORT]
+        return ["--nfs", self.port]
 
     def pids(self) -> list[int]:
         return self.daemon_pids()

@@ -116,8 +116,6 @@ async def power_cut(world: World, choice: Random) -> None:
     """The machines return in any order."""
     share = choice.choice((0.2, 0.6, 1))
     hosts = [host for host in world.hosts() if choice.random() < share] or [any_host(world, choice)]
-    if not world.plan.admits(trait for host in hosts for trait in traits_of_restart(host)):
-        hosts = [host for host in hosts if not isinstance(host, Gateway)]
     await power_off(world, "power-cut", {host: length(choice) for host in hosts})
 
 

@@ -80,6 +80,7 @@ class Service:
         self.machine, self.log, self.command, self.ready = machine, log, command, ready
         self.env: dict[str, str] = {}
         self.restarts = True
+        self.final_statuses = [CONFIGURATION_ERROR]
         self.process: asyncio.subprocess.Process | None = None
         self.supervisor: asyncio.Task[None] | None = None
         self.is_wanted = False
@@ -106,7 +107,7 @@ class Service:
                 self.crashes.append(status)
             else:
                 self.failures.append(time.monotonic())
-            if not self.restarts or status == CONFIGURATION_ERROR:
+            if not self.restarts or status in self.final_statuses:
                 return
             await asyncio.sleep(RESTART_S)
             if self.is_wanted:
