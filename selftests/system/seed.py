@@ -15,6 +15,7 @@ from check import Checker
 from clients import Mount
 from cluster import LEASE_S, RETRY_S
 from excuses import ALL_FAULTS, Excuses
+from exports import EXPORTS
 from faults import FAULTS
 from handover import HANDOVERS
 from history import Call, Op, Period, View, Violation
@@ -25,7 +26,7 @@ from traits import Trait
 from watchdog import WATCHED_FAULTS
 from world import World
 
-PROCEDURES = ROUTINES | HANDOVERS | SLOW_COMMANDS | KEY_PROCEDURES
+PROCEDURES = ROUTINES | HANDOVERS | EXPORTS | SLOW_COMMANDS | KEY_PROCEDURES
 EVENTS: dict[str, Callable[[World, Random], Coroutine[Any, Any, None]]]
 EVENTS = FAULTS | WATCHED_FAULTS | KEY_FAULTS | PROCEDURES
 FAULT_LANES, ADMINISTRATORS = 2, 2
