@@ -17,6 +17,7 @@ arrives() { # HOME WHAT
 complaint() { site_in a claudefs health "$CLUSTER_ADDR" | grep "mirror /home"; }
 complains() { complaint | grep -q "$1"; }
 has_roles() { [ "$(roles a/home) $(roles b/home)" = "$1" ]; }
+syncs_completely() { claudefs mirror sync a/home && mirror_has a/home incomplete False; }
 texts=0
 
 SITE_SERVER=([a]='lease_ms = 3000')
@@ -69,6 +70,7 @@ try "health names an unreachable volume" wait_for 90 complains "bob: shard 1 .* 
 is "$(<b/home/bob/file)" bob "its replica stays"
 rm "$state" && mv away "$state"
 expect_recovery a/home b/home "and follows again"
+try "the shard stops waiting for the sessions that ended meanwhile" wait_for 90 syncs_completely
 
 for i in $(seq 40); do add_home "u$i" $((i % 2)); done
 expect_sync a/home b/home "40 more volumes"

@@ -78,7 +78,7 @@ static struct cfs_surveyed *find_name(const struct arranger *a, unsigned side, c
 	const struct cfs_survey *survey = &a->surveys->of[side];
 
 	for (size_t i = 1; i < survey->n; i++)
-		if (!is_removed(&survey->rows[i]) && strcmp(survey->rows[i].name, name) == 0)
+		if (strcmp(survey->rows[i].name, name) == 0 && !is_removed(&survey->rows[i]))
 			return &survey->rows[i];
 	return NULL;
 }

@@ -16,7 +16,7 @@
 	}
 #define RECEIVING(serial_) .work = CFS_MIRROR_RECEIVING, .next.serial = (serial_)
 #define ORDER(name) .orders = CFS_ORDER_##name
-#define MOVED .orders = CFS_ORDER_MEMBER | CFS_ORDER_MOVED
+#define MOVED .orders = (CFS_ORDER_MEMBER | CFS_ORDER_MOVED)
 
 static const struct row {
 	struct cfs_end_state own, peer;
