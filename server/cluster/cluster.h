@@ -45,6 +45,8 @@ struct cfs_cluster_hooks {
 	void (*lead)(void *arg);
 	/* Adds all notes of this node. */
 	void (*notes)(void *arg, struct cfs_notes *notes);
+	/* Four times a second, on a metadata server. */
+	void (*tick)(void *arg);
 	/* Visits the certificate of each client that has a session here, unless none is due for renewal. */
 	void (*visit_clients)(void *arg, cfs_client_visit_fn *visit, void *visit_arg);
 };

@@ -7,7 +7,7 @@
 #include "server/cluster/nodes/encryption.h"
 #include "server/cluster/s3.h"
 #include "server/meta/elapsed.h"
-#include "server/meta/encryption.h"
+#include "server/meta/ops/encryption.h"
 #include "server/meta/history.h"
 
 #include <errno.h>

@@ -315,7 +315,7 @@ static void note_credentials(const struct cfs_bucket *bucket, struct cfs_notes *
 		cfs_notes_add(notes, CFS_NOTE_WARNING, "%s", stat.warning);
 }
 
-void cfs_cluster_s3_notes(struct cfs_cluster_node *n, bool has_shards, struct cfs_notes *notes)
+void cfs_cluster_s3_notes(struct cfs_cluster_node *n, struct cfs_notes *notes)
 {
 	char why[CFS_BUCKET_WHY_MAX];
 
@@ -326,7 +326,6 @@ void cfs_cluster_s3_notes(struct cfs_cluster_node *n, bool has_shards, struct cf
 		note_credentials(n->host->p.bucket, notes);
 	if (n->recall && cfs_recall_failure(n->recall, why))
 		cfs_notes_add(notes, CFS_NOTE_WARNING, "reads of evicted data fail: %s", why);
-	cfs_s3_standby_update(n, has_shards, notes);
 }
 
 static bool has_note(const struct cfs_notes *notes, const char *start)

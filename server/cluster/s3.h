@@ -26,8 +26,8 @@ void cfs_cluster_s3_locate(struct cfs_cluster_node *n, struct cfs_caller *caller
 			   const struct cfs_msg *msg);
 /* The state of shard 0, or NULL while this node has none that it can read. */
 struct cfs_meta *cfs_cluster_s3_state(const struct cfs_cluster_node *n);
-/* Includes cfs_s3_standby_update(). */
-void cfs_cluster_s3_notes(struct cfs_cluster_node *n, bool has_shards, struct cfs_notes *notes);
+/* About its mode, its credentials and its reads. */
+void cfs_cluster_s3_notes(struct cfs_cluster_node *n, struct cfs_notes *notes);
 /* As in struct cfs_node_facts. */
 uint32_t cfs_cluster_s3_mode(const struct cfs_cluster_node *n);
 

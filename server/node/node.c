@@ -115,7 +115,8 @@ static void add_notes(void *arg, struct cfs_notes *notes)
 	cfs_scrub_notes(n->host.service, notes);
 	cfs_member_notes(&n->member, notes);
 	cfs_agent_notes(n->agent, notes);
-	cfs_cluster_s3_notes(&n->cluster, cfs_agent_has_members(n->agent), notes);
+	cfs_cluster_s3_notes(&n->cluster, notes);
+	cfs_s3_standby_update(&n->cluster, cfs_agent_has_members(n->agent), notes);
 	cfs_revocation_notes(n->host.p.creds, notes);
 	cfs_revocations_notes(n->revocations, notes);
 }
@@ -125,7 +126,12 @@ static void lead(void *arg)
 	cfs_member_lead(&((struct cfs_node *)arg)->member);
 }
 
-static const struct cfs_cluster_hooks cluster_hooks = { .lead = lead, .notes = add_notes, .visit_clients = cfs_node_visit_clients };
+static void tick(void *arg)
+{
+	cfs_s3_standby_tick(&((struct cfs_node *)arg)->cluster);
+}
+
+static const struct cfs_cluster_hooks cluster_hooks = { .lead = lead, .tick = tick, .notes = add_notes, .visit_clients = cfs_node_visit_clients };
 
 /* ---- start ----------------------------------------------------------------------------------- */
 

@@ -8,7 +8,7 @@
 #include "server/s3/cluster_key.h"
 
 #include "base/hash.h"
-#include "server/meta/encryption.h"
+#include "server/meta/ops/encryption.h"
 #include "server/s3/tier_i.h"
 
 #define TEXT_OR_ABANDON ", or give up what is only in S3 with claudefs s3 take-over --abandon-key"
@@ -72,24 +72,17 @@ const char *cfs_cluster_key_conflict(const struct cfs_s3_tier *t)
 	       "check the prefix" TEXT_OR_ABANDON;
 }
 
-/* The envelope also changes with `claudefs key change`. Its record precedes those of later blobs. */
-bool cfs_cluster_key_record(struct cfs_s3_tier *t)
+/* The envelope also changes with `claudefs key change`. */
+bool cfs_cluster_key_is_new(struct cfs_s3_tier *t, struct cfs_envelope *ret_envelope)
 {
-	struct cfs_envelope envelope, recorded;
-	const uint64_t found = read_prefix_key(t, &envelope);
+	const uint64_t found = read_prefix_key(t, ret_envelope);
+	const bool has_record = cfs_meta_level(t->meta) >= CFS_LEVEL_5;
+	struct cfs_envelope recorded;
 
-	if (!found || !tier_is_applied(t, t->term.key_record))
-		return true;
-	if (cfs_meta_level(t->meta) < CFS_LEVEL_5 || found == recorded_tag(t))
+	if (found && (!has_record || found == recorded_tag(t)))
 		t->abandons_key = false;
-	if (!t->p.shards || cfs_meta_level(t->meta) < CFS_LEVEL_5 ||
-	    (!cfs_meta_data_key(t->meta, &recorded) &&
-	     !memcmp(&recorded, &envelope, sizeof(envelope))))
-		return true;
-	if (cfs_cluster_key_conflict(t))
+	if (!found || !has_record || !t->p.shards)
 		return false;
-	t->term.key_record =
-		cfs_tier_log(t, &(struct tier_record){ CFS_TIER_DATA_KEY, .items = &envelope,
-						       .item_bytes = sizeof(envelope) });
-	return t->term.key_record;
+	return cfs_meta_data_key(t->meta, &recorded) ||
+	       memcmp(&recorded, ret_envelope, sizeof(recorded)) != 0;
 }

@@ -395,6 +395,21 @@ static void do_chores(struct cfs_s3_tier *t)
 	t->term.chore_record = cfs_tier_log(t, &record);
 }
 
+/* False while uploads have to wait, because the record must precede those of their blobs. */
+static bool record_data_key(struct cfs_s3_tier *t)
+{
+	struct cfs_envelope envelope;
+
+	if (!tier_is_applied(t, t->term.key_record) || !cfs_cluster_key_is_new(t, &envelope))
+		return true;
+	if (cfs_cluster_key_conflict(t))
+		return false;
+	t->term.key_record =
+		cfs_tier_log(t, &(struct tier_record){ CFS_TIER_DATA_KEY, .items = &envelope,
+						       .item_bytes = sizeof(envelope) });
+	return t->term.key_record;
+}
+
 static void step(struct cfs_timer *timer)
 {
 	struct cfs_s3_tier *t = cfs_container_of(timer, struct cfs_s3_tier, timer);
@@ -422,7 +437,7 @@ static void step(struct cfs_timer *timer)
 	if (!tier_state(t)->epoch)
 		return;
 	do_chores(t);
-	if (t->term.owner && !cfs_cluster_key_record(t))
+	if (t->term.owner && !record_data_key(t))
 		return;
 	for (enum tier_job_id id = TIER_VERIFY; id < TIER_JOBS; id++)
 		if (id <= TIER_POINT || (t->term.owner && t->term.first_id && !t->taking_over))

@@ -306,8 +306,8 @@ const struct cfs_envelope *cfs_cluster_key_offer(const struct cfs_s3_tier *t,
 						 struct cfs_envelope *buffer);
 /* After `owner` was read: why a claim would leave blobs under two keys, or NULL. */
 const char *cfs_cluster_key_conflict(const struct cfs_s3_tier *t);
-/* For the owner of the prefix. False while uploads have to wait. */
-bool cfs_cluster_key_record(struct cfs_s3_tier *t);
+/* For the owner of the prefix: whether shard 0 has yet to record its envelope. */
+bool cfs_cluster_key_is_new(struct cfs_s3_tier *t, struct cfs_envelope *ret_envelope);
 
 /* unreadable.c: decides what happens to the objects that @pack could not read from flash. */
 struct cfs_pack;

@@ -2,9 +2,8 @@
 /* encryption.c - see encryption.h. */
 #include "server/cluster/nodes/encryption.h"
 
-#include "server/meta/encryption.h"
+#include "server/meta/ops/encryption.h"
 
-#include <errno.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -58,17 +57,6 @@ bool cfs_encryption_is_required(const struct cfs_cluster_node *n)
 bool cfs_encryption_refuses(const struct cfs_cluster_node *n, const struct cfs_report *report)
 {
 	return !cfs_report_has(report, CFS_REPORT_LUKS_REQUIRED) && cfs_encryption_is_required(n);
-}
-
-bool cfs_encryption_demand(struct cfs_cluster_node *n)
-{
-	struct cfs_host *host = n->host;
-
-	if (host->p.luks_required || host->p.offline)
-		return true;
-	snprintf(host->why, sizeof(host->why), "this node %s", cfs_verdict_text(CFS_VERDICT_PLAIN));
-	cfs_host_fail(host, -ESTALE, host->why);
-	return false;
 }
 
 const struct cfs_map_node *cfs_encryption_find_plain(const struct cfs_cluster_node *n,

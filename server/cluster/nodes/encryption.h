@@ -32,8 +32,6 @@ void cfs_key_watch_end(struct cfs_key_watch *watch);
 bool cfs_encryption_is_required(const struct cfs_cluster_node *n);
 /* Whether that rules out the node of this report. */
 bool cfs_encryption_refuses(const struct cfs_cluster_node *n, const struct cfs_report *report);
-/* If this node lacks the setting, it fails, and the result is false. */
-bool cfs_encryption_demand(struct cfs_cluster_node *n);
 /* On the leader: a node of @map that is not known to be up with the setting, or NULL. */
 const struct cfs_map_node *cfs_encryption_find_plain(const struct cfs_cluster_node *n,
 						     const struct cfs_map *map);

@@ -381,7 +381,7 @@ static void tick(struct cfs_timer *timer)
 	if (h->node->host->p.storage)
 		return;
 	cfs_membership_tick(h->node->membership);
-	cfs_s3_standby_tick(h->node);
+	h->node->hooks->tick(h->node->arg);
 }
 
 bool cfs_heartbeat_retire(struct cfs_heartbeat *h)

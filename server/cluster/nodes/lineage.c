@@ -318,6 +318,17 @@ const char *cfs_verdict_text(enum cfs_verdict verdict)
 	}
 }
 
+bool cfs_encryption_demand(struct cfs_cluster_node *n)
+{
+	struct cfs_host *host = n->host;
+
+	if (host->p.luks_required || host->p.offline)
+		return true;
+	snprintf(host->why, sizeof(host->why), "this node %s", cfs_verdict_text(CFS_VERDICT_PLAIN));
+	cfs_host_fail(host, -ESTALE, host->why);
+	return false;
+}
+
 /* The verdict may come from a server that has founded alone by mistake, and is about to exit. */
 static bool is_confirmed_foreign(struct cfs_cluster_node *n)
 {

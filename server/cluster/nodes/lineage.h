@@ -65,6 +65,8 @@ const char *cfs_lineage_earlier_life(const struct cfs_cluster_node *n);
 
 /* ---- running ---- */
 
+/* If this node lacks `encryption = required`, it fails, and the result is false. */
+bool cfs_encryption_demand(struct cfs_cluster_node *n);
 /* When the node starts to serve, and four times a second. */
 void cfs_lineage_tick(struct cfs_cluster_node *n);
 /* On the leader, before it judges marks, and so right after the first entry of its term. */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* ops.c - see ops.h. */
 #include "server/meta/atime.h"
-#include "server/meta/encryption.h"
+#include "server/meta/ops/encryption.h"
 #include "server/meta/generation.h"
 #include "server/meta/junction/junction_i.h"
 #include "server/meta/ops_i.h"

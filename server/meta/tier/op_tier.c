@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* op_tier.c - applies CFS_LOG_TIER records; see enum cfs_tier_action. */
-#include "server/meta/encryption.h"
+#include "server/meta/ops/encryption.h"
 #include "server/meta/level.h"
 #include "server/meta/tier/tier_i.h"
 #include "server/meta/volume/records.h"

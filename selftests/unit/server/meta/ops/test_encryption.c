@@ -4,7 +4,7 @@
 #include "selftests/unit/server/meta/state_test.h"
 
 #include "server/meta/db/keys.h"
-#include "server/meta/encryption.h"
+#include "server/meta/ops/encryption.h"
 #include "server/meta/level.h"
 #include "server/meta/objects.h"
 #include "server/meta/tier/tier.h"

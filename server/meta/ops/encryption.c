@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* encryption.c - see encryption.h. */
-#include "server/meta/encryption.h"
+#include "server/meta/ops/encryption.h"
 
 #include "server/meta/level.h"
 #include "server/meta/meta_i.h"
