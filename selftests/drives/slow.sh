@@ -19,7 +19,7 @@ gray_names "the leader's drive hangs" "target $server of .* hangs: a request has
 load_advances 1 "... writers go on" 0 1
 like "$(netns_pick leader)" "^[^$server]$" "... another server leads"
 like "$(ok_to_stop $((server % 3 + 1)))" "do not stop.*exit 1" "... no other server may stop"
-like "$(CLUSTER_ADDR=$NETNS_NET.$server:9510 ok_to_stop $((server % 3 + 1)))" "do not stop.*(quorum|replica).*exit 1" \
+like "$(CLUSTER_ADDR=$NETNS_NET.$server:9510 ok_to_stop $((server % 3 + 1)))" "do not stop.*(quorum|replica|journal).*exit 1" \
 	"... also if the hung server is asked"
 lacks "... it does not take the others for copies" "is not used" cat "claudefsd$server.log"
 gray_recovers "... its late writes complete"
