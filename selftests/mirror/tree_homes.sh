@@ -6,8 +6,8 @@
 # timeout: 1800
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/mirror_tree.sh
-. "$T_TOP/selftests/lib/mirror_tree.sh"
+# shellcheck source=selftests/mirror/lib.sh
+. "$T_TOP/selftests/mirror/lib.sh"
 
 # With two shards: four lanes, each with a session and up to six pages in progress.
 LINKS_MAX=5 THREADS_MAX=120

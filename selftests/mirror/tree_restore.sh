@@ -5,8 +5,8 @@
 # timeout: 900
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/mirror_tree.sh
-. "$T_TOP/selftests/lib/mirror_tree.sh"
+# shellcheck source=selftests/mirror/lib.sh
+. "$T_TOP/selftests/mirror/lib.sh"
 
 tree_begin
 add_home ann 0 && add_home bob 1

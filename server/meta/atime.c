@@ -77,20 +77,6 @@ int cfs_ms_atime_read(struct cfs_tx *t, uint64_t ino)
 	return t->m->st.level >= CFS_LEVEL_5 ? record(t, &seen) : 0;
 }
 
-int cfs_ms_atimes_restart(struct cfs_tx *t, uint64_t root)
-{
-	struct cfs_volume volume;
-	int rc;
-
-	if (t->version >= CFS_LOG_VERSION_LEVEL_4)
-		t->m->st.clocks.atimes_since_s = (uint64_t)t->now.sec;
-	if (t->m->st.level < CFS_LEVEL_5)
-		return 0;
-	rc = cfs_ms_volume_get(t, root, &volume);
-	volume.arrived_s = (uint64_t)t->now.sec;
-	return rc ? cfs_ms_optional(rc) : cfs_ms_volume_put(t, root, &volume);
-}
-
 uint64_t cfs_ms_atimes_since_s(const struct cfs_tx *t, const struct cfs_volume *volume)
 {
 	const struct cfs_clocks_state *clocks = &t->m->st.clocks;

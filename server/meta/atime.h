@@ -30,12 +30,6 @@ int cfs_ms_op_atimes(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 /* Records that the present entry reads the file @ino, if that still exists. From level 5 on. */
 int cfs_ms_atime_read(struct cfs_tx *t, uint64_t ino);
 
-/*
- * Starts the record of a volume again, because its earlier accesses were on another shard or site.
- * The shard's own date moves too, for the scripts that know no other.
- */
-int cfs_ms_atimes_restart(struct cfs_tx *t, uint64_t root);
-
 /* The wall time from which all accesses to @volume are recorded, or 0 below level 4. */
 uint64_t cfs_ms_atimes_since_s(const struct cfs_tx *t, const struct cfs_volume *volume);
 

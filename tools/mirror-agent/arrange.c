@@ -75,7 +75,7 @@ static bool is_move_copy(const struct cfs_surveyed *row)
 
 static struct cfs_surveyed *find_name(const struct arranger *a, unsigned side, const char *name)
 {
-	const struct cfs_survey *survey = &a->surveys->of[side];
+	const struct cfs_tree_survey *survey = &a->surveys->of[side];
 
 	for (size_t i = 1; i < survey->n; i++)
 		if (strcmp(survey->rows[i].name, name) == 0 && !is_removed(&survey->rows[i]))
@@ -93,7 +93,7 @@ static void note_edit(const struct arranger *a, unsigned side)
 static int request(const struct arranger *a, unsigned side, const struct cfs_surveyed *row,
 		   struct cfs_task_head head, const char *text)
 {
-	struct cfs_task task = { .head = head };
+	struct cfs_tree_task task = { .head = head };
 
 	task.head.row = row ? (uint64_t)(row - a->surveys->of[side].rows) : 0;
 	snprintf(task.text, sizeof(task.text), "%s", text);
@@ -127,7 +127,7 @@ static const char in_move[] =
 
 static void note_unseen(struct arranger *a, unsigned side)
 {
-	const struct cfs_survey *survey = &a->surveys->of[side];
+	const struct cfs_tree_survey *survey = &a->surveys->of[side];
 
 	for (const struct cfs_surveyed *row = survey->rows + 1; row < survey->rows + survey->n;
 	     row++) {
@@ -141,7 +141,7 @@ static void note_unseen(struct arranger *a, unsigned side)
 	}
 }
 
-static struct cfs_surveyed *first_member(const struct cfs_survey *survey)
+static struct cfs_surveyed *first_member(const struct cfs_tree_survey *survey)
 {
 	struct cfs_surveyed *row = survey->rows + 1;
 
@@ -152,8 +152,8 @@ static struct cfs_surveyed *first_member(const struct cfs_survey *survey)
 
 static void match_members(struct arranger *a)
 {
-	const struct cfs_survey *sources = &a->surveys->of[a->source],
-				*targets = &a->surveys->of[a->target];
+	const struct cfs_tree_survey *sources = &a->surveys->of[a->source],
+				     *targets = &a->surveys->of[a->target];
 	struct cfs_surveyed *s = first_member(sources), *t = first_member(targets);
 
 	for (;;) {
@@ -201,7 +201,7 @@ static void admit(struct arranger *a, struct cfs_surveyed *row)
 
 static void admit_new(struct arranger *a)
 {
-	const struct cfs_survey *survey = &a->surveys->of[a->source];
+	const struct cfs_tree_survey *survey = &a->surveys->of[a->source];
 	const struct cfs_surveyed *end = first_member(survey);
 
 	for (struct cfs_surveyed *row = survey->rows + 1; row < end; row++)
@@ -392,7 +392,7 @@ static void add_replica(struct arranger *a, const struct cfs_surveyed *source)
 	struct cfs_surveyed *namesake = find_name(a, a->target, source->name);
 	struct cfs_tree_item replica = { .root = namesake ? namesake->item.root : 0,
 					 .role = CFS_MIRROR_REPLICA };
-	struct cfs_task task = { .head = { .kind = CFS_TASK_CREATE, .id = source->item.id } };
+	struct cfs_tree_task task = { .head = { .kind = CFS_TASK_CREATE, .id = source->item.id } };
 	int rc = -ENOENT;
 
 	if (namesake && namesake->item.flags & CFS_SURVEY_UNREACHABLE)

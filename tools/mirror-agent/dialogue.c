@@ -21,7 +21,7 @@ static bool is_top(const struct cfs_mirror *m)
 	return m->orders & CFS_ORDER_TOP;
 }
 
-static int greet(struct cfs_end *end, struct cfs_hello *ret_peer)
+static int greet(struct cfs_end *end, struct cfs_agent_hello *ret_peer)
 {
 	const struct cfs_mirror *m = &end->record.mirror;
 
@@ -123,7 +123,7 @@ bool cfs_dialogue_run(const struct cfs_agent *agent, const struct cfs_site *site
 			       .backoff = backoff ? *backoff : (struct cfs_backoff){ 0 },
 			       .lock = PTHREAD_MUTEX_INITIALIZER };
 	struct cfs_tunnel *tunnel = &end.tunnel;
-	struct cfs_hello peer = { .version = 0 };
+	struct cfs_agent_hello peer = { .version = 0 };
 	bool has_failed_step;
 
 	if (cfs_tunnel_open(tunnel, socket))

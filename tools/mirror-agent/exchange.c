@@ -11,10 +11,10 @@
 enum { POLL_MS = 100, MSEC_PER_SEC = 1000 };
 
 int cfs_exchange_hello(struct cfs_tunnel *tunnel, const struct cfs_mirror *own,
-		       enum cfs_protocol protocol, struct cfs_hello *ret_peer)
+		       enum cfs_protocol protocol, struct cfs_agent_hello *ret_peer)
 {
 	const bool takes_lanes = own->side && own->peer && own->orders & CFS_ORDER_TOP;
-	struct cfs_hello hello = { protocol, own->id, own->side, own->self, own->peer };
+	struct cfs_agent_hello hello = { protocol, own->id, own->side, own->self, own->peer };
 
 	if (cfs_tunnel_send_words(tunnel, CFS_TUNNEL_HELLO, &hello, sizeof(hello)) ||
 	    cfs_tunnel_receive_words(tunnel, CFS_TUNNEL_HELLO, &hello, sizeof(hello)))

@@ -11,14 +11,14 @@ enum cfs_protocol {
 		0x10001, /* lane.h. Only side 0 names it, to an agent with CFS_AGENT_TREES */
 };
 
-struct cfs_hello {
+struct cfs_agent_hello {
 	uint64_t version; /* enum cfs_protocol */
 	uint64_t id, side, self, peer;
 };
 
 /* Greets as the end @own, and checks that the answer is from its peer. */
 int cfs_exchange_hello(struct cfs_tunnel *tunnel, const struct cfs_mirror *own,
-		       enum cfs_protocol protocol, struct cfs_hello *ret_peer);
+		       enum cfs_protocol protocol, struct cfs_agent_hello *ret_peer);
 /* Side 0 sends its @record's configuration, and side 1 passes NULL. Both then use it. */
 int cfs_exchange_config(struct cfs_end *end, const struct cfs_site_record *record);
 /* Updates end->own and end->peer. */

@@ -174,7 +174,7 @@ static void visit_pair(struct lanes *lanes, struct cfs_end *end, struct cfs_pair
 static bool visit_pairs(struct lanes *lanes, struct cfs_end *end, struct cfs_pair *pair)
 {
 	const struct cfs_end *top = lanes->top;
-	struct cfs_hello hello;
+	struct cfs_agent_hello hello;
 	pthread_t monitor;
 
 	if (cfs_exchange_hello(&end->tunnel, &top->own.mirror, CFS_PROTOCOL_LANE, &hello) ||

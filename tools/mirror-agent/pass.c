@@ -47,7 +47,7 @@ void cfs_tree_release(struct cfs_tree *tree)
 
 /* ---- either side ---- */
 
-static int conclude(struct cfs_end *top, const struct cfs_task *task)
+static int conclude(struct cfs_end *top, const struct cfs_tree_task *task)
 {
 	const struct cfs_task_head *head = &task->head;
 	const struct cfs_site_request request = {
@@ -77,7 +77,7 @@ static int conclude(struct cfs_end *top, const struct cfs_task *task)
 
 static int follow(struct cfs_end *top, struct cfs_tree *tree, struct cfs_agent_step round)
 {
-	struct cfs_task task;
+	struct cfs_tree_task task;
 
 	while (!cfs_task_receive(top, &task)) {
 		if (task.head.kind == CFS_TASK_CONCLUDE)
@@ -129,7 +129,7 @@ static int survey(struct pass *p)
 							CFS_FLUSH_NONE;
 
 	for (unsigned side = 0; side < 2; side++) {
-		const struct cfs_task task = {
+		const struct cfs_tree_task task = {
 			.head = { .kind = CFS_TASK_SURVEY,
 				  .flags = side == p->source ? flush : CFS_FLUSH_NONE }
 		};
@@ -214,7 +214,7 @@ static int carry_top(struct pass *p, struct cfs_agent_step round)
 		cycle->top_current = true;
 		return 0;
 	}
-	if (cfs_task_send(p->top, &(struct cfs_task){ .head.kind = CFS_TASK_ROUND }) ||
+	if (cfs_task_send(p->top, &(struct cfs_tree_task){ .head.kind = CFS_TASK_ROUND }) ||
 	    cfs_step_carry(p->top, round))
 		return -ECANCELED;
 	cycle->top_began |= !round.serial;
@@ -250,7 +250,7 @@ static int finish(struct pass *p)
 	struct cfs_cycle *cycle = p->cycle;
 	const bool is_complete = p->is_current && cycle->top_current && !p->arrangement.problems.n;
 	const uint64_t now_ms = cfs_agent_now_ms();
-	struct cfs_task task = { .head.kind = CFS_TASK_CONCLUDE };
+	struct cfs_tree_task task = { .head.kind = CFS_TASK_CONCLUDE };
 	bool retries;
 
 	describe_problems(p, task.text);

@@ -9,7 +9,7 @@
 
 enum { ROWS_MAX = 2 * CFS_TREE_VOLUMES_MAX, ROWS_MIN = 64, ZSTD_LEVEL = 1 }; /* with removed ones */
 
-static int reserve(struct cfs_survey *survey, size_t n)
+static int reserve(struct cfs_tree_survey *survey, size_t n)
 {
 	const size_t capacity = cfs_max(2 * n, (size_t)ROWS_MIN);
 	struct cfs_surveyed *rows;
@@ -24,7 +24,7 @@ static int reserve(struct cfs_survey *survey, size_t n)
 	return 0;
 }
 
-static int append(struct cfs_survey *survey, const struct cfs_surveyed *row)
+static int append(struct cfs_tree_survey *survey, const struct cfs_surveyed *row)
 {
 	const int rc = survey->n < ROWS_MAX ? reserve(survey, survey->n + 1) : -E2BIG;
 
@@ -33,10 +33,10 @@ static int append(struct cfs_survey *survey, const struct cfs_surveyed *row)
 	return rc;
 }
 
-void cfs_survey_release(struct cfs_survey *survey)
+void cfs_survey_release(struct cfs_tree_survey *survey)
 {
 	free(survey->rows);
-	*survey = (struct cfs_survey){ .n = 0 };
+	*survey = (struct cfs_tree_survey){ .n = 0 };
 }
 
 /* ---- taking it ---- */
@@ -69,7 +69,7 @@ static int add_name(void *arg, const struct cfs_volume_row *row, const char *pat
 		.item.flags =
 			CFS_SURVEY_UNREACHABLE | (memchr(path, '/', len) ? CFS_SURVEY_NESTED : 0),
 	};
-	struct cfs_survey *survey = arg;
+	struct cfs_tree_survey *survey = arg;
 
 	memcpy(named.name, path, cfs_min(len, (size_t)CFS_NAME_MAX));
 	if (survey->n > CFS_TREE_VOLUMES_MAX)
@@ -78,7 +78,8 @@ static int add_name(void *arg, const struct cfs_volume_row *row, const char *pat
 }
 
 /* The first @named rows are the top, and the volumes in its directory in the order of their roots. */
-static int add_member(struct cfs_survey *survey, size_t named, const struct cfs_tree_item *item)
+static int add_member(struct cfs_tree_survey *survey, size_t named,
+		      const struct cfs_tree_item *item)
 {
 	const struct cfs_surveyed nameless = { .item = *item };
 	struct cfs_surveyed *row =
@@ -92,7 +93,7 @@ static int add_member(struct cfs_survey *survey, size_t named, const struct cfs_
 }
 
 static int list_members(struct cfs_end *top, const struct cfs_site *shard, size_t named,
-			struct cfs_survey *survey)
+			struct cfs_tree_survey *survey)
 {
 	struct cfs_tree_rep rep = { .cursor = 0 };
 	int rc;
@@ -109,7 +110,7 @@ static int list_members(struct cfs_end *top, const struct cfs_site *shard, size_
 }
 
 /* A volume of the tree on the shard, or 0. */
-static uint64_t volume_on(const struct cfs_survey *survey, size_t named, uint32_t shard)
+static uint64_t volume_on(const struct cfs_tree_survey *survey, size_t named, uint32_t shard)
 {
 	for (size_t i = 0; i < named; i++)
 		if (cfs_shard_of(survey->rows[i].item.root) == shard)
@@ -125,7 +126,7 @@ static int refuse_promotion(struct cfs_end *top, uint64_t volume, int rc)
 }
 
 /* A shard that fails leaves its volumes unreachable. One without volumes may have removed some. */
-static int survey_shards(struct cfs_end *top, enum cfs_flush flush, struct cfs_survey *survey)
+static int survey_shards(struct cfs_end *top, enum cfs_flush flush, struct cfs_tree_survey *survey)
 {
 	const struct cfs_site_request request = {
 		.args.mirror.flush = { .tree = top->site.root,
@@ -155,7 +156,7 @@ static int survey_shards(struct cfs_end *top, enum cfs_flush flush, struct cfs_s
 	return top->tunnel.state == CFS_TUNNEL_OPEN ? 0 : -ECANCELED;
 }
 
-int cfs_survey_take(struct cfs_end *top, enum cfs_flush flush, struct cfs_survey *survey)
+int cfs_survey_take(struct cfs_end *top, enum cfs_flush flush, struct cfs_tree_survey *survey)
 {
 	int rc;
 
@@ -178,12 +179,12 @@ int cfs_survey_take(struct cfs_end *top, enum cfs_flush flush, struct cfs_survey
 
 /* ---- the message ---- */
 
-uint64_t cfs_survey_hash(const struct cfs_survey *survey)
+uint64_t cfs_survey_hash(const struct cfs_tree_survey *survey)
 {
 	return XXH3_64bits(survey->rows, survey->n * sizeof(*survey->rows)) | 1;
 }
 
-static void convert(const struct cfs_survey *survey)
+static void convert(const struct cfs_tree_survey *survey)
 {
 	for (struct cfs_surveyed *row = survey->rows; row < survey->rows + survey->n; row++) {
 		cfs_words_convert(&row->item, &row->item, sizeof(row->item));
@@ -191,7 +192,7 @@ static void convert(const struct cfs_survey *survey)
 	}
 }
 
-int cfs_survey_send(struct cfs_end *top, const struct cfs_survey *survey)
+int cfs_survey_send(struct cfs_end *top, const struct cfs_tree_survey *survey)
 {
 	const size_t size = survey->n * sizeof(*survey->rows), bound = ZSTD_compressBound(size);
 	void *packed = malloc(bound);
@@ -209,7 +210,7 @@ int cfs_survey_send(struct cfs_end *top, const struct cfs_survey *survey)
 	return rc;
 }
 
-int cfs_survey_receive(struct cfs_end *top, uint64_t n, struct cfs_survey *survey)
+int cfs_survey_receive(struct cfs_end *top, uint64_t n, struct cfs_tree_survey *survey)
 {
 	const size_t size = n * sizeof(*survey->rows), bound = ZSTD_compressBound(size);
 	void *packed;

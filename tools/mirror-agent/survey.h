@@ -18,7 +18,7 @@ struct cfs_surveyed {
 };
 
 /* Starts as zeros. The top comes first, and the rest is in the order of their ids. */
-struct cfs_survey {
+struct cfs_tree_survey {
 	struct cfs_surveyed *rows;
 	size_t n, capacity;
 };
@@ -26,11 +26,11 @@ struct cfs_survey {
 enum cfs_flush { CFS_FLUSH_NONE, CFS_FLUSH_LIVING, CFS_FLUSH_LOSSLESS };
 
 /* Replaces @survey. Whatever was written before the call and could be flushed counts as a change. */
-int cfs_survey_take(struct cfs_end *top, enum cfs_flush flush, struct cfs_survey *survey);
-void cfs_survey_release(struct cfs_survey *survey);
+int cfs_survey_take(struct cfs_end *top, enum cfs_flush flush, struct cfs_tree_survey *survey);
+void cfs_survey_release(struct cfs_tree_survey *survey);
 
-uint64_t cfs_survey_hash(const struct cfs_survey *survey);
-int cfs_survey_send(struct cfs_end *top, const struct cfs_survey *survey);
-int cfs_survey_receive(struct cfs_end *top, uint64_t n, struct cfs_survey *survey);
+uint64_t cfs_survey_hash(const struct cfs_tree_survey *survey);
+int cfs_survey_send(struct cfs_end *top, const struct cfs_tree_survey *survey);
+int cfs_survey_receive(struct cfs_end *top, uint64_t n, struct cfs_tree_survey *survey);
 
 #endif

@@ -32,7 +32,7 @@ static int join(const struct cfs_end *top, uint64_t root, uint64_t id, uint64_t 
 }
 
 /* Only a lookup follows a junction to its root. */
-static int create(const struct cfs_end *top, const struct cfs_task *task, uint64_t *ret_root)
+static int create(const struct cfs_end *top, const struct cfs_tree_task *task, uint64_t *ret_root)
 {
 	struct claudefs_attr attr = { .ino = 0 };
 	int rc = cfs_site_new_volume(&top->site, task->text);
@@ -112,7 +112,8 @@ static int blame(const struct cfs_site *member, const char *text)
 	return rc ? rc : cfs_site_control(member, CFS_MIRROR_REPORT, request, NULL);
 }
 
-static int work_on(const struct cfs_end *top, struct cfs_surveyed *row, const struct cfs_task *task)
+static int work_on(const struct cfs_end *top, struct cfs_surveyed *row,
+		   const struct cfs_tree_task *task)
 {
 	const struct cfs_site member = member_of(top, row);
 
@@ -134,8 +135,8 @@ static int work_on(const struct cfs_end *top, struct cfs_surveyed *row, const st
 }
 
 /* Once the mirror is removed, or another agent has it, its volumes must be left alone. */
-static int carry_out(struct cfs_end *top, struct cfs_survey *survey, const struct cfs_task *task,
-		     uint64_t *ret_value)
+static int carry_out(struct cfs_end *top, struct cfs_tree_survey *survey,
+		     const struct cfs_tree_task *task, uint64_t *ret_value)
 {
 	struct claudefs_attr attr;
 	struct cfs_site_record record;
@@ -158,16 +159,16 @@ static int carry_out(struct cfs_end *top, struct cfs_survey *survey, const struc
 
 /* ---- messages ---- */
 
-int cfs_task_send(struct cfs_end *top, const struct cfs_task *task)
+int cfs_task_send(struct cfs_end *top, const struct cfs_tree_task *task)
 {
-	struct cfs_task message = *task;
+	struct cfs_tree_task message = *task;
 
 	cfs_words_convert(&message.head, &task->head, sizeof(task->head));
 	return cfs_tunnel_send(&top->tunnel, CFS_TUNNEL_TASK, &message,
 			       sizeof(task->head) + strlen(task->text));
 }
 
-int cfs_task_receive(struct cfs_end *top, struct cfs_task *ret_task)
+int cfs_task_receive(struct cfs_end *top, struct cfs_tree_task *ret_task)
 {
 	const int len =
 		cfs_tunnel_receive(&top->tunnel, CFS_TUNNEL_TASK, ret_task, sizeof(*ret_task) - 1);
@@ -179,12 +180,12 @@ int cfs_task_receive(struct cfs_end *top, struct cfs_task *ret_task)
 	return 0;
 }
 
-static int ask_peer(struct cfs_end *top, struct cfs_surveys *surveys, const struct cfs_task *task,
-		    uint64_t *ret_value)
+static int ask_peer(struct cfs_end *top, struct cfs_surveys *surveys,
+		    const struct cfs_tree_task *task, uint64_t *ret_value)
 {
 	const bool surveys_peer = task->head.kind == CFS_TASK_SURVEY;
 	struct cfs_task_result result;
-	struct cfs_task message = *task;
+	struct cfs_tree_task message = *task;
 
 	if (surveys_peer)
 		message.head.id = surveys->peer_hash;
@@ -203,7 +204,7 @@ static int ask_peer(struct cfs_end *top, struct cfs_surveys *surveys, const stru
 }
 
 int cfs_task_request(struct cfs_end *top, struct cfs_surveys *surveys, unsigned side,
-		     const struct cfs_task *task, uint64_t *ret_value)
+		     const struct cfs_tree_task *task, uint64_t *ret_value)
 {
 	uint64_t value = 0;
 	int rc = -ECANCELED;
@@ -216,9 +217,10 @@ int cfs_task_request(struct cfs_end *top, struct cfs_surveys *surveys, unsigned 
 	return rc;
 }
 
-int cfs_task_serve(struct cfs_end *top, struct cfs_surveys *surveys, const struct cfs_task *task)
+int cfs_task_serve(struct cfs_end *top, struct cfs_surveys *surveys,
+		   const struct cfs_tree_task *task)
 {
-	struct cfs_survey *survey = &surveys->of[1];
+	struct cfs_tree_survey *survey = &surveys->of[1];
 	struct cfs_task_result result = { .value = 0 };
 	const int rc = carry_out(top, survey, task, &result.value);
 	const bool sends_rows = !rc && task->head.kind == CFS_TASK_SURVEY &&

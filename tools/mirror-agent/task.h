@@ -25,7 +25,7 @@ enum cfs_task_kind {
 };
 
 /* On the wire, the head is words, and the text ends without its NUL. */
-struct cfs_task {
+struct cfs_tree_task {
 	struct cfs_task_head {
 		uint64_t kind; /* enum cfs_task_kind */
 		uint64_t row, id, flags;
@@ -42,20 +42,21 @@ struct cfs_task_result {
 
 /* Both sites' surveys, as one agent knows them. Starts as zeros. */
 struct cfs_surveys {
-	struct cfs_survey of[2]; /* by side */
+	struct cfs_tree_survey of[2]; /* by side */
 	uint64_t peer_hash; /* of the rows that side 0 has from side 1; 0 once it has changed them */
 };
 
-int cfs_task_send(struct cfs_end *top, const struct cfs_task *task);
-int cfs_task_receive(struct cfs_end *top, struct cfs_task *ret_task);
+int cfs_task_send(struct cfs_end *top, const struct cfs_tree_task *task);
+int cfs_task_receive(struct cfs_end *top, struct cfs_tree_task *ret_task);
 
 /*
  * On side 0: has @side carry the task out. Returns 0, the task's -errno, or -ECANCELED once the tunnel
  * has stopped. @ret_value may be NULL.
  */
 int cfs_task_request(struct cfs_end *top, struct cfs_surveys *surveys, unsigned side,
-		     const struct cfs_task *task, uint64_t *ret_value);
+		     const struct cfs_tree_task *task, uint64_t *ret_value);
 /* On side 1: carries it out, and answers. Fails as in end.h. */
-int cfs_task_serve(struct cfs_end *top, struct cfs_surveys *surveys, const struct cfs_task *task);
+int cfs_task_serve(struct cfs_end *top, struct cfs_surveys *surveys,
+		   const struct cfs_tree_task *task);
 
 #endif

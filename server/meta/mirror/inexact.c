@@ -14,20 +14,6 @@ int cfs_ms_inexact_get(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_
 	return cfs_ms_optional(rc);
 }
 
-/* An inode can change its volume, in the trash or by a conversion, so a key leads back to the list. */
-int cfs_ms_inexact_drop(struct cfs_tx *t, uint64_t ino)
-{
-	uint64_t root;
-	int rc = t->m->st.mirrors.has_origins && t->version >= CFS_LOG_VERSION_LEVEL_5 ?
-			 cfs_ms_get_pair(t, CFS_KEY_INEXACT, 0, ino, &root, sizeof(root)) :
-			 ENOENT;
-
-	if (rc)
-		return cfs_ms_optional(rc);
-	rc = cfs_ms_del_pair(t, CFS_KEY_INEXACT, 0, ino);
-	return rc ? rc : cfs_ms_del_pair(t, CFS_KEY_INEXACT, root, ino);
-}
-
 int cfs_ms_inexact_set(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t ino,
 		       uint64_t omissions)
 {

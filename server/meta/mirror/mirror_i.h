@@ -32,6 +32,7 @@ static inline bool cfs_mirror_is_writable(const struct cfs_mirror *m)
 int cfs_ms_mirror_get(struct cfs_tx *t, uint64_t root, struct cfs_mirror *ret);
 int cfs_ms_end_get(struct cfs_tx *t, uint64_t root, struct cfs_meta_end *ret); /* ENOKEY */
 int cfs_ms_end_put(struct cfs_tx *t, const struct cfs_meta_end *end);
+int cfs_ms_tree_get(struct cfs_tx *t, uint64_t root, struct cfs_mirror_tree *ret);
 void cfs_mirrors_count(struct cfs_mirrors_state *s, const struct cfs_mirror *m, int sign);
 int cfs_ms_mirrors_store(struct cfs_tx *t);
 
@@ -40,6 +41,7 @@ int cfs_ms_id_of(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t ino,
 int cfs_ms_id_resolve(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t id,
 		      struct cfs_inode *ret);
 int cfs_ms_origin_put(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t ino, uint64_t id);
+int cfs_ms_inexact_drop(struct cfs_tx *t, uint64_t ino);
 int cfs_ms_discarded_put(struct cfs_tx *t, uint64_t dir);
 
 /* ---- changes.c: the keys that may differ between two snapshots, below the older one's frontier ---- */
@@ -145,7 +147,6 @@ cfs_mirror_fn cfs_ms_mirror_take_over, cfs_ms_mirror_force, cfs_ms_mirror_yield;
 
 /* ---- tree.c ---- */
 
-int cfs_ms_tree_get(struct cfs_tx *t, uint64_t root, struct cfs_mirror_tree *ret);
 void cfs_mirror_make_top(struct cfs_meta_end *end);
 /* Whether the live volume differs from its base. */
 int cfs_ms_end_has_changed(struct cfs_tx *t, const struct cfs_meta_end *end, bool *ret);
@@ -161,7 +162,6 @@ int cfs_ms_inexact_get(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_
 		       uint64_t *ret_omissions);
 int cfs_ms_inexact_set(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t ino,
 		       uint64_t omissions);
-int cfs_ms_inexact_drop(struct cfs_tx *t, uint64_t ino);
 int cfs_ms_list_inexact(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t cursor,
 			struct cfs_ms_out *o);
 cfs_mirror_fn cfs_ms_mirror_note;

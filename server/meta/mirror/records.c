@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: MIT
 /* records.c - reads and writes the keys of mirror.h. */
-#include "server/meta/atime.h"
 #include "mirror_config/summary.h"
 #include "server/meta/mirror/mirror_i.h"
 
@@ -46,6 +45,11 @@ static int record_get(struct cfs_tx *t, uint64_t root, struct cfs_mirror *ret,
 int cfs_ms_mirror_get(struct cfs_tx *t, uint64_t root, struct cfs_mirror *ret)
 {
 	return record_get(t, root, ret, NULL);
+}
+
+int cfs_ms_tree_get(struct cfs_tx *t, uint64_t root, struct cfs_mirror_tree *ret)
+{
+	return cfs_ms_words_get(t, CFS_KEY_MIRROR_TREE, root, ret, sizeof(*ret), NULL);
 }
 
 static bool is_in_tree(const struct cfs_mirror *m)
@@ -123,6 +127,24 @@ static bool exposes_old_atimes(const struct cfs_mirror *old, const struct cfs_me
 	return old->role == CFS_MIRROR_REPLICA && end->m.role != CFS_MIRROR_REPLICA;
 }
 
+/*
+ * Starts the access record of a volume again, because its earlier accesses were on another shard or
+ * site. The shard's own date moves too, for the scripts that know no other.
+ */
+static int restart_atimes(struct cfs_tx *t, uint64_t root)
+{
+	struct cfs_volume volume;
+	int rc;
+
+	if (t->version >= CFS_LOG_VERSION_LEVEL_4)
+		t->m->st.clocks.atimes_since_s = (uint64_t)t->now.sec;
+	if (t->m->st.level < CFS_LEVEL_5)
+		return 0;
+	rc = cfs_ms_volume_get(t, root, &volume);
+	volume.arrived_s = (uint64_t)t->now.sec;
+	return rc ? cfs_ms_optional(rc) : cfs_ms_volume_put(t, root, &volume);
+}
+
 int cfs_ms_end_put(struct cfs_tx *t, const struct cfs_meta_end *end)
 {
 	struct cfs_mirror old;
@@ -130,7 +152,7 @@ int cfs_ms_end_put(struct cfs_tx *t, const struct cfs_meta_end *end)
 	int rc = cfs_ms_optional(cfs_ms_mirror_get(t, end->root, &old));
 
 	if (!rc && exposes_old_atimes(&old, end))
-		rc = cfs_ms_atimes_restart(t, end->root);
+		rc = restart_atimes(t, end->root);
 	if (rc)
 		return rc;
 	cfs_mirrors_count(&t->m->st.mirrors, &old, -1);
@@ -163,6 +185,48 @@ int cfs_ms_unless_moving(struct cfs_tx *t, uint64_t volume, int status)
 					       ENOENT;
 
 	return !rc && x.move ? status : cfs_ms_optional(rc);
+}
+
+/* ---- the volumes in a top ---- */
+
+/* ENOENT if the volume is no end. */
+static int end_of(struct cfs_tx *t, uint64_t volume, struct cfs_mirror *ret)
+{
+	return t->m->st.mirrors.ends ? cfs_ms_mirror_get(t, volume, ret) : ENOENT;
+}
+
+static bool is_top(const struct cfs_mirror *m, const struct cfs_inode *dir)
+{
+	return m->orders & CFS_ORDER_TOP && dir->ino == dir->volume;
+}
+
+int cfs_ms_may_nest(struct cfs_tx *t, const struct cfs_inode *dir)
+{
+	struct cfs_mirror m;
+	const int rc = end_of(t, dir->volume, &m);
+
+	return !rc && !is_top(&m, dir) ? EMEDIUMTYPE : cfs_ms_optional(rc);
+}
+
+int cfs_ms_may_arrange(struct cfs_tx *t, const struct cfs_inode *dir, bool as_agent)
+{
+	struct cfs_mirror m;
+	const int rc = end_of(t, dir->volume, &m);
+
+	if (rc || !is_top(&m, dir) || m.role != CFS_MIRROR_REPLICA ||
+	    (as_agent && m.agent != t->session))
+		return rc < 0 ? rc : EROFS;
+	return m.shown ? EBUSY : 0;
+}
+
+int cfs_ms_may_detach(struct cfs_tx *t, uint64_t ino)
+{
+	struct cfs_mirror m;
+	const int rc = end_of(t, ino, &m);
+
+	if (rc)
+		return cfs_ms_optional(rc);
+	return m.orders & CFS_ORDER_MEMBER ? EREMOTE : EMEDIUMTYPE;
 }
 
 /* ---- ids ---- */
@@ -222,6 +286,20 @@ int cfs_ms_origin_put(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t
 	rc = cfs_ms_words_put(t, &k, &origin, sizeof(origin), NULL);
 	return rc ? rc :
 		    cfs_ms_put_pair(t, CFS_KEY_RECEIVED, origin.end, id, &ino, sizeof(ino), NULL);
+}
+
+/* An inode can change its volume, in the trash or by a conversion, so a key leads back to the list. */
+int cfs_ms_inexact_drop(struct cfs_tx *t, uint64_t ino)
+{
+	uint64_t root;
+	int rc = t->m->st.mirrors.has_origins && t->version >= CFS_LOG_VERSION_LEVEL_5 ?
+			 cfs_ms_get_pair(t, CFS_KEY_INEXACT, 0, ino, &root, sizeof(root)) :
+			 ENOENT;
+
+	if (rc)
+		return cfs_ms_optional(rc);
+	rc = cfs_ms_del_pair(t, CFS_KEY_INEXACT, 0, ino);
+	return rc ? rc : cfs_ms_del_pair(t, CFS_KEY_INEXACT, root, ino);
 }
 
 int cfs_ms_origin_drop(struct cfs_tx *t, const struct cfs_inode *in)

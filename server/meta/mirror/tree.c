@@ -11,11 +11,6 @@
 
 #define SCAN_KEYS 1024u /* that one request examines */
 
-int cfs_ms_tree_get(struct cfs_tx *t, uint64_t root, struct cfs_mirror_tree *ret)
-{
-	return cfs_ms_words_get(t, CFS_KEY_MIRROR_TREE, root, ret, sizeof(*ret), NULL);
-}
-
 uint64_t cfs_meta_tree_of(struct cfs_meta *m, uint64_t volume)
 {
 	struct cfs_mirror_tree tree;
@@ -24,48 +19,6 @@ uint64_t cfs_meta_tree_of(struct cfs_meta *m, uint64_t volume)
 	return !m->st.mirrors.ends || cfs_ms_state_rd(m, &t) || cfs_ms_tree_get(t, volume, &tree) ?
 		       0 :
 		       tree.top;
-}
-
-/* ---- the volumes in a top ---- */
-
-/* ENOENT if the volume is no end. */
-static int end_of(struct cfs_tx *t, uint64_t volume, struct cfs_mirror *ret)
-{
-	return t->m->st.mirrors.ends ? cfs_ms_mirror_get(t, volume, ret) : ENOENT;
-}
-
-static bool is_top(const struct cfs_mirror *m, const struct cfs_inode *dir)
-{
-	return m->orders & CFS_ORDER_TOP && dir->ino == dir->volume;
-}
-
-int cfs_ms_may_nest(struct cfs_tx *t, const struct cfs_inode *dir)
-{
-	struct cfs_mirror m;
-	const int rc = end_of(t, dir->volume, &m);
-
-	return !rc && !is_top(&m, dir) ? EMEDIUMTYPE : cfs_ms_optional(rc);
-}
-
-int cfs_ms_may_arrange(struct cfs_tx *t, const struct cfs_inode *dir, bool as_agent)
-{
-	struct cfs_mirror m;
-	const int rc = end_of(t, dir->volume, &m);
-
-	if (rc || !is_top(&m, dir) || m.role != CFS_MIRROR_REPLICA ||
-	    (as_agent && m.agent != t->session))
-		return rc < 0 ? rc : EROFS;
-	return m.shown ? EBUSY : 0;
-}
-
-int cfs_ms_may_detach(struct cfs_tx *t, uint64_t ino)
-{
-	struct cfs_mirror m;
-	const int rc = end_of(t, ino, &m);
-
-	if (rc)
-		return cfs_ms_optional(rc);
-	return m.orders & CFS_ORDER_MEMBER ? EREMOTE : EMEDIUMTYPE;
 }
 
 /* ---- removing a member ---- */

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# mirror_tree.sh: mirror_faults.sh, with a mirror of the directory of volumes `home`, on two shards at
+# lib.sh: mirror_faults.sh, with a mirror of the directory of volumes `home`, on two shards at
 # each site. Source it after tap.sh.
 # shellcheck source=selftests/lib/mirror_faults.sh
 . "$T_TOP/selftests/lib/mirror_faults.sh"
