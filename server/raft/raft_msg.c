@@ -113,6 +113,19 @@ static void send_result(struct cfs_raft_log *l, struct raft_message *m)
 	send_one(l, m, l->echo_stamp);
 }
 
+/*
+ * libraft answers a pre-vote with the candidate's term, even if it refuses that as too old. The only
+ * member that can win would then never learn the present one.
+ */
+static void send_vote(struct cfs_raft_log *l, struct raft_message *m)
+{
+	struct raft_request_vote_result *r = &m->request_vote_result;
+
+	if (r->pre_vote && !r->vote_granted)
+		r->term = cfs_max(r->term, raft_current_term(&l->raft));
+	send_one(l, m, 0);
+}
+
 void cfs_raft_send(struct cfs_raft_log *l, struct raft_message *messages, unsigned n)
 {
 	for (unsigned i = 0; i < n; i++) {
@@ -127,6 +140,8 @@ void cfs_raft_send(struct cfs_raft_log *l, struct raft_message *messages, unsign
 			send_install(l, m);
 		else if (m->type == RAFT_APPEND_ENTRIES_RESULT)
 			send_result(l, m);
+		else if (m->type == RAFT_REQUEST_VOTE_RESULT)
+			send_vote(l, m);
 		else
 			send_one(l, m, 0);
 	}

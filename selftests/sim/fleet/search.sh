@@ -48,6 +48,8 @@ else
 	search --start 32002265
 	# Only the cleaner finds out that unreadable objects strand the space which statfs has called free.
 	search --start 32010786
+	# A late handover raises the term of a member that cannot win, and the old leader dies.
+	search --start 32020906
 	# Journals have shrunk some targets since their weights were taken, and another is removed.
 	search --start 20244035
 	# What finished moves have left on their sources does not expire the trash.

@@ -939,6 +939,37 @@ static void refusal_claims_nothing(void **state)
 	same_state(to, lead);
 }
 
+/* A member below the floor asks for no votes, so only its answers can show its raised term. */
+static void late_handover_leaves_a_winner(void **state)
+{
+	struct raft_message late = { .type = RAFT_TIMEOUT_NOW };
+	struct member *lead, *behind, *ahead;
+	struct cfs_raft_stat st;
+	struct cfs_raft_out out;
+	const char *why = "?";
+
+	(void)state;
+	three_start();
+	lead = wait_leader(5000);
+	behind = &m[lead->id % 3 + 1];
+	ahead = &m[behind->id % 3 + 1];
+	ticks(500);
+	cfs_raft_log_stat(behind->l, &st);
+	behind->cut = true;
+	propose_all(lead, 0, 10);
+	ticks(50);
+	cfs_raft_log_set_floor(behind->l, cfs_raft_log_last(ahead->l));
+	late.server_id = behind->id;
+	late.server_address = behind->addr;
+	late.timeout_now = (struct raft_timeout_now){ .term = st.term, .last_log_index = st.last, .last_log_term = st.last_term };
+	assert_int_equal(cfs_raft_encode(&late, 7, lead->id, lead->addr, 0, &out), 0);
+	assert_int_equal(cfs_raft_log_receive(behind->l, out.body, out.body_len, NULL, 0, &why), 0);
+	lead->cut = true;
+	ticks(5000);
+	behind->cut = false;
+	assert_ptr_equal(wait_leader(20000), ahead);
+}
+
 /* what the others have committed is applied before the own journal has it: a checkpoint waits for the journal */
 static void three_slow_journal(void **state)
 {
@@ -1848,6 +1879,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(slow_fetch, setup, teardown),
 		cmocka_unit_test_setup_teardown(checkpoint_before_leader, setup, teardown),
 		cmocka_unit_test_setup_teardown(refusal_claims_nothing, setup, teardown),
+		cmocka_unit_test_setup_teardown(late_handover_leaves_a_winner, setup, teardown),
 		cmocka_unit_test_setup_teardown(three_reads, setup, teardown),
 		cmocka_unit_test_setup_teardown(restart_keeps_lease, setup, teardown),
 		cmocka_unit_test_setup_teardown(full_leader_resigns, setup, teardown),
