@@ -5,27 +5,17 @@
 #include "server/meta/level.h"
 #include "server/meta/meta_i.h"
 
-static int put(struct cfs_tx *t, enum cfs_key_type type, const void *value, size_t len)
+int cfs_ms_op_require_encryption(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 {
 	struct cfs_key k;
 
-	if (t->m->shard)
+	(void)body;
+	if (len || t->m->shard)
 		return CFS_E_PROTO;
 	if (t->version < cfs_level_log_version(CFS_LEVEL_5))
 		return EOPNOTSUPP;
-	cfs_key_init(&k, type);
-	return cfs_ms_db_put(t, &k, value, len);
-}
-
-int cfs_ms_op_require_encryption(struct cfs_tx *t, const uint8_t *body, uint32_t len)
-{
-	(void)body;
-	return len ? CFS_E_PROTO : put(t, CFS_KEY_REQUIRED, "", 0);
-}
-
-int cfs_ms_set_data_key(struct cfs_tx *t, const void *envelope)
-{
-	return put(t, CFS_KEY_DATA_KEY, envelope, sizeof(struct cfs_envelope));
+	cfs_key_init(&k, CFS_KEY_REQUIRED);
+	return cfs_ms_db_put(t, &k, "", 0);
 }
 
 int cfs_meta_data_key(struct cfs_meta *m, struct cfs_envelope *ret_envelope)

@@ -21,7 +21,5 @@ bool cfs_meta_requires_encryption(struct cfs_meta *m);
 
 struct cfs_tx;
 int cfs_ms_op_require_encryption(struct cfs_tx *t, const uint8_t *body, uint32_t len);
-/* Of a CFS_TIER_DATA_KEY record. */
-int cfs_ms_set_data_key(struct cfs_tx *t, const void *envelope);
 
 #endif

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* op_tier.c - applies CFS_LOG_TIER records; see enum cfs_tier_action. */
-#include "server/meta/ops/encryption.h"
+#include "crypt/envelope.h"
 #include "server/meta/level.h"
 #include "server/meta/tier/tier_i.h"
 #include "server/meta/volume/records.h"
@@ -411,7 +411,12 @@ static int audited(struct cfs_tx *t, const struct record *r)
 
 static int set_data_key(struct cfs_tx *t, const struct record *r)
 {
-	return r->count ? cfs_ms_set_data_key(t, r->items) : CFS_E_PROTO;
+	struct cfs_key k;
+
+	if (!r->count || t->m->shard)
+		return CFS_E_PROTO;
+	cfs_key_init(&k, CFS_KEY_DATA_KEY);
+	return cfs_ms_db_put(t, &k, r->items, sizeof(struct cfs_envelope));
 }
 
 static const struct {
