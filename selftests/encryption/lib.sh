@@ -17,6 +17,14 @@ write_markers() { # DIRECTORY: in a name, an extended attribute, a small file an
 }
 has_markers() { grep -q "$MARKER" "$1/$MARKER" && cmp "$1/large" <(yes "$MARKER" 2>&- | head -c 1M); }
 shows_marker() { grep -rlF "$MARKER" "$@"; } # PATH...
+imitate_luks() { # a sysfs that calls the case's own file system LUKS2
+	[ "$T_ISOLATED" ] || skip_all "this needs a mount namespace"
+	[[ $(stat -f -c %T .) != @(tmpfs|btrfs) ]] || skip_all "this needs a file system on one device"
+	mkdir -p "sysfs/$(stat -c %Hd:%Ld .)/dm"
+	echo CRYPT-LUKS2-imitated >"sysfs/$(stat -c %Hd:%Ld .)/dm/uuid"
+	mount --bind sysfs /sys/dev/block
+	cleanup umount -l /sys/dev/block
+}
 
 # ---- changes of the prefix; these need s3.sh and tier.sh ----
 take_over() { cfs s3 take-over --force "$@" "$CLUSTER_ADDR"; } # [OPTION]

@@ -33,12 +33,8 @@ join() { # SERVER STATE-DIRECTORY TARGET [OPTION...]
 }
 forget() { rm -r "${SERVERS[@]/%/.conf}" "${SERVERS[@]/%/.img}" state? && SERVERS=(); }
 
-[ "$T_ISOLATED" ] || skip_all "this needs a mount namespace"
-[[ $(stat -f -c %T .) != @(tmpfs|btrfs) ]] || skip_all "this needs a file system on one device"
-mkdir -p plain "sysfs/$(stat -c %Hd:%Ld .)/dm"
-echo CRYPT-LUKS2-imitated >"sysfs/$(stat -c %Hd:%Ld .)/dm/uuid"
-mount --bind sysfs /sys/dev/block
-cleanup umount -l /sys/dev/block
+imitate_luks
+mkdir plain
 mount -t tmpfs plain plain
 cleanup umount -l "$T_DIR/plain"
 SERVER_SIZE=256M

@@ -4,6 +4,7 @@
 
 #include "placement/map.h"
 #include "server/meta/generation.h"
+#include "server/meta/ops/encryption.h"
 #include "server/meta/retention.h"
 #include "server/meta/rewrite_i.h"
 #include "server/meta/tier/tier_i.h"
@@ -93,6 +94,31 @@ int cfs_meta_restore_begin(struct cfs_meta *m, uint64_t epoch)
 	if (!rc)
 		rc = cfs_ms_for_each(m, CFS_KEY_STAGED, CFS_TIER_STEP, drop_staged);
 	return rc || tier->min_groups ? rc : -EUCLEAN;
+}
+
+/* ---- encryption ---- */
+
+static int require_encryption(struct cfs_tx *t, void *arg)
+{
+	(void)arg;
+	return cfs_ms_op_require_encryption(t, NULL, 0);
+}
+
+int cfs_meta_restore_requirement(struct cfs_meta *m)
+{
+	return cfs_ms_transact(m, require_encryption, NULL);
+}
+
+static int set_data_key(struct cfs_tx *t, void *envelope)
+{
+	return cfs_ms_set_data_key(t, envelope);
+}
+
+int cfs_meta_restore_data_key(struct cfs_meta *m, const struct cfs_envelope *envelope)
+{
+	struct cfs_envelope copy = *envelope;
+
+	return cfs_ms_transact(m, set_data_key, &copy);
 }
 
 /* ---- blobs ---- */

@@ -41,4 +41,9 @@ int cfs_meta_restore_counters(struct cfs_meta *m, uint32_t generation);
 /* On shard 0. @groups: the highest `min_groups` of the other shards. */
 int cfs_meta_restore_table(struct cfs_meta *m, const struct iovec *table, uint64_t groups);
 
+/* These two need a state of shard 0 at format level 5; see ops/encryption.h. */
+struct cfs_envelope;
+int cfs_meta_restore_requirement(struct cfs_meta *m);
+int cfs_meta_restore_data_key(struct cfs_meta *m, const struct cfs_envelope *envelope);
+
 #endif

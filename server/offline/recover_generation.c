@@ -8,8 +8,11 @@
 #include "server/meta/generation.h"
 #include "server/meta/history.h"
 #include "server/meta/level.h"
+#include "server/meta/ops/encryption.h"
+#include "server/meta/restore.h"
 #include "server/meta/shards.h"
 #include "server/meta/tier/tier.h"
+#include "server/s3/cluster_key.h"
 #include "server/s3/manifest.h"
 
 #include <inttypes.h>
@@ -203,6 +206,55 @@ static int match_blobs(const struct cfs_recover *r, const struct cfs_blob_match 
 	return rc;
 }
 
+/* The state adopts the prefix's blobs, so it must record their key, and not an abandoned one. */
+static int match_data_key(const struct cfs_recover *r, const struct cfs_blob_match *match)
+{
+	struct cfs_envelope envelope;
+	const uint64_t found = cfs_prefix_key_tag(match->bucket->client, &envelope);
+	const uint64_t recorded = cfs_cluster_key_tag(match->meta);
+	const uint64_t latest =
+		r->stored.meta ? cfs_cluster_key_tag(r->stored.meta) : CFS_KEY_TAG_NONE;
+	/* Without key_file, an unused prefix looks like a plain one. */
+	const bool is_unused =
+		!found || (found == CFS_KEY_TAG_PLAIN && !match->blobs->count && latest != found);
+	int rc;
+
+	if (is_unused || !recorded || found == recorded)
+		return 0;
+	if (latest && latest != found)
+		return recover_fail(r, "the prefix has another data key than this cluster's blobs: "
+				       "check the prefix; --no-s3 goes on without the bucket");
+	recover_say(r, "The backup has another data key than the bucket. The restore keeps that of "
+		       "the bucket.");
+	rc = cfs_meta_restore_data_key(match->meta, &envelope);
+	return rc ? fail_state(r, rc) : 0;
+}
+
+/* A cluster requires encryption for good, but @meta may be from before that. */
+static int keep_requirement(const struct cfs_recover *r, struct cfs_meta *meta)
+{
+	const bool is_required = cfs_meta_requires_encryption(meta) ||
+				 (r->stored.meta && cfs_meta_requires_encryption(r->stored.meta));
+	const bool has_level = cfs_meta_level(meta) >= CFS_LEVEL_5;
+	int rc;
+
+	if (is_required && !r->config->luks_required)
+		return recover_fail(r,
+				    "the cluster forbids plain data: put this server's targets and "
+				    "state directory on LUKS2, and set encryption = required");
+	if (is_required && has_level) {
+		rc = cfs_meta_restore_requirement(meta);
+		return rc ? fail_state(r, rc) : 0;
+	}
+	if (r->config->luks_required)
+		recover_say(
+			r,
+			"This metadata does not require encryption of every node. To require it, "
+			"run %s'claudefs cluster enable encryption' afterwards.",
+			has_level ? "" : "'claudefs cluster finalize' and ");
+	return 0;
+}
+
 static int begin(struct cfs_recover *r, const struct cfs_blob_match *match)
 {
 	struct cfs_generation g = { .tier_epoch = cfs_blob_last_epoch(match->blobs) +
@@ -220,6 +272,9 @@ static int begin(struct cfs_recover *r, const struct cfs_blob_match *match)
 	rc = cfs_meta_begin_generation(match->meta, &g);
 	if (rc)
 		return fail_state(r, rc);
+	if (!r->shard &&
+	    (keep_requirement(r, match->meta) || (match->bucket && match_data_key(r, match))))
+		return CFS_OFFLINE_FAILED;
 	return match->bucket ? match_blobs(r, match) : 0;
 }
 

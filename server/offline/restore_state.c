@@ -5,6 +5,7 @@
 #include "base/escape.h"
 #include "base/size.h"
 #include "server/offline/blob_match.h"
+#include "server/meta/ops/encryption.h"
 #include "server/meta/restore.h"
 
 #include <stdlib.h>
@@ -24,6 +25,21 @@ static struct cfs_blob_match match_of(struct cfs_restore *r)
 					.meta = r->meta,
 					.bucket = &r->bucket,
 					.blobs = &r->blobs };
+}
+
+/* The new cluster requires encryption if its founder has the setting. */
+static int check_requirement(const struct cfs_restore *r)
+{
+	if (r->params->config->luks_required || !cfs_meta_requires_encryption(r->meta))
+		return 0;
+	if (!r->params->force)
+		return restore_fail(r,
+				    "the cluster forbids plain data: put this server's targets and "
+				    "state directory on LUKS2, and set encryption = required; "
+				    "--force ends that requirement");
+	cfs_console_warn(r->params->console,
+			 "the old cluster required encryption, but the restored one does not");
+	return 0;
 }
 
 static int begin(struct cfs_restore *r)
@@ -55,6 +71,8 @@ static int begin(struct cfs_restore *r)
 	if (cfs_meta_applied(r->meta) != cfs_le64_to_cpu(r->manifest->index))
 		return restore_fail(r,
 				    "the metadata of the recovery point contradicts its manifest");
+	if (check_requirement(r))
+		return CFS_OFFLINE_FAILED;
 	if (r->shard)
 		rc = cfs_meta_restore_groups(r->meta, cfs_meta_tier(r->root->meta)->min_groups);
 	if (!rc)

@@ -32,12 +32,11 @@ static uint64_t recorded_tag(const struct cfs_s3_tier *t)
 	return t->p.shards ? cfs_cluster_key_tag(t->meta) : t->p.cluster_key_tag(t->p.arg);
 }
 
-/* CFS_KEY_TAG_NONE: the prefix is to be encrypted, and has no data key yet. */
-static uint64_t read_prefix_key(const struct cfs_s3_tier *t, struct cfs_envelope *ret_envelope)
+uint64_t cfs_prefix_key_tag(const struct cfs_bucket *bucket, struct cfs_envelope *ret_envelope)
 {
 	struct cfs_bucket_stat stat;
 
-	t->p.bucket->ops->stat(t->p.bucket, &stat);
+	bucket->ops->stat(bucket, &stat);
 	*ret_envelope = stat.data_key;
 	return stat.encrypted && !stat.data_key.magic[0] ? CFS_KEY_TAG_NONE : tag_of(ret_envelope);
 }
@@ -54,7 +53,8 @@ const struct cfs_envelope *cfs_cluster_key_offer(const struct cfs_s3_tier *t,
 const char *cfs_cluster_key_conflict(const struct cfs_s3_tier *t)
 {
 	struct cfs_envelope envelope;
-	const uint64_t found = read_prefix_key(t, &envelope), recorded = recorded_tag(t);
+	const uint64_t found = cfs_prefix_key_tag(t->p.bucket, &envelope);
+	const uint64_t recorded = recorded_tag(t);
 
 	if (t->abandons_key || (found && found == recorded) ||
 	    (t->p.shards && !t->p.shards->may_have_blobs(t->p.arg)))
@@ -75,7 +75,7 @@ const char *cfs_cluster_key_conflict(const struct cfs_s3_tier *t)
 /* The envelope also changes with `claudefs key change`. */
 bool cfs_cluster_key_is_new(struct cfs_s3_tier *t, struct cfs_envelope *ret_envelope)
 {
-	const uint64_t found = read_prefix_key(t, ret_envelope);
+	const uint64_t found = cfs_prefix_key_tag(t->p.bucket, ret_envelope);
 	const bool has_record = cfs_meta_level(t->meta) >= CFS_LEVEL_5;
 	struct cfs_envelope recorded;
 

@@ -5,6 +5,8 @@
 
 #include <stdint.h>
 
+struct cfs_bucket;
+struct cfs_envelope;
 struct cfs_meta;
 
 /* Any other tag comes from the id of a data key. */
@@ -13,5 +15,7 @@ struct cfs_meta;
 
 /* @meta is the state of shard 0. */
 uint64_t cfs_cluster_key_tag(struct cfs_meta *meta);
+/* As of the bucket's last request. NONE: the prefix is to be encrypted, and has no data key yet. */
+uint64_t cfs_prefix_key_tag(const struct cfs_bucket *bucket, struct cfs_envelope *ret_envelope);
 
 #endif

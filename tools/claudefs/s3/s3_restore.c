@@ -27,7 +27,7 @@ static const char usage[] =
 	"  --point ID     restore this one (default: the newest); one for each shard\n"
 	"  --size SIZE    create absent targets as sparse files of this size\n"
 	"  --force        overwrite targets and state, and restore even if blobs are\n"
-	"                 missing\n"
+	"                 missing, or this server lacks the encryption that was required\n"
 	"  --no-owner-check  do not wait 25 s to see whether the old cluster is running;\n"
 	"                 if it is, it loses evicted data that is newer than the point\n"
 	"  --json         print the result as JSON\n";
