@@ -28,6 +28,7 @@ try "it shows the marker" shows_marker plain
 restart_with_key key
 like "$(backup before)" "encrypted with key $first" "a backup names its key"
 try "meta lost uses the server's key" cfs meta lost --config claudefsd.conf "$CLUSTER_ADDR"
+fails "two changes do not run at once" 'another change' flock key "$T_BIN/claudefs" key change --config claudefsd.conf new
 try "the key is changed" cfs key change --config claudefsd.conf new
 like "$(backup after)" "encrypted with key $(key_id new)" "the running server uses the new one"
 mv key moved

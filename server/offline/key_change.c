@@ -11,8 +11,11 @@
 #include "s3/client.h"
 #include "server/s3/crypt/data_key.h"
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 struct change {
@@ -135,12 +138,31 @@ static int change_key(struct change *c, const struct cfs_config *config, const c
 	return 0;
 }
 
+/* Of two changes at once, the later would omit the other's key. Some file systems have no locks. */
+static bool is_being_changed(int fd, const char *path)
+{
+	struct stat locked, current;
+
+	if (flock(fd, LOCK_EX | LOCK_NB))
+		return errno == EWOULDBLOCK;
+	return !fstat(fd, &locked) && !stat(path, &current) && locked.st_ino != current.st_ino;
+}
+
 int cfs_offline_change_key(const struct cfs_console *console, const struct cfs_config *config,
 			   const char *new_file)
 {
 	struct change c = { .console = console };
-	const int rc = change_key(&c, config, new_file);
+	const int fd = open(config->key_file, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	int rc;
 
+	if (fd >= 0 && is_being_changed(fd, config->key_file))
+		rc = cfs_console_fail(console,
+				      "another change of %s is running; nothing was changed",
+				      config->key_file);
+	else
+		rc = change_key(&c, config, new_file);
+	if (fd >= 0)
+		close(fd);
 	cfs_s3_client_close(c.store.client);
 	explicit_bzero(&c, sizeof(c));
 	return rc;
