@@ -101,7 +101,8 @@ void cfs_s3_standby_tick(struct cfs_cluster_node *n)
 	struct cfs_s3_standby *s = &n->standby;
 	const struct member *successor;
 
-	if (s->use != CFS_USE_UNUSABLE) {
+	/* Without a section, only another server's report shows that the cluster has a bucket. */
+	if (s->probe && s->use != CFS_USE_UNUSABLE) {
 		s->pause_ns = s->retry_ns = 0;
 		return;
 	}
