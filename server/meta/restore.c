@@ -111,7 +111,10 @@ int cfs_meta_restore_requirement(struct cfs_meta *m)
 
 static int set_data_key(struct cfs_tx *t, void *envelope)
 {
-	return cfs_ms_set_data_key(t, envelope);
+	struct cfs_key k;
+
+	cfs_key_init(&k, CFS_KEY_DATA_KEY);
+	return cfs_ms_db_put(t, &k, envelope, sizeof(struct cfs_envelope));
 }
 
 int cfs_meta_restore_data_key(struct cfs_meta *m, const struct cfs_envelope *envelope)
