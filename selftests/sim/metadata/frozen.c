@@ -74,11 +74,15 @@ static uint64_t read_file(struct cfs_meta *m, uint64_t ino, uint8_t *data)
 	return cfs_hash64(written, sizeof(written), 0) | 1;
 }
 
+/* A snapshot shows a regular file's current access time until the file changes. */
 static uint64_t stamps_of(const struct cfs_attr *attr)
 {
 	const size_t from = offsetof(struct cfs_attr, size), to = offsetof(struct cfs_attr, parent);
+	struct cfs_attr fixed = *attr;
 
-	return cfs_hash64((const uint8_t *)attr + from, to - from, 0) | 1;
+	if (S_ISREG(cfs_le32_to_cpu(attr->mode)))
+		memset(&fixed.atime, 0, sizeof(fixed.atime));
+	return cfs_hash64((const uint8_t *)&fixed + from, to - from, 0) | 1;
 }
 
 /* ---- taking a copy ---- */
