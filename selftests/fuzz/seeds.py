@@ -34,6 +34,7 @@ def fuzz_log():
     yield from steps
     yield b"".join(steps)
     yield from staged_steps()
+    yield b"".join(struct.pack("<BBH", 2, 32, len(body)) + body for body in (b"x", b"", b""))  # REQUIRE_ENCRYPTION
 
 def staged_steps():
     """MKNODE and a COMMIT with CFS_CI_STAGE; then the same and DESTAGED"""

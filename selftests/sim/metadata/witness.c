@@ -8,7 +8,9 @@
  * The model knows names, link counts, modes, sizes, contents, orphans and locks, by itself; change counters it learns.
  */
 #include "witness.h"
+#include "server/meta/atime.h"
 #include "server/meta/marks.h"
+#include "server/meta/ops/encryption.h"
 #include "server/meta/ops/spent_ids.h"
 
 #include "server/meta/staged.h"
@@ -902,7 +904,9 @@ static void apply_record(struct apply *a)
 	case CFS_LOG_MOVER:
 	case CFS_LOG_LOOKED:
 	case CFS_LOG_MARKS:
+	case CFS_LOG_ATIMES:
 	case CFS_LOG_SPEND_IDS:
+	case CFS_LOG_REQUIRE_ENCRYPTION:
 		return;
 	case CFS_LOG_RELOCATE:
 		do_relocate(a);

@@ -7,6 +7,7 @@
 #include "sim_i.h"
 #include "server/cluster/nodes/mark_file.h"
 #include "server/meta/db/proof.h"
+#include "server/meta/ops/encryption.h"
 
 #include <unistd.h>
 
@@ -144,13 +145,18 @@ static void on_stopped(void *arg)
 	((struct server *)arg)->stopped = true;
 }
 
+static bool requires_encryption(void)
+{
+	return W->seed % 16 == 12;
+}
+
 void server_start(struct server *s)
 {
 	struct cfs_node_params p = { .listen = s->addr, .state_dir = s->dir, .targets = &s->target, .n_targets = 1,
 		.probe_bytes = 8192,
 		.lease_ms = LEASE_MS, .checkpoint_bytes = 60000, .compact_ms = 100, .scrub_ms = 2000, .started = on_started, .failed = on_failed, .arg = s,
 		.members = s->members, .n_members = W->n_founders, .copies = 1 + W->n_founders / 2,
-		.save_index = W->seed % 5 == 3,
+		.save_index = W->seed % 5 == 3, .luks_required = requires_encryption(),
 		.log_trailing = W->snapshots || W->seed % 4 ? SHORT_TRAILING : 0 };
 
 	if (s->node && !cfs_sim_node_alive(s->sn))	/* a torn vote was its end */
@@ -878,6 +884,8 @@ static void finish(void)
 		return;
 	}
 	model_compare(s->node->root->meta);
+	if (cfs_meta_requires_encryption(s->node->root->meta) != requires_encryption())
+		fail("the cluster's requirement of encryption is not that of its founders");
 	check_contents(s->node->root->meta);
 	staged_check_drained();
 	if (cfs_meta_volumes(s->node->root->meta)->jobs || cfs_meta_volumes(s->node->root->meta)->converting)
