@@ -148,20 +148,45 @@ static bool is_exclusive(enum fsal_create_mode how)
 	return how >= FSAL_EXCLUSIVE;
 }
 
+/*
+ * The mtime holds the whole verifier of an exclusive create. Ganesha's own scheme has half of it in
+ * the access time, which any reader moves.
+ */
+static struct timespec verifier_time(const fsal_verifier_t verifier)
+{
+	uint32_t halves[2];
+
+	memcpy(halves, verifier, sizeof(halves));
+	return (struct timespec){ .tv_sec = (time_t)(halves[0] / NS_PER_SEC << 32 | halves[1]),
+				  .tv_nsec = (long)(halves[0] % NS_PER_SEC) };
+}
+
+static bool has_verifier(const struct claudefs_attr *attr, const fsal_verifier_t verifier)
+{
+	const struct timespec time = verifier_time(verifier);
+
+	return attr->mtime.sec == time.tv_sec && attr->mtime.nsec == time.tv_nsec;
+}
+
+static bool check_verifier(struct fsal_obj_handle *obj, fsal_verifier_t verifier)
+{
+	struct claudefs_attr attr;
+
+	return !claudefs_getattr(cfs_nfs_fs(), &cfs_nfs_root, obj->fileid, &attr) &&
+	       has_verifier(&attr, verifier);
+}
+
 static int open_existing(struct fsal_obj_handle *obj, struct cfs_nfs_state *state,
 			 fsal_openflags_t flags, enum fsal_create_mode how,
 			 fsal_verifier_t verifier, struct fsal_attrlist *ret_attrs)
 {
 	struct claudefs_attr attr;
-	struct fsal_attrlist attrs;
 	int rc = claudefs_getattr(cfs_nfs_fs(), &cfs_nfs_root, obj->fileid, &attr);
 
 	if (rc)
 		return rc;
-	fsal_prepare_attrs(&attrs, 0);
-	cfs_nfs_export_attrs(&attr, &attrs);
 	/* An exclusive create finds a file only if it is a retransmission. */
-	if (is_exclusive(how) && !check_verifier_attrlist(&attrs, verifier, false))
+	if (is_exclusive(how) && !has_verifier(&attr, verifier))
 		return -EEXIST;
 	if (!S_ISREG(attr.mode))
 		return S_ISDIR(attr.mode) ? -EISDIR : -ELOOP;
@@ -215,8 +240,10 @@ static fsal_status_t open_state(struct fsal_obj_handle *obj, struct state_t *bas
 	if (!name)
 		return cfs_nfs_status(open_existing(obj, state, flags, how, verifier, ret_attrs));
 	if (how != FSAL_NO_CREATE) {
-		if (is_exclusive(how))
-			set_common_verifier(attrs, verifier, false);
+		if (is_exclusive(how)) {
+			attrs->mtime = verifier_time(verifier);
+			attrs->valid_mask |= ATTR_MTIME;
+		}
 		rc = create(cfs_nfs_ino(obj), name, state, flags, attrs, ret_obj, ret_attrs);
 		if (rc != -EEXIST || how == FSAL_GUARDED)
 			return cfs_nfs_status(rc);
@@ -274,6 +301,7 @@ static fsal_status_t close_object(struct fsal_obj_handle *obj)
 void cfs_nfs_open_ops(struct fsal_obj_ops *ops)
 {
 	ops->open2 = open_state;
+	ops->check_verifier = check_verifier;
 	ops->reopen2 = reopen_state;
 	ops->status2 = mark_upgrade;
 	ops->close2 = close_state;

@@ -1,4 +1,5 @@
 """protocol.py: the checks of protocol.sh, in its directory. Speaks TAP."""
+import errno
 import fcntl
 import os
 import signal
@@ -37,6 +38,18 @@ def native(name, text, mode=0o666):
 
 def content(name):
     return Path("a", name).read_text()
+
+
+def exclusive_create():
+    def create(client: Client, jiffies: int) -> None:
+        how = nfs41.words(1, 3) + jiffies.to_bytes(4, sys.byteorder) + bytes(4) + nfs41.words(0, 0, 0)
+        client.on(client.root(), nfs41.words(18, 0, 3, 0) + client.id + nfs41.opaque(b"owner") + how + nfs41.opaque(b"pid"))
+
+    create(mds, 7)
+    content("pid")
+    for client in mds, Client(PORT["mds"]):
+        check(status(create, client, 7), 0, "an exclusive create is repeated after another client has read the file")
+        check({status(create, client, other) for other in (8, 7 + 10**9)}, {errno.EEXIST}, "but not with another verifier")
 
 
 def handles():
@@ -207,6 +220,6 @@ def layouts():
 
 
 mds = Client(PORT["mds"])
-for part in layouts, data_server, opens, lock_conflict, coherence, snapshots, quotas, handles, verifiers:
+for part in layouts, data_server, opens, exclusive_create, lock_conflict, coherence, snapshots, quotas, handles, verifiers:
     part()
 done()

@@ -71,5 +71,8 @@ for m in p n; do
 
 	mkdir $native/many && (cd $native/many && touch a-name-that-takes-some-space-in-a-reply-{1..400})
 	is "$(listing $d/many)" "$(listing $native/many)" "$m: a listing of several replies is complete"
+	dd if=/dev/null of=$d/exclusive conv=excl status=none
+	is "$(find $native/exclusive -mmin -60 ! -newermt 'next hour' -amin -60 -printf %f)" exclusive \
+		"$m: an exclusive create leaves no verifier in the times"
 done
 is "$(delegations_returned)" "$returned" "no delegation was returned"
