@@ -23,6 +23,7 @@ is "$(accessed a/v)" primary "the primary records its access"
 echo new >a/v/written
 try "another round follows" claudefs mirror sync a/v
 is "$(accessed b/v)" written "the replica has neither access"
+is "$(claudefs volume ls --json b/v | jq '.volumes[].atimes_since')" 0 "and claims no record"
 
 since=$(number atime_state b since)
 wait_for 30 atime_knows_time b $((since + 2))

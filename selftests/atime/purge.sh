@@ -55,7 +55,6 @@ claudefs sync seen
 
 fails "the purge needs a number of days" usage purge /scratch 0
 fails "and the trash" "trash on" purge /scratch 30
-fails "also in nested volumes" "trash on" follow_guide
 claudefs trash on a/scratch/far >/dev/null
 fails "and a volume" "must be a volume" purge /scratch/plain 30
 fails "it refuses an age beyond the record" "too short" follow_guide
@@ -83,7 +82,10 @@ wall_with server cluster_mount today
 make_old today/scratch/unpacked
 cluster_umount today
 fails "the purge refuses a cluster whose clock is ahead" "clock is ahead" purge /scratch 30
-like "$(follow_guide 2>&1)" "warning: [^ ]*/seen reports no accesses" "it warns of a noatime client"
+atime_mount dead
+cluster_kill9 dead
+is "$(follow_guide 2>&1 | grep -o '[a-z]* reports no accesses')" "seen reports no accesses" \
+	"it warns of a noatime client, but not of a dead one"
 is "$(files)" "log open read remote running slow unpacked" "and takes only the unused files"
 try "which are in the trash" claudefs trash restore a/scratch/unused
 is "$(<seen/scratch/unused)" data "with their data"
@@ -91,15 +93,24 @@ is "$(<seen/scratch/unused)" data "with their data"
 claudefs volume create --shard 1 a/home >/dev/null
 claudefs volume move --yes a/home --shard 0 >/dev/null
 try "the arrival of another volume does not stop it" follow_guide
-claudefs volume move --yes --force a/scratch/far --shard 0 >/dev/null
-fails "that of a nested one does" "too short" follow_guide
-try "until that is removed" claudefs trash off a/scratch/far
-claudefs rm -r a/scratch/far >/dev/null
-try "and the purge runs again" follow_guide
 
+odd=a/scratch/$'no\n*trash \\x41 \377'
+claudefs volume create --shard 0 "$odd" >/dev/null
+claudefs trash off "$odd" >/dev/null
 claudefs shard add "$CLUSTER_ADDR" >/dev/null
-claudefs volume create --shard 2 a/scratch/young >/dev/null
+claudefs volume create --shard 2 "a/scratch/fit é" >/dev/null
+claudefs volume create --shard 2 "a/scratch/off é%41" >/dev/null
+claudefs trash on "a/scratch/fit é" >/dev/null
+claudefs trash off "a/scratch/off é%41" >/dev/null
+touch "$odd/precious" a/scratch/{"fit é/old","off é%41/valued",plain/-name}
+wall_step server 80
+claudefs volume move --yes --force a/scratch/far --shard 0 >/dev/null
+claudefs shard add "$CLUSTER_ADDR" >/dev/null
+claudefs volume create --shard 3 a/scratch/young >/dev/null
 claudefs trash on a/scratch/young >/dev/null
-fails "the shard with the shortest record decides" "too short" follow_guide
+fails "a volume that has arrived is not purged" "too short" wall_with server purge /scratch/far 30
+try "nor does it stop the purge of the volume around it" eval 'follow_guide 2>warnings'
+is "$(grep -c skipping warnings)" 4 "which warns of each volume with a short record or no trash"
+is "$(files)" "precious remote valued" "and spares only those"
 cluster_end
 done_testing

@@ -71,8 +71,10 @@ static int volume_row(struct listing *l, uint64_t *cursor, struct cfs_volume_row
 		return rc;
 	row->info.volume.trash_s = cfs_cpu_to_le64(volume.trash_on ? volume.trash_seconds : 0);
 	row->info.volume.snapshots = cfs_cpu_to_le64(volume.snapshots);
-	row->info.volume.atimes_since_s = cfs_cpu_to_le64(cfs_ms_atimes_since_s(l->t, &volume));
-	return 0;
+	rc = cfs_ms_writable(l->t, *cursor); /* a replica records no accesses */
+	row->info.volume.atimes_since_s =
+		cfs_cpu_to_le64(rc ? 0 : cfs_ms_atimes_since_s(l->t, &volume));
+	return rc == EROFS ? 0 : rc;
 }
 
 /* The root's permissions are on its own shard, so only those above the junction are checked. */
