@@ -252,7 +252,7 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	*move* copies a volume to another shard while it is in use, and then switches to the copy. It
 	first says what becomes stale, and asks unless *--yes* is given. *--force* allows it to delete
 	the volume's snapshots and trash. Repeat an interrupted move, or cancel it by naming the
-	volume's present shard.
+	volume's present shard. It refuses a volume with a directory that *nfs export* has exported.
 
 	A new volume goes to the least loaded metadata shard, or to that of *--shard*. A converted
 	directory stays on its shard, and so does a volume under a directory quota. *auto* makes each

@@ -94,6 +94,26 @@ try "unexport" nfs unexport "$odd"
 is "$(cat leases)" 0 "delegations stay off while an export remains"
 umount "$odd"
 
+move() { claudefs volume move --yes b/volume --shard "$1"; }
+claudefs shard add "$CLUSTER_ADDR" >/dev/null
+claudefs volume create --shard 0 b/volume >/dev/null
+mkdir -p b/volume/{a/b,c/d,e} bound
+for dir in volume volume/c/d; do
+	mount --bind "a/$dir" bound && nfs export bound host >/dev/null
+	fails "the export of /$dir stops a move" "b/$dir: its NFS export .*:$T_DIR/bound would become stale" move 1
+	[ $dir = volume ] || cp -a b/volume/c/d b/volume/copy
+	nfs unexport bound && umount bound
+done
+try "unexport allows it, whatever was copied meanwhile" move 1
+mount --bind a/volume/e bound && nfs export bound host >/dev/null && umount bound && nfs unexport bound
+attribute=$(move 0 2>&1 | grep -o 'trusted[^ ]*')
+try "the refusal names the mark of an export that is gone" setfattr -x "$attribute" b/volume/e
+try "without which the volume moves" move 0
+mount --bind -o ro a/volume bound
+like "$(nfs export bound host 2>&1)" "warning: volume move will not refuse" "an export that cannot be marked warns"
+is "$(nfs unexport bound 2>&1)" "" "its unexport does not"
+umount bound
+
 cluster_kill9 a
 is "$(nfs ls --json | field problem)" "not a ClaudeFS mount point" "ls reports a mount that is gone"
 try "which can be unexported" nfs unexport a

@@ -8,10 +8,12 @@
  */
 #include "tools/claudefs/mirror/move.h"
 
+#include "base/escape.h"
 #include "base/hash.h"
 #include "tools/claudefs/access.h"
 #include "tools/claudefs/inode_number.h"
 #include "tools/claudefs/mirror/tree.h"
+#include "tools/claudefs/nfs/nfs_mark.h"
 #include "tools/claudefs/s3/s3_verbs.h"
 #include "tools/claudefs/volume/create.h"
 #include "tools/claudefs/volume/place.h"
@@ -103,6 +105,23 @@ static int check_space(const struct move *m, const struct volume_totals *totals)
 		m->args->path,
 		"its copy needs %s, since clones no longer share data, but only %s is free",
 		cell_bytes(totals->bytes).text, cell_bytes(free_bytes).text);
+}
+
+static int check_exports(const struct move *m)
+{
+	struct nfs_mark mark;
+	const int err = nfs_mark_find(m->named.dir, &mark);
+
+	if (err)
+		return args_status(m->args->path, err == ENODATA ? 0 : err);
+	REPORT_TEXT *path = report_join(m->args->path, mark.dir + (*mark.dir == '/'), "");
+
+	cfs_make_printable(mark.export);
+	cfs_make_printable(mark.name);
+	return args_fail(
+		path,
+		"its NFS export %s would become stale: run claudefs nfs unexport there, or if that export is gone, remove the attribute %s here",
+		mark.export, mark.name);
 }
 
 static int check_volume(const struct move *m)
@@ -373,7 +392,8 @@ static int run(struct move *m)
 		return args_fail(
 			m->spare_path,
 			"this newer copy is missing: restore its name, or run claudefs mirror remove --force");
-	if (!spare->id && (check_volume(m) || confirm(m) || conclude(m) || look(m) || add_ends(m)))
+	if (!spare->id && (check_volume(m) || confirm(m) || check_exports(m) || conclude(m) ||
+			   look(m) || add_ends(m)))
 		return CMD_FAIL;
 	if (spare->role == CFS_MIRROR_REPLICA && promote_copy(m))
 		return args_fail(m->args->path,

@@ -4,6 +4,7 @@
 
 #include "base/escape.h"
 #include "client/mount/kernel_mount.h"
+#include "tools/claudefs/nfs/nfs_mark.h"
 #include "tools/claudefs/options.h"
 #include "tools/claudefs/terminal.h"
 
@@ -139,6 +140,17 @@ static void roll_back(const struct nfs_export *failed, const struct nfs_export *
 		cmd_nfs_publish(old);
 }
 
+/* A failure is only a warning: the export itself has changed. */
+static void set_mark(const char *dir, bool exported)
+{
+	const int err = nfs_mark_set(dir, exported);
+
+	if (err)
+		cmd_nfs_fail(dir, "warning: volume move will %s this directory: cannot %s it: %s",
+			     exported ? "not refuse" : "still refuse", exported ? "mark" : "unmark",
+			     strerror(err));
+}
+
 static int export_dir(const struct table *table, struct nfs_export *new, bool json)
 {
 	const struct nfs_export *old = find(table, new->dir);
@@ -169,6 +181,7 @@ static int export_dir(const struct table *table, struct nfs_export *new, bool js
 			cmd_nfs_restore_delegations();
 		return rc;
 	}
+	set_mark(new->dir, true);
 	if (old && strcmp(old->fsid, new->fsid))
 		rc = cmd_nfs_delete(old);
 	return rc ? rc : print(new, 1, json);
@@ -192,6 +205,8 @@ static int unexport_dir(const struct table *table, const char *dir, bool json)
 		cmd_nfs_revoke(dir);
 	if (table->n == 1)
 		rc = cmd_nfs_restore_delegations();
+	if (!cfs_mount_find(dir, &entry))
+		set_mark(dir, false);
 	return rc ? rc : print(NULL, 0, json);
 }
 
