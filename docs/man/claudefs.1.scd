@@ -581,7 +581,8 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	the prefix.
 
 	It refuses a target or state directory that is not empty, and a point whose blobs are
-	missing; it names the first 100 affected files. *--force* overrides both refusals. An
+	missing; it names the first 100 affected files. If the cluster required encryption, it also
+	refuses a server without *encryption = required*. *--force* overrides these refusals. An
 	interrupted restore can be repeated.
 
 *nfs export*
