@@ -10,29 +10,44 @@
 
 #include <xxhash.h>
 
-static int walk(struct claudefs *fs, const char *path, uint64_t *ret_ino)
+static int enter(struct claudefs *fs, const char *path, unsigned flags, uint64_t *dir)
 {
 	struct claudefs_attr attr;
-	const int rc = claudefs_walk(fs, &cfs_nfs_root, CLAUDEFS_ROOT_INO, path,
-				     CLAUDEFS_WALK_STORED, &attr);
+	const int rc =
+		claudefs_walk(fs, &cfs_nfs_root, *dir, path, CLAUDEFS_WALK_STORED | flags, &attr);
 
 	if (rc || !S_ISDIR(attr.mode))
 		return rc ? rc : -ENOTDIR;
-	*ret_ino = attr.ino;
+	*dir = attr.ino;
 	return 0;
+}
+
+/* It follows no symbolic link, with which a user could point the export anywhere. */
+static int walk(struct claudefs *fs, const char *path, uint64_t *ret_ino)
+{
+	char *names = gsh_strdup(path), *rest = names;
+	uint64_t dir = CLAUDEFS_ROOT_INO;
+	int rc = 0;
+
+	for (const char *name; !rc && (name = strsep(&rest, "/"));)
+		rc = *name ? enter(fs, name, CLAUDEFS_WALK_NOFOLLOW, &dir) : 0;
+	gsh_free(names);
+	if (!rc)
+		*ret_ino = dir;
+	return rc;
 }
 
 int cfs_nfs_top_bind(struct cfs_nfs_export *export, const char *path)
 {
-	uint64_t ino = 0;
+	uint64_t ino = CLAUDEFS_ROOT_INO;
 	int rc;
 
 	if (!path[strspn(path, "/")])
 		return 0;
-	rc = walk(export->fs, path, &ino);
+	rc = enter(export->fs, path, 0, &ino);
 	export->top.path = gsh_strdup(path);
 	export->top.hash = XXH64(path, strlen(path), 0);
-	export->top.ino = ino;
+	export->top.ino = rc ? 0 : ino;
 	return rc;
 }
 

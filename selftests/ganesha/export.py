@@ -43,6 +43,9 @@ check(status(nfs.read, old_file), STALE, "an inode that the move has deleted is 
 
 HOME.rename("a/top/aside")
 check(status(nfs.child, root, "moved"), 0, "a renamed directory stays exported")
+HOME.symlink_to("/")
+check(status(nfs.child, root, "top"), NOENT, "a symbolic link in its place leads nowhere")
+HOME.unlink()
 fill("second")
 check_export("second", "replaced")
 
