@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* open.c - opens and closes a shard's state, and loads the counters of all its parts. */
+#include "server/meta/scrub.h"
 #include "server/meta/file.h"
 #include "server/meta/tier/tally.h"
 #include "server/meta/tier/tier_i.h"
@@ -117,7 +118,8 @@ static int load(struct cfs_meta *m, char *errbuf, size_t errlen)
 		return -EMEDIUMTYPE;
 	}
 	state_decode(&m->st, &rec);
-	return 0;
+	/* A new state stores no digest before it knows its level, and must not lose it by a restart. */
+	return m->db.has_digest || m->st.applied ? 0 : cfs_meta_verify(m);
 }
 
 int cfs_meta_open(const struct cfs_meta_params *p, struct cfs_meta **ret_meta, char *errbuf,

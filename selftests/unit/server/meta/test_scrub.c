@@ -212,6 +212,20 @@ static void a_verdict_needs_a_pass_that_begins_later(void **arg)
 	assert_false(cfs_meta_confirms(s->m, CFS_VERDICT_UNNEEDED, 1, 3));
 }
 
+static void a_new_state_keeps_its_digest_across_a_restart(void **arg)
+{
+	struct state *s = *arg;
+
+	cfs_meta_close(s->m);
+	assert_int_equal(cfs_meta_discard(s->dir), 0);
+	cfs_meta_close(state_open_at(s->dir, 64 << 20));
+	s->m = state_open_at(s->dir, 64 << 20);
+	s->session = state_session(s, "damaged-name");
+	assert_int_equal(cfs_meta_settle(s->m), 0);
+	damage_near(s, "damaged-name", 0);
+	assert_int_equal(cfs_meta_verify(s->m), -EUCLEAN);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -223,6 +237,7 @@ int main(void)
 		TEST(a_wrong_key_in_a_branch_is_found),
 		TEST(damage_is_found_after_its_record_is_gone),
 		TEST(the_digest_outlasts_a_restart),
+		TEST(a_new_state_keeps_its_digest_across_a_restart),
 		TEST(an_image_is_verified_as_it_was_pinned),
 		TEST(a_verdict_needs_a_pass_that_begins_later),
 	};
