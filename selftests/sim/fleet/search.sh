@@ -50,6 +50,10 @@ else
 	search --start 32010786
 	# A late handover raises the term of a member that cannot win, and the old leader dies.
 	search --start 32020906
+	# A drain is asked for while a replaced drive is still empty.
+	search --start 32030711
+	# A member restarts with a new state, which is damaged before its first pass.
+	search --start 32031065
 	# Journals have shrunk some targets since their weights were taken, and another is removed.
 	search --start 20244035
 	# What finished moves have left on their sources does not expire the trash.

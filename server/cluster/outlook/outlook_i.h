@@ -12,6 +12,7 @@ struct outlook_space {
 	uint64_t size_bytes[CFS_MAP_TARGETS_MAX],
 		free_bytes[CFS_MAP_TARGETS_MAX]; /* at that time */
 	uint32_t slots[CFS_MAP_TARGETS_MAX];
+	uint32_t dirty_slots[CFS_MAP_TARGETS_MAX]; /* of those, in dirty groups */
 	uint64_t capacity_bytes; /* of the groups, if they were empty and all up */
 	uint64_t sized_ns; /* when that was computed */
 	bool size_outdated;

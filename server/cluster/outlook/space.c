@@ -20,6 +20,7 @@
 #define LEFT_FREE_PERCENT 15u
 #define LEAST_FREE_PERCENT 12u /* where some targets are fuller than that already */
 #define SHORT_PERCENT 10u
+#define REFILLED_PART 0.75 /* of what the others have in a slot: a target with less lacks data */
 #define HALVINGS_MAX 4u
 #define ROUNDING_PART 100000u /* a planned capacity is more exact than this */
 
@@ -81,9 +82,13 @@ static uint32_t destination(const struct cfs_map *map, const struct cfs_move *mo
 static void count_slots(struct outlook_space *s, const struct cfs_map *map)
 {
 	memset(s->slots, 0, map->n_targets * sizeof(s->slots[0]));
-	for (const struct cfs_map_pool *pool = map->pools; pool < map->pools + CFS_POOLS; pool++)
-		for (uint32_t i = 0; i < pool->n_pgs * pool->width; i++)
+	memset(s->dirty_slots, 0, map->n_targets * sizeof(s->dirty_slots[0]));
+	for (const struct cfs_map_pool *pool = map->pools; pool < map->pools + CFS_POOLS; pool++) {
+		for (uint32_t i = 0; i < pool->n_pgs * pool->width; i++) {
 			s->slots[pool->rows[i]]++;
+			s->dirty_slots[pool->rows[i]] += pool->dirty[i / pool->width];
+		}
+	}
 }
 
 /* Added replicas start empty, without a move. They count as stored, since recovery fills them. */
@@ -131,6 +136,35 @@ static void count_ended_moves(struct cfs_cluster_node *n)
 }
 
 /*
+ * A replaced target is filled again without a move, and the map shows only dirty groups. Returns what
+ * such targets lack, by comparison with the others. All samples have @used bytes in @filled slots.
+ */
+static double unfilled_bytes(const struct outlook_space *s, const struct cfs_map *map,
+			     const struct cfs_survey *survey, double used, double filled)
+{
+	uint32_t arriving[CFS_MAP_TARGETS_MAX];
+	double lacking = 0;
+
+	memcpy(arriving, s->added_slots, map->n_targets * sizeof(arriving[0]));
+	for (const struct cfs_move *m = map->moves; m < map->moves + map->n_moves; m++)
+		arriving[destination(map, m)]++;
+	for (uint32_t i = 0; i < map->n_targets; i++) {
+		const double slots = (double)minus(s->slots[i], arriving[i]);
+		const double dirty = (double)minus(s->dirty_slots[i], arriving[i]);
+
+		if (!dirty || slots >= filled || !is_sample(map, survey, i))
+			continue;
+
+		const double has = (double)used_bytes(survey->targets[i]);
+		const double slot_bytes = (used - has) / (filled - slots);
+
+		if (has < REFILLED_PART * slots * slot_bytes)
+			lacking += fmin(dirty * slot_bytes, slots * slot_bytes - has);
+	}
+	return lacking;
+}
+
+/*
  * Extrapolates from the slots of the targets that tell their usage. A slot that is being backfilled
  * may be empty or complete, which gives two bounds. Between them, the last estimate stands.
  */
@@ -156,6 +190,7 @@ static void estimate_stored(struct outlook_space *s, const struct cfs_map *map,
 	}
 	if (sampled <= backfilled)
 		return;
+	used += unfilled_bytes(s, map, survey, used, sampled - backfilled);
 	least = (uint64_t)fmin(used * all / sampled, (double)INT64_MAX);
 	most = (uint64_t)fmin(used * all / (sampled - backfilled), (double)INT64_MAX);
 	s->stored_raw_bytes = cfs_min(cfs_max(s->stored_raw_bytes, least), most);
