@@ -98,8 +98,9 @@ mount -o bind,ro tls5 tls5
 rm -rf state5 && touch state5
 server_start 5
 try "a node that can store no list joins" wait_for 60 claudefs node add 127.0.0.1:9515 $first
-like "$(claudefs cert revoke ca green $first 2>&1)" "9515 +refused +in force until a restart only" "revoke reports that"
-try "the node enforces the list all the same" refuses 5 green
+claudefs cert issue ca client gold gold
+like "$(claudefs cert revoke ca gold $first 2>&1)" "9515 +refused +in force until a restart only" "revoke reports that"
+try "the node enforces the list all the same" refuses 5 gold
 degraded() { [[ $(claudefs health $first) = *"cannot store the cluster's revocation list"* ]]; }
 try "and health reports it" wait_for 30 degraded
 servers_stop
