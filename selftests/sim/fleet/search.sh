@@ -54,6 +54,8 @@ else
 	search --start 32030711
 	# A member restarts with a new state, which is damaged before its first pass.
 	search --start 32031065
+	# ok-to-stop is asked while a new shard goes from one voter to two.
+	search --start 32041033
 	# Journals have shrunk some targets since their weights were taken, and another is removed.
 	search --start 20244035
 	# What finished moves have left on their sources does not expire the trash.

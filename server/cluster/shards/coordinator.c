@@ -216,6 +216,19 @@ struct cfs_raft_group cfs_coordinator_next_group(const struct cfs_coordinator *c
 	return group;
 }
 
+bool cfs_coordinator_has_learner(const struct cfs_coordinator *c, uint32_t shard,
+				 const struct cfs_map_node *node)
+{
+	const struct cfs_shard_entry *e = &c->table.shards[shard];
+
+	for (uint64_t i = 0; i < e->n_members; i++)
+		if (e->members[i].state == CFS_MEMBER_STAYS &&
+		    is_on(c->node->host->map, &e->members[i], node, 0) &&
+		    cfs_coordinator_condition(c, shard, i) == MEMBER_LEARNER)
+			return true;
+	return false;
+}
+
 /* ---- the view ---- */
 
 static struct cfs_shard_status status_of(const struct cfs_coordinator *c, uint32_t shard)

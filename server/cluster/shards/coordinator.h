@@ -54,6 +54,9 @@ struct cfs_raft_group {
 struct cfs_raft_group cfs_coordinator_group(const struct cfs_coordinator *c, uint32_t shard);
 /* The same once its leaving members have left, and its new ones vote. */
 struct cfs_raft_group cfs_coordinator_next_group(const struct cfs_coordinator *c, uint32_t shard);
+/* Whether @node has a running member that does not vote yet. */
+bool cfs_coordinator_has_learner(const struct cfs_coordinator *c, uint32_t shard,
+				 const struct cfs_map_node *node);
 
 /* Whether the target, or its node, has reported too little free space for a new member. */
 bool cfs_coordinator_lacks_space(const struct cfs_coordinator *c, uint32_t shard, uint32_t target);
