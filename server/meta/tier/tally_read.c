@@ -57,7 +57,7 @@ static int count_staged(struct cfs_meta *m, uint32_t pg, uint32_t *ret_count)
 	     rc = cfs_ms_db_next(t, &k, 1, &key, &v)) {
 		struct cfs_oid oid;
 
-		if (key.mv_size != 1 + sizeof(oid))
+		if (key.mv_size < 1 + sizeof(oid)) /* At level 5, a checksum follows. */
 			return -EUCLEAN;
 		oid.owner = cfs_cpu_to_le64(cfs_key_get_u64(key.mv_data, 1));
 		oid.seq = cfs_cpu_to_le64(cfs_key_get_u64(key.mv_data, 1 + sizeof(oid.owner)));

@@ -7,8 +7,10 @@
  */
 #include "selftests/unit/server/meta/state_test.h"
 
+#include "placement/map.h"
 #include "server/meta/meta_i.h"
 #include "server/meta/staged.h"
+#include "server/meta/tier/tally.h"
 
 static struct state fixture, *const s = &fixture;
 static uint8_t bytes[CFS_STAGE_LARGE_MAX + 1];
@@ -165,6 +167,24 @@ static void test_dead_object_stays_staged(void **unused)
 	assert_int_equal(state_stat(s).dead_objects, 1);
 }
 
+static uint32_t tally_of(uint64_t seq)
+{
+	const struct cfs_oid oid = oid_of(seq);
+	uint32_t objects;
+
+	assert_int_equal(cfs_meta_tally(s->m, cfs_oid_pg(&oid), &objects), 0);
+	return objects;
+}
+
+static void test_tally_leaves_out_staged_objects(void **unused)
+{
+	(void)unused;
+	assert_int_equal(append(1, 3), 0);
+	assert_int_equal(tally_of(1), 0);
+	destage(1);
+	assert_int_equal(tally_of(1), 1);
+}
+
 static void expect_golden_vectors(uint32_t checksum_bytes)
 {
 	/* type, then owner and sequence number in big-endian order, and at level 5 a checksum */
@@ -235,8 +255,11 @@ int main(void)
 		T(test_large_objects_count_twice),
 		T(test_limit_survives_restart),
 		T(test_dead_object_stays_staged),
+		T(test_tally_leaves_out_staged_objects),
 		T(test_golden_vectors),
 		T(test_wrong_bit_is_not_returned),
+		cmocka_unit_test_setup_teardown(test_tally_leaves_out_staged_objects, setup_level_4,
+						teardown),
 		cmocka_unit_test_setup_teardown(test_golden_vectors_of_level_4, setup_level_4,
 						teardown),
 	};
