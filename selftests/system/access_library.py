@@ -1,10 +1,10 @@
 """A user's calls through libclaudefs (include/claudefs/claudefs.h)."""
 
-import contextlib
 import ctypes
 import errno
 import os
 import stat
+import time
 from ctypes import byref, c_char_p, c_int64, c_size_t, c_uint32, c_uint64, c_void_p
 from typing import Any
 
@@ -14,6 +14,7 @@ ROOT_INO = c_uint64(1)
 NO_LOCAL_READS = 8
 SET_MODE = 1
 LOCK_WAIT = 1
+CONNECT_PAUSE_S = 0.1
 LOCK_TYPES = {Lock.NONE: 0, Lock.SHARED: 1, Lock.EXCLUSIVE: 2}
 
 
@@ -58,8 +59,10 @@ class LibraryAccess:
         config.net_flags, config.root = NO_LOCAL_READS, root.encode()
         self.call("set_log", 6, None)
         while not self.fs:
-            with contextlib.suppress(TimeoutError):  # connecting fails while the cluster is down, as mounting does
+            try:
                 self.call("connect", byref(config), None, c_size_t(0), byref(self.fs))
+            except (TimeoutError, ConnectionRefusedError):  # while the cluster is down, mounting fails as well
+                time.sleep(CONNECT_PAUSE_S)
 
     def call(self, name: str, *arguments: Any) -> int:
         result: int = getattr(self.library, f"claudefs_{name}")(*arguments)
