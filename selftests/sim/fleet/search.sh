@@ -56,6 +56,8 @@ else
 	search --start 32031065
 	# ok-to-stop is asked while a new shard goes from one voter to two.
 	search --start 32041033
+	# The space that an outage withholds is underestimated, and trash expires.
+	search --start 32050447
 	# Journals have shrunk some targets since their weights were taken, and another is removed.
 	search --start 20244035
 	# What finished moves have left on their sources does not expire the trash.

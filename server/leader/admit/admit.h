@@ -57,7 +57,7 @@ bool trash_has_chosen(const struct cfs_shard *s);
 /* Whether a shortage justifies what cannot be undone. */
 bool space_lacks_for_good(struct cfs_shard *s);
 bool state_lacks_for_good(struct cfs_shard *s);
-/* The bytes that end a shortage of another cause than stored data; UINT64_MAX if that is it. */
+/* The bytes that end a shortage; UINT64_MAX if stored data is its only cause. */
 uint64_t space_to_relieve(const struct cfs_shard *s);
 void shortage_sampled(struct cfs_shard *s);
 /* Whether the next leader would find an outdated age of the shortage in the log. */

@@ -115,9 +115,10 @@ uint64_t space_to_relieve(const struct cfs_shard *s)
 {
 	if (!data_is_short(s))
 		return 0;
-	return data_fills_cluster(s) ?
-		       UINT64_MAX :
-		       s->space_total / SHORT_PART - space_pool_of(s, s->space_free);
+	/* What a disturbance withholds is an estimate, which must not cost more trash. */
+	if (!s->space_withheld)
+		return UINT64_MAX;
+	return s->space_total / SHORT_PART - space_pool_of(s, s->space_free);
 }
 
 bool state_lacks_for_good(struct cfs_shard *s)

@@ -242,8 +242,19 @@ static void an_outage_does_not_delay_expiry_in_a_full_cluster(void **state)
 	(void)state;
 	begin(CFS_LEVEL_3, DAY_S);
 	discard(ROOT, ANN, 1, 20);
-	run_short(CFS_MIB, 2000);
+	w->space_withheld = CFS_MIB;
+	squeeze();
 	assert_int_equal(entries(), 4);
+}
+
+/* The withheld space may be underestimated, so that stored data only seems to fill the cluster. */
+static void a_small_shortage_in_an_outage_takes_no_whole_step(void **state)
+{
+	(void)state;
+	begin(CFS_LEVEL_3, DAY_S);
+	discard(ROOT, ANN, 1, 20);
+	run_short(CFS_MIB, 2000);
+	assert_in_range(entries(), 18, 19);
 }
 
 static void the_oldest_of_many_volumes_goes_first(void **state)
@@ -358,6 +369,7 @@ int main(void)
 		cmocka_unit_test_teardown(an_outage_expires_trash_late_and_sparingly, end),
 		cmocka_unit_test_teardown(elections_do_not_delay_expiry, end),
 		cmocka_unit_test_teardown(an_outage_does_not_delay_expiry_in_a_full_cluster, end),
+		cmocka_unit_test_teardown(a_small_shortage_in_an_outage_takes_no_whole_step, end),
 		cmocka_unit_test_teardown(the_oldest_of_many_volumes_goes_first, end),
 		cmocka_unit_test_teardown(other_shards_go_first_with_older_or_larger_trash, end),
 		cmocka_unit_test_teardown(a_quota_bounds_data_and_empty_files, end),
