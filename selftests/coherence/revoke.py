@@ -4,12 +4,14 @@ import mmap
 import os
 import struct
 import sys
+import time
 
 USER, ROUNDS = 1234, 15
 mount, how = sys.argv[1:]
 name = f"{mount}-{how}"
 remote = os.open(f"a/{name}", os.O_CREAT | os.O_RDONLY, 0o600)
-os.utime(remote, (1000, 1000))
+accessed = int(time.time()) - 3600  # too recent for an open to move it
+os.utime(remote, (accessed, 1000))
 os.chdir(mount)
 fd = os.open(name, os.O_RDWR | (os.O_APPEND if how == "append" else 0))
 finished = mmap.mmap(-1, 1)
@@ -56,6 +58,6 @@ finally:
     finished[0] = 1
     status = os.waitpid(writer, 0)[1]
 assert not status
-assert os.fstat(remote).st_atime == 1000, "the refresh has changed the file"
+assert os.fstat(remote).st_atime == accessed, "the refresh has changed the file"
 size = os.fstat(remote).st_size
 assert os.pread(remote, size, 0) == b"x" * size
