@@ -58,6 +58,10 @@ else
 	search --start 32041033
 	# The space that an outage withholds is underestimated, and trash expires.
 	search --start 32050447
+	# A drained target keeps its member until a node in a crowded rack has space for it.
+	search --start 32062352
+	# A shard is down while a group is counted whose new target is full.
+	search --start 32062532
 	# Journals have shrunk some targets since their weights were taken, and another is removed.
 	search --start 20244035
 	# What finished moves have left on their sources does not expire the trash.

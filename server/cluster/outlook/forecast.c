@@ -325,17 +325,14 @@ static bool has_node(const struct cfs_map *map, const struct cfs_voters *voters,
 }
 
 /* Members move to the best racks unless they are fixed, and stay where nothing can replace them. */
-static struct cfs_voters forecast_shard(const struct cfs_coordinator *c, const struct cfs_map *map,
-					const struct cfs_racks *racks,
-					const struct cfs_shard_table *table, uint32_t shard)
+static struct cfs_voters place_voters(const struct cfs_map *map, const struct cfs_racks *racks,
+				      const struct cfs_shard_entry *e, const bool *too_full)
 {
-	const struct cfs_shard_entry *e = &table->shards[shard];
 	struct cfs_voters voters = { 0 };
 	bool eligible[CFS_MAP_TARGETS_MAX] = { false };
 
 	for (uint32_t i = 0; i < map->n_targets; i++)
-		eligible[i] = takes_members(map, &map->targets[i]) &&
-			      !cfs_coordinator_lacks_space(c, shard, map->targets[i].id);
+		eligible[i] = takes_members(map, &map->targets[i]) && !too_full[i];
 	for (const struct cfs_shard_member *m = e->members; m < e->members + e->n_members; m++) {
 		const struct cfs_target *t = cfs_map_target(map, (uint32_t)m->target);
 
@@ -354,22 +351,40 @@ static struct cfs_voters forecast_shard(const struct cfs_coordinator *c, const s
 	return voters;
 }
 
+/* A target that is too full for a member now takes one once it has space, so both outcomes count. */
+static struct cfs_tolerance forecast_shard(const struct cfs_coordinator *c,
+					   const struct cfs_map *map, const struct cfs_racks *racks,
+					   const struct cfs_shard_table *table, uint32_t shard)
+{
+	bool too_full[CFS_MAP_TARGETS_MAX] = { false };
+	struct cfs_voters voters = place_voters(map, racks, &table->shards[shard], too_full);
+	const struct cfs_tolerance later = cfs_tolerance_of_voters(map, racks, &voters);
+	struct cfs_tolerance least;
+
+	for (uint32_t i = 0; i < map->n_targets; i++)
+		too_full[i] = cfs_coordinator_lacks_space(c, shard, map->targets[i].id);
+	voters = place_voters(map, racks, &table->shards[shard], too_full);
+	least = cfs_tolerance_of_voters(map, racks, &voters);
+	cfs_failures_lower(&least.writes, later.writes);
+	cfs_failures_lower(&least.data, later.data);
+	return least;
+}
+
 static int forecast(struct cfs_cluster_node *n, const struct cfs_map *map,
 		    const struct cfs_shard_table *table, struct forecast *f)
 {
+	struct cfs_voters root;
+
 	f->fill = cfs_outlook_fill(n, map);
 	cfs_racks_find(map, &f->racks);
 	if (forecast_layouts(map, !n->host->p.no_balance, f))
 		return -ENOMEM;
-	for (uint32_t shard = 0; shard < CFS_SHARDS_MAX; shard++) {
-		struct cfs_voters voters;
-
-		if (shard && !cfs_shard_exists(&table->shards[shard]))
-			continue;
-		voters = shard ? forecast_shard(n->coordinator, map, &f->racks, table, shard) :
-				 forecast_root(n->members, map, &f->racks);
-		f->survival.shards[shard] = cfs_tolerance_of_voters(map, &f->racks, &voters);
-	}
+	root = forecast_root(n->members, map, &f->racks);
+	f->survival.shards[0] = cfs_tolerance_of_voters(map, &f->racks, &root);
+	for (uint32_t shard = 1; shard < CFS_SHARDS_MAX; shard++)
+		if (cfs_shard_exists(&table->shards[shard]))
+			f->survival.shards[shard] =
+				forecast_shard(n->coordinator, map, &f->racks, table, shard);
 	f->advice = json_array();
 	cfs_survival_advise(map, &f->racks, &f->survival, f->advice);
 	return 0;
