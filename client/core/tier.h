@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * tier.h - how the mount answers: the tiers from plain to fast (docs/guide/fast-paths.md), what each found out about this machine,
+ * tier.h - how the mount answers: the tiers from plain to fast (docs/guide/tuning.md), what each found out about this machine,
  * whether it is used, and the switch that takes it out of a live mount. Results that applications see are equal in all.
  *
  * A tier is a struct cfs_tier_ops in a file of its own and one line in mount/tiers.c. Its life: probe() on what the kernel says in its

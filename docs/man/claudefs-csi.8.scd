@@ -112,4 +112,4 @@ ends its clients, and waits up to 280 seconds for their write-back.
 
 # SEE ALSO
 
-*claudefs*(1), *mount.claudefs*(8), docs/reference/csi.md
+*claudefs*(1), *mount.claudefs*(8), docs/guide/kubernetes.md

@@ -403,7 +403,7 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 
 	A change of nodes, targets, members or shards is refused if the data would not fit. One that
 	lowers the fault tolerance warns, proceeds and exits 0. *--dry-run* prints the resulting
-	capacity and tolerance, and changes nothing. See docs/reference/tolerance.md.
+	capacity and tolerance, and changes nothing. See docs/reference/cluster.md.
 
 	Changes are idempotent, print only warnings, and return before the data has moved.
 	*ok-to-stop* exits 0 if all data stays available without that node, and otherwise 1 with the
@@ -422,7 +422,7 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	new one gets a new ID; the command returns when the old disk can be taken out. *--abandon*
 	skips the drain, and gives up data that only the old disk has. If the drain has begun, it
 	gives up only what the disk cannot read; without it, the command exits 1 when only such data
-	is left. A journal disk is replaced while its server is stopped. See docs/reference/disks.md.
+	is left. A journal disk is replaced while its server is stopped. See docs/reference/drives.md.
 
 *target* *ls* | *add* _ID_ | *drain* _ID_ | *remove* _ID_ | *weight* _ID_ _SIZE_
 	The same as *node*, for targets. *ls* shows each one's device, if its server has reported
@@ -607,7 +607,7 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 *fastpath* _MOUNTPOINT_
 	Shows the fast paths that a mount uses, or switches *passthrough* or *bpf* on or off on a
 	live mount. Changing *uring* needs a new mount. *tier* is an alias of this verb. Restricted
-	to root and the mount's owner. See docs/guide/fast-paths.md.
+	to root and the mount's owner. See docs/guide/tuning.md.
 
 *upgrade* _MOUNTPOINT_
 	Replaces the client process of a *-o persist* mount with the installed program. Open files,

@@ -51,7 +51,7 @@ Quote the whole name, or rename the file.
 *transport* = auto | tcp | rdma
 	With *auto*, connections use RDMA where it works, unless *tls* is set. With *rdma* they use
 	it even then, although RDMA payloads are not encrypted. Both fall back to TCP. See
-	docs/guide/rdma.md. Default: auto.
+	docs/guide/network.md. Default: auto.
 
 *ktls* = on | off
 	Let the kernel encrypt TLS connections where it can. Otherwise GnuTLS does. Default: on.
@@ -130,7 +130,7 @@ Quote the whole name, or rename the file.
 
 *meta_numa_node* = _NUMBER_
 	Keep the metadata in the memory of this NUMA node, which may be CXL memory without CPUs
-	(docs/reference/metadata.md). Default: none.
+	(docs/reference/drives.md). Default: none.
 
 *background_rate* = _SIZE_
 	The bytes per second for compaction and for the leader's scans, from 4M to 1024G. If it is
@@ -161,7 +161,7 @@ Quote the whole name, or rename the file.
 
 *compact* = on | off
 	Reclaim the space left by small overwrites, by rewriting the live data of fragmented
-	objects. This costs background writes; see docs/reference/store.md. Default: on.
+	objects. This costs background writes; see docs/reference/drives.md. Default: on.
 
 *balance* = on | off
 	Move data in the background until each target's share follows its weight, as after adding a
@@ -240,7 +240,7 @@ ignored, with a warning.
 
 This section adds an S3 tier (docs/guide/s3.md). It must be the same on all metadata servers;
 a storage node needs it only to run shards. Credentials come from the *AWS_\** variables, an AWS
-profile, or the role of the pod or instance (docs/reference/s3-credentials.md).
+profile, or the role of the pod or instance (docs/guide/s3.md).
 
 *endpoint* = http[s]://_HOST_[:_PORT_]
 	Required. HTTPS needs TLS 1.2 or newer and is always verified. Redirects are not followed.

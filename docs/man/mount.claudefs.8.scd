@@ -141,7 +141,7 @@ docs/guide/tuning.md says which options suit which workload.
 *transport=*auto|tcp|rdma
 	With *auto* (default), connections use RDMA where it works, unless *tls* is set. With *rdma*
 	they use it even then, although RDMA payloads are not encrypted. Both fall back to TCP. See
-	docs/guide/rdma.md.
+	docs/guide/network.md.
 
 *ktls*, *noktls*
 	Whether the kernel encrypts TLS connections where it can (default). Otherwise GnuTLS does.
@@ -200,7 +200,7 @@ docs/guide/tuning.md says which options suit which workload.
 	The mount ends if its process dies more than _N_ times in a minute. Default: 5.
 
 *uring=*, *passthrough=*, *bpf=*
-	The fast paths between the kernel and the client (docs/guide/fast-paths.md). *auto*
+	The fast paths between the kernel and the client (docs/guide/tuning.md). *auto*
 	(default) uses one if it works on this machine, *on* fails the mount with the reason if it
 	does not, and *off* disables it. *claudefs status* shows which are in use, and *claudefs
 	fastpath* switches *passthrough* and *bpf* on a live mount.

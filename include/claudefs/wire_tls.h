@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* wire_tls.h - the messages that carry revocations and certificates (docs/reference/certificates.md). */
+/* wire_tls.h - the messages that carry revocations and certificates (docs/guide/security.md). */
 #ifndef CLAUDEFS_WIRE_TLS_H
 #define CLAUDEFS_WIRE_TLS_H
 

@@ -1,4 +1,4 @@
-# csi.mk: the Kubernetes driver (tools/csi) and its image; see docs/reference/csi.md.
+# csi.mk: the Kubernetes driver (tools/csi) and its image; see docs/guide/kubernetes.md.
 .PHONY: image
 
 CSI := $(O)/bin/claudefs-csi

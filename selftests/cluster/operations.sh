@@ -1,6 +1,6 @@
 #!/bin/bash
-# The command blocks of docs/guide/{install,operations,troubleshooting,upgrade}.md work as printed,
-# have the effect that the guide states, and lose no data.
+# The command blocks of docs/guide/{install,operations,recovery,troubleshooting,upgrade}.md work as
+# printed, have the effect that the guide states, and lose no data.
 # lane: long
 # timeout: 600
 # parallel: yes
@@ -15,7 +15,9 @@
 # shellcheck source=selftests/lib/guide/machines.sh
 . "$T_TOP/selftests/lib/guide/machines.sh"
 
-GUIDE_PAGES=(install operations troubleshooting upgrade)
+GUIDE_PAGES=(install operations recovery troubleshooting upgrade)
+# These blocks name no machine. recovery/lost_files runs the first, and the second is a synopsis.
+covered["Lost files"]=1 covered["Added shards"]=1
 data_intact() { # read through a new mount, which has nothing cached
 	try "... and all files are intact" on client1 \
 		"claudefs umount /mnt/data; mount /mnt/data; diff -r $T_DIR/files /mnt/data/files"

@@ -1,4 +1,4 @@
-"""What an administrator does, by docs/guide/operations.md."""
+"""What an administrator does, by docs/guide/operations.md and recovery.md."""
 
 import asyncio
 import contextlib

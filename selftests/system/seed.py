@@ -110,7 +110,7 @@ class Seed:
             raise Failure(f"the mount {mount.name} does not end well: {mount.service.last_words()}")
 
     async def restore(self) -> None:
-        """Follows "Restore the metadata" of docs/guide/operations.md, and "Added shards" of recovery.md."""
+        """Follows "Restore the metadata" and "Added shards" of docs/guide/recovery.md."""
         world, cluster = self.world, self.world.cluster
         if not world.backup:
             return

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * tier.h - the leader moves data between flash and the bucket. docs/reference/s3.md describes the policy.
+ * tier.h - the leader moves data between flash and the bucket. docs/guide/s3.md has the policy.
  *
  * All progress is in the replicated state (server/meta/tier/tier.h), so a new leader resumes from there.
  * Decisions run on the metadata reactor in bounded steps; bulk data passes through the bulk reactor

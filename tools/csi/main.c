@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* main.c - claudefs-csi(8): starts one of its three roles. docs/reference/csi.md has the design. */
+/* main.c - claudefs-csi(8): starts one of its three roles. See docs/guide/kubernetes.md. */
 #include "base/log.h"
 #include "tools/csi/config.h"
 #include "tools/csi/controller/controller.h"

@@ -170,7 +170,7 @@ int cfs_net_tcp_fd(struct cfs_conn *conn);
 void cfs_net_tcp_set_no_rdma(struct cfs_net *net, enum cfs_no_rdma reason);
 /**
  * cfs_net_create() - a server's net: cfs_net_tcp_create(), whose connections move to RDMA after HELLO if @link and the
- * host allow it (docs/guide/rdma.md). The loop must outlive every message taken from it.
+ * host allow it (docs/guide/network.md). The loop must outlive every message taken from it.
  */
 int cfs_net_create(struct cfs_loop *loop, const struct cfs_link_opts *link, struct cfs_net **ret_net);
 /** cfs_net_loopback_create() - listen and connect within one thread, for a node's own services. */

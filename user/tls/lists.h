@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * lists.h - revocation lists that a server receives from the cluster (docs/reference/certificates.md).
+ * lists.h - revocation lists that a server receives from the cluster (docs/guide/security.md).
  *
  * They add to those in ca.crl and stay in force across reloads. Thread-safe; calls may block.
  */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * tickets.h - session resumption (RFC 8446 2.2; docs/reference/certificates.md). Thread-safe.
+ * tickets.h - session resumption (RFC 8446 2.2; docs/guide/security.md). Thread-safe.
  *
  * A ticket works only at the server that issued it. Servers share no ticket key, because its holders
  * could impersonate anybody, even after their own certificates were revoked.

@@ -15,7 +15,7 @@ LEASE_MS=45000
 base=/sys/fs/bpf/claudefs
 root=$T_TOP/build/kmod/root
 
-section=$(sed -n '/^## bpftool$/,/^## /p' "$T_TOP/docs/guide/fast-paths.md")
+section=$(sed -n '/^### bpftool$/,/^##/p' "$T_TOP/docs/guide/tuning.md")
 # shellcheck disable=SC2016 # the backticks are Markdown's
 mapfile -t commands < <(sed -n 's/^    //p; s/.*`\(bpftool map [^`]*\)`.*/\1/p' <<<"$section")
 mkdir debian13

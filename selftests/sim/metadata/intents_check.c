@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: MIT
 /*
- * intents_check.c - checks the guarantees of docs/guide/nowsync.md against the history of all locally
- * completed operations. A pending intent may be ignored by others only once its session is closed
- * in the log. No intent of an open session is refused.
+ * intents_check.c - checks the guarantees of nowsync (docs/guide/tuning.md) against the history of
+ * all locally completed operations. A pending intent may be ignored by others only once its session
+ * is closed in the log. No intent of an open session is refused.
  */
 #include "sim_i.h"
 

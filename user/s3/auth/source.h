@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* source.h - chooses the source of credentials (docs/reference/s3-credentials.md). */
+/* source.h - chooses the source of credentials (docs/guide/s3.md). */
 #ifndef CFS_S3_AUTH_SOURCE_H
 #define CFS_S3_AUTH_SOURCE_H
 
