@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * leasecheck.h - may what a reply said still be kept? The client's side of docs/internals/leases.md as pure logic.
+ * leasecheck.h - may what a reply said still be kept? The client's side of docs/internals/lease-protocol.md as pure logic.
  *
  * A reply and a break race: the break may have been sent later and arrive earlier. So every break item (and
  * every change this client makes itself) is noted in a ring of the last CFS_BREAKS_KEPT notes under a growing

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * mds.h - the client's state for one metadata shard. docs/internals/shard-client.md has the design.
+ * mds.h - the client's state for one metadata shard. docs/internals/shards.md has the design.
  *
  * There is one for every possible shard, for the life of the client. Its session, thread and
  * connections exist only from the first request to that shard.

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * persist.h - a mount that outlives its daemon: the state in a memfd (persist_state.h), as the daemon that is there writes it, and
- * as the next one finds it. docs/internals/persist.md tells the whole.
+ * as the next one finds it. docs/internals/fast-paths.md tells the whole.
  *
  * Writing is a store or a few; nothing here blocks or asks anybody. Who takes over (takeover.c) reads it before it starts its
  * own threads. c->persist is NULL in an ordinary mount.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * persist_state.h - what a mount that outlives its daemon keeps in a memfd (docs/internals/persist.md): bytes that one process wrote and
+ * persist_state.h - what a mount that outlives its daemon keeps in a memfd (docs/internals/fast-paths.md): bytes that one process wrote and
  * the next one, perhaps of another version, reads. The holder keeps the memfd and never looks inside.
  *
  * A process may be killed between any two instructions. So each record has one word that makes it count, which is written last and

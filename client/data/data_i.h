@@ -3,7 +3,7 @@
  * data_i.h - the state of a mount and of an inode; private to client/data.
  *
  * Each part has a folder, and only that folder names its state. scripts/check-includes.sh checks that, and has the order of the
- * folders. docs/internals/leases.md describes them.
+ * folders. docs/internals/client-data.md describes them.
  *
  * Locks, outermost first: an inode's (never two at once); a part's lock for the mount; a hash shard's. Requests and
  * notifications run without any of them. An inode without references is seen by no other thread, so the table reads and packs

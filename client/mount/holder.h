@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * holder.h - the process that a persistent mount hangs on (docs/internals/persist.md): it keeps the /dev/fuse descriptor and the memfd with
+ * holder.h - the process that a persistent mount hangs on (docs/internals/fast-paths.md): it keeps the /dev/fuse descriptor and the memfd with
  * the state, starts the daemon, and another one when that dies or asks to be replaced. One thread, no state beyond that.
  *
  * Holder and daemon speak by a SOCK_SEQPACKET pair, one letter a message, text after it:

@@ -543,7 +543,7 @@ static int check_root(struct mounted *m)
 				 .timeout_ms = INIT_MS };
 	int rc;
 
-	/* a server that has started anew waits a lease and a bit for the sessions of before (docs/internals/leases.md) */
+	/* a server that has started anew waits a lease and a bit for the sessions of before (docs/internals/lease-protocol.md) */
 	call.timeout_ms += m->c->lease_ms + m->c->lease_ms / 4;
 	rc = cfs_call(m->c, &call);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * takeover.h - a daemon that goes on where another one died, or left (docs/internals/persist.md). In order: cfs_takeover_init() asks whether
+ * takeover.h - a daemon that goes on where another one died, or left (docs/internals/fast-paths.md). In order: cfs_takeover_init() asks whether
  * it can, and touches nothing outside; cfs_takeover_inherit() with the data path there and before the session thread starts;
  * cfs_takeover_resume() just before the workers begin to read.
  */

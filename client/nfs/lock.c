@@ -4,7 +4,7 @@
  *
  * Each lock state has its own open file: if the gateway is evicted, only I/O under that state fails.
  * Nothing blocks here for a new lock, because NFS clients poll. They are proxy locks, which the next
- * gateway inherits (docs/internals/succession.md).
+ * gateway inherits (docs/internals/silence.md).
  */
 #include "client/nfs/fsal_i.h"
 

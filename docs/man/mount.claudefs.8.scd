@@ -255,7 +255,7 @@ These isolate a fault or measure one mechanism. Ordinary mounts do not need them
 
 *local_reads*, *nolocal_reads*
 	Whether a mount by root reads targets on the same machine from their devices. Default: on. See
-	docs/internals/reads.md.
+	docs/internals/client-data.md.
 
 *zerocopy*, *nozerocopy*
 	Whether large payloads are sent without a copy where the connection allows it (default).

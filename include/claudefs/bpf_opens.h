@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * bpf_opens.h - the map `opens`: the files whose read-only opens the BPF program answers, and how many
- * descriptors each has. Shared by the program and the client; see docs/internals/bpf.md.
+ * descriptors each has. Shared by the program and the client; see docs/internals/fast-paths.md.
  *
  * It is an array of sets in shared memory, so it never evicts. An element's state is one word that
  * both sides change by compare-and-swap. An element that is not offered and has no descriptor is free.

@@ -18,7 +18,7 @@
  * header and of its content, and a watermark (`durable`) which says what was known to be durable
  * when it was written. The watermark tells rot from a torn tail: a bad record below the
  * watermark of a good one had been acknowledged, so it is damage and reported; a bad record at
- * or above every watermark is dropped as torn, unless wrong bits explain it (docs/internals/drive-faults.md).
+ * or above every watermark is dropped as torn, unless wrong bits explain it (docs/internals/deletion.md).
  * Up to the watermark, records follow each other without a
  * gap, from the last summary on. A record's header lies within one sector of 512 bytes, so no cut tears it: one that
  * differs in a few bits from what it has to repeat has rotted, wherever it is.

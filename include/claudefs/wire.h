@@ -26,7 +26,7 @@
  * seq) again is answered from it, whoever leads by then. A smaller seq, or one that
  * skips, is CFS_E_BADSEQ. Requests that do not mutate have slot CFS_SLOT_NONE.
  *
- * Leases. See docs/internals/leases.md. Replies carry CFS_V_ bits that say what the client may keep,
+ * Leases. See docs/internals/lease-protocol.md. Replies carry CFS_V_ bits that say what the client may keep,
  * until its session's deadline: the instant before it sent its last answered heartbeat, plus
  * lease_ms of the HELLO reply.
  *

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * wire_intent.h - the messages of CFS_FEAT_DELEGATE. docs/internals/nowsync.md specifies the protocol.
+ * wire_intent.h - the messages of CFS_FEAT_DELEGATE (docs/internals/lease-protocol.md).
  *
  * A delegation is the exclusive lease on a directory. Its holder completes operations in that
  * directory by itself, and sends them later as intents, in order.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * wire_proxy.h - locks that a gateway holds for its own clients (docs/internals/succession.md).
+ * wire_proxy.h - locks that a gateway holds for its own clients (docs/internals/silence.md).
  * Below format level 5 they are ordinary locks.
  */
 #ifndef CLAUDEFS_WIRE_PROXY_H

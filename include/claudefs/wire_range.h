@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * wire_range.h - range leases, under which several sessions cache writes to disjoint bytes of one
- * file; see wire.h and docs/internals/leases.md.
+ * file; see wire.h and docs/internals/lease-protocol.md.
  */
 #ifndef CLAUDEFS_WIRE_RANGE_H
 #define CLAUDEFS_WIRE_RANGE_H

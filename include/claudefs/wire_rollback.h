@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * wire_rollback.h - the QUERY and CONTROL actions of a rollback job (docs/internals/rollback.md).
+ * wire_rollback.h - the QUERY and CONTROL actions of a rollback job (docs/internals/volumes.md).
  * They fail with EINVAL below format level 3, as on servers that do not know them.
  *
  * CFS_CONTROL_ROLLBACK makes the directory `ino`, or only its entry `name`, equal to that of `source`.

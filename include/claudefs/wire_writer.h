@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * wire_writer.h - a directory's single writer (docs/internals/succession.md). Format level 5.
+ * wire_writer.h - a directory's single writer (docs/internals/silence.md). Format level 5.
  *
  * A mount becomes the writer with a random token, and presents that token in each later session.
  * If another mount has replaced it by then, that session can only read.

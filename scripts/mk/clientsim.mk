@@ -1,4 +1,4 @@
-# clientsim.mk: the real client in the simulator; see docs/internals/client-simulation.md.
+# clientsim.mk: the real client in the simulator; see docs/internals/simulation.md.
 CLIENTSIM := $(O)/selftests/progs/clientsim
 SRC_clientsim := $(call find_c,selftests/sim/clients)
 OBJECTS += $(call obj,$(SRC_clientsim))

@@ -1,4 +1,4 @@
-# drives.mk: the drive search; see docs/internals/drive-faults.md.
+# drives.mk: the drive search; see docs/internals/simulation.md.
 DRIVE_SEARCH := $(O)/selftests/drives/search
 SRC_drives := $(call find_c,selftests/drives)
 OBJECTS += $(call obj,$(SRC_drives))

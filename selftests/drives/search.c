@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 /*
  * search.c - the drive search: runs a store's life once for each device operation, fault shape and
- * error (docs/internals/drive-faults.md). Prints TAP.
+ * error (docs/internals/simulation.md). Prints TAP.
  *
  *     search SEED EVERY       runs one in EVERY cases
  *     search SEED case CASE   replays one case, with a trace

@@ -213,7 +213,7 @@ static inline unsigned cfs_lease_withheld(const struct cfs_lease_obj *obj, const
 	return obj->stormy & (cfs_lease_is_scanning(o, obj->ino) ? CFS_DIR_ABSENT : CFS_DIR_NAMES);
 }
 /*
- * Contended files (docs/internals/leases.md). note_writer: `session` gets the exclusive lease, which it has waited for, or writes without: was it another one before?
+ * Contended files (docs/internals/lease-protocol.md). note_writer: `session` gets the exclusive lease, which it has waited for, or writes without: was it another one before?
  * through_begin: the file is contended, and its attributes have been taken out of all leases just now.
  */
 void cfs_lease_note_writer(struct cfs_leases *t, struct cfs_lease_obj *obj, uint64_t session, uint64_t waited_ns,

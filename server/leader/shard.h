@@ -2,7 +2,7 @@
 /*
  * shard.h - the leader of one metadata shard as a step machine: sessions, slots, leases, breaks,
  * batching, blocking locks. Messages, timers and log completions in; messages, proposals out.
- * docs/internals/leases.md is its specification. One thread; no I/O, no clock but the one it is given.
+ * docs/internals/lease-protocol.md is its specification. One thread; no I/O, no clock but the one it is given.
  */
 #ifndef CFS_SERVER_SHARD_SHARD_H
 #define CFS_SERVER_SHARD_SHARD_H

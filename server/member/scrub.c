@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* scrub.c - paces the passes over a replica's state (docs/internals/state-digest.md). */
+/* scrub.c - paces the passes over a replica's state (docs/internals/deletion.md). */
 #include "server/member/replica_i.h"
 
 #include "server/meta/scrub.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * marks.h - the inodes that each session may have dirty (docs/internals/dirty-marks.md).
+ * marks.h - the inodes that each session may have dirty (docs/internals/silence.md).
  * Format level 5.
  *
  * key                 value

@@ -207,7 +207,7 @@ bool cfs_meta_session_defers(struct cfs_meta *m, uint64_t session);
 /* Whether it has locks, or keeps removed files open. True if that cannot be read. */
 bool cfs_meta_session_holds(struct cfs_meta *m, uint64_t session);
 
-/* what a mutating request touches, computed from applied state (docs/internals/leases.md, step 2) */
+/* what a mutating request touches, computed from applied state (docs/internals/lease-protocol.md, step 2) */
 struct cfs_fp_key {
 	uint64_t ino;		/* inode, or directory of the name */
 	uint64_t name_hash;	/* 0: the inode itself */

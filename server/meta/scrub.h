@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * scrub.h - passes that compare the state with its digest (docs/internals/state-digest.md).
+ * scrub.h - passes that compare the state with its digest (docs/internals/deletion.md).
  *
  * Whoever concludes from the state that something may be deleted waits for a pass that begins
  * afterwards. All calls are on the state's thread, and may commit its open group of entries.

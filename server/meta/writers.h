@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * writers.h - the single writers of directories (docs/internals/succession.md). Format level 5.
+ * writers.h - the single writers of directories (docs/internals/silence.md). Format level 5.
  *
  * key             value
  * WRITER dir      the writer's le64 token, and the name of its node

@@ -5,7 +5,7 @@
  * A power cut loses whole sectors. If they held zeros before, the record has a blank sector. If
  * they held older data, its checksum is off by an arbitrary value, which matches that of a single
  * wrong bit once in 2^32 / (bits of the body) times. That is rare enough to preserve or report the
- * record, but too frequent to change its bytes. See docs/internals/drive-faults.md.
+ * record, but too frequent to change its bytes. See docs/internals/deletion.md.
  *
  * Each function takes all blocks of a record whose header is valid, and whose body is not.
  */

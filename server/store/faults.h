@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* faults.h - device I/O that expects failures; see docs/internals/drive-faults.md. */
+/* faults.h - device I/O that expects failures; see docs/internals/deletion.md. */
 #ifndef CFS_SERVER_STORE_FAULTS_H
 #define CFS_SERVER_STORE_FAULTS_H
 

@@ -7,7 +7,7 @@
  * the highest watermark: if that says the missing record was durable, it has rotted, and opening
  * fails, naming it; else the stream ends there, because nothing from there on was ever
  * acknowledged. A record that fails its checksum is first read again, and corrected where that is
- * safe: see docs/internals/drive-faults.md.
+ * safe: see docs/internals/deletion.md.
  *
  * Where zones have gone offline (see jlost.c) the stream may have gaps. It is followed behind them, and at its end every entry
  * behind the snapshot must have been found, there or AGAIN; else opening fails, and says which are missing.

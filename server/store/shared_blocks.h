@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * shared_blocks.h - a store's cache of the blocks that several clients read at about the same time
- * (docs/internals/reads.md). Thread-safe, because the store's readers (reader.h) use it too.
+ * (docs/internals/client-data.md). Thread-safe, because the store's readers (reader.h) use it too.
  *
  * Only clients that have lately read the same range as another one add blocks, so that a single
  * reader costs no copy. An entry names its object's place, and never has to be invalidated.

@@ -5,7 +5,7 @@
 
 #include <stdint.h>
 
-/* The states are ordered by the mode that they hold. docs/internals/leases.md explains them. */
+/* The states are ordered by the mode that they hold (docs/internals/client-data.md). */
 enum cfs_lease_state {
 	CFS_LS_NONE,
 	CFS_LS_NONE_RECALLED,

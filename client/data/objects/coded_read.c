@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /*
- * coded_read.c - see docs/internals/erasure.md.
+ * coded_read.c - see docs/internals/placement.md.
  *
  * A range is cut into one part for each data fragment that it touches. The parts of all objects are
  * requested together, straight into their destination. One that does not arrive is rebuilt from the

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: MIT
 /*
  * data_ranges.c - writes to a contended file that are cached under range leases
- * (docs/internals/leases.md). They wait in one future object. Nothing reads them there: the leader
- * recalls the leases for any request that would see the data, also for one of this client.
- * A flush takes what the batch holds when it starts, and writers go on behind that part.
+ * (docs/internals/lease-protocol.md). They wait in one future object. Nothing reads them there: the
+ * leader recalls the leases for any request that would see the data, also for one of this client. A
+ * flush takes what the batch holds when it starts, and writers go on behind that part.
  */
 #include "client/core/grant.h"
 #include "client/data/writeback/job_i.h"

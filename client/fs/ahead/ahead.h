@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * ahead.h - fills the caches for files that are about to be read; see docs/internals/reads.md. Nothing here
- * checks permissions or reports errors: the operations that follow do.
+ * ahead.h - fills the caches for files that are about to be read (docs/internals/client-data.md).
+ * Nothing here checks permissions or reports errors: the operations that follow do.
  */
 #ifndef CFS_CLIENT_AHEAD_H
 #define CFS_CLIENT_AHEAD_H

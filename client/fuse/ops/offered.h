@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * offered.h - open files that stood in an answer of the process before, which may not have reached the kernel (docs/internals/persist.md). They
+ * offered.h - open files that stood in an answer of the process before, which may not have reached the kernel (docs/internals/fast-paths.md). They
  * are the kernel's unless the request comes again. Thread-safe.
  */
 #ifndef CFS_CLIENT_OFFERED_H

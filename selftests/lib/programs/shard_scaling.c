@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 /*
  * shard_scaling.c - simulates 1, 8 and 64 shards, and measures the state of idle volumes.
- * docs/internals/junctions.md describes the model. It prints `name value` lines.
+ * docs/internals/shards.md describes the model. It prints `name value` lines.
  *
  * Each shard has its own virtual CPU, which advances by the thread CPU time that the real code takes.
  */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * world.h - one seed of the client simulator (docs/internals/client-simulation.md).
+ * world.h - one seed of the client simulator (docs/internals/simulation.md).
  *
  * Each seed has a process of its own with one real thread, so nothing is locked or freed.
  */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * client.c - a protocol client as a step machine, as docs/internals/leases.md wants it: connections that are made again, a session,
+ * client.c - a protocol client as a step machine, as docs/internals/lease-protocol.md wants it: connections that are made again, a session,
  * requests with slots that are repeated as they were, heartbeats and the deadline, RECLAIM, answers to recalls, and the
  * caches that all this is about. What may be kept is decided by client/cache/leasecheck.h, the real client's code.
  *

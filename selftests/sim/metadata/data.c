@@ -69,7 +69,7 @@ static void write_local(struct client_s *c, unsigned t, struct file_ent *f)
 	W->st.writes++;
 }
 
-/* docs/internals/leases.md: a COMMIT without a lease and an OPEN of the same file are never on their way at the same time */
+/* docs/internals/lease-protocol.md: a COMMIT without a lease and an OPEN of the same file are never on their way at the same time */
 static bool on_its_way(const struct client_s *c, unsigned t, uint64_t ino, bool through)
 {
 	for (unsigned i = 0; i < SLOTS; i++) {

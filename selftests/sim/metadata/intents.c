@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: MIT
 /*
- * intents.c - the client side of docs/internals/nowsync.md: delegations, inode ranges, local completion and
- * batches. A holder's view of a delegated directory is the model with its pending intents on top.
- * All its other requests wait for the intents that precede them.
+ * intents.c - the client side of docs/internals/lease-protocol.md: delegations, inode ranges, local
+ * completion and batches. A holder's view of a delegated directory is the model with its pending
+ * intents on top. All its other requests wait for the intents that precede them.
  */
 #include "sim_i.h"
 

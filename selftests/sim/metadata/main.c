@@ -3,7 +3,7 @@
 /* timeout: 900 */
 /*
  * main.c - the simulator: see docs/internals/simulation.md. Without arguments it proves, for a fixed set of seeds, that a
- * server and several clients under faults keep the promises of docs/internals/leases.md: linearizable metadata, each request exactly
+ * server and several clients under faults keep the promises of docs/internals/lease-protocol.md: linearizable metadata, each request exactly
  * once, exclusive leases, durability, no rotten byte, no leak; and that a seed replays exactly. TAP on stdout.
  */
 #include "sim_i.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * marks.h - the leader's copy of the dirty marks (docs/internals/dirty-marks.md).
+ * marks.h - the leader's copy of the dirty marks (docs/internals/silence.md).
  *
  * A session gets nothing under which it may keep dirty data until its mark is durable. A mark may
  * outlast its lease, and is then cleared in a batch. Below format level 5 there are no marks.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * range.h - range leases (docs/internals/leases.md).
+ * range.h - range leases (docs/internals/lease-protocol.md).
  *
  * While a file has any, no session has its data lease or its attributes. A request that would see or
  * change its data first recalls them, before it takes any key.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /*
- * delegate.c - directory delegations (docs/internals/nowsync.md).
+ * delegate.c - directory delegations (docs/internals/lease-protocol.md).
  *
  * While a session holds one, no other session has a lease on the directory or on a file in it, or a
  * request in progress on either. A request that would need them first recalls the delegation, before

@@ -7,7 +7,7 @@
  * state still holds when its record is applied; one that finds a conflict lets go of the key and waits until
  * any lock of the inode has changed. What is granted is logged with the slot it came with.
  *
- * Where another session has the inode's lock lease (docs/internals/leases.md) it is asked to return that, and the request waits in the same queue:
+ * Where another session has the inode's lock lease (docs/internals/lease-protocol.md) it is asked to return that, and the request waits in the same queue:
  * so nobody gets the lease meanwhile, and the holder's list of locks, once it is applied, wakes it.
  */
 #include "server/leader/serve/serve.h"

@@ -140,7 +140,7 @@ bool sess_idle_report(struct cfs_shard *s, struct shard_conn *c, const struct cf
 /* The same for a cfs_stall_req. */
 bool sess_stall_report(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg);
 
-/* ---- succession.c (docs/internals/succession.md) ---- */
+/* ---- succession.c (docs/internals/silence.md) ---- */
 
 /* For the keeper that the end of a session has made. Return: 0 or -ENOMEM. */
 int keeper_add(struct cfs_shard *s, const struct shard_sess *ended, uint64_t id);

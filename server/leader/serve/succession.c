@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* succession.c - when a gateway or a single writer gives way (docs/internals/succession.md). */
+/* succession.c - when a gateway or a single writer gives way (docs/internals/silence.md). */
 #include "server/leader/serve/serve.h"
 
 #include "server/meta/writers.h"

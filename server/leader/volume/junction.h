@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * junction.h - the leader's part of junctions (docs/internals/junctions.md).
+ * junction.h - the leader's part of junctions (docs/internals/shards.md).
  *
  *   peer.c      exchanges messages with other shards, and serves a parent's requests
  *   intent.c    drives this shard's intents

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * message.h - the messages between shards, and the log records of junctions. Both begin with a
- * cfs_junction_msg as little-endian words. docs/internals/junctions.md specifies the protocol.
+ * cfs_junction_msg as little-endian words. docs/internals/shards.md specifies the protocol.
  */
 #ifndef CFS_SERVER_META_JUNCTION_MESSAGE_H
 #define CFS_SERVER_META_JUNCTION_MESSAGE_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * proxy_locks.h - how a gateway's locks reach its successor (docs/internals/succession.md).
+ * proxy_locks.h - how a gateway's locks reach its successor (docs/internals/silence.md).
  * Format level 5.
  *
  * A session that ends leaves its proxy locks to a keeper: a new session with the same name and

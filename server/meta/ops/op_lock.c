@@ -6,7 +6,7 @@
  * cancelling and deadlocks are the leader's (lockwait.c): a LOCK that comes out of the log is
  * granted now or fails with EAGAIN. flock locks are whole-file locks in a space of their own.
  *
- * A session may have the lock lease of an inode (docs/internals/leases.md): a record in a third space. Nobody else has a
+ * A session may have the lock lease of an inode (docs/internals/lease-protocol.md): a record in a third space. Nobody else has a
  * lock there then, and what the session itself has, it knows; it tells its locks before it returns the lease.
  * From format level 5 on the record may be of the kind CFS_LOCK_READ, and then stands only for read locks: others may have those too.
  */

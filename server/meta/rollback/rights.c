@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /*
- * rights.c - what a job may do for its caller (docs/internals/rollback.md, "Rights").
+ * rights.c - what a job may do for its caller (docs/internals/volumes.md, "Rollback").
  *
  * An owner could change the mode first, so the permission bits of the caller's own inodes do not count.
  */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * rollback.h - the keys and log records of rollback jobs, since format level 3.
- * docs/internals/rollback.md has the design. Values are little-endian 64-bit words, and then a tail.
+ * docs/internals/volumes.md has the design. Values are little-endian 64-bit words, and then a tail.
  *
  * type           key                  value
  * ROLLBACK       job                  cfs_rollback; the caller's groups as le32

@@ -3,7 +3,7 @@
 
 printf '[user]\nname = t\nemail = t@example.org\n[safe]\ndirectory = *\n[init]\ndefaultBranch = main\n' >.gitconfig
 commit_line() { echo "$2" >>"$1/library.md" && git -C "$1" commit -qam "$2"; } # REPOSITORY TEXT
-mkdir p/repo && cp "$T_TOP"/docs/{reference/{library,writeback},internals/{leases,testing}}.md p/repo
+mkdir p/repo && cp "$T_TOP"/docs/{reference/{library,writeback},internals/{client-data,testing}}.md p/repo
 try "git: a first commit over NFS" sh -c 'cd p/repo && git init -q && git add . && git commit -qm first'
 try "git: one on the native mount" commit_line a/repo native
 try "git: another over NFS" commit_line p/repo nfs

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* lane: gate */
 /*
- * Proves of the lock lease (docs/internals/leases.md) at the leader: it comes with a lock where nobody has another one, its holder is told to decide by
+ * Proves of the lock lease (docs/internals/lease-protocol.md) at the leader: it comes with a lock where nobody has another one, its holder is told to decide by
  * himself, whoever else wants a lock there waits until the holder's own are told, and then meets them; it outlives leaders, ends with its
  * session, and is granted to nobody while somebody waits. A list that makes no sense changes nothing.
  */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* lane: gate */
-/* A new leader knows what each session may have dirty (docs/internals/dirty-marks.md). */
+/* A new leader knows what each session may have dirty (docs/internals/silence.md). */
 #include "silence_test.h"
 
 #include "server/leader/lease/marks.h"

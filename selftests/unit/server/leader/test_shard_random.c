@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* lane: gate,long */
 /*
- * Proves the one rule of docs/internals/leases.md against random clients: after every message and every log entry, whatever any
+ * Proves the one rule of docs/internals/lease-protocol.md against random clients: after every message and every log entry, whatever any
  * client may still believe (names, attributes, leases, data) is what the applied state says. The clients keep what V bits allow,
  * with break_gen as the page wants it; they answer recalls late, flush first, lose connections, fall silent, and the leader
  * changes. At the end of each seed nothing is left waiting. A seed that fails is printed, and is the argument to repeat it.

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* lane: gate */
 /*
- * Proves of the shard leader, story by story, what docs/internals/leases.md promises: replies only after recalls are answered
+ * Proves of the shard leader, story by story, what docs/internals/lease-protocol.md promises: replies only after recalls are answered
  * or their sessions fenced, flushes that pass whoever waits for them, exactly-once slots across connections and
  * leaders, orphans, locks, questions, and that none of the waits named there can close a circle.
  */

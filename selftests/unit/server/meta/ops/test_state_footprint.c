@@ -2,7 +2,7 @@
 /* lane: gate */
 /*
  * Proves that the footprint of each request names the keys it locks and the leases it breaks, as
- * docs/internals/leases.md has it: names exclusive, their directories shared, the governing lease of each
+ * docs/internals/lease-protocol.md has it: names exclusive, their directories shared, the governing lease of each
  * inode that changes, the victim of an unlink; nothing is broken for what is bound to fail;
  * malformed bodies are refused.
  */
