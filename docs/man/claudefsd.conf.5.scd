@@ -147,9 +147,9 @@ Quote the whole name, or rename the file.
 	without hearing from the server. A client that is silent for longer loses what other clients
 	need: dirty files after 7 lease times, and its whole session after 93. Default: 10000.
 
-	Give all servers the same value. Clients adopt a new one when they reconnect; those of
-	0.1 (ccd0fd7) must be remounted. When you lower it, a client that is stopped or cut off at
-	that moment can use its cache until its previous lease ends.
+	Give all servers the same value. Clients adopt a new one when they reconnect. When you lower
+	it, a client that is stopped or cut off at that moment can use its cache until its previous
+	lease ends.
 
 *checkpoint_bytes* = _SIZE_
 	The maximum amount of log between metadata checkpoints, from 1M to 16G. It bounds the log on
