@@ -204,13 +204,14 @@ static uint32_t holders_up(const struct cfs_placement *group)
 	return up;
 }
 
-/* A group may stay dirty for good, so that alone does not keep it in a crowded rack. */
+/* A lost object keeps its group dirty and moving for good, which must not keep it in a crowded rack. */
 static bool may_spread(const struct plan *p, uint32_t index)
 {
 	const uint32_t pg = cfs_map_pg(p->map, p->id, index);
 
 	return is_all_up(p, index) &&
-	       cfs_map_first_move(p->map, pg) == cfs_map_first_move(p->map, pg + 1);
+	       (!is_moving_data(p) ||
+		cfs_map_first_move(p->map, pg) == cfs_map_first_move(p->map, pg + 1));
 }
 
 /* The slot has found no target. Records one that would have taken it with more free space. */
