@@ -82,6 +82,7 @@ struct cfs_raft_log {
 		reads_next; /* waiting for the barrier under way, and for the one after it */
 	uint64_t barrier;			/* index of that barrier, 0: none */
 	uint64_t gave_term;			/* in which it has had somebody else stand for election */
+	uint64_t gave_ns;			/* when it first did so in that term */
 	bool retiring;				/* this server is about to stop */
 	uint64_t resign_until_ns;		/* end of the last attempt to resign in this term; 0: none */
 	uint64_t passed_over;			/* the last leader or successor: an unfit leader prefers another */
@@ -186,6 +187,10 @@ bool cfs_raft_holds_back(const struct cfs_raft_log *l, const struct raft_message
 bool cfs_raft_would_block(const struct cfs_raft_log *l, const struct raft_message *m);
 /* true: a handover is under way, and nothing may be proposed */
 bool cfs_raft_resign_if_due(struct cfs_raft_log *l);
+/* Asks a voter to stand for election. Returns as cfs_raft_step(). */
+int cfs_raft_transfer(struct cfs_raft_log *l, uint64_t id);
+/* Steps down some time after a handover has failed. True if it has. */
+bool cfs_raft_end_given_term(struct cfs_raft_log *l);
 
 /* raft_space.c */
 uint16_t cfs_raft_capacity(struct cfs_raft_log *l);

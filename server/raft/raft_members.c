@@ -123,14 +123,12 @@ int cfs_raft_log_change(struct cfs_raft_log *l, uint64_t id, const char *address
 int cfs_raft_log_hand_over(struct cfs_raft_log *l, uint64_t id)
 {
 	const struct raft_server *s = server_of(&l->raft.configuration, id);
-	struct raft_event ev = { .type = RAFT_TRANSFER, .transfer = { .server_id = id } };
 
 	if (cfs_raft_dead(l) || !l->announced || raft_transferee(&l->raft))
 		return -ENOTCONN;
 	if (!s || s->role != RAFT_VOTER || id == l->raft.id)
 		return -EINVAL;
-	l->gave_term = l->term;
-	return cfs_raft_step(l, &ev);
+	return cfs_raft_transfer(l, id);
 }
 
 int cfs_raft_settle_change(struct cfs_raft_log *l, const struct raft_append_entries *a)

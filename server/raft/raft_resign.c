@@ -75,6 +75,37 @@ static struct cfs_raft_peer find_successor(const struct cfs_raft_log *l, uint64_
 	return best;
 }
 
+int cfs_raft_transfer(struct cfs_raft_log *l, uint64_t id)
+{
+	struct raft_event ev = { .type = RAFT_TRANSFER, .transfer = { .server_id = id } };
+
+	if (l->gave_term != l->term)
+		l->gave_ns = cfs_clock_boot_ns(l->clock);
+	l->gave_term = l->term;
+	return cfs_raft_step(l, &ev);
+}
+
+/*
+ * The successor may still stand for election at any time, so this leader has no lease until the term
+ * ends, and cannot admit a node that restarts. libraft steps down only for a message with a later term.
+ */
+bool cfs_raft_end_given_term(struct cfs_raft_log *l)
+{
+	struct raft_message later = { .type = RAFT_APPEND_ENTRIES_RESULT,
+				      .server_id = l->raft.id,
+				      .server_address = l->raft.address,
+				      .append_entries_result.term = l->term + 1 };
+	struct raft_event ev = { .type = RAFT_RECEIVE, .receive.message = &later };
+
+	if (!l->leader || l->gave_term != l->term || l->retiring || raft_transferee(&l->raft) ||
+	    cfs_clock_boot_ns(l->clock) < l->gave_ns + unfit_window_ns(l) ||
+	    cfs_raft_would_block(l, &later))
+		return false;
+	cfs_warn("shard %" PRIu32 ": the handover has failed, so a new leader is elected",
+		 l->group);
+	return !cfs_raft_step(l, &ev);
+}
+
 enum motive { STAYS, RETIRES, YIELDS, IS_FULL, IS_UNFIT };
 
 static enum motive motive_of(struct cfs_raft_log *l)
@@ -115,7 +146,6 @@ static bool resign(struct cfs_raft_log *l)
 		[IS_FULL] = "the state directory is full: ",
 		[IS_UNFIT] = "this server's journal drive, network or clock is suspect: ",
 	};
-	struct raft_event ev = { .type = RAFT_TRANSFER };
 	struct cfs_raft_peer successor;
 	enum motive motive;
 	uint64_t now_ns;
@@ -137,10 +167,8 @@ static bool resign(struct cfs_raft_log *l)
 	cfs_log(motive >= IS_FULL ? CFS_LOG_WARN : CFS_LOG_INFO,
 		"shard %" PRIu32 ": %shanding over leadership to %s", l->group, reasons[motive],
 		successor.address);
-	l->gave_term = l->term;
 	l->passed_over = successor.id;
-	ev.transfer.server_id = successor.id;
-	return !cfs_raft_step(l, &ev);
+	return !cfs_raft_transfer(l, successor.id);
 }
 
 bool cfs_raft_resign_if_due(struct cfs_raft_log *l)

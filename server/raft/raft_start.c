@@ -91,7 +91,7 @@ static void on_timeout(struct cfs_timer *t)
 	/* a candidate's timeout can begin a new term */
 	if (raft_state(&l->raft) == RAFT_CANDIDATE && cfs_raft_fitness(l).stalled)
 		cfs_timer_set(l->clock, t, cfs_clock_boot_ns(l->clock) + l->election_ms * CFS_NSEC_PER_MSEC);
-	else
+	else if (!cfs_raft_end_given_term(l))
 		cfs_raft_step(l, &ev);
 }
 

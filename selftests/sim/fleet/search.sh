@@ -62,6 +62,10 @@ else
 	search --start 32062352
 	# A shard is down while a group is counted whose new target is full.
 	search --start 32062532
+	# A drain is undone while a lost object keeps its group moving.
+	search --start 33111266
+	# A leader hands over to a server that has just died, and nodes restart afterwards.
+	search --start 33111476
 	# Journals have shrunk some targets since their weights were taken, and another is removed.
 	search --start 20244035
 	# What finished moves have left on their sources does not expire the trash.

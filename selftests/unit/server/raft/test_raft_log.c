@@ -1570,6 +1570,25 @@ static void leader_hands_over(void **state)
 	same_state(next, deaf);
 }
 
+static void failed_handover_ends_the_term(void **state)
+{
+	struct member *lead, *deaf;
+
+	(void)state;
+	three_start();
+	lead = wait_leader(5000);
+	deaf = &m[lead->id % 3 + 1];
+	propose_all(lead, 0, 10);
+	ticks(300);
+	deaf->cut = true;
+	assert_int_equal(cfs_raft_log_hand_over(lead->l, deaf->id), 0);
+	ticks(5000);
+	lead = wait_leader(10000);
+	propose_all(lead, 10, 20);
+	ticks(300);
+	assert_true(cfs_raft_log_lease(lead->l));
+}
+
 /* who hears of the next change before it has heard that the last one was committed knows, even so, what to go back to */
 static void two_changes(void **state)
 {
@@ -1888,6 +1907,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(one_becomes_three, setup, teardown),
 		cmocka_unit_test_setup_teardown(leader_leaves, setup, teardown),
 		cmocka_unit_test_setup_teardown(leader_hands_over, setup, teardown),
+		cmocka_unit_test_setup_teardown(failed_handover_ends_the_term, setup, teardown),
 		cmocka_unit_test_setup_teardown(two_changes, setup, teardown),
 		cmocka_unit_test_setup_teardown(checkpoint_after_change, setup, teardown),
 		cmocka_unit_test_setup_teardown(vote_unheard_of, setup, teardown),
