@@ -301,6 +301,8 @@ async def recover_single_server(world: World, server: Server) -> None:
         world.reached["replaced journals"] += has_recovered
         if has_recovered:
             await cluster.insist("cluster", "accept", "--yes", cluster.address)
+            if world.mirror:
+                await world.mirror.resume()
 
 
 async def damaged_journal(world: World, choice: Random) -> None:

@@ -127,8 +127,7 @@ async def promote(world: World, choice: Random) -> None:
             await mirror.site.insist("mirror", "promote", replica)
         if has_written and is_stored:
             await expect(world, replica / file, "result", lost)
-        await mirror.site.insist("mirror", "remove", replica)
-        await world.cluster.insist("mirror", "remove", "--force", volume)
+        await mirror.remove(volume)
 
 
 HANDOVERS = {"move-writer": move_writer, "promote": promote}

@@ -1,9 +1,10 @@
 """A second site that keeps a replica of the users' volume."""
 
+import asyncio
 from pathlib import Path
 
 from clients import Mount
-from cluster import Cluster
+from cluster import RETRY_S, Cluster
 from hosts import Host
 
 PORT = 9530
@@ -16,6 +17,7 @@ class Mirror:
         self.primary = primary
         self.site = Cluster("remote", primary.directory, primary.network, primary.console)
         self.agents: list[Host] = []
+        self.volumes: set[Path] = set()
 
     async def add_agent(self, cluster: Cluster) -> Host:
         agent = Host(await cluster.network.add(f"{cluster.name}-agent"), cluster.directory)
@@ -42,5 +44,17 @@ class Mirror:
         replica, token = self.mount.point / volume.name, self.mount.directory / f"{volume.name}.token"
         add = "mirror", "add", replica, "--replica", "--address", self.receiver.machine.address
         token.write_text(await self.site.insist(*add))
+        self.volumes.add(volume)
         await self.primary.insist("mirror", "add", volume, "--to", token, "--interval", INTERVAL, *options)
         return replica
+
+    async def remove(self, volume: Path) -> None:
+        await self.site.insist("mirror", "remove", self.mount.point / volume.name)
+        await self.primary.insist("mirror", "remove", "--force", volume)
+        self.volumes.remove(volume)
+
+    async def resume(self) -> None:
+        """A forced recovery of the primary site has disconnected its ends."""
+        for volume in sorted(self.volumes):
+            while volume in self.volumes and (await self.primary.command("mirror", "resume", "--force", volume)).status:
+                await asyncio.sleep(RETRY_S)
