@@ -66,6 +66,8 @@ else
 	search --start 33111266
 	# A leader hands over to a server that has just died, and nodes restart afterwards.
 	search --start 33111476
+	# Two files expire for a shortage, and free three times their size.
+	search --start 33202536
 	# Journals have shrunk some targets since their weights were taken, and another is removed.
 	search --start 20244035
 	# What finished moves have left on their sources does not expire the trash.

@@ -74,7 +74,10 @@ static void watch_absence(bool is_rebuilt, int64_t spare_before)
 	    search.expired_files == expired)
 		return;
 	reach_if(true, RARE_EXPIRY_IN_OUTAGE);
-	if (last > WRITE_COST * FILE_BYTES_MAX && search.expired_files > expired + 1)
+	/* The leader expires as many bytes as are lacking, and each may free more than one. */
+	least = cfs_min(least, (int64_t)0);
+	if (last - least > WRITE_COST * (FILE_BYTES_MAX - least) &&
+	    search.expired_files > expired + 1)
 		fail("more trash has expired than the shortage needed");
 }
 
