@@ -18,6 +18,7 @@ static struct {
 	/* The last time when all parts worked and no data moved. */
 	struct space steady;
 	uint64_t steady_ns, steady_written_bytes;
+	uint64_t steady_sizes[DISKS_MAX * DISK_ID_STEP]; /* what the journals left of each target */
 	bool steady_journal_full;
 	uint64_t written_bytes, written_ns;
 	uint64_t may_expire_until_ns;
@@ -129,12 +130,26 @@ static bool journal_target_is_full(void)
 	return false;
 }
 
+/* Journals count as stored data, and statfs follows the fullest target. */
+static bool data_may_have_filled(void)
+{
+	uint64_t most = 0;
+
+	for_each_target(t)
+	{
+		if (store_of(t->id) && space_size_of(t) < seen.steady_sizes[t->id])
+			most = cfs_max(most, seen.steady_sizes[t->id] - space_size_of(t));
+	}
+	return is_short(seen.steady,
+			search.written_bytes - seen.steady_written_bytes + most / WRITE_COST);
+}
+
 static bool may_expire_trash(struct space space)
 {
 	const bool lasting = now() + SECOND > seen.steady_ns + world->down_out_ms * MS;
 	const bool commanded = search.commanded_ns > seen.steady_ns;
 
-	return journal_is_short() || users_may_have_filled() ||
+	return journal_is_short() || data_may_have_filled() ||
 	       ((is_short(space, 0) || !is_calm()) && (lasting || commanded));
 }
 
@@ -263,6 +278,7 @@ void space_observe(void)
 		seen.steady_ns = now();
 		seen.steady_journal_full = journal_target_is_full();
 		seen.steady_written_bytes = search.written_bytes;
+		for_each_target(t) seen.steady_sizes[t->id] = space_size_of(t);
 	}
 	if (may_expire_trash(space))
 		seen.may_expire_until_ns = now() + NOTICE_NS;
