@@ -70,6 +70,8 @@ else
 	search --start 33202536
 	# A journal takes the segment that kept space from being short, just before an outage.
 	search --start 33212718
+	# A full target blocks a drain until the emptied trash has been deleted.
+	search --start 33202950
 	# Journals have shrunk some targets since their weights were taken, and another is removed.
 	search --start 20244035
 	# What finished moves have left on their sources does not expire the trash.

@@ -210,13 +210,28 @@ static uint64_t progress(void)
 	return sum;
 }
 
+/* Dead objects stay for a minute while statfs shows enough space, although a target may be full. */
+static bool awaits_deletions(void)
+{
+	for_each_file(f)
+	{
+		if (f->named)
+			return false;
+	}
+	for (uint32_t shard = 0; shard < SHARDS; shard++)
+		if (leader_of(shard) &&
+		    cfs_meta_dying(member_of(leader_of(shard), shard)->replica.meta))
+			return true;
+	return false;
+}
+
 static void await_rest(void)
 {
 	const uint64_t end_ns = now() + REST_LIMIT_NS;
 	uint64_t last = 0, last_ns = now();
 
 	for (; !world->failed && !is_at_rest(); run_for(500 * MS)) {
-		if (progress() != last ||
+		if (progress() != last || awaits_deletions() ||
 		    (now() > last_ns + FULL_STALL_NS && space_is_tight() && delete_files()))
 			last_ns = now();
 		last = progress();
