@@ -1,6 +1,6 @@
 #!/bin/bash
-# knfsd.sh UTILS MODULE: runs in the guest. Speaks TAP. Its parts are in knfsd/, or in pnfs/ if both gateways
-# share them. They work on three views of the directory /data:
+# knfsd.sh UTILS MODULE: runs in the guest. Speaks TAP. Its parts are in knfsd/, or in ganesha/guest/pnfs/ if both
+# gateways share them. They work on three views of the directory /data:
 #   a   a native mount
 #   p   NFS 4.2 from gp, a persistent mount of that directory; root is not squashed
 #   n   NFS 4.2 from gn, an ordinary mount of the whole file system; root is squashed
@@ -42,8 +42,10 @@ try "and mounted" nfs_mount gp p && nfs_mount gn/data n || exit 1
 for part in ${T_PARTS:-exports features copy permissions volumes programs posix handles crowd durable deaths up labels}; do
 	diag "$part, at $SECONDS s"
 	file=$T_TOP/selftests/nfs/guest/knfsd/$part.sh
+	[ -e "$file" ] || file=$T_TOP/selftests/ganesha/guest/pnfs/$part.sh
+	[ -e "$file" ] || not_ok "the part $part exists"
 	# shellcheck source=/dev/null
-	if [ -e "$file" ]; then . "$file"; else . "${file%/knfsd/*}/pnfs/$part.sh"; fi
+	. "$file"
 done
 
 try "unmounted" umount p n
