@@ -110,7 +110,7 @@ int cfs_nfs_finish_create(uint64_t dir, const char *name, struct claudefs_file *
 
 	if (rc && S_ISDIR(attr->mode))
 		claudefs_rmdir(cfs_nfs_fs(), &caller, dir, name);
-	else if (rc)
+	else if (rc && name)
 		claudefs_unlink(cfs_nfs_fs(), &caller, dir, name);
 	return rc;
 }

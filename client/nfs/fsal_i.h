@@ -164,7 +164,7 @@ void cfs_nfs_attr_ops(struct fsal_obj_ops *ops);
 void cfs_nfs_export_attrs(const struct claudefs_attr *attr, struct fsal_attrlist *ret_attrs);
 /*
  * Gives a new inode the requested attributes other than its mode, and updates @attr. On failure it
- * removes @name from @dir again. @file may be NULL.
+ * removes @name from @dir again. @name and @file may be NULL.
  */
 int cfs_nfs_finish_create(uint64_t dir, const char *name, struct claudefs_file *file,
 			  const struct fsal_attrlist *attrs, struct claudefs_attr *attr);

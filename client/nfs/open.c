@@ -200,19 +200,24 @@ static int open_existing(struct fsal_obj_handle *obj, struct cfs_nfs_state *stat
 	return rc;
 }
 
+/* An exclusive create names its file last, so that no retransmission finds it without verifier. */
 static int create(uint64_t dir, const char *name, struct cfs_nfs_state *state,
-		  fsal_openflags_t flags, const struct fsal_attrlist *attrs,
-		  struct fsal_obj_handle **ret_obj, struct fsal_attrlist *ret_attrs)
+		  fsal_openflags_t flags, enum fsal_create_mode how,
+		  const struct fsal_attrlist *attrs, struct fsal_obj_handle **ret_obj,
+		  struct fsal_attrlist *ret_attrs)
 {
 	const struct claudefs_caller caller = cfs_nfs_caller();
+	const char *first_name = is_exclusive(how) ? NULL : name;
 	struct claudefs_file *file;
 	struct claudefs_attr attr;
-	int rc = claudefs_create(cfs_nfs_fs(), &caller, dir, name, O_RDWR | O_EXCL, attrs->mode,
-				 &file, &attr);
+	int rc = claudefs_create(cfs_nfs_fs(), &caller, dir, first_name,
+				 O_RDWR | (first_name ? O_EXCL : 0), attrs->mode, &file, &attr);
 
 	if (rc)
 		return rc;
-	rc = cfs_nfs_finish_create(dir, name, file, attrs, &attr);
+	rc = cfs_nfs_finish_create(dir, first_name, file, attrs, &attr);
+	if (!rc && !first_name)
+		rc = claudefs_link(cfs_nfs_fs(), &caller, attr.ino, dir, name, &attr);
 	if (rc) {
 		claudefs_close(file);
 		return rc;
@@ -244,7 +249,7 @@ static fsal_status_t open_state(struct fsal_obj_handle *obj, struct state_t *bas
 			attrs->mtime = verifier_time(verifier);
 			attrs->valid_mask |= ATTR_MTIME;
 		}
-		rc = create(cfs_nfs_ino(obj), name, state, flags, attrs, ret_obj, ret_attrs);
+		rc = create(cfs_nfs_ino(obj), name, state, flags, how, attrs, ret_obj, ret_attrs);
 		if (rc != -EEXIST || how == FSAL_GUARDED)
 			return cfs_nfs_status(rc);
 	}

@@ -2,6 +2,7 @@
 
 import os
 import signal
+import threading
 from collections.abc import Callable
 from pathlib import Path
 
@@ -47,6 +48,26 @@ def shown(name: str) -> tuple[int, int, int]:
     seconds, nanoseconds = divmod(nfs.get(handle, TIME_MODIFY), 1 << 32)
     return nfs.get(handle, SIZE), seconds * 10**9 + nanoseconds, nfs.get(handle, MODE)
 
+
+def first_mtimes_of_exclusive_creates(count: int) -> set[float]:
+    """What a mount sees is what a retransmission would find after the gateway's death."""
+    seen: set[float] = set()
+
+    def watch(path: Path) -> None:
+        while not path.exists():
+            pass
+        seen.add(path.stat().st_mtime)
+
+    for name in (f"exclusive{i}" for i in range(count)):
+        watcher = threading.Thread(target=watch, args=[Path("a", name)], daemon=True)
+        watcher.start()
+        how = words(1, 3) + bytes(8) + words(0, 0, 0)
+        nfs.on(nfs.root(), words(OPEN, 0, 3, 0) + nfs.id + opaque(b"owner") + how + opaque(name.encode()))
+        watcher.join()
+    return seen
+
+
+check(first_mtimes_of_exclusive_creates(50), {0}, "an exclusive OPEN's file never lacks its verifier")
 
 CHANGES: dict[str, Callable[[str], object]] = {
     "SETATTR of a larger size": lambda name: nfs.set(stored(name), SIZE, hyper(5000)),
