@@ -1,5 +1,6 @@
 #!/bin/bash
-# Below format level 5, a take-over waits until the data key has been copied or abandoned.
+# Below format level 5, a take-over waits until the data key has been copied or abandoned, also if
+# key_file has been forgotten.
 # lane: ci
 # parallel: yes
 # timeout: 600
@@ -23,8 +24,10 @@ try "the cluster has level 4" wait_for 30 has_level_4
 restart_on fs key
 store_in_bucket first
 
+restart_on copied ''
+fails "a take-over without key_file is refused" 'blobs are encrypted: set key_file' take_over
 restart_on copied key
-fails "a take-over is refused" 'copy data-key/0 from the old prefix' take_over
+fails "so is one without the data key" 'copy data-key/0 from the old prefix' take_over
 try "the prefix stays empty" s3_has_none copied/
 copy_keys fs copied data-key/0
 try "it works with a copy of the data key" take_over
@@ -34,6 +37,13 @@ restart_on copied key
 cluster_mount a
 for name in first second; do try "the $name file is intact" wait_for 60 tier_verify a/$name 1; done
 cluster_umount a
+
+restart_on plain ''
+try "encryption is abandoned on request" take_over --abandon-key
+store_in_bucket unencrypted
+restart_on plain2 ''
+try "a plain cluster then takes over a prefix" take_over
+store_in_bucket unencrypted
 
 restart_on fresh key
 try "the key is abandoned on request" take_over --abandon-key

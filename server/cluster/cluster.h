@@ -76,6 +76,7 @@ struct cfs_cluster_node {
 	struct cfs_coordinator *coordinator;
 	struct cfs_rivals *rivals; /* only at the first start after a recovery */
 	struct cfs_s3_tier *tier; /* the root's, borrowed; NULL: no bucket is configured */
+	uint64_t noted_key_tag; /* by cfs_cluster_s3_note_key() */
 };
 
 /* cluster.c. The first two return 0, or -errno with one line in the host's `why`. */

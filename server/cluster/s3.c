@@ -8,12 +8,18 @@
 #include "server/cluster/nodes/encryption.h"
 #include "server/member/forward.h"
 #include "server/member/load.h"
+#include "server/s3/cluster_key.h"
 #include "server/s3/locate.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define KEY_NOTE "prefix-is-encrypted" /* an empty file in the state directory */
 
 uint32_t cfs_cluster_s3_mode(const struct cfs_cluster_node *n)
 {
@@ -47,6 +53,32 @@ static bool find_key_holder(void *node, const char **ret_name)
 {
 	*ret_name = cfs_encryption_key_holder(node);
 	return cfs_encryption_is_known(node);
+}
+
+static bool had_data_key(void *node)
+{
+	return !faccessat(((struct cfs_cluster_node *)node)->host->state_fd, KEY_NOTE, F_OK, 0);
+}
+
+/* A failure is repeated at the next call. */
+void cfs_cluster_s3_note_key(struct cfs_cluster_node *n)
+{
+	const int dir = n->host->state_fd;
+	struct cfs_envelope envelope;
+	uint64_t tag;
+
+	if (!n->tier || dir < 0)
+		return;
+	tag = cfs_prefix_key_tag(n->host->p.bucket, &envelope);
+	if (tag == CFS_KEY_TAG_NONE || tag == n->noted_key_tag)
+		return;
+	if (tag == CFS_KEY_TAG_PLAIN) {
+		if (cfs_tier_has_access(n->tier) &&
+		    (!unlinkat(dir, KEY_NOTE, 0) || errno == ENOENT))
+			n->noted_key_tag = tag;
+	} else if (!mknodat(dir, KEY_NOTE, S_IFREG | 0600, 0) || errno == EEXIST) {
+		n->noted_key_tag = tag;
+	}
 }
 
 bool cfs_cluster_s3_is_tiered(const struct cfs_cluster_node *n)
@@ -261,6 +293,7 @@ int cfs_cluster_s3_open(struct cfs_cluster_node *n)
 					      .policy = n->host->p.s3,
 					      .all_share_mode = all_share_mode,
 					      .find_key_holder = find_key_holder,
+					      .had_data_key = had_data_key,
 					      .arg = n,
 					      .address = n->host->advertise };
 	const struct cfs_probe_params probe = { .clock = n->host->p.clock,

@@ -28,6 +28,8 @@ void cfs_cluster_s3_locate(struct cfs_cluster_node *n, struct cfs_caller *caller
 struct cfs_meta *cfs_cluster_s3_state(const struct cfs_cluster_node *n);
 /* About its mode, its credentials and its reads. */
 void cfs_cluster_s3_notes(struct cfs_cluster_node *n, struct cfs_notes *notes);
+/* Before each report: notes in the state directory whether the prefix is encrypted. */
+void cfs_cluster_s3_note_key(struct cfs_cluster_node *n);
 /* As in struct cfs_node_facts. */
 uint32_t cfs_cluster_s3_mode(const struct cfs_cluster_node *n);
 

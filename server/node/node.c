@@ -116,6 +116,7 @@ static void add_notes(void *arg, struct cfs_notes *notes)
 	cfs_member_notes(&n->member, notes);
 	cfs_agent_notes(n->agent, notes);
 	cfs_cluster_s3_notes(&n->cluster, notes);
+	cfs_cluster_s3_note_key(&n->cluster);
 	cfs_s3_standby_update(&n->cluster, cfs_agent_has_members(n->agent), notes);
 	cfs_revocation_notes(n->host.p.creds, notes);
 	cfs_revocations_notes(n->revocations, notes);

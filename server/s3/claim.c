@@ -125,10 +125,8 @@ static bool awaits_key(struct cfs_s3_tier *t)
 }
 
 /* Only a take-over that abandons the old key overrules this. */
-static bool has_key_conflict(struct cfs_s3_tier *t)
+static bool has_key_conflict(struct cfs_s3_tier *t, const char *conflict)
 {
-	const char *conflict = cfs_cluster_key_conflict(t);
-
 	if (conflict)
 		refuse(t, false, conflict);
 	return conflict;
@@ -178,13 +176,13 @@ static void judge(struct claim *c)
 			       "check endpoint, bucket and prefix; if the bucket was emptied or "
 			       "replaced, see claudefs s3 take-over");
 		else if (!awaits_level(t) && !look_for_data(c) && !awaits_key(t) &&
-			 !has_key_conflict(t))
+			 !has_key_conflict(t, cfs_cluster_key_new_conflict(t)))
 			write_owner(c);
 	} else if (req->rc && req->rc != -ERANGE) {
 		return;
 	} else if (cfs_s3_owner_is(req->get.buf, req->rc ? 0 : req->get.size,
 				   cfs_service_cluster(t->p.service), why)) {
-		if (look_for_data(c) || has_key_conflict(t))
+		if (look_for_data(c) || has_key_conflict(t, cfs_cluster_key_conflict(t)))
 			return;
 		if (!t->term.claimed) {
 			t->term.claim_check = ++t->term.checks_wanted;

@@ -12,6 +12,7 @@
 #include "server/s3/tier_i.h"
 
 #define TEXT_OR_ABANDON ", or give up what is only in S3 with claudefs s3 take-over --abandon-key"
+#define TEXT_SET_KEY "this cluster's blobs are encrypted: set key_file" TEXT_OR_ABANDON
 
 static uint64_t tag_of(const struct cfs_envelope *envelope)
 {
@@ -67,9 +68,24 @@ const char *cfs_cluster_key_conflict(const struct cfs_s3_tier *t)
 	if (!found || !recorded)
 		return NULL;
 	if (found == CFS_KEY_TAG_PLAIN)
-		return "this cluster's blobs are encrypted: set key_file" TEXT_OR_ABANDON;
+		return TEXT_SET_KEY;
 	return "the prefix has another data key than this cluster's blobs: "
 	       "check the prefix" TEXT_OR_ABANDON;
+}
+
+/* Without a record, only this server's memory can tell a forgotten key_file from a plain cluster. */
+static bool has_forgotten_key(const struct cfs_s3_tier *t)
+{
+	struct cfs_envelope envelope;
+
+	return !t->abandons_key && !recorded_tag(t) && t->p.had_data_key &&
+	       t->p.had_data_key(t->p.arg) && t->p.shards->may_have_blobs(t->p.arg) &&
+	       cfs_prefix_key_tag(t->p.bucket, &envelope) == CFS_KEY_TAG_PLAIN;
+}
+
+const char *cfs_cluster_key_new_conflict(const struct cfs_s3_tier *t)
+{
+	return has_forgotten_key(t) ? TEXT_SET_KEY : cfs_cluster_key_conflict(t);
 }
 
 /* The envelope also changes with `claudefs key change`. */

@@ -36,6 +36,7 @@ struct cfs_tier_params {
 	bool (*all_share_mode)(void *arg); /* every metadata server has the mode of this one */
 	/* Whether it is known if a node has a key file, and its name or NULL. Optional. */
 	bool (*find_key_holder)(void *arg, const char **ret_name);
+	bool (*had_data_key)(void *arg); /* this server's last prefix was encrypted. Optional. */
 	double (*flash_share)(void *arg); /* this shard's part of the data that can be evicted */
 	const struct cfs_tier_shards *shards; /* NULL on an added shard */
 	uint64_t (*cluster_key_tag)(void *arg); /* on an added shard: that of shard 0 */

@@ -306,6 +306,8 @@ const struct cfs_envelope *cfs_cluster_key_offer(const struct cfs_s3_tier *t,
 						 struct cfs_envelope *buffer);
 /* After `owner` was read: why a claim would leave blobs under two keys, or NULL. */
 const char *cfs_cluster_key_conflict(const struct cfs_s3_tier *t);
+/* The same for a prefix that has no owner yet. */
+const char *cfs_cluster_key_new_conflict(const struct cfs_s3_tier *t);
 /* For the owner of the prefix: whether shard 0 has yet to record its envelope. */
 bool cfs_cluster_key_is_new(struct cfs_s3_tier *t, struct cfs_envelope *ret_envelope);
 
