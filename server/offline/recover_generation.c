@@ -206,8 +206,24 @@ static int match_blobs(const struct cfs_recover *r, const struct cfs_blob_match 
 	return rc;
 }
 
+/* Whether this cluster has used the prefix after the server's own metadata ends, in @known_epoch. */
+static bool is_later_prefix(const struct cfs_recover *r, const struct cfs_blob_match *match,
+			    uint64_t known_epoch)
+{
+	uint8_t owner[CFS_S3_OWNER_BYTES + 1];
+	struct cfs_bucket_req req = { .verb = CFS_BUCKET_GET,
+				      .key = CFS_S3_OWNER_KEY,
+				      .get = { .buf = owner, .len = sizeof(owner) } };
+	char why[CFS_BUCKET_WHY_MAX];
+
+	return cfs_blob_last_epoch(match->blobs) > known_epoch &&
+	       !cfs_s3_bucket_call(match->bucket, &req) &&
+	       cfs_s3_owner_is(owner, req.get.size, r->journal_disk->peek.cluster, why);
+}
+
 /* The state adopts the prefix's blobs, so it must record their key, and not an abandoned one. */
-static int match_data_key(const struct cfs_recover *r, const struct cfs_blob_match *match)
+static int match_data_key(const struct cfs_recover *r, const struct cfs_blob_match *match,
+			  uint64_t known_epoch)
 {
 	struct cfs_envelope envelope;
 	const uint64_t found = cfs_prefix_key_tag(match->bucket->client, &envelope);
@@ -221,11 +237,12 @@ static int match_data_key(const struct cfs_recover *r, const struct cfs_blob_mat
 
 	if (is_unused || !recorded || found == recorded)
 		return 0;
-	if (latest && latest != found)
+	if (latest && latest != found && !is_later_prefix(r, match, known_epoch))
 		return recover_fail(r, "the prefix has another data key than this cluster's blobs: "
 				       "check the prefix; --no-s3 goes on without the bucket");
-	recover_say(r, "The backup has another data key than the bucket. The restore keeps that of "
-		       "the bucket.");
+	recover_say(r,
+		    "This metadata has an earlier data key than the bucket. The cluster keeps that "
+		    "of the bucket.");
 	rc = cfs_meta_restore_data_key(match->meta, &envelope);
 	return rc ? fail_state(r, rc) : 0;
 }
@@ -260,6 +277,7 @@ static int begin(struct cfs_recover *r, const struct cfs_blob_match *match)
 	struct cfs_generation g = { .tier_epoch = cfs_blob_last_epoch(match->blobs) +
 						  CFS_BLOB_EPOCH_MARGIN };
 	const uint32_t replaced = r->shard ? 0 : newest_used_generation(r);
+	const uint64_t known_epoch = r->stored.meta ? cfs_meta_tier(r->stored.meta)->epoch : 0;
 	int rc;
 
 	if (g.tier_epoch > UINT32_MAX / 2)
@@ -272,8 +290,8 @@ static int begin(struct cfs_recover *r, const struct cfs_blob_match *match)
 	rc = cfs_meta_begin_generation(match->meta, &g);
 	if (rc)
 		return fail_state(r, rc);
-	if (!r->shard &&
-	    (keep_requirement(r, match->meta) || (match->bucket && match_data_key(r, match))))
+	if (!r->shard && (keep_requirement(r, match->meta) ||
+			  (match->bucket && match_data_key(r, match, known_epoch))))
 		return CFS_OFFLINE_FAILED;
 	return match->bucket ? match_blobs(r, match) : 0;
 }
