@@ -450,7 +450,7 @@ bool cfs_async_call(struct cfs_op *op, struct cfs_op_req *r)
 	bool done;
 
 	/* An operation that has already sent a mutation finishes synchronously. */
-	if (!op->c->fs->intents || op->t->n_busy ||
+	if (!op->c->fs->intents || op->must_be_logged || op->t->n_busy ||
 	    !(cfs_client_features(op->c) & CFS_FEAT_DELEGATE) ||
 	    !cfs_op_ttl(op->c, cfs_get_le64(r->fixed)).until_ns)
 		return false;

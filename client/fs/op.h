@@ -84,6 +84,7 @@ struct cfs_op {
 	uint32_t uid, gid, umask;
 	uint32_t tid; /* of the caller; 0: unknown */
 	bool retry; /* the caller got ESTALE and tries once more */
+	bool must_be_logged; /* no fsync will follow, so it is synchronous even with nowsync */
 	bool guarded;
 	struct cfs_op_after after;
 };

@@ -11,6 +11,7 @@
 #include "client/fuse/entries/follow.h"
 #include "client/fuse/entries/kept_listings.h"
 #include "client/fuse/hidden_root.h"
+#include "client/fuse/ops/knfsd_writes.h"
 #include "client/fuse/ops/stored_size.h"
 #include "client/fuse/pages/short_read.h"
 
@@ -35,6 +36,7 @@ struct cfs_kernel {
 	struct cfs_write_order *write_order;
 	struct cfs_knfsd knfsd;
 	struct cfs_knfsd_turn knfsd_turns[CFS_KNFSD_TURNS];
+	struct cfs_knfsd_deferral knfsd_deferrals[CFS_KNFSD_DEFERRALS];
 	struct cfs_stored_sizes stored_sizes;
 	uint64_t pages[CFS_KERNEL_PAGES]; /* notify.c; atomic bits by inode hash: it ever had pages */
 	uint64_t acls[CFS_KERNEL_PAGES]; /* the same: it ever had an ACL */

@@ -6,6 +6,8 @@
  * knfsd changes the verifier when it restarts, but knows nothing of a ClaudeFS client that died
  * with dirty data. It also changes it when fsync fails, and reports ETIMEDOUT as "try again"
  * (nfsd_commit() in fs/nfsd/vfs.c). So each client process begins by failing knfsd's fsync that way.
+ * It does so again after each loss of dirty data, because a COMMIT may open the file anew, and would
+ * then miss an error that another program has been told.
  */
 #ifndef CFS_CLIENT_KNFSD_H
 #define CFS_CLIENT_KNFSD_H
@@ -17,15 +19,18 @@
 
 /* Starts as zeros. All fields are atomic. */
 struct cfs_knfsd {
-	bool verifier_changed;
+	uint32_t changed_for; /* the verifier is newer than this many losses, plus one */
 	uint32_t n_refused;
-	uint32_t refused[CFS_KNFSD_THREADS]; /* a ring of thread ids */
+	uint64_t refused[CFS_KNFSD_THREADS]; /* a ring of such a number << 32 | thread id */
 };
 
 /* Whether @tid is a thread of knfsd. False if unknown. */
 bool cfs_knfsd_is_caller(uint32_t tid);
 
-/* Before an fsync of a regular file by any thread. Return: 0, or ETIMEDOUT, which is the reply. */
-int cfs_knfsd_admit_fsync(struct cfs_knfsd *knfsd, uint32_t tid);
+/*
+ * Before an fsync of a regular file by any thread. @losses: cfs_data_loss_seq().
+ * Return: 0, or ETIMEDOUT, which is the reply.
+ */
+int cfs_knfsd_admit_fsync(struct cfs_knfsd *knfsd, uint32_t tid, uint32_t losses);
 
 #endif

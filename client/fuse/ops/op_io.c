@@ -3,6 +3,7 @@
 #include "client/core/persist.h"
 #include "client/data/data.h"
 #include "client/data/data_coherence.h"
+#include "client/data/data_sync.h"
 #include "client/fuse/adapter.h"
 #include "client/fuse/entries/notify.h"
 #include "client/fuse/snapshot/frozen.h"
@@ -114,6 +115,19 @@ static int64_t place_and_write(struct cfs_op *op, struct cfs_fh *fh, struct cfs_
 	return n < 0 ? -cfs_op_errno((int)n) : n;
 }
 
+static int64_t write_or_defer(struct cfs_op *op, struct cfs_fh *fh, struct cfs_write *w)
+{
+	int64_t n = -cfs_knfsd_write_begin(op, fh->i->ino);
+	int err;
+
+	if (!n && !w->direct && !(w->io.how & CFS_DATA_MAPPED))
+		n = cfs_write_repair(op, fh->i, &w->io);
+	if (!n)
+		n = place_and_write(op, fh, w);
+	err = cfs_knfsd_write_end(op, fh->i->ino, n < 0 ? (int)-n : 0);
+	return err ? -err : n;
+}
+
 /* The kernel sends FSYNC after a synchronous write, but not with FOPEN_DIRECT_IO: then @sync. */
 static int finish_write(struct cfs_op *op, struct cfs_fh *fh, bool sync, uint32_t loss_mark)
 {
@@ -171,10 +185,8 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 	}
 	loss_mark = cfs_data_loss_mark(fh->i->data);
 	n = cfs_append_resent(&op, &w);
-	if (!n && !w.direct && !fi->writepage)
-		n = cfs_write_repair(&op, fh->i, &w.io);
 	if (!n)
-		n = place_and_write(&op, fh, &w);
+		n = write_or_defer(&op, fh, &w);
 	if (w.direct)
 		cfs_write_order_leave(order, &w.turn);
 	else if (!fi->writepage)
@@ -216,17 +228,25 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 		cfs_data_drop_pages_later(op.c, ino);
 }
 
+static int sync_or_defer(struct cfs_op *op, struct cfs_fh *fh)
+{
+	int err = cfs_knfsd_admit_fsync(&op->c->kernel->knfsd, op->tid, cfs_data_loss_seq(op->c));
+
+	if (!err)
+		err = cfs_knfsd_write_begin(op, fh->i->ino);
+	if (!err)
+		err = cfs_fs_fsync(op, fh);
+	return cfs_knfsd_write_end(op, fh->i->ino, err);
+}
+
 static void op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
 {
 	struct cfs_op op = cfs_fuse_begin(req);
 	struct cfs_fh *fh = cfs_fuse_file(&op, fi);
-	int err;
 
 	(void)ino, (void)datasync;
-	if (!fh)
-		return;
-	err = fh->dir ? 0 : cfs_knfsd_admit_fsync(&op.c->kernel->knfsd, op.tid);
-	cfs_fuse_status(&op, err ? err : cfs_fs_fsync(&op, fh));
+	if (fh)
+		cfs_fuse_status(&op, fh->dir ? cfs_fs_fsync(&op, fh) : sync_or_defer(&op, fh));
 }
 
 static void op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off_t len,

@@ -138,7 +138,10 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	}
 	if (fi->flags & O_TRUNC)
 		cfs_size_truncate_begin(op.c, ino);
-	err = cfs_fs_open(&op, ino, &open);
+	err = (fi->flags & (O_ACCMODE | O_TRUNC)) == O_WRONLY ? cfs_knfsd_write_begin(&op, ino) : 0;
+	if (!err)
+		err = cfs_fs_open(&op, ino, &open);
+	err = cfs_knfsd_write_end(&op, ino, err);
 	if (fi->flags & O_TRUNC)
 		cfs_size_truncate_end(op.c, ino);
 	if (err) {
