@@ -59,7 +59,7 @@ mkdir 'x\040y'
 refused "a path that nfs-utils would misread" 1 backslash export 'x\040y' host
 refused "another file system" 1 "not a ClaudeFS mount point" export /etc host
 refused "a directory inside a mount" 1 "not a ClaudeFS mount point" export a/sub host
-for option in cache=cto nowsync local_lock=posix; do
+for option in cache=cto cache=none nowsync local_lock=posix; do
 	cluster_mount c $option
 	refused "a mount with $option" 1 "mounted with ${option%=posix}" export c host
 	cluster_umount c
@@ -110,9 +110,38 @@ attribute=$(move 0 2>&1 | grep -o 'trusted[^ ]*')
 try "the refusal names the mark of an export that is gone" setfattr -x "$attribute" b/volume/e
 try "without which the volume moves" move 0
 mount --bind -o ro a/volume bound
-like "$(nfs export bound host 2>&1)" "warning: volume move will not refuse" "an export that cannot be marked warns"
+like "$(nfs export bound host 2>&1)" "warning: volume move and rmdir will not refuse" "an export that cannot be marked warns"
 is "$(nfs unexport bound 2>&1)" "" "its unexport does not"
 umount bound
+
+mkdir -p b/tree/{other,shared/sub} b/empty && echo text >b/tree/shared/sub/file
+setfattr -n user.note -v old b/tree/shared
+claudefs trash on b >/dev/null
+claudefs snapshot create b/tree plain >/dev/null
+mount --bind a/tree/shared bound && nfs export bound host >/dev/null
+claudefs snapshot create b/tree exported >/dev/null
+setfattr -n user.note -v new b/tree/shared
+try "an exported directory is rolled back" claudefs snapshot restore b/tree plain --force
+is "$(getfattr --only-values -n user.note bound)" old "with its attributes"
+fails "rm leaves it" "shared': Device or resource busy" rm -r b/tree/shared
+try "so a restore" claudefs trash restore b/tree/shared/sub --since 1h
+is "$(cat bound/sub/file)" text "fills the export again"
+rm -r bound/sub
+fails "no rename replaces it" "busy" mv -T b/empty b/tree/shared
+cluster_mount c nowsync
+touch c/tree/{1..100} && stat c/tree/shared >/dev/null
+fails "a nowsync mount does not remove it" "busy" rmdir c/tree/shared
+cluster_umount c
+rmdir b/tree/.snap/before-restore-*
+mkdir -p b/upper/.snap/s b/outer && mv b/tree/shared b/upper
+fails "nor does a rollback to before it was there" "shared" claudefs snapshot restore b/upper s --force
+mv b/upper/shared b/outer
+fails "nor the removal of a tree above it" "exported over NFS" claudefs rm -r b/outer
+mv b/outer/shared b/tree
+nfs unexport bound && umount bound
+try "after unexport, a rollback to the time of the export" claudefs snapshot restore b/tree exported --force
+try "leaves it removable" claudefs rm -r b/tree/shared
+mkdir b/kept && mount --bind a/kept bound && nfs export bound host >/dev/null && umount bound && nfs unexport bound
 
 cluster_kill9 a
 is "$(nfs ls --json | field problem)" "not a ClaudeFS mount point" "ls reports a mount that is gone"
@@ -123,4 +152,5 @@ is "$(nfs export --json b host | field fsid)" "$fsid" "another mount has the sam
 sed -i s/sync/async/ /etc/exports.d/claudefs-*
 refused "a file that was edited is not overwritten" 1 "changed by hand" export b host
 cluster_end
+try "fsck accepts the mark that has stayed" claudefs fsck --config claudefsd.conf
 done_testing

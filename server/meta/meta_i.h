@@ -354,6 +354,8 @@ int cfs_ms_op_record_link(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 #define CFS_XATTR_CAPS		"security.capability"
 int cfs_ms_xattr_get(struct cfs_tx *t, uint64_t ino, const char *name, MDB_val *ret_v);
 /* writes, or removes; keeps count and flags of `in`; writes not the inode itself */
+/* Whether an xattr of this name marks the directory as exported (claudefs/nfs_mark.h). */
+bool cfs_ms_is_nfs_mark(const struct cfs_inode *dir, const char *name, size_t name_len);
 int cfs_ms_xattr_put(struct cfs_tx *t, struct cfs_inode *in, const char *name, uint32_t name_len,
 		     const void *v, size_t len);
 int cfs_ms_xattr_del(struct cfs_tx *t, struct cfs_inode *in, const char *name, uint32_t name_len);

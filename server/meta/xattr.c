@@ -5,6 +5,11 @@
  */
 #include "server/meta/volume/volume_i.h"
 
+#include <claudefs/nfs_mark.h>
+#include <stdio.h>
+
+#define MARK_PREFIX_BYTES (sizeof(CFS_NFS_MARK_PREFIX) + 17)
+
 /* the CFS_IF_ bit that says a name of this kind is there */
 static uint32_t flag_of(const char *name, uint32_t len)
 {
@@ -15,6 +20,34 @@ static uint32_t flag_of(const char *name, uint32_t len)
 		return CFS_IF_CAPS;
 #undef IS
 	return 0;
+}
+
+static size_t mark_prefix(const struct cfs_inode *dir, char prefix[MARK_PREFIX_BYTES])
+{
+	return (size_t)snprintf(prefix, MARK_PREFIX_BYTES, CFS_NFS_MARK_FORMAT, dir->ino);
+}
+
+bool cfs_ms_is_nfs_mark(const struct cfs_inode *dir, const char *name, size_t name_len)
+{
+	char prefix[MARK_PREFIX_BYTES];
+	const size_t len = S_ISDIR(dir->mode) ? mark_prefix(dir, prefix) : 0;
+
+	return len && name_len >= len && !memcmp(name, prefix, len);
+}
+
+/* Each gateway has a mark of its own. */
+static int end_export_if_unmarked(struct cfs_tx *t, struct cfs_inode *dir)
+{
+	char prefix[MARK_PREFIX_BYTES];
+	struct cfs_key k;
+	MDB_val key, v;
+	int rc;
+
+	cfs_key_xattr(&k, dir->ino, prefix, mark_prefix(dir, prefix));
+	rc = cfs_ms_db_seek(t, &k, k.len, &key, &v);
+	if (rc == ENOENT)
+		dir->flags &= ~CFS_IF_EXPORTED;
+	return cfs_ms_optional(rc);
 }
 
 static int note_access(struct cfs_tx *t, const struct cfs_inode *in, const char *name, uint32_t len)
@@ -48,6 +81,8 @@ int cfs_ms_xattr_put(struct cfs_tx *t, struct cfs_inode *in, const char *name, u
 	} else if (rc) {
 		return rc;
 	}
+	if (t->m->st.level >= CFS_LEVEL_5 && cfs_ms_is_nfs_mark(in, name, name_len))
+		in->flags |= CFS_IF_EXPORTED;
 	rc = cfs_ms_vol_put(t, in->volume, &k, v, len);
 	return rc ? rc : note_access(t, in, name, name_len);
 }
@@ -67,6 +102,8 @@ int cfs_ms_xattr_del(struct cfs_tx *t, struct cfs_inode *in, const char *name, u
 		rc = cfs_ms_vol_del(t, in->volume, &k);
 	if (!rc)
 		rc = note_access(t, in, name, name_len);
+	if (!rc && in->flags & CFS_IF_EXPORTED)
+		rc = end_export_if_unmarked(t, in);
 	if (rc)
 		return rc;
 	in->n_xattrs--;

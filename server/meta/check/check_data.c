@@ -343,6 +343,9 @@ static int walk_xattrs(struct cfs_ck *c)
 			p->xattr_flags |= CFS_IF_ACL;
 		if (key_is(&it.key, CFS_XATTR_CAPS))
 			p->xattr_flags |= CFS_IF_CAPS;
+		/* a mark from below level 5 has set no flag */
+		if (cfs_ms_is_nfs_mark(&p->in, (const char *)it.key.mv_data + 9, it.key.mv_size - 9))
+			p->xattr_flags |= p->in.flags & CFS_IF_EXPORTED;
 	}
 	return rc == ENOENT ? 0 : rc;
 }

@@ -105,7 +105,7 @@ static int resize(struct cfs_tx *t, struct cfs_inode *in, const struct update *u
 static int clear_xattrs(struct cfs_tx *t, struct cfs_inode *in)
 {
 	in->n_xattrs = in->xattr_list_len = 0;
-	in->flags &= ~(CFS_IF_XATTR | CFS_IF_ACL | CFS_IF_CAPS);
+	in->flags &= ~(CFS_IF_XATTR | CFS_IF_ACL | CFS_IF_CAPS | CFS_IF_EXPORTED);
 	return cfs_ms_xattr_del_all(t, in);
 }
 

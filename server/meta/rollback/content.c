@@ -2,6 +2,8 @@
 /* content.c - compares a live inode with the snapshot's, and gives it the same content. */
 #include "server/meta/rollback/rollback_i.h"
 
+#include <claudefs/nfs_mark.h>
+
 /* ---- xattrs ---- */
 
 struct xattr {
@@ -46,6 +48,12 @@ static bool has_prefix(const struct xattr *x, const char *prefix)
 	return name_len_of(x) >= strlen(prefix) && !memcmp(name_of(x), prefix, strlen(prefix));
 }
 
+/* An NFS mark describes a gateway, which no rollback changes. */
+static bool is_exempt(const struct cfs_rb *r, const struct xattr *x)
+{
+	return r->t->m->st.level >= CFS_LEVEL_5 && has_prefix(x, CFS_NFS_MARK_PREFIX);
+}
+
 /* Adds the kinds of the xattrs that @in has, and that @other lacks or has with another value. */
 static int find_unmatched(struct cfs_rb *r, enum cfs_rb_side side, const struct cfs_inode *in,
 			  const struct cfs_inode *other, unsigned *differences)
@@ -59,6 +67,8 @@ static int find_unmatched(struct cfs_rb *r, enum cfs_rb_side side, const struct 
 
 		if (rc)
 			return rc;
+		if (is_exempt(r, &x))
+			continue;
 		cfs_key_xattr(&k, other->ino, name_of(&x), name_len_of(&x));
 		rc = cfs_ms_db_get(
 			cfs_rb_enter(r, side == CFS_RB_LIVE ? CFS_RB_SAVED : CFS_RB_LIVE), &k, &v);
@@ -93,14 +103,17 @@ static int revert_xattrs(struct cfs_rb *r, const struct cfs_inode *saved, struct
 
 	if (rc || !differences)
 		return rc;
-	while (!rc && live->n_xattrs && !(rc = next_xattr(r, CFS_RB_LIVE, live->ino, &x)))
-		rc = cfs_ms_xattr_del(r->t, live, name_of(&x), name_len_of(&x));
+	for (uint32_t left = live->n_xattrs;
+	     !rc && left && !(rc = next_xattr(r, CFS_RB_LIVE, live->ino, &x)); left--)
+		if (!is_exempt(r, &x))
+			rc = cfs_ms_xattr_del(r->t, live, name_of(&x), name_len_of(&x));
 	x.key.len = 0;
 	for (uint32_t left = saved->n_xattrs;
 	     !rc && left && !(rc = next_xattr(r, CFS_RB_SAVED, saved->ino, &x)); left--)
-		rc = cfs_ms_xattr_put(r->t, live, name_of(&x), name_len_of(&x),
-				      memcpy(value, x.value.mv_data, x.value.mv_size),
-				      x.value.mv_size);
+		if (!is_exempt(r, &x))
+			rc = cfs_ms_xattr_put(r->t, live, name_of(&x), name_len_of(&x),
+					      memcpy(value, x.value.mv_data, x.value.mv_size),
+					      x.value.mv_size);
 	return rc;
 }
 

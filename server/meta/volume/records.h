@@ -37,6 +37,7 @@
 #include <claudefs/wire_volume.h>
 
 /* Inode flags that never leave the server. */
+#define CFS_IF_EXPORTED (1u << 25) /* a directory that has its NFS mark; from level 5 */
 #define CFS_IF_TRASHED (1u << 28) /* a trash entry keeps it when its last holder is gone */
 #define CFS_IF_HIDDEN (1u << 29) /* only that entry keeps it: to all else it does not exist */
 #define CFS_IF_CONTAINER (1u << 30) /* a directory without a name that holds a job's tree */
@@ -69,7 +70,7 @@ enum cfs_total {
 	CFS_TOTAL_TRASH_ENTRIES,
 	CFS_TOTAL_VOLUMES,
 	CFS_TOTAL_SNAPSHOT_DIRS,
-	CFS_TOTAL_IMMUTABLE,
+	CFS_TOTAL_IMMUTABLE, /* with the exported directories */
 	CFS_TOTAL_OWNERS, /* the sum of cfs_ms_owner_hash() over the directories */
 	CFS_TOTAL_JOBS, /* containers: even an empty one keeps the records above it */
 	CFS_TOTALS,

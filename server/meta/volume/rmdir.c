@@ -10,6 +10,9 @@ int cfs_ms_may_end(struct cfs_tx *t, const struct cfs_inode *dir, bool keeps_tra
 
 	if (dir->flags & CFS_IF_SNAPSHOTS)
 		return ENOTEMPTY;
+	/* The kernel's NFS server could not follow to a restored directory. */
+	if (dir->flags & CFS_IF_EXPORTED && !t->in_job)
+		return EBUSY;
 	if (dir->ino == cfs_ms_volumes(t)->converting)
 		return EBUSY;
 	if (!(dir->flags & CFS_IF_VOLUME))

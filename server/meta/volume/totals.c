@@ -61,7 +61,7 @@ struct cfs_totals cfs_ms_charge_of(const struct cfs_tx *t, const struct cfs_inod
 	charge.v[CFS_TOTAL_VOLUMES] = in->flags & CFS_IF_JUNCTION ? CFS_TOTAL_JUNCTION_UNIT :
 								    !!(in->flags & CFS_IF_VOLUME);
 	charge.v[CFS_TOTAL_SNAPSHOT_DIRS] = !!(in->flags & CFS_IF_SNAPSHOTS);
-	charge.v[CFS_TOTAL_IMMUTABLE] = !!(in->flags & CFS_IF_IMMUTABLE);
+	charge.v[CFS_TOTAL_IMMUTABLE] = !!(in->flags & (CFS_IF_IMMUTABLE | CFS_IF_EXPORTED));
 	if (S_ISDIR(in->mode))
 		charge.v[CFS_TOTAL_OWNERS] = cfs_ms_owner_hash(t, in->uid, in->mode);
 	return charge;

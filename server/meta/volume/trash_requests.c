@@ -272,7 +272,7 @@ static int revive(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inod
 	if (rc)
 		return rc;
 	in->gen = t->index;
-	in->flags &= ~CFS_IF_PRIVATE;
+	in->flags &= ~(CFS_IF_PRIVATE | CFS_IF_EXPORTED);
 	in->nlink = S_ISDIR(in->mode) ? 2 : 1;
 	in->parent = in->home = dir->ino;
 	in->volume = dir->volume;

@@ -146,9 +146,11 @@ static void set_mark(const char *dir, bool exported)
 	const int err = nfs_mark_set(dir, exported);
 
 	if (err)
-		cmd_nfs_fail(dir, "warning: volume move will %s this directory: cannot %s it: %s",
-			     exported ? "not refuse" : "still refuse", exported ? "mark" : "unmark",
-			     strerror(err));
+		cmd_nfs_fail(
+			dir,
+			"warning: volume move and rmdir will %s this directory: cannot %s it: %s",
+			exported ? "not refuse" : "still refuse", exported ? "mark" : "unmark",
+			strerror(err));
 }
 
 static int export_dir(const struct table *table, struct nfs_export *new, bool json)

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "tools/claudefs/inode_number.h"
 
+#include <claudefs/nfs_mark.h>
 #include <claudefs/wire_shard.h>
 #include <dirent.h>
 #include <errno.h>
@@ -15,8 +16,6 @@
 #include <sys/wait.h>
 #include <sys/xattr.h>
 #include <unistd.h>
-
-#define PREFIX "trusted.claudefs.nfs.%" PRIx64 "."
 
 enum { DEPTH_MAX = 400, TIMEOUT_S = 10, LINKS_OF_LEAF = 2 };
 
@@ -36,7 +35,7 @@ static int change(const char *dir, bool exported)
 		return 0;
 	gethostname(host, sizeof(host) - 1);
 	snprintf(export, sizeof(export), "%s:%s", host, dir);
-	snprintf(name, sizeof(name), PREFIX "%016" PRIx64, (uint64_t)st.st_ino,
+	snprintf(name, sizeof(name), CFS_NFS_MARK_FORMAT "%016" PRIx64, (uint64_t)st.st_ino,
 		 cfs_hash64(export, strlen(export), 0));
 	if (exported)
 		return setxattr(dir, name, export, strlen(export), 0) ? errno : 0;
@@ -65,7 +64,7 @@ static int read_mark(int dir, uint64_t ino, struct nfs_mark *mark)
 {
 	char names[XATTR_LIST_MAX], prefix[XATTR_NAME_MAX + 1];
 	const ssize_t size = flistxattr(dir, names, sizeof(names));
-	const int prefix_len = snprintf(prefix, sizeof(prefix), PREFIX, ino);
+	const int prefix_len = snprintf(prefix, sizeof(prefix), CFS_NFS_MARK_FORMAT, ino);
 
 	if (size < 0)
 		return errno;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * nfs_mark.h - marks an exported directory, so that `volume move` on any machine can refuse it.
+ * nfs_mark.h - marks an exported directory, so that no machine moves or removes it.
  *
  * The kernel's NFS server exports an inode, and cannot follow its path to a copy. The mark is an
  * extended attribute for each gateway and mount point. Its name has the directory's inode number, so

@@ -21,6 +21,9 @@ static const char *unsuitable_option(const json_t *options)
 
 	if (!cache || !strcmp(cache, "cto"))
 		return "mounted with cache=cto, but an export needs cache=strict";
+	/* Without the page cache, knfsd misplaces what is appended to a file during a READ. */
+	if (!strcmp(cache, "none"))
+		return "mounted with cache=none, but an export needs cache=strict";
 	if (json_is_true(json_object_get(options, "nowsync")))
 		return "mounted with nowsync, but NFS requires durable directory operations";
 	if (!local_lock || strcmp(local_lock, "none"))

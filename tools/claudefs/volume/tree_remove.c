@@ -46,7 +46,7 @@ static const char *explain(const struct walk_entry *entry, int err)
 			return "it contains another volume: see claudefs volume ls, and remove that first";
 		return "a conversion, clone or snapshot deletion is running there: try again later";
 	case EPERM:
-		return "something in it is immutable (see lsattr), or its parent is sticky and you own neither";
+		return "something in it is immutable (see lsattr) or exported over NFS, or its parent is sticky and you own neither";
 	case EMLINK:
 		return "too many removals are unfinished: try again later";
 	default:
