@@ -209,13 +209,13 @@ static unsigned check_trash(void)
 	return count;
 }
 
-/* Whether journals and writers have since taken all that a command's preview had left free. */
+/* Whether journals and writers have since taken the last segment that a command's preview had left. */
 static bool preview_is_overtaken(struct space space)
 {
 	const uint64_t written = search.written_bytes - seen.preview.written_bytes;
 
 	return seen.preview.ns >= seen.steady_ns &&
-	       seen.preview.needed_bytes + WRITE_COST * (int64_t)written >
+	       seen.preview.needed_bytes + WRITE_COST * (int64_t)written + SEGMENT_BYTES >
 		       (int64_t)space.total_bytes;
 }
 
