@@ -51,9 +51,10 @@
 #define FIRST_FD	3		/* socket, memfd, /dev/fuse, cache directory: in the program that takes over */
 
 /* by these names a service manager keeps our descriptors */
-enum { KEPT_STATE, KEPT_FUSE, KEPT_CACHE, KEPT_THREAD, KEPT_N };
+enum { KEPT_STATE, KEPT_FUSE, KEPT_CACHE, KEPT_THREAD, KEPT_NEEDED, KEPT_TLS = KEPT_NEEDED, KEPT_N };
 
-static const char *const kept_names[KEPT_N] = { "claudefs-state", "claudefs-fuse", "claudefs-cache", "claudefs-thread" };
+static const char *const kept_names[KEPT_N] = { "claudefs-state", "claudefs-fuse", "claudefs-cache", "claudefs-thread",
+						"claudefs-tls" };
 
 struct child {
 	pid_t pid;			/* 0: none */
@@ -209,6 +210,25 @@ static int find_kept(struct holder *h)
 bool cfs_hold_goes_on(void)
 {
 	return cfs_manager_stored(kept_names[KEPT_FUSE]) >= 0;
+}
+
+/* The unit's command line lacks credentials that were found, and no server may be up to show the need again. */
+static void keep_credentials(struct holder *h)
+{
+	const int fd = h->kept && h->o->tls[0] ? open(h->o->tls, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+
+	keep(h, KEPT_TLS, fd);
+	close_kept(fd);
+}
+
+const char *cfs_hold_credentials(void)
+{
+	static char dir[PATH_MAX];
+	const int fd = cfs_hold_goes_on() ? cfs_manager_stored(kept_names[KEPT_TLS]) : -1;
+	char link[32];
+
+	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+	return fd >= 0 ? realpath(link, dir) : NULL;
 }
 
 /* in the child: without a service manager it outlives us, and says so */
@@ -633,7 +653,7 @@ int cfs_hold(const struct cfs_mount_opts *o, int report, int (*first)(const stru
 	CFS_ASSERT(o->restart_argv && o->persist_deaths < DEATHS_MAX);
 	if (!rc) {
 		*h = (struct holder){ .o = o, .memfd = -1, .fuse_fd = -1, .cache_fd = -1, .abort_fd = -1, .now = { .sock = -1, .thread = -1 },
-				      .next = { .sock = -1, .thread = -1 }, .kept = cfs_manager_keeps(KEPT_N) };
+				      .next = { .sock = -1, .thread = -1 }, .kept = cfs_manager_keeps(KEPT_NEEDED) };
 		rc = find_program(h);
 	}
 	if (!rc && h->kept)
@@ -656,6 +676,7 @@ int cfs_hold(const struct cfs_mount_opts *o, int report, int (*first)(const stru
 		keep(h, KEPT_STATE, h->memfd);
 	else
 		cfs_info("the holder before has ended: going on with the mount at %s", o->mountpoint);
+	keep_credentials(h);
 	rc = found ? start_next(h) : start_first(h, report, first);
 	if (rc)
 		goto fail;

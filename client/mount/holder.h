@@ -50,6 +50,8 @@ int cfs_hold(const struct cfs_mount_opts *o, int report, int (*first)(const stru
 
 /* has a service manager kept a mount for us? It may not be looked at: that would wait for a daemon */
 bool cfs_hold_goes_on(void);
+/* The TLS directory of that mount, or NULL if it has none or the manager has not kept it. */
+const char *cfs_hold_credentials(void);
 
 /* from the daemon's side: start that thread, and tell of it. 0 or -errno */
 int cfs_holder_watch_me(int sock);

@@ -9,6 +9,7 @@
 #include "remount.h"
 
 #include "client/mount/fuseblk.h"
+#include "client/mount/holder.h"
 #include "client/mount/kernel_mount.h"
 #include "client/mount/mount.h"
 #include "client/mount/mount_rights.h"
@@ -195,7 +196,8 @@ static int run(int argc, char **argv, bool helper)
 		rc = cmd_fail(MOUNT_USAGE, "mount", "%s", err);
 		goto out;
 	}
-	tls = o->tls[0] || cfs_mount_goes_on() ? NULL : cmd_mount_credentials(r.source);
+	/* A holder passes them to its daemons, but a service manager repeats the first command. */
+	tls = o->tls[0] || getenv(CFS_HOLDER_ENV) ? NULL : cfs_hold_credentials() ?: cmd_mount_credentials(r.source);
 	if (tls) {
 		snprintf(o->tls, sizeof(o->tls), "%s", tls);
 		snprintf(tls_option, sizeof(tls_option), "tls=%s", tls);
