@@ -149,6 +149,7 @@ struct cfs_meta {
 	uint32_t shard, entry_extents;
 	bool hold_imposed;		/* see generation.h */
 	const struct cfs_damage_source *damage;	/* see mirror/damage.h; may be NULL */
+	struct cfs_created_cache *created;	/* mirror/created.c; may be NULL */
 	struct cfs_state st;		/* as of the open write transaction, or the last commit */
 	struct cfs_refs refs;
 	struct cfs_pending pending;
@@ -166,6 +167,9 @@ struct cfs_meta {
 		size_t off;
 	} replies[CFS_LOG_BATCH_MAX];
 };
+
+/* ---- mirror/created.c ---- */
+void cfs_ms_created_forget(struct cfs_meta *m);
 
 /* ---- group.c -------------------------------------------------------------------- */
 /* may an entry of len bytes be added? tells: its replies go out. 1: yes; 0: none is open, it is to have its own; or -errno */

@@ -175,6 +175,7 @@ static void close_state(struct cfs_meta *m, bool seal)
 	free(m->arena);
 	free(m->hints);
 	cfs_ms_tally_forget(m);
+	cfs_ms_created_forget(m);
 	free(m);
 }
 

@@ -56,12 +56,8 @@ uint64_t cfs_ms_inode_digest(const struct cfs_meta_end *end, const struct cfs_in
 	return digest;
 }
 
-/*
- * Sets *last to the last number of the side's next key. After a long search that may be a key which
- * the snapshot lacks.
- */
-static int scan(struct cfs_diff *d, struct cfs_diff_side *side, const struct cfs_key *from,
-		uint64_t *last)
+int cfs_diff_scan(struct cfs_diff *d, struct cfs_diff_side *side, const struct cfs_key *from,
+		  uint64_t *last)
 {
 	const unsigned prefix_len = from->len - (unsigned)sizeof(*last);
 	MDB_val key, v;
@@ -84,23 +80,32 @@ static int next_cookie(struct cfs_diff *d, struct cfs_diff_side *side)
 
 	cfs_key_u64x2(&k, CFS_KEY_DENTRY, d->at.ino, d->at.at);
 	if (!d->from.in.ino || !d->to.in.ino)
-		return scan(d, side, &k, &d->at.at);
+		return cfs_diff_scan(d, side, &k, &d->at.at);
 	rc = cfs_ms_changes_next(d->t, &d->changes, CFS_CHANGED_NAMES, &change);
 	d->at.at = change.cookie;
 	return !rc && change.ino != d->at.ino ? ENOENT : rc;
 }
 
-/* Zeros if there is none at the cursor. */
-static int get_entry(struct cfs_diff *d, struct cfs_diff_side *side, struct cfs_dent_view *ret)
+int cfs_diff_entry(struct cfs_diff *d, struct cfs_diff_side *side, struct cfs_change at,
+		   struct cfs_dent_view *ret)
 {
 	struct cfs_key k;
 	MDB_val v;
 	int rc;
 
 	*ret = (struct cfs_dent_view){ .name = "" };
-	cfs_key_u64x2(&k, CFS_KEY_DENTRY, d->at.ino, d->at.at);
-	rc = side->in.ino ? cfs_ms_db_get(cfs_diff_enter(d, side, false), &k, &v) : ENOENT;
+	cfs_key_u64x2(&k, CFS_KEY_DENTRY, at.ino, at.cookie);
+	rc = cfs_ms_db_get(cfs_diff_enter(d, side, false), &k, &v);
 	return rc ? cfs_ms_optional(rc) : cfs_ms_dent_decode(&(MDB_val){ k.len, k.b }, &v, ret);
+}
+
+/* Zeros if there is none at the cursor. */
+static int get_entry(struct cfs_diff *d, struct cfs_diff_side *side, struct cfs_dent_view *ret)
+{
+	*ret = (struct cfs_dent_view){ .name = "" };
+	return side->in.ino ?
+		       cfs_diff_entry(d, side, (struct cfs_change){ d->at.ino, d->at.at }, ret) :
+		       0;
 }
 
 /* The volumes in a top are mirrored by themselves. */
@@ -147,20 +152,30 @@ static int names_step(struct cfs_diff *d, struct cfs_diff_side *side, struct cfs
 
 /* ---- inodes ---- */
 
+/* The first number at or after *ino that the side may have. */
+static int find_created(struct cfs_diff *d, struct cfs_diff_side *side, uint64_t *ino)
+{
+	struct cfs_key k;
+
+	if (d->created)
+		return cfs_created_next(d->created, ino);
+	cfs_key_u64(&k, CFS_KEY_INODE, *ino);
+	return cfs_diff_scan(d, side, &k, ino);
+}
+
 /* Moves the cursor to the next inode that may differ, and that the phase's side may have. */
 static int find_inode(struct cfs_diff *d)
 {
 	struct cfs_diff_side *side = d->at.phase < CFS_DIFF_CONTENT ? &d->from : &d->to;
-	const uint64_t common = cfs_min(d->from.view.snap.frontier, d->to.view.snap.frontier);
+	const uint64_t common = cfs_diff_common_frontier(d);
 	struct cfs_change found = { .ino = d->at.ino };
-	struct cfs_key k;
 	int rc = found.ino < common ?
 			 cfs_ms_changes_next(d->t, &d->changes, CFS_CHANGED_INODES, &found) :
 			 0;
 
 	if (rc >= 0 && found.ino >= common) {
-		cfs_key_u64(&k, CFS_KEY_INODE, cfs_max(d->at.ino, common));
-		rc = common < side->view.snap.frontier ? scan(d, side, &k, &found.ino) : ENOENT;
+		found.ino = cfs_max(d->at.ino, common);
+		rc = common < side->view.snap.frontier ? find_created(d, side, &found.ino) : ENOENT;
 	}
 	/* The agent changes the times of a replica's top when it adds or removes a volume. */
 	if (rc >= 0 && d->end->m.orders & CFS_ORDER_TOP && d->at.ino <= d->end->root) {
@@ -263,29 +278,86 @@ static int advance(struct cfs_diff *d)
 	return cfs_ms_optional(rc);
 }
 
-int cfs_ms_diff(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t from, uint64_t to,
-		const struct cfs_diff_cursor *cursor, const struct cfs_diff_ids *ids,
-		struct cfs_ms_out *page)
+/* ---- pages ---- */
+
+/* Epoch 0 is an empty volume. End the page also after a failure. */
+static int begin_page(struct cfs_diff *d, uint64_t from, uint64_t to)
 {
-	struct cfs_diff d = { .t = t,
-			      .end = end,
-			      .at = *cursor,
-			      .ids = ids,
-			      .page = page,
-			      .left = KEYS_PER_ITEM * (int32_t)cfs_ms_step_items(t) };
-	int rc =
-		cfs_ms_changes_open(t, end->root, cfs_min(from, to), cfs_max(from, to), &d.changes);
+	int rc = cfs_ms_changes_open(d->t, d->end->root, cfs_min(from, to), cfs_max(from, to),
+				     &d->changes);
 
 	if (!rc && from)
-		rc = cfs_ms_view_open(t, from, &d.from.view);
+		rc = cfs_ms_view_open(d->t, from, &d->from.view);
 	if (!rc && to)
-		rc = cfs_ms_view_open(t, to, &d.to.view);
-	page->len = sizeof(struct cfs_diff_page);
-	while (!rc && d.at.phase < CFS_DIFF_END && d.left-- > 0)
-		rc = advance(&d);
-	cfs_ms_view_leave(t);
-	free(d.changes.epochs);
-	cfs_words_convert(page->p, &(struct cfs_diff_page){ *cursor, d.at },
+		rc = cfs_ms_view_open(d->t, to, &d->to.view);
+	d->left = KEYS_PER_ITEM * (int32_t)cfs_ms_step_items(d->t);
+	d->page->len = sizeof(struct cfs_diff_page);
+	return rc;
+}
+
+static bool has_long_scan(const struct cfs_diff *d)
+{
+	return cfs_max(d->from.view.snap.frontier, d->to.view.snap.frontier) -
+		       cfs_diff_common_frontier(d) >
+	       cfs_ms_step_items(d->t);
+}
+
+static int fill_page(struct cfs_diff *d)
+{
+	int rc = 0;
+
+	while (!rc && d->at.phase < CFS_DIFF_END && d->left-- > 0)
+		rc = advance(d);
+	return rc;
+}
+
+static int end_page(struct cfs_diff *d, const struct cfs_diff_cursor *start, int rc)
+{
+	cfs_ms_view_leave(d->t);
+	free(d->changes.epochs);
+	cfs_words_convert(d->page->p, &(struct cfs_diff_page){ *start, d->at },
 			  sizeof(struct cfs_diff_page));
 	return rc == EMSGSIZE ? 0 : cfs_ms_required(rc);
+}
+
+int cfs_ms_diff_round(struct cfs_tx *t, const struct cfs_meta_end *end,
+		      const struct cfs_diff_cursor *cursor, const struct cfs_diff_ids *ids,
+		      struct cfs_ms_out *page)
+{
+	struct cfs_diff d = { .t = t, .end = end, .at = *cursor, .ids = ids, .page = page };
+	int rc = begin_page(&d, end->m.base.epoch, end->m.next.epoch);
+
+	if (!rc && has_long_scan(&d))
+		rc = cfs_ms_created_resume(&d);
+	if (!rc)
+		rc = fill_page(&d);
+	if (d.at.phase == CFS_DIFF_END)
+		cfs_ms_created_drop(&d);
+	return end_page(&d, cursor, rc);
+}
+
+/* A top keeps its volumes. */
+static bool can_dismantle(const struct cfs_meta_end *end)
+{
+	return !end->m.base.serial && end->m.cursor.phase < CFS_DIFF_CONTENT &&
+	       !(end->m.orders & CFS_ORDER_TOP);
+}
+
+/* Every member of the shard must get the same page, so this one remembers no list. */
+int cfs_ms_diff_revert(struct cfs_tx *t, const struct cfs_meta_end *end, struct cfs_ms_out *page)
+{
+	const struct cfs_mirror *m = &end->m;
+	const bool is_level_5 = t->version >= CFS_LOG_VERSION_LEVEL_5;
+	struct cfs_diff d = { .t = t, .end = end, .at = m->cursor, .page = page };
+	struct cfs_created *list = NULL;
+	int rc = begin_page(&d, m->next.epoch, m->base.epoch);
+
+	if (!rc && is_level_5 && can_dismantle(end))
+		return end_page(&d, &m->cursor, cfs_diff_dismantle(&d));
+	if (!rc && is_level_5 && m->cursor.phase < CFS_DIFF_CONTENT && has_long_scan(&d))
+		rc = cfs_ms_created_try(&d, &list);
+	if (!rc)
+		rc = fill_page(&d);
+	cfs_created_free(list);
+	return end_page(&d, &m->cursor, rc);
 }

@@ -27,6 +27,7 @@ struct cfs_diff {
 	const struct cfs_meta_end *end;
 	struct cfs_diff_side from, to;
 	struct cfs_changes changes;
+	const struct cfs_created *created; /* or NULL, to scan for those inodes */
 	struct cfs_diff_cursor at;
 	bool loaded; /* the sides and `id` are of the cursor's inode */
 	uint64_t id;
@@ -56,7 +57,39 @@ static inline struct cfs_tx *cfs_diff_enter(struct cfs_diff *d, struct cfs_diff_
 	return d->t;
 }
 
+/* Only the newer snapshot has inodes from this number on. */
+static inline uint64_t cfs_diff_common_frontier(const struct cfs_diff *d)
+{
+	return cfs_min(d->from.view.snap.frontier, d->to.view.snap.frontier);
+}
+
+/*
+ * Sets *last to the last number of the side's next key. After a long search that may be a key which
+ * the snapshot lacks.
+ */
+int cfs_diff_scan(struct cfs_diff *d, struct cfs_diff_side *side, const struct cfs_key *from,
+		  uint64_t *last);
+/* Zeros if the side has none there. */
+int cfs_diff_entry(struct cfs_diff *d, struct cfs_diff_side *side, struct cfs_change at,
+		   struct cfs_dent_view *ret);
+
 int cfs_diff_content_step(struct cfs_diff *d);
+
+/* ---- created.c: the first two set d->created if they complete the list ---- */
+
+/* Continues the list that the shard remembers for these snapshots. */
+int cfs_ms_created_resume(struct cfs_diff *d);
+/* Begins a new one. Free *ret_list, also after a failure. */
+int cfs_ms_created_try(struct cfs_diff *d, struct cfs_created **ret_list);
+void cfs_created_free(struct cfs_created *list);
+void cfs_ms_created_drop(const struct cfs_diff *d);
+/* The first at or after *ino, or ENOENT. */
+int cfs_created_next(const struct cfs_created *list, uint64_t *ino);
+
+/* ---- dismantle.c ---- */
+
+/* Fills the page in place of the first two phases, and moves the cursor past them when it is empty. */
+int cfs_diff_dismantle(struct cfs_diff *d);
 
 /* ---- omit.c ---- */
 

@@ -73,13 +73,12 @@ void cfs_changes_rewind(struct cfs_changes *c);
 
 /* ---- diff.c ---- */
 
-/*
- * One page from the snapshot @from to @to, in either order. Epoch 0 is an empty volume. @ids is NULL
- * without identity maps.
- */
-int cfs_ms_diff(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t from, uint64_t to,
-		const struct cfs_diff_cursor *cursor, const struct cfs_diff_ids *ids,
-		struct cfs_ms_out *page);
+/* One page from `base` to `next`. @ids is NULL without identity maps. */
+int cfs_ms_diff_round(struct cfs_tx *t, const struct cfs_meta_end *end,
+		      const struct cfs_diff_cursor *cursor, const struct cfs_diff_ids *ids,
+		      struct cfs_ms_out *page);
+/* The page back from `next` to `base`, at the end's own cursor. */
+int cfs_ms_diff_revert(struct cfs_tx *t, const struct cfs_meta_end *end, struct cfs_ms_out *page);
 uint64_t cfs_ms_inode_digest(const struct cfs_meta_end *end, const struct cfs_inode *in);
 
 /* ---- receive.c ---- */

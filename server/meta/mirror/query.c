@@ -146,7 +146,7 @@ static int diff(struct cfs_tx *t, const struct cfs_meta_end *end,
 	    call->args.mirror_diff.next_serial != m->next.serial)
 		return ESTALE;
 	cfs_words_convert(&cursor, call->name, sizeof(cursor));
-	rc = cfs_ms_diff(t, end, m->base.epoch, m->next.epoch, &cursor, has_ids ? &ids : NULL, o);
+	rc = cfs_ms_diff_round(t, end, &cursor, has_ids ? &ids : NULL, o);
 	return rc ? rc : cfs_ms_complete_page(t, end, m->next.epoch, o);
 }
 

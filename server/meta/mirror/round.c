@@ -318,9 +318,7 @@ static int revert_page(struct cfs_mirror_call *c)
 {
 	const struct cfs_mirror *m = &c->end.m;
 	struct cfs_ms_out page = { .p = malloc(CFS_PAGE_BYTES_MAX) };
-	int rc = page.p ? cfs_ms_diff(c->t, &c->end, m->next.epoch, m->base.epoch, &m->cursor, NULL,
-				      &page) :
-			  -ENOMEM;
+	int rc = page.p ? cfs_ms_diff_revert(c->t, &c->end, &page) : -ENOMEM;
 
 	if (!rc && c->end.extra.move)
 		rc = cfs_ms_complete_page(c->t, &c->end, m->base.epoch, &page);
