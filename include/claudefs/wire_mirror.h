@@ -146,7 +146,7 @@ struct cfs_damage_rep {
 /* What a file loses in a round, because an identity map lacks an ID. */
 enum cfs_omission {
 	CFS_OMIT_OWNER = 1, /* these two become CFS_OVERFLOW_ID, and the set-ID bits are cleared */
-	CFS_OMIT_GROUP = 2,
+	CFS_OMIT_GROUP = 2, /* others then get no more than the group had */
 	CFS_OMIT_ACL =
 		4, /* entries; the remaining ones grant their subjects no more than those did */
 	CFS_OMIT_CAPABILITY = 8,

@@ -39,7 +39,10 @@ is "$(named_entries b/v/dir)" "user:8003:-w- user:9003:r-- group:7004:--x defaul
 is "$(capability b/v/v2)" "$V3 500" "a capability gains a root ID"
 is "$(capability b/v/v3)" "$V2" "or loses it"
 
-touch a/v/{owned,denied,grouped,capable,other,gone}
+touch a/v/{owned,denied,grouped,capable,other,gone,barred,barred-acl}
+chgrp 3000 a/v/barred*
+chmod 705 a/v/barred
+setfacl --set u::rw,u:1003:rw,g::r,o::rw a/v/barred-acl
 chown 3000:3000 a/v/{owned,gone}
 chmod 6755 a/v/owned
 setfacl --set u::rw,u:3000:-,u:1003:rw,g::r,g:1004:rw,o::r a/v/denied
@@ -52,12 +55,14 @@ like "$(claudefs mirror sync a/v 2>&1)" '/v/owned: it is inexact: unmapped owner
 	"a round with unmapped IDs warns"
 try "and brings the other files" test -e b/v/other
 is "$(stat -c '%u:%g %a' b/v/owned)" "65534:65534 755" "an unmapped owner gets no set-ID bits"
+is "$(stat -c %a b/v/barred) $(acl b/v/barred-acl)" "700 user::rw- user:9003:rw- group::r-- mask::rw- other::r--" \
+	"the members of an unmapped group gain nothing as anybody"
 is "$(acl b/v/denied)" "user::rw- user:9003:rw- group::--- group:7004:--- mask::rw- other::---" \
 	"a user who was denied gains nothing through a group or as anybody"
 is "$(acl b/v/grouped)" "user::rw- group::rw- mask::r-- other::r--" "nor does a masked group"
 like "$(acl b/v/dir)" 'default:group::--x default:mask::rwx default:other::--x$' "nor an heir"
 is "$(getfattr -m - b/v/capable | xargs)" "# file: b/v/capable user.kept" "a capability is omitted"
-rm a/v/gone
+rm a/v/{gone,barred*}
 echo more >>a/v/denied
 try "a round that changes only the data" claudefs mirror sync a/v
 is "$(stat -c %a b/v/denied)" 660 "keeps the narrow mode"

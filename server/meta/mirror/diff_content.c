@@ -102,7 +102,8 @@ static int add_xattrs(struct cfs_diff *d)
 					      .value = v.mv_data,
 					      .value_len = v.mv_size };
 
-		if (seen++ < d->at.at || (d->ids && cfs_ms_omit_xattr(t, d->ids, &item)))
+		if (seen++ < d->at.at ||
+		    (d->ids && cfs_ms_omit_xattr(t, d->ids, d->omissions, &item)))
 			continue;
 		rc = cfs_diff_add(d, item);
 		if (rc)

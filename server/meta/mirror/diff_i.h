@@ -97,7 +97,7 @@ int cfs_diff_dismantle(struct cfs_diff *d);
 int cfs_ms_omit(struct cfs_tx *t, const struct cfs_diff_ids *ids, struct cfs_inode *in,
 		uint32_t *ret_omissions);
 /* True if the xattr is left out. Otherwise its value may change, and is valid until the next call. */
-bool cfs_ms_omit_xattr(struct cfs_tx *t, const struct cfs_diff_ids *ids,
+bool cfs_ms_omit_xattr(struct cfs_tx *t, const struct cfs_diff_ids *ids, uint32_t omissions,
 		       struct cfs_diff_item *item);
 
 /* ---- diff_content.c ---- */

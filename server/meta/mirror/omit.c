@@ -12,6 +12,7 @@
 #include <linux/posix_acl_xattr.h>
 
 #define ALL_RIGHTS (ACL_READ | ACL_WRITE | ACL_EXECUTE)
+#define GROUP_SHIFT 3 /* of its rights in a mode */
 #define FIRST_ENTRY sizeof(struct posix_acl_xattr_header)
 #define ENTRY_BYTES sizeof(struct posix_acl_xattr_entry)
 
@@ -49,7 +50,9 @@ static struct entry entry_at(const struct cfs_diff_ids *ids, const MDB_val *acl,
 						  cfs_le32_to_cpu(e.e_id)) };
 }
 
-static struct ceiling ceiling_of(const struct cfs_diff_ids *ids, const MDB_val *acl)
+/* With @loses_group, the members of the file's group lose their entry too. */
+static struct ceiling ceiling_of(const struct cfs_diff_ids *ids, const MDB_val *acl,
+				 bool loses_group)
 {
 	struct ceiling c = { ALL_RIGHTS, ALL_RIGHTS, false };
 
@@ -59,15 +62,17 @@ static struct ceiling ceiling_of(const struct cfs_diff_ids *ids, const MDB_val *
 		c.omits |= e.omitted;
 		if (e.omitted && e.tag == ACL_USER)
 			c.groups &= e.rights;
-		if (e.omitted || (c.omits && e.tag == ACL_MASK))
+		if (e.omitted || (loses_group && e.tag == ACL_GROUP_OBJ) ||
+		    ((c.omits || loses_group) && e.tag == ACL_MASK))
 			c.others &= e.rights;
 	}
 	return c;
 }
 
-static size_t reduce_acl(const struct cfs_diff_ids *ids, const MDB_val *acl, uint8_t *to)
+static size_t reduce_acl(const struct cfs_diff_ids *ids, const MDB_val *acl, bool loses_group,
+			 uint8_t *to)
 {
-	const struct ceiling c = ceiling_of(ids, acl);
+	const struct ceiling c = ceiling_of(ids, acl, loses_group);
 	size_t len = cfs_min(FIRST_ENTRY, acl->mv_size);
 
 	memcpy(to, acl->mv_data, len);
@@ -89,12 +94,12 @@ static size_t reduce_acl(const struct cfs_diff_ids *ids, const MDB_val *acl, uin
 }
 
 static int examine_acl(struct cfs_tx *t, const struct cfs_diff_ids *ids, uint64_t ino,
-		       const char *name, struct ceiling *ret)
+		       const char *name, bool loses_group, struct ceiling *ret)
 {
 	MDB_val acl;
 	const int rc = cfs_ms_xattr_get(t, ino, name, &acl);
 
-	*ret = ceiling_of(ids, rc ? &(MDB_val){ 0, NULL } : &acl);
+	*ret = ceiling_of(ids, rc ? &(MDB_val){ 0, NULL } : &acl, loses_group);
 	return cfs_ms_optional(rc);
 }
 
@@ -119,10 +124,11 @@ static int omit_from_xattrs(struct cfs_tx *t, const struct cfs_diff_ids *ids, st
 {
 	struct ceiling access, inherited;
 	MDB_val v;
-	int rc = examine_acl(t, ids, in->ino, CFS_XATTR_ACL_ACCESS, &access);
+	int rc = examine_acl(t, ids, in->ino, CFS_XATTR_ACL_ACCESS, *omissions & CFS_OMIT_GROUP,
+			     &access);
 
 	if (!rc)
-		rc = examine_acl(t, ids, in->ino, CFS_XATTR_ACL_DEFAULT, &inherited);
+		rc = examine_acl(t, ids, in->ino, CFS_XATTR_ACL_DEFAULT, false, &inherited);
 	if (rc)
 		return rc;
 	if (access.omits || inherited.omits)
@@ -144,6 +150,8 @@ int cfs_ms_omit(struct cfs_tx *t, const struct cfs_diff_ids *ids, struct cfs_ino
 			 (is_mapped(&ids->groups, in->gid) ? 0 : CFS_OMIT_GROUP);
 	if (*ret_omissions)
 		in->mode &= ~(uint32_t)(S_ISUID | S_ISGID);
+	if (*ret_omissions & CFS_OMIT_GROUP)
+		in->mode &= ~(uint32_t)S_IRWXO | (in->mode & S_IRWXG) >> GROUP_SHIFT;
 	return in->n_xattrs ? omit_from_xattrs(t, ids, in, ret_omissions) : 0;
 }
 
@@ -152,13 +160,16 @@ static bool has_name(const struct cfs_diff_item *item, const char *name)
 	return item->name_len == strlen(name) && !memcmp(item->name, name, item->name_len);
 }
 
-bool cfs_ms_omit_xattr(struct cfs_tx *t, const struct cfs_diff_ids *ids, struct cfs_diff_item *item)
+bool cfs_ms_omit_xattr(struct cfs_tx *t, const struct cfs_diff_ids *ids, uint32_t omissions,
+		       struct cfs_diff_item *item)
 {
+	const bool is_access = has_name(item, CFS_XATTR_ACL_ACCESS);
 	const MDB_val v = { item->value_len, (void *)item->value };
 
-	if ((has_name(item, CFS_XATTR_ACL_ACCESS) || has_name(item, CFS_XATTR_ACL_DEFAULT)) &&
+	if ((is_access || has_name(item, CFS_XATTR_ACL_DEFAULT)) &&
 	    v.mv_size <= sizeof(t->m->xattr_buf)) {
-		item->value_len = reduce_acl(ids, &v, t->m->xattr_buf);
+		item->value_len = reduce_acl(ids, &v, is_access && omissions & CFS_OMIT_GROUP,
+					     t->m->xattr_buf);
 		item->value = t->m->xattr_buf;
 	}
 	return has_name(item, CFS_XATTR_CAPS) && !keeps_capability(ids, &v);
