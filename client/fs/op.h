@@ -83,6 +83,7 @@ struct cfs_op {
 	struct cfs_request *req;
 	uint32_t uid, gid, umask;
 	uint32_t tid; /* of the caller; 0: unknown */
+	uint32_t timeout_ms; /* of cfs_fs_volume(), in place of the mount's; or 0 */
 	bool retry; /* the caller got ESTALE and tries once more */
 	bool must_be_logged; /* no fsync will follow, so it is synchronous even with nowsync */
 	bool guarded;

@@ -25,6 +25,7 @@ int cfs_fs_volume(struct cfs_op *op, const struct cfs_volume_caller *caller,
 	struct cfs_op_req r = {
 		.opcode = control ? CFS_OP_CONTROL : CFS_OP_QUERY,
 		.mutating = control,
+		.timeout_ms = op->timeout_ms,
 		.fixed = &body,
 		.fixed_len = sizeof(body),
 		.more = { { groups, caller->n_groups * sizeof(groups[0]) },

@@ -14,7 +14,8 @@ enum {
 	DISCONNECT_MS = 2000,
 	CACHE_ENTRIES = 256,
 	FIND_MS = 2000,
-	FIND_POLL_MS = 20
+	FIND_POLL_MS = 20,
+	THREADS_MAX = 16384,
 };
 
 int cfs_agent_connect(const struct cfs_agent *agent, struct claudefs **ret_fs)
@@ -77,7 +78,7 @@ static void *task_main(void *arg)
 
 bool cfs_agent_spawn(struct cfs_agent *agent, void (*run)(void *arg), const void *arg, size_t size)
 {
-	struct task *task = malloc(sizeof(*task) + size);
+	struct task *task = agent->n_threads < THREADS_MAX ? malloc(sizeof(*task) + size) : NULL;
 	pthread_t thread;
 
 	if (!task)

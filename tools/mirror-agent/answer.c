@@ -24,7 +24,7 @@ struct limit {
 static pthread_mutex_t limits_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct limit handshakes = { .total = 256, .per_key = 32 }; /* by host */
 static struct limit dialogues = { .total = KEYS_MAX,
-				  .per_key = 4 + 2 * CFS_LANES_MAX }; /* by mirror */
+				  .per_key = 4 + CFS_LANES_ACTIVE + CFS_LANES_MAX }; /* by mirror */
 
 struct caller {
 	struct cfs_agent *agent;

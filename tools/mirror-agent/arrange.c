@@ -354,7 +354,7 @@ static void resolve(struct arranger *a, struct match *m)
 		follow_removal(a, a->target, target, source);
 	else if (is_member(target) && is_removed(source))
 		blame(a, a->target, target,
-		      "it was removed at the other site, but was a primary here too: check it, and remove its mirror and itself");
+		      "it was removed at the other site, but was a primary here too: check it, and then run claudefs mirror remove and rm -r on it");
 	else if (is_member(target))
 		report_alone(a, a->target, target);
 	if (is_member(target))

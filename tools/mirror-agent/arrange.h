@@ -26,6 +26,7 @@ struct cfs_pair {
 	uint64_t orders[2]; /* by side: CFS_ORDER_PROMOTE, CFS_ORDER_RESYNC or 0 */
 	bool due; /* it takes a new point, after any unfinished round */
 	bool began; /* a round has begun in this cycle */
+	bool straggles; /* its visit, perhaps of an earlier pass, goes on */
 	bool settled; /* the visit has left nothing to do */
 	unsigned primary; /* the side, once it is settled */
 	/* For pass.h: */

@@ -82,9 +82,9 @@ static int act(struct cfs_end *end, struct cfs_tree *tree)
 }
 
 /* Only the right peer may take the claim from a working connection. */
-static void converse(struct cfs_end *end, const struct cfs_agent *agent, uint64_t peer)
+static void converse(struct cfs_end *end, struct cfs_agent *agent, uint64_t peer)
 {
-	struct cfs_tree tree = { .agent = agent };
+	struct cfs_tree tree = { .surveys.flusher.agent = agent };
 	pthread_t monitor;
 
 	if (cfs_end_control(end, CFS_MIRROR_CLAIM, cfs_site_claim(peer, end->record.mirror.side),
@@ -94,7 +94,7 @@ static void converse(struct cfs_end *end, const struct cfs_agent *agent, uint64_
 	cfs_info("mirror %016" PRIx64 ": connected", end->site.id);
 	while (!cfs_exchange_states(end) && !act(end, &tree))
 		;
-	pthread_join(monitor, NULL);
+	cfs_end_join_monitor(end, monitor);
 	cfs_tree_release(&tree);
 }
 
@@ -115,7 +115,7 @@ static void back_off(struct cfs_end *end)
 	end->backoff.until_ms = cfs_agent_now_ms() + end->backoff.delay_ms;
 }
 
-bool cfs_dialogue_run(const struct cfs_agent *agent, const struct cfs_site *site,
+bool cfs_dialogue_run(struct cfs_agent *agent, const struct cfs_site *site,
 		      struct cfs_agent_socket *socket, struct cfs_backoff *backoff)
 {
 	struct cfs_end end = { .site = *site,

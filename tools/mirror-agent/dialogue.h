@@ -13,7 +13,7 @@
  * Takes @socket, and serves the end until the connection ends. @backoff is NULL on side 1.
  * Returns whether side 0 should reconnect without a delay.
  */
-bool cfs_dialogue_run(const struct cfs_agent *agent, const struct cfs_site *site,
+bool cfs_dialogue_run(struct cfs_agent *agent, const struct cfs_site *site,
 		      struct cfs_agent_socket *socket, struct cfs_backoff *backoff);
 
 #endif

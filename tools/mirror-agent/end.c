@@ -71,12 +71,20 @@ int cfs_end_refused(struct cfs_end *end, enum cfs_mirror_verb verb, int rc, uint
 			       cfs_site_strerror(rc));
 }
 
+/* Recalls take as long as their clients. If the shard falls silent, the monitor's report fails. */
+static bool waits_for_clients(enum cfs_mirror_verb verb)
+{
+	return verb == CFS_MIRROR_SNAPSHOT || verb == CFS_MIRROR_FREEZE ||
+	       verb == CFS_MIRROR_COMMIT || verb == CFS_MIRROR_REVERT;
+}
+
 int cfs_end_control(struct cfs_end *end, enum cfs_mirror_verb verb, struct cfs_site_request request,
 		    struct cfs_mirror_result *ret_result)
 {
 	const uint64_t until_ms = cfs_agent_now_ms() + BUSY_MS;
 	struct cfs_mirror_result result;
 
+	request.cancel = waits_for_clients(verb) ? end->cancel : NULL;
 	while (end->tunnel.state == CFS_TUNNEL_OPEN) {
 		const int rc = cfs_site_control(&end->site, verb, request, &result);
 
@@ -168,11 +176,24 @@ static void *monitor(void *arg)
 			report_locked(end, error_is_obsolete(end) ? "" : NULL, 0);
 		pthread_mutex_unlock(&end->lock);
 	}
+	claudefs_cancel_request(end->cancel);
 	return NULL;
 }
 
 int cfs_end_start_monitor(struct cfs_end *end, pthread_t *ret_thread)
 {
-	return cfs_end_check(end, -pthread_create(ret_thread, NULL, monitor, end),
-			     "start a thread");
+	int rc = claudefs_cancel_create(&end->cancel);
+
+	if (!rc)
+		rc = -pthread_create(ret_thread, NULL, monitor, end);
+	if (rc)
+		claudefs_cancel_destroy(end->cancel);
+	return cfs_end_check(end, rc, "start a thread");
+}
+
+void cfs_end_join_monitor(struct cfs_end *end, pthread_t thread)
+{
+	pthread_join(thread, NULL);
+	claudefs_cancel_destroy(end->cancel);
+	end->cancel = NULL;
 }

@@ -11,6 +11,9 @@
 #include "tools/mirror-agent/site.h"
 #include "tools/mirror-agent/tunnel.h"
 
+/* A visit that has exchanged no message for so long is a straggler (lane.h). */
+#define CFS_STRAGGLER_MS 5000u
+
 /* From the replica: about once a second while it applies pages, and after the commit or suspension. */
 struct cfs_round_progress {
 	uint64_t bytes, committed;
@@ -45,6 +48,7 @@ struct cfs_end {
 	bool suspended; /* the last round has used up its turn, and is to be resumed */
 
 	/* Shared with the monitor thread. */
+	struct claudefs_cancel *cancel; /* requested once the tunnel has stopped */
 	pthread_mutex_t lock; /* for reports and in_round */
 	bool in_round;
 	uint64_t reported_ms;
@@ -75,7 +79,8 @@ int cfs_end_report(struct cfs_end *end, const char *error, uint64_t syncs_done);
 
 /* During a round, a new order or configuration stops the tunnel, so that it applies at once. */
 void cfs_end_set_in_round(struct cfs_end *end, bool in_round);
-/* Starts a thread that sends keepalives and reports until the tunnel stops. The caller joins it. */
+/* Starts a thread that sends keepalives and reports until the tunnel stops. */
 int cfs_end_start_monitor(struct cfs_end *end, pthread_t *ret_thread);
+void cfs_end_join_monitor(struct cfs_end *end, pthread_t thread);
 
 #endif

@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { RETRY_MS = 200, MSEC_PER_SEC = 1000 };
+enum { RETRY_MS = 200, WAIT_MS = 1000, MSEC_PER_SEC = 1000 };
 
 /* In `flags` of CFS_TASK_CONCLUDE, beside enum cfs_pass_flag. */
 enum { PASS_AGAIN = 256 /* another one follows at once */ };
@@ -29,6 +29,7 @@ struct pass {
 	struct cfs_arrangement arrangement;
 	bool is_current; /* every member */
 	bool again;
+	bool waits; /* for a flush or a straggler */
 	uint64_t link_bytes;
 };
 
@@ -41,6 +42,8 @@ static void end_cycle(struct cfs_cycle *cycle)
 void cfs_tree_release(struct cfs_tree *tree)
 {
 	end_cycle(&tree->cycle);
+	cfs_lanes_put(tree->lanes);
+	cfs_flush_end(tree->surveys.flusher.running);
 	cfs_survey_release(&tree->surveys.of[0]);
 	cfs_survey_release(&tree->surveys.of[1]);
 }
@@ -122,12 +125,24 @@ static const struct cfs_tree_item *top_item(const struct pass *p, unsigned side)
 	return &p->tree->surveys.of[side].rows[0].item;
 }
 
+/* One that began before the cycle is of no use to it. */
+static enum cfs_flush choose_flush(const struct pass *p)
+{
+	const struct cfs_cycle *cycle = p->cycle;
+
+	if (p->tree->is_flushing && p->tree->flush_ms >= cycle->start_ms)
+		return CFS_FLUSH_NONE;
+	if (cycle->frozen)
+		return CFS_FLUSH_LOSSLESS;
+	return p->is_full || !cycle->flushed ? CFS_FLUSH_LIVING : CFS_FLUSH_NONE;
+}
+
 static int survey(struct pass *p)
 {
-	const enum cfs_flush flush = p->cycle->frozen ? CFS_FLUSH_LOSSLESS :
-				     p->is_full	      ? CFS_FLUSH_LIVING :
-							CFS_FLUSH_NONE;
+	const enum cfs_flush flush = choose_flush(p);
 
+	if (flush != CFS_FLUSH_NONE)
+		p->tree->flush_ms = p->start_ms;
 	for (unsigned side = 0; side < 2; side++) {
 		const struct cfs_tree_task task = {
 			.head = { .kind = CFS_TASK_SURVEY,
@@ -138,6 +153,7 @@ static int survey(struct pass *p)
 			return -ECANCELED;
 	}
 	p->cycle->marked |= top_item(p, p->source)->flags & CFS_SURVEY_MARKED;
+	p->tree->is_flushing = top_item(p, p->source)->flags & CFS_SURVEY_FLUSHING;
 	return 0;
 }
 
@@ -159,6 +175,11 @@ static bool is_at_rest(const struct pass *p, const struct cfs_pair *pair)
 	       (ends[0].orders | ends[1].orders) == CFS_ORDER_MEMBER;
 }
 
+static bool is_settled(const struct pass *p, const struct cfs_pair *pair)
+{
+	return pair->settled && (p->goal == EITHER_SIDE || pair->primary == p->goal);
+}
+
 /* A top becomes a replica beside members that are primaries at both sites only by a resync. */
 static void plan_visit(const struct pass *p, struct cfs_pair *pair)
 {
@@ -170,7 +191,8 @@ static void plan_visit(const struct pass *p, struct cfs_pair *pair)
 	const bool unfinished = (ends[0].flags | ends[1].flags) & CFS_TREE_UNFINISHED;
 
 	pair->began = before && before->began;
-	pair->current = is_at_rest(p, pair) || (before && before->current);
+	pair->current = (is_at_rest(p, pair) && p->cycle->flushed) ||
+			(before && (before->current || is_settled(p, before)));
 	pair->visits = !is_at_rest(p, pair) && (!pair->current || unfinished || p->is_full);
 	pair->due = !(pair->began && unfinished);
 	if (ends[0].role != CFS_MIRROR_REPLICA && ends[1].role != CFS_MIRROR_REPLICA)
@@ -179,26 +201,38 @@ static void plan_visit(const struct pass *p, struct cfs_pair *pair)
 		pair->orders[p->goal] = CFS_ORDER_PROMOTE;
 }
 
+/* Otherwise an error that takes long to recur would never be reported. */
+static void report_last_error(struct pass *p, const struct cfs_pair *pair)
+{
+	const struct cfs_site member = { p->top->site.fs, pair->ends[0].root, pair->id };
+	struct cfs_site_record record;
+
+	if (pair->ends[0].flags & CFS_TREE_FAILED && !cfs_site_read(&member, &record) &&
+	    record.error[0])
+		cfs_problems_add(&p->arrangement.problems, pair->name, "%s", record.error);
+}
+
 static int visit_members(struct pass *p)
 {
 	struct cfs_arrangement *a = &p->arrangement;
 	const unsigned problems = a->problems.n;
-	unsigned unsettled = 0;
+	unsigned unsettled = 0, failed;
 
 	for (size_t i = 0; i < a->n; i++)
 		plan_visit(p, &a->pairs[i]);
-	if (cfs_lanes_run(p->top, p->tree->agent, a, &p->link_bytes))
+	if (cfs_lanes_run(p->tree->lanes, p->top, p->cycle->start_ms, a, &p->link_bytes))
 		return -ECANCELED;
+	failed = a->problems.n - problems;
 	p->is_current = !a->unfinished;
 	for (struct cfs_pair *pair = a->pairs; pair < a->pairs + a->n; pair++) {
-		const bool settled =
-			pair->settled && (p->goal == EITHER_SIDE || pair->primary == p->goal);
-
-		pair->current |= settled;
-		p->is_current &= pair->current;
-		unsettled += pair->visits && !settled;
+		pair->current |= is_settled(p, pair);
+		p->is_current &= pair->current && !(pair->straggles && p->cycle->frozen);
+		p->waits |= pair->straggles;
+		unsettled += pair->visits && !is_settled(p, pair);
+		if (pair->straggles)
+			report_last_error(p, pair);
 	}
-	p->again |= a->unfinished || unsettled > a->problems.n - problems;
+	p->again |= a->unfinished || unsettled > failed;
 	return 0;
 }
 
@@ -211,7 +245,7 @@ static int carry_top(struct pass *p, struct cfs_agent_step round)
 		return 0;
 	if (!cycle->frozen && !p->arrangement.touched &&
 	    is_in_step(top_item(p, 0), top_item(p, 1))) {
-		cycle->top_current = true;
+		cycle->top_current |= cycle->flushed;
 		return 0;
 	}
 	if (cfs_task_send(p->top, &(struct cfs_tree_task){ .head.kind = CFS_TASK_ROUND }) ||
@@ -244,24 +278,35 @@ static void describe_problems(struct pass *p, char ret_text[CFS_MIRROR_ERROR_MAX
 	p->again = retries || (p->again && !(problems->n && p->cycle->frozen));
 }
 
+/* @complete_ms is the start of the last complete cycle. */
+static uint64_t idle_lag_ms(const struct pass *p, uint64_t now_ms, uint64_t complete_ms)
+{
+	struct cfs_tree *tree = p->tree;
+
+	if (p->is_full && !p->waits && !p->arrangement.has_unreachable)
+		tree->idle_ms = tree->flush_ms;
+	return cfs_min(now_ms - complete_ms, tree->idle_ms ? now_ms - tree->idle_ms : UINT64_MAX);
+}
+
 static int finish(struct pass *p)
 {
 	struct cfs_end *top = p->top;
 	struct cfs_cycle *cycle = p->cycle;
 	const bool is_complete = p->is_current && cycle->top_current && !p->arrangement.problems.n;
+	const bool only_waits = p->waits && !p->again && !is_complete;
 	const uint64_t now_ms = cfs_agent_now_ms();
 	struct cfs_tree_task task = { .head.kind = CFS_TASK_CONCLUDE };
 	bool retries;
 
+	p->again |= only_waits;
 	describe_problems(p, task.text);
 	retries = p->arrangement.problems.n && !*task.text;
 	if (p->is_full)
 		p->tree->full_ms = p->start_ms;
 	task.head.flags = (is_complete ? CFS_PASS_COMPLETE : 0) |
 			  (cycle->marked ? CFS_PASS_MARKED : 0) | (p->again ? PASS_AGAIN : 0);
-	task.head.pass_ms =
-		now_ms - (p->arrangement.has_unreachable ? top->round_ms : p->tree->full_ms);
 	task.head.cycle_ms = now_ms - cycle->start_ms;
+	task.head.pass_ms = idle_lag_ms(p, now_ms, is_complete ? cycle->start_ms : top->round_ms);
 	task.head.link_bytes = p->link_bytes;
 	task.head.syncs_done = cycle->syncs[1];
 	if (cfs_task_send(top, &task))
@@ -271,8 +316,8 @@ static int finish(struct pass *p)
 		end_cycle(cycle);
 	if (conclude(top, &task))
 		return -ECANCELED;
-	if (retries)
-		cfs_agent_sleep(top->tunnel.stop_fd, RETRY_MS);
+	if (retries || only_waits)
+		cfs_agent_sleep(top->tunnel.stop_fd, retries ? RETRY_MS : WAIT_MS);
 	return is_complete || p->again ? 0 : cfs_tunnel_fail(&top->tunnel, "%s", task.text);
 }
 
@@ -287,13 +332,18 @@ static int lead(struct cfs_end *top, struct cfs_tree *tree, struct cfs_agent_ste
 	const bool top_first = !cfs_end_side(top, p.source)->mirror.base.serial;
 	int rc;
 
+	if (!tree->lanes && !(tree->lanes = cfs_lanes_new(tree->surveys.flusher.agent)))
+		return cfs_end_check(top, -ENOMEM, "start a pass");
 	begin(&p);
+	cfs_lanes_collect(tree->lanes, p.cycle->start_ms, p.cycle->pairs, p.cycle->n_pairs);
 	rc = survey(&p);
 	if (!rc)
 		rc = cfs_arrange(top, &tree->surveys, p.source, &p.arrangement);
+	p.waits = tree->is_flushing;
+	p.cycle->flushed |= !tree->is_flushing && !p.arrangement.has_unreachable;
 	if (!rc && top_first)
 		rc = carry_top(&p, round);
-	if (!rc && !(p.cycle->frozen && p.arrangement.problems.n))
+	if (!rc && !(p.cycle->frozen && (p.arrangement.problems.n || tree->is_flushing)))
 		rc = visit_members(&p);
 	free(p.cycle->pairs);
 	p.cycle->pairs = p.arrangement.pairs;

@@ -14,11 +14,12 @@
 
 /* Lasts as long as the top's connection. Starts as zeros, except for the agent. */
 struct cfs_tree {
-	const struct cfs_agent *agent;
 	struct cfs_surveys surveys;
 	/* On side 0: */
+	struct cfs_lanes *lanes; /* from the first pass on */
 	struct cfs_cycle {
 		bool is_open, frozen, marked;
+		bool flushed; /* what was written before it began shows in the surveys */
 		bool top_began, top_current;
 		uint64_t start_ms;
 		uint64_t syncs[2]; /* asked before it began, by side */
@@ -26,6 +27,9 @@ struct cfs_tree {
 		size_t n_pairs;
 	} cycle;
 	uint64_t full_ms; /* when the last pass began that visited all changed members */
+	uint64_t flush_ms; /* the same for the last one that began a flush */
+	uint64_t idle_ms; /* members without changes have all that was written before; 0: unknown */
+	bool is_flushing; /* as of the last survey */
 	bool has_retried; /* the previous pass has had problems too */
 };
 

@@ -251,8 +251,19 @@ static void await_commit(struct cfs_end *end)
 	}
 }
 
+/* A straggler sends only one page, because another lane has its share of the link by now. */
+static uint64_t end_of_turn(const struct cfs_mirror *m, uint64_t start_ms)
+{
+	const uint64_t now_ms = cfs_agent_now_ms();
+
+	if (!(m->orders & (CFS_ORDER_TOP | CFS_ORDER_MEMBER)))
+		return UINT64_MAX;
+	return now_ms - start_ms < CFS_STRAGGLER_MS ? now_ms + TURN_MS : now_ms;
+}
+
 int cfs_round_send(struct cfs_end *end, bool resume)
 {
+	const uint64_t start_ms = cfs_agent_now_ms();
 	struct sender s = {
 		.end = end,
 		.mirror = end->own.mirror,
@@ -271,9 +282,7 @@ int cfs_round_send(struct cfs_end *end, bool resume)
 	if (!rc && end->peer.mirror.agent & CFS_AGENT_MARKS)
 		rc = send_mark(end);
 	if (!rc) {
-		s.until_ms = s.mirror.orders & (CFS_ORDER_TOP | CFS_ORDER_MEMBER) ?
-				     cfs_agent_now_ms() + TURN_MS :
-				     UINT64_MAX;
+		s.until_ms = end_of_turn(&s.mirror, start_ms);
 		cfs_stages_start(&s.stages);
 		await_commit(end);
 		rc = cfs_stages_finish(&s.stages);

@@ -25,12 +25,15 @@ static int ask(const struct cfs_site *site, enum cfs_volume_action action,
 		.action = cfs_cpu_to_le32(action),
 		.name_len = cfs_cpu_to_le32((uint32_t)request->name_len),
 	};
+	const struct claudefs_caller self = { .struct_size = sizeof(self),
+					      .cancel = request->cancel };
 	struct cfs_lib_call call;
 	struct iovec reply;
-	int rc = cfs_lib_begin_anonymous(&call, site->fs);
+	int rc = cfs_lib_begin(&call, site->fs, &self);
 
 	if (rc < 0)
 		return rc;
+	call.op.timeout_ms = request->cancel ? UINT32_MAX : 0;
 	rc = -cfs_fs_volume(&call.op, &caller, &req, request->name, &reply);
 	if (!rc)
 		rc = reply.iov_len > size ? -EPROTO : (int)reply.iov_len;

@@ -28,6 +28,8 @@ struct cfs_site_request {
 	union cfs_volume_args args;
 	const void *name;
 	size_t name_len;
+	/* For one that waits for clients: it has no timeout, and ends with -EINTR. Or NULL. */
+	struct claudefs_cancel *cancel;
 };
 
 static inline struct cfs_site_request cfs_site_claim(uint64_t peer, bool preempt)

@@ -8,6 +8,7 @@
 #include <xxhash.h>
 
 enum { ROWS_MAX = 2 * CFS_TREE_VOLUMES_MAX, ROWS_MIN = 64, ZSTD_LEVEL = 1 }; /* with removed ones */
+enum { FLUSH_MS = 2000 }; /* that a pass waits for one */
 
 static int reserve(struct cfs_tree_survey *survey, size_t n)
 {
@@ -125,39 +126,58 @@ static int refuse_promotion(struct cfs_end *top, uint64_t volume, int rc)
 	return cfs_end_refuse_freeze(top, &site, rc);
 }
 
-/* A shard that fails leaves its volumes unreachable. One without volumes may have removed some. */
-static int survey_shards(struct cfs_end *top, enum cfs_flush flush, struct cfs_tree_survey *survey)
+static int start_flush(struct cfs_end *top, struct cfs_flusher *flusher, bool lossless,
+		       const struct cfs_tree_survey *survey)
 {
-	const struct cfs_site_request request = {
-		.args.mirror.flush = { .tree = top->site.root,
-				       .lossless = flush == CFS_FLUSH_LOSSLESS }
-	};
+	uint64_t shards = 0;
+
+	for (size_t i = 0; i < survey->n; i++)
+		shards |= 1ull << cfs_shard_of(survey->rows[i].item.root);
+	cfs_flush_end(flusher->running);
+	flusher->running = cfs_flush_start(flusher->agent, top->site.root, shards, lossless);
+	flusher->lossless = lossless;
+	if (!flusher->running)
+		return cfs_end_check(top, -ENOMEM, "list the volumes");
+	cfs_flush_wait(flusher->running, top->tunnel.stop_fd, FLUSH_MS);
+	return 0;
+}
+
+/* A shard that fails leaves its volumes unreachable. One without volumes may have removed some. */
+static int survey_shards(struct cfs_end *top, struct cfs_flusher *flusher,
+			 struct cfs_tree_survey *survey)
+{
 	const size_t named = survey->n;
-	bool marked = false;
+	uint64_t flags = 0;
 
 	for (uint32_t id = 0; id < CFS_SHARDS_MAX && top->tunnel.state == CFS_TUNNEL_OPEN; id++) {
 		const struct cfs_site shard = cfs_site_of_shard(top->site.fs, id);
 		const uint64_t volume = volume_on(survey, named, id);
-		int rc = 0;
+		const int flushed = cfs_flush_result(flusher->running, id);
+		int rc = flushed == -ENOLCK || flushed == -EINPROGRESS ? 0 : flushed;
 
 		if (!volume && !cfs_site_has_shard(shard.fs, id))
 			continue;
-		if (volume && flush != CFS_FLUSH_NONE)
-			rc = cfs_site_control(&shard, CFS_MIRROR_FLUSH, request, NULL);
-		if ((rc == -ENOLCK || rc == -ETXTBSY) && flush == CFS_FLUSH_LOSSLESS)
-			return refuse_promotion(top, volume, rc);
-		marked |= rc == -ENOLCK;
-		if (!rc || rc == -ENOLCK)
+		if ((flushed == -ENOLCK || flushed == -ETXTBSY) && flusher->lossless)
+			return refuse_promotion(top, volume, flushed);
+		if (!rc)
 			rc = list_members(top, &shard, named, survey);
+		flags |= flushed == -ENOLCK ? CFS_SURVEY_MARKED : 0;
+		flags |= flushed == -EINPROGRESS && !rc ? CFS_SURVEY_FLUSHING : 0;
 		if (rc == -ENOMEM || rc == -E2BIG || id == cfs_shard_of(top->site.root))
 			cfs_end_check(top, rc, "list the volumes");
 	}
-	survey->rows[0].item.flags |= marked ? CFS_SURVEY_MARKED : 0;
+	survey->rows[0].item.flags |= flags;
+	if (!(flags & CFS_SURVEY_FLUSHING)) {
+		cfs_flush_end(flusher->running);
+		flusher->running = NULL;
+	}
 	return top->tunnel.state == CFS_TUNNEL_OPEN ? 0 : -ECANCELED;
 }
 
-int cfs_survey_take(struct cfs_end *top, enum cfs_flush flush, struct cfs_tree_survey *survey)
+int cfs_survey_take(struct cfs_end *top, struct cfs_flusher *flusher, enum cfs_flush flush,
+		    struct cfs_tree_survey *survey)
 {
+	const bool lossless = flush == CFS_FLUSH_LOSSLESS;
 	int rc;
 
 	survey->n = 0;
@@ -172,7 +192,9 @@ int cfs_survey_take(struct cfs_end *top, enum cfs_flush flush, struct cfs_tree_s
 	if (rc)
 		return cfs_end_check(top, rc, "list the volumes");
 	qsort(survey->rows + 1, survey->n - 1, sizeof(*survey->rows), by_root);
-	rc = survey_shards(top, flush, survey);
+	if (flush != CFS_FLUSH_NONE && start_flush(top, flusher, lossless, survey))
+		return -ECANCELED;
+	rc = survey_shards(top, flusher, survey);
 	qsort(survey->rows + 1, survey->n - 1, sizeof(*survey->rows), by_id);
 	return rc;
 }

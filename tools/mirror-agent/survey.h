@@ -4,12 +4,14 @@
 #define CFS_MIRROR_SURVEY_H
 
 #include "tools/mirror-agent/end.h"
+#include "tools/mirror-agent/flush.h"
 
 /* Beside enum cfs_tree_flag. */
 enum cfs_survey_flag {
 	CFS_SURVEY_UNREACHABLE = 256, /* its shard has not answered, so it may be a member */
 	CFS_SURVEY_NESTED = 512, /* it is not in the top's root; the name is a path */
 	CFS_SURVEY_MARKED = 1024, /* of the top: a silent client may have data for some volume */
+	CFS_SURVEY_FLUSHING = 2048, /* of the top: the last flush still waits for a client */
 };
 
 struct cfs_surveyed {
@@ -25,8 +27,18 @@ struct cfs_tree_survey {
 
 enum cfs_flush { CFS_FLUSH_NONE, CFS_FLUSH_LIVING, CFS_FLUSH_LOSSLESS };
 
-/* Replaces @survey. Whatever was written before the call and could be flushed counts as a change. */
-int cfs_survey_take(struct cfs_end *top, enum cfs_flush flush, struct cfs_tree_survey *survey);
+struct cfs_flusher {
+	struct cfs_agent *agent;
+	struct cfs_tree_flush *running; /* or NULL; the owner ends it */
+	bool lossless; /* that one */
+};
+
+/*
+ * Replaces @survey. Unless that has CFS_SURVEY_FLUSHING, whatever was written before the last call with
+ * a @flush, and could be flushed, counts as a change.
+ */
+int cfs_survey_take(struct cfs_end *top, struct cfs_flusher *flusher, enum cfs_flush flush,
+		    struct cfs_tree_survey *survey);
 void cfs_survey_release(struct cfs_tree_survey *survey);
 
 uint64_t cfs_survey_hash(const struct cfs_tree_survey *survey);

@@ -135,9 +135,10 @@ static int work_on(const struct cfs_end *top, struct cfs_surveyed *row,
 }
 
 /* Once the mirror is removed, or another agent has it, its volumes must be left alone. */
-static int carry_out(struct cfs_end *top, struct cfs_tree_survey *survey,
+static int carry_out(struct cfs_end *top, struct cfs_surveys *surveys,
 		     const struct cfs_tree_task *task, uint64_t *ret_value)
 {
+	struct cfs_tree_survey *survey = &surveys->of[top->own.mirror.side];
 	struct claudefs_attr attr;
 	struct cfs_site_record record;
 
@@ -145,7 +146,8 @@ static int carry_out(struct cfs_end *top, struct cfs_tree_survey *survey,
 		return -ECANCELED;
 	switch (task->head.kind) {
 	case CFS_TASK_SURVEY:
-		return cfs_survey_take(top, (enum cfs_flush)task->head.flags, survey);
+		return cfs_survey_take(top, &surveys->flusher, (enum cfs_flush)task->head.flags,
+				       survey);
 	case CFS_TASK_CREATE:
 		return create(top, task, ret_value);
 	case CFS_TASK_LOOK_UP:
@@ -211,7 +213,7 @@ int cfs_task_request(struct cfs_end *top, struct cfs_surveys *surveys, unsigned 
 
 	if (top->tunnel.state == CFS_TUNNEL_OPEN)
 		rc = side ? ask_peer(top, surveys, task, &value) :
-			    carry_out(top, &surveys->of[0], task, &value);
+			    carry_out(top, surveys, task, &value);
 	if (ret_value)
 		*ret_value = value;
 	return rc;
@@ -222,7 +224,7 @@ int cfs_task_serve(struct cfs_end *top, struct cfs_surveys *surveys,
 {
 	struct cfs_tree_survey *survey = &surveys->of[1];
 	struct cfs_task_result result = { .value = 0 };
-	const int rc = carry_out(top, survey, task, &result.value);
+	const int rc = carry_out(top, surveys, task, &result.value);
 	const bool sends_rows = !rc && task->head.kind == CFS_TASK_SURVEY &&
 				cfs_survey_hash(survey) != task->head.id;
 

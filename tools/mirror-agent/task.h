@@ -40,8 +40,9 @@ struct cfs_task_result {
 	uint64_t value;
 };
 
-/* Both sites' surveys, as one agent knows them. Starts as zeros. */
+/* Both sites' surveys, as one agent knows them. Starts as zeros, except for the agent. */
 struct cfs_surveys {
+	struct cfs_flusher flusher;
 	struct cfs_tree_survey of[2]; /* by side */
 	uint64_t peer_hash; /* of the rows that side 0 has from side 1; 0 once it has changed them */
 };

@@ -205,6 +205,7 @@ int cfs_tunnel_send(struct cfs_tunnel *t, enum cfs_tunnel_type type, const void 
 		pthread_mutex_lock(&t->frame_lock);
 		write_frame(t, type, (const uint8_t *)body + done, part, done + part < len);
 		pthread_mutex_unlock(&t->frame_lock);
+		t->message_ms = cfs_agent_now_ms();
 		done += part;
 	}
 	return t->state == CFS_TUNNEL_OPEN ? 0 : -ECANCELED;
@@ -309,6 +310,7 @@ int cfs_tunnel_receive(struct cfs_tunnel *t, enum cfs_tunnel_type type, void *bo
 		t->next.type = 0;
 		if (read_all(t, (uint8_t *)body + done, len, UINT64_MAX))
 			return -ECANCELED;
+		t->message_ms = cfs_agent_now_ms();
 		done += len;
 	} while (t->next.more);
 	return (int)done;

@@ -57,6 +57,7 @@ struct cfs_tunnel {
 	int stop_fd; /* readable once it is not open */
 	_Atomic uint64_t bytes; /* sent and received; the owner may reset it */
 	_Atomic uint64_t heard_ms;
+	_Atomic uint64_t message_ms; /* of the last frame in either direction, besides keepalives */
 	uint64_t bandwidth; /* bytes per second, or 0; for the sending thread */
 
 	/* private */
