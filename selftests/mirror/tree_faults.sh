@@ -26,9 +26,13 @@ add_home ann 0 && add_home bob 1 && add_home cid 0
 try "the directory is mirrored" mirror_pair home --interval 1s
 expect_sync a/home b/home "its volumes arrive"
 
+sleep 3
+claudefs mirror sync a/home
 claudefs quota set b/home/cid --bytes 1M
 random_file a/home/cid/big 4
 refused "volume cid: .*quota" "a sync names a volume that fails" claudefs mirror sync a/home
+lag=$(mirror_get a/home/cid lag_seconds)
+try "the time in which it was idle is no lag" test "$lag" -le "$(mirror_get a/home lag_seconds)"
 arrives ann "the others go on"
 add_home dan 0
 arrives dan "and new ones follow"

@@ -79,12 +79,13 @@ static void add_file(struct flaws *flaws, const struct end *end, uint64_t ino, u
 	}
 }
 
+/* A thorough search may read the whole shard, which thousands of members cannot each do. */
 static int find_damaged(const struct end *end, struct flaws *flaws)
 {
+	const bool thorough = flaws->output == FLAWS_WARN && !end_is_member(end);
 	struct volume_request request = {
 		.action = CFS_QUERY_MIRROR_DAMAGE,
-		.args.mirror_damage.flags =
-			CFS_DAMAGE_FILES | (flaws->output == FLAWS_WARN ? CFS_DAMAGE_THOROUGH : 0),
+		.args.mirror_damage.flags = CFS_DAMAGE_FILES | (thorough ? CFS_DAMAGE_THOROUGH : 0),
 	};
 	struct cfs_damage_rep rep;
 	struct cfs_ioc_volume io;

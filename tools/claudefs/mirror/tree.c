@@ -98,8 +98,10 @@ void tree_inherit(struct end *member)
 	m->seconds = top.state.seconds;
 	m->contact_ns = top.state.contact_ns;
 	m->orders |= top.state.orders & CFS_ORDER_PAUSE;
-	lag_ns = top.now_ns - cfs_mirror_lag_origin_ns(&top.state) - top.tree.pass_ns;
-	if (m->base.serial && !m->next.serial && m->work == CFS_MIRROR_IDLE && !*member->error)
+	lag_ns = top.now_ns - cfs_mirror_lag_origin_ns(&top.state);
+	if (!m->next.serial && m->work == CFS_MIRROR_IDLE && !*member->error)
+		lag_ns -= top.tree.pass_ns;
+	if (m->base.serial)
 		member->now_ns = origin_ns + cfs_min(member->now_ns - origin_ns, lag_ns);
 }
 
