@@ -148,6 +148,19 @@ def fuzz_mirror_agent():
     page += record(5, struct.pack("<QIIQQII", 0, 4, 0, 7, 7, 4, 0))
     yield struct.pack("<3Q", len(page), 0, 0) + page + b"data"
 
+def fuzz_mirror_tree():
+    """each task, a visit, an answer to a survey, and lists of volumes for either primary"""
+    def message(kind, *words, text=b""):
+        body = struct.pack(f"<{len(words)}Q", *words) + text
+        return struct.pack("<IHH", len(body), kind, 0) + body
+    yield b"\0\0" + b"".join(message(13, kind, 2, 2, 1, 0, 0, 0, 0, text=b"name") for kind in range(10))
+    config = message(4, text=b'{"secret": "' + b"00" * 32 + b'"}')
+    state = message(5, 1, 0, 2, 1, 1, 0, 0, 64, *[0] * 29)
+    yield b"\1\0" + config + message(15, 11, 1, 4, 1) + state + message(15, 15, 5, 0, 0)
+    yield b"\2\0" + message(14, 0, 1) + message(8, text=b"\x28\xb5\x2f\xfd\x60\x30\0\x83\x09\0\0")
+    for source in b"\0", b"\1":
+        yield b"\3" + source + bytes(4) + b"\0\0e\0" + b"\x39\0b\0" + b"\2\0\0\0" + b"\x2d\0a\xff"
+
 def fuzz_rdma():
     """a FIRST frame in each mode, the other frames, and an offer"""
     def region(size):
