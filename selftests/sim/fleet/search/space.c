@@ -215,7 +215,7 @@ static bool preview_is_overtaken(struct space space)
 	const uint64_t written = search.written_bytes - seen.preview.written_bytes;
 
 	return seen.preview.ns >= seen.steady_ns &&
-	       seen.preview.needed_bytes + WRITE_COST * (int64_t)written + SEGMENT_BYTES >
+	       seen.preview.needed_bytes + (int64_t)(WRITE_COST * written + SEGMENT_BYTES) >
 		       (int64_t)space.total_bytes;
 }
 
