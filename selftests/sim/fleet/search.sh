@@ -74,6 +74,8 @@ else
 	search --start 33202950
 	# A drain brings a shard's journal to the last target, whose cleaner then opens a segment.
 	search --start 33302057
+	# The map changes while the free space is written.
+	search --start 33406129
 	# Journals have shrunk some targets since their weights were taken, and another is removed.
 	search --start 20244035
 	# What finished moves have left on their sources does not expire the trash.

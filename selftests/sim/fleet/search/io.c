@@ -5,6 +5,7 @@
 #define ATTEMPTS 8U
 #define CODED_ATTEMPTS 6U /* then the object is replicated */
 #define AVOID_NS (30 * SECOND)
+#define MAP_PAUSE_NS (300 * MS) /* for a new map to reach the targets and all shards */
 #define GRANT_LIMIT_NS (20 * SECOND)
 
 static uint64_t avoided_until_ns[DISKS_MAX * DISK_ID_STEP];
@@ -124,6 +125,8 @@ uint32_t io_write(struct client *c, enum cfs_pool_id pool, uint32_t len, struct 
 		status = write_to_group(c, o, pg);
 		if (status == ENOSPC)
 			io_delete(c, o);
+		if (status == CFS_E_MAPEPOCH && attempt >= ATTEMPTS / 2)
+			run_for(MAP_PAUSE_NS);
 		if (!status) {
 			reach_if(pool_of(o) == CFS_POOLS - 1, RARE_WIDEST_CODE);
 			o->state = OBJECT_WRITTEN;
