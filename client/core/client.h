@@ -64,6 +64,7 @@ struct cfs_client_opts {
 	bool flush_on_close;
 	bool noatime;			/* atomic: also set once a mount turns out to show a snapshot */
 	bool nowsync;			/* directory operations may complete before they are durable */
+	bool volume_nowsync;		/* the same only in volumes with that setting. Atomic: a remount clears it */
 	bool delay_given;		/* writeback_delay=: closing a file never starts its write-back */
 	uint32_t umount_timeo_ms;	/* an unmount gives up when write-back has stalled for so long */
 	size_t cache_entries;

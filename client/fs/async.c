@@ -62,12 +62,37 @@ static bool get_attr(const struct attempt *a, uint64_t ino, struct cfs_attr *ret
 	       !has_flag(ret_attr, CFS_IF_IMMUTABLE);
 }
 
+/*
+ * For a mount without `nowsync`. The flag may be outdated, which costs one refused DELEGATE: the reply
+ * to a change of an entry then corrects it. Other replies would not, so other changes do not ask.
+ */
+static bool volume_permits(const struct attempt *a, uint64_t dir)
+{
+	const bool changes_entry =
+		a->r->opcode != CFS_OP_SETATTR && a->r->opcode != CFS_OP_SETXATTR;
+	struct cfs_attr attr;
+
+	if (!a->op->tid) /* An unknown caller may be the kernel's NFS server. */
+		return false;
+	if (!changes_entry)
+		return cfs_intents_holds(a->op->c, dir);
+	return get_attr(a, dir, &attr) && has_flag(&attr, CFS_IF_NOWSYNC);
+}
+
+static bool may_defer(const struct attempt *a, uint64_t dir)
+{
+	const struct cfs_op *op = a->op;
+
+	return !cfs_ino_is_view(dir) && (op->c->o.nowsync || volume_permits(a, dir)) &&
+	       !(op->must_be_logged && op->must_be_logged(op->tid));
+}
+
 static bool enter(struct attempt *a, uint64_t dir)
 {
 	struct cfs_client *c = a->op->c;
 	struct timespec now;
 
-	if (cfs_ino_is_view(dir) || !claim(a, dir) || !cfs_intents_delegate(c, dir) ||
+	if (!may_defer(a, dir) || !claim(a, dir) || !cfs_intents_delegate(c, dir) ||
 	    !cfs_intents_reserve(c, dir))
 		return false;
 	a->r->break_gen = cfs_client_break_gen(c);
@@ -172,6 +197,7 @@ static struct cfs_attr new_attr(const struct attempt *a, const struct cfs_mknode
 	const cfs_le64 ino = cfs_cpu_to_le64(a->intent.ino);
 	const uint32_t layout =
 		is_dir || S_ISREG(mode) ? cfs_le32_to_cpu(a->dir.flags) & CFS_IF_LAYOUT_MASK : 0;
+	const uint32_t nowsync = is_dir ? cfs_le32_to_cpu(a->dir.flags) & CFS_IF_NOWSYNC : 0;
 
 	return (struct cfs_attr){
 		.ino = ino,
@@ -188,7 +214,7 @@ static struct cfs_attr new_attr(const struct attempt *a, const struct cfs_mknode
 		.uid = req->cred.uid,
 		.gid = inherits_group ? a->dir.gid : req->cred.gid,
 		.rdev = S_ISCHR(mode) || S_ISBLK(mode) ? req->rdev : 0,
-		.flags = cfs_cpu_to_le32(layout | (S_ISREG(mode) ? CFS_IF_BLOCKS : 0)),
+		.flags = cfs_cpu_to_le32(layout | nowsync | (S_ISREG(mode) ? CFS_IF_BLOCKS : 0)),
 		.dotdot = is_dir ? a->dir.ino : 0,
 	};
 }
@@ -450,7 +476,7 @@ bool cfs_async_call(struct cfs_op *op, struct cfs_op_req *r)
 	bool done;
 
 	/* An operation that has already sent a mutation finishes synchronously. */
-	if (!op->c->fs->intents || op->must_be_logged || op->t->n_busy ||
+	if (!cfs_intents_enabled(op->c) || op->t->n_busy ||
 	    !(cfs_client_features(op->c) & CFS_FEAT_DELEGATE) ||
 	    !cfs_op_ttl(op->c, cfs_get_le64(r->fixed)).until_ns)
 		return false;

@@ -389,7 +389,7 @@ void cfs_intents_trim(struct cfs_mds *m, uint64_t ino)
 {
 	struct cfs_intents *x = m->c->fs->intents;
 
-	if (!x)
+	if (!x || (ino != CFS_CREDITS_INO && !load(&x->logged)))
 		return;
 	/* The file may be so new that its allowance is not installed yet. That voids the grant. */
 	if (ino != CFS_CREDITS_INO) {
@@ -435,11 +435,41 @@ static bool is_current(struct cfs_client *c, uint64_t dir, const struct cfs_dele
 	return cfs_le64_to_cpu(rep->head.leader_epoch) == load(&cfs_mds_of(c, dir)->leader_epoch);
 }
 
+bool cfs_intents_enabled(const struct cfs_client *c)
+{
+	return c->o.nowsync || __atomic_load_n(&c->o.volume_nowsync, __ATOMIC_SEQ_CST);
+}
+
+void cfs_intents_ignore_volumes(struct cfs_client *c)
+{
+	struct cfs_intents *x = c->fs->intents;
+
+	if (!x)
+		return;
+	pthread_mutex_lock(&x->lock);
+	__atomic_store_n(&c->o.volume_nowsync, false, __ATOMIC_SEQ_CST);
+	pthread_mutex_unlock(&x->lock);
+}
+
+bool cfs_intents_holds(struct cfs_client *c, uint64_t dir)
+{
+	struct cfs_intents *x = c->fs->intents;
+	bool held;
+
+	pthread_mutex_lock(&x->lock);
+	held = cfs_delegation_state(&x->delegations, dir) == CFS_DELEGATION_HELD;
+	pthread_mutex_unlock(&x->lock);
+	return held;
+}
+
 bool cfs_intents_delegate(struct cfs_client *c, uint64_t dir)
 {
 	struct cfs_intents *x = c->fs->intents;
-	const struct cfs_delegate_req req = { .dir = cfs_cpu_to_le64(dir),
-					      .slot = cfs_cpu_to_le32(CFS_CREDIT_NONE) };
+	const struct cfs_delegate_req req = {
+		.dir = cfs_cpu_to_le64(dir),
+		.slot = cfs_cpu_to_le32(CFS_CREDIT_NONE),
+		.flags = cfs_cpu_to_le32(c->o.nowsync ? 0 : CFS_DELEGATE_IF_NOWSYNC),
+	};
 	struct cfs_delegate_terms rep;
 	enum cfs_delegation_state state;
 	uint64_t revocations;
@@ -596,6 +626,8 @@ static bool may_log(const struct cfs_intents *x, const struct cfs_new_intent *in
 	const struct cfs_mds *m = cfs_mds_of(x->c, intent->dirs[0]);
 	const uint64_t n_pending = x->logged - x->settled;
 
+	if (!cfs_intents_enabled(x->c))
+		return false;
 	if (x->stop || x->recovering || n_pending == CFS_INTENTS_PENDING_MAX ||
 	    (n_pending && x->session_gen != load(&m->session_gen)) || !cfs_mds_live(m))
 		return false;

@@ -6,7 +6,7 @@
  * it could observe or overtake, so the server's answers never contradict this client's own view.
  * If an intent is refused, it and all later ones are lost, and the next fsync or syncfs fails.
  * All pending intents belong to one shard: an operation on another one waits for them.
- * Thread-safe. Every function does nothing in a client without `nowsync`.
+ * Thread-safe. Every function does nothing in a client without `nowsync` or `volume_nowsync`.
  */
 #ifndef CFS_CLIENT_INTENTS_H
 #define CFS_CLIENT_INTENTS_H
@@ -44,6 +44,12 @@ int cfs_intents_create(struct cfs_client *c, struct cfs_intents **ret_intents);
 void cfs_intents_stop(struct cfs_intents *intents);
 void cfs_intents_destroy(struct cfs_intents *intents);
 
+/* Whether operations may be deferred at all. */
+bool cfs_intents_enabled(const struct cfs_client *c);
+/* Ends `volume_nowsync`. The pending intents are still sent. */
+void cfs_intents_ignore_volumes(struct cfs_client *c);
+
+bool cfs_intents_holds(struct cfs_client *c, uint64_t dir);
 /* Whether the delegation is held. Asks for it, unless it was refused or recalled recently. */
 bool cfs_intents_delegate(struct cfs_client *c, uint64_t dir);
 /*

@@ -85,7 +85,8 @@ struct cfs_op {
 	uint32_t tid; /* of the caller; 0: unknown */
 	uint32_t timeout_ms; /* of cfs_fs_volume(), in place of the mount's; or 0 */
 	bool retry; /* the caller got ESTALE and tries once more */
-	bool must_be_logged; /* no fsync will follow, so it is synchronous even with nowsync */
+	/* Whether no fsync will follow, so it is synchronous even with nowsync. May be NULL. */
+	bool (*must_be_logged)(uint32_t tid);
 	bool guarded;
 	struct cfs_op_after after;
 };

@@ -117,7 +117,7 @@ static int create_modules(struct cfs_client *c)
 	    cfs_busy_dirs_create(&fs->busy_dirs) || cfs_atime_queues_create(&fs->atimes) ||
 	    cfs_memo_create(c->o.cache_entries * MEMO_BYTES_PER_ENTRY, &fs->memo))
 		return -ENOMEM;
-	return c->o.nowsync ? cfs_intents_create(c, &fs->intents) : 0;
+	return c->o.nowsync || c->o.volume_nowsync ? cfs_intents_create(c, &fs->intents) : 0;
 }
 
 int cfs_fs_assemble(const struct cfs_client_opts *opts, const struct cfs_fs_params *params,

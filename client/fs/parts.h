@@ -17,7 +17,7 @@ struct cfs_fs {
 	struct cfs_locallocks *locallocks;
 	struct cfs_owed_locks *owed;
 	struct cfs_statfs_cache *statfs;
-	struct cfs_intents *intents; /* NULL without nowsync */
+	struct cfs_intents *intents; /* NULL in a client that is durable in every volume */
 	struct cfs_prefetch *prefetch;
 	struct cfs_busy_dirs *busy_dirs;
 	struct cfs_memo *memo;

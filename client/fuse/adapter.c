@@ -39,7 +39,7 @@ struct cfs_op cfs_fuse_begin(fuse_req_t req)
 	op.gid = ctx->gid;
 	op.umask = ctx->umask;
 	op.tid = (uint32_t)ctx->pid;
-	op.must_be_logged = op.c->fs->intents && cfs_knfsd_is_caller(op.tid);
+	op.must_be_logged = cfs_knfsd_is_caller;
 	cfs_payer_set(find_payer(&op));
 	return op;
 }

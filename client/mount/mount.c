@@ -174,6 +174,7 @@ static int make_client(struct mounted *m)
 		.no_through = o->no_through, .no_locklease = o->no_locklease, .writer_token = o->writer_token,
 		.flush_on_close = o->flush_on_close, .umount_timeo_ms = o->umount_timeo_s * 1000,
 		.delay_given = o->writeback_delay_s, .nowsync = o->nowsync,
+		.volume_nowsync = !o->nowsync && !cfs_mount_durable_option(o),
 		.noatime = o->atime == CFS_MOUNT_NOATIME,
 		.cache_entries = o->cache_entries, .bpf = o->bpf != CFS_TIER_WANT_OFF,
 	};

@@ -48,7 +48,7 @@ struct cfs_mount_opts {
 	uint64_t given;			/* the options that were named, by their index in the table */
 	enum cfs_tier_want syncfs;	/* mount as fuseblk (fuseblk.h) */
 	bool flush_on_close;
-	bool nowsync;
+	bool nowsync, wsync;		/* with neither, each volume's setting decides */
 	bool no_local_reads;
 	bool no_keep_cache;		/* nokeep_cache: a named cache directory is emptied, too */
 	uint32_t umount_timeo_s;
@@ -85,6 +85,8 @@ void cfs_mount_opts_init(struct cfs_mount_opts *o);
  * Return: 0 or -EINVAL.
  */
 int cfs_mount_parse_options(struct cfs_mount_opts *o, const char *text, bool sloppy, char *err, size_t errlen);
+/* The name of an option that makes every directory operation durable, or NULL. */
+const char *cfs_mount_durable_option(const struct cfs_mount_opts *o);
 /* strsep(3) for options: commas in a quoted value do not separate */
 char *cfs_mount_next_option(char **at);
 /** cfs_mount_parse_source() - "HOST[:PORT][,HOST[:PORT]...][:/[DIR]]"; [v6] in brackets. Keeps `text`. 0 or -EINVAL */

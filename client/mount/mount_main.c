@@ -77,8 +77,7 @@ static int start(const struct cfs_mount_opts *o, int report)
 
 static int check_nowsync(const struct cfs_mount_opts *o)
 {
-	const char *other = o->sync ? "sync" : o->dirsync ? "dirsync" : o->cache == CFS_CACHE_NONE ? "cache=none" :
-			    o->persist != CFS_TIER_WANT_OFF ? "persist" : NULL;
+	const char *other = cfs_mount_durable_option(o);
 
 	if (!o->nowsync || !other)
 		return 0;

@@ -67,7 +67,7 @@ static const struct opt {
 	{ "flush_on_close", O_FLAG, AT(flush_on_close), 0, 0 },
 	{ "noflush_on_close", O_FLAG_OFF, AT(flush_on_close), 0, 0 },
 	{ "nowsync", O_FLAG, AT(nowsync), 0, 0 },
-	{ "wsync", O_FLAG_OFF, AT(nowsync), 0, 0 },
+	{ "wsync", O_FLAG, AT(wsync), 0, 0 },
 	{ "umount_timeo", O_COUNT, AT(umount_timeo_s), 1, 86400 },
 	{ "writeback_delay", O_COUNT, AT(writeback_delay_s), 1, 3600 },
 	{ "allow_other", O_FLAG, AT(allow_other), 0, 0 },
@@ -228,6 +228,8 @@ static int set_opt(struct cfs_mount_opts *o, const struct opt *opt, const char *
 	switch (opt->kind) {
 	case O_FLAG:
 	case O_FLAG_OFF:
+		if (field == &o->wsync || field == &o->nowsync)	/* the last one counts */
+			o->wsync = o->nowsync = false;
 		*(bool *)field = opt->kind == O_FLAG;
 		break;
 	case O_SIZE:
@@ -377,6 +379,12 @@ json_t *cfs_mount_client_options(const struct cfs_mount_opts *o, bool given_only
 	if (json_object_get(all, "metrics"))
 		json_object_set_new(all, "metrics_address", json_string(o->metrics_address));
 	return all;
+}
+
+const char *cfs_mount_durable_option(const struct cfs_mount_opts *o)
+{
+	return o->wsync ? "wsync" : o->sync ? "sync" : o->dirsync ? "dirsync" :
+	       o->cache == CFS_CACHE_NONE ? "cache=none" : o->persist != CFS_TIER_WANT_OFF ? "persist" : NULL;
 }
 
 void cfs_mount_copy_given_flags(struct cfs_mount_opts *to, const struct cfs_mount_opts *from)

@@ -229,6 +229,7 @@ static json_t *nowsync_state(const struct cfs_client *c)
 
 	cfs_intents_unstored(c, &pending, &unreported);
 	json_object_set_new(o, "enabled", json_boolean(c->o.nowsync));
+	json_object_set_new(o, "by_volume", json_boolean(!c->o.nowsync && cfs_intents_enabled(c)));
 	put(o, "operations", load(&c->n.intents));
 	put(o, "pending", pending);
 	put(o, "lost", load(&c->n.intents_lost));

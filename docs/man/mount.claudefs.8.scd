@@ -70,7 +70,11 @@ docs/guide/tuning.md says which options suit which workload.
 	within a directory return before they are durable, in directories that no other client uses.
 	Other clients still see them at once. *fsync*(2) of any file or directory and *syncfs*(2) make
 	them durable, and a crash leaves a prefix of them. Excludes *sync*, *dirsync*, *persist* and
-	*cache=none*. Default: *wsync*.
+	*cache=none*.
+
+	With *wsync* or one of those four options, these operations are durable in every volume. By
+	default they are durable except in a volume that *claudefs volume nowsync* has marked. After
+	*remount,sync*, a mount ignores that mark until it is unmounted.
 
 *writeback_delay=*_SECONDS_
 	How long data may stay dirty before write-back starts, from 1 to 3600. Default: 5. Unless it

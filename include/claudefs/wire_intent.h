@@ -25,6 +25,7 @@ struct cfs_delegate_rep {
 #define CFS_CREDIT_NONE 0xffffffffu
 #define CFS_CREDIT_MAX 1024u /* units of one credit */
 #define CFS_CREDIT_BYTES (64u << 10) /* the first allowance of a file that an intent creates */
+#define CFS_DELEGATE_IF_NOWSYNC 1u /* EBUSY unless the directory has CFS_IF_NOWSYNC */
 struct cfs_delegate_req {
 	cfs_le64 dir;
 	/*
@@ -33,7 +34,7 @@ struct cfs_delegate_req {
 	 */
 	cfs_le32 slot;
 	cfs_le32 uid, gid;
-	cfs_le32 pad;
+	cfs_le32 flags; /* CFS_DELEGATE_* */
 };
 _Static_assert(sizeof(struct cfs_delegate_req) == 24, "cfs_delegate_req");
 

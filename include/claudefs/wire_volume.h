@@ -138,6 +138,14 @@ struct cfs_trim_req {
 
 /* STATFS may have a cfs_ino_req. The reply then shows the tightest directory limit above that inode. */
 
+/* ---- nowsync volumes ---- */
+
+/*
+ * In cfs_attr.flags of a live directory whose volume has the setting. It is not stored, and no lease
+ * covers it, so it only tells a default mount that CFS_DELEGATE_IF_NOWSYNC is worth a request.
+ */
+#define CFS_IF_NOWSYNC (1u << 17)
+
 /* ---- QUERY and CONTROL ---- */
 
 /* Copies a structure of 64-bit words between host order and little-endian order, either way. */
@@ -216,6 +224,11 @@ enum cfs_volume_action {
 	/* These two need format level 3. */
 	CFS_CONTROL_SNAPSHOT_POLICY = 76,
 	CFS_CONTROL_LIMIT_DEFAULT, /* as LIMIT_DIR, for each volume that is later made in `ino` */
+	/*
+	 * Of the volume whose root is `ino`. EINVAL: it is none, or the format level is below 5.
+	 * EBUSY: a conversion concerns it. Turning it off recalls all delegations in the volume.
+	 */
+	CFS_CONTROL_NOWSYNC,
 
 	/*
 	 * For the owner of `ino`: sets or ends the rule for periodic snapshots with one interval.
@@ -277,6 +290,7 @@ _Static_assert(sizeof(struct cfs_volume_req) == 88, "cfs_volume_req");
 #define CFS_TOTALS_AUTO_VOLUMES 8u
 #define CFS_TOTALS_COVERS 256u /* its snapshots are also taken of the volumes below it */
 #define CFS_TOTALS_POLICY_SHIFT 9 /* two bits: the enum cfs_snap_policy that applies */
+#define CFS_TOTALS_NOWSYNC 2048u /* of its volume */
 struct cfs_totals_rep { /* of what is below the directory, nested volumes included */
 	cfs_le64 bytes, files, dirs;
 	cfs_le64 detached_bytes,
@@ -307,6 +321,7 @@ enum cfs_clone_state { CFS_CLONE_COPYING = 1, CFS_CLONE_COPIED, CFS_CLONE_FAILED
 #define CFS_ROW_INCOMPLETE 4u /* a snapshot or clone that may lack writes of a stalled client */
 #define CFS_ROW_PROTECTED 256u /* an administrator's snapshot or schedule */
 #define CFS_ROW_PARTIAL 512u /* a snapshot that could not be taken of some volume below */
+#define CFS_ROW_NOWSYNC 1024u /* a volume with that setting */
 struct cfs_volume_row { /* followed by the path, the name, and zeros up to a multiple of 8 bytes */
 	union cfs_row_info info;
 	cfs_le32 uid, gid;

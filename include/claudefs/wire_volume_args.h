@@ -56,6 +56,12 @@ struct cfs_auto_volumes_args {
 	uint64_t enable;
 };
 
+/* CFS_CONTROL_NOWSYNC */
+struct cfs_nowsync_args {
+	uint64_t pad0[5];
+	uint64_t enable;
+};
+
 /* CFS_CONTROL_EXCHANGE */
 struct cfs_exchange_args {
 	uint64_t pad0[2];
@@ -324,6 +330,7 @@ union cfs_volume_args {
 	struct cfs_limit_args limit;
 	struct cfs_new_volume_args new_volume;
 	struct cfs_auto_volumes_args auto_volumes;
+	struct cfs_nowsync_args nowsync;
 	struct cfs_exchange_args exchange;
 	struct cfs_snapshot_policy_args snapshot_policy;
 	struct cfs_schedule_args schedule;

@@ -79,6 +79,10 @@ class Mount(Client):
         self.volume, self.source = self.point / tree.VOLUME, cluster.address
         self.options = [f"cachedir={self.cache}", "cachesize=64M", "nolocal_reads", *options]
         self.options += [trait for trait in traits if trait in (Trait.PERSIST, Trait.NOWSYNC)]
+        if cluster.has_nowsync_volume and Trait.NOWSYNC in traits:
+            self.options.remove(Trait.NOWSYNC)
+        elif cluster.has_nowsync_volume and Trait.PERSIST not in traits:
+            self.options.insert(0, "wsync")
 
     async def prepare(self) -> None:
         await super().prepare()

@@ -63,6 +63,7 @@ class Cluster:
         self.key_file: Path | None = None  # each server has a copy
         self.last_section = ""  # of each configuration
         self.env: dict[str, str] = {}
+        self.has_nowsync_volume = False  # Mounts that are to be durable must then say so.
 
     @property
     def voters(self) -> list[Server]:

@@ -73,8 +73,13 @@ class World:
         return mount
 
     async def build_volume(self) -> None:
+        has = self.plan.has  # A pod has a default mount, and its users expect durable names.
+        is_drawn = random.Random(f"nowsync {self.seed}").random() < 0.5
+        self.cluster.has_nowsync_volume = is_drawn and has(Trait.NOWSYNC) and not has(Trait.POD)
         self.admin = await self.new_mount("admin")
         await self.cluster.insist("volume", "create", "--shard", int(self.plan.has(Trait.SHARD)), self.admin.volume)
+        if self.cluster.has_nowsync_volume:
+            await self.cluster.insist("volume", "nowsync", self.admin.volume)
         if self.plan.has(Trait.ERASURE):
             await self.cluster.insist("cluster", "enable", "erasure", self.cluster.address)
             await self.cluster.insist("layout", "set", self.admin.volume, "2+1")

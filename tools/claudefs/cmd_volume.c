@@ -15,18 +15,21 @@
 static const char usage[] =
 	"Usage: claudefs volume create [--json] [--shard N] DIR\n"
 	"       claudefs volume auto [--json] [--off] DIR\n"
+	"       claudefs volume nowsync [--json] [--off] DIR\n"
 	"       claudefs volume ls [--json] [DIR]\n"
 	"       claudefs volume move [--json] [--yes] [--force] --shard N DIR\n"
 	"       claudefs volume rm [--json] DIR\n"
 	"A volume is a directory tree with its own snapshots, trash, and user and group\n"
 	"quotas.\n"
-	"  create  makes DIR on shard N or the least loaded one, or converts it if it\n"
-	"          exists\n"
-	"  auto    makes each new subdirectory of DIR a volume; --off ends that\n"
-	"  ls      lists the volumes at and below DIR\n"
-	"  move    copies DIR to shard N, and switches; --force gives up its snapshots\n"
-	"          and trash\n"
-	"  rm      removes an empty volume\n";
+	"  create   makes DIR on shard N or the least loaded one, or converts it if it\n"
+	"           exists\n"
+	"  auto     makes each new subdirectory of DIR a volume; --off ends that\n"
+	"  nowsync  lets directory operations in the volume return before they are\n"
+	"           durable; --off ends that\n"
+	"  ls       lists the volumes at and below DIR\n"
+	"  move     copies DIR to shard N, and switches; --force gives up its snapshots\n"
+	"           and trash\n"
+	"  rm       removes an empty volume\n";
 
 static int refuse_create(const char *path, int err)
 {
@@ -174,9 +177,36 @@ static int set_auto(const struct args *args)
 		     report_result(args, json_pack("{s:b}", "auto", !args->off), args->path);
 }
 
+static int set_nowsync(const struct args *args)
+{
+	const struct volume_request request = { .action = CFS_CONTROL_NOWSYNC,
+						.args.nowsync.enable = !args->off };
+	const char *path = args->path;
+	struct volume_totals totals;
+	VOLUME_FD dir = -1;
+	int err = volume_open(path, &dir);
+
+	if (!err)
+		err = volume_totals(dir, false, &totals);
+	if (err)
+		return args_status(path, err);
+	if (!(totals.flags & CFS_TOTALS_VOLUME))
+		return args_fail(path, "not a volume: see claudefs volume ls");
+	err = volume_control(dir, &request, NULL);
+	if (err == EINVAL)
+		return args_fail(
+			path,
+			"this needs format level 5: upgrade all servers, then run claudefs cluster finalize");
+	if (err == EBUSY)
+		return args_fail(path, "a conversion is running there: try again later");
+	return err ? args_admin_status(path, err) :
+		     report_result(args, json_pack("{s:b}", "nowsync", !args->off), path);
+}
+
 static int print_volume(void *arg, const struct volume_row *row)
 {
 	const struct cfs_volume_info *info = &row->info.volume;
+	const bool nowsync = row->flags & CFS_ROW_NOWSYNC;
 	struct report *report = arg;
 	REPORT_TEXT *path = report_row_path(report->args->path, row, false);
 	const struct volume_claim claim = volume_claim_read(path);
@@ -184,7 +214,7 @@ static int print_volume(void *arg, const struct volume_row *row)
 
 	if (report->args->json) {
 		report_json(report,
-			    json_pack("{s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:s*}", "id",
+			    json_pack("{s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:b,s:s*}", "id",
 				      (json_int_t)info->root, "shard",
 				      (json_int_t)cfs_shard_of(info->root), "bytes",
 				      (json_int_t)info->bytes, "inodes", (json_int_t)info->inodes,
@@ -192,7 +222,7 @@ static int print_volume(void *arg, const struct volume_row *row)
 				      (json_int_t)info->limit_inodes, "snapshots",
 				      (json_int_t)info->snapshots, "trash_seconds",
 				      (json_int_t)info->trash_s, "atimes_since",
-				      (json_int_t)info->atimes_since_s, "claim",
+				      (json_int_t)info->atimes_since_s, "nowsync", nowsync, "claim",
 				      claim.text[0] ? claim.text : NULL),
 			    path);
 		return 0;
@@ -200,7 +230,8 @@ static int print_volume(void *arg, const struct volume_row *row)
 	REPORT_ROW(report, report_need(label), cell_bytes(info->bytes).text,
 		   info->limit_bytes ? cell_bytes(info->limit_bytes).text : "-",
 		   cell_number(info->inodes).text, cell_number(info->snapshots).text,
-		   report_duration(info->trash_s).text, cell_number(cfs_shard_of(info->root)).text);
+		   report_duration(info->trash_s).text, cell_number(cfs_shard_of(info->root)).text,
+		   nowsync ? "on" : "-");
 	return 0;
 }
 
@@ -213,6 +244,7 @@ static int list(const struct args *args)
 		{ "SNAPSHOTS", 9, TABLE_RIGHT },
 		{ "TRASH", 6, TABLE_RIGHT | TABLE_OPTIONAL },
 		{ "SHARD", 5, TABLE_RIGHT | TABLE_OPTIONAL },
+		{ "NOWSYNC", 7, TABLE_RIGHT | TABLE_OPTIONAL },
 		{ "PATH", 0, TABLE_PATH },
 		{ 0 },
 	};
@@ -262,11 +294,9 @@ static int remove_volume(const struct args *args)
 int cmd_volume(int argc, char **argv)
 {
 	static const struct action actions[] = {
-		{ "create", volume_create, "shard", 1, 1 },
-		{ "auto", set_auto, "off", 1, 1 },
-		{ "ls", list, "", 0, 1 },
-		{ "move", volume_move, "shard yes force", 1, 1 },
-		{ "rm", remove_volume, "", 1, 1 },
+		{ "create", volume_create, "shard", 1, 1 },	  { "auto", set_auto, "off", 1, 1 },
+		{ "nowsync", set_nowsync, "off", 1, 1 },	  { "ls", list, "", 0, 1 },
+		{ "move", volume_move, "shard yes force", 1, 1 }, { "rm", remove_volume, "", 1, 1 },
 	};
 
 	return args_run(argc, argv, usage, actions, CFS_ARRAY_SIZE(actions));

@@ -302,7 +302,8 @@ void status_print_mount(json_t *root)
 	print_mount_atimes(root);
 	if (!json_unpack(root, "{s:{s:s}}", "callers", "why", &unseen))
 		printf("callers   the client %s: " CFS_UNSEEN_CALLERS_COST "\n", unseen);
-	if (json_is_true(json_object_get(json_object_get(root, "nowsync"), "enabled")))
+	if (json_is_true(json_object_get(json_object_get(root, "nowsync"), "enabled")) ||
+	    tier_counter(root, "nowsync", "operations"))
 		printf("nowsync   %lld operations, %lld pending, %lld lost, %lld recalls\n",
 		       tier_counter(root, "nowsync", "operations"), tier_counter(root, "nowsync", "pending"),
 		       tier_counter(root, "nowsync", "lost"), tier_counter(root, "nowsync", "recalls"));

@@ -7,6 +7,7 @@
 #include "client/core/client.h"
 #include "client/core/persist.h"
 #include "client/data/data.h"
+#include "client/fs/intents.h"
 #include "client/mount/drain.h"
 #include "client/mount/holder.h"
 #include "client/mount/mount.h"
@@ -192,6 +193,18 @@ static json_t *do_uncache(const struct request *r)
 	return json_object();
 }
 
+/* The client cannot see a remount with `sync`, so the command reports it. */
+static json_t *do_wsync(const struct request *r)
+{
+	uint64_t pending, lost;
+
+	if (!r->owner)
+		return error("only root and the mount's owner may make it durable");
+	cfs_intents_ignore_volumes(r->k->c);
+	cfs_intents_unstored(r->k->c, &pending, &lost);
+	return json_pack("{s:I}", "pending", (json_int_t)pending);
+}
+
 static json_t *do_warmup(const struct request *r)
 {
 	int rc;
@@ -211,7 +224,8 @@ static const struct {
 	      { "upgrade", do_upgrade }, { "top", do_top },
 	      { "trace", do_trace },	 { "unstored", do_unstored },
 	      { "drain", do_drain },	 { "await-exit", do_await_exit },
-	      { "warmup", do_warmup },	 { "uncache", do_uncache } };
+	      { "warmup", do_warmup },	 { "uncache", do_uncache },
+	      { "wsync", do_wsync } };
 
 static json_t *obey(struct cfs_control *k, int fd, char *line)
 {

@@ -65,7 +65,8 @@ static bool start_session(struct mount *mount)
 		.no_locklease = is_gateway(mount),
 		.writer_token = is_pod(mount) ? 1 + mount->id : 0,
 		.link = { .transport = CFS_TRANSPORT_TCP },
-		.nowsync = mount->nowsync,
+		.nowsync = mount->nowsync && !mount->by_volume,
+		.volume_nowsync = mount->by_volume,
 		.delay_given = one_in(4),
 		.umount_timeo_ms = 30000,
 		.cache_entries = uses(USE_SMALL_CACHE) ? 256 : 4096,
@@ -108,6 +109,7 @@ void mount_start(unsigned seat)
 	mount->seat = seat;
 	mount->predecessor = mounts[seat];
 	mount->nowsync = uses(USE_NOWSYNC) && !one_in(4);
+	mount->by_volume = uses(USE_SCRATCH) && mount->nowsync && !one_in(4);
 	snprintf(name, sizeof(name), "m%u", mount->id);
 	CFS_ASSERT(!cfs_sim_node_create(world.sim, name, &mount->machine));
 	mount->clock = cfs_sim_node_clock(mount->machine);

@@ -30,6 +30,7 @@ struct mount {
 	struct cfs_clock *clock;
 	struct cfs_client *client;
 	bool nowsync, ready, crashed;
+	bool by_volume; /* It is `nowsync` only where a volume says so. */
 	uint64_t last_request;
 	struct kernel_inode *inodes;
 
@@ -60,6 +61,12 @@ static inline bool is_gateway(const struct mount *mount)
 static inline bool is_pod(const struct mount *mount)
 {
 	return uses(USE_POD) && mount->seat == n_seats - 1;
+}
+
+/* Some tasks stand for the kernel's NFS server, which never syncs a directory. */
+static inline bool is_nfsd_thread(uint32_t tid)
+{
+	return uses(USE_SCRATCH) && tid % 5 == 0;
 }
 
 /* Starts a new mount in @seat. */

@@ -117,6 +117,8 @@ void programs_start(struct mount *mount)
 		process_start(mount, run_searches);
 	if (uses(USE_GATEWAY))
 		start_guarded_locks(mount);
+	if (uses(USE_SCRATCH) && !mount->id)
+		process_start(mount, job_scratch);
 }
 
 struct process *programs_pick(void)

@@ -67,6 +67,8 @@ job_fn set_up_locks, job_transaction;
 job_fn job_names, job_search, watch_name, check_names;
 /* job_pod.c */
 job_fn set_up_pod, job_pod, check_pod;
+/* job_scratch.c */
+job_fn job_scratch;
 /* job_volumes.c */
 job_fn set_up_dirs, job_snapshot, job_quota, job_fill;
 /* Whether a job has provoked this error, ENOSPC or EDQUOT, since then. */

@@ -93,6 +93,8 @@ const char *const state_names[STATES] = {
 	[SAW_REFUSED_WRITER] = "claims beside another writer",
 	[SAW_REPLACED_WRITER] = "replaced writers",
 	[SAW_FENCED_WRITER] = "writes of replaced writers",
+	[SAW_VOLUME_INTENT] = "nowsync operations of default mounts",
+	[SAW_SWITCH_WITH_PENDING] = "volumes made durable with operations pending",
 };
 
 void states_export(void)

@@ -64,6 +64,7 @@ static const struct {
 	[USE_FINALIZE] = { "finalize", 20 },
 	[USE_GATEWAY] = { "gateway", 25 },
 	[USE_POD] = { "pod", 20 },
+	[USE_SCRATCH] = { "scratch", 40 },
 };
 
 const char *feature_name(enum feature feature)
@@ -98,6 +99,8 @@ static void choose_features(void)
 		world.features &= ~feature_bit(USE_FINALIZE);
 	if (uses(USE_LEVEL_3) || uses(USE_FINALIZE))
 		world.features &= ~(feature_bit(USE_GATEWAY) | feature_bit(USE_POD));
+	if (uses(USE_LEVEL_3) || uses(USE_FINALIZE) || !uses(USE_NOWSYNC))
+		world.features &= ~feature_bit(USE_SCRATCH);
 	if (uses(USE_SHARDS))
 		world.features &= ~feature_bit(USE_STORAGE);
 	if (!uses(USE_ONE_COPY) || uses(USE_SHARDS) || uses(USE_STORAGE))

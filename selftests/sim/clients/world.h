@@ -78,6 +78,7 @@ enum feature {
 	USE_FINALIZE, /* The cluster starts at format level 4, and is finalized under load. */
 	USE_GATEWAY, /* The first mount also holds proxy locks, and is restarted. */
 	USE_POD, /* The last mount is a single writer, and is moved to another machine. */
+	USE_SCRATCH, /* Most `nowsync` mounts are default ones, and a volume's setting changes. */
 	FEATURES,
 };
 

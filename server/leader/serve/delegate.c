@@ -70,8 +70,10 @@ static bool table_has_room(const struct cfs_shard *s)
 	return s->leases.leases.n < s->leases.max - s->leases.max / 8;
 }
 
-static uint32_t check(struct cfs_shard *s, struct shard_sess *sess, uint64_t dir, bool credits)
+static uint32_t check(struct cfs_shard *s, struct shard_sess *sess,
+		      const struct cfs_delegate_req *req, bool credits)
 {
+	const uint64_t dir = cfs_le64_to_cpu(req->dir);
 	const struct cfs_lease *l = cfs_lease_get(&s->leases, &sess->leases, dir);
 	struct cfs_lease_obj *obj = cfs_lease_obj(&s->leases, dir);
 	const uint32_t unknown = (credits ? 0 : CFS_V_LIMITED) |
@@ -82,6 +84,9 @@ static uint32_t check(struct cfs_shard *s, struct shard_sess *sess, uint64_t dir
 		return ENOENT;
 	if (!S_ISDIR(cfs_le32_to_cpu(attr.mode)))
 		return ENOTDIR;
+	if (cfs_le32_to_cpu(req->flags) & CFS_DELEGATE_IF_NOWSYNC &&
+	    !(cfs_le32_to_cpu(attr.flags) & CFS_IF_NOWSYNC))
+		return EBUSY;
 	/* Intents cannot be refused. An older client would discard data that the trash is to keep, and predict that rmdir succeeds. */
 	if (barrier_covers(s, dir, false) || cfs_meta_policy(s->p.meta, dir) & unknown ||
 	    cfs_ino_is_view(dir) || !cfs_meta_may_delegate(s->p.meta, dir) ||
@@ -125,7 +130,7 @@ enum verdict delegate_try(struct cfs_shard *s, struct shard_op *op)
 		memcpy(&req, op->body, op->len);
 		dir = cfs_le64_to_cpu(req.dir);
 		status = cfs_le32_to_cpu(req.slot) == CFS_CREDIT_NONE ?
-				 check(s, op->sess, dir, credits) :
+				 check(s, op->sess, &req, credits) :
 				 grant_credit(s, op->sess, &req, &units);
 	}
 	if (!status && cfs_le32_to_cpu(req.slot) == CFS_CREDIT_NONE) {

@@ -92,6 +92,13 @@ static int check_volume(struct cfs_ck *c, struct cfs_ck_iter *it)
 
 	if (rc)
 		return rc;
+	if (volume.nowsync > 1) {
+		cfs_ck_say(c, "volume %" PRIu64 ": its nowsync setting is invalid", root);
+		volume.nowsync = 0;
+		rc = c->repair ? cfs_ms_volume_put(c->t, root, &volume) : 0;
+		if (rc)
+			return rc;
+	}
 	counted = volume;
 	rc = cfs_ms_snapshot_before(c->t, root, UINT64_MAX, &counted.newest, &newest);
 	counted.frontier = newest.frontier;

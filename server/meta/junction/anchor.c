@@ -100,10 +100,16 @@ static int store_acls(struct cfs_tx *t, struct cfs_inode *root, const void *acl,
 				t->m->xattr_buf, len);
 }
 
+static bool asks_nowsync(const struct cfs_root_seed *seed)
+{
+	return cfs_le32_to_cpu(seed->flags) & CFS_IF_NOWSYNC;
+}
+
 static int add_root(struct request *r, const struct cfs_root_seed *seed)
 {
 	const struct cfs_volume outer = { .trash_on = seed->trash_on != 0,
-					  .trash_seconds = cfs_le64_to_cpu(seed->trash_seconds) };
+					  .trash_seconds = cfs_le64_to_cpu(seed->trash_seconds),
+					  .nowsync = asks_nowsync(seed) };
 	struct cfs_tx *t = r->t;
 	uint64_t ino;
 	const int rc = cfs_ms_inode_new_ino(t, &ino);
@@ -139,6 +145,8 @@ static int may_create(const struct request *r, const struct cfs_root_seed *seed)
 		return ESHUTDOWN;
 	/* A shard learns of a new format level a moment after its parent may have. */
 	if (!cfs_ms_level_3(r->t) && (r->msg.value || r->msg.request))
+		return EHOSTDOWN;
+	if (r->t->m->st.level < CFS_LEVEL_5 && asks_nowsync(seed))
 		return EHOSTDOWN;
 	if (cfs_ms_volumes(r->t)->volumes >= CFS_VOLUMES_MAX)
 		return EMLINK;

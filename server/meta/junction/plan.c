@@ -117,8 +117,10 @@ static int plan_create(struct cfs_tx *t, const struct cfs_volume_call *call, uin
 		.mode = cfs_cpu_to_le32(root.mode),
 		.uid = cfs_cpu_to_le32(call->caller.uid),
 		.gid = cfs_cpu_to_le32(root.gid),
-		.flags = cfs_cpu_to_le32((dir.flags & CFS_IF_INHERITED) |
-					 (uint32_t)policy << CFS_SEED_POLICY_SHIFT),
+		.flags = cfs_cpu_to_le32(
+			(dir.flags & CFS_IF_INHERITED) |
+			(cfs_ms_inherits_nowsync(&dir, &outer) ? CFS_IF_NOWSYNC : 0) |
+			(uint32_t)policy << CFS_SEED_POLICY_SHIFT),
 		.trash_seconds = cfs_cpu_to_le64(outer.trash_seconds),
 		.trash_on = cfs_cpu_to_le32((uint32_t)outer.trash_on),
 		.path_len = cfs_cpu_to_le32(plan->place.path_len),

@@ -4,8 +4,8 @@
  * do what is the client kernel's business (default_permissions). Each function checks first, then
  * writes.
  */
-#include "server/meta/meta_i.h"
 #include "server/meta/repack.h"
+#include "server/meta/volume/volume_i.h"
 
 #include <sys/xattr.h>
 
@@ -17,7 +17,7 @@ static void attr_reply(struct cfs_tx *t, const struct cfs_inode *in)
 {
 	struct cfs_attr_rep rep = { .valid = 0 };
 
-	cfs_ms_inode_attr(in, &rep.attr);
+	cfs_ms_reply_attr(t, in, &rep.attr);
 	memcpy(t->rep, &rep, sizeof(rep));
 	t->rep_len = sizeof(rep);
 }

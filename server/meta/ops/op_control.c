@@ -16,6 +16,7 @@ static cfs_control_fn *const actions[] = {
 	[CFS_CONTROL_EXCHANGE] = cfs_ms_control_exchange,
 	[CFS_CONTROL_SNAPSHOT_POLICY] = cfs_ms_control_settings,
 	[CFS_CONTROL_LIMIT_DEFAULT] = cfs_ms_control_settings,
+	[CFS_CONTROL_NOWSYNC] = cfs_ms_control_nowsync,
 	[CFS_CONTROL_SCHEDULE] = cfs_ms_control_schedule,
 	[CFS_CONTROL_REMOVE] = cfs_ms_control_remove,
 	[CFS_CONTROL_CLONE] = cfs_ms_control_clone,
@@ -59,6 +60,8 @@ static int prepare(struct cfs_tx *t, const uint8_t *body, uint32_t len,
 		return rc;
 	if (ret_call->action >= CFS_ARRAY_SIZE(actions) || !actions[ret_call->action])
 		return EINVAL;
+	if (ret_call->action == CFS_CONTROL_NOWSYNC && t->m->st.level < CFS_LEVEL_5)
+		return EINVAL; /* as a member of an earlier release would */
 	if (ret_call->action < CFS_CONTROL_SCHEDULE && !cfs_ms_trash_restores_volume(t, ret_call) &&
 	    !ret_call->caller.admin)
 		return EPERM;
@@ -149,6 +152,10 @@ int cfs_ms_fp_control(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 		return 0;
 	case CFS_CONTROL_TRASH:
 		fp->barrier = call.ino;
+		fp->barrier_kind = CFS_BARRIER_POLICY;
+		return 0;
+	case CFS_CONTROL_NOWSYNC:
+		fp->barrier = call.args.nowsync.enable ? 0 : call.ino;
 		fp->barrier_kind = CFS_BARRIER_POLICY;
 		return 0;
 	case CFS_CONTROL_EXCHANGE:

@@ -54,9 +54,9 @@ static void make_reply(struct cfs_tx *t, const struct cfs_inode *in, const struc
 {
 	struct cfs_make_rep rep = { .entry.valid = 0 };
 
-	cfs_ms_inode_attr(in, &rep.entry.attr);
+	cfs_ms_reply_attr(t, in, &rep.entry.attr);
 	if (dir)
-		cfs_ms_inode_attr(dir, &rep.dirattr);
+		cfs_ms_reply_attr(t, dir, &rep.dirattr);
 	memcpy(t->rep, &rep, sizeof(rep));
 	t->rep_len = sizeof(rep);
 }
@@ -394,7 +394,7 @@ int cfs_ms_op_unlink(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	cfs_ms_inode_touch_data(t, &dir);
 	rc = cfs_ms_inode_put(t, &dir);
 	cfs_ms_inode_attr(&in, &rep.attr);
-	cfs_ms_inode_attr(&dir, &rep.dirattr);
+	cfs_ms_reply_attr(t, &dir, &rep.dirattr);
 	rep.orphan = cfs_cpu_to_le32(mine);
 	memcpy(t->rep, &rep, sizeof(rep));
 	t->rep_len = sizeof(rep);
@@ -620,7 +620,7 @@ int cfs_ms_op_rename(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 		memset(&r.b, 0, sizeof(r.b));
 	else
 		rc = rename_write(t, &r, new, new_len, old, old_len, &mine);
-	cfs_ms_inode_attr(&r.a, &rep.attr);
+	cfs_ms_reply_attr(t, &r.a, &rep.attr);
 	if (r.b.ino)
 		cfs_ms_inode_attr(&r.b, &rep.other);
 	rep.orphan = cfs_cpu_to_le32(mine);

@@ -71,6 +71,7 @@ static int volume_row(struct listing *l, uint64_t *cursor, struct cfs_volume_row
 		return rc;
 	row->info.volume.trash_s = cfs_cpu_to_le64(volume.trash_on ? volume.trash_seconds : 0);
 	row->info.volume.snapshots = cfs_cpu_to_le64(volume.snapshots);
+	row->flags = cfs_cpu_to_le32(volume.nowsync ? CFS_ROW_NOWSYNC : 0);
 	rc = cfs_ms_writable(l->t, *cursor); /* a replica records no accesses */
 	row->info.volume.atimes_since_s =
 		cfs_cpu_to_le64(rc ? 0 : cfs_ms_atimes_since_s(l->t, &volume));
@@ -412,6 +413,7 @@ static int totals(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_ms_o
 			(cfs_ms_covers(t, dir) && live ? CFS_TOTALS_COVERS : 0) |
 			(uint32_t)policy << CFS_TOTALS_POLICY_SHIFT |
 			(converting ? CFS_TOTALS_CONVERTING : 0) |
+			(volume.nowsync ? CFS_TOTALS_NOWSYNC : 0) |
 			(volume.trash_on ? CFS_TOTALS_TRASH_ON : 0)),
 	};
 	cfs_ms_out_add(o, &rep, sizeof(rep));

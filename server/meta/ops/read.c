@@ -12,7 +12,7 @@ static int entry_attr(struct cfs_tx *t, const struct cfs_inode *in, struct cfs_a
 {
 	if (t->m->st.mirrors.working && in->flags & CFS_IF_VOLUME && !t->view)
 		return cfs_ms_required(cfs_ms_any_attr(t, in->ino, ret_attr));
-	cfs_ms_inode_attr(in, ret_attr);
+	cfs_ms_reply_attr(t, in, ret_attr);
 	if (S_ISREG(in->mode) && cfs_ms_writable(t, in->volume))
 		ret_attr->flags |= cfs_cpu_to_le32(CFS_IF_REPLICA);
 	return 0;

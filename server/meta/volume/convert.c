@@ -56,7 +56,8 @@ int cfs_ms_volume_begin(struct cfs_tx *t, const struct cfs_volume *outer, struct
 {
 	const struct cfs_volume volume = { .trash_on = outer->trash_on,
 					   .trash_seconds = outer->trash_seconds,
-					   .arrived_s = outer->arrived_s };
+					   .arrived_s = outer->arrived_s,
+					   .nowsync = outer->nowsync };
 
 	cfs_ms_volumes(t)->volumes++;
 	cfs_ms_volumes(t)->trash_volumes += volume.trash_on;

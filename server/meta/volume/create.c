@@ -71,7 +71,10 @@ int cfs_ms_volume_nest(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs
 	struct cfs_volume outer;
 	const int rc = cfs_ms_optional(cfs_ms_volume_get(t, dir->volume, &outer));
 
-	return rc ? rc : cfs_ms_volume_begin(t, &outer, root);
+	if (rc)
+		return rc;
+	outer.nowsync = cfs_ms_inherits_nowsync(dir, &outer);
+	return cfs_ms_volume_begin(t, &outer, root);
 }
 
 int cfs_ms_mkdir(struct cfs_tx *t, const struct cfs_volume_call *call)

@@ -44,9 +44,12 @@ const struct cfs_volumes_state *cfs_meta_volumes(const struct cfs_meta *m)
 	return &m->st.volumes;
 }
 
-static size_t volume_bytes(bool has_arrived)
+static size_t volume_bytes(bool has_arrived, bool has_nowsync)
 {
-	return has_arrived ? sizeof(struct cfs_volume) : offsetof(struct cfs_volume, arrived_s);
+	if (has_nowsync)
+		return sizeof(struct cfs_volume);
+	return has_arrived ? offsetof(struct cfs_volume, nowsync) :
+			     offsetof(struct cfs_volume, arrived_s);
 }
 
 int cfs_ms_volume_get(struct cfs_tx *t, uint64_t root, struct cfs_volume *ret)
@@ -58,8 +61,12 @@ int cfs_ms_volume_get(struct cfs_tx *t, uint64_t root, struct cfs_volume *ret)
 	*ret = (struct cfs_volume){ 0 };
 	cfs_key_u64(&k, CFS_KEY_VOLUME, root);
 	rc = cfs_ms_db_get(t, &k, &v);
-	return rc ? rc :
-		    cfs_ms_words_decode(&v, ret, volume_bytes(v.mv_size >= sizeof(*ret)), NULL);
+	if (rc)
+		return rc;
+	return cfs_ms_words_decode(&v, ret,
+				   volume_bytes(v.mv_size >= offsetof(struct cfs_volume, nowsync),
+						v.mv_size >= sizeof(*ret)),
+				   NULL);
 }
 
 int cfs_ms_volume_put(struct cfs_tx *t, uint64_t root, const struct cfs_volume *volume)
@@ -67,7 +74,8 @@ int cfs_ms_volume_put(struct cfs_tx *t, uint64_t root, const struct cfs_volume *
 	struct cfs_key k;
 
 	cfs_key_u64(&k, CFS_KEY_VOLUME, root);
-	return cfs_ms_words_put(t, &k, volume, volume_bytes(volume->arrived_s), NULL);
+	return cfs_ms_words_put(t, &k, volume, volume_bytes(volume->arrived_s, volume->nowsync),
+				NULL);
 }
 
 int cfs_ms_dirsum_get(struct cfs_tx *t, uint64_t dir, struct cfs_dirsum *ret,

@@ -7,7 +7,7 @@
  * type         key                      value
  * VOLUMES      -                        cfs_volumes_state; absent: nothing is counted yet
  * DIRSUM       directory                cfs_dirsum, the directory's name
- * VOLUME       root                     cfs_volume; its last word only if that is not zero
+ * VOLUME       root                     cfs_volume; from `arrived_s` on, without trailing zero words
  * USAGE        volume, kind, uid or gid cfs_usage; absent if all zero
  * LIMITED      directory                nothing: its DIRSUM has a limit
  * SNAP         epoch                    cfs_snapshot, its name
@@ -99,8 +99,9 @@ struct cfs_volume {
 	uint64_t owner_limits;
 	uint64_t trash_on, trash_seconds, trash_entries;
 	uint64_t arrived_s; /* since version 13: wall time at which it ceased to be a replica */
+	uint64_t nowsync; /* since version 13: 1 if default mounts may use delegations */
 };
-_Static_assert(sizeof(struct cfs_volume) == 64, "cfs_volume");
+_Static_assert(sizeof(struct cfs_volume) == 72, "cfs_volume");
 
 enum cfs_limit_kind { CFS_LIMIT_DIR, CFS_LIMIT_USER, CFS_LIMIT_GROUP };
 

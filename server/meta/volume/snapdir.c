@@ -47,7 +47,7 @@ int cfs_ms_any_attr(struct cfs_tx *t, uint64_t ino, struct cfs_attr *ret_attr)
 		rc = cfs_ms_inode_get(t, ino, &in);
 	cfs_ms_view_leave(t);
 	if (!rc)
-		cfs_ms_inode_attr(&in, ret_attr);
+		cfs_ms_reply_attr(t, &in, ret_attr);
 	return rc;
 }
 

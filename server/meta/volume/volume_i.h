@@ -427,7 +427,7 @@ typedef int cfs_control_fn(struct cfs_tx *t, const struct cfs_volume_call *call,
 			   struct cfs_inode *dir, union cfs_control_rep *rep);
 cfs_control_fn cfs_ms_control_volume, cfs_ms_control_limit, cfs_ms_control_trash;
 cfs_control_fn cfs_ms_control_new_volume, cfs_ms_control_auto, cfs_ms_control_settings;
-cfs_control_fn cfs_ms_control_schedule, cfs_ms_control_remove;
+cfs_control_fn cfs_ms_control_nowsync, cfs_ms_control_schedule, cfs_ms_control_remove;
 cfs_control_fn cfs_ms_control_clone, cfs_ms_control_clone_finish, cfs_ms_control_clone_cancel;
 cfs_control_fn cfs_ms_control_undelete, cfs_ms_control_trash_drop;
 
@@ -459,5 +459,12 @@ cfs_control_fn cfs_ms_control_mirror;
 int cfs_ms_fp_mirror(struct cfs_tx *t, const struct cfs_volume_call *call,
 		     struct cfs_footprint *fp);
 int cfs_ms_query_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, struct cfs_ms_out *o);
+
+/* ---- nowsync.c ---- */
+
+/* cfs_ms_inode_attr() with CFS_IF_NOWSYNC, for an inode that may be a directory. */
+void cfs_ms_reply_attr(struct cfs_tx *t, const struct cfs_inode *in, struct cfs_attr *ret_attr);
+/* Whether a volume that is made in @dir, a directory of @outer, starts with the setting. */
+bool cfs_ms_inherits_nowsync(const struct cfs_inode *dir, const struct cfs_volume *outer);
 
 #endif

@@ -92,6 +92,21 @@ static int copy_inherited_policy(const struct volume_totals *from, int to)
 	return volume_control(to, &request, NULL);
 }
 
+/* The copy may have inherited the setting. Below format level 5, neither volume has it. */
+static int copy_nowsync(const struct volume_totals *from, int to)
+{
+	const struct volume_request request = {
+		.action = CFS_CONTROL_NOWSYNC,
+		.args.nowsync.enable = !!(from->flags & CFS_TOTALS_NOWSYNC),
+	};
+	struct volume_totals totals;
+	const int err = volume_totals(to, false, &totals);
+
+	if (err || !((totals.flags ^ from->flags) & CFS_TOTALS_NOWSYNC))
+		return err;
+	return volume_control(to, &request, NULL);
+}
+
 /* Older leaders do not know the list of settings. */
 static int each_setting(int root, volume_row_fn *fn, void *arg)
 {
@@ -134,6 +149,8 @@ int move_settings(int from, int to)
 		err = each(from, kinds[i][0], copy_limit, &(struct transfer){ to, kinds[i][1] });
 	if (!err)
 		err = each_setting(from, copy_dir_settings, &to);
+	if (!err)
+		err = copy_nowsync(&totals, to);
 	return err ? err : copy_inherited_policy(&totals, to);
 }
 

@@ -72,6 +72,24 @@ static unsigned long forced_flags(const json_t *status)
 	return json_is_true(json_object_get(snapshot, "opens_declined")) ? MS_RDONLY : 0;
 }
 
+static bool follows_volumes(const json_t *status)
+{
+	return json_is_true(json_object_get(json_object_get(status, "nowsync"), "by_volume"));
+}
+
+/* Makes the mount durable in `nowsync` volumes too. Returns false after a message. */
+static bool make_durable(const char *verb, const char *dir)
+{
+	json_auto_t *reply = NULL;
+	const int rc = cmd_query_mount(dir, "wsync", &reply);
+	const json_t *pending = json_object_get(reply, "pending");
+
+	if (rc || !pending)
+		return !cmd_fail(CMD_FAIL, verb, "%s: the client does not become durable: %s", dir,
+				 strerror(rc ? -rc : EPERM));
+	return !json_integer_value(pending) || cmd_drain(verb, dir);
+}
+
 bool cmd_mount_has_options(const struct cfs_mount_opts *o, const struct cfs_mount_entry *entry)
 {
 	json_auto_t *status = NULL;
@@ -107,6 +125,8 @@ bool cmd_remount(const char *verb, const struct cfs_mount_opts *o, bool merge)
 	warn_of_atimes(verb, o, status);
 	allowed = keeps_client_options(verb, o, status);
 	flags = forced_flags(status) | (merge ? merged_flags(o, &entry) : cfs_mount_flags(o));
+	if (allowed && flags & (MS_SYNCHRONOUS | MS_DIRSYNC) && follows_volumes(status))
+		allowed = make_durable(verb, dir);
 	json_decref(status);
 	if (!allowed)
 		return false;

@@ -410,6 +410,68 @@ static void the_checker_reports_and_repairs(void **unused)
 	}
 }
 
+static uint32_t set_nowsync(uint64_t root, uint64_t enable)
+{
+	return CALL(s, CFS_CONTROL_NOWSYNC, .ino = root, .args.nowsync.enable = enable);
+}
+
+static bool is_nowsync(uint64_t ino)
+{
+	return cfs_le32_to_cpu(state_attr(s, ino).flags) & CFS_IF_NOWSYNC;
+}
+
+static void nowsync_marks_only_live_directories(UNUSED void **unused)
+{
+	const uint64_t dir = state_mkdir(s, ROOT, "dir"), file = state_file(s, dir, "f");
+
+	assert_false(is_nowsync(dir));
+	assert_int_equal(set_nowsync(dir, 1), EINVAL);
+	assert_int_equal(set_nowsync(ROOT, 2), EINVAL);
+	assert_int_equal(CALL(s, CFS_CONTROL_NOWSYNC, .ino = ROOT, .caller.uid = USER), EPERM);
+	assert_int_equal(set_nowsync(ROOT, 1), 0);
+	assert_true(is_nowsync(dir));
+	assert_false(is_nowsync(file));
+	assert_false(is_nowsync(cfs_ino_in_slot(dir, volume_snapshot(s, ROOT, "s"))));
+	assert_int_equal(set_nowsync(ROOT, 0), 0);
+	assert_false(is_nowsync(dir));
+}
+
+static void nowsync_stays_fixed_during_a_conversion(UNUSED void **unused)
+{
+	const uint64_t dir = state_mkdir(s, ROOT, "dir");
+
+	state_file(s, dir, "f");
+	assert_int_equal(set_nowsync(ROOT, 1), 0);
+	assert_int_equal(CALL(s, CFS_CONTROL_VOLUME, .ino = dir), 0);
+	assert_int_equal(set_nowsync(ROOT, 0), EBUSY);
+	assert_int_equal(set_nowsync(dir, 0), EBUSY);
+	volume_settle(s);
+	assert_int_equal(set_nowsync(ROOT, 0), 0);
+	assert_true(is_nowsync(dir));
+}
+
+static void nowsync_needs_level_5(UNUSED void **unused)
+{
+	state_stop(s);
+	state_log_version = CFS_LOG_VERSION_LEVEL_5 - 1;
+	state_start(s);
+	volume_totals(s, ROOT);
+	assert_int_equal(set_nowsync(ROOT, 1), EINVAL);
+	state_log_version = CFS_LOG_VERSION;
+	assert_int_equal(set_nowsync(ROOT, 1), 0);
+}
+
+static void the_checker_repairs_nowsync(UNUSED void **unused)
+{
+	struct search search = { .text = "nowsync setting is invalid" };
+
+	assert_int_equal(set_nowsync(ROOT, 1), 0);
+	damage(CFS_KEY_VOLUME, offsetof(struct cfs_volume, nowsync) + 1);
+	assert_true(cfs_meta_check(s->m, true, search_findings, &search) > 0);
+	assert_true(search.found);
+	assert_false(is_nowsync(ROOT));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -426,6 +488,10 @@ int main(void)
 		TEST(a_volume_waits_for_a_removal_into_its_trash),
 		TEST(an_open_file_is_not_linked_across),
 		TEST(the_checker_reports_and_repairs),
+		TEST(nowsync_marks_only_live_directories),
+		TEST(nowsync_stays_fixed_during_a_conversion),
+		TEST(nowsync_needs_level_5),
+		TEST(the_checker_repairs_nowsync),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
