@@ -97,6 +97,7 @@ static struct cfs_msg_hdr header_of(const struct cfs_transfer *t)
 	hdr.tag = cfs_cpu_to_le64(t->tag);
 	hdr.session = cfs_cpu_to_le64(t->session);
 	hdr.map_epoch = cfs_cpu_to_le64(t->map_epoch);
+	hdr.status = cfs_cpu_to_le32(t->user);
 	if (t->slot) {
 		hdr.slot = cfs_cpu_to_le32(t->slot->slot);
 		hdr.seq = cfs_cpu_to_le64(t->slot->seq);

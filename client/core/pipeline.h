@@ -26,6 +26,7 @@ struct cfs_transfer {
 	uint64_t session; /* on the shard of the object's owner */
 	uint64_t map_epoch;
 	const struct cfs_slot *slot; /* of a mutation, or NULL */
+	uint32_t user; /* for the leader's fair shares: the caller's uid plus one, or 0 */
 	/* With the server's status, or -errno. It must not use the connection. */
 	void (*done)(struct cfs_transfer *transfer, int rc);
 	void *owner;

@@ -20,7 +20,7 @@ try "the call graph of the metadata database is found" grep -qx 'server/meta/db/
 fails "it calls nothing above it" "" grep -v ' server/meta/db/' calls
 
 # lease.c, the table, lies below the folders. Each part may call only those before it.
-leader_order="lease.c request session lease admit volume serve routes.c reply.c pipeline.c dispatch.c
+leader_order="lease.c request session lease admit volume serve routes.c reply.c pipeline.c fair.c dispatch.c
 	shard.c stat.c slow_ops.c"
 join -o 1.2,2.2 <(symbols U server/leader) <(symbols T server/leader) | sed 's|server/leader/||g' | sort -u >calls
 try "the call graph of the leader is found" grep -qx 'dispatch.c pipeline.c' calls

@@ -117,26 +117,44 @@ static void route_request(struct cfs_shard *s, struct shard_conn *c, struct cfs_
 		shard_reply_hdr(s, c, &msg->hdr, CFS_E_PROTO, NULL, 0);
 }
 
-void dispatch_request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
+static void accept_request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
 {
 	const uint16_t opcode = cfs_le16_to_cpu(msg->hdr.opcode);
 	struct cfs_msg copy = *msg; /* The check of its access may rewrite the body. */
-	uint32_t refusal;
 
-	if (c->outdated) {
-		cfs_conn_close(c->conn);
-		return;
-	}
-	if (sess_idle_report(s, c, msg) || sess_stall_report(s, c, msg) ||
-	    silence_leaving(s, c, msg))
-		return;
-	refusal = find_refusal(s, c, msg);
-	if (refusal) {
-		shard_reply_hdr(s, c, &msg->hdr, refusal, NULL, 0);
-		return;
-	}
 	s->st.requests++;
 	if (opcode != CFS_OP_HEARTBEAT && !cfs_op_mutates(opcode))
 		s->request_ns = s->now_ns;
 	route_request(s, c, &copy);
+}
+
+/* False if the message has been answered, or its connection closed. */
+static bool passes_checks(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
+{
+	uint32_t refusal;
+
+	if (c->outdated) {
+		cfs_conn_close(c->conn);
+		return false;
+	}
+	if (sess_idle_report(s, c, msg) || sess_stall_report(s, c, msg) ||
+	    silence_leaving(s, c, msg))
+		return false;
+	refusal = find_refusal(s, c, msg);
+	if (refusal)
+		shard_reply_hdr(s, c, &msg->hdr, refusal, NULL, 0);
+	return !refusal;
+}
+
+void dispatch_request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
+{
+	if (passes_checks(s, c, msg))
+		fair_submit(s, c, msg, accept_request);
+}
+
+/* Its session may have ended or fallen silent meanwhile. */
+void dispatch_queued(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
+{
+	if (passes_checks(s, c, msg))
+		accept_request(s, c, msg);
 }

@@ -6,12 +6,13 @@
  *   routes.c    the stages, effects and grants of each opcode
  *   reply.c     replies to mutations, from the log or from a slot
  *   pipeline.c  moves requests through their stages, and frees them
+ *   fair.c      queues the messages of users that exceed their shares (fair.h)
  *   dispatch.c  checks a message, and answers it or starts a request
  */
 #ifndef CFS_SERVER_LEADER_PIPELINE_H
 #define CFS_SERVER_LEADER_PIPELINE_H
 
-#include "server/leader/serve/serve.h"
+#include "server/leader/fair.h"
 
 /* A set of stages has a bit for each. */
 #define IN(name) (1u << STAGE_##name)
@@ -50,5 +51,7 @@ void pipeline_run(struct cfs_shard *s);
 
 /* dispatch.c takes each request of a client. */
 serve_fn dispatch_request;
+/* The same for one that has waited in a queue of fair.c. */
+serve_fn dispatch_queued;
 
 #endif

@@ -22,6 +22,7 @@ static void end_event(struct cfs_shard *s)
 	pipeline_run(s);
 	if (!batch_kick(s))
 		cfs_shard_lost_leadership(s);
+	fair_kick(s);
 }
 
 /* ---- timers ---- */
@@ -70,6 +71,17 @@ static void handle(struct cfs_shard *s, void (*handler)(struct cfs_shard *s))
 static void next_turn(struct cfs_timer *timer)
 {
 	handle(cfs_container_of(timer, struct cfs_shard, turn_timer), request_next_turn);
+}
+
+static void serve_queues(struct cfs_timer *timer)
+{
+	struct cfs_shard *s = cfs_container_of(timer, struct cfs_shard, fair_timer);
+
+	begin_event(s);
+	fair_begin_turn(s);
+	while (fair_serve_next(s, dispatch_queued))
+		pipeline_run(s);
+	end_event(s);
 }
 
 static void run_jobs(struct cfs_timer *timer)
@@ -142,6 +154,7 @@ void cfs_shard_lost_leadership(struct cfs_shard *s)
 	cfs_timer_cancel(s->p.clock, &s->pause_timer);
 	jobs_stop(s);
 	peer_stop(s);
+	fair_stop(s);
 	cancel_all(s);
 	pipeline_run(s);
 	s->marks.applied = s->marks.logged;
@@ -282,6 +295,7 @@ void cfs_shard_conn_close(struct cfs_shard *s, struct cfs_conn *conn)
 	if (!c)
 		return;
 	begin_event(s);
+	fair_drop_conn(s, c);
 	conn_free(s, c);
 	end_event(s);
 }
@@ -328,6 +342,7 @@ int cfs_shard_create(const struct cfs_shard_params *p, struct cfs_shard **ret_sh
 	s->tick_ns = cfs_min(s->lease_ns / 32, 250 * CFS_NSEC_PER_MSEC);
 	s->tick.fn = tick;
 	s->turn_timer.fn = next_turn;
+	s->fair_timer.fn = serve_queues;
 	s->jobs_timer.fn = run_jobs;
 	s->pause_timer.fn = expire_pauses;
 	cfs_list_init(&s->conn_list);
@@ -360,6 +375,8 @@ int cfs_shard_create(const struct cfs_shard_params *p, struct cfs_shard **ret_sh
 	rc = quota_init(s);
 	if (!rc)
 		rc = jobs_init(s);
+	if (!rc)
+		rc = fair_init(s);
 	if (rc)
 		goto fail;
 	*ret_shard = s;
@@ -383,6 +400,7 @@ void cfs_shard_destroy(struct cfs_shard *s)
 	marks_free(s);
 	quota_free(s);
 	jobs_free(s);
+	fair_free(s);
 	cfs_htable_free(&s->conns);
 	cfs_htable_free(&s->sessions);
 	cfs_htable_free(&s->keys);

@@ -37,6 +37,13 @@ struct cfs_shard_ref {
 #define CFS_SHARD_ANY UINT32_MAX
 #define CFS_ALL_WITHHELD UINT64_MAX
 
+/* Fair shares (fair.h). */
+#define CFS_FAIR_QUANTUM 16u
+struct cfs_fair_params {
+	uint32_t quantum;	/* a user's credit in each round, in lookups; 0: nothing is queued */
+	uint32_t turn_ns;	/* for tests: the least time between two turns of the queues */
+};
+
 struct cfs_shard_params {
 	struct cfs_clock *clock;
 	struct cfs_meta *meta;
@@ -45,6 +52,7 @@ struct cfs_shard_params {
 	uint32_t shard;
 	uint32_t lease_ms;		/* 10000 */
 	uint64_t leases_max;		/* 0: CFS_LEASES_MAX */
+	struct cfs_fair_params fair;
 	uint32_t grace_dead_ms;		/* dead objects are deleted this long after: 60000 */
 	/* space of the targets, for STATFS and early ENOSPC; may be NULL in tests */
 	void (*space)(void *arg, uint64_t *ret_total, uint64_t *ret_free);
@@ -154,7 +162,7 @@ void cfs_shard_space(struct cfs_shard *s, uint64_t *ret_total, uint64_t *ret_fre
 struct cfs_shard_stat {
 	uint64_t sessions, conns, dir_leases, file_leases, requests, batches, batched_requests;
 	uint64_t breaks_sent, asks_sent, fenced, replays, waits, lock_waiters, lease_bytes;
-	uint64_t granted_bytes, leases_max, leases_shed;
+	uint64_t granted_bytes, leases_max, leases_shed, held_back;
 	uint64_t dangling_junctions, unattached_volumes;
 	bool leader, grace;
 };
@@ -162,6 +170,8 @@ void cfs_shard_stat(struct cfs_shard *s, struct cfs_shard_stat *ret);
 
 /* These return a new object, or NULL without memory. The first counts the waits by reason. */
 struct json_t *cfs_shard_waits_json(const struct cfs_shard *s);
+/* An array of the users that fair shares have held back most in the last seconds. */
+struct json_t *cfs_shard_held_json(struct cfs_shard *s);
 /* The counters, and as many sessions from @first_id on as fit @max_bytes of compact JSON. */
 struct json_t *cfs_shard_json(struct cfs_shard *s, uint64_t first_id, size_t max_bytes);
 

@@ -54,6 +54,7 @@ struct shard_conn {
 	struct cfs_list link;	   /* in shard.conn_list */
 	struct cfs_list sess_link; /* in sess.conns */
 	struct cfs_list ops;	   /* op.conn_link: requests to be answered here */
+	struct cfs_list queued;	   /* fair.c: messages that wait for their turn */
 	struct cfs_conn *conn;
 	struct shard_sess *sess; /* NULL: unknown (yet) */
 	uint64_t session;
@@ -269,6 +270,9 @@ struct cfs_shard {
 	struct cfs_timer turn_timer; /* for the first of them */
 	struct cfs_timer jobs_timer, pause_timer;
 	uint64_t pause_due_ns;
+	struct shard_fair *fair;
+	struct cfs_timer fair_timer;
+	uint64_t reply_bytes;	 /* the bodies of all replies so far */
 
 	struct cfs_list own_ops; /* op.sess_link: the leader's own */
 	struct cfs_list barriers;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* stat.c - a leader's counters and sessions, for status and metrics. It runs on the shard's thread. */
-#include "server/leader/serve/serve.h"
+#include "server/leader/fair.h"
 
 #include "base/version.h"
 #include "tls/creds.h"
@@ -37,6 +37,7 @@ struct json_t *cfs_shard_waits_json(const struct cfs_shard *s)
 	for (enum wait_reason reason = WAIT_NONE + 1; reason < WAIT_REASONS; reason++)
 		json_object_set_new(waits, names[reason],
 				    json_integer((json_int_t)s->waits_by_reason[reason]));
+	json_object_set_new(waits, "fair_share", json_integer((json_int_t)s->st.held_back));
 	return waits;
 }
 
@@ -55,6 +56,41 @@ static json_t *text_json(const char *text)
 			escaped[len++] = (char)c;
 	}
 	return json_stringn(escaped, len);
+}
+
+static json_t *held_json(struct cfs_shard *s, const struct fair_row *row)
+{
+	const json_int_t id = (json_int_t)row->owner.id;
+	json_t *json =
+		json_pack("{sI sI sf sf}", "shard", (json_int_t)s->p.shard, "waiting",
+			  (json_int_t)row->waiting, "requests_per_s",
+			  (double)row->held * CFS_NSEC_PER_SEC / (double)row->span_ns, "wait_s",
+			  (double)row->wait_ns / (double)row->held / CFS_NSEC_PER_SEC);
+
+	switch (row->owner.kind) {
+	case FAIR_USER:
+		json_object_set_new(json, "uid", json_integer(id));
+		break;
+	case FAIR_SESSION:
+		json_object_set_new(json, "id", json_integer(id));
+		json_object_set_new(json, "name",
+				    text_json(cfs_shard_session_name(s, row->owner.id) ?: ""));
+		break;
+	case FAIR_CERTIFICATE:
+		json_object_set_new(json, "certificate", text_json(row->certificate));
+		break;
+	}
+	return json;
+}
+
+struct json_t *cfs_shard_held_json(struct cfs_shard *s)
+{
+	struct fair_row rows[FAIR_ROWS_MAX];
+	json_t *list = json_array();
+
+	for (unsigned i = 0, n = fair_report(s, rows); i < n; i++)
+		json_array_append_new(list, held_json(s, &rows[i]));
+	return list;
 }
 
 static const char *state_of(const struct shard_sess *sess, int64_t left_ns)

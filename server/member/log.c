@@ -186,6 +186,7 @@ int cfs_replica_make_shard(struct cfs_replica *r)
 		.shard = r->id,
 		.lease_ms = r->host->p.lease_ms,
 		.leases_max = r->host->p.leases_max,
+		.fair = { r->host->p.fair_quantum ?: CFS_FAIR_QUANTUM, r->host->p.fair_turn_ns },
 		.grace_dead_ms = GRACE_DEAD_MS,
 		.space = space,
 		.withheld_space = withheld_space,

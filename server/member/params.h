@@ -59,6 +59,7 @@ struct cfs_node_params {
 	uint32_t lease_ms; /* 0: CFS_NODE_LEASE_MS */
 	uint32_t boot; /* cfs_machine_boot(), for HELLO replies */
 	uint64_t leases_max; /* of each shard; 0: CFS_LEASES_MAX */
+	uint32_t fair_quantum, fair_turn_ns; /* for the simulator; see cfs_fair_params */
 	/* for STATUS only; NULL: none */
 	struct cfs_sched *sched;
 	const struct cfs_loop *loop;

@@ -3,6 +3,7 @@
 #include "server/node/usage.h"
 
 #include "obs/prom.h"
+#include "server/cluster/health/health.h"
 #include "server/cluster/usage/ledger.h"
 #include "server/node/node_i.h"
 #include "tls/creds.h"
@@ -51,11 +52,50 @@ void cfs_node_take_usage(struct cfs_port *port, struct cfs_msg *msg)
 	cfs_caller_reply(port->caller, &msg->hdr, take(port, msg), NULL, 0);
 }
 
+/* The mean number of its requests that wait. */
+static double backlog_of(const json_t *row)
+{
+	return json_number_value(json_object_get(row, "requests_per_s")) *
+	       json_number_value(json_object_get(row, "wait_s"));
+}
+
+/* The rows of all shards with the largest backlogs. */
+static json_t *held_json(struct cfs_node *n)
+{
+	json_auto_t *all = cfs_shard_held_json(n->root->shard);
+	json_t *rows = json_array();
+
+	cfs_health_merge_held(n->cluster.health, all);
+	for (size_t i = 0; i < json_array_size(all); i++) {
+		json_t *row = json_array_get(all, i);
+		size_t at = json_array_size(rows);
+
+		while (at && backlog_of(json_array_get(rows, at - 1)) < backlog_of(row))
+			at--;
+		json_array_insert(rows, at, row);
+		json_array_remove(rows, CFS_LEDGER_SHOWN);
+	}
+	return rows;
+}
+
 json_t *cfs_node_usage_json(struct cfs_node *n)
 {
 	struct cfs_ledger *ledger = ledger_of(n);
+	json_t *usage = ledger ? cfs_ledger_json(ledger, cfs_clock_boot_ns(n->host.p.clock)) : NULL;
 
-	return ledger ? cfs_ledger_json(ledger, cfs_clock_boot_ns(n->host.p.clock)) : NULL;
+	if (usage)
+		json_object_set_new(usage, "held_back", held_json(n));
+	return usage;
+}
+
+static json_t *without_users(const json_t *rows)
+{
+	json_t *rest = json_array();
+
+	for (size_t i = 0; i < json_array_size(rows); i++)
+		if (!json_object_get(json_array_get(rows, i), "uid"))
+			json_array_append(rest, json_array_get(rows, i));
+	return rest;
 }
 
 json_t *cfs_usage_publish(json_t *usage, bool with_jobs)
@@ -63,6 +103,8 @@ json_t *cfs_usage_publish(json_t *usage, bool with_jobs)
 	if (!with_jobs) {
 		json_object_del(usage, "users");
 		json_object_del(usage, "jobs");
+		json_object_set_new(usage, "held_back",
+				    without_users(json_object_get(usage, "held_back")));
 	}
 	return usage;
 }
@@ -73,7 +115,12 @@ static void put_row(struct cfs_prom *p, const char *metric, const json_t *row, c
 {
 	/* Prometheus sets the label "job" itself. */
 	static const char *const names[][2] = {
-		{ "id", "session" }, { "name", "client" }, { "job", "job_name" }, { "uid", "uid" }
+		{ "id", "session" },
+		{ "name", "client" },
+		{ "job", "job_name" },
+		{ "uid", "uid" },
+		{ "certificate", "certificate" },
+		{ "shard", "shard" },
 	};
 	char labels[1024] = "", number[24];
 
@@ -103,6 +150,22 @@ static void put_list(struct cfs_prom *p, const char *subject, const json_t *rows
 		put_row(p, metric, json_array_get(rows, i), key);
 }
 
+static void put_held(struct cfs_prom *p, const json_t *rows)
+{
+	static const struct cfs_prom_row columns[] = {
+		CFS_PROM_GAUGES("requests_per_s", "load_held_back_requests_per_second",
+				"Requests that have waited for their user's fair share."),
+		CFS_PROM_GAUGES("wait_s", "load_held_back_wait_seconds", "Their mean wait."),
+		CFS_PROM_GAUGES("waiting", "load_held_back_waiting", "Requests that wait now."),
+	};
+
+	for (size_t c = 0; json_array_size(rows) && c < CFS_ARRAY_SIZE(columns); c++) {
+		cfs_prom_head(p, columns[c].name, "gauge", columns[c].help);
+		for (size_t i = 0; i < json_array_size(rows); i++)
+			put_row(p, columns[c].name, json_array_get(rows, i), columns[c].path);
+	}
+}
+
 void cfs_usage_put_metrics(struct cfs_prom *p, json_t *usage)
 {
 	static const struct cfs_prom_row totals[CFS_USAGE_KINDS] = {
@@ -122,4 +185,5 @@ void cfs_usage_put_metrics(struct cfs_prom *p, json_t *usage)
 		put_list(p, "user", json_object_get(usage, "users"), &totals[kind]);
 		put_list(p, "job", json_object_get(usage, "jobs"), &totals[kind]);
 	}
+	put_held(p, json_object_get(usage, "held_back"));
 }

@@ -13,7 +13,8 @@
 #include <unistd.h>
 
 #define TABLES 3
-#define OTHER_LINES 11 /* of the screen: the headings and remarks */
+#define OTHER_LINES 5 /* of the screen, outside the tables */
+#define TABLE_LINES 2 /* above the rows of each */
 
 static int cluster_open(struct top *t)
 {
@@ -95,13 +96,46 @@ static void print_list(const struct list *list, json_t *doc, size_t rows_max)
 	table_end_quietly();
 }
 
-static size_t rows_that_fit(const struct top *t)
+static void name_held(json_t *row, char *text, size_t size)
+{
+	if (json_object_get(row, "certificate"))
+		snprintf(text, size, "certificate %s", top_text(row, "certificate"));
+	else if (json_object_get(row, "id"))
+		snprintf(text, size, "client %s %s", owner_of(row).text, top_text(row, "name"));
+	else
+		snprintf(text, size, "user %s", owner_of(row).text);
+}
+
+static void print_held(json_t *rows, size_t rows_max)
+{
+	static const struct table_column columns[] = {
+		{ "SHARD", 5, TABLE_RIGHT },	{ "HELD/s", 10, TABLE_RIGHT },
+		{ "WAIT ms", 9, TABLE_RIGHT },	{ "WAITING", 9, TABLE_RIGHT },
+		{ "HELD BACK", 0, TABLE_PATH }, { 0 },
+	};
+
+	putchar('\n');
+	table_begin(columns);
+	for (size_t i = 0; i < cfs_min(json_array_size(rows), rows_max); i++) {
+		json_t *row = json_array_get(rows, i);
+		char name[512];
+
+		name_held(row, name, sizeof(name));
+		TABLE_ROW(cell_number(top_num(row, "shard")).text,
+			  cell_format("%.0f", top_real(row, "requests_per_s")).text,
+			  cell_format("%.1f", top_real(row, "wait_s") * 1000).text,
+			  cell_number(top_num(row, "waiting")).text, name);
+	}
+	table_end_quietly();
+}
+
+static size_t rows_that_fit(const struct top *t, int tables)
 {
 	struct winsize size;
 
 	if (!t->screen || ioctl(STDIN_FILENO, TIOCGWINSZ, &size) || !size.ws_row)
 		return SIZE_MAX;
-	return (size_t)cfs_max((size.ws_row - OTHER_LINES) / TABLES, 1);
+	return (size_t)cfs_max((size.ws_row - OTHER_LINES) / tables - TABLE_LINES, 1);
 }
 
 static void cluster_print(struct top *t, json_t *doc)
@@ -112,6 +146,8 @@ static void cluster_print(struct top *t, json_t *doc)
 		{ "jobs", "USER", "job", "JOB" },
 	};
 	json_t *total = json_object_get(doc, "total");
+	json_t *held = json_object_get(doc, "held_back");
+	const size_t rows_max = rows_that_fit(t, TABLES + (json_array_size(held) != 0));
 
 	top_print_clock(t);
 	printf("  cluster: %s/s read, %s/s written, %.0f requests/s\n",
@@ -119,7 +155,9 @@ static void cluster_print(struct top *t, json_t *doc)
 	       byte_rate(total, "written_bytes_per_s").text, top_real(total, "requests_per_s"));
 	puts("Cache hits in the kernel or the client are not counted.");
 	for (size_t i = 0; i < TABLES; i++)
-		print_list(&lists[i], doc, rows_that_fit(t));
+		print_list(&lists[i], doc, rows_max);
+	if (json_array_size(held))
+		print_held(held, rows_max);
 }
 
 const struct top_view top_cluster = {

@@ -62,6 +62,13 @@ static bool is_reused(struct cfs_payer payer)
 	return __atomic_load_n(&payer.account->generation, __ATOMIC_RELAXED) != payer.generation;
 }
 
+uint32_t cfs_payer_uid(struct cfs_payer payer)
+{
+	if (!payer.account || is_reused(payer))
+		return CFS_USAGE_NO_USER;
+	return __atomic_load_n(&payer.account->uid, __ATOMIC_RELAXED);
+}
+
 void cfs_payer_charge(struct cfs_payer payer, enum cfs_usage_kind kind, uint64_t count)
 {
 	if (!payer.account)

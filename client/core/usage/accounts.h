@@ -33,6 +33,8 @@ struct cfs_payer cfs_accounts_identify(struct cfs_accounts *all, struct cfs_usag
 struct cfs_payer cfs_accounts_recall(struct cfs_accounts *all, struct cfs_usage_caller caller,
 				     bool *ret_new);
 
+/* CFS_USAGE_NO_USER if it is not known. */
+uint32_t cfs_payer_uid(struct cfs_payer payer);
 void cfs_payer_charge(struct cfs_payer payer, enum cfs_usage_kind kind, uint64_t count);
 
 /* Moves the largest counts into @ret. Return: its length, or 0 if nothing was counted. */

@@ -11,6 +11,7 @@
 
 #define DOWN_OUT_MS 600000u /* the default */
 #define COMPACT_MS 3000u
+#define SATURATED_TURN_NS 300000u
 
 const char *const server_addresses[SERVERS_MAX] = { "127.0.0.1:1", "127.0.0.2:1", "127.0.0.3:1" };
 const char *const storage_addresses[STORAGE_NODES] = { "127.0.0.4:1", "127.0.0.5:1" };
@@ -79,6 +80,12 @@ static const char *address_of(const struct server *server)
 				   server_addresses[server->index];
 }
 
+/* A few requests then exceed a mount's fair share, and wait in the leader's queues. */
+static bool is_saturated(void)
+{
+	return world.seed % 8 == 5;
+}
+
 static void start_server(struct server *server)
 {
 	const bool joins = server >= storage;
@@ -97,6 +104,8 @@ static void start_server(struct server *server)
 		.copies = cluster_copies(),
 		.compact_ms = uses(USE_COMPACTION) ? COMPACT_MS : 0,
 		.down_out_ms = uses(USE_STORAGE) ? DOWN_OUT_MS : 0,
+		.fair_quantum = is_saturated() ? 1 : 0,
+		.fair_turn_ns = is_saturated() ? SATURATED_TURN_NS : 0,
 		.probe_bytes = 8192,
 		.started = on_state,
 		.failed = on_state,

@@ -286,6 +286,7 @@ void req_send(struct client_s *c, unsigned t)
 	cfs_hdr_init(&hdr, r->op);
 	r->tag = ++c->tag;
 	hdr.tag = cfs_cpu_to_le64(r->tag);
+	hdr.status = cfs_cpu_to_le32((c->i + t) % 3); /* two users, and none */
 	if (r->mutates) {
 		hdr.slot = cfs_cpu_to_le32(t);
 		hdr.seq = cfs_cpu_to_le64(r->seq);

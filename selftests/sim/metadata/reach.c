@@ -15,6 +15,8 @@ static const char *const rare_names[RARE_STATES] = {
 	[RARE_SHORTENED_IN_STEPS] = "a truncation that one entry cannot finish",
 	[RARE_SHORTENED_TO_FEW_EXTENTS] = "such a truncation that keeps few extents",
 	[RARE_COMPACTION_OVERTAKEN] = "compaction of a range that has changed",
+	[RARE_HELD_BACK] = "a request that waits for a fair share",
+	[RARE_CRASH_WHILE_QUEUED] = "a crash while requests wait for their shares",
 };
 
 void reach_if(bool condition, enum rare_state state)

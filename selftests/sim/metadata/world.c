@@ -6,6 +6,7 @@
  */
 #include "sim_i.h"
 #include "server/cluster/nodes/mark_file.h"
+#include "server/leader/shard_i.h"
 #include "server/meta/db/proof.h"
 #include "server/meta/ops/encryption.h"
 
@@ -163,6 +164,10 @@ void server_start(struct server *s)
 		server_crash(s, CFS_SIM_POWER);
 	if (s->node || s->gone || W->failed)
 		return;
+	if (W->seed % 8 == 5) { /* a few requests saturate the leader */
+		p.fair_quantum = 1;
+		p.fair_turn_ns = 300000;
+	}
 	if (!cfs_sim_node_alive(s->sn))
 		cfs_sim_node_restart(s->sn);
 	if (cfs_sim_disk_open(s->disk, &s->dev)) {
@@ -191,6 +196,14 @@ void server_start(struct server *s)
 		abort();
 }
 
+static void note_queues(const struct server *s)
+{
+	const struct cfs_shard *shard = s->started ? s->node->root->shard : NULL;
+
+	reach_if(shard && shard->st.held_back, RARE_HELD_BACK);
+	reach_if(shard && cfs_timer_armed(&shard->fair_timer), RARE_CRASH_WHILE_QUEUED);
+}
+
 void server_crash(struct server *s, enum cfs_sim_crash how)
 {
 	char shard[96];
@@ -199,6 +212,7 @@ void server_crash(struct server *s, enum cfs_sim_crash how)
 		return;
 	note_cuts(s);
 	reach_if(!W->over && W->n_staged, RARE_CRASH_WHILE_STAGED);
+	note_queues(s);
 	reach_if(s->started && s->node->root->restoring, RARE_CRASH_WHILE_RESTORING);
 	trace("server %u %s", s->i, how == CFS_SIM_POWER ? "loses power" : "is killed");
 	cfs_sim_node_crash(s->sn, how);

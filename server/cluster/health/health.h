@@ -37,5 +37,7 @@ void cfs_health_on_report(struct cfs_health *h, struct cfs_caller *caller,
 			  const struct cfs_msg *msg);
 /* On the leader, adds the last reports of the added shards to a cfs_tier_json(). */
 void cfs_health_merge_s3(const struct cfs_health *h, struct json_t *status);
+/* Likewise to a cfs_shard_held_json(). */
+void cfs_health_merge_held(const struct cfs_health *h, struct json_t *rows);
 
 #endif

@@ -201,6 +201,12 @@ void cfs_health_merge_s3(const struct cfs_health *h, json_t *status)
 			cfs_tier_json_merge(status, json_object_get(part_of(h, i), "s3"));
 }
 
+void cfs_health_merge_held(const struct cfs_health *h, json_t *rows)
+{
+	for (uint32_t i = 1; i < h->node->coordinator->table.n_shards; i++)
+		json_array_extend(rows, json_object_get(part_of(h, i), "held_back"));
+}
+
 /* ---- each shard's state ---- */
 
 static json_t *down_line(const struct cfs_health *h, uint32_t shard, const json_t *own)

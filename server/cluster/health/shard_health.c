@@ -143,6 +143,7 @@ json_t *cfs_shard_health_report(struct cfs_shard_health *h, const struct cfs_s3_
 	cfs_health_add_protection(&h->scans, report, json_object_get(report, "problems"));
 	cfs_health_add_mirrors(h->scans.replica, report);
 	cfs_health_add_slow(h->scans.replica, report);
+	json_object_set_new(report, "held_back", cfs_shard_held_json(h->scans.replica->shard));
 	if (tier)
 		add_s3(h->scans.replica, tier, report);
 	return report;

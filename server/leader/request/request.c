@@ -10,6 +10,7 @@ void shard_reply_hdr(struct cfs_shard *s, struct shard_conn *c, const struct cfs
 
 	if (!c)
 		return;
+	s->reply_bytes += len;
 	cfs_hdr_init_reply(&msg.hdr, req, status);
 	msg.hdr.map_epoch = cfs_cpu_to_le64(s->map_epoch);
 	rc = cfs_conn_send(c->conn, &msg);

@@ -22,6 +22,7 @@ struct shard_conn *conn_new(struct cfs_shard *s, struct cfs_conn *conn, uint64_t
 	c->session = session;
 	c->role = role;
 	cfs_list_init(&c->ops);
+	cfs_list_init(&c->queued);
 	cfs_list_init(&c->sess_link);
 	cfs_list_add_tail(&s->conn_list, &c->link);
 	cfs_htable_add(&s->conns, &c->node, (uintptr_t)conn);
