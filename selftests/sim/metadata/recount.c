@@ -345,6 +345,8 @@ static bool stays(struct cfs_tx *tx, const MDB_val *key)
 	case CFS_KEY_EVICTED:
 	case CFS_KEY_EVICTION:
 	case CFS_KEY_SPENT_ID:
+	case CFS_KEY_DATA_KEY:
+	case CFS_KEY_REQUIRED:
 	case CFS_KEY_WORN: /* the compactor looks again after minutes */
 		return true;
 	default:
