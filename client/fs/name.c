@@ -131,6 +131,13 @@ int cfs_fs_lookup(struct cfs_op *op, uint64_t parent, const char *name, enum cfs
 		if (cfs_junction_lookup_cached(op, parent, name, e, &rc))
 			return rc;
 	}
+	if (usable && cfs_prefetch_small_dir(c, parent)) {
+		cfs_op_guard(op);
+		ttl = cfs_op_ttl(c, parent);
+		if (ttl.until_ns && lookup_cached(op, parent, name, len, &ttl, e))
+			return 0;
+		cfs_op_unguard(op);
+	}
 	cfs_prefetch_name_missed(c, parent);
 	body.name_len = cfs_cpu_to_le32((uint32_t)len);
 	body.flags = cfs_cpu_to_le32(cfs_snapdir_lookup_flags(c, name, len));

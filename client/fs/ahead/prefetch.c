@@ -9,6 +9,7 @@
 #include "client/fs/intents.h"
 
 #include <claudefs/wire_listing.h>
+#include <claudefs/wire_volume.h>
 #include <stdlib.h>
 
 #define FIRST_PRICE 3u
@@ -32,8 +33,8 @@ void cfs_prefetch_allow_whole(struct cfs_client *c, uint32_t entries_max)
 	__atomic_store_n(&c->fs->prefetch->whole_entries_max, entries_max, __ATOMIC_RELEASE);
 }
 
-static void fetch_whole(struct cfs_client *c, struct cfs_dir_page *page,
-			struct cfs_scan_progress *progress)
+static void fetch_entries(struct cfs_client *c, struct cfs_dir_page *page,
+			  struct cfs_scan_progress *progress, uint32_t entries_max)
 {
 	const uint64_t begun = cfs_dcache_whole_begin(c->dcache, page->dir);
 	const uint64_t start_ns = cfs_boot_ns();
@@ -41,9 +42,7 @@ static void fetch_whole(struct cfs_client *c, struct cfs_dir_page *page,
 	uint32_t entries = 0;
 	bool eof = false, complete = true;
 
-	cfs_dcache_mirror_dir(c->dcache, page->dir);
-	while (!eof && entries < whole_entries_max(c) &&
-	       !__atomic_load_n(&c->stopping, __ATOMIC_ACQUIRE)) {
+	while (!eof && entries < entries_max && !__atomic_load_n(&c->stopping, __ATOMIC_ACQUIRE)) {
 		if (cfs_page_fetch(c, page, CFS_READDIR_PLUS, PAGE_TIMEOUT_MS)) {
 			epoch = 0;
 			break;
@@ -65,6 +64,13 @@ static void fetch_whole(struct cfs_client *c, struct cfs_dir_page *page,
 	progress->rest_until_ns = cfs_boot_ns() + rest_ns;
 	progress->epoch = epoch;
 	progress->price = cfs_max(FIRST_PRICE, entries / WHOLE_ENTRIES_PER_MISS);
+}
+
+static void fetch_whole(struct cfs_client *c, struct cfs_dir_page *page,
+			struct cfs_scan_progress *progress)
+{
+	cfs_dcache_mirror_dir(c->dcache, page->dir);
+	fetch_entries(c, page, progress, whole_entries_max(c));
 }
 
 static void want_whole(struct cfs_client *c, uint64_t dir, bool opened)
@@ -93,6 +99,35 @@ void cfs_prefetch_name_missed(struct cfs_client *c, uint64_t dir)
 {
 	if (whole_entries_max(c))
 		want_whole(c, dir, false);
+}
+
+/*
+ * SMALL lists a directory that costs little more than a lookup, once under each lease. The first miss
+ * is free, so that a path walk lists nothing. The pause after a step spares a directory in a storm.
+ */
+#define SMALL_ENTRIES_MAX 256u
+#define SMALL_PRICE 2u
+
+static void fetch_small(struct cfs_client *c, struct cfs_dir_page *page,
+			struct cfs_scan_progress *progress)
+{
+	fetch_entries(c, page, progress, SMALL_ENTRIES_MAX);
+}
+
+bool cfs_prefetch_small_dir(struct cfs_client *c, uint64_t dir)
+{
+	struct cfs_dir_scans *scans = &c->fs->prefetch->scans[CFS_SCAN_SMALL];
+	const uint64_t epoch = cfs_dcache_dir_epoch(c->dcache, dir);
+	struct cfs_dir_scan *scan;
+	struct cfs_attr attr;
+	bool paid;
+
+	if (!epoch || cfs_ino_is_view(dir) || !cfs_dcache_attr(c->dcache, dir, &attr) ||
+	    cfs_le64_to_cpu(attr.size) > SMALL_ENTRIES_MAX)
+		return false;
+	scan = cfs_dir_scans_lock(scans, dir, true);
+	paid = scan->progress.epoch != epoch && ++scan->misses >= SMALL_PRICE;
+	return cfs_dir_scans_unlock(c, scans, paid ? scan : NULL);
 }
 
 /*
@@ -237,6 +272,7 @@ void cfs_prefetch_cold_open(struct cfs_client *c, const struct cfs_attr *attr, b
 
 static const struct cfs_scan_policy policies[CFS_SCAN_KINDS] = {
 	[CFS_SCAN_WHOLE] = { .step = fetch_whole, .jobs_max = 2 },
+	[CFS_SCAN_SMALL] = { .step = fetch_small },
 	[CFS_SCAN_ATTRS] = { .step = fetch_attrs },
 	[CFS_SCAN_FILES] = { .step = fetch_files, .jobs_max = 4 },
 	[CFS_SCAN_IN_ORDER] = { .step = cfs_in_order_step },

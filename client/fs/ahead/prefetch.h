@@ -22,6 +22,12 @@ void cfs_prefetch_allow_whole(struct cfs_client *c, uint32_t entries_max);
 void cfs_prefetch_dir_opened(struct cfs_client *c, uint64_t dir);
 void cfs_prefetch_name_missed(struct cfs_client *c, uint64_t dir);
 
+/*
+ * A name in @dir is not cached. True if the directory is small and has now been listed for that. May
+ * block, and overwrite the thread's buffer.
+ */
+bool cfs_prefetch_small_dir(struct cfs_client *c, uint64_t dir);
+
 /* The entries of @dir after @cookie are being listed, some of them without attributes. */
 void cfs_prefetch_listed(struct cfs_client *c, uint64_t dir, uint64_t cookie);
 /* Has the program examined entries since then? */

@@ -73,16 +73,17 @@ static void run_step(struct cfs_client *c, void *arg)
 	end_step(step);
 }
 
-void cfs_dir_scans_unlock(struct cfs_client *c, struct cfs_dir_scans *scans,
+bool cfs_dir_scans_unlock(struct cfs_client *c, struct cfs_dir_scans *scans,
 			  struct cfs_dir_scan *paid)
 {
 	struct cfs_scan_step *step = paid ? begin_step(scans, paid) : NULL;
 
 	pthread_mutex_unlock(&scans->lock);
 	if (!step)
-		return;
+		return false;
 	if (!scans->policy->jobs_max)
 		run_step(c, step);
 	else if (cfs_jobs_submit(cfs_mds_of(c, step->dir)->jobs, run_step, step))
 		end_step(step);
+	return true;
 }

@@ -53,12 +53,13 @@ struct cfs_dir_scans {
 
 /* Locks the table. Returns the scan of @dir, or NULL if there is none and @create is false. */
 struct cfs_dir_scan *cfs_dir_scans_lock(struct cfs_dir_scans *scans, uint64_t dir, bool create);
-/* Unlocks it, and starts a step of @paid if the bounds allow. @paid may be NULL. */
-void cfs_dir_scans_unlock(struct cfs_client *c, struct cfs_dir_scans *scans,
+/* Unlocks it, and starts a step of @paid if the bounds allow: true if so. @paid may be NULL. */
+bool cfs_dir_scans_unlock(struct cfs_client *c, struct cfs_dir_scans *scans,
 			  struct cfs_dir_scan *paid);
 
 enum cfs_scan_kind {
 	CFS_SCAN_WHOLE,
+	CFS_SCAN_SMALL,
 	CFS_SCAN_ATTRS,
 	CFS_SCAN_FILES,
 	CFS_SCAN_IN_ORDER,
