@@ -145,6 +145,7 @@ struct cfs_lease *cfs_lease_grant(struct cfs_leases *t, struct cfs_lease_owner *
 		}
 		l->obj = obj;
 		l->owner = o;
+		l->lacks = CFS_DIR_ALL;
 		cfs_list_add_tail(&obj->holders, &l->obj_link);
 		cfs_list_add_tail(&o->leases, &l->owner_link);
 		o->n++;
@@ -165,8 +166,37 @@ struct cfs_lease *cfs_lease_grant(struct cfs_leases *t, struct cfs_lease_owner *
 	}
 	if (open)
 		l->open = 1;
-	l->lacks = 0;
+	cfs_lease_set_lacks(l, 0);
 	return l;
+}
+
+void cfs_lease_set_lacks(struct cfs_lease *l, unsigned lacks)
+{
+	for (unsigned i = 0; i < CFS_DIR_COUNTED_PARTS; i++)
+		l->obj->n_cached[i] += (l->lacks >> i & 1u) - (lacks >> i & 1u);
+	if (l->obj->dir && l->lacks & ~lacks) {
+		cfs_list_del(&l->obj_link);
+		cfs_list_add_head(&l->obj->holders, &l->obj_link);
+	}
+	l->lacks = lacks & (CFS_DIR_ALL | CFS_DIR_ACCESS);
+}
+
+uint32_t cfs_lease_most_cached(const struct cfs_lease_obj *dir, unsigned parts)
+{
+	uint32_t most = 0;
+
+	for (unsigned i = 0; i < CFS_DIR_COUNTED_PARTS; i++)
+		most = cfs_max(most, parts >> i & 1 ? dir->n_cached[i] : 0);
+	return most;
+}
+
+uint32_t cfs_lease_sum_cached(const struct cfs_lease_obj *dir, unsigned parts)
+{
+	uint32_t sum = 0;
+
+	for (unsigned i = 0; i < CFS_DIR_COUNTED_PARTS; i++)
+		sum += parts >> i & 1 ? dir->n_cached[i] : 0;
+	return parts >> CFS_DIR_COUNTED_PARTS ? UINT32_MAX : sum;
 }
 
 static void lease_free(struct cfs_leases *t, struct cfs_lease *l)
@@ -174,6 +204,7 @@ static void lease_free(struct cfs_leases *t, struct cfs_lease *l)
 	struct cfs_lease_obj *obj = l->obj;
 
 	set_mode(t, l, CFS_LEASE_NONE);
+	cfs_lease_set_lacks(l, CFS_DIR_ALL | CFS_DIR_ACCESS);
 	cfs_list_del(&l->obj_link);
 	cfs_list_del(&l->owner_link);
 	l->owner->n--;
@@ -260,6 +291,14 @@ void cfs_lease_note_break(struct cfs_leases *t, struct cfs_lease_obj *obj, unsig
 	/* the counters must survive the last holder's leaving, or nothing would ever be contended */
 	if (cfs_list_empty(&obj->storm_link))
 		cfs_list_add_tail(&t->storms, &obj->storm_link);
+}
+
+void cfs_lease_begin_storm(struct cfs_leases *t, struct cfs_lease_obj *dir, unsigned parts, uint64_t now_ns)
+{
+	dir->stormy = ((cfs_lease_storm(dir, now_ns) ? dir->stormy : 0) | parts) & CFS_DIR_ALL;
+	dir->storm_ns = now_ns + CFS_STORM_QUIET_NS;
+	if (cfs_list_empty(&dir->storm_link))
+		cfs_list_add_tail(&t->storms, &dir->storm_link);
 }
 
 void cfs_lease_note_change(struct cfs_lease_obj *dir, struct cfs_lease_owner *o, uint64_t session, uint64_t now_ns)

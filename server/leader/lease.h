@@ -4,7 +4,7 @@
  *
  * Pure bookkeeping: no clock, no messages, nothing durable. A record says that a session holds a mode on
  * an inode (shared or exclusive; the exclusive lease on a directory is a delegation) or has it open, or both. Memory is
- * O(records), about 180 bytes for the only holder of an inode and 80 for each further one. Records
+ * O(records), about 196 bytes for the only holder of an inode and 80 for each further one. Records
  * whose recall is under way (`breaking`) are never granted more, and stay until it is answered.
  * One thread.
  */
@@ -18,7 +18,7 @@
 
 #define CFS_LEASES_MAX	     (8u << 20) /* records of one shard: about 1 GiB */
 #define CFS_LEASES_MIN	     (64u << 10)
-#define CFS_LEASE_BYTES	     180u
+#define CFS_LEASE_BYTES	     196u
 #define CFS_STORM_BREAKS     8u		/* more than this ... */
 #define CFS_STORM_WINDOW_NS  CFS_NSEC_PER_SEC /* ... within this, and nothing is granted ... */
 #define CFS_STORM_QUIET_NS   CFS_NSEC_PER_SEC /* ... for this long */
@@ -45,6 +45,7 @@ enum cfs_dir_part {
 	CFS_DIR_NAMES = CFS_DIR_ABSENT | CFS_DIR_FILES | CFS_DIR_SUBDIRS,
 	CFS_DIR_ALL = CFS_DIR_ATTR | CFS_DIR_NAMES,
 };
+#define CFS_DIR_COUNTED_PARTS 3u /* the first ones, which the changes of files concern */
 
 /* a holder of leases: embedded in a session */
 struct cfs_lease_owner {
@@ -79,6 +80,7 @@ struct cfs_lease_obj {
 	bool dir : 1;
 	bool collected : 1; /* a holder that collects has written it */
 	bool through : 1;   /* while it is contended: its attributes are in nobody's lease */
+	uint32_t n_cached[CFS_DIR_COUNTED_PARTS]; /* the holders that do not lack each part */
 };
 
 struct cfs_lease {
@@ -158,6 +160,12 @@ struct cfs_lease *cfs_lease_grant(struct cfs_leases *t, struct cfs_lease_owner *
 				  unsigned mode, bool open);
 /* lower to `mode` at most and set `open`; a record that says nothing more is freed */
 void cfs_lease_lower(struct cfs_leases *t, struct cfs_lease *l, unsigned mode, bool open);
+/* Sets the parts of a directory that the holder lacks. One that gains a part goes to the front of the holders. */
+void cfs_lease_set_lacks(struct cfs_lease *l, unsigned lacks);
+/* The most holders that may have cached any one of the counted @parts. */
+uint32_t cfs_lease_most_cached(const struct cfs_lease_obj *dir, unsigned parts);
+/* The sum of the holders that may have cached each of @parts. UINT32_MAX if one is not counted. */
+uint32_t cfs_lease_sum_cached(const struct cfs_lease_obj *dir, unsigned parts);
 /* a recall was sent; it leaves `keep` */
 void cfs_lease_break_begin(struct cfs_lease *l, unsigned keep);
 /* it was answered: lowers to `keep`, sets open */
@@ -176,6 +184,8 @@ void cfs_lease_drop_owner(struct cfs_leases *t, struct cfs_lease_owner *o);
 
 /* a recall of (some of) what this inode's lease covers was necessary: count it. May begin a storm. parts: of a directory */
 void cfs_lease_note_break(struct cfs_leases *t, struct cfs_lease_obj *obj, unsigned parts, uint64_t now_ns);
+/* Begins or prolongs a storm in these parts of a directory. */
+void cfs_lease_begin_storm(struct cfs_leases *t, struct cfs_lease_obj *dir, unsigned parts, uint64_t now_ns);
 static inline bool cfs_lease_storm(const struct cfs_lease_obj *obj, uint64_t now_ns)
 {
 	return obj && obj->storm_ns > now_ns;

@@ -89,6 +89,11 @@ static void run_jobs(struct cfs_timer *timer)
 	handle(cfs_container_of(timer, struct cfs_shard, jobs_timer), jobs_run);
 }
 
+static void delete_backlog(struct cfs_timer *timer)
+{
+	handle(cfs_container_of(timer, struct cfs_shard, dead_timer), dead_sweep);
+}
+
 static void expire_pauses(struct cfs_timer *timer)
 {
 	handle(cfs_container_of(timer, struct cfs_shard, pause_timer), cut_expire);
@@ -111,6 +116,7 @@ void cfs_shard_become_leader(struct cfs_shard *s, uint64_t epoch, uint64_t prior
 	s->purge_busy = s->index_busy = false;
 	s->dead_next_ns = s->now_ns + SHARD_DEAD_EVERY_MS * CFS_NSEC_PER_MSEC;
 	s->dead_from = s->dead_again_ns = 0;
+	s->dead_records = 0;
 	next_tick(s);
 	/* Earlier leaders' entries may be unapplied, so nothing is served before this one is. */
 	if (record_log(s, CFS_LOG_NOOP, 0, NULL, 0)) {
@@ -152,6 +158,7 @@ void cfs_shard_lost_leadership(struct cfs_shard *s)
 	cfs_timer_cancel(s->p.clock, &s->tick);
 	cfs_timer_cancel(s->p.clock, &s->turn_timer);
 	cfs_timer_cancel(s->p.clock, &s->pause_timer);
+	cfs_timer_cancel(s->p.clock, &s->dead_timer);
 	jobs_stop(s);
 	peer_stop(s);
 	fair_stop(s);
@@ -345,6 +352,7 @@ int cfs_shard_create(const struct cfs_shard_params *p, struct cfs_shard **ret_sh
 	s->fair_timer.fn = serve_queues;
 	s->jobs_timer.fn = run_jobs;
 	s->pause_timer.fn = expire_pauses;
+	s->dead_timer.fn = delete_backlog;
 	cfs_list_init(&s->conn_list);
 	cfs_list_init(&s->sess_list);
 	cfs_list_init(&s->run);

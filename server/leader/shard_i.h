@@ -214,6 +214,7 @@ enum wait_reason {
 	WAIT_NONE, /* It runs, or is about to. */
 	WAIT_KEY,
 	WAIT_RECALL, /* for the answers of other sessions */
+	WAIT_CROWD, /* for the answers to another request's recalls of the same directory */
 	WAIT_RANGES, /* for the recall of a file's range leases */
 	WAIT_OPEN, /* for its turn among the OPENs of a file */
 	WAIT_LOCK, /* for a lock, or for the return of a lock lease */
@@ -258,6 +259,7 @@ struct cfs_shard {
 	struct cfs_htable range_files;	/* these three: lease/range.c */
 	struct cfs_list range_list;
 	uint64_t n_ranges;
+	const struct range_quota_ops *range_quota; /* admit/quota.c sets it */
 	uint64_t next_order, next_tag;
 	uint64_t op_bytes;
 	uint64_t atime_bytes;	 /* the bodies of CFS_LOG_ATIMES in progress */
@@ -302,6 +304,8 @@ struct cfs_shard {
 	uint64_t dead_again_ns; /* 0: the end was not reached yet */
 	bool purge_busy, index_busy;
 	uint64_t dead_next_ns;
+	unsigned dead_records; /* of the last round, and not applied yet */
+	struct cfs_timer dead_timer; /* starts the next round of a backlog */
 	struct cfs_dead dead[SHARD_DEAD_BATCH];
 
 	/* space, asked for now and then */

@@ -2,6 +2,7 @@
 /* slow_ops.c - see slow_ops.h. */
 #include "server/leader/slow_ops.h"
 
+#include "server/leader/lease/crowd.h"
 #include "server/leader/serve/serve.h"
 
 #define CHAIN_MAX 16u /* requests that are followed to the one that blocks them all */
@@ -57,6 +58,8 @@ static const struct shard_op *predecessor(struct cfs_shard *s, const struct shar
 
 	if (op->wait == WAIT_KEY)
 		return keys_blocker(s, op);
+	if (op->wait == WAIT_CROWD)
+		return crowd_leader(s, op);
 	if (op->wait != WAIT_OPEN || !op->q)
 		return NULL;
 	first = cfs_list_first(&op->q->ops, struct shard_op, q_link);
@@ -106,6 +109,7 @@ static void explain(const struct cfs_shard *s, const struct shard_op *op, struct
 	case WAIT_TURN:
 	case WAIT_KEY:
 	case WAIT_RECALL:
+	case WAIT_CROWD:
 	case WAIT_LOCK:
 		slow->cause = op->barrier ? CFS_SLOW_BARRIER : CFS_SLOW_LEADER;
 		break;

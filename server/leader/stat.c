@@ -31,6 +31,7 @@ struct json_t *cfs_shard_waits_json(const struct cfs_shard *s)
 		[WAIT_OPEN] = "open",	  [WAIT_LOCK] = "lock",	    [WAIT_SHARD] = "shard",
 		[WAIT_PAUSE] = "barrier", [WAIT_TURN] = "leader",   [WAIT_BATCH] = "batch",
 		[WAIT_COMMIT] = "commit", [WAIT_MARK] = "mark",	    [WAIT_ATIME] = "atime",
+		[WAIT_CROWD] = "crowd",
 	};
 	json_t *waits = json_object();
 

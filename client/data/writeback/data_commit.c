@@ -118,6 +118,7 @@ out:
 		v[i]->attr = res.attr;
 		v[i]->off = cfs_le64_to_cpu(res.off);
 		v[i]->contended = cfs_le32_to_cpu(res.flags) & CFS_CR_CONTENDED;
+		v[i]->renewed = cfs_le32_to_cpu(res.flags) & CFS_CR_RENEWED;
 		if (!v[i]->rc)
 			charge_bytes(v[i]);
 		if (v[i]->rc == -EMSGSIZE && v[i]->flags & CFS_CI_STAGE)

@@ -29,6 +29,7 @@ struct cfs_data_ranges {
 	struct cfs_write_streams streams;
 	struct cfs_stride leases[CFS_RANGES_MAX];
 	uint32_t n_leases;
+	uint64_t allowance_bytes; /* of the leases, under a quota; otherwise 0 */
 	uint32_t ends; /* counts cfs_ranges_end(), which voids a grant on its way */
 	uint32_t writes; /* since the last one */
 	uint32_t pause_ms;
@@ -47,6 +48,7 @@ struct flush {
 	enum cfs_pool_id pool;
 	bool kill_priv;
 	bool keep_memory; /* for the next batch */
+	bool renewed; /* the allowance is whole again */
 	int rc;
 };
 
@@ -86,12 +88,14 @@ static void ask(struct cfs_data *d, struct cfs_stride range)
 {
 	struct cfs_data_ranges *r = d->wb.ranges;
 	const uint32_t ends = r->ends;
-	struct cfs_range_req rep, req = { .ino = cfs_cpu_to_le64(d->ino),
-					  .off = cfs_cpu_to_le64(range.off),
-					  .end = cfs_cpu_to_le64(range.end),
-					  .len = cfs_cpu_to_le64(range.len),
-					  .stride = cfs_cpu_to_le64(range.step) };
-	const struct iovec body = { &req, sizeof(req) };
+	struct cfs_range_terms rep = { .allowance_bytes = 0 };
+	struct cfs_range_terms req = { .range = { .ino = cfs_cpu_to_le64(d->ino),
+						  .off = cfs_cpu_to_le64(range.off),
+						  .end = cfs_cpu_to_le64(range.end),
+						  .len = cfs_cpu_to_le64(range.len),
+						  .stride = cfs_cpu_to_le64(range.step) } };
+	const bool has_terms = cfs_client_features(d->g->c) & CFS_FEAT_RANGE_ALLOWANCES;
+	const struct iovec body = { &req, has_terms ? sizeof(req) : sizeof(req.range) };
 	struct cfs_call call = { .opcode = CFS_OP_RANGE,
 				 .body = &body,
 				 .n_body = 1,
@@ -105,13 +109,15 @@ static void ask(struct cfs_data *d, struct cfs_stride range)
 	cfs_client_changed(d->g->c, d->ino); /* voids a shared lease in the reply to a LOOKUP */
 	cfs_data_lock(d);
 	cfs_acquire_end_unleased(d);
-	if (rc || call.rep_len != sizeof(rep) || r->ends != ends || r->n_leases == CFS_RANGES_MAX) {
+	if (rc || call.rep_len != body.iov_len || r->ends != ends ||
+	    r->n_leases == CFS_RANGES_MAX) {
 		back_off(r);
 		/* This write recalls the holder, which must not be the first to ask again. */
 		r->ask_after_ms -= r->pause_ms / 2;
 		return;
 	}
-	range.end = cfs_min(range.end, cfs_le64_to_cpu(rep.end));
+	range.end = cfs_min(range.end, cfs_le64_to_cpu(rep.range.end));
+	r->allowance_bytes = cfs_le64_to_cpu(rep.allowance_bytes);
 	r->leases[r->n_leases++] = range;
 	cfs_acquire_note_range_leases(d, true);
 }
@@ -202,7 +208,7 @@ void cfs_ranges_closed(struct cfs_data *d)
 	d->wb.ranges = NULL;
 }
 
-static int commit(const struct flush *f, const struct cfs_oid *oid, bool staged)
+static int commit(struct flush *f, const struct cfs_oid *oid, bool staged)
 {
 	struct batch *b = f->batch;
 	const struct cfs_time now = cfs_data_time();
@@ -225,6 +231,7 @@ static int commit(const struct flush *f, const struct cfs_oid *oid, bool staged)
 		b->extents[i].obj_len = cfs_cpu_to_le32(f->len);
 	}
 	cfs_data_commit_alone(f->d->g, &ci);
+	f->renewed = ci.renewed;
 	return ci.rc;
 }
 
@@ -269,6 +276,8 @@ static void run_flush(void *arg)
 	CFS_DATA_LOCKED(d);
 	if (!f->rc) {
 		drop_stored(f);
+		if (!f->renewed && r->allowance_bytes)
+			cfs_ranges_end(d);
 		d->wb.drain_flushes = 0;
 		if (r->doomed && cfs_dirty_batched(d))
 			lose_batch(d, -EIO, r->doomed);
@@ -351,10 +360,16 @@ static bool overlaps_batch(const struct batch *b, uint64_t off, uint64_t end)
 	return false;
 }
 
+/* Each extent may begin and end inside a new block. */
 static bool batch_fits(const struct cfs_data *d, uint32_t len)
 {
-	return cfs_dirty_batched(d) + len <= CFS_OBJECT_MAX &&
-	       d->wb.ranges->batch->n_extents < EXTENTS_MAX;
+	const struct cfs_data_ranges *r = d->wb.ranges;
+	const uint64_t bytes = (uint64_t)cfs_dirty_batched(d) + len;
+	const uint64_t n_extents = (r->batch ? r->batch->n_extents : 0) + 1;
+
+	return bytes <= CFS_OBJECT_MAX && n_extents <= EXTENTS_MAX &&
+	       (!r->allowance_bytes ||
+		bytes + 2 * n_extents * CFS_ALLOC_BLOCK <= r->allowance_bytes);
 }
 
 /* False without memory or a space grant. */
@@ -421,8 +436,8 @@ int cfs_ranges_write(struct cfs_data *d, const struct cfs_range_write *w, bool f
 
 		return rc ? rc : CFS_RANGES_AGAIN;
 	}
-	if (!leased || !cfs_client_live(d->g->c, d->ino) || cfs_call_fenced(d->g->c, d->ino) ||
-	    !prepare_batch(d, w->len))
+	if (!leased || !batch_fits(d, w->len) || !cfs_client_live(d->g->c, d->ino) ||
+	    cfs_call_fenced(d->g->c, d->ino) || !prepare_batch(d, w->len))
 		return CFS_RANGES_UNCOVERED;
 	add_to_batch(d, w);
 	return 0;

@@ -28,6 +28,7 @@ struct cfs_data_commit {
 	struct cfs_attr attr;
 	uint64_t off; /* where an append landed */
 	bool contended; /* CFS_CR_CONTENDED */
+	bool renewed; /* CFS_CR_RENEWED */
 	bool may_refuse; /* in: EINVAL or EMSGSIZE is no news, and ERESTART is possible */
 	/* private */
 	struct cfs_list link;

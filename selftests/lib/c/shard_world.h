@@ -23,7 +23,7 @@ struct world {
 	uint64_t space_total, space_free, space_withheld;
 	struct cfs_dead dead[1024];	/* those of the last round */
 	unsigned n_dead;
-	struct client *clients[8];
+	struct client *clients[1024];
 };
 
 struct client {

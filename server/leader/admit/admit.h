@@ -86,9 +86,15 @@ uint32_t quota_credit(struct cfs_shard *s, struct shard_sess *sess,
 /* Whether the session's intents have made more inodes than any failover can explain. */
 bool quota_is_overdrawn(const struct shard_sess *sess);
 void quota_drop_credits(struct cfs_shard *s, struct shard_sess *sess);
+/* The allowance that the session's range leases on a limited file can have now, or 0. */
+uint64_t quota_range_offer(struct cfs_shard *s, const struct shard_sess *sess, uint64_t ino);
+/* Holds that for the range leases that have just been granted. False without memory. */
+bool quota_range_hold(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino, uint64_t bytes);
+/* Whether the allowance of the session's range leases is whole after this COMMIT. */
+bool quota_renews_ranges(const struct shard_op *op, uint64_t ino);
 /* 0, EDQUOT, ENOSPC for a client that does not know EDQUOT, or CFS_E_GRACE. */
 uint32_t quota_admit(struct cfs_shard *s, struct shard_op *op);
-void quota_applied(struct cfs_shard *s, const struct shard_op *op);
+void quota_applied(struct cfs_shard *s, struct shard_op *op);
 void quota_op_done(struct cfs_shard *s, struct shard_op *op);
 void quota_request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg);
 void quota_reclaim(struct cfs_shard *s, struct shard_sess *sess, const struct cfs_lease_item *item);

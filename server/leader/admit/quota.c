@@ -11,12 +11,17 @@
  * A credit is a hold for a session's future intents. It stays whole until it is replaced or ended,
  * so what those intents create counts twice meanwhile. Its holder may have removed files too, so no
  * shortage is final while a credit exists.
+ *
+ * The allowance of a session's range leases also stays whole, for as long as its COMMITs find other
+ * room. A shortage recalls those leases.
  */
 #include "server/leader/admit/access.h"
 
 #define EXTRA_MIN (64 * CFS_KIB) /* an allowance doubles with the file, between these two */
 #define EXTRA_MAX (64 * CFS_MIB)
 #define EXTRA_DIVISOR 16u /* and takes at most this part of the room */
+#define RANGE_MIN (16 * CFS_KIB) /* the least allowance of range leases */
+#define RANGE_DIVISOR 4u /* which takes at most this part of the room */
 #define TRIMS_MAX 256u /* sent for one attempt */
 #define SHORTAGE_NS (2 * CFS_NSEC_PER_SEC) /* without an attempt, a session's shortage is over */
 #define OVERDRAFT_MAX (2 * (int64_t)CFS_RESERVE_INODES) /* twice what a new leader can inherit */
@@ -38,8 +43,10 @@ struct share {
 
 struct shard_hold {
 	struct shard_hold *next; /* of the same request */
-	struct allowance *allowance; /* this or the next, or else it is a request's */
+	struct allowance *allowance; /* this or one of the next two, or else it is a request's */
 	struct shard_sess *creditor;
+	struct shard_sess *ranger; /* for its range leases on `ino` */
+	uint64_t ino;
 	uint64_t bytes, inodes;
 	unsigned n_shares;
 	struct share shares[];
@@ -270,8 +277,11 @@ static bool relieve(struct cfs_shard *s, const struct pool *pool, uint64_t self,
 	struct cfs_list *pos;
 
 	cfs_list_for_each(pos, &pool->shares) {
-		struct allowance *a = cfs_list_entry(pos, struct share, link)->hold->allowance;
+		const struct shard_hold *hold = cfs_list_entry(pos, struct share, link)->hold;
+		struct allowance *a = hold->allowance;
 
+		if (hold->ranger)
+			range_recall_hold(s, hold->ranger, hold->ino);
 		if (a && (a->ino == self || (!a->trim_tag && a->exact_ns >= since_ns)))
 			continue;
 		if (a && !a->trim_tag)
@@ -558,22 +568,133 @@ void quota_reclaim(struct cfs_shard *s, struct shard_sess *sess, const struct cf
 			      false);
 }
 
+/* ---- range leases ---- */
+
+/* Loads the file's limits. Returns the bytes that neither usage nor holds take under the tightest. */
+static uint64_t file_room(struct cfs_shard *s, uint64_t ino)
+{
+	const struct shard_quota *q = s->quota;
+	uint64_t room = UINT64_MAX;
+	struct cfs_demand d;
+
+	if (!cfs_meta_account(s->p.meta, ino, &d) || !load_limits(s, &d.account))
+		return 0;
+	for (const struct cfs_limit *limit = q->limits; limit < q->limits + q->n_limits; limit++) {
+		const struct pool *pool = pool_find(q, limit);
+		const struct cfs_usage *u = &limit->usage;
+
+		if (u->limit_bytes)
+			room = cfs_min(room,
+				       minus(u->limit_bytes, u->bytes + (pool ? pool->bytes : 0)));
+	}
+	return room;
+}
+
+static struct shard_hold *hold_of_ranges(const struct shard_sess *sess, uint64_t ino)
+{
+	struct shard_hold *const *hold = range_hold(sess, ino);
+
+	return hold ? *hold : NULL;
+}
+
+static struct shard_hold *range_hold_new(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino,
+					 uint64_t bytes)
+{
+	struct shard_hold *hold = NULL;
+	struct cfs_demand d;
+
+	if (cfs_meta_account(s->p.meta, ino, &d) && load_limits(s, &d.account))
+		hold = hold_new(s->quota, bytes, 0);
+	if (hold) {
+		hold->ranger = sess;
+		hold->ino = ino;
+	}
+	return hold;
+}
+
+static struct shard_hold *presume_range_hold(struct cfs_shard *s, struct shard_sess *sess,
+					     uint64_t ino)
+{
+	return cfs_meta_policy(s->p.meta, ino) & CFS_V_LIMITED ?
+		       range_hold_new(s, sess, ino, CFS_RANGE_ALLOWANCE_MAX) :
+		       NULL;
+}
+
+static void release_range_hold(struct cfs_shard *s, struct shard_hold *hold)
+{
+	hold_free(s->quota, hold);
+}
+
+/* A presumed hold may exceed the limit, so it is offered again only while other room is left. */
+uint64_t quota_range_offer(struct cfs_shard *s, const struct shard_sess *sess, uint64_t ino)
+{
+	const struct shard_hold *hold = hold_of_ranges(sess, ino);
+	const uint64_t bytes =
+		cfs_min(file_room(s, ino) / RANGE_DIVISOR, (uint64_t)CFS_RANGE_ALLOWANCE_MAX);
+
+	return bytes < RANGE_MIN ? 0 : cfs_max(bytes, hold ? hold->bytes : 0);
+}
+
+bool quota_range_hold(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino, uint64_t bytes)
+{
+	struct shard_hold **slot = range_hold(sess, ino);
+	struct shard_hold *hold = range_hold_new(s, sess, ino, bytes);
+
+	if (!hold)
+		return false;
+	hold_free(s->quota, *slot);
+	*slot = hold;
+	return true;
+}
+
+bool quota_renews_ranges(const struct shard_op *op, uint64_t ino)
+{
+	return !op->commit.spent_ino && hold_of_ranges(op->sess, ino);
+}
+
+/* The allowance shrinks only once the COMMIT is applied, because it may have to be repeated. */
+static void spend_range_hold(struct shard_op *op)
+{
+	struct shard_hold *hold = op->sess ? hold_of_ranges(op->sess, op->commit.spent_ino) : NULL;
+
+	if (hold)
+		hold_resize(hold, minus(hold->bytes, op->commit.spent_bytes), 0);
+	op->commit.spent_bytes = 0;
+}
+
 /* ---- requests ---- */
 
-static uint32_t admit(struct cfs_shard *s, struct shard_op *op, const struct cfs_demand *d)
+/* On the limits that were loaded last. */
+static uint32_t hold_for_request(struct cfs_shard *s, struct shard_op *op, uint64_t bytes,
+				 uint64_t inodes)
 {
-	struct shard_hold *hold;
-	uint64_t room;
-	const uint32_t status = decide(s, op->sess, d, &room);
+	struct shard_hold *hold = hold_new(s->quota, bytes, inodes);
 
-	if (status || !s->quota->n_limits)
-		return status;
-	hold = hold_new(s->quota, d->bytes, d->inodes);
 	if (!hold)
 		return CFS_E_GRACE;
 	hold->next = op->holds;
 	op->holds = hold;
 	return 0;
+}
+
+static uint32_t admit(struct cfs_shard *s, struct shard_op *op, const struct cfs_demand *d)
+{
+	uint64_t room;
+	const uint32_t status = decide(s, op->sess, d, &room);
+
+	return status || !s->quota->n_limits ? status :
+					       hold_for_request(s, op, d->bytes, d->inodes);
+}
+
+/* Whether the demand lacks other room, and the allowance of the session's range leases covers it. */
+static bool needs_range_hold(struct cfs_shard *s, const struct shard_op *op,
+			     const struct shard_commit *c, const struct cfs_demand *d)
+{
+	const uint64_t ino = cfs_le64_to_cpu(c->item.ino);
+	const struct shard_hold *hold = hold_of_ranges(op->sess, ino);
+
+	return hold && cfs_le32_to_cpu(c->item.flags) & CFS_CI_WRITEBACK && !op->commit.spent_ino &&
+	       d->bytes <= hold->bytes && d->bytes > file_room(s, ino);
 }
 
 /* Items for one file are not added up, so only the first can use its allowance. */
@@ -604,8 +725,12 @@ static uint32_t admit_commit(struct cfs_shard *s, struct shard_op *op)
 			continue;
 		if (a && !is_repeated(op, &c))
 			d.bytes = minus(d.bytes, minus(a->ceiling, d.alloc));
-		if (d.bytes)
+		if (needs_range_hold(s, op, &c, &d)) {
+			op->commit = (struct commit_state){ ino, d.bytes };
+			status = hold_for_request(s, op, d.bytes, 0);
+		} else if (d.bytes) {
 			status = admit(s, op, &d);
+		}
 	}
 	return status == EDQUOT && !op->sess->knows_volumes ? ENOSPC : status;
 }
@@ -631,11 +756,13 @@ void quota_op_done(struct cfs_shard *s, struct shard_op *op)
 	}
 }
 
-void quota_applied(struct cfs_shard *s, const struct shard_op *op)
+void quota_applied(struct cfs_shard *s, struct shard_op *op)
 {
 	struct shard_quota *q = s->quota;
 	struct cfs_list *pos;
 
+	if (op->opcode == CFS_OP_COMMIT && op->commit.spent_bytes)
+		spend_range_hold(op);
 	for (unsigned i = 0; q->allowances.n && i < op->n_keys; i++) {
 		struct allowance *a = allowance_find(q, op->keys[i].key->ino);
 		struct cfs_demand file;
@@ -690,6 +817,7 @@ void quota_statfs(struct cfs_shard *s, uint64_t ino, struct cfs_statfs_rep *rep)
 
 int quota_init(struct cfs_shard *s)
 {
+	static const struct range_quota_ops range_ops = { presume_range_hold, release_range_hold };
 	struct shard_quota *q = calloc(1, sizeof(*q));
 
 	s->quota = q;
@@ -697,6 +825,7 @@ int quota_init(struct cfs_shard *s)
 		return -ENOMEM;
 	cfs_list_init(&q->all);
 	s->leases.exclusive_ended = lease_ended;
+	s->range_quota = &range_ops;
 	return 0;
 }
 

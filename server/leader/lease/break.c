@@ -6,6 +6,7 @@
  * waits for it (which may go away first). It is sent on the session's CALLBACK connection, and
  * again on the next one if that breaks, with the same tag.
  */
+#include "server/leader/lease/crowd.h"
 #include "server/leader/lease/range.h"
 
 static struct shard_brk *brk_new(struct cfs_shard *s, struct shard_op *op, struct shard_sess *to)
@@ -32,6 +33,7 @@ static struct shard_brk *brk_new(struct cfs_shard *s, struct shard_op *op, struc
 
 void brk_free(struct cfs_shard *s, struct shard_brk *b)
 {
+	crowd_unshare(s, b);
 	if (b->data) {
 		b->sess->data_breaks--;
 		s->data_breaks--;
@@ -157,9 +159,9 @@ static void item_data(struct cfs_shard *s, struct shard_brk *b)
 	}
 }
 
-/* What a recall with these flags changes of the directory `obj`, as enum cfs_dir_part. In doubt, everything. */
-static unsigned changed_parts(const struct shard_op *op, const struct cfs_fp_break *fb, const struct cfs_lease_obj *obj,
-			      uint32_t flags)
+/* In doubt, it is everything. */
+unsigned break_changed_parts(const struct shard_op *op, const struct cfs_fp_break *fb, const struct cfs_lease_obj *obj,
+			     uint32_t flags)
 {
 	if (flags == CFS_BRK_ATTR)
 		return fb->ino == obj->ino ? CFS_DIR_ATTR | CFS_DIR_ACCESS : CFS_DIR_FILES;
@@ -260,15 +262,18 @@ static int item_add_all(struct cfs_shard *s, struct shard_op *op, unsigned i, co
 	struct cfs_list *pos;
 	bool noted = false, partial;
 	unsigned changed, scanners = 0;
+	uint32_t unseen; /* of the changing parts that holders have; those come first in the list */
 	int rc = 0;
 
 	if (!obj)
 		return 0;
-	changed = obj->dir ? changed_parts(op, fb, obj, flags) : 0;
+	changed = obj->dir ? break_changed_parts(op, fb, obj, flags) : 0;
 	partial = obj->dir && !(flags & ~(CFS_BRK_NAME | CFS_BRK_DIRATTR | CFS_BRK_ATTR));
-	cfs_list_for_each(pos, &obj->holders) {
+	unseen = partial ? cfs_lease_sum_cached(obj, changed) : UINT32_MAX;
+	for (pos = obj->holders.next; unseen && pos != &obj->holders; pos = pos->next) {
 		struct cfs_lease *l = cfs_list_entry(pos, struct cfs_lease, obj_link);
 
+		unseen -= (uint32_t)__builtin_popcount(changed & ~l->lacks);
 		if (op->sess && l->owner == &op->sess->leases && !reaches_own(op, flags))
 			continue;
 		if ((flags & CFS_BRK_DATA) && l->mode <= fb->to_mode)
@@ -284,6 +289,8 @@ static int item_add_all(struct cfs_shard *s, struct shard_op *op, unsigned i, co
 		rc = item_add(s, op, i, fb, l, partial ? narrow(s, l, changed & ~l->lacks, flags) : flags);
 		if (rc)
 			break;
+		if (flags & CFS_BRK_NAME && ino == op->crowd.dir)
+			crowd_share(cfs_container_of(l->owner, struct shard_sess, leases)->brk);
 		if (cfs_lease_is_scanning(l->owner, ino))
 			cfs_lease_charge_scan(l->owner, ++scanners);
 	}
@@ -346,11 +353,21 @@ void break_send_built(struct cfs_shard *s, struct shard_op *op)
 	cfs_list_for_each(pos, &op->brks) {
 		struct shard_brk *b = cfs_list_entry(pos, struct shard_brk, op_link);
 
+		if (b->data) /* A flush can take long, and concerns no other name. */
+			crowd_unshare(s, b);
 		if (b->sess->brk == b) {
 			b->sess->brk = NULL;
 			brk_send(s, b);
 		}
 	}
+}
+
+bool break_takes_dir(const struct cfs_footprint *fp)
+{
+	for (const struct cfs_fp_break *b = fp->breaks; b < fp->breaks + fp->n_breaks; b++)
+		if (b->ino && b->ino == b->dir)
+			return true;
+	return false;
 }
 
 /**
@@ -361,9 +378,9 @@ int break_footprint(struct cfs_shard *s, struct shard_op *op, const struct cfs_f
 {
 	int rc = 0;
 
-	op->takes_dir = false;
-	for (const struct cfs_fp_break *b = fp->breaks; b < fp->breaks + fp->n_breaks; b++)
-		op->takes_dir |= b->ino && b->ino == b->dir;
+	op->takes_dir = break_takes_dir(fp);
+	op->crowd.dir = 0;
+	crowd_choose(s, op, fp);
 	if (op->sess && fp->n_breaks && (fp->breaks[0].flags & CFS_BRK_NAME))
 		cfs_lease_note_change(cfs_lease_obj(&s->leases, fp->breaks[0].dir), &op->sess->leases, op->sess->id, s->now_ns);
 	for (unsigned i = 0; i < fp->n_breaks && !rc; i++)
@@ -464,6 +481,7 @@ void break_drop_op(struct cfs_shard *s, struct shard_op *op)
 	while (!cfs_list_empty(&op->brks)) {
 		struct shard_brk *b = cfs_list_first(&op->brks, struct shard_brk, op_link);
 
+		crowd_unshare(s, b);
 		b->op = NULL;
 		cfs_list_del(&b->op_link);
 		if (b->ask_ino)

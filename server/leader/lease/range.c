@@ -11,12 +11,14 @@ struct range_file {
 	struct cfs_list waiters; /* shard_op.wait_link; until no holder is being recalled */
 	uint64_t ino;
 	uint32_t n_ranges, n_recalled;
+	bool hold_wanted; /* a request is being repeated until the recalls are answered */
 };
 
 struct range_holder {
 	struct cfs_list file_link, sess_link;
 	struct range_file *file;
 	struct shard_sess *sess;
+	struct shard_hold *hold; /* NULL without a quota */
 	struct cfs_stride *ranges;
 	uint32_t n_ranges;
 	bool recalled;
@@ -91,8 +93,10 @@ static void holder_free(struct cfs_shard *s, struct range_holder *h)
 	s->n_ranges -= h->n_ranges;
 	cfs_list_del(&h->file_link);
 	cfs_list_del(&h->sess_link);
+	s->range_quota->release(s, h->hold);
 	free(h->ranges);
 	free(h);
+	f->hold_wanted &= f->n_recalled != 0;
 	if (!f->n_recalled)
 		wake_waiters(s, f);
 	if (!cfs_list_empty(&f->holders))
@@ -151,7 +155,14 @@ bool range_is_awaited(const struct cfs_shard *s, uint64_t ino)
 {
 	const struct range_file *f = file_find(s, ino);
 
-	return f && !cfs_list_empty(&f->waiters);
+	return f && (f->hold_wanted || !cfs_list_empty(&f->waiters));
+}
+
+struct shard_hold **range_hold(const struct shard_sess *sess, uint64_t ino)
+{
+	struct range_holder *h = holder_find(sess, ino);
+
+	return h ? &h->hold : NULL;
 }
 
 void range_revoke(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino)
@@ -191,13 +202,12 @@ bool range_files_of(struct cfs_shard *s, struct shard_sess *sess,
 
 /* ---- grants ---- */
 
-/* A quota would need allowances, and privileges a check before each write. */
+/* Privileges would need a check before each write. */
 static bool accepts_data(struct cfs_shard *s, uint64_t ino, const struct cfs_attr *attr)
 {
 	return !(cfs_le32_to_cpu(attr->flags) & (CFS_IF_INLINE | CFS_IF_IMMUTABLE | CFS_IF_CAPS)) &&
 	       !(cfs_le32_to_cpu(attr->mode) & (S_ISUID | S_ISGID)) &&
 	       cfs_le64_to_cpu(attr->size) > CFS_INLINE_MAX &&
-	       !(cfs_meta_policy(s->p.meta, ino) & CFS_V_LIMITED) &&
 	       !cfs_meta_is_read_only(s->p.meta, ino) && !barrier_covers(s, ino, false);
 }
 
@@ -276,7 +286,14 @@ bool range_grant(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino,
 
 bool range_grant_whole(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino)
 {
-	return s->n_ranges < SHARD_RANGES_MAX && add_range(s, sess, ino, &whole_file);
+	struct range_holder *h;
+
+	if (s->n_ranges >= SHARD_RANGES_MAX || !add_range(s, sess, ino, &whole_file))
+		return false;
+	h = holder_find(sess, ino);
+	if (!h->hold)
+		h->hold = s->range_quota->presume(s, sess, ino);
+	return true;
 }
 
 /* ---- recalls ---- */
@@ -288,6 +305,13 @@ static int recall_holder(struct cfs_shard *s, struct range_holder *h)
 	h->file->n_recalled += !rc && !h->recalled;
 	h->recalled = !rc;
 	return rc;
+}
+
+void range_recall_hold(struct cfs_shard *s, const struct shard_sess *sess, uint64_t ino)
+{
+	struct range_holder *h = holder_find(sess, ino);
+
+	h->file->hold_wanted |= !recall_holder(s, h);
 }
 
 static int recall_file(struct cfs_shard *s, struct range_file *f)

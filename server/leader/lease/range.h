@@ -15,6 +15,17 @@
 #define SHARD_RANGES_OF_FILE 16384u /* each grant and each uncached write looks at all of them */
 #define SHARD_RANGES_MAX (256u << 10) /* about 32 MiB */
 
+struct range_quota_ops {
+	/* The hold for a holder whose allowance an earlier leader has granted, or NULL. */
+	struct shard_hold *(*presume)(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino);
+	void (*release)(struct cfs_shard *s, struct shard_hold *hold);
+};
+
+/* Where the session's range leases on a file keep their hold on quotas. NULL if it has none there. */
+struct shard_hold **range_hold(const struct shard_sess *sess, uint64_t ino);
+/* Recalls those leases, because a request needs their hold. */
+void range_recall_hold(struct cfs_shard *s, const struct shard_sess *sess, uint64_t ino);
+
 /* May shorten @range. @writable is NULL if the session may not write. Returns the reply's status. */
 uint32_t range_check(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino,
 		     const struct cfs_attr *writable, struct cfs_stride *range);

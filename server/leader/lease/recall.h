@@ -19,6 +19,7 @@ struct shard_brk {
 	bool trim; /* It asks for an allowance. Requests wait for it, although `op` is NULL. */
 	bool ranges; /* It has CFS_BRK_RANGES, and is awaited in the same way. */
 	bool shed; /* Its items have CFS_BRK_SHED. */
+	bool shared; /* Other requests wait for it instead of repeating it (crowd.h). */
 	bool slow; /* A warning has said so. */
 	uint64_t ask_ino; /* not 0 for an ASK */
 	uint32_t n;
@@ -42,6 +43,11 @@ static inline bool lease_may_be_dirty(const struct cfs_lease *l)
 
 struct shard_brk *brk_find(struct cfs_shard *s, uint64_t tag);
 void brk_free(struct cfs_shard *s, struct shard_brk *b);
+/* Whether the request removes or replaces the entry of a directory. */
+bool break_takes_dir(const struct cfs_footprint *fp);
+/* What a recall with these flags changes of a directory, as enum cfs_dir_part. */
+unsigned break_changed_parts(const struct shard_op *op, const struct cfs_fp_break *fb,
+			     const struct cfs_lease_obj *obj, uint32_t flags);
 int break_footprint(struct cfs_shard *s, struct shard_op *op, const struct cfs_footprint *fp);
 int break_item(struct cfs_shard *s, struct shard_op *op, unsigned i, const struct cfs_fp_break *b);
 /* Adds an item for each holder that collects, as break_item() does. DATA leaves the shared lease. */

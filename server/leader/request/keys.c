@@ -277,6 +277,16 @@ bool keys_foreign(struct cfs_shard *s, uint64_t ino, const struct shard_sess *se
 	return false;
 }
 
+unsigned keys_last_holders(struct cfs_shard *s, uint64_t ino, struct shard_op **ret, unsigned max)
+{
+	struct shard_key *k = key_find(s, ino, 0);
+	unsigned n = 0;
+
+	for (struct cfs_list *pos = k ? k->holders.prev : NULL; k && pos != &k->holders && n < max; pos = pos->prev)
+		ret[n++] = cfs_list_entry(pos, struct shard_opkey, link)->op;
+	return n;
+}
+
 const struct shard_op *keys_blocker(struct cfs_shard *s, const struct shard_op *op)
 {
 	struct shard_key *k = key_find(s, op->wait_ino, op->wait_hash);

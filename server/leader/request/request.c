@@ -65,6 +65,7 @@ struct shard_op *request_new(struct cfs_shard *s, struct shard_conn *c,
 	cfs_list_init(&op->wait_link);
 	cfs_list_init(&op->q_link);
 	cfs_list_init(&op->brks);
+	cfs_list_init(&op->crowd.followers);
 	cfs_list_init(&op->move_link);
 	cfs_list_init(&op->presume_link);
 	op->keys = op->ikeys;

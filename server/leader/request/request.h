@@ -84,6 +84,20 @@ struct getattr_state {
 	struct cfs_ask_rep answer; /* zeros until that session answers */
 };
 
+/* lease/crowd.h */
+struct crowd_state {
+	uint64_t dir; /* in which it leads or follows, or 0 */
+	unsigned parts; /* that it changes there, as enum cfs_dir_part */
+	uint32_t n_recalls; /* that its followers wait for */
+	struct cfs_list followers; /* shard_op.wait_link */
+};
+
+/* A COMMIT that has found no room under a quota, apart from the allowance of its range leases. */
+struct commit_state {
+	uint64_t spent_ino; /* 0 for any other COMMIT */
+	uint64_t spent_bytes; /* until it is applied */
+};
+
 struct shard_op {
 	enum stage stage;
 	enum wait_reason wait;
@@ -115,6 +129,7 @@ struct shard_op {
 
 	struct cfs_list brks; /* shard_brk.op_link */
 	uint32_t pending; /* so many of them are unanswered */
+	struct crowd_state crowd;
 	enum cfs_fp_reach reach;
 	bool recalls_own; /* cfs_footprint.recalls_own */
 	bool takes_dir; /* It removes or replaces the entry of a directory. */
@@ -140,6 +155,7 @@ struct shard_op {
 	union { /* by opcode */
 		struct open_state open;
 		struct getattr_state getattr;
+		struct commit_state commit;
 		uint64_t seek_start;
 		uint64_t fallocate_bytes; /* its part of shard_space.reserving */
 		bool rename_collected; /* It has sent its CFS_BRK_COLLECT. */
@@ -222,6 +238,8 @@ bool keys_busy(struct cfs_shard *s, uint64_t ino, uint64_t name_hash,
 	       const struct shard_op *except);
 bool keys_busy_beyond_commits(struct cfs_shard *s, uint64_t ino);
 bool keys_foreign(struct cfs_shard *s, uint64_t ino, const struct shard_sess *sess);
+/* Up to @max requests that hold an inode's key, the latest first. Returns their number. */
+unsigned keys_last_holders(struct cfs_shard *s, uint64_t ino, struct shard_op **ret, unsigned max);
 /* Another request that holds the key for which @op waits, or NULL. */
 const struct shard_op *keys_blocker(struct cfs_shard *s, const struct shard_op *op);
 

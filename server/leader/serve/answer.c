@@ -3,6 +3,7 @@
 #include "server/leader/serve/serve.h"
 
 #include "base/errname.h"
+#include "server/leader/lease/crowd.h"
 
 static void op_one_answer(struct cfs_shard *s, struct shard_op *op)
 {
@@ -35,7 +36,8 @@ static void item_done(struct cfs_shard *s, struct shard_brk *b, const struct cfs
 	if (flags & CFS_BRK_DIR) {
 		l = cfs_lease_get(&s->leases, &b->sess->leases, dir);
 		if (l && l->breaking && (flags & CFS_BRK_ABSENT) && (how & CFS_BRKR_KEPT)) {
-			l->lacks |= CFS_DIR_ATTR | CFS_DIR_ACCESS | CFS_DIR_ABSENT;
+			cfs_lease_set_lacks(l, l->lacks | CFS_DIR_ATTR | CFS_DIR_ACCESS |
+						       CFS_DIR_ABSENT);
 			cfs_lease_break_end(&s->leases, l, CFS_LEASE_SHARED, l->open);
 		} else if (l && l->breaking) {
 			cfs_lease_break_end(&s->leases, l, CFS_LEASE_NONE, false);
@@ -45,9 +47,10 @@ static void item_done(struct cfs_shard *s, struct shard_brk *b, const struct cfs
 		l = cfs_lease_get(&s->leases, &b->sess->leases, dir);
 		if (l && l->mode == CFS_LEASE_SHARED && b->op->n_keys &&
 		    cfs_lease_storm(l->obj, s->now_ns))
-			l->lacks |= flags & CFS_BRK_ATTR && ino == dir ?
-					    CFS_DIR_ATTR | CFS_DIR_ACCESS :
-					    CFS_DIR_ATTR;
+			cfs_lease_set_lacks(l, l->lacks | CFS_DIR_ATTR |
+						       (flags & CFS_BRK_ATTR && ino == dir ?
+								CFS_DIR_ACCESS :
+								0));
 	}
 	if (flags & (CFS_BRK_DATA | CFS_BRK_UNLINK)) {
 		l = cfs_lease_get(&s->leases, &b->sess->leases, ino);
@@ -171,6 +174,7 @@ void break_release_op(struct cfs_shard *s, struct shard_brk *b)
 {
 	struct shard_op *op = b->op;
 
+	crowd_unshare(s, b);
 	b->op = NULL;
 	cfs_list_del(&b->op_link);
 	op_one_answer(s, op);

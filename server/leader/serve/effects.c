@@ -170,7 +170,7 @@ EFFECT(dead_done_applied)
 {
 	s->space_ns = 0; /* The last sample lacks that space. */
 	s->space.freed_ns = s->now_ns;
-	shard_dead_next(s);
+	dead_record_applied(s);
 	return 0;
 }
 

@@ -22,7 +22,7 @@ static bool storm_allows(const struct cfs_shard *s, const struct shard_sess *ses
 /* The holder may cache these parts from now on. Without a storm nobody keeps track of them. */
 static void cover(const struct cfs_shard *s, struct cfs_lease *l, unsigned parts)
 {
-	l->lacks &= cfs_lease_storm(l->obj, s->now_ns) ? ~parts : 0;
+	cfs_lease_set_lacks(l, cfs_lease_storm(l->obj, s->now_ns) ? l->lacks & ~parts : 0);
 }
 
 /* parts: as for storm_allows(). The caller must cover() what it grants */
@@ -42,7 +42,7 @@ static struct cfs_lease *hold_shared(struct cfs_shard *s, struct shard_sess *ses
 		return l;
 	l = cfs_lease_grant(&s->leases, &sess->leases, ino, parts != 0, CFS_LEASE_SHARED, false);
 	if (l && cfs_lease_storm(obj, s->now_ns))
-		l->lacks = CFS_DIR_ALL | CFS_DIR_ACCESS;
+		cfs_lease_set_lacks(l, CFS_DIR_ALL | CFS_DIR_ACCESS);
 	return l;
 }
 
@@ -287,7 +287,8 @@ void grant_commit(struct cfs_shard *s, struct shard_op *op, struct reply *reply)
 		if (!reply->replay && !(obj->excl && obj->excl->owner == &op->sess->leases))
 			cfs_lease_note_writer(&s->leases, obj, op->sess->id, 0, s->now_ns);
 		memcpy(&res, body + at, sizeof(res));
-		res.flags = cfs_cpu_to_le32(cfs_lease_through(obj, s->now_ns) ? CFS_CR_CONTENDED : 0);
+		res.flags = cfs_cpu_to_le32((cfs_lease_through(obj, s->now_ns) ? CFS_CR_CONTENDED : 0) |
+					    (!reply->replay && quota_renews_ranges(op, obj->ino) ? CFS_CR_RENEWED : 0));
 		memcpy(body + at, &res, sizeof(res));
 	}
 }

@@ -12,32 +12,51 @@ static bool may_write(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino
 	       access_lease_max(s, sess, ret_attr) == CFS_LEASE_EXCL;
 }
 
+/* Returns 0 or EBUSY. The allowance is 0 if no quota applies. */
+static uint32_t find_allowance(struct cfs_shard *s, const struct shard_op *op, uint64_t ino,
+			       uint64_t *ret_bytes)
+{
+	*ret_bytes = 0;
+	if (!(cfs_meta_policy(s->p.meta, ino) & CFS_V_LIMITED))
+		return 0;
+	/* A leader of an earlier release would not hold the allowance after a failover. */
+	if (op->len == sizeof(struct cfs_range_terms) && batch_level(s) >= CFS_LEVEL_5)
+		*ret_bytes = quota_range_offer(s, op->sess, ino);
+	return *ret_bytes ? 0 : EBUSY;
+}
+
 enum verdict range_try(struct cfs_shard *s, struct shard_op *op)
 {
-	struct cfs_range_req req = { .ino = 0 };
+	struct cfs_range_terms terms = { .allowance_bytes = 0 };
+	struct cfs_range_req *req = &terms.range;
+	uint64_t ino, allowance = 0;
 	struct cfs_stride range;
 	struct cfs_attr attr;
 	uint32_t status;
-	uint64_t ino;
 
-	if (op->len == sizeof(req))
-		memcpy(&req, op->body, sizeof(req));
-	range = (struct cfs_stride){ .off = cfs_le64_to_cpu(req.off),
-				     .end = cfs_le64_to_cpu(req.end),
-				     .len = cfs_le64_to_cpu(req.len),
-				     .step = cfs_le64_to_cpu(req.stride) };
-	ino = cfs_le64_to_cpu(req.ino);
+	if (op->len == sizeof(*req) || op->len == sizeof(terms))
+		memcpy(&terms, op->body, op->len);
+	range = (struct cfs_stride){ .off = cfs_le64_to_cpu(req->off),
+				     .end = cfs_le64_to_cpu(req->end),
+				     .len = cfs_le64_to_cpu(req->len),
+				     .step = cfs_le64_to_cpu(req->stride) };
+	ino = cfs_le64_to_cpu(req->ino);
 	status = range_check(s, op->sess, ino, may_write(s, op->sess, ino, &attr) ? &attr : NULL,
 			     &range);
+	if (!status)
+		status = find_allowance(s, op, ino, &allowance);
 	if (!status) {
 		const enum verdict verdict = marks_await(s, op, ino, CFS_MARK_RANGES);
 
 		if (verdict)
 			return verdict;
-		status = range_grant(s, op->sess, ino, &range) ? 0 : EBUSY;
+		if (!range_grant(s, op->sess, ino, &range) ||
+		    (allowance && !quota_range_hold(s, op->sess, ino, allowance)))
+			status = EBUSY;
 	}
-	req.end = cfs_cpu_to_le64(range.end);
-	return request_answer(s, op, status, &req, status ? 0 : sizeof(req));
+	req->end = cfs_cpu_to_le64(range.end);
+	terms.allowance_bytes = cfs_cpu_to_le64(allowance);
+	return request_answer(s, op, status, &terms, status ? 0 : op->len);
 }
 
 bool range_reclaim(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino, bool trusted)

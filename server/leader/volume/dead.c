@@ -6,14 +6,25 @@
 #include "server/meta/scrub.h"
 
 #define KEYS_PER_RECORD 256u
+#define BACKLOG_PAUSE_NS \
+	(10 * CFS_NSEC_PER_MSEC) /* between two rounds, for the clients' requests */
 
-void shard_dead_next(struct cfs_shard *s)
+static void end_round(struct cfs_shard *s)
 {
 	s->dead_next_ns = s->now_ns;
 	if (!s->dead_full)
 		s->dead_next_ns +=
 			(shard_space_tight(s) ? SHARD_DEAD_TIGHT_MS : SHARD_DEAD_EVERY_MS) *
 			CFS_NSEC_PER_MSEC;
+}
+
+void dead_record_applied(struct cfs_shard *s)
+{
+	if (s->dead_records && --s->dead_records)
+		return;
+	end_round(s);
+	if (s->dead_full)
+		cfs_timer_set(s->p.clock, &s->dead_timer, s->now_ns + BACKLOG_PAUSE_NS);
 }
 
 void dead_sweep(struct cfs_shard *s)
@@ -64,7 +75,7 @@ void dead_deleted(struct cfs_shard *s, const uint64_t *keys, unsigned n)
 	cfs_le64 body[KEYS_PER_RECORD];
 
 	if (!n)
-		shard_dead_next(s);
+		end_round(s);
 	for (unsigned first = 0; first < n; first += KEYS_PER_RECORD) {
 		const uint32_t count = cfs_min(n - first, KEYS_PER_RECORD);
 
@@ -72,5 +83,6 @@ void dead_deleted(struct cfs_shard *s, const uint64_t *keys, unsigned n)
 			body[i] = cfs_cpu_to_le64(keys[first + i]);
 		if (record_log(s, CFS_LOG_DEAD_DONE, 0, body, count * sizeof(body[0])))
 			break; /* A later round finds them again. */
+		s->dead_records++;
 	}
 }

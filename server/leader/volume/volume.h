@@ -80,7 +80,7 @@ void jobs_clone_polled(struct cfs_shard *s, const struct cfs_msg *msg);
 void dead_sweep(struct cfs_shard *s);
 /* The targets have deleted these objects of a round. */
 void dead_deleted(struct cfs_shard *s, const uint64_t *keys, unsigned n);
-/* A round is over, so this schedules the next one. */
-void shard_dead_next(struct cfs_shard *s);
+/* After the last CFS_LOG_DEAD_DONE of a round, this schedules the next one. */
+void dead_record_applied(struct cfs_shard *s);
 
 #endif

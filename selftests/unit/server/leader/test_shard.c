@@ -447,6 +447,43 @@ static void test_dead_objects(void **state)
 	assert_int_equal(st.dead_objects, 0);
 }
 
+static void a_backlog_of_dead_objects_waits_for_no_tick(void **state)
+{
+	enum { ROUND = CFS_ARRAY_SIZE(((struct world *)NULL)->dead), ROUNDS = 5, BYTES = 65536 };
+	struct shard_test *t = *state;
+	const uint64_t ino = client_create(t->a, ROOT, "f", REG, CFS_MK_LEASE, NULL);
+	struct {
+		struct cfs_commit_req req;
+		struct cfs_commit_item item;
+		struct cfs_extent extent;
+	} commit = {
+		.req.n = cfs_cpu_to_le32(1),
+		.item = { .ino = cfs_cpu_to_le64(ino), .n_extents = cfs_cpu_to_le32(1) },
+		.extent = { .len = cfs_cpu_to_le32(BYTES), .obj_len = cfs_cpu_to_le32(BYTES), .oid.owner = cfs_cpu_to_le64(t->a->id) },
+	};
+	uint64_t keys[ROUND];
+
+	for (uint64_t i = 1; i <= ROUNDS * ROUND + 1; i++) { /* each replaces the last */
+		commit.extent.oid.seq = cfs_cpu_to_le64(i);
+		assert_int_equal(client_call(t->a, CFS_OP_COMMIT, 0, &commit, sizeof(commit), NULL, 0), 0);
+	}
+	while (!t->w->n_dead) {
+		fake_clock_advance_ms(&t->w->clock, 2500);
+		client_heartbeat(t->a);
+		world_settle(t->w);
+	}
+	for (unsigned round = 0; round < ROUNDS; round++) {
+		assert_int_equal(t->w->n_dead, ROUND);
+		for (unsigned i = 0; i < ROUND; i++)
+			keys[i] = t->w->dead[i].key;
+		t->w->n_dead = 0;
+		cfs_shard_dead_done(t->w->shard, keys, ROUND);
+		world_settle(t->w);
+		fake_clock_advance_ms(&t->w->clock, 20);
+	}
+	assert_int_equal(t->w->n_dead, 0);
+}
+
 /* objects that cannot be deleted, more than a round has, do not keep those behind them: they are tried again later */
 static void test_dead_behind_failed(void **state)
 {
@@ -711,6 +748,7 @@ int main(int argc, char **argv)
 		T(test_sessions), T(test_slots), T(test_batch), T(test_log_busy), T(test_valid_bits),
 		T(test_readdir), T(test_many_items), T(test_rmdir), T(test_space),
 		T(test_dead_objects), T(test_dead_behind_failed), T(test_bounds), T(test_hostile), T(test_json), T(test_leases_full),
+		T(a_backlog_of_dead_objects_waits_for_no_tick), T(test_dead_behind_failed), T(test_bounds), T(test_hostile), T(test_json), T(test_leases_full),
 		T(test_seek_parts),
 	};
 

@@ -15,6 +15,7 @@
 #include "server/leader/slow_ops.h"
 #include "server/meta/level.h"
 
+#include <claudefs/wire_volume.h>
 #include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -294,6 +295,123 @@ static void a_silent_holder_is_fenced(void **state)
 	assert_int_equal(client_reply(t->c, tag, NULL), 0);
 }
 
+/* ---- under a quota ---- */
+
+enum { LIMIT = 1 << 20 };
+
+static uint64_t limited_dir;
+
+static uint64_t ask_allowance(struct client *c, uint64_t off)
+{
+	struct cfs_range_terms terms = { .range = { .ino = cfs_cpu_to_le64(ino),
+						    .off = cfs_cpu_to_le64(off),
+						    .end = cfs_cpu_to_le64(CFS_FILE_SIZE_MAX),
+						    .len = cfs_cpu_to_le64(RECORD),
+						    .stride = cfs_cpu_to_le64(STEP) } };
+
+	return client_call(c, CFS_OP_RANGE, -1, &terms, sizeof(terms), &terms, sizeof(terms)) ?
+		       0 :
+		       cfs_le64_to_cpu(terms.allowance_bytes);
+}
+
+/* Client a holds the first record of every step, and c writes through. Returns a's allowance. */
+static uint64_t share_under_quota(struct shard_test *t)
+{
+	struct cfs_volume_req limit = { .args.limit.bytes = cfs_cpu_to_le64(LIMIT),
+					.action = cfs_cpu_to_le32(CFS_CONTROL_LIMIT_DIR),
+					.flags = cfs_cpu_to_le32(CFS_VOLUME_ADMIN) };
+	uint64_t tag;
+
+	cfs_shard_raise_level(t->w->shard, CFS_LEVEL_4);
+	limited_dir = client_create(t->a, ROOT, "dir", S_IFDIR | 0755, 0, NULL);
+	limit.ino = cfs_cpu_to_le64(limited_dir);
+	tag = client_send(t->a, CFS_OP_CONTROL, 0, &limit, sizeof(limit));
+	world_answer_all(t->w, 0);
+	assert_int_equal(client_reply(t->a, tag, NULL), 0);
+	ino = client_create(t->a, limited_dir, "f", S_IFREG | 0644, CFS_MK_LEASE, NULL);
+	assert_int_equal(client_reply(t->a, send_record(t, t->a, SIZE - RECORD, 0), NULL), 0);
+	for (unsigned i = 0; i < 6; i++)
+		open_writer(t, i % 2 ? t->a : t->b, CFS_OPEN_KEEP);
+	open_writer(t, t->c, CFS_OPEN_KEEP | CFS_OPEN_THROUGH);
+	assert_int_equal(ask_allowance(t->a, 0), 0);
+	cfs_shard_raise_level(t->w->shard, CFS_LEVEL_5);
+	assert_int_equal(ask(t->a, 0, RECORD, STEP, NULL), EBUSY);
+	return ask_allowance(t->a, 0);
+}
+
+static bool is_renewed(struct shard_test *t, uint64_t off)
+{
+	struct cfs_commit_result result;
+	struct fake_sent *reply;
+
+	assert_int_equal(client_reply(t->a, send_record(t, t->a, off, CFS_CI_WRITEBACK), &reply),
+			 0);
+	memcpy(&result, (const char *)reply->body + sizeof(struct cfs_commit_rep), sizeof(result));
+	fake_sent_free(reply);
+	assert_int_equal(result.status, 0);
+	return cfs_le32_to_cpu(result.flags) & CFS_CR_RENEWED;
+}
+
+/* Client c writes records from @step on, until one gets @status. Returns that record's step. */
+static uint64_t write_until(struct shard_test *t, uint64_t step, uint32_t status)
+{
+	uint32_t got;
+
+	while (!(got = client_reply(t->c, send_record(t, t->c, step * STEP + 2ull * RECORD, 0),
+				    NULL)))
+		assert_true(++step < LIMIT / RECORD);
+	if (got == CFS_E_GRACE)
+		t->c->seq[1]--;
+	assert_int_equal(got, status);
+	return step;
+}
+
+static uint64_t allocated(struct shard_test *t)
+{
+	struct cfs_attr attr;
+
+	assert_int_equal(cfs_meta_getattr(t->w->meta, ino, &attr), 0);
+	return cfs_le64_to_cpu(attr.alloc);
+}
+
+static void cached_writes_keep_their_room(void **state)
+{
+	struct shard_test *t = *state;
+	const uint64_t allowance = share_under_quota(t);
+	struct brk recall;
+	uint64_t step;
+
+	assert_in_range(allowance, LIMIT / 5, LIMIT / 4);
+	assert_true(is_renewed(t, 0));
+	step = write_until(t, 0, CFS_E_GRACE);
+	assert_in_range(allocated(t), LIMIT - allowance - 2ull * RECORD, LIMIT - allowance);
+	client_break(t->a, &recall);
+	assert_int_equal(recall.items[0].flags, CFS_BRK_RANGES);
+	is_renewed(t, STEP);
+	assert_false(is_renewed(t, 2ull * STEP));
+	client_answer(t->a, &recall, 0);
+	write_until(t, step, ENOSPC); /* as a client that does not know EDQUOT hears it */
+	assert_in_range(allocated(t), LIMIT - 2 * RECORD, LIMIT);
+}
+
+static void an_allowance_survives_a_failover(void **state)
+{
+	struct shard_test *t = *state;
+	uint64_t shared;
+
+	assert_int_not_equal(share_under_quota(t), 0);
+	world_new_leader(t->w);
+	assert_true(reclaim(t, t->a, 1 | CFS_RECLAIM_RANGES));
+	assert_false(reclaim(t, t->b, 1));
+	assert_false(reclaim(t, t->c, 1));
+	shared = ino;
+	ino = client_create(t->c, limited_dir, "other", S_IFREG | 0644, 0, NULL);
+	assert_int_equal(write_until(t, 0, CFS_E_GRACE), 0);
+	ino = shared;
+	flush_and_answer(t, t->a, 0);
+	assert_int_equal(client_reply(t->c, send_record(t, t->c, RECORD, 0), NULL), 0);
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, shard_test_setup, shard_test_teardown)
@@ -307,6 +425,8 @@ int main(void)
 		T(a_new_leader_recalls_for_any_byte),
 		T(a_closed_file_needs_no_recall),
 		T(a_silent_holder_is_fenced),
+		T(cached_writes_keep_their_room),
+		T(an_allowance_survives_a_failover),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -27,6 +27,8 @@ enum {
 	DIR = S_IFDIR | 0755,
 	BOTH = CFS_V_ENTRY | CFS_V_ATTR,
 	PRECISE = CFS_BRK_NAME | CFS_BRK_DIRATTR,
+	CROWD = 6,
+	RANKS_MAX = 1000,
 };
 
 static uint32_t lookup(struct client *c, const char *name)
@@ -276,6 +278,76 @@ static void an_idle_holder_yields_to_a_delegation(void **state)
 	assert_int_equal(client_call(t->a, CFS_OP_DELEGATE, -1, &req, sizeof(req), NULL, 0), 0);
 }
 
+static void add_clients(struct shard_test *t, struct client **ret, unsigned n)
+{
+	char name[16];
+
+	for (unsigned i = 0; i < n; i++) {
+		snprintf(name, sizeof(name), "rank%u", i);
+		ret[i] = client_new(t->w, name);
+	}
+}
+
+/* Every rank knows that its name is absent, and all create at once. Returns the recalls. */
+static uint64_t checkpoint(struct shard_test *t, unsigned n_ranks)
+{
+	static struct client *ranks[RANKS_MAX];
+	static uint64_t tags[RANKS_MAX];
+	uint64_t before, sent;
+	char name[24];
+
+	add_clients(t, ranks, n_ranks);
+	for (unsigned i = 0; i < n_ranks; i++) {
+		assert_int_equal(lookup(ranks[i], "absent"), CFS_V_ENTRY);
+		assert_int_equal(getattr(ranks[i]), CFS_V_ATTR);
+	}
+	before = shard_test_stat(t).breaks_sent;
+	for (unsigned i = 0; i < n_ranks; i++) {
+		snprintf(name, sizeof(name), "rank%u", i);
+		tags[i] = client_send(ranks[i], CFS_OP_MKNODE, 0, t->buf,
+				      body_mknode(t->buf, ROOT, name, REG, 0));
+	}
+	do {
+		sent = shard_test_stat(t).breaks_sent;
+		world_answer_all(t->w, CFS_BRKR_KEPT);
+		world_settle(t->w);
+	} while (sent != shard_test_stat(t).breaks_sent);
+	for (unsigned i = 0; i < n_ranks; i++)
+		assert_int_equal(client_reply(ranks[i], tags[i], NULL), 0);
+	return sent - before;
+}
+
+static void a_checkpoint_costs_few_recalls_for_each_rank(void **state)
+{
+	assert_in_range(checkpoint(*state, RANKS_MAX), RANKS_MAX, 4 * RANKS_MAX);
+}
+
+static void a_flush_holds_up_no_other_name(void **state)
+{
+	struct shard_test *t = *state;
+	const uint64_t ino = client_create(t->b, ROOT, "dirty", REG, CFS_MK_LEASE, NULL);
+	struct client *readers[CROWD];
+	uint64_t removal, tag;
+	struct brk flush;
+
+	client_create(t->c, ROOT, "other", REG, 0, NULL);
+	add_clients(t, readers, CROWD);
+	for (unsigned i = 0; i < CROWD; i++)
+		assert_int_equal(lookup(readers[i], "other"), BOTH);
+	removal = client_send(t->a, CFS_OP_UNLINK, 0, t->buf,
+			      body_unlink(t->buf, ROOT, "dirty", false, ino, false));
+	client_break(t->b, &flush);
+	tag = client_send(t->c, CFS_OP_UNLINK, 0, t->buf,
+			  body_unlink(t->buf, ROOT, "other", false, 0, false));
+	assert_int_equal(readers[0]->cb->n_sent, 1);
+	for (unsigned round = 0; round < 2; round++)
+		world_answer_all(t->w, 0);
+	assert_int_equal(client_reply(t->c, tag, NULL), 0);
+	client_no_reply(t->a);
+	client_answer(t->b, &flush, 0);
+	assert_int_equal(client_reply(t->a, removal, NULL), 0);
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, shard_test_setup, shard_test_teardown)
@@ -289,6 +361,8 @@ int main(void)
 		T(rivals_do_not_recall_each_other),
 		T(a_new_leader_recalls_everything),
 		T(an_idle_holder_yields_to_a_delegation),
+		T(a_checkpoint_costs_few_recalls_for_each_rank),
+		T(a_flush_holds_up_no_other_name),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
