@@ -74,7 +74,7 @@ docs/guide/tuning.md says which options suit which workload.
 
 	With *wsync* or one of those four options, these operations are durable in every volume. By
 	default they are durable except in a volume that *claudefs volume nowsync* has marked. After
-	*remount,sync*, a mount ignores that mark until it is unmounted.
+	*remount,wsync* or *remount,sync*, a mount ignores that mark until it is unmounted.
 
 *writeback_delay=*_SECONDS_
 	How long data may stay dirty before write-back starts, from 1 to 3600. Default: 5. Unless it

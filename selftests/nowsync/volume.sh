@@ -54,8 +54,10 @@ cluster_umount c
 cluster_mount c
 mkdir c/scratch/remount
 try "a new default mount is asynchronous" is_fast c/scratch/remount/before
-fails "a remount cannot add wsync" "cannot change option" \
-	claudefs mount -o remount,wsync "$CLUSTER_ADDR" c
+cluster_mount d
+try "a remount can add wsync" claudefs mount -o remount,wsync "$CLUSTER_ADDR" d
+is "$(deferred d/scratch/remount/wsync)" 0 "and is durable"
+cluster_umount d
 try "but it can add sync" claudefs mount -o remount,sync "$CLUSTER_ADDR" c
 is "$(nowsync_count c pending) $(deferred c/scratch/remount/before/after)" "0 0" "which is durable"
 cluster_umount c

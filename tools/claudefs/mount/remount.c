@@ -26,6 +26,9 @@ static const char *changed_option(const struct cfs_mount_opts *o, const json_t *
 	{
 		const json_t *value = json_object_get(wanted, name);
 
+		/* Any other mount can become durable. */
+		if (!strcmp(name, "wsync") && !json_is_true(json_object_get(running, "nowsync")))
+			continue;
 		if (value && !json_equal(value, current))
 			return name;
 	}
@@ -101,7 +104,7 @@ bool cmd_mount_has_options(const struct cfs_mount_opts *o, const struct cfs_moun
 	wanted = cfs_mount_flags(o) | forced_flags(status);
 	cfs_mount_opts_init(&existing);
 	cfs_mount_parse_options(&existing, entry->options, true, NULL, 0);
-	if (existing.ro && !(wanted & MS_RDONLY))
+	if ((existing.ro && !(wanted & MS_RDONLY)) || (o->wsync && follows_volumes(status)))
 		return false;
 	return !(wanted & ~cfs_mount_flags(&existing)) && !changed_option(o, status);
 }
@@ -125,7 +128,8 @@ bool cmd_remount(const char *verb, const struct cfs_mount_opts *o, bool merge)
 	warn_of_atimes(verb, o, status);
 	allowed = keeps_client_options(verb, o, status);
 	flags = forced_flags(status) | (merge ? merged_flags(o, &entry) : cfs_mount_flags(o));
-	if (allowed && flags & (MS_SYNCHRONOUS | MS_DIRSYNC) && follows_volumes(status))
+	if (allowed && (o->wsync || flags & (MS_SYNCHRONOUS | MS_DIRSYNC)) &&
+	    follows_volumes(status))
 		allowed = make_durable(verb, dir);
 	json_decref(status);
 	if (!allowed)
