@@ -52,7 +52,7 @@ odd=$'<b>"\e[2J\\.service'
 in_job slurmstepd.scope/job_41/step_0 2001 a 'touch first{1..1000}' &
 in_job "kubepods/pod$pod/main" 2002 a 'touch second{1..3000}'
 wait $!
-in_job $'turned\xe2\x80\xae.service' 2004 a 'stat absent || true' 2>/dev/null
+in_job $'turned\xe2\x80\xae.service' 2004 b 'stat absent || true' 2>/dev/null
 in_job writer.service 2001 a 'head -c 32M /dev/zero >large'
 in_job "$odd" 2003 b 'cat large >/dev/null'
 shows "a Slurm job has created 1,000 files" 1000 jobs job slurm:41 creates

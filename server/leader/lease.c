@@ -8,6 +8,7 @@
 #include <claudefs/wire_volume.h>
 
 #define FIRST_BUCKETS 1024u
+#define COUNT_BITS (64u / CFS_DIR_COUNTED_PARTS) /* of a field of n_cached; sessions need 17 */
 
 static uint64_t lease_hash(const struct cfs_lease_owner *o, uint64_t ino)
 {
@@ -172,8 +173,8 @@ struct cfs_lease *cfs_lease_grant(struct cfs_leases *t, struct cfs_lease_owner *
 
 void cfs_lease_set_lacks(struct cfs_lease *l, unsigned lacks)
 {
-	for (unsigned i = 0; i < CFS_DIR_COUNTED_PARTS; i++)
-		l->obj->n_cached[i] += (l->lacks >> i & 1u) - (lacks >> i & 1u);
+	for (unsigned i = 0; l->obj->dir && i < CFS_DIR_COUNTED_PARTS; i++)
+		l->obj->n_cached += ((uint64_t)(l->lacks >> i & 1u) - (lacks >> i & 1u)) << i * COUNT_BITS;
 	if (l->obj->dir && l->lacks & ~lacks) {
 		cfs_list_del(&l->obj_link);
 		cfs_list_add_head(&l->obj->holders, &l->obj_link);
@@ -181,12 +182,18 @@ void cfs_lease_set_lacks(struct cfs_lease *l, unsigned lacks)
 	l->lacks = lacks & (CFS_DIR_ALL | CFS_DIR_ACCESS);
 }
 
+/* 0 unless the part with this index is among @parts. */
+static uint32_t count_cached(const struct cfs_lease_obj *dir, unsigned parts, unsigned index)
+{
+	return dir->dir && parts >> index & 1 ? (uint32_t)(dir->n_cached >> index * COUNT_BITS) & ((1u << COUNT_BITS) - 1) : 0;
+}
+
 uint32_t cfs_lease_most_cached(const struct cfs_lease_obj *dir, unsigned parts)
 {
 	uint32_t most = 0;
 
 	for (unsigned i = 0; i < CFS_DIR_COUNTED_PARTS; i++)
-		most = cfs_max(most, parts >> i & 1 ? dir->n_cached[i] : 0);
+		most = cfs_max(most, count_cached(dir, parts, i));
 	return most;
 }
 
@@ -195,7 +202,7 @@ uint32_t cfs_lease_sum_cached(const struct cfs_lease_obj *dir, unsigned parts)
 	uint32_t sum = 0;
 
 	for (unsigned i = 0; i < CFS_DIR_COUNTED_PARTS; i++)
-		sum += parts >> i & 1 ? dir->n_cached[i] : 0;
+		sum += count_cached(dir, parts, i);
 	return parts >> CFS_DIR_COUNTED_PARTS ? UINT32_MAX : sum;
 }
 
@@ -372,6 +379,7 @@ void cfs_lease_note_writer(struct cfs_leases *t, struct cfs_lease_obj *obj, uint
 
 void cfs_lease_stay_contended(struct cfs_leases *t, struct cfs_lease_obj *obj, uint64_t now_ns)
 {
+	CFS_ASSERT(!obj->dir);
 	obj->through = cfs_lease_through(obj, now_ns);
 	set_contended(obj, now_ns);
 	if (cfs_list_empty(&obj->storm_link))
@@ -397,7 +405,8 @@ void cfs_leases_sweep(struct cfs_leases *t, uint64_t now_ns)
 		if (now_ns != UINT64_MAX && (in_storm_window(obj, now_ns) || cfs_lease_contended(obj, now_ns) ||
 		    (obj->passes && (uint32_t)(now_ns / CFS_NSEC_PER_MSEC) - obj->pass_ms < CFS_CONTEND_WINDOW_MS)))
 			continue;
-		obj->through_ms = 0;
+		if (!obj->dir)
+			obj->through_ms = 0;
 		obj->through = false;
 		obj->passes = 0;
 		cfs_list_del(&obj->storm_link);

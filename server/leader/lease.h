@@ -4,7 +4,7 @@
  *
  * Pure bookkeeping: no clock, no messages, nothing durable. A record says that a session holds a mode on
  * an inode (shared or exclusive; the exclusive lease on a directory is a delegation) or has it open, or both. Memory is
- * O(records), about 196 bytes for the only holder of an inode and 80 for each further one. Records
+ * O(records), about 180 bytes for the only holder of an inode and 80 for each further one. Records
  * whose recall is under way (`breaking`) are never granted more, and stay until it is answered.
  * One thread.
  */
@@ -18,7 +18,7 @@
 
 #define CFS_LEASES_MAX	     (8u << 20) /* records of one shard: about 1 GiB */
 #define CFS_LEASES_MIN	     (64u << 10)
-#define CFS_LEASE_BYTES	     196u
+#define CFS_LEASE_BYTES	     180u
 #define CFS_STORM_BREAKS     8u		/* more than this ... */
 #define CFS_STORM_WINDOW_NS  CFS_NSEC_PER_SEC /* ... within this, and nothing is granted ... */
 #define CFS_STORM_QUIET_NS   CFS_NSEC_PER_SEC /* ... for this long */
@@ -68,9 +68,13 @@ struct cfs_lease_obj {
 	struct cfs_lease *excl; /* who holds it exclusively, or NULL */
 	uint64_t storm_ns;  /* no grants before this time */
 	uint64_t writer;     /* session that was given the exclusive lease last, or wrote through, or changed a name in a storm */
-	/* files: */
-	uint32_t pass_ms;    /* boot time, modulo 2^32: start of the window in which passes are counted */
-	uint32_t through_ms; /* contended until then; 0: not */
+	union {
+		struct { /* files */
+			uint32_t pass_ms;    /* boot time, modulo 2^32: start of the window in which passes are counted */
+			uint32_t through_ms; /* contended until then; 0: not */
+		};
+		uint64_t n_cached; /* directories: for each counted part, a field with the holders that do not lack it */
+	};
 	/* all: */
 	uint32_t window_ms;  /* like pass_ms: start of the second in which breaks are counted */
 	uint8_t breaks;
@@ -80,7 +84,6 @@ struct cfs_lease_obj {
 	bool dir : 1;
 	bool collected : 1; /* a holder that collects has written it */
 	bool through : 1;   /* while it is contended: its attributes are in nobody's lease */
-	uint32_t n_cached[CFS_DIR_COUNTED_PARTS]; /* the holders that do not lack each part */
 };
 
 struct cfs_lease {
@@ -232,7 +235,7 @@ void cfs_lease_through_begin(struct cfs_lease_obj *obj, uint64_t now_ns);
 static inline bool cfs_lease_contended(const struct cfs_lease_obj *obj, uint64_t now_ns)
 {
 	/* cleared by the sweep long before it could seem to lie ahead again */
-	return obj && obj->through_ms && (int32_t)(obj->through_ms - (uint32_t)(now_ns / CFS_NSEC_PER_MSEC)) > 0;
+	return obj && !obj->dir && obj->through_ms && (int32_t)(obj->through_ms - (uint32_t)(now_ns / CFS_NSEC_PER_MSEC)) > 0;
 }
 static inline bool cfs_lease_through(const struct cfs_lease_obj *obj, uint64_t now_ns)
 {
