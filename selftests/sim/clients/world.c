@@ -163,7 +163,8 @@ static void run_under_faults(void)
 	while (!world.ending)
 		cfs_sim_step(world.sim);
 	await_processes();
-	if (!loses_servers() && cluster_term() != term)
+	/* One mount is over a tenth of them, and its late probes make a leader hand over. */
+	if (!loses_servers() && !uses(USE_SLOW_LINKS) && cluster_term() != term)
 		fail("the faults of clients have cost shard 0 its leader");
 }
 
