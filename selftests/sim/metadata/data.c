@@ -330,7 +330,7 @@ static bool is_in_file(uint64_t ino, const struct cfs_oid *oid)
 	return false;
 }
 
-static bool a_disk_was_lost(void)
+bool a_disk_was_lost(void)
 {
 	for (unsigned i = 0; i < W->n_servers; i++)
 		if (W->servers[i].lost)
@@ -710,7 +710,7 @@ void data_reply(struct client_s *c, unsigned t, struct cfs_msg *msg)
 		commit_answered(c, t, msg);
 		break;
 	case CFS_OP_OBJ_WRITE:
-		if (status == ENOSPC || disk_failed(status) || (status == ENODEV && W->leaver)) {
+		if (status == ENOSPC || disk_failed(status) || (status == ENODEV && W->n_servers > W->n_founders)) {
 			flush_failed(c, th);
 		} else if (status) {
 			fail("client %u: writing an object is answered with %u", c->i, status);

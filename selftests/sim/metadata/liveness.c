@@ -103,12 +103,16 @@ void liveness_check(const char *after)
 	W->calm = was_calm;
 }
 
-static void checkpoint_from(const struct server *s, uint64_t index)
+/* False if the log does not grow, because all clients wait for data of which a disk was lost. */
+static bool checkpoint_from(const struct server *s, uint64_t index)
 {
 	if (reach(has_applied, s, index))
 		cfs_node_checkpoint(s->node);
+	else if (a_disk_was_lost() && leader() && raft_stat(leader()).last < index)
+		return false;
 	if (!reach(has_snapshot, s, index))
 		fail("server %u takes no checkpoint from index %" PRIu64, s->i, index);
+	return true;
 }
 
 /* Restarts that earlier faults have scheduled must not bring the server back. */
@@ -124,18 +128,21 @@ static void bring_up(struct server *s)
 	server_start(s);
 }
 
-/* Returns a follower that has just begun to fetch a snapshot, or NULL after a failure. */
+/* Returns a follower that has just begun to fetch a snapshot, or NULL if there is none. */
 static struct server *start_fetch(void)
 {
 	struct server *follower =
 		&W->servers[(leader()->i + 1 + pick(W->n_servers - 1)) % W->n_servers];
 	uint64_t beyond_log = raft_stat(follower).last + 3 * SHORT_TRAILING;
+	bool is_behind = true;
 
 	hold_down(follower, CFS_SIM_KILL);
-	for (unsigned i = 0; i < W->n_servers; i++)
+	for (unsigned i = 0; i < W->n_servers && is_behind; i++)
 		if (i != follower->i)
-			checkpoint_from(&W->servers[i], beyond_log);
+			is_behind = checkpoint_from(&W->servers[i], beyond_log);
 	bring_up(follower);
+	if (!is_behind)
+		return NULL;
 	if (!reach(is_fetching, follower, 0) || !reach(is_led, NULL, 0))
 		fail("server %u fetches no snapshot", follower->i);
 	return W->failed ? NULL : follower;

@@ -12,4 +12,6 @@ tap_from "$T_PROGS/sim" --basic --nodes 3 --snapshots --start 1049 --seeds 1
 tap_from "$T_PROGS/sim" --basic --volumes --ms 3000 --start 639886550 --seeds 1
 # A seed replays although a fetched checkpoint has heap addresses in its pages.
 tap_from "$T_PROGS/sim" --basic --volumes --nodes 3 --ms 3000 --start 777812639 --seeds 1
+# A group has moved before the administrator has seen the new node.
+tap_from "$T_PROGS/sim" --nodes 3 --start 132869533 --seeds 1
 done_testing

@@ -465,6 +465,7 @@ void locks_lost(struct client_s *c);
 /* data.c */
 void data_start(struct client_s *c, unsigned t, uint64_t ino, bool write);
 void data_reply(struct client_s *c, unsigned t, struct cfs_msg *msg);
+bool a_disk_was_lost(void);
 bool flush_start(struct client_s *c, unsigned t, struct file_ent *f);	/* false: nothing to do now */
 
 #endif
