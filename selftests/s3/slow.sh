@@ -16,7 +16,7 @@ cluster_mount a
 reads_despite() { # WHAT NAME FAULT...: each is a list of words
 	local fault words
 	tier_write "a/$2" 1
-	tier evict "a/$2" >/dev/null
+	tier_evict "a/$2"
 	tier_remount a
 	s3_count_reset
 	for fault in "${@:3}"; do
@@ -45,7 +45,7 @@ flushes_despite_error points/ 3500
 flushes_despite_error blobs/ 11000
 
 tier_write a/never 1
-tier evict a/never >/dev/null
+tier_evict a/never
 tier_remount a
 s3_fault latency verb=GET key=blobs/ ms=12000
 s3_fault error verb=GET key=blobs/
