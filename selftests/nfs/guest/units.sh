@@ -6,7 +6,8 @@
 stty -onlcr <&1
 T_POLL_SECONDS=1
 
-must() { try "$@" || { diag "$(journalctl -n 60 --no-pager; tail /var/log/ganesha/ganesha.log)" && exit 1; }; }
+show_logs() { diag "$(journalctl -n 60 --no-pager; tail -n 60 /var/log/ganesha/ganesha.log)"; }
+must() { try "$@" || { show_logs && exit 1; }; }
 as_user() { setpriv --reuid 1000 --regid 1000 --clear-groups env HOME=/tmp "$@"; }
 is_exported() { claudefs nfs ls | grep -q 'state *exported'; }
 ganesha_serves() { nfs-ls 'nfs://127.0.0.1/?version=4&nfsport=2050'; }
@@ -59,7 +60,7 @@ first() {
 	wait $kernel
 	is "$? $(cat kernel.log)" "0 " "the job on the kernel's server outlasts the death of server and mount"
 	wait $ganesha
-	is "$? $(cat ganesha.log)" "0 " "the other one outlasts that of Ganesha"
+	is "$? $(cat ganesha.log)" "0 " "the other one outlasts that of Ganesha" || show_logs
 
 	systemctl -q disable claudefsd
 	for view in a b; do as_user cp /share/libclaudefs1_*.deb /mnt/$view/ann/last.$view; done
