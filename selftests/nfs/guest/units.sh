@@ -28,6 +28,12 @@ job() { # DIRECTORY: commits until /tmp/stop exists, and notes each commit
 		done' sh "$1"
 }
 
+keep_open() { # FILE: as git does, it writes a new read-only file, and closes it after /tmp/stop
+	# shellcheck disable=SC2016 # the user's shell expands them
+	as_user sh -Cec 'umask 222; { echo before
+		until [ -e /tmp/stop ]; do sleep 1; done; echo after; } | cat >"$1"' sh "$1"
+}
+
 set_up() {
 	must "the packages install" dpkg -i --no-triggers /share/*.deb
 	must "a cluster is created" claudefs cluster init --start --listen 127.0.0.1 --size 2G /srv/target.img
@@ -54,6 +60,8 @@ first() {
 	local -r kernel=$!
 	job /mnt/b/ann/ganesha >ganesha.log 2>&1 &
 	local -r ganesha=$!
+	keep_open /mnt/b/ann/open >open.log 2>&1 &
+	local -r open=$!
 	must "a user's jobs run" wait_for 240 test -e /tmp/kernel.done -a -e /tmp/ganesha.done
 	systemctl kill -s KILL claudefsd claudefs-mount@data nfs-ganesha
 	touch /tmp/stop
@@ -61,6 +69,8 @@ first() {
 	is "$? $(cat kernel.log)" "0 " "the job on the kernel's server outlasts the death of server and mount"
 	wait $ganesha
 	is "$? $(cat ganesha.log)" "0 " "the other one outlasts that of Ganesha" || show_logs
+	wait $open
+	is "$? $(cat open.log /mnt/b/ann/open | xargs)" "0 before after" "so does an open read-only file" || show_logs
 
 	systemctl -q disable claudefsd
 	for view in a b; do as_user cp /share/libclaudefs1_*.deb /mnt/$view/ann/last.$view; done
