@@ -7,8 +7,8 @@ $(SIM): LDFLAGS_ALL += -Wl,--wrap=cfs_copy_read
 RAFT_CHECK_WRAPS := cfs_raft_log_create cfs_raft_encode raft_step \
 	$(addprefix cfs_remote_journal_,append snapshot truncate set_vote)
 $(SIM) $(FLEET): private LDFLAGS_ALL += $(addprefix -Xlinker --wrap=,$(RAFT_CHECK_WRAPS))
-# Neither depends on the machine's free space (selftests/lib/c/state_space.c).
-$(SIM) $(FLEET): private LDFLAGS_ALL += -Xlinker --undefined=__wrap_cfs_fs_free_bytes \
+# No simulator depends on the machine's free space (selftests/lib/c/state_space.c).
+$(SIM) $(FLEET) $(CLIENTSIM): private LDFLAGS_ALL += -Xlinker --undefined=__wrap_cfs_fs_free_bytes \
 	-Xlinker --wrap=cfs_fs_free_bytes
 
 # The fleet simulator notices when a corrupt replica is written anew (selftests/sim/fleet/truth.c),

@@ -28,6 +28,17 @@ WRAP(int, clock_gettime, clockid_t id, struct timespec *ret_time)
 	return 0;
 }
 
+/* It names the entries of the recovery directory. */
+WRAP(time_t, time, time_t *ret_time)
+{
+	struct timespec now;
+
+	__wrap_clock_gettime(CLOCK_REALTIME, &now);
+	if (ret_time)
+		*ret_time = now.tv_sec;
+	return now.tv_sec;
+}
+
 WRAP(ssize_t, getrandom, uint8_t *bytes, size_t size, unsigned flags)
 {
 	(void)flags;
