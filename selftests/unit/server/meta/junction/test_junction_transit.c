@@ -380,6 +380,19 @@ static bool is_long_run(void)
 	return lane && !strcmp(lane, "long");
 }
 
+/* Returns whether the rename was still under way when the fault came, after @steps. */
+static bool finish_with_fault(const struct tree *t, enum fault fault, unsigned steps)
+{
+	bool running;
+
+	for (unsigned i = 0; i < steps; i++)
+		checked_step(t->f);
+	running = t->admin->busy || !is_settled(t->f);
+	inject(t->f, fault);
+	assert_int_equal(checked_wait(t->admin), 0);
+	return running;
+}
+
 static void test_every_step(void **state)
 {
 	const struct tree *t = *state;
@@ -392,11 +405,7 @@ static void test_every_step(void **state)
 
 		for (unsigned steps = fault % stride; running; steps += stride, is_red = !is_red) {
 			move(t->admin, is_red ? red : green, is_red ? green : red, 0);
-			for (unsigned i = 0; i < steps; i++)
-				checked_step(t->f);
-			running = t->admin->busy || !is_settled(t->f);
-			inject(t->f, fault);
-			assert_int_equal(checked_wait(t->admin), 0);
+			running = finish_with_fault(t, fault, steps);
 			assert_path(t, t->x, is_red ? "/green/in/v/w/x" : "/red/in/v/w/x");
 			if (fault != DUPLICATES || steps % 3 == 0)
 				fed_forget_history(t->f);
@@ -420,11 +429,7 @@ static void test_replacing_at_every_step(void **state)
 			const uint64_t victim = fed_volume(t->f, to.dir, to.name, 1 + steps % 3);
 
 			move(t->admin, is_red ? red : green, to, 0);
-			for (unsigned i = 0; i < steps; i++)
-				checked_step(t->f);
-			running = t->admin->busy || !is_settled(t->f);
-			inject(t->f, fault);
-			assert_int_equal(checked_wait(t->admin), 0);
+			running = finish_with_fault(t, fault, steps);
 			assert_path(t, t->x, is_red ? "/green/in/v/w/x" : "/red/in/v/w/x");
 			assert_int_equal(cfs_meta_find_anchor(state_of(t->f, victim), 0, victim),
 					 ENOENT);
