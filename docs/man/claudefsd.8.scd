@@ -23,31 +23,13 @@ about twice the size of the metadata.
 *-c*, *--config* _FILE_
 	Read the configuration from _FILE_; see *claudefsd.conf*(5). Other options override it.
 
-*--listen* _HOST_[:_PORT_]
-	The address to listen on. Default: 127.0.0.1:9510.
-
-*--advertise* _HOST_[:_PORT_]
-	The address that clients and other servers connect to. Default: that of *--listen* or, for a
-	wildcard, this machine's first IPv4 address that is not loopback.
+*--listen* _ADDRESS_, *--advertise* _ADDRESS_, *--state-dir* _DIR_, *--tls* _DIR_++
+*--log-file* _FILE_, *--log-level* _LEVEL_, *--metrics-port* _PORT_, *--pid-file* _FILE_
+	Set the keys of those names in *claudefsd.conf*(5).
 
 *--target* _PATH_
 	A formatted file, block device or NVMe namespace (nvme:...). May be repeated. Replaces the
 	targets in the configuration file.
-
-*--state-dir* _DIR_
-	The state directory, created with mode 0700 if absent. Default: /var/lib/claudefs.
-
-*--tls* _DIR_
-	Require TLS, with the credentials in _DIR_. See *tls* in *claudefsd.conf*(5).
-
-*--log-file* _FILE_
-	Append the log to _FILE_ instead of standard error. SIGHUP reopens it.
-
-*--log-level* _LEVEL_
-	error, warning, info (default) or debug.
-
-*--metrics-port* _PORT_
-	Serve Prometheus metrics and the status page on this port, by default on 127.0.0.1.
 
 *--sched* auto | ext | off
 	With ext, the server schedules the whole machine through sched_ext (Linux 6.12 or newer),
@@ -62,9 +44,6 @@ about twice the size of the metadata.
 
 	The scheduler returns after a CPU hotplug. After an error, the kernel's watchdog or
 	SysRq-S, the kernel's scheduler takes over until the server is restarted.
-
-*--pid-file* _FILE_
-	Write the process ID to _FILE_ while serving.
 
 *--foreground*
 	Stay in the foreground. This is the default.

@@ -44,9 +44,8 @@ Quote the whole name, or rename the file.
 *tls_migration* = off | accept | connect
 	Moves a running plaintext cluster to TLS, one server at a time. It needs *tls*. With *accept*
 	and *connect* the server takes both plaintext and TLS connections; it reaches other servers in
-	plaintext with *accept*, and with TLS with *connect*. Restart all servers with *accept*, then
-	all with *connect*, give the clients their credentials, and remove the key. Until then
-	plaintext clients have full access, and *claudefs health* warns. Default: off.
+	plaintext with *accept*, and with TLS with *connect*. docs/guide/security.md has the steps.
+	Meanwhile plaintext clients have full access, and *claudefs health* warns. Default: off.
 
 *transport* = auto | tcp | rdma
 	With *auto*, connections use RDMA where it works, unless *tls* is set. With *rdma* they use
@@ -88,12 +87,13 @@ Quote the whole name, or rename the file.
 
 *state_dir* = _DIRECTORY_
 	The directory for the working copy of the metadata, and for the addresses of the cluster's
-	metadata servers, which a storage node keeps too. Default: /var/lib/claudefs.
+	metadata servers, which a storage node keeps too. It is created with mode 0700. Default:
+	/var/lib/claudefs.
 
 *key_file* = _FILE_
-	Encrypt the S3 bucket and metadata backups with this key from *claudefs key create*. All
-	servers need the same one. It needs format level 4, and is refused for a prefix that has been
-	used without it. See docs/guide/encryption.md. Default: none.
+	Encrypt the S3 bucket and metadata backups with this key from *claudefs key create*. All servers
+	need the same one. It is refused for a prefix that has been used without it. See
+	docs/guide/encryption.md. Default: none.
 
 *encryption* = optional | required
 	With *required*, refuse a target or state directory that is not on LUKS2. Default: optional.
@@ -101,10 +101,10 @@ Quote the whole name, or rename the file.
 	encryption* in *claudefs*(1).
 
 *pid_file* = _FILE_
-	Default: none.
+	The server writes its process ID there while it serves. Default: none.
 
 *log_file* = _FILE_
-	Default: standard error.
+	The log is appended to it, and SIGHUP reopens it. Default: standard error.
 
 *log_level* = error | warning | info | debug
 	Default: info.
@@ -225,10 +225,6 @@ ignored, with a warning.
 	While a device is missing, at startup or later, its target is degraded: its objects cannot
 	be read, and new data goes to the other targets. The first target holds the journal. Without
 	it, a running server waits and serves nothing, and a stopped server does not start.
-
-	To add a target, format it with the cluster's UUID (*claudefs format --cluster*) and a new
-	ID. From the next start it takes new data in proportion to its size, and existing data moves
-	to it in the background (*balance*).
 
 *poll* = off | iopoll | sqpoll | both
 	Polling for an NVMe namespace, which trades CPU time for latency. Default: off.

@@ -67,9 +67,8 @@ docs/guide/tuning.md says which options suit which workload.
 
 *wsync*, *nowsync*
 	With *nowsync*, create, mkdir, symlink, mknod, unlink, rmdir, changes of attributes and renames
-	within a directory return before they are durable, in directories that no other client uses.
-	Other clients still see them at once. *fsync*(2) of any file or directory and *syncfs*(2) make
-	them durable, and a crash leaves a prefix of them. Excludes *sync*, *dirsync*, *persist* and
+	within a directory return before they are durable, in directories that no other client uses. A
+	crash leaves a prefix of them (docs/guide/tuning.md). Excludes *sync*, *dirsync*, *persist* and
 	*cache=none*.
 
 	With *wsync* or one of those four options, these operations are durable in every volume. By
@@ -97,9 +96,8 @@ docs/guide/tuning.md says which options suit which workload.
 	mount removes the temporary directories that killed clients have left in the same place,
 	unless that is on a network file system.
 
-	Data that cannot be written back is kept in the recovery directory,
-	_DIR_/recovered/TIME-INODE-N/{path,ranges,data}. The client never deletes that, so a default
-	cache directory then remains after the unmount.
+	Data that cannot be written back is kept in the recovery directory, _DIR_/recovered. The client
+	never deletes that, so a default cache directory then remains after the unmount.
 
 *encryption=*_optional_|_required_
 	With _required_, the mount fails unless its cache directory is on LUKS2 or in memory. Default:
@@ -156,18 +154,14 @@ docs/guide/tuning.md says which options suit which workload.
 
 *hard*, *softerr*
 	The behavior when no metadata server responds, or the targets with a file's data are down or
-	unreachable. With *hard* (default), calls wait indefinitely, or until the administrator gives
-	those targets up with *claudefs target remove --force*. *claudefs status* names them. A signal
-	that kills the caller ends the wait within a few seconds. Other signals are delivered when the
-	call returns, except in a wait for a lock. With *softerr*, calls fail with
-	ETIMEDOUT within 5 seconds after *timeo*, also if they wait for a file that another mount cannot
-	store. In both modes, *statfs*(2) of the mount point repeats its last result
-	after one second.
+	unreachable. With *hard* (default), calls wait indefinitely, but a signal can kill the caller.
+	With *softerr*, calls fail with ETIMEDOUT within 5 seconds after *timeo*, also if they wait for
+	a file that another mount cannot store. In both modes, *statfs*(2) of the mount point repeats
+	its last result after one second.
 
-	The kernel waits unkillably for the write-back of a shared mapping, and drops the pages if it
-	fails. That write-back waits for targets on a persistent mount, or when the cache is full. With
-	*softerr* it can then time out: the stores are lost, and *msync*(2) reports that.
-	docs/reference/writeback.md lists the other calls that cannot be killed.
+	With *softerr*, the write-back of a shared mapping can time out on a persistent mount, or when
+	the cache is full. The stores are then lost, and *msync*(2) reports that.
+	docs/reference/writeback.md describes outages, and the calls that cannot be killed.
 
 *timeo=*_SECONDS_
 	The timeout for *softerr*. Default: 60.
@@ -177,12 +171,9 @@ docs/guide/tuning.md says which options suit which workload.
 	every metadata operation to the server and bypasses the page cache; the client still caches
 	file data under leases.
 
-	*cto* lets the kernel read cached files and write new files by passthrough, without the
-	module claudefs_gate. Their data then has close-to-open consistency, as in *nfs*(5): an open
-	sees what was closed or synced before it, and a lock what was written before an unlock.
-	*fsync*(2) is durable, and *close*(2) reports
-	write-back errors. A write fails with ENOSPC if its file outgrows the disk of *cachedir*.
-	*msync*(2) does not make such files durable. See docs/reference/passthrough.md.
+	*cto* lets the kernel read cached files and write new files by passthrough, without the module
+	claudefs_gate. Their data then has close-to-open consistency, as in *nfs*(5), and *msync*(2)
+	does not make it durable. See docs/reference/passthrough.md.
 
 *local_lock=*_none_|_flock_|_posix_|_all_
 	The lock types that the kernel handles locally, as in *nfs*(5). Local locks cost nothing,
@@ -231,10 +222,9 @@ docs/guide/tuning.md says which options suit which workload.
 	are in $XDG_RUNTIME_DIR/claudefs, or else in claudefs-_UID_ in /tmp, $TMPDIR or /dev/shm.
 
 *relatime*, *noatime*
-	Whether opening a file for reading moves its access time, about once a day. Default:
-	*relatime*, which needs format level 4. *atime* and
-	*strictatime* mean the same. A remount does not change this, and the mount table always
-	shows noatime. See docs/guide/purge.md.
+	Whether opening a file for reading moves its access time, about once a day. Default: *relatime*.
+	*atime* and *strictatime* mean the same. A remount does not change this, and the mount table
+	always shows noatime. See docs/guide/purge.md.
 
 A _SIZE_ is a number with an optional unit in powers of 1024, such as 16M, 16MiB or 1.5T.
 
@@ -265,11 +255,10 @@ These isolate a fault or measure one mechanism. Ordinary mounts do not need them
 	Whether large payloads are sent without a copy where the connection allows it (default).
 
 *workers_max=*_N_
-	The maximum number of threads that serve kernel requests, from 2 to 4096. Up to 64 more
-	complete the requests of killed processes or hold path walks that wait for an invalidation.
-	Another 64 serve *close*(2), and half of those serve metadata calls during an outage of storage.
-	Default: one for each 8 MiB of memory and 8 file descriptors, at least 64.
-	A mount that uses several metadata shards allows eight times as many, up to 4096.
+	The maximum number of threads that serve kernel requests, from 2 to 4096. Up to 128 more serve
+	killed processes, *close*(2) and other calls that must not wait. Default: one for each 8 MiB of
+	memory and 8 file descriptors, at least 64. A mount that uses several metadata shards allows
+	eight times as many, up to 4096.
 
 *debug*
 	Enables debug logging.
