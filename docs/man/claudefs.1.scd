@@ -163,7 +163,8 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 
 	*move* copies a volume to another shard while it is in use, and then switches to the copy. It
 	first says what becomes stale, and asks unless *--yes* is given. *--force* allows it to delete
-	the volume's snapshots and trash. See docs/guide/shards.md.
+	the volume's snapshots and trash. Repeat an interrupted move, or cancel it by naming the
+	volume's present shard. See docs/guide/shards.md.
 
 	A new volume goes to the least loaded metadata shard, or to that of *--shard*. A converted
 	directory stays on its shard. *auto* makes each new directory below _DIR_ a volume, down to
@@ -192,7 +193,8 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	volume _DIR_. *0* or *none* removes a limit. *get* shows the usage and limits of one owner, or
 	of _DIR_ and the limited directories above it. *ls* lists the limited directories at and below
 	_DIR_, and the users and groups of its volume. Users see only their own usage. *--default* is
-	the limit of each volume that is later made in _DIR_.
+	the limit of each volume that is later made in _DIR_. After adding or lowering a limit, *set*
+	returns once all shards keep to it.
 
 *claudefs snapshot* create _DIR_ [_NAME_] | rm _DIR_ _NAME_... | ls [--json] [_DIR_]++
 *claudefs snapshot* diff _PATH_ _NAME_ [_LATER_] | restore [--to _NEW_] [--force] _PATH_ _NAME_++
@@ -203,6 +205,7 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 
 	*allow* shows or sets which users may take snapshots at and below _DIR_: none (*admin*), those
 	who own both the directory and its volume (*volume-owners*), or the *owners* of any directory.
+	Only an administrator deletes an administrator's snapshots and rules.
 
 	*diff* lists what was added (+), removed (-) or changed (M) at and below _PATH_ since the
 	snapshot, or up to the snapshot _LATER_. *restore* brings _PATH_ back from it, with *--to*
@@ -371,7 +374,8 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 
 *claudefs cluster enable encryption* [_SERVER_]
 	Refuses, from then on, every node that lacks *encryption = required* in *claudefsd.conf*(5).
-	Every node must be up with that setting. It cannot be undone.
+	Every node must be up with that setting. It cannot be undone. *cluster join* then checks the
+	drives, and writes the setting.
 
 *claudefs cluster finalize* [_SERVER_]
 	Ends an upgrade: the cluster starts to use the current formats, and refuses older servers
@@ -380,9 +384,10 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 *claudefs cluster* recover [--shard _N_] [--yes] [--finalize] [--no-s3]++
 *claudefs cluster* rejoin [--yes] [--force] | accept [--yes] [--force] [_SERVER_]
 	*recover* makes this stopped metadata server the only voter, after a majority is lost for good.
-	Changes that had not reached it are lost. Former voters are fenced when they return: *rejoin*
-	saves such a server's metadata in its state directory, discards it, and keeps the file data. No
-	data is deleted until *accept*.
+	Changes that had not reached it are lost. It refuses while a quorum or a server with newer
+	metadata answers. Former voters are fenced when they return: *rejoin* saves such a server's
+	metadata in its state directory, discards it, and keeps the file data. No data is deleted until
+	*accept*.
 
 	With *--shard*, *recover* acts on that added shard instead of shard 0.
 
@@ -478,8 +483,9 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 *claudefs s3 restore* --config _FILE_ [--list] [--point _ID_] [--json]++
 *claudefs s3 restore* ... --take-over [--size _SIZE_] [--force] [--no-owner-check]
 	Rebuilds the file system from the newest recovery point in its bucket, as a single server with a
-	new cluster UUID. _FILE_ is that server's configuration (docs/guide/s3.md). *--list* lists the
-	points, and *--point* chooses one. *--size* creates absent targets as sparse files.
+	new cluster UUID. _FILE_ is that server's configuration, with the old [s3] section and without
+	*members* or *join* (docs/guide/s3.md). *--list* lists the points, and *--point* chooses one.
+	*--size* creates absent targets as sparse files.
 
 	Without *--take-over*, it changes nothing, names the point, and exits 1. With it, the old
 	cluster loses the prefix, and the new one deletes what was stored after the point.

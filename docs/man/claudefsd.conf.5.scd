@@ -44,8 +44,9 @@ Quote the whole name, or rename the file.
 *tls_migration* = off | accept | connect
 	Moves a running plaintext cluster to TLS, one server at a time. It needs *tls*. With *accept*
 	and *connect* the server takes both plaintext and TLS connections; it reaches other servers in
-	plaintext with *accept*, and with TLS with *connect*. docs/guide/security.md has the steps.
-	Meanwhile plaintext clients have full access, and *claudefs health* warns. Default: off.
+	plaintext with *accept*, and with TLS with *connect*. Restart all servers with *accept*, then
+	all with *connect*, give the clients their credentials, and remove the key. Until then plaintext
+	clients have full access, and *claudefs health* warns. Default: off.
 
 *transport* = auto | tcp | rdma
 	With *auto*, connections use RDMA where it works, unless *tls* is set. With *rdma* they use
