@@ -2,7 +2,7 @@
 /*
  * iter.bpf.c - the tables of /sys/fs/bpf/claudefs/<mount>/: what a map holds, as text for cat(1). One line an element after
  * a header line, columns separated by one space, a name always in the last column with what is not printable as '?'.
- * The columns are documented in docs/reference/observability.md; new ones are only ever added before the name.
+ * New columns are only ever added before the name.
  *
  * They run in the reader's context, in the kernel: a mount whose daemon hangs, is stopped or was killed can still be read.
  */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 /*
  * observe_conn.c - one connection of `claudefs top` or `claudefs trace`: a thread that writes lines of JSON until the other side goes or
- * does not read for SEND_MS. docs/reference/observability.md documents the lines.
+ * does not read for SEND_MS.
  */
 #include "client/cache/numbering.h"
 #include "client/mount/observe_i.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * shard_i.h - the state of a shard's leader, which all its folders share. One thread uses it.
- * docs/internals/architecture.md, "A request in the leader", describes the folders and their order.
+ * docs/internals/architecture.md, "A request in the leader", describes the path of a request.
  */
 #ifndef CFS_SERVER_SHARD_SHARD_I_H
 #define CFS_SERVER_SHARD_SHARD_I_H

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * metrics.h - the server's metrics for Prometheus and its status page (metrics_port in the configuration). Names
- * and meaning: docs/reference/observability.md.
+ * metrics.h - the server's metrics for Prometheus and its status page (metrics_port in the configuration).
  *
  * The page is made on a thread of its own from the node's STATUS document, which only the loop's thread may make: the page's thread asks for
  * it, wakes the loop, and waits for a bounded time; the loop's owner calls cfs_server_metrics_serve() whenever the loop returns.

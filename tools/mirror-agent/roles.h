@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* roles.h - what an end does next: the role table of docs/internals/mirror.md. Pure. */
+/* roles.h - decides from the roles of both ends what an end does next. It has no side effects. */
 #ifndef CFS_MIRROR_ROLES_H
 #define CFS_MIRROR_ROLES_H
 
