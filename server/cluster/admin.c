@@ -568,6 +568,19 @@ static int enable_encryption(const struct admin *a)
 	return status;
 }
 
+/* A shard that is down follows when it has a leader again. */
+static int await_shards(const struct admin *a)
+{
+	const uint32_t shard = cfs_coordinator_shard_below_level(a->node->coordinator);
+
+	if (!shard)
+		return 0;
+	return REFUSE(a, EAGAIN,
+		      "shard %" PRIu32 " has yet to follow, but there is no way back: "
+		      "see claudefs health, and repeat the command",
+		      shard);
+}
+
 static int finalize(const struct admin *a)
 {
 	struct cfs_membership *ms = a->node->membership;
@@ -576,7 +589,7 @@ static int finalize(const struct admin *a)
 	int rc;
 
 	if (cfs_meta_level(a->node->root->meta) == CFS_LEVEL_MAX)
-		return 0;
+		return await_shards(a);
 	cfs_membership_survey(ms);
 	for (const struct member *m = members->m; m < members->m + members->count; m++)
 		if (m->role && !cfs_map_node(a->map, (uint32_t)(m->id - 1)))

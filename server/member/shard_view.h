@@ -55,7 +55,8 @@ struct cfs_member_report {
 	uint64_t term, applied;
 	struct cfs_shard_seed seed; /* of a member that is not listed yet */
 	/* of a leader */
-	uint64_t founded, retired, next_generation;
+	uint64_t level; /* of its state, or 0 until it is founded; releases up to 0.4 send only 1 */
+	uint64_t retired, next_generation;
 	uint64_t voters[CFS_SHARD_MEMBERS_MAX]; /* in its configuration; 0: none */
 	uint64_t departed; /* a leaving member whose removal is committed, or 0 */
 	uint64_t wanted_pools; /* a bit for each that a request waits for */

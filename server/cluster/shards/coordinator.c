@@ -52,6 +52,19 @@ int cfs_coordinator_held_shard(const struct cfs_coordinator *c)
 	return rc;
 }
 
+uint32_t cfs_coordinator_shard_below_level(const struct cfs_coordinator *c)
+{
+	for (uint32_t shard = 1; shard < c->table.n_shards; shard++) {
+		const uint64_t state = c->table.shards[shard].state;
+		const bool serves = state == CFS_SHARD_ACTIVE || state == CFS_SHARD_DRAINING;
+
+		if (serves && !cfs_coordinator_is_down(c, shard) &&
+		    c->seen[shard].leader.level < cfs_meta_level(c->node->root->meta))
+			return shard;
+	}
+	return 0;
+}
+
 static bool is_voter(const struct shard_seen *s, uint64_t member)
 {
 	for (unsigned i = 0; i < CFS_SHARD_MEMBERS_MAX; i++)

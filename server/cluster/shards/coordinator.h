@@ -64,6 +64,9 @@ bool cfs_coordinator_lacks_space(const struct cfs_coordinator *c, uint32_t shard
 /* The first running added shard that holds deletion; 0: none; -EAGAIN: not known yet. */
 int cfs_coordinator_held_shard(const struct cfs_coordinator *c);
 
+/* The first added shard that is not down, and has not reported the cluster's format level; or 0. */
+uint32_t cfs_coordinator_shard_below_level(const struct cfs_coordinator *c);
+
 /* shard_admin.c */
 /* The status of a request with an enum cfs_shard_action, with a line or the reply in @why. */
 uint32_t cfs_shard_admin(struct cfs_coordinator *c, const struct cfs_member_req *req,

@@ -349,7 +349,7 @@ static void plan_shard(struct cfs_coordinator *c, uint32_t shard)
 					       .journals = e->journals,
 					       .generation = (uint32_t)leader->next_generation };
 	} else if (e->state == CFS_SHARD_FOUNDING) {
-		e->state = leader->founded ? CFS_SHARD_FORMING : CFS_SHARD_FOUNDING;
+		e->state = leader->level ? CFS_SHARD_FORMING : CFS_SHARD_FOUNDING;
 	} else if (e->state == CFS_SHARD_FORMING && is_formed(c, shard)) {
 		cfs_info("shard %" PRIu32 " is ready", shard);
 		e->state = CFS_SHARD_ACTIVE;

@@ -10,6 +10,7 @@
 #include "server/meta/elapsed.h"
 #include "server/meta/history.h"
 #include "server/meta/junction/message.h"
+#include "server/meta/shards.h"
 #include "server/leader/request/request.h"
 
 /* An idle leader logs an empty entry this often, so a restart loses no more elapsed time. */
@@ -104,11 +105,20 @@ static void batch_reset(struct cfs_shard *s)
 	s->batch_len = sizeof(struct cfs_log_hdr);
 }
 
+/* Only an entry raises the level of an added shard's state. */
+static bool needs_empty_entry(const struct cfs_shard *s)
+{
+	const enum cfs_level level = cfs_meta_level(s->p.meta);
+
+	if (s->cluster_level > level && cfs_meta_shard_life(s->p.meta))
+		return true;
+	return s->now_ns >= s->proposed_ns + IDLE_NS && level >= CFS_LEVEL_3;
+}
+
 static bool worth_it(const struct cfs_shard *s)
 {
 	if (!s->batch.n)
-		return s->ready && !s->n_inflight && s->now_ns >= s->proposed_ns + IDLE_NS &&
-		       cfs_meta_level(s->p.meta) >= CFS_LEVEL_3;
+		return s->ready && !s->n_inflight && needs_empty_entry(s);
 	if (s->n_inflight == SHARD_INFLIGHT_MAX)
 		return false;
 	return !s->n_inflight || s->batch.n >= SHARD_PIPELINE_MIN || !cfs_list_empty(&s->ready_q);

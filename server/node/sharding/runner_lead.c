@@ -3,6 +3,7 @@
 #include "server/node/sharding/runner_i.h"
 
 #include "server/meta/generation.h"
+#include "server/meta/level.h"
 #include "server/meta/objects.h"
 #include "server/meta/shards.h"
 #include "server/member/load.h"
@@ -163,7 +164,7 @@ void cfs_runner_lead(struct cfs_runner *r, struct cfs_member_report *report)
 			      cfs_directory_view(r->host.directory)->level);
 	g.count = cfs_raft_log_members(r->member.replica.raft, g.peers, &index);
 	report->phase = CFS_MEMBER_LEADING;
-	report->founded = cfs_meta_shard_life(meta) != 0;
+	report->level = cfs_meta_shard_life(meta) ? cfs_meta_level(meta) : 0;
 	report->retired = cfs_meta_shard_retired(meta);
 	report->next_generation = cfs_meta_min_generation(meta);
 	report->load = cfs_replica_load(&r->member.replica);
@@ -174,7 +175,7 @@ void cfs_runner_lead(struct cfs_runner *r, struct cfs_member_report *report)
 	for (uint64_t i = 0; i < g.entry->n_members; i++)
 		if (peer_of(&g, g.entry->members[i].id)->role == CFS_RAFT_VOTER)
 			report->voters[i] = g.entry->members[i].id;
-	if (!report->founded)
+	if (!report->level)
 		propose(r, CFS_LOG_FOUND, &found, sizeof(found));
 	/* A view that knows this term has a table as new as any that an earlier leader followed. */
 	if (g.entry->state != CFS_SHARD_FOUNDING && cfs_shard_exists(g.entry) &&
