@@ -22,6 +22,8 @@ released cluster_mount b
 cd "$T_DIR" || exit 1
 claudefs volume create a/scratch
 refused "needs format level 5.*finalize" "a released server" claudefs volume nowsync a/scratch
+refused "needs format level 5.*finalize" "which also lacks required encryption" \
+	claudefs cluster enable encryption "$CLUSTER_ADDR"
 cluster_stop
 cluster_restart
 refused "needs format level 5.*finalize" "before finalize" claudefs volume nowsync a/scratch

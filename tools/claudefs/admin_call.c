@@ -81,6 +81,8 @@ static int call_and_report(const char *verb, struct cmd_servers servers,
 		cmd_fail_server(verb, server, rc);
 	else if (rc && *reply)
 		cmd_fail(CMD_FAIL, verb, "%s%s", refusal, reply);
+	else if (rc == CFS_E_PROTO && req->if_unknown)
+		cmd_fail(CMD_FAIL, verb, "%s%s", refusal, req->if_unknown);
 	else if (rc)
 		cmd_fail(CMD_FAIL, verb, "%s%s refuses the request; it may need an upgrade",
 			 refusal, *leader ? leader : server);
@@ -94,10 +96,15 @@ int cmd_leader_call_any(const char *verb, struct cmd_servers servers, const stru
 	return call_and_report(verb, servers, req, refusal, NULL, ret_reply);
 }
 
+static struct cmd_request member_request(const struct cfs_member_req *req)
+{
+	return (struct cmd_request){ .opcode = CFS_OP_MEMBER, .body = req, .len = sizeof(*req) };
+}
+
 int cmd_admin_try(const char *verb, const char *server, const struct cfs_member_req *req,
 		  bool (*is_ignored)(int status), json_t **ret_reply)
 {
-	const struct cmd_request request = { CFS_OP_MEMBER, req, sizeof(*req) };
+	const struct cmd_request request = member_request(req);
 
 	return call_and_report(verb, (struct cmd_servers){ .first = server }, &request, "",
 			       is_ignored, ret_reply);
@@ -109,7 +116,7 @@ static int list_targets(const char *verb, const char *server, const char *refusa
 {
 	struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_TARGET_LIST),
 				      .value = cfs_cpu_to_le32(1) };
-	const struct cmd_request request = { CFS_OP_MEMBER, &req, sizeof(req) };
+	const struct cmd_request request = member_request(&req);
 	json_t *rows = json_array();
 
 	for (bool more = true; more && json_array_size(rows) < CFS_MAP_TARGETS_MAX;) {
@@ -132,7 +139,7 @@ static int list_targets(const char *verb, const char *server, const char *refusa
 int cmd_admin_call(const char *verb, const char *server, const struct cfs_member_req *req,
 		   const char *refusal, json_t **ret_reply)
 {
-	const struct cmd_request request = { CFS_OP_MEMBER, req, sizeof(*req) };
+	const struct cmd_request request = member_request(req);
 
 	if (cfs_le32_to_cpu(req->action) == CFS_MEMBER_TARGET_LIST && ret_reply)
 		return list_targets(verb, server, refusal, ret_reply);

@@ -29,6 +29,7 @@ struct cmd_request {
 	enum cfs_opcode opcode;
 	const void *body;
 	size_t len;
+	const char *if_unknown; /* the message for a leader that is too old for it, or NULL */
 };
 int cmd_leader_call(const char *verb, const char *server, const struct cmd_request *req,
 		    const char *refusal, struct json_t **ret_reply);

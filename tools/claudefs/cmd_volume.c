@@ -129,9 +129,7 @@ static int refuse_make(const struct args *args, int err)
 	case ESHUTDOWN:
 		return args_fail(args->path, "that shard is being drained: choose another one");
 	case EXDEV:
-		return args_fail(
-			args->path,
-			"a directory quota applies here: omit --shard, or run claudefs cluster finalize first");
+		return args_needs_level_5(args->path, "--shard below a directory quota");
 	case ENAMETOOLONG:
 		return args_fail(
 			args->path,
@@ -170,13 +168,6 @@ int volume_create(const struct args *args)
 					   args->path);
 }
 
-static int refuse_level(const char *path)
-{
-	return args_fail(
-		path,
-		"this needs format level 5: upgrade all servers, then run claudefs cluster finalize");
-}
-
 /* Depth 0 ends the setting. */
 static struct volume_request auto_request(uint64_t depth)
 {
@@ -203,7 +194,7 @@ static int set_auto(const struct args *args)
 	if (!err)
 		err = volume_control(dir, &request, NULL);
 	if (err == EINVAL && depth > 1)
-		return refuse_level(args->path);
+		return args_needs_level_5(args->path, "a depth above 1");
 	if (err)
 		return args_admin_status(args->path, err);
 	if (depth > 1)
@@ -233,7 +224,7 @@ static int set_nowsync(const struct args *args)
 		return args_fail(path, "not a volume: see claudefs volume ls");
 	err = volume_control(dir, &request, NULL);
 	if (err == EINVAL)
-		return refuse_level(path);
+		return args_needs_level_5(path, "the nowsync setting");
 	if (err == EBUSY)
 		return args_fail(path, "a conversion is running there: try again later");
 	return err ? args_admin_status(path, err) :

@@ -60,18 +60,21 @@ static int join(struct cmd_cluster_args *args)
 static int enable(struct cmd_cluster_args *args)
 {
 	struct cfs_member_req req = { 0 };
+	struct cmd_request request = { .opcode = CFS_OP_MEMBER, .body = &req, .len = sizeof(req) };
 	const char *server;
 
-	if (strcmp(args->operands[0], "erasure") == 0)
+	if (strcmp(args->operands[0], "erasure") == 0) {
 		req.action = cfs_cpu_to_le32(CFS_MEMBER_ENABLE_ERASURE);
-	else if (strcmp(args->operands[0], "encryption") == 0)
+	} else if (strcmp(args->operands[0], "encryption") == 0) {
 		req.action = cfs_cpu_to_le32(CFS_MEMBER_ENABLE_ENCRYPTION);
-	else
+		request.if_unknown = "it " CMD_NEEDS_LEVEL_5;
+	} else {
 		return cmd_fail(CMD_USAGE, VERB,
 				"the features to enable are erasure and encryption");
+	}
 	server = cmd_find_cluster(VERB, &args->access,
 				  args->n_operands > 1 ? args->operands[1] : NULL);
-	return server ? cmd_admin_call(VERB, server, &req, "", NULL) : CMD_FAIL;
+	return server ? cmd_leader_call(VERB, server, &request, "", NULL) : CMD_FAIL;
 }
 
 static int refuse_older_voter(json_t *node)

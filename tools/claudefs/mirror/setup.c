@@ -101,9 +101,7 @@ static int refuse_add(const struct end *end, int err)
 	case EEXIST:
 		return args_fail(end->path, "it is mirrored already: see claudefs mirror status");
 	case EXDEV:
-		return args_fail(
-			end->path,
-			"it has nested volumes: run claudefs cluster finalize, or mirror each of them");
+		return args_fail(end->path, "it has got a nested volume meanwhile: try again");
 	case ENOTEMPTY:
 		return args_fail(end->path, "a replica must start empty: choose a new path");
 	case EBUSY:
@@ -129,6 +127,10 @@ static int prepare_tree(struct end *end)
 		return args_fail(
 			end->path,
 			"it has volumes that are not directly in it or in another volume's root: mirror their directories instead");
+	if (!err && is_tree)
+		err = end_probe_trees(end);
+	if (err == EINVAL)
+		return args_needs_level_5(end->path, "a directory that has or makes volumes");
 	if (!err && is_tree)
 		err = volume_totals(end->dir, false, &totals);
 	if (err || !is_tree)

@@ -85,7 +85,7 @@ int s3_sync(const struct s3_cluster *cluster)
 int s3_call(const struct s3_cluster *cluster, const struct cfs_s3_req *req, size_t len,
 	    json_t **ret_reply)
 {
-	const struct cmd_request request = { CFS_OP_S3, req, len };
+	const struct cmd_request request = { .opcode = CFS_OP_S3, .body = req, .len = len };
 	const struct cmd_servers servers = { cluster->server, cluster->others, cluster->n_others };
 
 	return cmd_leader_call_any("s3", servers, &request, "", ret_reply);

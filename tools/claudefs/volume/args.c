@@ -58,6 +58,11 @@ int args_misuse(const char *format, ...)
 	return CMD_USAGE;
 }
 
+int args_needs_level_5(const char *path, const char *what)
+{
+	return args_fail(path, "%s " CMD_NEEDS_LEVEL_5, what);
+}
+
 const char *args_explain(int err)
 {
 	switch (err) {

@@ -300,9 +300,7 @@ static int set(const struct args *args)
 			args->path,
 			"user and group limits apply to a volume: name its root, or run claudefs volume create");
 	if (err == EXDEV)
-		return args_fail(
-			args->path,
-			"it contains volumes of other shards: run claudefs cluster finalize first");
+		return args_needs_level_5(args->path, "a quota above volumes of other shards");
 	if (err == EMLINK)
 		return args_fail(args->path, "a volume has at most %u user and group limits",
 				 CFS_OWNER_LIMITS_MAX);

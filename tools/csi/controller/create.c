@@ -130,7 +130,8 @@ static enum grpc_code make_volume(struct grpc_call *call, const char *id, uint32
 				 shard);
 	if (rc == -EXDEV)
 		return grpc_fail(call, GRPC_FAILED_PRECONDITION,
-				 "a directory quota applies to %s: run claudefs cluster finalize",
+				 "another shard below the quota of %s needs format level 5: "
+				 "run claudefs cluster finalize",
 				 csi_config.root);
 	if (!rc || rc == -EEXIST)
 		rc = csi_find_in_volume(id, "", ret_ino);
