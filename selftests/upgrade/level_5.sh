@@ -19,6 +19,20 @@ state() {
 }
 mount_writer() { claudefs mount -o writer=one,writer_token=1 "$CLUSTER_ADDR:/v1" writer; }
 
+# PORT: passes one connection to the server, which is enough to list the nodes.
+relay_once() {
+	exec python3 - "$1" "${CLUSTER_ADDR#*:}" <<-'END'
+		import select, socket, sys
+		with socket.create_server(("127.0.0.1", int(sys.argv[1]))) as listener:
+		    open("listening", "w").close()
+		    client = listener.accept()[0]
+		server = socket.create_connection(("127.0.0.1", int(sys.argv[2])))
+		other = {client: server, server: client}
+		while data := (ready := select.select(other, [], [])[0][0]).recv(65536):
+		    other[ready].sendall(data)
+	END
+}
+
 T_BIN=$T_PROGS/../level_4 commands_begin
 cluster_stop
 cluster_restart
@@ -48,6 +62,11 @@ needs_level_5 cluster enable encryption "$CLUSTER_ADDR"
 refused "format level 5.*claudefs cluster finalize" "the mount option writer" mount_writer
 is "$(state)" "$before" "the refusals have changed nothing"
 
+relay_once 9511 &
+cleanup stop_pid $!
+wait_for 30 test -e listening
+refused "may still take effect" "finalize warns if its server vanishes" \
+	claudefs cluster finalize 127.0.0.1:9511
 try "the cluster is finalized" claudefs cluster finalize "$CLUSTER_ADDR"
 for command in "${commands[@]}"; do
 	read -ra words <<<"$command"

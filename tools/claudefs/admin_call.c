@@ -72,7 +72,9 @@ static int call_and_report(const char *verb, struct cmd_servers servers,
 	}
 	if (rc > 0 && is_ignored && is_ignored(rc))
 		rc = 0;
-	if (rc == -ETIME)
+	if (rc < 0 && req->if_unanswered)
+		cmd_fail(CMD_FAIL, verb, "%s", req->if_unanswered);
+	else if (rc == -ETIME)
 		cmd_fail(
 			CMD_FAIL, verb,
 			"%sno result within 30 s: is a majority of the servers up? Repeat the command to go on",

@@ -30,6 +30,7 @@ struct cmd_request {
 	const void *body;
 	size_t len;
 	const char *if_unknown; /* the message for a leader that is too old for it, or NULL */
+	const char *if_unanswered; /* the whole message if no result arrives, or NULL */
 };
 int cmd_leader_call(const char *verb, const char *server, const struct cmd_request *req,
 		    const char *refusal, struct json_t **ret_reply);

@@ -114,11 +114,19 @@ static int check_voters(const char *server)
 static int finalize(struct cmd_cluster_args *args)
 {
 	const struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_FINALIZE) };
+	const struct cmd_request request = {
+		.opcode = CFS_OP_MEMBER,
+		.body = &req,
+		.len = sizeof(req),
+		.if_unanswered =
+			"no answer, but the finalization may still take effect: do not "
+			"start an older release; see claudefs health, and repeat the command",
+	};
 	const char *server =
 		cmd_find_cluster(VERB, &args->access, args->n_operands ? args->operands[0] : NULL);
 
 	if (!server || check_voters(server) ||
-	    cmd_admin_call(VERB, server, &req, "not finalized: ", NULL))
+	    cmd_leader_call(VERB, server, &request, "not finalized: ", NULL))
 		return CMD_FAIL;
 	puts("the cluster uses the current formats; older servers can no longer join it");
 	return CMD_OK;
