@@ -79,6 +79,12 @@ done
 like "$(as_user health 10.79.0.1:9511)" "Permission denied" "so it does with an address"
 try "and a plain mount" cfs mount -o "cachedir=$T_DIR/cache" 10.79.0.1:9511:/ m
 try "and health MOUNT" cfs health "$T_DIR/m"
+like "$(as_user health)" "asking the mount $T_DIR/m.health " "a user's health then asks that mount"
+like "$(as_user status)" "mount +$T_DIR/m: live" "and so does status"
+mkdir n && cfs mount -o "cachedir=$T_DIR/cache-n" 10.79.0.1:9511:/ n
+like "$(cd n && setpriv --reuid 1001 --regid 1001 --clear-groups ../claudefs status)" \
+	"^mount +$T_DIR/n: live" "the mount of the working directory comes first"
+cfs umount n
 like "$(cfs health "$T_DIR/site")" 'site: not on a ClaudeFS mount' "another directory is refused"
 like "$(cfs events)" 'certificate of an admin' "a client may not read the history"
 try "unmount" cfs umount m

@@ -7,6 +7,7 @@
 #include "cmd.h"
 #include "joined.h"
 #include "net/direct.h"
+#include "public_status.h"
 #include "server/config/config.h"
 
 #include <errno.h>
@@ -98,13 +99,18 @@ static bool use_credentials(const char *verb, const struct cmd_access *access,
 	return true;
 }
 
+static bool is_unreadable(const char *path)
+{
+	return eaccess(path, R_OK) && errno == EACCES;
+}
+
 /* Whether the caller may not read a file that names the servers. True after a message. */
 static bool is_denied(const char *verb)
 {
 	static const char *const paths[] = { CMD_DEFAULT_CONFIG, CMD_JOINED_SERVERS };
 
 	for (size_t i = 0; i < CFS_ARRAY_SIZE(paths); i++)
-		if (eaccess(paths[i], R_OK) && errno == EACCES) {
+		if (is_unreadable(paths[i])) {
 			cmd_fail(CMD_FAIL, verb, "%s: %s: run this as root", paths[i],
 				 strerror(EACCES));
 			return true;
@@ -138,6 +144,32 @@ static const char *find(const char *verb, const struct cmd_access *access, const
 	if (given || !asks_local)
 		return given ? given : CMD_DEFAULT_SERVER;
 	return any_server ? local.servers : local.self;
+}
+
+static bool lacks_credentials(void)
+{
+	static struct local local;
+	char text[PATH_MAX + 256];
+	bool denied;
+
+	if (read_local(CMD_DEFAULT_CONFIG, &local, text, sizeof(text))) {
+		snprintf(text, sizeof(text), "%s/tls.key", local.tls);
+		denied = local.tls[0] && !local.migrating && is_unreadable(text);
+	} else {
+		denied = is_unreadable(CMD_DEFAULT_CONFIG) || is_unreadable(CMD_JOINED_SERVERS);
+	}
+	return denied && !default_is_another(&local);
+}
+
+const char *cmd_find_public_mount(const char *verb, const struct cmd_access *access)
+{
+	static char dir[PATH_MAX];
+
+	if (access->tls || access->config || getenv("CLAUDEFS_TLS") || !lacks_credentials() ||
+	    !public_find_mount(dir, sizeof(dir)))
+		return NULL;
+	cmd_fail(CMD_OK, verb, "asking the mount %s", dir);
+	return dir;
 }
 
 const char *cmd_mount_credentials(const char *source)

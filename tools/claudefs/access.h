@@ -41,6 +41,13 @@ const char *cmd_find_cluster(const char *verb, const struct cmd_access *access, 
 /* The same for a question about one server, which no other may answer. */
 const char *cmd_find_server(const char *verb, const struct cmd_access *access, const char *given);
 
+/**
+ * cmd_find_public_mount() - the mount that answers for a caller who may read no credentials.
+ * Return: the mount of the working directory or else the first one, after a line that names it;
+ * NULL if the caller has named or may read credentials, or if no mount answers ordinary users.
+ */
+const char *cmd_find_public_mount(const char *verb, const struct cmd_access *access);
+
 /* For a mount without the option tls: this server's or joined client's directory, or NULL. */
 const char *cmd_mount_credentials(const char *source);
 

@@ -160,11 +160,13 @@ int cmd_health(int argc, char **argv)
 		{ 0 },
 	};
 	const struct cmd_syntax syntax = { "health", usage, options, .operands_max = 1 };
-	const struct cmd_line line = cmd_parse(argc, argv, &syntax);
+	const char *operand = cmd_parse(argc, argv, &syntax).optional;
 
-	report = asks_mount(&access, line.optional) ? public_health(line.optional) : NULL;
+	if (!operand)
+		operand = cmd_find_public_mount("health", &access);
+	report = asks_mount(&access, operand) ? public_health(operand) : NULL;
 	if (!report) {
-		server = cmd_find_cluster("health", &access, line.optional);
+		server = cmd_find_cluster("health", &access, operand);
 		if (!server)
 			return EXIT_UNAVAILABLE;
 		report = fetch_best_report(server);

@@ -104,6 +104,8 @@ int cmd_status(int argc, char **argv)
 	int rc;
 
 	target = cmd_parse(argc, argv, &syntax).optional;
+	if (!target && !links)
+		target = cmd_find_public_mount("status", &access);
 	is_dir = target && cmd_names_mount(target);
 	if (!is_dir)
 		target = cmd_find_server("status", &access, target);

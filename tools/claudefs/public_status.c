@@ -4,18 +4,46 @@
 
 #include "base/base.h"
 #include "base/boottime.h"
+#include "base/mount_table.h"
 #include "client/mount/control/public.h"
 #include "client/mount/kernel_mount.h"
 #include "cmd.h"
 
 #include <stdio.h>
 #include <sys/socket.h>
+#include <sys/sysmacros.h>
 #include <sys/time.h>
 #include <sys/un.h>
 #include <unistd.h>
 
 #define HEALTH_WAIT_NS (10 * CFS_NSEC_PER_SEC)
 #define POLL_US 50000u
+
+bool public_find_mount(char *ret_dir, size_t size)
+{
+	struct cfs_mount_table *table;
+	uint32_t here = 0;
+	bool found = false;
+
+	if (cfs_mount_table_read(CFS_MOUNTINFO, &table))
+		return false;
+	cfs_mount_connection(".", &here);
+	for (const struct cfs_mount_info *m = table->mounts; m < table->mounts + table->n; m++) {
+		const uint32_t connection = major(m->device) << CFS_MINOR_BITS | minor(m->device);
+		char path[sizeof(CFS_PUBLIC_SOCKET) + 16];
+
+		snprintf(path, sizeof(path), CFS_PUBLIC_SOCKET, connection);
+		if (!cfs_mount_is_claudefs(m) || access(path, F_OK) ||
+		    (found && connection != here))
+			continue;
+		snprintf(ret_dir, size, "%s", m->target);
+		found = true;
+		if (connection == here)
+			break;
+	}
+	cfs_mount_table_free(table);
+	return found;
+}
 
 json_t *public_status(const char *path)
 {

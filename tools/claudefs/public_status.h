@@ -4,6 +4,10 @@
 #define CFS_TOOLS_PUBLIC_STATUS_H
 
 #include <jansson.h>
+#include <stdbool.h>
+
+/* A mount that has such a socket: that of the working directory, or else the first. */
+bool public_find_mount(char *ret_dir, size_t size);
 
 /* @path is anywhere on the mount. Both return NULL if that has no such socket. */
 json_t *public_status(const char *path);
