@@ -31,6 +31,20 @@ try "the largest shard has $largest of their 384 inodes, which is at most 30 %" 
 	test "$((largest * 100))" -le $((384 * 30))
 is "$(as 1001 claudefs du --json b/scratch/ann | json 'j["usage"][0]["files"]') $(as 1001 du --inodes -s a/scratch/ann)" \
 	$'256 385\ta/scratch/ann' "both kinds of du count all shards"
+dd if=/dev/zero bs=64K count=1 status=none | tee b/scratch/ann/job{1..8}/out/1 >/dev/null
+claudefs sync b
+totals="[($((8 * 65536)), 384)]"
+is "$(volumes b/scratch '[(e["bytes"], e["inodes"]) for e in v if e["auto_depth"]]')" "$totals" \
+	"and so does the user's row in volume ls"
+is "$(volumes b '[(e["bytes"], e["inodes"] - 2) for e in v if e["path"] == "b"]')" "$totals" \
+	"and the row above that"
+like "$(claudefs quota set b/scratch/ann --user 1001 --inodes 1000 2>&1)" "warning: .* volumes below" \
+	"a user limit warns that it does not cover the jobs"
+is "$(claudefs quota set b/scratch/ann/job1 --user 1001 --inodes 1000 2>&1)" "" "a job's limit does not warn"
+volume_for 1001 b/far 1
+claudefs quota set b/far --default --inodes 7
+like "$(claudefs quota ls b)" "default .* 7 +b/far" "quota ls has the defaults of other shards"
+rmdir b/far
 
 refused "another volume" "a clone of the tree is refused" claudefs clone b/scratch b/clone
 refused "name your own volume" "so is a user's snapshot of it" as 1001 claudefs snapshot create b/scratch/ann

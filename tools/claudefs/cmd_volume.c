@@ -7,6 +7,7 @@
 #include "tools/claudefs/volume/claim.h"
 #include "tools/claudefs/volume/create.h"
 #include "tools/claudefs/volume/pack.h"
+#include "tools/claudefs/volume/parts.h"
 #include "tools/claudefs/volume/place.h"
 #include "tools/claudefs/volume/report.h"
 
@@ -286,8 +287,15 @@ static int list(const struct args *args)
 		.key = "volumes",
 		.columns = columns,
 	};
+	VOLUME_FD dir = -1;
+	int err = volume_open(args->path, &dir);
+	struct parts parts = { .top = dir, .path = args->path };
 
-	return report_list(&report, CFS_QUERY_VOLUMES, print_volume);
+	if (!err)
+		err = parts_list_volumes(&parts, print_volume, &report);
+	if (!err)
+		report_end(&report);
+	return !err && parts.incomplete ? CMD_FAIL : args_status(args->path, err);
 }
 
 static int remove_volume(const struct args *args)

@@ -204,11 +204,18 @@ static int print_if_limited(void *arg, const struct volume_row *row)
 }
 
 /* An older server has no defaults. */
-static int print_defaults(struct listing *l, int dir, bool below)
+static int print_default(struct listing *l, int dir)
 {
 	const struct volume_request request = { .action = CFS_QUERY_SETTINGS,
-						.args.settings.only_top = !below };
+						.args.settings.only_top = true };
 	const int err = volume_list(dir, &request, print_if_limited, l);
+
+	return err == EINVAL ? 0 : err;
+}
+
+static int list_defaults(struct listing *l, struct parts *parts)
+{
+	const int err = parts_list(parts, CFS_QUERY_SETTINGS, print_if_limited, l);
 
 	return err == EINVAL ? 0 : err;
 }
@@ -226,7 +233,7 @@ static int get(const struct args *args)
 	if (!err)
 		err = volume_totals(dir, true, &totals);
 	if (!err && l.kind != KIND_DIRECTORY)
-		err = is_owner(l.kind) ? print_owner(&l, dir) : print_defaults(&l, dir, false);
+		err = is_owner(l.kind) ? print_owner(&l, dir) : print_default(&l, dir);
 	else if (!err)
 		err = print_directory(&l, dir, args->path, totals);
 	if (err)
@@ -252,7 +259,7 @@ static int list(const struct args *args)
 		err = parts_list(&parts, CFS_QUERY_LIMITS, print_row, &l);
 	l.kind = KIND_DEFAULT;
 	if (!err)
-		err = print_defaults(&l, dir, true);
+		err = list_defaults(&l, &parts);
 	for (l.kind = KIND_USER; !err && l.kind <= KIND_GROUP; l.kind++)
 		err = volume_list(dir,
 				  &(const struct volume_request){ .action = kinds[l.kind].query },
@@ -277,6 +284,22 @@ static bool parse_limits(const struct args *args, struct volume_request *request
 		args_size("--bytes", args->bytes, &request->args.limit.bytes)) &&
 	       (!args->inodes || strcmp(args->inodes, "none") == 0 ||
 		args_number("--inodes", args->inodes, INT64_MAX, &request->args.limit.inodes));
+}
+
+static bool sets_limit(const struct volume_request *request)
+{
+	const uint64_t bytes = request->args.limit.bytes, inodes = request->args.limit.inodes;
+
+	return (bytes && bytes != CFS_LIMIT_KEEP) || (inodes && inodes != CFS_LIMIT_KEEP);
+}
+
+static void warn_of_nested_volumes(int dir, const char *path)
+{
+	struct volume_totals totals;
+
+	if (!volume_totals(dir, false, &totals) && totals.volumes)
+		args_fail(path, "warning: the limit does not cover the volumes below it: "
+				"limit each of those");
 }
 
 static int set(const struct args *args)
@@ -306,6 +329,8 @@ static int set(const struct args *args)
 				 CFS_OWNER_LIMITS_MAX);
 	if (err == EBUSY)
 		return args_fail(args->path, "it is being converted to a volume: try again later");
+	if (!err && is_owner(l.kind) && sets_limit(&request))
+		warn_of_nested_volumes(dir, args->path);
 	return err || !args->json ? args_admin_status(args->path, err) : get(args);
 }
 

@@ -5,6 +5,7 @@
 #include "tools/claudefs/volume/report.h"
 
 #include <fcntl.h>
+#include <string.h>
 
 struct junction {
 	struct junction *later;
@@ -77,6 +78,7 @@ static int visit(struct crossing *c, int dir, const char *prefix)
 
 static int cross(struct parts *parts, struct crossing *c)
 {
+	const bool reported = parts->incomplete; /* by an earlier pass over these parts */
 	uint64_t visited = 0;
 	int status;
 
@@ -92,7 +94,7 @@ static int cross(struct parts *parts, struct crossing *c)
 
 		c->queue = next->later;
 		free(next);
-		if (err && err != ENOENT && (c->sum || err != EACCES))
+		if (err && err != ENOENT && (c->sum || err != EACCES) && !reported)
 			parts->incomplete = args_status(shown, err);
 	}
 	if (!status && c->sum && visited < c->sum->junctions)
@@ -110,4 +112,84 @@ int parts_totals(struct parts *parts, struct volume_totals *ret_totals)
 int parts_list(struct parts *parts, enum cfs_volume_action action, volume_row_fn *fn, void *arg)
 {
 	return cross(parts, &(struct crossing){ .request.action = action, .fn = fn, .arg = arg });
+}
+
+struct listed_volume {
+	struct volume_row row;
+	char *path;
+	struct volume_size own; /* without other parts */
+	bool starts_part;
+};
+
+struct volume_rows {
+	struct listed_volume *items;
+	size_t count, capacity;
+	json_t *index_of_path;
+	const struct crossing *crossing;
+};
+
+static int collect(void *arg, const struct volume_row *row)
+{
+	struct volume_rows *rows = arg;
+	const struct cfs_volume_info *info = &row->info.volume;
+	char *path = report_need(strdup(row->path));
+
+	if (rows->count == rows->capacity) {
+		rows->capacity = 2 * rows->capacity + 64;
+		rows->items = report_need(
+			reallocarray(rows->items, rows->capacity, sizeof(*rows->items)));
+	}
+	json_object_set_new_nocheck(rows->index_of_path, path,
+				    report_need(json_integer((json_int_t)rows->count)));
+	rows->items[rows->count++] = (struct listed_volume){
+		.row = *row,
+		.path = path,
+		.own = { .bytes = info->bytes, .inodes = info->inodes },
+		.starts_part = *path && !strcmp(path, rows->crossing->prefix),
+	};
+	return 0;
+}
+
+static void add_to_ancestors(const struct volume_rows *rows, const struct listed_volume *part)
+{
+	REPORT_TEXT *path = report_need(strdup(part->path));
+
+	while (*path) {
+		char *slash = strrchr(path, '/');
+		const json_t *index;
+
+		*(slash ? slash : path) = 0;
+		index = json_object_get(rows->index_of_path, path);
+		if (index) {
+			struct volume_row *outer = &rows->items[json_integer_value(index)].row;
+
+			outer->info.volume.bytes += part->own.bytes;
+			outer->info.volume.inodes += part->own.inodes;
+		}
+	}
+}
+
+int parts_list_volumes(struct parts *parts, volume_row_fn *fn, void *arg)
+{
+	json_auto_t *index_of_path = report_need(json_object());
+	struct crossing c = { .request.action = CFS_QUERY_VOLUMES, .fn = collect };
+	struct volume_rows rows = { .index_of_path = index_of_path, .crossing = &c };
+	int err;
+
+	c.arg = &rows;
+	err = cross(parts, &c);
+	for (size_t i = 0; i < rows.count; i++)
+		if (rows.items[i].starts_part)
+			add_to_ancestors(&rows, &rows.items[i]);
+	for (size_t i = 0; i < rows.count; i++) {
+		struct listed_volume *volume = &rows.items[i];
+
+		volume->row.path = volume->path;
+		volume->row.name = "";
+		if (!err)
+			err = fn(arg, &volume->row);
+		free(volume->path);
+	}
+	free(rows.items);
+	return err;
 }

@@ -15,5 +15,10 @@ struct parts {
 int parts_totals(struct parts *parts, struct volume_totals *ret_totals);
 /* As volume_list(). It leaves out the volumes that the caller may not read. */
 int parts_list(struct parts *parts, enum cfs_volume_action action, volume_row_fn *fn, void *arg);
+/*
+ * As parts_list() of CFS_QUERY_VOLUMES, but a volume's size includes the listed volumes below it on
+ * other shards. It keeps one row for each volume, and calls @fn after the last.
+ */
+int parts_list_volumes(struct parts *parts, volume_row_fn *fn, void *arg);
 
 #endif
