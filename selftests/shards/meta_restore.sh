@@ -34,13 +34,15 @@ servers_stop
 
 head -c -1 saved.shard1 >short
 declines truncated "a truncated file is refused" meta restore --config 1.conf --yes short
-like "$(cfs meta restore --config 1.conf --yes saved)" "only shard 0, not shard 1:.*Done" "restoring shard 0 names the other"
+like "$(cfs meta restore --config 1.conf --yes saved)" "only shard 0, not shard 1: if .* lost too.*Done" "restoring shard 0 names the other"
 like "$(cfs meta restore --config 1.conf --yes saved.shard1)" "replaced-[0-9]+.meta.shard1.*Done" "shard 1 is restored"
 start 1
 try "it runs alone" wait_for 60 shard_is_on 1 1
 for i in 2 3; do try "server $i rejoins" cfs cluster rejoin --config $i.conf --yes; done
 start 2 3
 try "all three vote" wait_for 60 voters_are 1 3
+awaits_accept() { [[ $(health 1) = *"shard 1 has 1 of its 3 members until the recovery is accepted"* ]]; }
+try "health says why the shard has one member" wait_for 60 awaits_accept
 try "one command accepts both" cfs cluster accept --yes "$NODES_ADDR"
 declines "no recovery is waiting" "... and leaves no hold" cluster accept --yes "$NODES_ADDR"
 try "the shard grows again" wait_for 60 shard_is_on 1 "1 2 3"

@@ -27,8 +27,8 @@ void cfs_recover_name_shards(const struct cfs_recover *r, struct cfs_meta *meta)
 	if (len)
 		recover_say(
 			r,
-			"This covers only shard 0, not shard %s: for those, use 'cluster recover "
-			"--shard N' or restore FILE.shardN.",
+			"This covers only shard 0, not shard %s: if one of those is lost too, use "
+			"'cluster recover --shard N' or restore FILE.shardN.",
 			list);
 }
 

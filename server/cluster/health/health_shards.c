@@ -271,8 +271,11 @@ static void add_members(const struct cfs_coordinator *c, struct verdict *verdict
 	if (e->n_members < e->voters && c->node->host->map->n_nodes >= CFS_SHARD_VOTERS_DEFAULT)
 		add_line(verdict, DEGRADED,
 			 json_sprintf("shard %" PRIu32 " has %" PRIu64 " of its %" PRIu64
-				      " members: too few nodes are eligible",
-				      shard, e->n_members, e->voters));
+				      " members%s",
+				      shard, e->n_members, e->voters,
+				      c->seen[shard].leader.load.deletion_held ?
+					      " until the recovery is accepted" :
+					      ": too few nodes are eligible"));
 }
 
 static void add_unknown(const struct cfs_coordinator *c, struct verdict *verdict, uint32_t shard)
