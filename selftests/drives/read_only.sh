@@ -27,6 +27,8 @@ try "the drive is write-protected" mount --bind -o ro 1.data 1.data
 cleanup umount -l "$T_DIR/1.data"
 server_start 1
 try "health names it" wait_for 30 says 1 'target 101 cannot be written'
+is_failing() { claudefs target ls "$CLUSTER_ADDR" | grep -Eq '^101 .* failing '; }
+try "and so does target ls" wait_for 30 is_failing
 nodes_verify "its files are readable"
 write_files new
 truncate -s 256M spare.img

@@ -129,6 +129,9 @@ static json_t *targets_json(struct cfs_membership *ms, uint32_t first, uint32_t 
 			json_object_set_new(row, "unused_bytes",
 					    json_integer((json_int_t)cfs_report_unused_bytes(
 						    ms->survey.targets[i])));
+		if (t->up && ms->survey.targets[i] &&
+		    cfs_le32_to_cpu(ms->survey.targets[i]->flags) & CFS_TARGET_REPORT_FAILING)
+			json_object_set_new(row, "failing", json_true());
 		if (cfs_target_is_reserved(t))
 			json_object_set_new(row, "placement", json_string("reserved"));
 		else if (t->state == CFS_TARGET_DRAINED && is_empty(&usage[i]) &&

@@ -203,9 +203,11 @@ bool cmd_admin_parse_server(const char *text, struct cfs_member_req *req)
 	       !cfs_addr_full(addr, req->addr, sizeof(req->addr));
 }
 
-static const char *cell_text(const struct cmd_column *column, const json_t *value, char *buf,
+static const char *cell_text(const struct cmd_column *column, const json_t *row, char *buf,
 			     size_t size)
 {
+	const json_t *value = json_object_get(row, column->key);
+
 	if (!value)
 		return "-";
 	switch (column->kind & ~(CMD_COLUMN_OPTIONAL | CMD_COLUMN_RARE | CMD_COLUMN_TERMINAL)) {
@@ -217,6 +219,8 @@ static const char *cell_text(const struct cmd_column *column, const json_t *valu
 	case CMD_COLUMN_BYTES:
 		return cmd_human((uint64_t)json_integer_value(value), buf, size);
 	default:
+		if (json_is_true(json_object_get(row, "failing")))
+			return "failing";
 		return json_is_true(value) ? "up" : "down";
 	}
 }
@@ -265,12 +269,9 @@ void cmd_print_rows(const struct cmd_column *all, const json_t *rows, bool json)
 		const char *cells[TABLE_COLUMNS_MAX] = { NULL };
 		char texts[TABLE_COLUMNS_MAX][32];
 
-		for (size_t i = 0; columns[i].title; i++) {
-			const json_t *value =
-				json_object_get(json_array_get(rows, row), columns[i].key);
-
-			cells[i] = cell_text(&columns[i], value, texts[i], sizeof(texts[i]));
-		}
+		for (size_t i = 0; columns[i].title; i++)
+			cells[i] = cell_text(&columns[i], json_array_get(rows, row), texts[i],
+					     sizeof(texts[i]));
 		table_row(cells);
 	}
 	table_end();
