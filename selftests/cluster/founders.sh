@@ -93,5 +93,8 @@ if command -v node >/dev/null; then
 else
 	skip "no node" "the status page"
 fi
-servers_stop
+servers_stop 1
+names_journal() { [[ $(claudefs health --config m2/conf) =~ target\ 0\ of\ [^\ ]+\ is\ down$'\n' ]]; }
+try "a journal's disk that is down is not called drained" wait_for 60 names_journal
+servers_stop 2 3
 done_testing

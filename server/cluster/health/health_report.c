@@ -210,7 +210,9 @@ static void add_targets(const struct cfs_health *h, struct verdict *verdict, jso
 		const enum cfs_node_liveness live =
 			cfs_roster_target_live(&ms->roster, ms->survey.nodes[t->node], said);
 		const bool is_down = !t->up || live == CFS_LIVE_DOWN,
-			   matters = used[i] || t->state == CFS_TARGET_IN,
+			   matters = used[i] || t->state == CFS_TARGET_IN ||
+				     (t->state == CFS_TARGET_DRAINED &&
+				      cfs_target_is_dedicated(map, &ms->survey, t)),
 			   wanted = t->state < CFS_TARGET_REMOVED,
 			   drained = t->state == CFS_TARGET_DRAINED,
 			   given_up = t->state == CFS_TARGET_LOST;
