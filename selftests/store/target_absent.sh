@@ -70,7 +70,7 @@ cluster_stop
 
 mv "$T_DIR/store.img" "$T_DIR/away.img"
 mv "$T_DIR/state" "$T_DIR/old-state"
-like "$(timeout 60 "$T_BIN/claudefsd" --config "$T_DIR/claudefsd.conf" 2>&1)" 'the target that has the journal, and .*store.img is missing' \
+like "$(timeout 60 "$T_BIN/claudefsd" --config "$T_DIR/claudefsd.conf" 2>&1)" 'the target that has the journal, and .*store.img is missing.*--target-id 0' \
 	"no start without the journal's target"
 mv "$T_DIR/away.img" "$T_DIR/store.img"
 cluster_restart

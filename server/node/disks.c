@@ -170,6 +170,7 @@ static int place_journal(const struct cfs_disks *disks, const struct cfs_node_pa
 {
 	const char *unreadable = unreadable_path(disks);
 	const struct cfs_disk *unused = NULL, *witness = NULL;
+	char id[32] = "its target id";
 
 	for_each_readable(d, disks)
 	{
@@ -186,20 +187,22 @@ static int place_journal(const struct cfs_disks *disks, const struct cfs_node_pa
 		return (int)(unused - disks->items);
 	if (unused && is_listed(unused, p))
 		return (int)(unused - disks->items);
+	if (witness)
+		snprintf(id, sizeof(id), "--target-id %" PRIu32,
+			 witness->peek.label.journal_target);
 	if (unreadable)
 		return REFUSE(-ENODEV,
 			      "there is no start without the target that has the journal, and %s "
 			      "is missing or unreadable: put it back or, in a cluster, format a "
-			      "replacement with its target id",
-			      unreadable);
+			      "replacement with %s",
+			      unreadable, id);
 	if (witness)
 		return REFUSE(-ENODEV,
 			      "target %" PRIu32
 			      " has the journal that %s belongs to, and is not in "
 			      "the configuration: put it back or, in a cluster, format a "
-			      "replacement with --target-id %" PRIu32,
-			      witness->peek.label.journal_target, witness->path,
-			      witness->peek.label.journal_target);
+			      "replacement with %s",
+			      witness->peek.label.journal_target, witness->path, id);
 	return REFUSE(-EINVAL, "%s belongs to a storage node: set role = storage, or format it",
 		      disks->items[0].path);
 }
