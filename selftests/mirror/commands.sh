@@ -28,6 +28,8 @@ replica=(--replica --address "${SITE_HOST[b]}")
 refused "added with --to" "a replica has no interval" add b/v "${replica[@]}" --interval 1s
 fails "none of these created the volume" "No such file" stat b/v
 refused "must start empty" "a replica must be empty" add b/used "${replica[@]}"
+mkdir b/plain
+refused "choose a new path" "and a plain directory cannot become one" add b/plain "${replica[@]}"
 try "and the refused volume stays writable" mv b/used/file b/used/kept
 add b/v "${replica[@]}" >token
 is "$(add b/v "${replica[@]}")" "$(<token)" "repeating add prints the same token"

@@ -17,6 +17,7 @@ ln -s ann a/home/link
 try "one token mirrors the directory" mirror_pair home --interval 1d
 expect_sync a/home b/home "its volumes and its own files arrive"
 is "$(roles a/home) $(roles b/home) $(members b/home 'len(m)')" "primary replica 4" "each volume is a member"
+lacks "a tree's status omits the rounds, which are its top's alone" "round" claudefs mirror status a/home
 fails "a replica is read-only" 'Read-only' touch b/home/ann/new
 fails "and so is its directory" 'Read-only' mkdir b/home/new
 fails "where nobody renames a replica" 'Read-only' mv b/home/ann b/home/other

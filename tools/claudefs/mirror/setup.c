@@ -205,6 +205,9 @@ static int add_replica(const struct args *args)
 	err = store_replica(args, &end);
 	if (err && missing)
 		rmdir(args->path);
+	if (err == ENOTDIR)
+		return args_fail(args->path,
+				 "a replica must be an empty volume: choose a new path");
 	return err ? refuse_add(&end, err) : print_token(args, &end);
 }
 

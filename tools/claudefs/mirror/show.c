@@ -252,9 +252,11 @@ int mirror_status(const struct args *args)
 	printf("data as of:   %s%s\n", report_time(end.status.data_ns).text,
 	       end.incomplete ? " (incomplete: it may lack a client's data)" : "");
 	printf("last contact: %s\n", report_time(m->contact_ns).text);
-	printf("rounds:       %" PRIu64 "\n", m->rounds);
-	printf("%s round:   %s of file data\n", m->next.serial ? "this" : "last",
-	       cell_bytes(m->round_bytes).text);
+	if (!end_is_top(&end)) { /* A top counts only the rounds of its own files. */
+		printf("rounds:       %" PRIu64 "\n", m->rounds);
+		printf("%s round:   %s of file data\n", m->next.serial ? "this" : "last",
+		       cell_bytes(m->round_bytes).text);
+	}
 	if (is_first_copy(m))
 		print_progress(&end);
 	printf("link traffic: %s\n", cell_bytes(m->link_bytes).text);
