@@ -53,7 +53,9 @@ static int start(struct cfs_client *c, char *why, size_t len)
 		goto out;
 	}
 	rc = cfs_pass_register(c, fd, &id);
-	if (rc)
+	if (rc == -ELOOP)
+		snprintf(why, len, "the cache directory is on a stacked file system such as overlayfs: give another cachedir");
+	else if (rc)
 		snprintf(why, len, "the kernel does not take a file of the cache directory: %s", strerror(-rc));
 	else
 		cfs_pass_unregister(c, id);

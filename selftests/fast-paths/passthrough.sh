@@ -165,5 +165,19 @@ if [ "$(tier state)" = on ]; then
 else
 	not_ok "passthrough starts with a cache on tmpfs" "$(tier state): $(tier why)"
 fi
+
+mkdir "$T_DIR"/{layers,cache-c}
+mount -t tmpfs tmpfs "$T_DIR/layers" && mkdir "$T_DIR"/layers/{lower,upper,work}
+cleanup umount -lq "$T_DIR/layers"
+if mount -t overlay -o "lowerdir=$T_DIR/layers/lower,upperdir=$T_DIR/layers/upper,workdir=$T_DIR/layers/work" \
+	overlay "$T_DIR/cache-c"; then
+	cleanup umount -lq "$T_DIR/cache-c"
+	cluster_mount c
+	on=c
+	wait_for 10 eval '[ "$(tier state 2>/dev/null)" ]'
+	like "$(tier why)" "overlayfs.*cachedir" "a cache on overlayfs is named as the obstacle"
+else
+	skip "no overlayfs" "a cache on overlayfs"
+fi
 cluster_end
 done_testing
