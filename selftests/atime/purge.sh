@@ -55,7 +55,8 @@ fails "the purge needs a number of days" usage purge /scratch 0
 fails "and the trash" "trash on" purge /scratch 30
 claudefs trash on a/scratch/far >/dev/null
 fails "and a volume" "must be a volume" purge /scratch/plain 30
-fails "it refuses an age beyond the record" "too short" follow_guide
+fails "and its path in the file system" "^purge-scratch: .*not in a mount" purge "$T_DIR/a/scratch" 30
+fails "it refuses an age beyond the record" "too short.*from [0-9]{4}-" follow_guide
 
 a/scratch/running infinity &
 program=$!
