@@ -62,6 +62,12 @@ needs_level_5 cluster enable encryption "$CLUSTER_ADDR"
 refused "format level 5.*claudefs cluster finalize" "the mount option writer" mount_writer
 is "$(state)" "$before" "the refusals have changed nothing"
 
+claudefs volume create b/no-homes
+try "a volume that has no homes yet gets an ordinary mirror" \
+	eval 'claudefs mirror add --to token b/no-homes 2>warning'
+like "$(cat warning)" "warning.*format level 5" "with a warning"
+claudefs mirror remove --force b/no-homes
+
 relay_once 9511 &
 cleanup stop_pid $!
 wait_for 30 test -e listening
