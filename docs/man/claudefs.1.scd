@@ -345,7 +345,8 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 *claudefs target* ls [--json] [--config _FILE_] [--tls _DIR_] [_SERVER_]++
 *claudefs target* add|drain _ID_ | remove [--force] _ID_ | weight _ID_ _SIZE_|auto [_SERVER_]
 	The same as *node*, for targets. *ls* shows each one's device, if its server has reported
-	it. *add* undoes *drain* or *remove*. A removed target stays listed while its server has it.
+	it, and _failing_ for one that is up but fails its writes. *add* undoes *drain* or *remove*.
+	A removed target stays listed while its server has it.
 	*weight* gives a target the share of data that one of _SIZE_ would get; *auto* is its size.
 	An _ID_ can also be given as _NODE_:_DEVICE_, or as a _NODE_ that has one target.
 

@@ -54,6 +54,7 @@ try "the example is right" "$T_BIN/claudefsd" --config "$T_TOP/docs/claudefsd.co
 args=(--listen 127.0.0.1:9611 --state-dir "$T_DIR/state")
 truncate -s 512M "$T_DIR/raw.img"
 refused 1 "raw\.img is not a ClaudeFS target: run 'claudefs format" "an unformatted target" "${args[@]}" --target "$T_DIR/raw.img"
+like "$(claudefs format "$T_DIR" 2>&1)" "is no disk: name a block device or a file" "format explains a directory"
 refused 1 'absent\.img: No such file' "an absent target" "${args[@]}" --target "$T_DIR/absent.img"
 refused 1 'state directory .*: ' "a state directory that cannot be" --listen 127.0.0.1:9611 --state-dir /proc/nowhere/state \
 	--target "$T_DIR/raw.img"

@@ -221,6 +221,10 @@ int cfs_new_target_open(struct cfs_new_target *t, uint64_t size, bool force)
 	if (rc == -EBUSY)
 		return cfs_console_fail(
 			t->console, "%s: is in use, mounted or held by another process", t->path);
+	if (rc == -ENOTBLK)
+		return cfs_console_fail(
+			t->console,
+			"%s is no disk: name a block device or a file, such as disk.img", t->path);
 	if (rc == -ENODEV && cfs_dev_is_nvme(t->path))
 		return cfs_console_fail(t->console, "%s: no such NVMe namespace here", t->path);
 	if (rc)
