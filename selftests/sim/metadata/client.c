@@ -287,6 +287,8 @@ void req_send(struct client_s *c, unsigned t)
 	r->tag = ++c->tag;
 	hdr.tag = cfs_cpu_to_le64(r->tag);
 	hdr.status = cfs_cpu_to_le32((c->i + t) % 3); /* two users, and none */
+	if (W->n_servers > 1 && r->op == CFS_OP_OBJ_READ) /* The map that has chosen the target. */
+		hdr.map_epoch = cfs_cpu_to_le64(W->map->epoch);
 	if (r->mutates) {
 		hdr.slot = cfs_cpu_to_le32(t);
 		hdr.seq = cfs_cpu_to_le64(r->seq);
@@ -798,7 +800,7 @@ static void on_msg(struct cfs_conn *conn, struct cfs_msg *msg)
 
 			if (!r->busy || !r->sent || r->tag != tag)
 				continue;
-			if (status == CFS_E_GRACE || status == CFS_E_NOTLEADER) {
+			if (status == CFS_E_GRACE || status == CFS_E_MAPEPOCH || status == CFS_E_NOTLEADER) {
 				r->sent = false;
 				r->again_ns = client_clock(c) + 50 * MS;
 				if (status == CFS_E_NOTLEADER)

@@ -14,4 +14,6 @@ tap_from "$T_PROGS/sim" --basic --volumes --ms 3000 --start 639886550 --seeds 1
 tap_from "$T_PROGS/sim" --basic --volumes --nodes 3 --ms 3000 --start 777812639 --seeds 1
 # A group has moved before the administrator has seen the new node.
 tap_from "$T_PROGS/sim" --nodes 3 --start 132869533 --seeds 1
+# A new holder is asked for an object before it has the map that names it.
+tap_from "$T_PROGS/sim" --nodes 3 --start 469842125 --seeds 1
 done_testing
