@@ -191,7 +191,7 @@ int cfs_data_flush(struct cfs_data *d);
 /* the same before an fallocate that reserves space up to `end`: inline data must become an extent first */
 int cfs_data_prepare_reservation(struct cfs_data *d, uint64_t end);
 /*
- * for close(2): losses since `seen`; what is still failing, too. Writes back only data for which no space is granted, and under
+ * for close(2): losses since `seen`; for a @writer, what is still failing, too. Writes back only data for which no space is granted, and under
  * cache=cto files of 1 MiB or more, if the file was opened as a @writer
  */
 int cfs_data_error(struct cfs_data *d, uint32_t seen, bool writer);

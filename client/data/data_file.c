@@ -197,5 +197,5 @@ int cfs_data_error(struct cfs_data *d, uint32_t seen, bool writer)
 	rc = writer ? CFS_MEDIUM(d, publish) : 0;
 	if (!rc && ((writer && is_stored_at_close(d)) || cfs_dirty_may_be_refused(d)))
 		rc = cfs_writeback_locked(d, false);
-	return cfs_dirty_report_to_close(d, seen, rc);
+	return cfs_dirty_report_to_close(d, seen, writer, rc);
 }

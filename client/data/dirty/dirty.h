@@ -64,7 +64,7 @@ void cfs_dirty_note_discard(struct cfs_data *d, int err, uint64_t bytes, const c
 /* Some of the lost bytes are in the recovery directory. */
 void cfs_dirty_note_saved(struct cfs_data *d);
 /* These return the error of a loss that their caller must report, or else @rc. */
-int cfs_dirty_report_to_close(struct cfs_data *d, uint32_t seen, int rc);
+int cfs_dirty_report_to_close(struct cfs_data *d, uint32_t seen, bool writer, int rc);
 int cfs_dirty_report_to_fsync(struct cfs_data *d, uint32_t *seen, int rc); /* @seen may be NULL */
 int cfs_dirty_report_silent(struct cfs_data *d, int rc);
 int cfs_dirty_report_to_syncfs(struct cfs_data_ctx *g, uint32_t *seen, int rc);

@@ -119,12 +119,14 @@ int cfs_dirty_report_silent(struct cfs_data *d, int rc)
 	return d->dirty.loss.err;
 }
 
-int cfs_dirty_report_to_close(struct cfs_data *d, uint32_t seen, int rc)
+int cfs_dirty_report_to_close(struct cfs_data *d, uint32_t seen, bool writer, int rc)
 {
 	if (seen & ~SEQ_MASK) /* an earlier close(2) has reported that loss */
 		seen = (seen + 1) & SEQ_MASK;
 	if (cfs_dirty_loss_since(d, &seen))
 		return cfs_dirty_report_silent(d, d->dirty.loss.err);
+	if (!writer) /* Data that is still dirty is no concern of a reader. */
+		return 0;
 	/* An outage is no error. */
 	return rc || d->dirty.err_now == -EHOSTUNREACH ? rc : d->dirty.err_now;
 }

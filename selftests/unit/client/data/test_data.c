@@ -1353,6 +1353,7 @@ static void test_nospace(void **state)
 	fake.commit_status = ENOSPC;
 	assert_int_equal(cfs_data_fsync(d), -ENOSPC);
 	assert_int_equal(cfs_data_error(d, 0, true), -ENOSPC);	/* close(2) says so, too */
+	assert_int_equal(cfs_data_error(d, 0, false), 0);	/* but not a reader's, as nothing is lost */
 	cfs_data_stat(&fake.clients[0], &st);
 	assert_int_equal(st.dirty_bytes, 8);		/* and it is not dropped */
 	must_read(d, "precious", 8, 0);
