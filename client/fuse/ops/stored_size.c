@@ -73,6 +73,8 @@ void cfs_stored_size_correct(struct cfs_client *c, const struct cfs_open *open)
 	    !(__atomic_load_n(&slot->displaced, __ATOMIC_SEQ_CST) & bit_of(ino)))
 		return;
 	cfs_op_overlay(c, &attr);
+	if (attr.size)
+		cfs_notify_void_replies(c, ino);
 	cfs_sizes_announce(c, open->fh->i, cfs_le64_to_cpu(attr.size));
 	__atomic_compare_exchange_n(&slot->ino, &ino, 0, false, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST);
 }

@@ -5,7 +5,8 @@
  * The kernel holds the directory's lock while it waits for an entry, so an entry never waits for a
  * file's writer. It has no attribute timeout, and the kernel sends GETATTR before it opens the
  * file. But the kernel discards that reply if another entry arrives meanwhile, and mappings and
- * splice(2) do not ask again. OPEN therefore announces the size.
+ * splice(2) do not ask again. OPEN therefore announces the size. It first has the kernel discard the
+ * entries that it has yet to apply, because announcing the size that it has already does not.
  */
 #ifndef CFS_CLIENT_FUSE_OPS_STORED_SIZE_H
 #define CFS_CLIENT_FUSE_OPS_STORED_SIZE_H
