@@ -274,22 +274,21 @@ static void store_done(struct cfs_request *r)
 	const struct blocks blocks = { r->read.data,	r->read.crcs,	 r->read.ret_off,
 				       r->read.ret_len, r->read.obj_len, r->read.unchecked,
 				       r->read.seed };
+	/* A power cut may have interrupted a destage or a backfill, whose source still exists. */
+	const bool is_missing =
+		r->status == CFS_E_NOOBJECT || (r->status == CFS_E_CORRUPT && r->read.torn);
 
 	if (!r->status) {
 		note_heat(op);
 		reply(op, &blocks, store_buffer_sent);
-	} else if (r->status == CFS_E_CORRUPT && r->read.torn && !op->miss_status &&
-		   may_be_staged(op)) {
-		op->miss_status = r->status; /* a destage may have been interrupted */
-		read_staged(op);
-	} else if (r->status == CFS_E_CORRUPT || r->status == EIO) {
-		read_blob(op, r->status);
-	} else if (r->status != CFS_E_NOOBJECT) {
-		cfs_object_op_end(op, r->status);
-	} else if (op->miss_status) {
-		read_blob(op, op->miss_status);
-	} else {
+	} else if (is_missing && !op->miss_status) {
 		read_previous(op);
+	} else if (is_missing && op->miss_status != CFS_E_NOOBJECT) {
+		read_blob(op, op->miss_status); /* some source could not be asked */
+	} else if (is_missing || r->status == CFS_E_CORRUPT || r->status == EIO) {
+		read_blob(op, r->status);
+	} else {
+		cfs_object_op_end(op, r->status);
 	}
 }
 

@@ -16,4 +16,6 @@ tap_from "$T_PROGS/sim" --basic --volumes --nodes 3 --ms 3000 --start 777812639 
 tap_from "$T_PROGS/sim" --nodes 3 --start 132869533 --seeds 1
 # A new holder is asked for an object before it has the map that names it.
 tap_from "$T_PROGS/sim" --nodes 3 --start 469842125 --seeds 1
+# A torn destage is not reported as damage while the staged object cannot be looked up.
+tap_from "$T_PROGS/sim" --nodes 3 --snapshots --start 469842125 --seeds 1
 done_testing
