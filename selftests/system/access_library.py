@@ -61,7 +61,7 @@ class LibraryAccess:
         while not self.fs:
             try:
                 self.call("connect", byref(config), None, c_size_t(0), byref(self.fs))
-            except (TimeoutError, ConnectionRefusedError):  # while the cluster is down, mounting fails as well
+            except (TimeoutError, ConnectionError):  # while the cluster is down, mounting fails as well
                 time.sleep(CONNECT_PAUSE_S)
 
     def call(self, name: str, *arguments: Any) -> int:
