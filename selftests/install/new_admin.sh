@@ -67,6 +67,7 @@ try "and so do other commands" cfs node ls --config 1.conf 127.0.0.1:9518,10.79.
 fails "if all fail, the error is that of the handshake" handshake cfs node ls --config 1.conf 127.0.0.1:9518,127.0.0.1:9517
 
 try "a client joins" cfs cluster join --token "$(cfs cert token site/ca client c1)" 10.79.0.1:9511
+is "$(</etc/claudefs/tls/servers)" 10.79.0.1:9511 "it lists the server once"
 try "health ADDRESS uses its credentials" cfs health 10.79.0.1:9511
 try "so does health alone" cfs health
 chmod 755 . && cp "$T_BIN/claudefs" .

@@ -17,22 +17,6 @@
 #define LIST_BYTES 4096u
 #define NAME_BYTES 300u
 
-int cmd_joined_store(const char *verb, const char *dir, const char *servers)
-{
-	char path[PATH_MAX + sizeof(FILE_NAME)];
-	bool failed;
-	FILE *file;
-
-	snprintf(path, sizeof(path), "%s" FILE_NAME, dir);
-	file = fopen(path, "we");
-	failed = !file || fprintf(file, "%s\n", servers) < 0 || fflush(file) || fsync(fileno(file));
-	if (failed)
-		cmd_fail(CMD_FAIL, verb, "cannot write %s: %s", path, strerror(errno));
-	if (file)
-		fclose(file);
-	return failed ? CMD_FAIL : CMD_OK;
-}
-
 static bool has_joined(void)
 {
 	return !access(CMD_JOINED_TLS, F_OK) && access(CMD_DEFAULT_CONFIG, F_OK);
@@ -89,6 +73,34 @@ static bool overlaps(const char *servers, const char *joined)
 			if (is_same_server(a, b))
 				return true;
 	return false;
+}
+
+static bool write_servers(FILE *file, const char *members, const char *given)
+{
+	char name[NAME_BYTES];
+
+	fputs(members, file);
+	while (next_server(&given, name))
+		if (!overlaps(name, members))
+			fprintf(file, ",%s", name);
+	fputc('\n', file);
+	return !fflush(file) && !ferror(file) && !fsync(fileno(file));
+}
+
+int cmd_joined_store(const char *verb, const char *dir, const char *members, const char *given)
+{
+	char path[PATH_MAX + sizeof(FILE_NAME)];
+	bool failed;
+	FILE *file;
+
+	snprintf(path, sizeof(path), "%s" FILE_NAME, dir);
+	file = fopen(path, "we");
+	failed = !file || !write_servers(file, members, given);
+	if (failed)
+		cmd_fail(CMD_FAIL, verb, "cannot write %s: %s", path, strerror(errno));
+	if (file)
+		fclose(file);
+	return failed ? CMD_FAIL : CMD_OK;
 }
 
 /* Without the directory that a mount's source has. */

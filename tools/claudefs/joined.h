@@ -11,8 +11,11 @@
 #define CMD_JOINED_TLS "/etc/claudefs/tls"
 #define CMD_JOINED_SERVERS CMD_JOINED_TLS "/servers"
 
-/* Stores HOST[:PORT][,...] beside the credentials in @dir. Return: an exit code, after a message. */
-int cmd_joined_store(const char *verb, const char *dir, const char *servers);
+/*
+ * Stores @members, and those of @given that are not among them, beside the credentials in @dir.
+ * Both are HOST[:PORT][,...]. Return: an exit code, after a message.
+ */
+int cmd_joined_store(const char *verb, const char *dir, const char *members, const char *given);
 /* That list, or NULL. */
 const char *cmd_joined_servers(void);
 /* Whether @servers, which may be a mount's source, require TLS or are among @known (or NULL). */

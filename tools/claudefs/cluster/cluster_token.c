@@ -159,7 +159,7 @@ int cmd_cluster_init_with_token(struct cmd_cluster_args *args)
 static int find_source(const struct cmd_cluster_args *args, char *ret_source, size_t size)
 {
 	const char *tls = args->setup.tls, *server = args->operands[0];
-	char why[CFS_CREDS_WHY_MAX], list[LIST_BYTES] = "", known[2 * LIST_BYTES];
+	char why[CFS_CREDS_WHY_MAX], list[LIST_BYTES] = "";
 	struct cfs_creds *creds = NULL;
 	struct cfs_map *map = NULL;
 	struct cfs_identity who;
@@ -173,7 +173,6 @@ static int find_source(const struct cmd_cluster_args *args, char *ret_source, si
 	for (uint32_t i = 0; i < map->n_nodes; i++)
 		if (map->nodes[i].metadata && !map->nodes[i].leaving)
 			append(list, map->nodes[i].addr);
-	snprintf(known, sizeof(known), "%s,%s", list, server);
 	snprintf(ret_source, size, "%s:%s", map->n_nodes > 1 ? list : server,
 		 who.rights.dir[0] ? who.rights.dir : "/");
 	if (args->n_operands == 1) /* otherwise the mount does this */
@@ -181,7 +180,7 @@ static int find_source(const struct cmd_cluster_args *args, char *ret_source, si
 	cfs_map_put(map);
 	printf("Wrote the credentials of %s %s to %s.\n", cfs_cert_role_name(who.role), who.name,
 	       tls);
-	return cmd_joined_store(VERB, tls, known);
+	return cmd_joined_store(VERB, tls, list, server);
 }
 
 static int set_up_client(struct cmd_cluster_args *args)
