@@ -44,6 +44,10 @@ is "$(claudefs quota set b/scratch/ann/job1 --user 1001 --inodes 1000 2>&1)" "" 
 volume_for 1001 b/far 1
 claudefs quota set b/far --default --inodes 7
 like "$(claudefs quota ls b)" "default .* 7 +b/far" "quota ls has the defaults of other shards"
+is "$(as 1002 claudefs volume ls b/far 2>&1 >/dev/null)" "" "volume ls does not warn of complete sizes"
+chmod 700 b/far
+like "$(as 1002 claudefs volume ls b 2>&1 >/dev/null && echo success)" \
+	"warning: the sizes lack volumes .*success" "it warns of an unreadable volume on another shard"
 rmdir b/far
 
 refused "another volume" "a clone of the tree is refused" claudefs clone b/scratch b/clone

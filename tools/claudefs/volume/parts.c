@@ -19,6 +19,7 @@ struct crossing {
 	struct volume_request request;
 	volume_row_fn *fn;
 	void *arg;
+	uint64_t junctions, readable; /* of the visited parts; the caller may not reach them all */
 };
 
 static int enqueue(void *arg, const struct volume_row *row)
@@ -69,6 +70,7 @@ static int visit(struct crossing *c, int dir, const char *prefix)
 		err = volume_totals(dir, c->sum && !*prefix, &totals);
 	if (err)
 		return err;
+	c->junctions += totals.junctions;
 	if (c->sum && *prefix)
 		add_totals(c->sum, &totals);
 	else if (c->sum)
@@ -94,6 +96,7 @@ static int cross(struct parts *parts, struct crossing *c)
 
 		c->queue = next->later;
 		free(next);
+		c->readable += err != EACCES;
 		if (err && err != ENOENT && (c->sum || err != EACCES) && !reported)
 			parts->incomplete = args_status(shown, err);
 	}
@@ -191,5 +194,8 @@ int parts_list_volumes(struct parts *parts, volume_row_fn *fn, void *arg)
 		free(volume->path);
 	}
 	free(rows.items);
+	if (!err && c.readable < c.junctions)
+		args_fail(parts->path, "warning: the sizes lack volumes of other shards that are "
+				       "unreadable, or were just removed");
 	return err;
 }

@@ -17,7 +17,8 @@ int parts_totals(struct parts *parts, struct volume_totals *ret_totals);
 int parts_list(struct parts *parts, enum cfs_volume_action action, volume_row_fn *fn, void *arg);
 /*
  * As parts_list() of CFS_QUERY_VOLUMES, but a volume's size includes the listed volumes below it on
- * other shards. It keeps one row for each volume, and calls @fn after the last.
+ * other shards, and it warns of the others. It keeps one row for each volume, and calls @fn after
+ * the last.
  */
 int parts_list_volumes(struct parts *parts, volume_row_fn *fn, void *arg);
 
