@@ -23,7 +23,8 @@
 
 #include "base/compat.h"
 
-#define OWN_BASE "/var/cache/claudefs"
+#define OWN_PARENT "/var/cache"
+#define OWN_BASE OWN_PARENT "/claudefs"
 #define RANDOM_PART "XXXXXX"
 #define ZFS_MAGIC 0x2fc12fc1
 #define DIR_FLAGS (O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW)
@@ -182,6 +183,15 @@ int cfs_cache_place_create(char ret_path[PATH_MAX])
 		"%s: %s; the cache and its recovery directory are in memory, and end with the mount",
 		bases[0], strerror(-rc));
 	return fd;
+}
+
+bool cfs_cache_place_is_stacked(void)
+{
+	struct statfs fs;
+
+	if (statfs(OWN_BASE, &fs) && statfs(OWN_PARENT, &fs))
+		return false;
+	return fs.f_type == OVERLAYFS_SUPER_MAGIC || fs.f_type == ECRYPTFS_SUPER_MAGIC;
 }
 
 /* Half of what is free: the rest of the machine needs its disk too. */

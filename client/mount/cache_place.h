@@ -8,6 +8,7 @@
 #define CFS_CLIENT_MOUNT_CACHE_PLACE_H
 
 #include <limits.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 /**
@@ -18,6 +19,8 @@
  * Return: 0; the descriptor of a private tmpfs, which the caller closes; or -errno.
  */
 int cfs_cache_place_create(char ret_path[PATH_MAX]);
+/* Whether root's preferred place is on a stacked file system, which passthrough cannot use. */
+bool cfs_cache_place_is_stacked(void);
 /* The limit for a cache in @dir. @fd: its descriptor, or 0. @given_bytes: of the mount option, or 0. */
 uint64_t cfs_cache_place_limit(const char *dir, int fd, uint64_t given_bytes);
 

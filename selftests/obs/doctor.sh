@@ -27,6 +27,16 @@ printf '%s\n' '# PRUNEFS="fuse.claudefs fuseblk.claudefs"' 'PRUNEFS="nfs fuse.cl
 like "$(claudefs doctor)" "warning +updatedb .*fuseblk.claudefs.*PRUNEFS" "doctor says how to keep updatedb out"
 echo 'PRUNEFS = "NFS FUSE.CLAUDEFS fuseblk.claudefs"' >/etc/updatedb.conf
 
+doctor_on() { # TYPE OPTIONS: what doctor says with that file system at /var/cache
+	# shellcheck disable=SC2016 # for the inner shell
+	unshare -m sh -c 'mount -t "$0" -o "$1" none /var/cache && claudefs doctor --json' "$@"
+}
+if claudefs doctor | grep -q '^passthrough .* yes  '; then
+	like "$(doctor_on overlay "lowerdir=$T_DIR/site:$T_DIR/mnt")" 'not with the default cache' \
+		"doctor says that a cache directory on overlayfs prevents passthrough"
+	lacks "and that one only" 'default cache' doctor_on tmpfs size=1M
+fi
+
 init() { claudefs cluster init --start --listen 127.0.0.1 --state-dir state --size 256M "$@"; }
 init --config site/conf 1.img >printed
 try "init starts a server with a PID file" test -s site/conf.pid || exit

@@ -15,6 +15,7 @@
 #include "base/obstacle.h"
 #include "client/bpf/bpf_maps.h"
 #include "client/bpf/kmod.h"
+#include "client/mount/cache_place.h"
 #include "client/mount/fuse_probe.h"
 #include "client/mount/fuseblk.h"
 #include "client/mount/observe.h"
@@ -196,6 +197,10 @@ static void check_fuse(struct report *r)
 			 why[0] ? why :
 			 rc	? strerror(-rc) :
 				  "yes");
+		if (i == CFS_TIER_PASSTHROUGH && !rc && cfs_cache_place_is_stacked())
+			snprintf(l->note, TEXT_MAX,
+				 "not with the default cache directory, which is on a stacked file "
+				 "system such as overlayfs (mount with -o cachedir=DIR)");
 		if (i == CFS_TIER_PASSTHROUGH)
 			check_gate(r, rc ? l->kernel : NULL);
 	}
