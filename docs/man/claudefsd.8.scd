@@ -99,7 +99,12 @@ the server starts again by itself. The pause grows from 1 s to 30 s. With *--dae
 the first start ends it.
 
 claudefsd.service reads environment variables, such as S3 credentials, from
-_/etc/claudefs/claudefsd.env_ if that file exists. The service cannot read home directories.
+_/etc/claudefs/claudefsd.env_ if that file exists. After any other failure, systemd starts the
+server again every 5 s, without limit, so stop the unit before you repair the server.
+
+The service cannot see /home, /root, /run/user or the machine's /tmp and /var/tmp, and cannot write
+to /etc, /usr or /boot. *claudefs* refuses to put a target or a state directory there, unless a
+drop-in for the unit allows it.
 
 # EXIT STATUS
 

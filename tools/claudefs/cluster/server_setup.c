@@ -12,6 +12,7 @@
 #include "setup_address.h"
 #include "setup_tls.h"
 #include "tls/creds.h"
+#include "unit_sandbox.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -306,12 +307,24 @@ static int check_encryption(const struct cmd_setup *s)
 	return rc;
 }
 
+static int check_sandbox(const struct cmd_setup *s)
+{
+	int rc = s->state_dir ? cmd_unit_check_path(VERB, s->config, s->start, s->state_dir) :
+				CMD_OK;
+
+	for (unsigned i = 0; !rc && i < s->n_targets; i++)
+		rc = cmd_unit_check_path(VERB, s->config, s->start, s->targets[i]);
+	return rc;
+}
+
 int cmd_setup_server(struct cmd_setup *setup, char ret_address[CMD_ADDRESS_BYTES])
 {
 	static struct cfs_new_target targets[CFS_NODE_TARGETS_MAX];
 	sigset_t deferred, old;
 	int rc = check_files(setup);
 
+	if (!rc)
+		rc = check_sandbox(setup);
 	if (!rc && setup->luks_required)
 		rc = check_encryption(setup);
 	if (!rc)

@@ -6,6 +6,7 @@
 #include "tools/claudefs/admin_call.h"
 #include "tools/claudefs/cluster/preview.h"
 #include "tools/claudefs/cmd.h"
+#include "unit_sandbox.h"
 
 #include <errno.h>
 #include <jansson.h>
@@ -70,7 +71,7 @@ int cmd_setup_start(const char *config)
 					"--pid-file",
 					pid_file,
 					NULL };
-	const bool managed = is_default && !access("/run/systemd/system", F_OK);
+	const bool managed = cmd_unit_applies(config);
 
 	/* Without a log file, the daemon would hold our standard error open. */
 	cmd_setup_log_file(config, log_file);

@@ -19,6 +19,7 @@
 #include "dev/nvme.h"
 #include "local_server.h"
 #include "tools/claudefs/cmd_offline.h"
+#include "unit_sandbox.h"
 
 #include <inttypes.h>
 #include <jansson.h>
@@ -273,6 +274,8 @@ static int install(struct change *c, long long id)
 				    .dry_run = c->args->dry_run };
 	int rc = take_free_section(c);
 
+	if (!rc)
+		rc = cmd_unit_check_path(VERB, c->server.file.path, false, t.path);
 	if (!rc)
 		rc = cmd_exit_code(cfs_new_target_open(&t, c->args->size_bytes, true));
 	if (!rc && t.dev)
@@ -536,7 +539,9 @@ static int replace_in_place(struct change *c)
 		       "' ends that\n",
 		       id, id);
 	if (!c->server.running) {
-		printf("start the server, which rebuilds target %" PRIu32 "\n", id);
+		printf("start the server, which rebuilds target %" PRIu32
+		       "; restart it if it still waits for the old disk\n",
+		       id);
 		return CMD_OK;
 	}
 	printf("target %" PRIu32 " is in use, and is rebuilt from other replicas\n", id);
