@@ -119,7 +119,8 @@ static void name_next_file(const struct health_scans *h, struct health_search *s
 	rc = cfs_path_walk_step(h->replica->meta, &s->walk, &path);
 	if (rc == -EAGAIN && ++s->name_steps < NAME_STEPS_MAX)
 		return;
-	snprintf(file->path, sizeof(file->path), "%s", rc ? "" : path);
+	snprintf(file->path, sizeof(file->path), "%s%s", rc ? "" : path,
+		 rc ? "" : cfs_meta_kept_note(h->replica->meta, file->ino));
 	s->named++;
 	s->name_steps = 0;
 }

@@ -17,6 +17,7 @@
 #include <stdlib.h>
 
 #define EXTENT_BATCH 64u
+#define NOTE_BYTES 32u /* for cfs_meta_kept_note() */
 
 struct item {
 	uint64_t volume, id; /* `volume` is 0 except for suspects */
@@ -246,7 +247,7 @@ static bool find_saved_path(struct walk *w, const struct tree *tree, char path[P
 static int report_entry(struct walk *w, struct tree *tree, const struct cfs_dent_view *entry,
 			struct item *file)
 {
-	char name[CFS_NAME_MAX + 1], path[PATH_MAX + sizeof(name)];
+	char name[CFS_NAME_MAX + 1], path[PATH_MAX + sizeof(name) + NOTE_BYTES];
 
 	snprintf(name, sizeof(name), "%.*s", (int)entry->name_len, entry->name);
 	if (tree->dir != entry->dir) {
@@ -255,8 +256,9 @@ static int report_entry(struct walk *w, struct tree *tree, const struct cfs_dent
 					      find_live_path(w, tree->dir, tree->dir_path);
 	}
 	if (tree->has_path) {
-		snprintf(path, sizeof(path), "%s/%s",
-			 strcmp(tree->dir_path, "/") ? tree->dir_path : "", name);
+		snprintf(path, sizeof(path), "%s/%s%s",
+			 strcmp(tree->dir_path, "/") ? tree->dir_path : "", name,
+			 cfs_meta_kept_note(w->m, number_in(tree, file->id)));
 		file->named = true;
 		w->search->found(w->search->arg,
 				 &(struct cfs_damaged_name){ number_in(tree, file->id),
@@ -292,9 +294,10 @@ static int report_entries(struct walk *w, struct tree *tree, uint64_t dir)
 /* @cursor: as for cfs_meta_kept_path() */
 static int report_kept(struct walk *w, uint64_t ino, enum cfs_file_damage damage, uint64_t cursor)
 {
-	char path[PATH_MAX];
-	const int rc = cfs_meta_kept_path(w->m, ino, &cursor, path, sizeof(path));
+	char path[PATH_MAX + NOTE_BYTES];
+	const int rc = cfs_meta_kept_path(w->m, ino, &cursor, path, PATH_MAX);
 
+	snprintf(path + strlen(path), NOTE_BYTES, "%s", cfs_meta_kept_note(w->m, ino));
 	w->search->found(w->search->arg,
 			 &(struct cfs_damaged_name){ ino, damage, rc ? NULL : path, false });
 	return enter(w, &w->live);

@@ -33,7 +33,12 @@ bool cfs_meta_is_kept(struct cfs_meta *m, uint64_t ino);
  * Return: 0; -EAGAIN: call again; -ENOENT: it has no name; or another -errno.
  */
 int cfs_meta_kept_path(struct cfs_meta *m, uint64_t ino, uint64_t *cursor, char *path, size_t size);
-/* The same for a directory of the live tree, in one step. */
+/*
+ * What a report of damage appends to that path, or "". A mirror's snapshot has the paths of the
+ * live tree, where the file may be intact.
+ */
+const char *cfs_meta_kept_note(struct cfs_meta *m, uint64_t ino);
+/* As cfs_meta_kept_path() for a directory of the live tree, in one step. */
 int cfs_meta_dir_path(struct cfs_meta *m, uint64_t dir, char *path, size_t size);
 
 /* Calls @cb for each extent that a snapshot has saved, until it returns nonzero. */

@@ -154,6 +154,20 @@ int cfs_meta_kept_path(struct cfs_meta *m, uint64_t ino, uint64_t *cursor, char 
 	return finish(&text, rc);
 }
 
+const char *cfs_meta_kept_note(struct cfs_meta *m, uint64_t ino)
+{
+	struct cfs_tail name;
+	struct cfs_view view;
+	struct cfs_tx *t;
+
+	if (!cfs_ino_is_view(ino) || cfs_ms_state_rd(m, &t) || cfs_ms_view_enter(t, &ino, &view))
+		return "";
+	cfs_ms_view_leave(t);
+	if (cfs_ms_snapshot_get(t, view.epoch, &view.snap, &name) || name.len)
+		return "";
+	return " (in a mirror's snapshot)";
+}
+
 int cfs_meta_dir_path(struct cfs_meta *m, uint64_t dir, char *path, size_t size)
 {
 	struct text text = text_in(path, size);
