@@ -423,7 +423,7 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	*rsync --from0 --files-from*. The other lines then go to standard error.
 
 	*backup* saves each added shard as _FILE_.shardN, and *restore* takes one file at a time.
-	*backup* and *lost* exit 1 if a shard has no leader. See docs/guide/recovery.md.
+	*backup* and *lost* exit 1 if a shard has no leader for 30 s. See docs/guide/recovery.md.
 
 *claudefs cert* init [--days _N_] _CA_ | ls [--json] [_CA_]++
 *claudefs cert* issue [--days _N_] _CA_ _ROLE_ _NAME_ _DIR_++

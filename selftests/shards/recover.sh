@@ -31,6 +31,15 @@ head -c 300000 /dev/urandom >data
 put a/v1/first
 try "a backup is taken" cfs meta backup saved "$NODES_ADDR"
 is "$(echo saved*)" "saved saved.shard1 saved.shard2" "... of every shard"
+servers_stop 4 5
+try "shard 1 has no leader" wait_for 30 shards_are "s[1]['up']" False
+cfs meta backup late "$NODES_ADDR" >late.log 2>&1 &
+backup=$!
+wait_for 30 test -e late
+start 4 5
+wait $backup
+is $? 0 "a backup waits for its election" || diag "$(<late.log)"
+try "... and covers it" test -s late.shard1
 put a/v1/second
 put a/v2/other
 servers_stop 5

@@ -146,15 +146,16 @@ static void take_reply(struct meta_download *d, const json_t *reply)
 				       field(reply, "time_ns") };
 }
 
-/* Any node relays an added shard. That of its own leader is best: no node then carries them all. */
+/*
+ * Any node relays an added shard, also one that is still electing. That of its own leader is best:
+ * no node then carries them all.
+ */
 static int connect_relay(struct meta_download *d)
 {
 	int rc;
 
 	memcpy(d->addr, d->shards->leaders[shard_of(d)], sizeof(d->addr));
-	if (!d->addr[0])
-		return CMD_FAIL;
-	if (!cmd_link_open(&d->link, d->addr, CFS_ROLE_ADMIN))
+	if (d->addr[0] && !cmd_link_open(&d->link, d->addr, CFS_ROLE_ADMIN))
 		return CMD_OK;
 	memcpy(d->addr, d->shards->leaders[0], sizeof(d->addr));
 	rc = cmd_link_open(&d->link, d->addr, CFS_ROLE_ADMIN);
