@@ -10,7 +10,7 @@
 . "$T_TOP/selftests/lib/mirror_faults.sh"
 
 ask() { site_in a claudefs "$@" "$CLUSTER_ADDR" 2>&1; }
-has_loss() { [[ $(ask health) = *'lost: /v/file'* ]]; }
+has_loss() { ask health | grep -q "lost: $1\$"; } # PATH
 
 SITE_SIZE=([a]=256M [b]=256M)
 mirror_begin
@@ -25,16 +25,17 @@ rm -r cache-a
 site_server a
 site_mount a
 fails "a read finds the damage" "Input/output" md5sum a/v/file
-try "health names the file" wait_for 60 has_loss
+try "health names the file" wait_for 60 has_loss /v/file
 is "$(ask meta lost || :)" "lost: /v/file" "and so does meta lost"
+mv a/v/file a/v/file.damaged
+try "health follows a rename" wait_for 60 has_loss /v/file.damaged
+mv a/v/file.damaged a/v/file
+try "and another one" wait_for 60 has_loss /v/file
 
 head -c 100000 /dev/urandom | dd of=a/v/file conv=fsync status=none
 older="lost: /v/file (in a mirror's snapshot)"
 is "$(ask meta lost || :)" "$older" "after a rewrite, meta lost says who keeps the lost data"
-names_older() { [[ $(ask health) = *"$older"* ]]; }
-site_stop server-a # health keeps its list until the damaged objects change
-site_server a
-try "and so does health" wait_for 60 names_older
+try "and so does health" wait_for 60 has_loss "${older#lost: }"
 site_agent a
 claudefs mirror sync a/v
 try "the next round ends the loss" wait_for 60 ask meta lost

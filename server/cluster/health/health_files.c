@@ -13,9 +13,29 @@
 #define INODES_PER_LOOKUP 4u /* so a step reads at most 4 * BATCH inodes */
 #define NAME_STEPS_MAX 1024u /* for one path; then the file is listed by its inode number */
 
-/* When the list is full, a lost file replaces an unreachable one. */
-static void note_file(struct health_search *s, bool lost)
+/* It differs after a write, a rename or a removal. */
+static uint64_t change_of(const struct health_scans *h, uint64_t ino)
 {
+	struct cfs_attr attr;
+
+	return cfs_meta_getattr(h->replica->meta, ino, &attr) ? 0 : cfs_le64_to_cpu(attr.change);
+}
+
+static enum cfs_object_damage damage_of(const struct health_scans *h,
+					const struct cfs_extent *extent)
+{
+	if (cfs_meta_extent_is_lost(h->replica->meta, extent))
+		return CFS_DAMAGE_LOST;
+	if (cfs_le32_to_cpu(extent->flags) & CFS_EXT_UNWRITTEN)
+		return CFS_DAMAGE_NONE;
+	return h->damage(h->damage_arg, &extent->oid);
+}
+
+/* When the list is full, a lost file replaces an unreachable one. */
+static void note_file(const struct health_scans *h, struct health_search *s,
+		      const struct cfs_extent *extent, bool lost)
+{
+	const uint64_t off = cfs_le64_to_cpu(extent->file_off);
 	struct health_files *files = &s->next;
 	struct health_file *slot = NULL;
 
@@ -24,6 +44,7 @@ static void note_file(struct health_search *s, bool lost)
 	for (struct health_file *file = files->listed; file < files->listed + files->n_listed;
 	     file++) {
 		if (file->ino == s->ino) {
+			file->off = lost && !file->lost ? off : file->off;
 			file->lost |= lost;
 			return;
 		}
@@ -33,20 +54,19 @@ static void note_file(struct health_search *s, bool lost)
 	if (files->n_listed < HEALTH_FILES_MAX)
 		slot = &files->listed[files->n_listed++];
 	if (slot)
-		*slot = (struct health_file){ .ino = s->ino, .lost = lost };
+		*slot = (struct health_file){
+			.ino = s->ino, .off = off, .change = change_of(h, s->ino), .lost = lost
+		};
 }
 
 static void examine(const struct health_scans *h, struct health_search *s,
 		    const struct cfs_extent *extent)
 {
-	const enum cfs_object_damage damage = h->damage(h->damage_arg, &extent->oid);
+	const enum cfs_object_damage damage = damage_of(h, extent);
 
-	if (cfs_meta_extent_is_lost(h->replica->meta, extent))
-		note_file(s, true);
-	else if (damage && !(cfs_le32_to_cpu(extent->flags) & CFS_EXT_UNWRITTEN))
-		note_file(s, damage == CFS_DAMAGE_LOST);
-	else
+	if (!damage)
 		return;
+	note_file(h, s, extent, damage == CFS_DAMAGE_LOST);
 	cfs_damage_spans_add(&s->next_spans, h->replica->meta, s->ino);
 }
 
@@ -165,6 +185,58 @@ static uint64_t blob_damage_version(struct cfs_meta *meta)
 	return version;
 }
 
+static void begin_search(struct health_search *s, uint64_t version)
+{
+	s->phase = SEARCH_EXTENTS;
+	s->ino = s->off = s->last_ino = s->named = s->name_steps = 0;
+	s->kept = (struct cfs_kept_cursor){ 0 };
+	s->next.count = s->next.n_listed = s->next_spans.n = 0;
+	s->next.version = version;
+	cfs_task_run(&s->task, 0, 0);
+}
+
+static void begin_naming(struct health_search *s)
+{
+	s->phase = SEARCH_NAMES;
+	s->named = s->name_steps = 0;
+	s->next = s->last;
+	s->next_spans = s->for_mirrors.spans;
+	cfs_task_run(&s->task, 0, 0);
+}
+
+static bool is_still_damaged(const struct health_scans *h, const struct health_file *file)
+{
+	struct cfs_extent extent;
+
+	return cfs_meta_file_extents(h->replica->meta, file->ino, file->off, &extent, 1) == 1 &&
+	       damage_of(h, &extent);
+}
+
+/*
+ * A snapshot or the trash keeps the damaged objects of a file that is rewritten or removed. A file
+ * that has changed in another way needs no new walk, but may have been renamed.
+ */
+static void follow_changes(const struct health_scans *h, struct health_search *s)
+{
+	bool has_changed = false;
+
+	for (unsigned i = 0; i < s->last.n_listed; i++) {
+		struct health_file *file = &s->last.listed[i];
+		const uint64_t change = change_of(h, file->ino);
+
+		if (change == file->change)
+			continue;
+		if (!is_still_damaged(h, file)) {
+			begin_search(s, s->last.version);
+			return;
+		}
+		file->change = change;
+		has_changed = true;
+	}
+	if (has_changed)
+		begin_naming(s);
+}
+
 bool cfs_health_search_update(struct health_scans *h, const struct cfs_census *census)
 {
 	const uint64_t in_blobs = blob_damage_version(h->replica->meta);
@@ -177,17 +249,13 @@ bool cfs_health_search_update(struct health_scans *h, const struct cfs_census *c
 	}
 	s->for_mirrors.outdated = s->last.version != version;
 	cfs_meta_set_damage(h->replica->meta, &s->for_mirrors);
-	if (s->last.version == version)
-		return false;
 	if (s->phase == SEARCH_IDLE && !census->counting) {
-		s->phase = SEARCH_EXTENTS;
-		s->ino = s->off = s->last_ino = s->named = s->name_steps = 0;
-		s->kept = (struct cfs_kept_cursor){ 0 };
-		s->next.count = s->next.n_listed = s->next_spans.n = 0;
-		s->next.version = version;
-		cfs_task_run(&s->task, 0, 0);
+		if (s->for_mirrors.outdated)
+			begin_search(s, version);
+		else
+			follow_changes(h, s);
 	}
-	return true;
+	return s->for_mirrors.outdated;
 }
 
 void cfs_health_search_init(struct health_scans *h)

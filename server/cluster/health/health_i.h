@@ -39,6 +39,8 @@ struct health_files {
 	unsigned n_listed;
 	struct health_file {
 		uint64_t ino;
+		uint64_t off; /* of a damaged extent */
+		uint64_t change; /* of the inode, before its path was looked up */
 		bool lost; /* otherwise unreachable */
 		char path[CFS_PATH_WALK_BYTES]; /* empty: unknown */
 	} listed[HEALTH_FILES_MAX];
