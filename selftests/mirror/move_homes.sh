@@ -75,7 +75,9 @@ try "it is cancelled" move a/home --shard 1
 homes_work "which harms no home"
 
 exec 7>>b/home/bob/open
-try "the directory of homes moves" move --force a/home --shard 0
+# The former shard learns the old copy's hidden name while the homes are still anchored there.
+try "the directory of homes moves" strace -o /dev/null -e trace=ioctl -e inject=ioctl:delay_enter=200ms \
+	claudefs volume move --yes --force a/home --shard 0
 echo still >&7
 try "an open file in a home stays usable" sync /dev/fd/7
 exec 7>&-

@@ -8,6 +8,8 @@
  */
 #include "server/leader/volume/junction.h"
 
+#include "mirror_config/config.h"
+
 #define ENTRIES_PER_TICK 16384u /* that all sweeps read */
 #define ENTRIES_AT_ONCE 1024u /* that a new sweep reads without waiting for a tick */
 #define MOVES_PER_TICK 256u /* of one sweep; each confirmation lets another one follow */
@@ -164,6 +166,13 @@ static void list_dirs(struct cfs_shard *s, struct sweep *sweep, uint32_t *budget
 	}
 }
 
+/* A volume that is nested in one that moves keeps the path that leads through the visible copy. */
+static bool is_in_hidden_copy(const struct cfs_junction_end *junction)
+{
+	return junction->moving && memmem(junction->place.path, junction->place.path_len,
+					  CFS_MIRROR_MOVE_PREFIX, strlen(CFS_MIRROR_MOVE_PREFIX));
+}
+
 /* False if the junction needs no confirmation. */
 static bool tell(struct cfs_shard *s, const struct branch *branch)
 {
@@ -181,6 +190,8 @@ static bool tell(struct cfs_shard *s, const struct branch *branch)
 		branch->sweep->extent = CFS_TRANSIT_BUSY;
 		return false;
 	}
+	if (is_in_hidden_copy(&junction))
+		return false;
 	sweep_send_move(s, &junction);
 	return true;
 }
