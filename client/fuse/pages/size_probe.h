@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * size_probe.h - reads and refreshes the size that the kernel has cached for an open file.
+ * size_probe.h - reads and refreshes the size that the kernel has cached for an open file, and
+ * waits for the writes that a refresh may have damaged.
  *
  * No FUSE notification lowers that size, so the daemon calls statx(2) on its own mount.
  */
@@ -21,5 +22,7 @@ struct cfs_op;
 enum cfs_own_result cfs_size_probe(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size);
 /* Refreshes nothing. False also if the file cannot be reached. */
 bool cfs_size_is_at_most(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size);
+/* The same, once the refreshes in progress have ended, and after them the write(2) in progress. */
+bool cfs_size_is_settled(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size);
 
 #endif

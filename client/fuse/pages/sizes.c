@@ -114,6 +114,7 @@ static void apply_size(struct cfs_op *op, struct cfs_inode *inode, struct cfs_en
 		if (cfs_size_probe(op, inode, cfs_le64_to_cpu(entry->attr.size)) !=
 		    CFS_OWN_NOT_DONE)
 			break;
+	cfs_cuts_settle(op, inode);
 	cfs_op_guard(op);
 	entry->attr_timeout = 0;
 }
@@ -177,7 +178,9 @@ void cfs_sizes_before_attr(struct cfs_op *op, struct cfs_entry *entry, bool read
 		entry->attr_timeout = 0;
 		op->after.mirror_ino = 0;
 	}
-	if (view.cached && note_reply(op, inode, size, !announce && size > view.size) &&
+	if (view.cached &&
+	    (note_reply(op, inode, size, !announce && size > view.size) ||
+	     cfs_cuts_need_settling(inode, size)) &&
 	    view.written && !cfs_task_is_own(op->tid))
 		apply_size(op, inode, entry);
 	cfs_inode_put(op->c, inode);
@@ -193,7 +196,7 @@ void cfs_sizes_before_entry(struct cfs_op *op, const struct cfs_attr *attr)
 	if (!inode)
 		return;
 	view = view_of(inode);
-	resizes = view.cached && size != view.size;
+	resizes = view.cached && (size != view.size || cfs_cuts_need_settling(inode, size));
 	new_access = view.open && cfs_told_access_is_new(inode, attr, false);
 	if (new_access || view.written)
 		op->after.mirror_ino = 0;

@@ -103,12 +103,10 @@ static bool any_doubtful(const struct cfs_cuts *cuts)
 }
 
 /* @taken: the kernel had the newest size at @since_ns, so further replies with it zero nothing. */
-static void await_replies(struct cfs_client *c, struct cfs_inode *inode, uint64_t since_ns,
-			  bool taken)
+static void mark_awaited(struct cfs_inode *inode, uint64_t since_ns, bool taken)
 {
 	struct cfs_cuts *cuts = &cfs_fuse_inode(inode)->cuts;
 
-	cfs_size_replies_wait(c, inode, UINT64_MAX);
 	CFS_LOCKED(&inode->lock);
 	for (struct cfs_page_cut *cut = cuts->recent; cut < cuts->recent + CFS_CUTS_MAX; cut++) {
 		cut->awaited |= cut->sent_ns <= since_ns;
@@ -121,8 +119,9 @@ void cfs_cuts_await(const struct cfs_op *op, struct cfs_inode *inode)
 {
 	const uint64_t since_ns = cfs_boot_ns();
 	const struct cfs_cuts cuts = copy_cuts(inode);
+	enum cfs_own_result probed;
 	struct cfs_syscall call;
-	bool known, taken;
+	bool known;
 
 	if (!any_doubtful(&cuts)) {
 		if (cfs_size_replies_pending(inode, op->tid, UINT64_MAX))
@@ -134,20 +133,51 @@ void cfs_cuts_await(const struct cfs_op *op, struct cfs_inode *inode)
 	if (known && (call.number == SYS_getxattr || call.number == SYS_lgetxattr ||
 		      call.number == SYS_fgetxattr))
 		return;
-	taken = cfs_size_probe(op, inode, cuts.size) == CFS_OWN_DONE;
+	probed = cfs_size_probe(op, inode, cuts.size);
+	if (!op->tid && probed != CFS_OWN_UNREACHABLE) { /* cfs_cuts_settle() needs no such guess */
+		cfs_size_replies_wait(op->c, inode, UINT64_MAX);
+		return;
+	}
 	if (!known) /* gives that WRITE the time to arrive */
 		cfs_size_replies_add_unobserved(inode, cuts.size);
-	await_replies(op->c, inode, since_ns, taken);
+	cfs_size_replies_wait(op->c, inode, UINT64_MAX);
+	mark_awaited(inode, since_ns, probed == CFS_OWN_DONE);
 }
 
-static bool is_endangered(struct cfs_client *c, struct cfs_inode *inode)
+bool cfs_cuts_need_settling(struct cfs_inode *inode, uint64_t size)
 {
-	const uint32_t seq = cfs_data_exclusive_seq(c, inode->ino);
+	const struct cfs_cuts *cuts = &cfs_fuse_inode(inode)->cuts;
+	bool any_changed = false;
+
+	CFS_LOCKED(&inode->lock);
+	if (!cuts->has_unknown_writer)
+		return false;
+	for (unsigned i = 0; i < CFS_CUTS_MAX; i++)
+		any_changed |= cuts->recent[i].changed_ns != 0;
+	return any_changed || size < cuts->size;
+}
+
+void cfs_cuts_settle(const struct cfs_op *op, struct cfs_inode *inode)
+{
+	const uint64_t since_ns = cfs_boot_ns();
+	const uint64_t size = copy_cuts(inode).size;
+
+	if (!cfs_cuts_need_settling(inode, size) || cfs_size_probe(op, inode, size) != CFS_OWN_DONE)
+		return;
+	cfs_size_replies_wait(op->c, inode, UINT64_MAX);
+	if (cfs_size_is_settled(op, inode, size))
+		mark_awaited(inode, since_ns, true);
+}
+
+static bool is_endangered(const struct cfs_op *op, struct cfs_inode *inode)
+{
+	const uint32_t seq = cfs_data_exclusive_seq(op->c, inode->ino);
 	struct cfs_cuts *cuts = lock_cuts(inode);
 	uint64_t size;
 	const bool endangered =
 		cuts->resized || !cfs_data_exclusive_size(inode->data, &size) || size != cuts->size;
 
+	cuts->has_unknown_writer |= !op->tid;
 	cuts->in_step = !endangered;
 	cuts->in_step_seq = seq;
 	pthread_mutex_unlock(&inode->lock);
@@ -195,8 +225,9 @@ int cfs_write_repair(struct cfs_op *op, struct cfs_inode *inode, const struct cf
 {
 	struct cfs_cuts cuts;
 	bool trusted = true;
+	uint64_t since_ns;
 
-	if (!is_endangered(op->c, inode))
+	if (!is_endangered(op, inode))
 		return 0;
 	cuts = copy_cuts(inode);
 	for (unsigned i = 0; i < CFS_CUTS_MAX && trusted; i++)
@@ -207,6 +238,8 @@ int cfs_write_repair(struct cfs_op *op, struct cfs_inode *inode, const struct cf
 	cfs_warn("inode %" PRIu64
 		 ": a write gets EINTR because it raced with another mount's size change",
 		 inode->ino);
-	await_replies(op->c, inode, cfs_boot_ns(), false);
+	since_ns = cfs_boot_ns();
+	cfs_size_replies_wait(op->c, inode, UINT64_MAX);
+	mark_awaited(inode, since_ns, false);
 	return -EINTR;
 }

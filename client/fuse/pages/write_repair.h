@@ -30,6 +30,7 @@ struct cfs_cuts {
 	uint64_t size; /* the kernel's, unless it has discarded a reply */
 	bool inherited; /* from a previous daemon: the kernel's size may be larger */
 	bool resized; /* a reply has ever changed it */
+	bool has_unknown_writer; /* a WRITE has come from outside the daemon's PID namespace */
 	bool in_step; /* a write found it equal to the size under the exclusive lease, */
 	uint32_t in_step_seq; /* at this cfs_data_exclusive_seq() */
 };
@@ -43,6 +44,10 @@ void cfs_cuts_verify(const struct cfs_op *op, struct cfs_inode *inode, uint64_t 
 bool cfs_cuts_add(struct cfs_client *c, struct cfs_inode *inode, uint64_t size, bool grows);
 /* Before a write fills a page: waits until the sizes that were sent have been applied. */
 void cfs_cuts_await(const struct cfs_op *op, struct cfs_inode *inode);
+/* Whether a reply with @size may zero bytes of a writer whose buffer cannot be read. */
+bool cfs_cuts_need_settling(struct cfs_inode *inode, uint64_t size);
+/* Outside a guard: applies the newest size, and waits for the writes that it may have damaged. */
+void cfs_cuts_settle(const struct cfs_op *op, struct cfs_inode *inode);
 
 /*
  * Before a buffered write is stored. Returns 0 or -errno. -EINTR: its bytes may have been zeroed,
