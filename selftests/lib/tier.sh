@@ -60,9 +60,9 @@ tier_write() { # PATH MIB
 	dd of="$1" bs=1M iflag=fullblock conv=fsync status=none < <(tier_bytes "$1" $(($2 << 20)))
 }
 tier_verify() { cmp "$1" <(tier_bytes "$1" $(($2 << 20))); } # PATH MIB
-tier_remount() { # NAME: with empty caches
+tier_remount() { # NAME [OPTS]: with empty caches
 	cluster_umount "$1"
-	cluster_mount "$1"
+	cluster_mount "$@"
 }
 
 tier_reads() { python3 "$T_TOP/selftests/lib/tier_reads.py" "$@"; }

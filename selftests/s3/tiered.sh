@@ -11,7 +11,8 @@
 
 tier_store
 cluster_start 512M
-cluster_mount a
+# A local reader reports an object's use once a minute, but this small flash turns over in seconds.
+cluster_mount a nolocal_reads
 tier_write a/before 8
 tier_restart "mode = tiered" "cold_seconds = 3600"
 tier_write a/fresh 8
@@ -29,7 +30,7 @@ is "$(s3_ls fs/points/)" "" "there are no recovery points"
 
 for mode in tiered cache; do
 	tier_restart "mode = $mode" "cold_seconds = 3600"
-	tier_remount a
+	tier_remount a nolocal_reads
 	try "$mode: the working set is on flash" sh -c "claudefs s3 pin a/hot && claudefs s3 unpin a/hot"
 	failed=0
 	for i in {1..24}; do
@@ -41,7 +42,7 @@ for mode in tiered cache; do
 	try "$mode: flash use falls below the high watermark" wait_for 60 below_high_watermark
 	fails "$mode: a pin that cannot fit is refused" "can still be pinned" timeout "$(slow 30)" claudefs s3 pin a
 	is "$(tier_value 's["pinned_bytes"]')" 0 "$mode: and changes nothing"
-	tier_remount a
+	tier_remount a nolocal_reads
 	for i in {1..24}; do tier_verify "a/$mode$i" 32 || failed=$((failed + 1)); done
 	is $failed 0 "$mode: a scan reads it all back"
 	is "$(tier_where 's["evicted_bytes"]' a/hot)" 0 "$mode: neither has evicted the working set"
