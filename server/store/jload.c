@@ -560,7 +560,8 @@ static void store_corrections(struct walk *w)
 	const struct cfs_journal *j = w->j;
 	struct cfs_store *st = j->st;
 
-	for (const struct cfs_jmark *m = j->marks; m < j->marks + j->n_marks; m++) {
+	for (size_t i = 0; i < j->n_marks; i++) {
+		const struct cfs_jmark *m = &j->marks[i];
 		const struct cfs_disk_rec *rec;
 
 		if (!m->corrected)
