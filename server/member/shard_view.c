@@ -183,8 +183,11 @@ struct cfs_shard_view *cfs_shard_view_decode(const void *body, size_t len,
 	for (uint64_t i = 0; i < view->table.n_shards; i++)
 		cfs_words_take(&c, &view->status[i], STATUS_BYTES);
 	targets = cfs_take(&c, head.n_targets * target_bytes(head.n_targets), "targets");
-	if (c.left)
+	if (c.left) {
 		cfs_words_take(&c, &view->level, sizeof(view->level));
+		if (!view->level) /* no sender includes that one */
+			cfs_cursor_fail(&c, "level");
+	}
 	for (uint64_t i = 0; view->level && i < view->table.n_shards; i++)
 		cfs_words_take(&c, &view->status[i].load.trash, OFFER_BYTES);
 	if (view->level >= CFS_LEVEL_4)
