@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* lane: ci,long */
 /* parallel: yes */
+/* timeout: 1800 */
 /*
  * The search for quotas that span shards: with each fault at each step of an exchange, and with
  * racing clients on random trees under random faults. quota_tree.h has the checks.
