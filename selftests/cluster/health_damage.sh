@@ -58,9 +58,11 @@ wait "$reader"
 read_finds_loss() { [[ $(cat "$name" 2>&1 >/dev/null) = *"Input/output error" ]] && health_is "$other" data_lost 2; }
 try "a read finds the second replica corrupt" wait_for 60 read_finds_loss
 health_expect data_lost 2 1 2 3
+damage_of() { health_value "$1" 'h["objects"]["lost"], h["replicas"]["corrupt"], h["files"][0]["path"]'; }
+names_loss() { [ "$(damage_of "$1")" = "1 2 $path" ]; }
 for i in 1 2 3; do
-	is "$(health_value "$i" 'h["objects"]["lost"], h["replicas"]["corrupt"], h["files"][0]["path"]')" \
-		"1 2 $path" "server $i names the lost file"
+	# A failed repair proves the loss, one scan before the second replica is listed as corrupt.
+	try "server $i names the lost file" wait_for 60 names_loss "$i" || diag "$(damage_of "$i")"
 done
 rm "$name"
 health_expect healthy 0 1 2 3
