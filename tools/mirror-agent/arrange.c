@@ -20,7 +20,7 @@
 
 #define ASIDE_INFIX ".former-"
 
-enum { ID_DIGITS = 16, MOVE_NAME_LEN = sizeof(CFS_MIRROR_MOVE_PREFIX) - 1 + ID_DIGITS };
+enum { ID_DIGITS = 16 };
 
 /* The rows of one id. Either may be NULL. */
 struct match {
@@ -87,8 +87,7 @@ static bool is_member(const struct cfs_surveyed *row)
 
 static bool is_move_copy(const struct cfs_surveyed *row)
 {
-	return !row->item.id && strlen(row->name) == MOVE_NAME_LEN &&
-	       !memcmp(row->name, CFS_MIRROR_MOVE_PREFIX, sizeof(CFS_MIRROR_MOVE_PREFIX) - 1);
+	return !row->item.id && cfs_mirror_is_move_name(row->name, strlen(row->name));
 }
 
 static int by_root(const void *a, const void *b)
@@ -386,9 +385,14 @@ static void free_name(struct arranger *a, struct cfs_surveyed *row)
 		fail(a, a->target, row, "free the name of a former replica", rc);
 }
 
+static bool is_named_member(const struct cfs_surveyed *row)
+{
+	return row && row->item.role && *row->name;
+}
+
 static bool is_paired(const struct match *m)
 {
-	return is_member(m->source) && is_member(m->target) && *m->source->name && *m->target->name;
+	return is_named_member(m->source) && is_named_member(m->target);
 }
 
 /* A replica whose new name is in use steps aside at first, so that volumes can trade names. */
@@ -469,7 +473,7 @@ static bool follow_removal(struct arranger *a, unsigned side, struct cfs_surveye
 
 static bool is_primary(const struct cfs_surveyed *row)
 {
-	return is_member(row) && row->item.role != CFS_MIRROR_REPLICA;
+	return row && row->item.role && row->item.role != CFS_MIRROR_REPLICA;
 }
 
 /* Afterwards the match has only members, and a source alone is one that needs a replica. */
@@ -643,6 +647,7 @@ int cfs_arrange(struct cfs_end *top, struct cfs_surveys *surveys, unsigned sourc
 		.matches = calloc(surveys->of[0].n + surveys->of[1].n, sizeof(*a.matches)),
 	};
 
+	CFS_ASSERT(source <= 1);
 	*ret = (struct cfs_arrangement){ .pairs = calloc(surveys->of[source].n,
 							 sizeof(*ret->pairs)) };
 	if (a.matches && ret->pairs && !find_holders(&a, 0) && !find_holders(&a, 1))

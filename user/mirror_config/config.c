@@ -151,3 +151,25 @@ char *cfs_mirror_config_encode(const struct cfs_mirror_config *config)
 		return NULL;
 	return json_dumps(root, JSON_COMPACT);
 }
+
+bool cfs_mirror_is_move_name(const char *name, size_t len)
+{
+	const size_t prefix_len = strlen(CFS_MIRROR_MOVE_PREFIX);
+
+	return len == prefix_len + 2 * sizeof(uint64_t) &&
+	       !memcmp(name, CFS_MIRROR_MOVE_PREFIX, prefix_len);
+}
+
+bool cfs_mirror_has_move_name(const char *path, size_t len)
+{
+	size_t start = 0;
+
+	for (size_t end = 0; end <= len; end++) {
+		if (end < len && path[end] != '/')
+			continue;
+		if (cfs_mirror_is_move_name(path + start, end - start))
+			return true;
+		start = end + 1;
+	}
+	return false;
+}

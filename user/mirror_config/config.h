@@ -33,4 +33,8 @@ int cfs_mirror_config_set_addresses(struct cfs_mirror_config *config, const char
 void cfs_mirror_config_format_addresses(const struct cfs_mirror_config *config,
 					char ret_list[CFS_MIRROR_ADDRESSES_SIZE]);
 
+/* Whether a name, or any component of a path, has the form of a move's hidden copy. */
+bool cfs_mirror_is_move_name(const char *name, size_t len);
+bool cfs_mirror_has_move_name(const char *path, size_t len);
+
 #endif

@@ -36,6 +36,7 @@ struct branch {
 
 static struct branch *first_of(const struct cfs_list *list)
 {
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): cfs_list_del() has changed list->next */
 	return cfs_list_empty(list) ? NULL : cfs_list_first(list, struct branch, link);
 }
 
@@ -169,8 +170,8 @@ static void list_dirs(struct cfs_shard *s, struct sweep *sweep, uint32_t *budget
 /* A volume that is nested in one that moves keeps the path that leads through the visible copy. */
 static bool is_in_hidden_copy(const struct cfs_junction_end *junction)
 {
-	return junction->moving && memmem(junction->place.path, junction->place.path_len,
-					  CFS_MIRROR_MOVE_PREFIX, strlen(CFS_MIRROR_MOVE_PREFIX));
+	return junction->moving &&
+	       cfs_mirror_has_move_name(junction->place.path, junction->place.path_len);
 }
 
 /* False if the junction needs no confirmation. */

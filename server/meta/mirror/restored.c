@@ -12,15 +12,13 @@
 #include <stdlib.h>
 
 #define ANCHOR_BATCH 1024u
-#define MOVE_NAME_LEN (sizeof(CFS_MIRROR_MOVE_PREFIX) - 1 + 16)
 
 static bool is_move_name(const struct cfs_tail *path)
 {
 	const char *slash = memrchr(path->bytes, '/', path->len);
 	const char *name = slash ? slash + 1 : path->bytes;
 
-	return name + MOVE_NAME_LEN == path->bytes + path->len &&
-	       !memcmp(name, CFS_MIRROR_MOVE_PREFIX, sizeof(CFS_MIRROR_MOVE_PREFIX) - 1);
+	return cfs_mirror_is_move_name(name, (size_t)(path->bytes + path->len - name));
 }
 
 static int add_replica(struct cfs_tx *t, struct cfs_inode *root)

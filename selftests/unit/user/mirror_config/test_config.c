@@ -92,6 +92,22 @@ static void lag_is_never_negative(void **state)
 	assert_int_equal(cfs_mirror_lag_seconds(&mirror, 40 * CFS_NSEC_PER_SEC), 0);
 }
 
+static bool has_move_name(const char *path)
+{
+	return cfs_mirror_has_move_name(path, strlen(path));
+}
+
+static void only_a_whole_component_is_a_hidden_copy(void **state)
+{
+	(void)state;
+	assert_true(has_move_name(".move-0123456789abcdef"));
+	assert_true(has_move_name("home/.move-0123456789abcdef/alice"));
+	assert_false(has_move_name("home/.move-later/alice"));
+	assert_false(has_move_name("home/old.move-0123456789abcdef/alice"));
+	assert_false(has_move_name(".move-0123456/89abcdef"));
+	assert_false(has_move_name(""));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -99,6 +115,7 @@ int main(void)
 		cmocka_unit_test(bad_configurations_are_refused),
 		cmocka_unit_test(damaged_tokens_are_refused),
 		cmocka_unit_test(lag_is_never_negative),
+		cmocka_unit_test(only_a_whole_component_is_a_hidden_copy),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
