@@ -16,7 +16,7 @@ struct json_t;
 #define CFS_NODE_LEASE_MS 10000u
 #define CFS_NODE_MEMBERS_MAX 7u /* metadata servers */
 
-struct cfs_node_params {
+struct cfs_node_params { /* NOLINT(clang-analyzer-optin.performance.Padding): one per server */
 	struct cfs_clock *clock;
 	struct cfs_net *net; /* borrowed; stays until after destroy */
 	struct cfs_net *local_net; /* loopback, or NULL: the node talks to itself through net */

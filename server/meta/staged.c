@@ -223,7 +223,7 @@ bool cfs_meta_is_staged(struct cfs_meta *m, const struct cfs_oid *oid)
 int cfs_meta_staged_get(struct cfs_meta *m, const struct cfs_oid *oid, struct cfs_staged *ret)
 {
 	struct cfs_key k;
-	MDB_val key, v;
+	MDB_val key = { 0 }, v = { 0 };
 
 	staged_key(&k, oid);
 	return find(m, &k, KEY_LEN, &key, &v) ?: decode(&key, &v, ret);
@@ -232,7 +232,7 @@ int cfs_meta_staged_get(struct cfs_meta *m, const struct cfs_oid *oid, struct cf
 int cfs_meta_staged_after(struct cfs_meta *m, const struct cfs_oid *oid, struct cfs_staged *ret)
 {
 	struct cfs_key k;
-	MDB_val key, v;
+	MDB_val key = { 0 }, v = { 0 };
 
 	staged_key(&k, oid);
 	while (k.len <= CHECKED_KEY_LEN)

@@ -148,6 +148,7 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		cfs_fuse_status(&op, err);
 		return;
 	}
+	CFS_ASSERT(open.fh);
 	choose_path(&op, &open, fi);
 	if (fi->flags & O_TRUNC) {
 		cfs_fuse_told_size(open.fh->i, 0);

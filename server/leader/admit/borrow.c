@@ -453,10 +453,12 @@ void borrowers_tick(struct cfs_shard *s)
 
 	for (size_t left = s->slices->borrowers.n; left && turns < SLICE_TURNS_MAX; left--) {
 		struct borrower *b = cfs_list_first(all, struct borrower, turn);
+		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): cfs_list_del() has changed all->next */
+		const bool is_due = s->now_ns >= b->due_ns;
 
 		cfs_list_del(&b->turn);
 		cfs_list_add_tail(all, &b->turn);
-		if (s->now_ns < b->due_ns)
+		if (!is_due)
 			continue;
 		take_turn(s, b);
 		turns++;

@@ -17,7 +17,7 @@
 #include <pthread.h>
 #include <sys/stat.h>
 
-struct cfs_db {
+struct cfs_db { /* NOLINT(clang-analyzer-optin.performance.Padding): one per shard */
 	MDB_env *env;
 	MDB_dbi dbi;
 	char *path;

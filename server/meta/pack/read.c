@@ -209,7 +209,7 @@ static int list_borrowed(struct moves *moves, uint64_t map)
 	int rc;
 
 	while (!(rc = next_reference(moves->m, &references, &x))) {
-		struct cfs_pack_member member;
+		struct cfs_pack_member member = { 0 };
 
 		rc = cfs_meta_pack_member(moves->m, &x->oid, cfs_le32_to_cpu(x->obj_off), &member);
 		if (rc && rc != -ENOENT)

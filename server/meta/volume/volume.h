@@ -101,7 +101,7 @@ static inline void cfs_amount_add(struct cfs_amount *to, const struct cfs_amount
 		to->v[m] += (uint64_t)sign * more->v[m];
 }
 
-struct cfs_limit {
+struct cfs_limit { /* NOLINT(clang-analyzer-optin.performance.Padding): grouped by use */
 	enum cfs_limit_kind kind;
 	bool changing; /* a removal or a clone is under way below it */
 	uint64_t volume, id; /* volume 0 for a directory */

@@ -199,7 +199,7 @@ static int restore_volume(struct restore *r, const struct trash_entry *entry,
 						.args.trash_inherit.old_root = entry->root,
 						.args.trash_inherit.any_directory = true };
 	const int created = volume_control(place->dir, &create, NULL);
-	union cfs_control_rep result;
+	union cfs_control_rep result = { 0 };
 	VOLUME_FD root = -1;
 	int err;
 

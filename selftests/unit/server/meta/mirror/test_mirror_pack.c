@@ -5,6 +5,8 @@
 #include "selftests/unit/server/meta/rollback/rollback_test.h"
 #include "server/meta/pack/pack_i.h"
 
+#include "base/hex.h"
+
 #include <linux/falloc.h>
 
 enum { FILES = 5, SNAPSHOTS = 4, FILE_BYTES = 6000, ARENA_BYTES = 64 << 20 };
@@ -435,8 +437,8 @@ static void expect_hex(const void *bytes, size_t len, const char *hex)
 {
 	char text[256] = "";
 
-	for (size_t i = 0; i < len; i++)
-		snprintf(text + 2 * i, sizeof(text) - 2 * i, "%02x", ((const uint8_t *)bytes)[i]);
+	assert_true(2 * len < sizeof(text));
+	cfs_hex_encode(bytes, len, text);
 	assert_string_equal(text, hex);
 }
 
