@@ -8,7 +8,7 @@
 # files that a script sources only if the script has findings without them.
 set -euo pipefail
 export LC_ALL=C
-PASSED=${CLAUDEFS_LINT_PASSED:-5d2ecf2cd9a7522f0ac3f849fae3c0499c1c5749} # its files have passed
+PASSED=${CLAUDEFS_LINT_PASSED:-119d9c61074ba40ff39c8b9853eead5f28cfba6f} # its files have passed
 EXEMPT=scripts/lint.exempt
 
 git() { command git -c core.quotePath=false "$@"; }
