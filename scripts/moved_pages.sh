@@ -5,5 +5,5 @@ set -eu
 umask 022
 grep -v '^#' "$(dirname "$0")/../docs/moved.txt" | while read -r old new; do
 	mkdir -p "$1/${old%/*}"
-	printf 'This page is now part of\n[%s](../%s).\n' "${new%#*}" "$new" >"$1/$old"
+	printf 'The page %s is now part of\n[%s](../%s).\n' "$old" "${new%#*}" "$new" >"$1/$old"
 done
