@@ -5,6 +5,7 @@
 . "$T_TOP/selftests/lib/tap.sh"
 stty -onlcr <&1
 T_POLL_SECONDS=1
+FREEZER=/sys/fs/cgroup/job
 
 show_logs() { diag "$(journalctl -n 60 --no-pager; tail -n 60 /var/log/ganesha/ganesha.log)"; }
 must() { try "$@" || { show_logs && exit 1; }; }
@@ -58,12 +59,17 @@ first() {
 	mount_both
 	job /mnt/a/ann/kernel >kernel.log 2>&1 &
 	local -r kernel=$!
-	job /mnt/b/ann/ganesha >ganesha.log 2>&1 &
+	mkdir $FREEZER
+	{ echo $BASHPID >$FREEZER/cgroup.procs && job /mnt/b/ann/ganesha; } >ganesha.log 2>&1 &
 	local -r ganesha=$!
 	keep_open /mnt/b/ann/open >open.log 2>&1 &
 	local -r open=$!
 	must "a user's jobs run" wait_for 240 test -e /tmp/kernel.done -a -e /tmp/ganesha.done
+	# Ganesha's reply cache dies with it, so NFS would execute a rename that is in flight twice.
+	echo 1 >$FREEZER/cgroup.freeze
+	must "the job on Ganesha is between two system calls" wait_for 120 grep -qx 'frozen 1' $FREEZER/cgroup.events
 	systemctl kill -s KILL claudefsd claudefs-mount@data nfs-ganesha
+	echo 0 >$FREEZER/cgroup.freeze
 	touch /tmp/stop
 	wait $kernel
 	is "$? $(cat kernel.log)" "0 " "the job on the kernel's server outlasts the death of server and mount"
