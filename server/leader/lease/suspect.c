@@ -63,7 +63,7 @@ static void begin(struct cfs_shard *s)
 {
 	struct cfs_list *pos;
 
-	cfs_warn("shard %u: all leases are recalled, because a member's state was damaged",
+	cfs_warn("shard %u: all leases are recalled, because a member's state was in doubt",
 		 s->p.shard);
 	cfs_list_for_each(pos, &s->sess_list) {
 		struct shard_sess *sess = cfs_list_entry(pos, struct shard_sess, link);
@@ -93,7 +93,7 @@ void suspect_tick(struct cfs_shard *s)
 	if (pending)
 		return;
 	s->suspicion = SUSPICION_CLEARED;
-	cfs_info("shard %u: no client has a lease from before the damage", s->p.shard);
+	cfs_info("shard %u: no client has a lease from the state that was in doubt", s->p.shard);
 	if (s->p.leases_recalled)
 		s->p.leases_recalled(s->p.arg);
 }
