@@ -13,6 +13,10 @@ cluster_start
 cluster_mount a
 cluster_mount b
 cluster_mount persistent persist=auto
+# The kernel also writes back a FUSE mount that exceeds its share of dirty pages, which starts at zero.
+if [ "$(</proc/sys/vm/dirty_writeback_centisecs)" = 0 ]; then
+	for mount in a persistent; do echo 1 >"/sys/class/bdi/$(mountpoint -d $mount)/min_ratio" || exit; done
+fi
 for own in write truncate; do
 	for other in read write truncate; do
 		try "$own here, $other there" scenario a $own b $other
