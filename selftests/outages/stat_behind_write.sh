@@ -15,7 +15,7 @@ for name in reader writer; do cluster_mount $name; done
 echo old-content >reader/file
 is "$(dd if=writer/file iflag=direct status=none)" old-content "both mounts share the file"
 
-kill -STOP "$(cluster_pid reader)"
+suspend_pid "$(cluster_pid reader)"
 printf new 1<>writer/file &
 writer=$!
 try "the write waits" wait_for 20 writes_to_stdout $writer
