@@ -24,7 +24,7 @@ cluster_mount a
 cluster_mount keys persist=off
 client=$(cluster_pid keys)
 cleanup kill -CONT "$client"
-kill -STOP "$client"
+suspend_pid "$client"
 point_key_to keys/key
 try "health reports the key file" wait_for 40 health_says 'key file does not answer'
 try "files can be created" timeout -s KILL "$(slow 20)" touch a/file

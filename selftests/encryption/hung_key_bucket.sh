@@ -32,7 +32,7 @@ cluster_mount a
 cluster_mount keys persist=off
 client=$(cluster_pid keys)
 cleanup kill -CONT "$client"
-kill -STOP "$client"
+suspend_pid "$client"
 point_key_to keys/key
 s3_count_reset
 try "the server checks its data key" wait_for 90 key_was_checked

@@ -11,7 +11,7 @@
 
 # All its processes are killed, and its mount is gone.
 power_off() { # SITE
-	kill -STOP "$(cluster_pid "agent-$1")" "$(cluster_pid "server-$1")"
+	suspend_pid "$(cluster_pid "agent-$1")" "$(cluster_pid "server-$1")"
 	cluster_kill9 "$1" 2>/dev/null
 	site_kill "agent-$1"
 	site_kill "server-$1"

@@ -11,7 +11,7 @@
 cluster_start
 cluster_mount a
 server=$(cluster_pid server)
-kill -STOP "$server"
+suspend_pid "$server"
 blocks=$(stat -f -c %b a)
 kill -CONT "$server"
 try "the first df needs no server" test "$blocks" -gt 0
@@ -21,7 +21,7 @@ try "a directory has a quota" claudefs quota set a/limited --bytes 4M
 limit=$(stat -f -c %b a/limited)
 exec {other}<a/other
 sleep 1
-kill -STOP "$server"
+suspend_pid "$server"
 is "$(stat -f -c %b a)" "$blocks" "a later one needs no server"
 (sleep 2 && kill -CONT "$server") &
 try "one for another directory waits for its own size" \

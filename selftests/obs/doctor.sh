@@ -92,7 +92,7 @@ sockets=$(grep -c ' /run/claudefs/' /proc/net/unix)
 claudefs doctor >resumed &
 doctor=$!
 try "doctor waits for a stopped client" wait_for 10 is_asked
-kill -STOP $doctor
+suspend_pid $doctor
 kill -CONT "$client" $doctor
 wait $doctor
 lacks "an interrupted read does not blame the client" "does not answer" cat resumed

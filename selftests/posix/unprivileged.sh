@@ -50,7 +50,7 @@ job() { # SETUP NAME: writes a file while the server is stopped
 		exec 3>>$2/$2; echo one >&3; stat $2 $2/$2 >/dev/null; touch $2.ready; until [ -e $2.go ]; do sleep 0.1; done
 		head -c 5000000 /dev/zero >&3; exec 3>&-; $3; claudefs umount $2" >"$2.out" 2>&1 &
 	wait_for 15 test -e "$home/$2.ready" || return
-	kill -STOP "$(cluster_pid server)"
+	suspend_pid "$(cluster_pid server)"
 	touch "$home/$2.go"
 	sleep 2
 	kill -CONT "$(cluster_pid server)"

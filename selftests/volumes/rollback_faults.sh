@@ -21,15 +21,13 @@ mkdir a/d/.snap/s
 expected=$(describe a/d)
 
 backups() { find a/d/.snap -maxdepth 1 -name 'before-*' | wc -l; }
-is_stopped() { ! grep -hs '^State:' "/proc/$1"/task/*/status | grep -qv stopped; }
 start_held() { # leaves the command in $restore
 	echo new >>a/d/held
 	sync a/d/held
 	rm a/d/sub/*
 	touch a/d/begun
 	cat b/outside/held >/dev/null
-	kill -STOP "$(cluster_pid b)"
-	wait_for 30 is_stopped "$(cluster_pid b)"
+	suspend_pid "$(cluster_pid b)"
 	env --default-signal=INT claudefs snapshot restore a/d s --force >out 2>&1 &
 	restore=$!
 	try "the job has begun" wait_for 30 is_absent a/d/begun
