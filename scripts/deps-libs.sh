@@ -23,6 +23,7 @@ if [ "${SYSROOT-}" ]; then
 	CC+=" --sysroot=$(realpath "$SYSROOT")"
 	export PKG_CONFIG_LIBDIR=${PKG_CONFIG_LIBDIR:-$SYSROOT/usr/lib64/pkgconfig:$SYSROOT/usr/lib/pkgconfig}
 fi
+hardening+=" $(scripts/zero-init.sh)"
 patches=$(realpath "${DEPS_PATCHES:-scripts/deps.patches}")
 hash=$(cat scripts/deps-{libs,build}.sh "$patches"/*.patch "$PINS" | sha256sum)
 

@@ -10,7 +10,7 @@
 SRC_bpf := $(wildcard bpf/*.bpf.c)
 BPF_CPU := $(firstword $(subst -, ,$(shell $(CC) -dumpmachine 2>/dev/null)))
 BPF_ARCH := $(patsubst powerpc64le,powerpc,$(patsubst aarch64,arm64,$(patsubst x86_64,x86,$(BPF_CPU))))
-BPF_FLAGS = $(SYSROOT_FLAG) -target bpf -mcpu=v3 -std=gnu11 -O2 -g -ffreestanding -D__TARGET_ARCH_$(BPF_ARCH) \
+BPF_FLAGS = $(SYSROOT_FLAG) -target bpf -mcpu=v3 $(STANDARD) -O2 -g -ffreestanding -D__TARGET_ARCH_$(BPF_ARCH) \
 	-Wall -Wextra -Wshadow -Wno-unused-parameter -Werror -I. -Iinclude $(DEPS_CFLAGS) \
 	$(addprefix -idirafter ,$(wildcard /usr/include/$(shell uname -m)-linux-gnu))
 

@@ -9,11 +9,16 @@
 #   selftests/lib/programs/X.c -> selftests/progs/X           selftests/sim/*/** -> selftests/progs/{sim,fleet,clientsim}
 
 # ---- flags ------------------------------------------------------------------------------------------------
+# C23, by the name that the compilers of RHEL 9 and Debian 12 know too.
+STANDARD := -std=gnu2x
+ZERO_INIT := $(shell CC='$(CC)' scripts/zero-init.sh)
 WARN := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla -Werror
 # Empty, not 1: a source that defines _GNU_SOURCE itself then says the same.
 CPPFLAGS_ALL = $(SYSROOT_FLAG) -D_GNU_SOURCE= -D_FILE_OFFSET_BITS=64 -I. -Iinclude -Iuser $(DEPS_CFLAGS) $(CPPFLAGS)
 DEBUG_INFO ?= -g
-CFLAGS_ALL = -std=gnu11 $(WARN) $(DEBUG_INFO) -fPIC -fno-semantic-interposition -fno-omit-frame-pointer -pthread $(FLAGS_$(VARIANT)) $(CFLAGS)
+CFLAGS_ALL = $(STANDARD) $(ZERO_INIT) $(WARN) $(DEBUG_INFO) -fPIC -fno-semantic-interposition -fno-omit-frame-pointer -pthread $(FLAGS_$(VARIANT)) $(CFLAGS)
+# For the checks that run clang beside a build with gcc.
+CLANG_CFLAGS = $(filter-out $(ZERO_INIT),$(CFLAGS_ALL))
 LDFLAGS_ALL = $(SYSROOT_FLAG) -pthread $(filter -fsanitize=%,$(FLAGS_$(VARIANT))) -Wl,--as-needed,-z,relro,-z,now $(DEPS_LDFLAGS) $(LDFLAGS)
 FAST_LINKER := $(if $(SYSROOT),,$(if $(shell command -v ld.gold),-fuse-ld=gold))
 LDLIBS_ALL = $(DEPS_LIBS) $(DEPS_LMDB) -lisal -lxxhash -linih -ljansson -lgnutls -lcurl -lexpat -lmicrohttpd -lnuma -lmount -lblkid -lelf -lz -ldl -lm $(LDLIBS)

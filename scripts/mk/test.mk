@@ -95,11 +95,11 @@ objects: $(OBJECTS) $(call obj,$(SRC_mirror))	## compile every source and link n
 # Unlike those of gcc, the warnings of clang do not depend on code generation.
 check-clang: $(SKELETONS)			## every source passes clang without a warning; builds nothing
 	@printf '%s\n' $(OBJECTS:$(O)/obj/%.o=%.c) | $(or $(CLANG_FILTER),cat) | xargs -r -n 16 -P "$$(nproc)" \
-		clang -fsyntax-only $(CPPFLAGS_ALL) $(CFLAGS_ALL)
+		clang -fsyntax-only $(CPPFLAGS_ALL) $(CLANG_CFLAGS)
 
 define run_lint
 	@hash git clang-format clang-tidy shellcheck 2>/dev/null || $(deps_sh) gate
-	@LINT_CFLAGS='-std=gnu11 $(CPPFLAGS_ALL)' LINT_BPF_FLAGS='$(BPF_FLAGS)' $(1)
+	@LINT_CFLAGS='$(STANDARD) $(CPPFLAGS_ALL)' LINT_BPF_FLAGS='$(BPF_FLAGS)' $(1)
 endef
 
 lint: check-clang				## clang's warnings; clang-format, clang-tidy, shellcheck and ruff, except on the files of scripts/lint.exempt
