@@ -235,8 +235,10 @@ uint64_t cfs_recovery_garbage_deleted(const struct cfs_recovery *r)
 	return r->garbage_deleted;
 }
 
+/* Garbage that awaits its shard's confirmation is left to a later sweep of the strays. */
 bool cfs_recovery_garbage_pending(const struct cfs_recovery *r)
 {
-	return r->meta && (is_passing(r) || cfs_sweep_busy(r->strays_sweep) ||
-			   garbage_version(r) != r->sessions_ended);
+	return r->meta &&
+	       (is_passing(r) || cfs_sweep_busy(r->strays_sweep) ||
+		has_up_target(r->map, &r->strays) || garbage_version(r) != r->sessions_ended);
 }

@@ -143,11 +143,23 @@ static void no_target_misses_its_turn_at_an_election(void **unused)
 		assert_int_not_equal(f.swept[i], 0);
 }
 
+static void garbage_is_pending_until_the_second_sweep(void **unused)
+{
+	(void)unused;
+	f.recovery.meta = (struct cfs_meta *)&f; /* The fakes do not read it. */
+	f.recovery.sessions_ended = cfs_meta_sessions_ended(f.recovery.meta);
+	f.targets[0].up = true;
+	assert_false(cfs_recovery_garbage_pending(&f.recovery));
+	cfs_recovery_note_strays(&f.recovery, 0);
+	assert_true(cfs_recovery_garbage_pending(&f.recovery));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup(a_pass_sweeps_each_target_once, setup),
 		cmocka_unit_test_setup(no_target_misses_its_turn_at_an_election, setup),
+		cmocka_unit_test_setup(garbage_is_pending_until_the_second_sweep, setup),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
