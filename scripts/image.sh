@@ -16,12 +16,26 @@ trap 'rm -rf "$work"' EXIT
 root=$work/root
 umask 022
 
+# The image has no ld.so.cache, so its loader searches only the standard directories.
+add_from_elsewhere() { # LIBRARY
+	install -D -t "$root/usr/lib" "$1"
+	if dpkg -S "$1" >/dev/null 2>&1; then
+		echo "$1" >>"$work/packaged"
+	else
+		say "warning: $1 is in no package, so the image lacks its licence"
+	fi
+}
+
 add_libraries() { # ELF...
 	local library
 	for library in $(ldd "$@" | grep -oP '\s\K/\S+(?= \()' | sort -u); do
 		case $library in
 		*/libclaudefs.so*) install -Ds -t "$root/usr/lib" "$library" ;;
-		*) install -D "$library" "$root$library" && echo "*${library#/usr}" >>"$work/packaged" ;;
+		/lib/* | /lib64/* | /usr/lib/* | /usr/lib64/*)
+			install -D "$library" "$root$library"
+			echo "*${library#/usr}" >>"$work/packaged"
+			;;
+		*) add_from_elsewhere "$library" ;;
 		esac
 	done
 }

@@ -16,12 +16,9 @@ die() { say "$@" && exit 1; }
 . "$scripts/packages.sh"
 
 # Debian's packages are only unpacked, so that they start no service.
-fetch() (
-	conda=(kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm etcd grpcurl)
-	mkdir -p "$dl"/{bin,deb} && cd "$dl"
-	exec 9>lock
-	flock -w 1800 9 || die "another process holds $dl/lock"
-	[ "$(cat stamp 2>/dev/null)" != "${conda[*]}" ] || exit 0
+fetch_programs() {
+	local conda=(kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm etcd grpcurl) package
+	[ "$(cat stamp 2>/dev/null)" != "${conda[*]}" ] || return 0
 	command -v micromamba >/dev/null || die "micromamba is required"
 	timeout 1800 micromamba create -q -y -p "$dl/conda" -c conda-forge "${conda[@]}" >log 2>&1 ||
 		die "the download has failed: see $dl/log"
@@ -30,9 +27,18 @@ fetch() (
 	apt-get -qq -o APT::Sandbox::User=root download containerd runc containernetworking-plugins
 	for package in ./*.deb; do dpkg -x "$package" deb && rm "$package"; done
 	ln -sfr -t bin conda/bin/{kube*,etcd,helm,grpcurl} deb/usr/{bin,sbin}/*
-	"$scripts/image.sh" tools.tar localhost/tools:test \
-		/usr/bin/{sh,sleep,cat,dd,df,ls,mkdir,rm,rmdir,stat,sync,touch,sha256sum,fio}
 	echo "${conda[*]}" >stamp
+}
+
+fetch() (
+	mkdir -p "$dl"/{bin,deb} && cd "$dl"
+	exec 9>lock
+	flock -w 1800 9 || die "another process holds $dl/lock"
+	fetch_programs
+	[ ! tools.tar -nt "$scripts/image.sh" ] || exit 0
+	"$scripts/image.sh" tools.new localhost/tools:test \
+		/usr/bin/{sh,sleep,cat,dd,df,ls,mkdir,rm,rmdir,stat,sync,touch,sha256sum,fio}
+	mv tools.new tools.tar
 )
 
 case ${1-}:${2:+dir} in
