@@ -43,6 +43,7 @@ static struct {
 	jmp_buf context;
 	const void *stack;
 	size_t stack_bytes;
+	void *fake_stack;
 } scheduler;
 
 /* The program's own thread-local variables, of which each task has a copy. */
@@ -83,9 +84,11 @@ static void *take_stack(void)
 	return stack;
 }
 
+/* ASan frees a fake stack that is not saved. */
 CFS_NORETURN static void leave_task(void)
 {
-	__sanitizer_start_switch_fiber(NULL, scheduler.stack, scheduler.stack_bytes);
+	__sanitizer_start_switch_fiber(current->ended ? NULL : &current->fake_stack,
+				       scheduler.stack, scheduler.stack_bytes);
 	_longjmp(scheduler.context, 1);
 }
 
@@ -103,7 +106,7 @@ CFS_NORETURN static void enter_task(void)
 {
 	static ucontext_t start;
 
-	__sanitizer_start_switch_fiber(NULL, current->stack, STACK_BYTES);
+	__sanitizer_start_switch_fiber(&scheduler.fake_stack, current->stack, STACK_BYTES);
 	if (current->started)
 		_longjmp(current->context, 1);
 	current->started = true;
@@ -122,7 +125,7 @@ static void run_task(struct cfs_timer *timer)
 	memcpy(locals.live, current->thread_locals, locals.bytes);
 	if (!_setjmp(scheduler.context))
 		enter_task();
-	__sanitizer_finish_switch_fiber(NULL, NULL, NULL);
+	__sanitizer_finish_switch_fiber(scheduler.fake_stack, NULL, NULL);
 	memcpy(current->thread_locals, locals.live, locals.bytes);
 	if (current->ended && n_spare_stacks < SPARE_STACKS_MAX)
 		spare_stacks[n_spare_stacks++] = current->stack;
@@ -178,7 +181,7 @@ static void suspend(void)
 
 	if (!_setjmp(current->context))
 		leave_task();
-	__sanitizer_finish_switch_fiber(NULL, NULL, NULL);
+	__sanitizer_finish_switch_fiber(current->fake_stack, NULL, NULL);
 	if (!tracing_stacks)
 		return;
 	trace("waits in:");

@@ -33,6 +33,7 @@ struct task {
 	bool started;
 	jmp_buf context;
 	void *stack, *thread_locals;
+	void *fake_stack; /* where ASan keeps its local variables */
 };
 
 /* NULL while a server or the simulator itself runs. */
