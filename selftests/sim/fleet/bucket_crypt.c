@@ -5,11 +5,32 @@
  */
 #include "bucket.h"
 
+#include "base/hash.h"
+
 #include <fcntl.h>
+#include <gnutls/crypto.h>
 #include <unistd.h>
 
 /* Servers report a key file's path in their messages, so it must be the same in each replay. */
 #define KEY_DIR_FD 1000
+
+/* A hash of the data key is in messages too, so keys and nonces come from a counter. */
+static uint64_t random_words;
+
+// NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's name
+int __wrap_gnutls_rnd(gnutls_rnd_level_t level, void *data, size_t len);
+
+int __wrap_gnutls_rnd(gnutls_rnd_level_t level, void *data, size_t len)
+{
+	(void)level;
+	for (size_t done = 0; done < len; done += sizeof(uint64_t)) {
+		const uint64_t word = cfs_hash_u64(++random_words);
+
+		memcpy((uint8_t *)data + done, &word, cfs_min(len - done, sizeof(word)));
+	}
+	return 0;
+}
+// NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
 
 static void open_key_dir(const char *path)
 {
@@ -21,6 +42,7 @@ static void open_key_dir(const char *path)
 
 void bucket_create_keys(struct bucket *b)
 {
+	random_words = 0;
 	b->encrypted = true;
 	b->ring.count = 1;
 	snprintf(b->key_dir, sizeof(b->key_dir), "/dev/shm/claudefs-fleet.XXXXXX");

@@ -99,6 +99,8 @@ else
 	# A prober gives up a connection attempt in an outage, and proves the link soon afterwards.
 	search --start 166392854
 	search --basic --start 16 --replay
+	# Added shards learn the tag of an encrypted bucket's data key, which a replay must repeat.
+	search --start 516775613 --replay
 	# A journal takes the last free segment. The space is written just after a node's return.
 	for seed in 802039 803286; do regression $seed; done
 	search --start "$T_SEED" --seeds "$(long 1000 2000)"
