@@ -61,6 +61,8 @@ else
 	not_ok "servers die while a counter is raised under locks: none is lost" "$(cat counter.log)"
 fi
 
+# A file that the stopped client has just created may be dirty, and others wait longer for that.
+touch b/stopped
 hold stopped
 await a stopped
 suspend_pid "$(cluster_pid a)"
