@@ -1035,7 +1035,8 @@ void cfs_locallocks_stop(struct cfs_client *c)
 	cfs_list_for_each_safe(pos, tmp, &l->waiters)
 		waiter_done(cfs_list_entry(pos, struct cfs_lock_waiter, link), &done);
 	pthread_mutex_unlock(&l->lock);
-	end_all(c, &done, EINTR);
+	/* The kernel restarts a lock request after EINTR, and without a signal it returns 512. */
+	end_all(c, &done, EIO);
 }
 
 void cfs_locallocks_destroy(struct cfs_locallocks *l)

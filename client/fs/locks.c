@@ -454,7 +454,7 @@ static void fail_stale(struct lane *l)
 	cfs_list_for_each_safe(pos, tmp, &failed) {
 		struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
 
-		finish(l, w, stop || w->cancel ? EINTR : EIO, false);
+		finish(l, w, w->cancel ? EINTR : EIO, false);
 	}
 }
 
@@ -670,7 +670,7 @@ void cfs_locks_add(struct cfs_locks *locks, struct cfs_lock_waiter *w)
 	w->cancel |= cfs_interrupt_pending(l->c, w->unique);
 	if (l->stop) {	/* the thread may be gone */
 		pthread_mutex_unlock(&l->lock);
-		finish(l, w, EINTR, false);
+		finish(l, w, EIO, false);
 		return;
 	}
 	pthread_mutex_unlock(&l->lock);
