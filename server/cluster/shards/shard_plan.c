@@ -68,7 +68,7 @@ bool cfs_coordinator_lacks_space(const struct cfs_coordinator *c, uint32_t shard
 }
 
 static bool is_eligible(const struct cfs_coordinator *c, const struct cfs_survey *survey,
-			uint32_t index, bool chosen)
+			uint32_t index, bool may_be_drained)
 {
 	const struct cfs_map *map = c->node->host->map;
 	const struct cfs_target *t = &map->targets[index];
@@ -76,7 +76,7 @@ static bool is_eligible(const struct cfs_coordinator *c, const struct cfs_survey
 
 	return t->up && report &&
 	       (!c->node->tier || survey->nodes[t->node]->report.facts.s3_mode) &&
-	       (t->state == CFS_TARGET_IN || (chosen && t->state == CFS_TARGET_DRAINED)) &&
+	       (t->state == CFS_TARGET_IN || (may_be_drained && t->state == CFS_TARGET_DRAINED)) &&
 	       !map->nodes[t->node].leaving &&
 	       !(cfs_le32_to_cpu(report->flags) &
 		 (CFS_TARGET_REPORT_ZONED | CFS_TARGET_REPORT_FAILING));
@@ -118,7 +118,7 @@ static void weigh_member(const struct cfs_coordinator *c, const struct cfs_shard
 }
 
 static const struct cfs_target *best_target(const struct cfs_coordinator *c, uint32_t shard,
-					    const struct cfs_map_node *only)
+					    const struct cfs_map_node *only, bool may_be_drained)
 {
 	const struct cfs_survey *survey = cfs_membership_survey(c->node->membership);
 	const struct cfs_map *map = c->node->host->map;
@@ -137,7 +137,7 @@ static const struct cfs_target *best_target(const struct cfs_coordinator *c, uin
 		if (node->metadata) /* it runs shard 0 */
 			cost += node->id == t->id ? COST_NODE + COST_TARGET : COST_NODE;
 		if (cost < lowest && !costs.taken[t->node] && (!only || node == only) &&
-		    is_eligible(c, survey, i, only) &&
+		    is_eligible(c, survey, i, may_be_drained) &&
 		    has_space(c, shard, i, costs.awaited_bytes[t->node])) {
 			lowest = cost;
 			best = t;
@@ -146,12 +146,13 @@ static const struct cfs_target *best_target(const struct cfs_coordinator *c, uin
 	return best;
 }
 
-bool cfs_shard_plan_member(struct cfs_coordinator *c, uint32_t shard,
-			   const struct cfs_map_node *node)
+static bool add_member(struct cfs_coordinator *c, uint32_t shard, const struct cfs_map_node *node,
+		       bool may_be_drained)
 {
 	struct cfs_shard_entry *e = &c->draft.shards[shard];
-	const struct cfs_target *t =
-		e->n_members < CFS_SHARD_MEMBERS_MAX ? best_target(c, shard, node) : NULL;
+	const struct cfs_target *t = e->n_members < CFS_SHARD_MEMBERS_MAX ?
+					     best_target(c, shard, node, may_be_drained) :
+					     NULL;
 	struct cfs_clock *clock = c->node->host->p.clock;
 	uint32_t id = 0;
 
@@ -168,6 +169,29 @@ bool cfs_shard_plan_member(struct cfs_coordinator *c, uint32_t shard,
 	return true;
 }
 
+bool cfs_shard_plan_member(struct cfs_coordinator *c, uint32_t shard,
+			   const struct cfs_map_node *node)
+{
+	return add_member(c, shard, node, node != NULL);
+}
+
+/* Whether the administrator has put the shard on drained nodes. A member that departs now counts. */
+static bool is_dedicated(const struct cfs_coordinator *c, uint32_t shard)
+{
+	const struct cfs_shard_entry *e = &c->table.shards[shard];
+
+	for (uint64_t i = 0; i < e->n_members; i++)
+		if (e->members[i].flags & CFS_MEMBER_DEDICATED)
+			return true;
+	return false;
+}
+
+static bool add_missing_member(struct cfs_coordinator *c, uint32_t shard)
+{
+	return add_member(c, shard, NULL, false) ||
+	       (is_dedicated(c, shard) && add_member(c, shard, NULL, true));
+}
+
 static void drop_member(struct cfs_shard_entry *e, uint64_t index)
 {
 	for (e->n_members--; index < e->n_members; index++)
@@ -181,7 +205,7 @@ void cfs_shard_plan_fill(struct cfs_coordinator *c, uint32_t shard)
 	struct cfs_shard_entry *e = &c->draft.shards[shard];
 	const unsigned before = count_staying(e);
 
-	while (count_staying(e) < e->voters && cfs_shard_plan_member(c, shard, NULL))
+	while (count_staying(e) < e->voters && add_missing_member(c, shard))
 		;
 	if (before < 2 && count_staying(e) == 2)
 		drop_member(e, e->n_members - 1);
@@ -300,7 +324,7 @@ static struct cfs_shard_member *find_crowded(struct cfs_coordinator *c, uint32_t
 		most = in_rack[rack_of[i]];
 		crowded = &e->members[i];
 	}
-	t = crowded ? best_target(c, shard, NULL) : NULL;
+	t = crowded ? best_target(c, shard, NULL, false) : NULL;
 	return t && in_rack[racks->of_node[t->node]] + 1u < most ? crowded : NULL;
 }
 
@@ -357,6 +381,9 @@ static void plan_shard(struct cfs_coordinator *c, uint32_t shard)
 		e->state = CFS_SHARD_DRAINING;
 	} else if (departed && departed->state != CFS_MEMBER_STAYS && e->n_members > 1) {
 		drop_member(e, (uint64_t)(departed - e->members));
+		/* Its node is free again, and the next table may not say that it was dedicated. */
+		if (is_dedicated(c, shard) && !leader->load.deletion_held)
+			cfs_shard_plan_fill(c, shard);
 	} else if (!leader->load.deletion_held) {
 		/* During the hold, a new member could overwrite a better survivor's checkpoint. */
 		for (uint64_t i = 0; i < c->table.shards[shard].n_members; i++)
