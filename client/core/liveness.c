@@ -28,11 +28,18 @@ bool cfs_node_silent(const struct cfs_client *c, uint32_t node)
 	return until_ns && cfs_boot_ns() < until_ns;
 }
 
-void cfs_node_mark_silent(struct cfs_client *c, uint32_t node)
+static void mark_silent(struct cfs_client *c, uint32_t node)
 {
 	__atomic_store_n(&c->nodes.liveness[node].silent_until_ns, cfs_boot_ns() + SILENT_NS,
 			 __ATOMIC_RELAXED);
 	cfs_node_doubt(c, node);
+}
+
+/* The full queue of a narrow path makes a node look silent, so the path's width is checked too. */
+void cfs_node_timed_out(struct cfs_client *c, uint32_t node)
+{
+	cfs_node_mark_slow(c, node);
+	mark_silent(c, node);
 }
 
 void cfs_node_doubt(struct cfs_client *c, uint32_t node)
@@ -62,8 +69,7 @@ uint32_t cfs_backoff_max_ms(uint64_t since_ns)
 	return cfs_boot_ns() - since_ns < ELECTION_NS ? ELECTION_BACKOFF_MS : OUTAGE_BACKOFF_MS;
 }
 
-/* Any reply counts, also a refusal. A local error proves nothing about the node. */
-static bool misses_hello(struct cfs_client *c, uint32_t node)
+static int say_hello(struct cfs_client *c, uint32_t node)
 {
 	uint64_t by_ns = cfs_boot_ns() + PROBE_MS * CFS_NSEC_PER_MSEC;
 	struct cfs_rpc_conn *conn = NULL;
@@ -74,7 +80,16 @@ static bool misses_hello(struct cfs_client *c, uint32_t node)
 		rc = cfs_rpc_hello(conn, CFS_ROLE_WORKER, 0, NULL, &rep, -1, by_ns);
 	cfs_reach_note(c, node, conn, rc);
 	cfs_rpc_close(conn);
-	return rc == -ETIMEDOUT || rc == -ECONNREFUSED || rc == -EHOSTUNREACH || rc == -ENETUNREACH;
+	return rc;
+}
+
+/* Any reply counts, also a refusal. A local error proves nothing about the node. */
+static void judge_hello(struct cfs_client *c, uint32_t node, int rc)
+{
+	if (rc == -ETIMEDOUT)
+		cfs_node_timed_out(c, node);
+	else if (rc == -ECONNREFUSED || rc == -EHOSTUNREACH || rc == -ENETUNREACH)
+		mark_silent(c, node);
 }
 
 void cfs_node_probe(struct cfs_client *c, uint32_t node)
@@ -88,8 +103,7 @@ void cfs_node_probe(struct cfs_client *c, uint32_t node)
 					 now_ns + PROBE_MS * CFS_NSEC_PER_MSEC, false,
 					 __ATOMIC_RELAXED, __ATOMIC_RELAXED))
 		return;
-	if (misses_hello(c, node))
-		cfs_node_mark_silent(c, node);
+	judge_hello(c, node, say_hello(c, node));
 }
 
 /* ---- slow nodes ---- */
@@ -115,9 +129,6 @@ bool cfs_node_is_slow(struct cfs_client *c, uint32_t node, uint16_t opcode, uint
 	const uint32_t n_nodes = __atomic_load_n(&c->nodes.n, __ATOMIC_ACQUIRE);
 	uint64_t sum_ns = 0, count = 0;
 
-	/* Giving way closes the connection. One that MPTCP is moving off a dead link must survive. */
-	if (c->o.link.mptcp)
-		return false;
 	if (waited_ns < (opcode != CFS_OP_OBJ_READ	      ? SLOW_WRITE_NS :
 			 cfs_client_features(c) & CFS_FEAT_S3 ? SLOW_S3_READ_NS :
 								SLOW_READ_NS))

@@ -37,7 +37,8 @@ void cfs_node_probe(struct cfs_client *c, uint32_t node);
 bool cfs_node_silent(const struct cfs_client *c, uint32_t node);
 /* Boot time; 0 or past if the node is not silent. */
 uint64_t cfs_node_silent_until_ns(const struct cfs_client *c, uint32_t node);
-void cfs_node_mark_silent(struct cfs_client *c, uint32_t node);
+/* A new connection got no answer in time. The node is silent, and may be slow. */
+void cfs_node_timed_out(struct cfs_client *c, uint32_t node);
 void cfs_node_answered(struct cfs_client *c, uint32_t node);
 /* A read or write of an object has succeeded, after the caller waited for so long. */
 void cfs_node_served(struct cfs_client *c, uint32_t node, uint16_t opcode, uint64_t waited_ns);

@@ -389,6 +389,15 @@ void cfs_client_avoid_target(struct cfs_client *c, uint32_t target)
 	pthread_rwlock_unlock(&c->map_lock);
 }
 
+void cfs_client_readmit_node(struct cfs_client *c, uint32_t node)
+{
+	pthread_rwlock_rdlock(&c->map_lock);
+	for (uint32_t i = 0; c->map && i < c->map->placement->n_targets; i++)
+		if (c->map->routes[i].node == node)
+			__atomic_store_n(&c->map->routes[i].avoid_until_ns, 0, __ATOMIC_RELAXED);
+	pthread_rwlock_unlock(&c->map_lock);
+}
+
 bool cfs_client_new_oid_in(struct cfs_client *c, uint64_t ino, enum cfs_pool_id pool,
 			   struct cfs_oid *ret_oid)
 {

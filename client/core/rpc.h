@@ -168,6 +168,8 @@ struct cfs_oid cfs_client_new_oid(struct cfs_client *c, uint64_t ino);
 bool cfs_client_target_good(struct cfs_client *c, uint32_t target);
 /* the target did not take an object (it is full, its device is gone), or did not answer: others are preferred for a while */
 void cfs_client_avoid_target(struct cfs_client *c, uint32_t target);
+/* Ends that early for all targets of @node. */
+void cfs_client_readmit_node(struct cfs_client *c, uint32_t node);
 /*
  * targets of an object's placement group; returns how many, 0 if the map is not known. A group that is newer than our map
  * (another client's: ours are made from the map) has that fetched, so no flight may be under way

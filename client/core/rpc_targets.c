@@ -64,15 +64,21 @@ struct flight_watch {
 	uint64_t since_ns;
 };
 
+static bool is_slow(const struct flight_watch *w)
+{
+	const struct cfs_flight *f = w->f;
+
+	return cfs_node_is_slow(f->c, w->mux->nc.node, f->calls[w->index].opcode,
+				f->waited_ns[w->index] + cfs_boot_ns() - w->since_ns);
+}
+
+/* Giving way closes the connection. One that MPTCP is moving off a dead link must survive. */
 static bool gives_way(const struct flight_watch *w)
 {
 	const struct cfs_flight *f = w->f;
 	const struct cfs_call *call = &f->calls[w->index];
-	const uint32_t node = w->mux->nc.node;
 
-	return call->gives_way &&
-	       cfs_node_is_slow(f->c, node, call->opcode, f->waited_ns[w->index] + cfs_boot_ns() - w->since_ns) &&
-	       cfs_can_fail_over(f->c, call, node);
+	return call->gives_way && !f->c->o.link.mptcp && cfs_can_fail_over(f->c, call, w->mux->nc.node);
 }
 
 /* the socket is polled once more between a probe and its consequence */
@@ -97,8 +103,11 @@ static int flight_quiet(struct cfs_direct_watch *watch, uint64_t quiet_ns)
 		cfs_node_doubt(f->c, w->mux->nc.node);
 	if (has_peers && quiet_ns >= CFS_DOUBT_MS * CFS_NSEC_PER_MSEC && cfs_node_silent(f->c, w->mux->nc.node) && holds_up_recall(f))
 		return -ETIMEDOUT;
-	if (has_peers && gives_way(w))
-		return -ETIME;
+	if (has_peers && is_slow(w)) {
+		cfs_node_mark_slow(f->c, w->mux->nc.node);
+		if (gives_way(w))
+			return -ETIME;
+	}
 	if (quiet_ns >= CFS_QUIET_MS * CFS_NSEC_PER_MSEC && cfs_stall_count(f->c, quiet_ns / CFS_NSEC_PER_MSEC))
 		return -ETIMEDOUT;
 	if (has_peers && quiet_ns >= CFS_QUIET_MS * CFS_NSEC_PER_MSEC)
@@ -152,7 +161,7 @@ static int connection(struct cfs_flight *f, const struct cfs_call *call, const s
 	if (!cfs_stall_left_ms(f->c) || !fails_over(f->c, call, route->node))
 		return rc == -ETIMEDOUT && !holds_up_recall(f) ? open_connection(f->c, &key, f->deadline, ret_mux) : rc;
 	if (rc == -ETIMEDOUT)
-		cfs_node_mark_silent(f->c, route->node);
+		cfs_node_timed_out(f->c, route->node);
 	return -EHOSTDOWN;
 }
 
@@ -164,10 +173,8 @@ static void land(struct cfs_flight *f, unsigned i)
 	f->rc[i] = f->request[i].rc;
 	if (!f->rc[i] && (opcode == CFS_OP_OBJ_READ || opcode == CFS_OP_OBJ_WRITE))
 		cfs_node_served(f->c, f->mux[i]->nc.node, opcode, f->waited_ns[i]);
-	if (f->rc[i] == -ETIME) { /* at once, so that other threads do not wait as long */
+	if (f->rc[i] == -ETIME) /* at once, so that other threads do not wait as long */
 		cfs_client_avoid_target(f->c, f->target[i]);
-		cfs_node_mark_slow(f->c, f->mux[i]->nc.node);
-	}
 	if (f->rc[i] >= 0) {
 		cfs_node_answered(f->c, f->mux[i]->nc.node);
 		cfs_client_heard(f->t);

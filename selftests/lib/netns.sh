@@ -3,7 +3,7 @@
 # Source it after cluster.sh and servers.sh, whose server_start and server_status it replaces.
 #
 #   netns_begin               skips the case where there are no namespaces, veth or bridges
-#   netns_three               starts the cluster, with two copies of each object
+#   netns_three               starts the cluster, with NETNS_COPIES (2) copies of each object
 #   netns_drop FROM TO        silently drops the packets from one host to another
 #   netns_fault KIND SERVER   stop, kill, hang, partition (from all), peers (from the other servers
 #                             only), mute (it sends nothing), deaf (it receives nothing)
@@ -66,7 +66,7 @@ netns_three() {
 			${LEASE_MS:+lease_ms = $LEASE_MS}
 			[cluster]
 			members = 1@$NETNS_NET.1:9510 2@$NETNS_NET.2:9510 3@$NETNS_NET.3:9510
-			copies = 2
+			copies = ${NETNS_COPIES:-2}
 			[target.0]
 			path = $T_DIR/$i.img
 		END

@@ -12,7 +12,7 @@
 #define STEP_MS 1000u /* to connect, and for a small round trip */
 #define TRANSFER_MS 1500u
 #define PROBE_BYTES (32u << 10) /* several jumbo frames */
-/* How long an abandoned request is held against a node. Its targets are tried again after 30 s. */
+/* How long a slow request is held against a node. Avoided targets are tried again after 30 s. */
 #define SLOW_NS (45 * CFS_NSEC_PER_SEC)
 #define SLOW_PATH_NS (20 * CFS_NSEC_PER_MSEC) /* of a probe's payload */
 #define SLOW_LINK_NS (100 * CFS_NSEC_PER_MSEC)
@@ -251,6 +251,14 @@ static struct cfs_path_findings conclude(const struct check *check)
 	return f;
 }
 
+/* Otherwise a second fault would find all groups avoided, and writers would wait for it. */
+static void readmit_mended(const struct check *check, const struct cfs_path_findings *last)
+{
+	for (const struct cfs_path *p = check->paths; p < check->paths + check->n_paths; p++)
+		if (was_faulty(last, p->node) && !p->fault && p->payload_ns <= SLOW_PATH_NS)
+			cfs_client_readmit_node(check->c, p->node);
+}
+
 void cfs_paths_check(struct cfs_client *c, struct cfs_path_findings *findings)
 {
 	struct check *check = calloc(1, sizeof(*check));
@@ -267,7 +275,9 @@ void cfs_paths_check(struct cfs_client *c, struct cfs_path_findings *findings)
 		if (is_slow(check, p->node))
 			confirm_slowness(check, p);
 	}
-	if (confirm_faults(check, findings))
+	if (confirm_faults(check, findings)) {
+		readmit_mended(check, findings);
 		*findings = conclude(check);
+	}
 	free(check);
 }

@@ -5,7 +5,8 @@
 #   gray_begin [disks|jumbo]    starts the cluster: on drives that gray_disk controls, or with MTU 9000
 #   gray_disk SERVER MS         each request to the server's drive takes that long; GRAY_HANG hangs
 #   gray_rate HOST RATE         limits what the host receives, as tc spells rates
-#   gray_path_rate HOST RATE    likewise, but only what comes from the clients
+#   gray_path_rate HOST RATE [BYTES]
+#                               likewise, but only what comes from the clients, with a queue that long
 #   gray_drop HOST NFT-MATCH    drops the matching packets that the host receives
 #   gray_mend                   ends all of these faults
 #   gray_load                   starts verifying writers on two mounts
@@ -41,6 +42,7 @@ gray_rate() { tc qdisc replace dev "veth$1" root tbf rate "$2" burst 20k latency
 gray_path_rate() {
 	tc qdisc replace dev "veth$1" root handle 1: htb
 	tc class add dev "veth$1" parent 1: classid 1:1 htb rate "$2"
+	tc qdisc add dev "veth$1" parent 1:1 bfifo limit "${3:-64k}"
 	tc filter add dev "veth$1" parent 1: protocol ip u32 match ip src "$NETNS_NET.$NETNS_CLIENT" flowid 1:1
 }
 gray_drop() {
