@@ -324,6 +324,17 @@ static bool has_node(const struct cfs_map *map, const struct cfs_voters *voters,
 	return false;
 }
 
+static void add_drained_voters(const struct cfs_map *map, const struct cfs_racks *racks,
+			       const bool *too_full, uint32_t wanted, struct cfs_voters *voters)
+{
+	bool eligible[CFS_MAP_TARGETS_MAX] = { false };
+
+	for (uint32_t i = 0; i < map->n_targets; i++)
+		eligible[i] = map->targets[i].state == CFS_TARGET_DRAINED && !too_full[i] &&
+			      !map->nodes[map->targets[i].node].leaving;
+	add_voters(map, racks, eligible, wanted, voters);
+}
+
 /* Members move to the best racks unless they are fixed, and stay where nothing can replace them. */
 static struct cfs_voters place_voters(const struct cfs_map *map, const struct cfs_racks *racks,
 				      const struct cfs_shard_entry *e, const bool *too_full)
@@ -348,6 +359,8 @@ static struct cfs_voters place_voters(const struct cfs_map *map, const struct cf
 		if (t && t->state < CFS_TARGET_REMOVED && !has_node(map, &voters, t->node))
 			cfs_voters_add(&voters, map, t->id, true);
 	}
+	if (cfs_shard_is_dedicated(e))
+		add_drained_voters(map, racks, too_full, (uint32_t)e->voters, &voters);
 	return voters;
 }
 

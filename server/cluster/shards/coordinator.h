@@ -39,6 +39,15 @@ static inline bool cfs_member_must_leave(const struct cfs_shard_member *m,
 	       (t->state == CFS_TARGET_DRAINED && !(m->flags & CFS_MEMBER_DEDICATED));
 }
 
+/* Whether the administrator has put the shard on drained nodes. */
+static inline bool cfs_shard_is_dedicated(const struct cfs_shard_entry *e)
+{
+	for (uint64_t i = 0; i < e->n_members; i++)
+		if (e->members[i].flags & CFS_MEMBER_DEDICATED)
+			return true;
+	return false;
+}
+
 /* A bit for each shard with a member on @node of @map or, if that is NULL, on @target. */
 uint64_t cfs_coordinator_shards_on(const struct cfs_coordinator *c, const struct cfs_map *map,
 				   const struct cfs_map_node *node, uint32_t target);

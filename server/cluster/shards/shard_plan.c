@@ -175,21 +175,12 @@ bool cfs_shard_plan_member(struct cfs_coordinator *c, uint32_t shard,
 	return add_member(c, shard, node, node != NULL);
 }
 
-/* Whether the administrator has put the shard on drained nodes. A member that departs now counts. */
-static bool is_dedicated(const struct cfs_coordinator *c, uint32_t shard)
-{
-	const struct cfs_shard_entry *e = &c->table.shards[shard];
-
-	for (uint64_t i = 0; i < e->n_members; i++)
-		if (e->members[i].flags & CFS_MEMBER_DEDICATED)
-			return true;
-	return false;
-}
-
+/* By the table, a dedicated member that departs now still counts. */
 static bool add_missing_member(struct cfs_coordinator *c, uint32_t shard)
 {
 	return add_member(c, shard, NULL, false) ||
-	       (is_dedicated(c, shard) && add_member(c, shard, NULL, true));
+	       (cfs_shard_is_dedicated(&c->table.shards[shard]) &&
+		add_member(c, shard, NULL, true));
 }
 
 static void drop_member(struct cfs_shard_entry *e, uint64_t index)
@@ -274,10 +265,13 @@ static void review_member(struct cfs_coordinator *c, uint32_t shard, uint64_t in
 		   (condition == MEMBER_DOWN && is_overdue(c, t, &s->members[index]))) {
 		/* The node of a member that is still leaving may then take the replacement. */
 		const bool can_wait = condition > MEMBER_FAILED && count_staying(e) < e->n_members;
+		/* A drain moves no member to another drained node. */
+		const bool is_drain = t->state == CFS_TARGET_DRAINED && condition != MEMBER_DOWN;
 
 		m->state = CFS_MEMBER_LEAVES;
 		/* Only a removal goes ahead without a replacement. */
-		if (!cfs_shard_plan_member(c, shard, NULL) &&
+		if (!(is_drain ? add_member(c, shard, NULL, false) :
+				 add_missing_member(c, shard)) &&
 		    (t->state != CFS_TARGET_REMOVED || !count_staying(e) || can_wait))
 			m->state = CFS_MEMBER_STAYS;
 	}
@@ -382,7 +376,7 @@ static void plan_shard(struct cfs_coordinator *c, uint32_t shard)
 	} else if (departed && departed->state != CFS_MEMBER_STAYS && e->n_members > 1) {
 		drop_member(e, (uint64_t)(departed - e->members));
 		/* Its node is free again, and the next table may not say that it was dedicated. */
-		if (is_dedicated(c, shard) && !leader->load.deletion_held)
+		if (cfs_shard_is_dedicated(&c->table.shards[shard]) && !leader->load.deletion_held)
 			cfs_shard_plan_fill(c, shard);
 	} else if (!leader->load.deletion_held) {
 		/* During the hold, a new member could overwrite a better survivor's checkpoint. */
