@@ -124,7 +124,8 @@ void cfs_node_served(struct cfs_client *c, uint32_t node, uint16_t opcode, uint6
 			 __ATOMIC_RELAXED);
 }
 
-bool cfs_node_is_slow(struct cfs_client *c, uint32_t node, uint16_t opcode, uint64_t waited_ns)
+enum cfs_node_pace cfs_node_pace(struct cfs_client *c, uint32_t node, uint16_t opcode,
+				 uint64_t waited_ns)
 {
 	const uint32_t n_nodes = __atomic_load_n(&c->nodes.n, __ATOMIC_ACQUIRE);
 	uint64_t sum_ns = 0, count = 0;
@@ -132,7 +133,9 @@ bool cfs_node_is_slow(struct cfs_client *c, uint32_t node, uint16_t opcode, uint
 	if (waited_ns < (opcode != CFS_OP_OBJ_READ	      ? SLOW_WRITE_NS :
 			 cfs_client_features(c) & CFS_FEAT_S3 ? SLOW_S3_READ_NS :
 								SLOW_READ_NS))
-		return false;
+		return CFS_PACE_USUAL;
+	if (__atomic_load_n(&c->nodes.liveness[node].has_faulty_path, __ATOMIC_RELAXED))
+		return CFS_PACE_SLOW;
 	for (uint32_t i = 0; i < n_nodes; i++) {
 		const uint64_t usual_ns =
 			i == node ? 0 : __atomic_load_n(usual_of(c, i, opcode), __ATOMIC_RELAXED);
@@ -140,8 +143,10 @@ bool cfs_node_is_slow(struct cfs_client *c, uint32_t node, uint16_t opcode, uint
 		sum_ns += usual_ns;
 		count += usual_ns != 0;
 	}
+	if (count)
+		return waited_ns > SLOW_RATIO * (sum_ns / count) ? CFS_PACE_SLOW : CFS_PACE_USUAL;
 	/* Without a comparison only a read gives way, because it wastes little. */
-	return count ? waited_ns > SLOW_RATIO * (sum_ns / count) : opcode == CFS_OP_OBJ_READ;
+	return opcode == CFS_OP_OBJ_READ ? CFS_PACE_SLOW : CFS_PACE_SUSPECT;
 }
 
 void cfs_node_mark_slow(struct cfs_client *c, uint32_t node)

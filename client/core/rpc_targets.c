@@ -64,12 +64,12 @@ struct flight_watch {
 	uint64_t since_ns;
 };
 
-static bool is_slow(const struct flight_watch *w)
+static enum cfs_node_pace pace_of(const struct flight_watch *w)
 {
 	const struct cfs_flight *f = w->f;
 
-	return cfs_node_is_slow(f->c, w->mux->nc.node, f->calls[w->index].opcode,
-				f->waited_ns[w->index] + cfs_boot_ns() - w->since_ns);
+	return cfs_node_pace(f->c, w->mux->nc.node, f->calls[w->index].opcode,
+			     f->waited_ns[w->index] + cfs_boot_ns() - w->since_ns);
 }
 
 /* Giving way closes the connection. One that MPTCP is moving off a dead link must survive. */
@@ -87,6 +87,7 @@ static int flight_quiet(struct cfs_direct_watch *watch, uint64_t quiet_ns)
 	const struct flight_watch *w = cfs_container_of(watch, struct flight_watch, watch);
 	const struct cfs_flight *f = w->f;
 	bool has_peers = false;
+	enum cfs_node_pace pace;
 
 	if (cfs_call_interrupted(f->c, quiet_ns / CFS_NSEC_PER_MSEC))
 		return -EINTR;
@@ -103,11 +104,11 @@ static int flight_quiet(struct cfs_direct_watch *watch, uint64_t quiet_ns)
 		cfs_node_doubt(f->c, w->mux->nc.node);
 	if (has_peers && quiet_ns >= CFS_DOUBT_MS * CFS_NSEC_PER_MSEC && cfs_node_silent(f->c, w->mux->nc.node) && holds_up_recall(f))
 		return -ETIMEDOUT;
-	if (has_peers && is_slow(w)) {
+	pace = has_peers ? pace_of(w) : CFS_PACE_USUAL;
+	if (pace != CFS_PACE_USUAL)
 		cfs_node_mark_slow(f->c, w->mux->nc.node);
-		if (gives_way(w))
-			return -ETIME;
-	}
+	if (pace == CFS_PACE_SLOW && gives_way(w))
+		return -ETIME;
 	if (quiet_ns >= CFS_QUIET_MS * CFS_NSEC_PER_MSEC && cfs_stall_count(f->c, quiet_ns / CFS_NSEC_PER_MSEC))
 		return -ETIMEDOUT;
 	if (has_peers && quiet_ns >= CFS_QUIET_MS * CFS_NSEC_PER_MSEC)

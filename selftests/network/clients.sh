@@ -11,7 +11,6 @@
 
 command -v nft >/dev/null || skip_all "this needs nftables"
 unreachable() { echo "[12] client.s., among them .* cannot reach server .*$NETNS_NET.$1:9510"; } # SERVER
-bytes_sent_to() { ip -s -j link show "veth$1" | jq '.[0].stats64.tx.bytes'; } # SERVER
 
 NETNS_SERVERS+=(4)
 GRAY_ADMIN=4
@@ -26,9 +25,9 @@ load_advances 1 "... writers go on" 0 1
 sleep 40
 try "... the warning lasts as long as the fault" gray_says "$(unreachable "$server")"
 gray_recovers "... the link is mended"
-before=$(bytes_sent_to "$server")
+before=$(gray_bytes_to "$server")
 dd if=/dev/zero of=a/again bs=1M count=128 conv=fsync status=none
-try "... new data goes to the server again at once" test $(($(bytes_sent_to "$server") - before)) -gt $((16 << 20))
+try "... new data goes to the server again at once" test $(($(gray_bytes_to "$server") - before)) -gt $((16 << 20))
 rm a/again
 
 server=$(netns_pick leader)

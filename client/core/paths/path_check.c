@@ -16,6 +16,8 @@
 #define SLOW_NS (45 * CFS_NSEC_PER_SEC)
 #define SLOW_PATH_NS (20 * CFS_NSEC_PER_MSEC) /* of a probe's payload */
 #define SLOW_LINK_NS (100 * CFS_NSEC_PER_MSEC)
+/* A shaped path passes probes while it is idle, so it must not be readmitted each time. */
+#define RELAPSE_NS (120 * CFS_NSEC_PER_SEC)
 #define SLOW_PROBES 4u
 #define ALIKE_RATIO 4u
 
@@ -78,6 +80,9 @@ static void probe(struct check *check, struct cfs_path *path)
 	path->fault = greet(check->c, path->node, &conn);
 	empty_ns = round_trip(check, conn, 0, path);
 	path->transfer_ns = round_trip(check, conn, PROBE_BYTES, path);
+	/* On a long path, TCP's slow start has delayed the first transfer. */
+	if (!path->fault && path->transfer_ns > empty_ns + SLOW_PATH_NS)
+		path->transfer_ns = round_trip(check, conn, PROBE_BYTES, path);
 	path->payload_ns = path->transfer_ns - cfs_min(path->transfer_ns, empty_ns);
 	cfs_rpc_close(conn);
 }
@@ -252,11 +257,38 @@ static struct cfs_path_findings conclude(const struct check *check)
 }
 
 /* Otherwise a second fault would find all groups avoided, and writers would wait for it. */
-static void readmit_mended(const struct check *check, const struct cfs_path_findings *last)
+static void readmit(const struct check *check, uint32_t node)
 {
-	for (const struct cfs_path *p = check->paths; p < check->paths + check->n_paths; p++)
-		if (was_faulty(last, p->node) && !p->fault && p->payload_ns <= SLOW_PATH_NS)
-			cfs_client_readmit_node(check->c, p->node);
+	uint64_t *const last_ns = &check->c->nodes.liveness[node].readmitted_ns;
+
+	if (is_recent(check, last_ns, RELAPSE_NS))
+		return;
+	__atomic_store_n(last_ns, check->began_ns, __ATOMIC_RELAXED);
+	cfs_client_readmit_node(check->c, node);
+}
+
+static void note_path(const struct check *check, uint32_t node, bool is_faulty)
+{
+	__atomic_store_n(&check->c->nodes.liveness[node].has_faulty_path, is_faulty,
+			 __ATOMIC_RELAXED);
+}
+
+static void adopt(const struct check *check, struct cfs_path_findings *findings)
+{
+	const struct cfs_path_findings found = conclude(check);
+
+	for (unsigned i = 0; i < findings->n_faulty; i++) {
+		const uint32_t node = findings->faulty[i].node;
+
+		if (was_faulty(&found, node))
+			continue;
+		note_path(check, node, false);
+		if (!found.own_link)
+			readmit(check, node);
+	}
+	for (unsigned i = 0; i < found.n_faulty; i++)
+		note_path(check, found.faulty[i].node, true);
+	*findings = found;
 }
 
 void cfs_paths_check(struct cfs_client *c, struct cfs_path_findings *findings)
@@ -275,9 +307,7 @@ void cfs_paths_check(struct cfs_client *c, struct cfs_path_findings *findings)
 		if (is_slow(check, p->node))
 			confirm_slowness(check, p);
 	}
-	if (confirm_faults(check, findings)) {
-		readmit_mended(check, findings);
-		*findings = conclude(check);
-	}
+	if (confirm_faults(check, findings))
+		adopt(check, findings);
 	free(check);
 }

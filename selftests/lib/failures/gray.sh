@@ -8,6 +8,7 @@
 #   gray_path_rate HOST RATE [BYTES]
 #                               likewise, but only what comes from the clients, with a queue that long
 #   gray_drop HOST NFT-MATCH    drops the matching packets that the host receives
+#   gray_bytes_to HOST          prints how much the host has received
 #   gray_mend                   ends all of these faults
 #   gray_load                   starts verifying writers on two mounts
 #   gray_survives WHAT REGEX    results: health names the fault, writers go on, the cluster recovers
@@ -45,6 +46,7 @@ gray_path_rate() {
 	tc qdisc add dev "veth$1" parent 1:1 bfifo limit "${3:-64k}"
 	tc filter add dev "veth$1" parent 1: protocol ip u32 match ip src "$NETNS_NET.$NETNS_CLIENT" flowid 1:1
 }
+gray_bytes_to() { ip -s -j link show "veth$1" | jq '.[0].stats64.tx.bytes'; }
 gray_drop() {
 	netns_in "$1" nft "table inet gray { chain in { type filter hook input priority 0; iifname eth0 $2 drop; }; }"
 }
