@@ -17,6 +17,8 @@ cluster_mount a
 cluster_mount b
 cluster_mount few workers_max=2
 rounds=1000
+# A kernel that cannot expire entries makes each round wait out three entry timeouts, or 0.2 s.
+kernel_has fuse-expire || rounds=250
 ! in_gate || rounds=60
 mkdir a/rounds
 try "no lookup is stale" python3 "$T_TOP/selftests/coherence/busy_dir.py" a/rounds b/rounds $rounds
