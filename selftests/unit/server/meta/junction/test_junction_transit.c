@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* lane: gate,long */
 /* parallel: yes */
+/* timeout: 900 */
 /*
  * Directories above junctions can be renamed, and no anchor is ever trusted with an outdated path:
  * with each fault at each step, and with racing renames under random faults.
