@@ -172,15 +172,13 @@ static bool add_member(struct cfs_coordinator *c, uint32_t shard, const struct c
 bool cfs_shard_plan_member(struct cfs_coordinator *c, uint32_t shard,
 			   const struct cfs_map_node *node)
 {
-	return add_member(c, shard, node, node != NULL);
+	return add_member(c, shard, node, false) || (node && add_member(c, shard, node, true));
 }
 
-/* By the table, a dedicated member that departs now still counts. */
 static bool add_missing_member(struct cfs_coordinator *c, uint32_t shard)
 {
 	return add_member(c, shard, NULL, false) ||
-	       (cfs_shard_is_dedicated(&c->table.shards[shard]) &&
-		add_member(c, shard, NULL, true));
+	       (c->seen[shard].takes_drained && add_member(c, shard, NULL, true));
 }
 
 static void drop_member(struct cfs_shard_entry *e, uint64_t index)
@@ -250,6 +248,7 @@ static void review_member(struct cfs_coordinator *c, uint32_t shard, uint64_t in
 	struct cfs_shard_member *m = &e->members[index];
 	const struct cfs_target *t = target_of(c, m);
 	struct shard_seen *s = &c->seen[shard];
+	const bool is_dead = t && condition == MEMBER_DOWN && is_overdue(c, t, &s->members[index]);
 	const bool failed =
 		condition == MEMBER_FAILED && failure_lasts(c, &s->members[index]) &&
 		(!s->replaced_ns || coordinator_now(c) > s->replaced_ns + REPLACE_FAILED_EVERY_NS);
@@ -261,12 +260,11 @@ static void review_member(struct cfs_coordinator *c, uint32_t shard, uint64_t in
 		m->state = CFS_MEMBER_IS_LOST;
 		s->replaced_ns = failed ? coordinator_now(c) : s->replaced_ns;
 	} else if (cfs_member_must_leave(m, t) ||
-		   (t->state == CFS_TARGET_OUT && cfs_cluster_shuns(c->node, t)) ||
-		   (condition == MEMBER_DOWN && is_overdue(c, t, &s->members[index]))) {
+		   (t->state == CFS_TARGET_OUT && cfs_cluster_shuns(c->node, t)) || is_dead) {
 		/* The node of a member that is still leaving may then take the replacement. */
 		const bool can_wait = condition > MEMBER_FAILED && count_staying(e) < e->n_members;
 		/* A drain moves no member to another drained node. */
-		const bool is_drain = t->state == CFS_TARGET_DRAINED && condition != MEMBER_DOWN;
+		const bool is_drain = t->state == CFS_TARGET_DRAINED && !is_dead;
 
 		m->state = CFS_MEMBER_LEAVES;
 		/* Only a removal goes ahead without a replacement. */
@@ -359,7 +357,10 @@ static void plan_shard(struct cfs_coordinator *c, uint32_t shard)
 	const struct cfs_member_report *leader = &c->seen[shard].leader;
 	struct cfs_shard_entry *e = &c->draft.shards[shard];
 	const struct cfs_shard_member *departed = cfs_shard_member(e, leader->departed);
+	struct shard_seen *s = &c->seen[shard];
 
+	s->takes_drained = !leader->retired && (cfs_shard_is_dedicated(e) ||
+						(s->takes_drained && count_staying(e) < e->voters));
 	if (leader->retired) {
 		cfs_info("shard %" PRIu32 " is removed", shard);
 		*e = (struct cfs_shard_entry){ .state = CFS_SHARD_REMOVED,
@@ -376,7 +377,7 @@ static void plan_shard(struct cfs_coordinator *c, uint32_t shard)
 	} else if (departed && departed->state != CFS_MEMBER_STAYS && e->n_members > 1) {
 		drop_member(e, (uint64_t)(departed - e->members));
 		/* Its node is free again, and the next table may not say that it was dedicated. */
-		if (cfs_shard_is_dedicated(&c->table.shards[shard]) && !leader->load.deletion_held)
+		if (s->takes_drained && !leader->load.deletion_held)
 			cfs_shard_plan_fill(c, shard);
 	} else if (!leader->load.deletion_held) {
 		/* During the hold, a new member could overwrite a better survivor's checkpoint. */
