@@ -377,6 +377,13 @@ bool cfs_client_any_target(struct cfs_client *c, uint64_t hash, uint32_t *ret_ta
 	return found;
 }
 
+static void avoid_node(struct cfs_cmap *m, uint32_t node, uint64_t until_ns)
+{
+	for (uint32_t i = 0; i < m->placement->n_targets; i++)
+		if (m->routes[i].node == node)
+			__atomic_store_n(&m->routes[i].avoid_until_ns, until_ns, __ATOMIC_RELAXED);
+}
+
 void cfs_client_avoid_target(struct cfs_client *c, uint32_t target)
 {
 	uint64_t until_ns = cfs_boot_ns() + AVOID_NS;
@@ -384,7 +391,10 @@ void cfs_client_avoid_target(struct cfs_client *c, uint32_t target)
 
 	pthread_rwlock_rdlock(&c->map_lock);
 	route = route_of(c->map, target);
-	if (route)
+	if (route &&
+	    __atomic_load_n(&c->nodes.liveness[route->node].has_faulty_path, __ATOMIC_RELAXED))
+		avoid_node(c->map, route->node, until_ns); /* its targets share that path */
+	else if (route)
 		__atomic_store_n(&route->avoid_until_ns, until_ns, __ATOMIC_RELAXED);
 	pthread_rwlock_unlock(&c->map_lock);
 }
@@ -392,9 +402,8 @@ void cfs_client_avoid_target(struct cfs_client *c, uint32_t target)
 void cfs_client_readmit_node(struct cfs_client *c, uint32_t node)
 {
 	pthread_rwlock_rdlock(&c->map_lock);
-	for (uint32_t i = 0; c->map && i < c->map->placement->n_targets; i++)
-		if (c->map->routes[i].node == node)
-			__atomic_store_n(&c->map->routes[i].avoid_until_ns, 0, __ATOMIC_RELAXED);
+	if (c->map)
+		avoid_node(c->map, node, 0);
 	pthread_rwlock_unlock(&c->map_lock);
 }
 
