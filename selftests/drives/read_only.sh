@@ -29,6 +29,8 @@ server_start 1
 try "health names it" wait_for 30 says 1 'target 101 cannot be written'
 is_failing() { claudefs target ls "$CLUSTER_ADDR" | grep -Eq '^101 .* failing '; }
 try "and so does target ls" wait_for 30 is_failing
+like "$(claudefs meta lost "$CLUSTER_ADDR" 2>&1)" "target 101 is failing, so the list may be incomplete" \
+	"meta lost does not vouch for its replicas"
 nodes_verify "its files are readable"
 write_files new
 truncate -s 256M spare.img

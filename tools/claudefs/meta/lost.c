@@ -170,6 +170,28 @@ static void name_unlisted(const struct search *s)
 				 map->targets[i].id, cfs_map_addr(map, i));
 }
 
+/* A target answers from its index, even if its drive no longer has the data. */
+static int name_failing(const struct search *s)
+{
+	const struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_TARGET_LIST) };
+	json_t *rows;
+
+	if (cmd_admin_call(META_LOST, s->set.server, &req, "", &rows))
+		return CMD_FAIL;
+	for (size_t i = 0; i < json_array_size(rows); i++) {
+		const json_t *row = json_array_get(rows, i);
+
+		if (json_is_true(json_object_get(row, "failing")))
+			cmd_fail(
+				CMD_OK, META_LOST,
+				"target %lld is failing, so the list may be incomplete: replace it, "
+				"and repeat this command",
+				json_integer_value(json_object_get(row, "id")));
+	}
+	json_decref(rows);
+	return CMD_OK;
+}
+
 static int ask_for_outsiders(struct search *s)
 {
 	const struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_OUTSIDERS) };
@@ -298,7 +320,7 @@ static int search(struct search *s, const char *config_path)
 	if (meta_download_open(&s->first, &s->set, 0, true))
 		return CMD_FAIL;
 	memcpy(s->set.leaders[0], s->first.addr, sizeof(s->first.addr));
-	if (load_key(s, config_path) || ask_for_outsiders(s) || fetch_map(s)) {
+	if (load_key(s, config_path) || ask_for_outsiders(s) || name_failing(s) || fetch_map(s)) {
 		meta_download_close(&s->first);
 		return CMD_FAIL;
 	}
