@@ -127,6 +127,8 @@ declines "no recovery" "there is nothing more to accept" cluster accept --yes 12
 servers_stop 1 2
 rm -r state2
 start 2
+# Server 3 may still claim to lead, before server 2 listens.
+wait_for 60 server_status 2 1
 wait_for 60 servers_led
 CLUSTER_ADDR=127.0.0.1:9512 nodes_verify "the other two serve all files"
 try "also to the old client" cmp kept/changed third
