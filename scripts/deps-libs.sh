@@ -25,7 +25,7 @@ if [ "${SYSROOT-}" ]; then
 fi
 hardening+=" $(scripts/zero-init.sh)"
 patches=$(realpath "${DEPS_PATCHES:-scripts/deps.patches}")
-hash=$(cat scripts/deps-{libs,build}.sh "$patches"/*.patch "$PINS" | sha256sum)
+hash=$(cat scripts/{deps-libs,deps-build,zero-init}.sh "$patches"/*.patch "$PINS" | sha256sum)
 
 # ---- installed libraries ----------------------------------------------------------------------------------
 installed_version() { "$PKG_CONFIG" --modversion "$1" 2>/dev/null; }
