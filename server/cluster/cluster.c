@@ -122,7 +122,7 @@ void cfs_cluster_free(struct cfs_cluster_node *n)
 	free(n->standby.probe);
 	free(n->rivals);
 	free(n->coordinator);
-	free(n->outlook);
+	cfs_outlook_free(n->outlook);
 	cfs_health_free(n->health);
 	cfs_recovery_free(n->recovery);
 	cfs_peers_destroy(n->recovery_peers);

@@ -23,8 +23,9 @@
 struct cfs_plan_space;
 struct cfs_shard_table;
 
-/* For free(). NULL if out of memory. */
+/* NULL if out of memory. */
 struct cfs_outlook *cfs_outlook_new(void);
+void cfs_outlook_free(struct cfs_outlook *o);
 
 /* These count one copy of each object. */
 struct cfs_space {

@@ -38,6 +38,8 @@ struct cfs_outlook {
 	uint64_t racks_epoch, layouts_epoch;
 	struct cfs_racks racks;
 	struct cfs_survival now, placed; /* only their layouts */
+	bool failing[CFS_MAP_TARGETS_MAX]; /* when those were computed */
+	struct cfs_map *sound; /* the map in which those targets are down; NULL if there are none */
 };
 
 /* space.c */

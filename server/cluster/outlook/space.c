@@ -29,6 +29,13 @@ struct cfs_outlook *cfs_outlook_new(void)
 	return calloc(1, sizeof(struct cfs_outlook));
 }
 
+void cfs_outlook_free(struct cfs_outlook *o)
+{
+	if (o && o->sound)
+		cfs_map_put(o->sound);
+	free(o);
+}
+
 static uint64_t minus(uint64_t a, uint64_t b)
 {
 	return a > b ? a - b : 0;

@@ -66,10 +66,51 @@ static void assess_shards(struct cfs_cluster_node *n, struct cfs_survival *now,
 	}
 }
 
+/* True if other targets are failing than before. */
+static bool find_failing(struct cfs_cluster_node *n)
+{
+	const struct cfs_survey *survey = cfs_membership_survey(n->membership);
+	bool changed = false;
+
+	for (uint32_t i = 0; i < n->host->map->n_targets; i++) {
+		const struct cfs_target_report *report = survey->targets[i];
+		const bool fails =
+			report && cfs_le32_to_cpu(report->flags) & CFS_TARGET_REPORT_FAILING;
+
+		changed |= fails != n->outlook->failing[i];
+		n->outlook->failing[i] = fails;
+	}
+	return changed;
+}
+
+/* A failing target stays up while it may have the last replica, but nothing can count on it. */
+static void assess_layouts(struct cfs_cluster_node *n)
+{
+	const struct cfs_map *map = n->host->map;
+	struct cfs_outlook *o = n->outlook;
+
+	if (!find_failing(n) && o->layouts_epoch == map->epoch)
+		return;
+	if (o->sound)
+		cfs_map_put(o->sound);
+	o->sound = NULL;
+	o->layouts_epoch = map->epoch;
+	for (uint32_t i = 0; i < map->n_targets; i++) {
+		if (!o->failing[i])
+			continue;
+		o->sound = o->sound ?: cfs_map_copy(map);
+		if (o->sound)
+			o->sound->targets[i].up = false;
+		else
+			o->layouts_epoch = 0; /* the next report tries again */
+	}
+	cfs_tolerance_of_layouts(o->sound ?: map, cfs_outlook_racks(n), &o->now, &o->placed);
+}
+
 /* The map does not show the replicas that are missing or corrupt on targets that are up. */
 static void lower_by_findings(struct cfs_cluster_node *n, struct cfs_survival *now)
 {
-	const struct cfs_map *map = n->host->map;
+	const struct cfs_map *map = n->outlook->sound ?: n->host->map;
 	uint32_t count;
 	const uint32_t *groups = cfs_recovery_active(n->recovery, &count);
 
@@ -139,9 +180,7 @@ void cfs_outlook_report(struct cfs_cluster_node *n, json_t *report)
 	struct cfs_outlook *o = n->outlook;
 	struct cfs_survival now, placed;
 
-	if (o->layouts_epoch != map->epoch)
-		cfs_tolerance_of_layouts(map, racks, &o->now, &o->placed);
-	o->layouts_epoch = map->epoch;
+	assess_layouts(n);
 	now = o->now;
 	placed = o->placed;
 	assess_shards(n, &now, &placed);
