@@ -29,13 +29,14 @@ server_start 1
 try "health names it" wait_for 30 says 1 'target 101 cannot be written'
 is_failing() { claudefs target ls "$CLUSTER_ADDR" | grep -Eq '^101 .* failing '; }
 try "and so does target ls" wait_for 30 is_failing
-like "$(claudefs meta lost "$CLUSTER_ADDR" 2>&1)" "target 101 is failing, so the list may be incomplete" \
-	"meta lost does not vouch for its replicas"
+like "$(claudefs meta lost "$CLUSTER_ADDR" 2>&1 || echo "status $?")" \
+	"target 101 of .* is failing.*unreachable: /old.*status 1" "meta lost does not vouch for its replicas"
 nodes_verify "its files are readable"
 write_files new
 truncate -s 256M spare.img
 try "it is drained and replaced" claudefs target replace --config 1.conf 101 "$T_DIR/spare.img"
 health_expect healthy 0 1
 nodes_verify "the files are readable without it"
+try "and meta lost lists none" claudefs meta lost "$CLUSTER_ADDR"
 servers_stop 1
 done_testing

@@ -135,6 +135,15 @@ try "the later files' data is deleted" wait_for 60 holds_fewer 1 $((before - 15)
 cp sums.old sums
 nodes_verify "the backup's files stay"
 try "no file is lost any more" admin meta lost
+cluster_mount a
+damage_write a/later
+cluster_umount a
+try "a file is corrupted afterwards" damage_toggle 1.img 1.data
+cluster_mount a
+try "a read finds that" unreadable a/later
+is "$(admin meta lost)" "lost: /later" "meta lost no longer warns of unknown nodes"
+rm a/later
+cluster_umount a
 servers_stop 1
 try "fsck finds no error" admin fsck
 done_testing

@@ -11,6 +11,8 @@
  */
 #include "tools/claudefs/meta/meta_i.h"
 
+#include "server/meta/generation.h"
+
 #include <errno.h>
 #include <inttypes.h>
 #include <jansson.h>
@@ -38,8 +40,9 @@ struct search {
 	struct cfs_config config; /* with the key, if the images are encrypted */
 	struct meta_download first; /* of shard 0, which is opened before the others are known */
 	struct meta_targets *targets;
-	bool listed[CFS_MAP_TARGETS_MAX];
+	bool listed[CFS_MAP_TARGETS_MAX], failing[CFS_MAP_TARGETS_MAX];
 	bool outsiders;
+	bool awaits_accept; /* shard 0 does */
 	struct shard shards[CFS_SHARDS_MAX];
 
 	enum format format;
@@ -84,6 +87,29 @@ static void close_state(struct shard *shard, int rc)
 	shard->files.meta = NULL;
 }
 
+/* They count as down, because they answer from their indexes even if the drives are dead. */
+static int distrust_failing(struct search *s, struct cfs_map *map)
+{
+	const struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_TARGET_LIST) };
+	json_t *rows;
+
+	if (cmd_admin_call(META_LOST, s->set.server, &req, "", &rows))
+		return CMD_FAIL;
+	memset(s->failing, 0, sizeof(s->failing));
+	for (size_t i = 0; i < json_array_size(rows); i++) {
+		const json_t *row = json_array_get(rows, i);
+		const struct cfs_target *t = cfs_map_target(
+			map, (uint32_t)json_integer_value(json_object_get(row, "id")));
+
+		if (t && json_is_true(json_object_get(row, "failing"))) {
+			s->failing[t - map->targets] = true;
+			map->targets[t - map->targets].up = false;
+		}
+	}
+	json_decref(rows);
+	return CMD_OK;
+}
+
 static int fetch_map(struct search *s)
 {
 	struct meta_targets *targets;
@@ -91,6 +117,10 @@ static int fetch_map(struct search *s)
 
 	if (cmd_try_map(s->set.leaders[0], &map) && cmd_fetch_map(META_LOST, s->set.server, &map))
 		return CMD_FAIL;
+	if (distrust_failing(s, map)) {
+		cfs_map_put(map);
+		return CMD_FAIL;
+	}
 	targets = meta_targets_new(map);
 	if (!targets)
 		return cmd_fail(CMD_FAIL, META_LOST, "out of memory");
@@ -116,6 +146,8 @@ static void screen_shard(void *arg, uint32_t id)
 		id ? fetch_state(s, id, &files->meta) : open_state(s, &s->first, &files->meta);
 	if (shard->has_failed)
 		return;
+	if (!id)
+		s->awaits_accept = cfs_meta_awaits_accept(files->meta);
 	rc = meta_targets_probe(s->targets, files) ?: cfs_lost_files_end_screening(files);
 	shard->has_suspects = rc > 0;
 	close_state(shard, rc);
@@ -166,30 +198,10 @@ static void name_unlisted(const struct search *s)
 
 	for (uint32_t i = 0; i < map->n_targets; i++)
 		if (!s->listed[i])
-			cmd_fail(CMD_OK, META_LOST, "target %" PRIu32 " of %s is not available",
-				 map->targets[i].id, cfs_map_addr(map, i));
-}
-
-/* A target answers from its index, even if its drive no longer has the data. */
-static int name_failing(const struct search *s)
-{
-	const struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_TARGET_LIST) };
-	json_t *rows;
-
-	if (cmd_admin_call(META_LOST, s->set.server, &req, "", &rows))
-		return CMD_FAIL;
-	for (size_t i = 0; i < json_array_size(rows); i++) {
-		const json_t *row = json_array_get(rows, i);
-
-		if (json_is_true(json_object_get(row, "failing")))
-			cmd_fail(
-				CMD_OK, META_LOST,
-				"target %lld is failing, so the list may be incomplete: replace it, "
-				"and repeat this command",
-				json_integer_value(json_object_get(row, "id")));
-	}
-	json_decref(rows);
-	return CMD_OK;
+			cmd_fail(CMD_OK, META_LOST, "target %" PRIu32 " of %s is %s",
+				 map->targets[i].id, cfs_map_addr(map, i),
+				 s->failing[i] ? "failing, and should be replaced" :
+						 "not available");
 }
 
 static int ask_for_outsiders(struct search *s)
@@ -305,7 +317,7 @@ static int conclude(struct search *s)
 		puts(s->has_rows ? "\n]" : "[]");
 	if (s->is_incomplete || fflush(stdout) || ferror(stdout))
 		rc = cmd_fail(CMD_FAIL, META_LOST, "cannot write the list, so it is incomplete");
-	if (lost && cfs_generation_of(meta_targets_map(s->targets)->epoch))
+	if (lost && s->awaits_accept)
 		cmd_fail(CMD_OK, META_LOST,
 			 "the recovered metadata does not know nodes that joined later: start all "
 			 "of them before you delete these files");
@@ -320,7 +332,7 @@ static int search(struct search *s, const char *config_path)
 	if (meta_download_open(&s->first, &s->set, 0, true))
 		return CMD_FAIL;
 	memcpy(s->set.leaders[0], s->first.addr, sizeof(s->first.addr));
-	if (load_key(s, config_path) || ask_for_outsiders(s) || name_failing(s) || fetch_map(s)) {
+	if (load_key(s, config_path) || ask_for_outsiders(s) || fetch_map(s)) {
 		meta_download_close(&s->first);
 		return CMD_FAIL;
 	}
