@@ -16,7 +16,7 @@
 . "$T_TOP/selftests/lib/shards.sh"
 
 drain() { node drain "$1" >/dev/null && wait_for 60 node_is "$1" drained; } # NODE
-is_down() { [ "$(node_field "$1" up)" = False ]; } # NODE
+is_down() { target ls --json | jq -e ".[] | select(.id == $1) | .up == false"; } # TARGET: in the map
 members() { shards_value "len(s[1]['members'])"; }
 has_four_members() { [ "$(members)" = 4 ]; }
 
@@ -35,8 +35,12 @@ try "its member has stayed through the drain and the restart" wait_for 30 shard_
 
 shards_kill 6
 try "the spare is seen to be down" wait_for 60 is_down 6
-try "the dedicated node is removed" node remove 5
+like "$(node remove 5)" "shard 1" "the dedicated node is removed, with a warning about the shard"
 try "its member has left" wait_for 60 has_four_members
+leader=$(servers_leader)
+servers_stop "$leader"
+server_start "$leader"
+try "shard 0 has had to change its leader" wait_for 60 servers_led
 server_start 6
 try "the spare takes the member when it returns" wait_for 30 shard_is_on 1 "1 2 3 4 6"
 servers_stop

@@ -331,7 +331,7 @@ static void add_drained_voters(const struct cfs_map *map, const struct cfs_racks
 
 	for (uint32_t i = 0; i < map->n_targets; i++)
 		eligible[i] = map->targets[i].state == CFS_TARGET_DRAINED && !too_full[i] &&
-			      !map->nodes[map->targets[i].node].leaving;
+			      map->targets[i].up && !map->nodes[map->targets[i].node].leaving;
 	add_voters(map, racks, eligible, wanted, voters);
 }
 

@@ -43,7 +43,7 @@ static inline bool cfs_member_must_leave(const struct cfs_shard_member *m,
 static inline bool cfs_shard_is_dedicated(const struct cfs_shard_entry *e)
 {
 	for (uint64_t i = 0; i < e->n_members; i++)
-		if (e->members[i].flags & CFS_MEMBER_DEDICATED)
+		if (e->members[i].flags & (CFS_MEMBER_DEDICATED | CFS_MEMBER_AWAITS_DEDICATED))
 			return true;
 	return false;
 }

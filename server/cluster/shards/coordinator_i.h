@@ -16,7 +16,6 @@ struct member_seen {
 };
 
 struct shard_seen {
-	bool takes_drained; /* it has a dedicated member, or has not replaced its last one yet */
 	uint64_t life, generation;
 	struct cfs_shard_seed seed; /* the last that was offered */
 	struct member_seen members[CFS_SHARD_MEMBERS_MAX]; /* as in the entry */

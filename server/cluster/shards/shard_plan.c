@@ -175,10 +175,12 @@ bool cfs_shard_plan_member(struct cfs_coordinator *c, uint32_t shard,
 	return add_member(c, shard, node, false) || (node && add_member(c, shard, node, true));
 }
 
+/* By the table, a dedicated member that departs now still counts. */
 static bool add_missing_member(struct cfs_coordinator *c, uint32_t shard)
 {
 	return add_member(c, shard, NULL, false) ||
-	       (c->seen[shard].takes_drained && add_member(c, shard, NULL, true));
+	       (cfs_shard_is_dedicated(&c->table.shards[shard]) &&
+		add_member(c, shard, NULL, true));
 }
 
 static void drop_member(struct cfs_shard_entry *e, uint64_t index)
@@ -198,6 +200,20 @@ void cfs_shard_plan_fill(struct cfs_coordinator *c, uint32_t shard)
 		;
 	if (before < 2 && count_staying(e) == 2)
 		drop_member(e, e->n_members - 1);
+}
+
+/* A dedicated shard may take a drained node until it is complete again, under any leader. */
+static void record_vacancy(struct cfs_coordinator *c, uint32_t shard)
+{
+	struct cfs_shard_entry *e = &c->draft.shards[shard];
+	const bool awaits = count_staying(e) < e->voters &&
+			    cfs_shard_is_dedicated(&c->table.shards[shard]) &&
+			    cfs_meta_level(c->node->root->meta) >= CFS_LEVEL_5;
+
+	for (uint64_t i = 0; i < e->n_members; i++) {
+		e->members[i].flags &= ~(uint64_t)CFS_MEMBER_AWAITS_DEDICATED;
+		e->members[i].flags |= awaits ? CFS_MEMBER_AWAITS_DEDICATED : 0;
+	}
 }
 
 /* ---- members that have to go ---- */
@@ -357,10 +373,7 @@ static void plan_shard(struct cfs_coordinator *c, uint32_t shard)
 	const struct cfs_member_report *leader = &c->seen[shard].leader;
 	struct cfs_shard_entry *e = &c->draft.shards[shard];
 	const struct cfs_shard_member *departed = cfs_shard_member(e, leader->departed);
-	struct shard_seen *s = &c->seen[shard];
 
-	s->takes_drained = !leader->retired && (cfs_shard_is_dedicated(e) ||
-						(s->takes_drained && count_staying(e) < e->voters));
 	if (leader->retired) {
 		cfs_info("shard %" PRIu32 " is removed", shard);
 		*e = (struct cfs_shard_entry){ .state = CFS_SHARD_REMOVED,
@@ -376,14 +389,16 @@ static void plan_shard(struct cfs_coordinator *c, uint32_t shard)
 		e->state = CFS_SHARD_DRAINING;
 	} else if (departed && departed->state != CFS_MEMBER_STAYS && e->n_members > 1) {
 		drop_member(e, (uint64_t)(departed - e->members));
-		/* Its node is free again, and the next table may not say that it was dedicated. */
-		if (s->takes_drained && !leader->load.deletion_held)
+		/* Its node is free again. Below level 5, the next table forgets the dedication. */
+		if (cfs_shard_is_dedicated(&c->table.shards[shard]) && !leader->load.deletion_held)
 			cfs_shard_plan_fill(c, shard);
+		record_vacancy(c, shard);
 	} else if (!leader->load.deletion_held) {
 		/* During the hold, a new member could overwrite a better survivor's checkpoint. */
 		for (uint64_t i = 0; i < c->table.shards[shard].n_members; i++)
 			review_member(c, shard, i);
 		cfs_shard_plan_fill(c, shard);
+		record_vacancy(c, shard);
 		spread(c, shard);
 	}
 }
