@@ -32,7 +32,7 @@ head -c 8M /dev/urandom >data
 write_once
 sleep 20 # a server that has just started is excused
 
-gray_path_rate 3 2mbit
+gray_path_rate 3 2mbit 200k # probes wait behind an abandoned write, but do not time out
 (until [ -e named ]; do write_once || exit; done) &
 writer=$!
 gray_names "its path becomes narrow" "client.s., among them .* server .*$NETNS_NET.3:9510"
@@ -40,13 +40,15 @@ touch named
 wait "$writer"
 is $? 0 "the writer gets no error"
 before=$(bytes_on_path)
-failures=0
+failures=0 silences=0
 for _ in {1..40}; do # for longer than a target is avoided
 	write_once || failures=$((failures + 1))
+	gray_says "server .*$NETNS_NET.3:9510" || silences=$((silences + 1))
 	sleep 1
 done
 sent=$(($(bytes_on_path) - before))
 is $failures 0 "further writes succeed"
+is $silences 0 "the warning stays while the path is narrow"
 diag "they have sent $sent bytes on that path"
 # The probes send about 3 MiB, and each abandoned write 1 MiB or more.
 try "and try the path only a few times" test "$sent" -lt $((12 << 20))

@@ -83,6 +83,12 @@ static void probe(struct check *check, struct cfs_path *path)
 	/* On a long path, TCP's slow start has delayed the first transfer. */
 	if (!path->fault && path->transfer_ns > empty_ns + SLOW_PATH_NS)
 		path->transfer_ns = round_trip(check, conn, PROBE_BYTES, path);
+	/* A queue that has drained since may have delayed the empty probe as much. */
+	if (!path->fault && path->transfer_ns > SLOW_PATH_NS) {
+		const uint64_t again_ns = round_trip(check, conn, 0, path);
+
+		empty_ns = cfs_min(empty_ns, again_ns);
+	}
 	path->payload_ns = path->transfer_ns - cfs_min(path->transfer_ns, empty_ns);
 	cfs_rpc_close(conn);
 }
@@ -142,25 +148,34 @@ static bool doubts_alias(const struct check *check)
 	return false;
 }
 
+static void add_path(struct check *check, const struct cfs_serving_node *n)
+{
+	check->paths[check->n_paths++] = (struct cfs_path){ .node = n->node, .target = n->target };
+}
+
 static void choose(struct check *check, const struct cfs_path_findings *last)
 {
 	const bool all_servers = last->own_link || doubts_alias(check);
 	const struct cfs_serving_node *other = NULL;
 
+	/* The faulty paths come first, because one that is not probed would count as mended. */
+	for (unsigned i = 0; i < check->n_nodes; i++)
+		if (was_faulty(last, check->nodes[i].node))
+			add_path(check, &check->nodes[i]);
 	for (unsigned i = 0; i < check->n_nodes; i++) {
 		const struct cfs_serving_node *n =
 			&check->nodes[(check->began_ns / 1000 + i) % check->n_nodes];
 
-		if (!was_faulty(last, n->node) && !is_doubted(check, n->node) &&
-		    !is_slow(check, n->node) && !(all_servers && n->metadata))
+		if (was_faulty(last, n->node))
+			continue;
+		if (!is_doubted(check, n->node) && !is_slow(check, n->node) &&
+		    !(all_servers && n->metadata))
 			other = n;
 		else if (check->n_paths < CFS_COMPLAINTS_MAX)
-			check->paths[check->n_paths++] =
-				(struct cfs_path){ .node = n->node, .target = n->target };
+			add_path(check, n);
 	}
 	if (other && check->n_paths)
-		check->paths[check->n_paths++] =
-			(struct cfs_path){ .node = other->node, .target = other->target };
+		add_path(check, other);
 }
 
 /* A narrow path delays the payload every time. A queue or a busy processor delays any probe. */

@@ -36,7 +36,7 @@ static inline bool cfs_paths_are_faulty(const struct cfs_path_findings *f)
 }
 
 /*
- * Replaces @findings; what was faulty is probed again. A probe takes at most 6 s, and there are at
+ * Replaces @findings; what was faulty is probed again. A probe takes at most 7 s, and there are at
  * most 46. Once the client is stopping, none begins.
  */
 void cfs_paths_check(struct cfs_client *c, struct cfs_path_findings *findings);
