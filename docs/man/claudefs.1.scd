@@ -305,6 +305,7 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	An ordinary user who names a mount and no credentials gets a summary from that mount, which
 	names no file, client or user. If the user names nothing and may not read this machine's
 	credentials, *health* and *status* ask the mount of the working directory, or else the first.
+	Root gets that summary too, if this machine's credentials are not those of the mount's cluster.
 
 *claudefs node* ls [--json] [--config _FILE_] [--tls _DIR_] [_SERVER_]++
 *claudefs node* add|drain [--dry-run] _NODE_ | remove [--dry-run] [--force] _NODE_ [_SERVER_]++

@@ -80,6 +80,7 @@ head -c 20M /dev/urandom | tee large >a/large
 try "one mount reads what the other one wrote" cmp large b/large
 like "$(claudefs status --tls node1)" "tls +as server s1, until 2" "status tells of the server's certificate"
 like "$(claudefs status ./a)" "tls +as client node1, until 2" "... and of a mount's"
+like "$(claudefs health ./a 2>&1)" "full report needs --tls.*health +healthy" "health asks a mount whose credentials it lacks"
 is "$(expiry 9601) $(expiry 9602)" "$(not_after s1) $(not_after node1)" "metrics tell when they expire"
 try "top finds credentials by CLAUDEFS_TLS" env CLAUDEFS_TLS=node1 claudefs top --once --interval 0.1 "$CLUSTER_ADDR"
 

@@ -141,10 +141,32 @@ static enum health_exit exit_status(const json_t *report)
 	return EXIT_UNAVAILABLE;
 }
 
-static bool asks_mount(const struct cmd_access *access, const char *operand)
+static bool may_ask_mount(const struct cmd_access *access, const char *operand)
 {
-	return geteuid() && !access->tls && !access->config && !getenv("CLAUDEFS_TLS") && operand &&
+	return !access->tls && !access->config && !getenv("CLAUDEFS_TLS") && operand &&
 	       cmd_names_mount(operand);
+}
+
+static bool has_failed_locally(const json_t *report)
+{
+	const char *state = json_string_value(json_object_get(report, "state"));
+
+	return json_is_false(json_object_get(report, "asked")) && state &&
+	       !strcmp(state, "unknown");
+}
+
+/* A mount of another cluster has its own credentials. Consumes @failure. */
+static json_t *ask_mount_instead(const char *path, json_t *failure)
+{
+	json_t *summary = public_health(path);
+
+	if (!summary || json_is_false(json_object_get(summary, "asked"))) {
+		json_decref(summary);
+		return failure;
+	}
+	cmd_fail(CMD_OK, "health", "this is the mount's summary; the full report needs --tls DIR");
+	json_decref(failure);
+	return summary;
 }
 
 int cmd_health(int argc, char **argv)
@@ -164,12 +186,14 @@ int cmd_health(int argc, char **argv)
 
 	if (!operand)
 		operand = cmd_find_public_mount("health", &access);
-	report = asks_mount(&access, operand) ? public_health(operand) : NULL;
+	report = geteuid() && may_ask_mount(&access, operand) ? public_health(operand) : NULL;
 	if (!report) {
 		server = cmd_find_cluster("health", &access, operand);
 		if (!server)
 			return EXIT_UNAVAILABLE;
 		report = fetch_best_report(server);
+		if (has_failed_locally(report) && may_ask_mount(&access, operand))
+			report = ask_mount_instead(operand, report);
 	}
 	if (json) {
 		json_dumpf(report, stdout, JSON_INDENT(1));
