@@ -40,6 +40,7 @@ struct findings {
 	uint32_t margin; /* further failures that the least redundant repairable object survives */
 	uint32_t needed; /* holders without whose node a repairable object would be unreadable */
 	bool partial; /* a shard has not answered */
+	uint64_t down_shards; /* a bit for each of those that was down */
 };
 
 struct group {

@@ -82,11 +82,28 @@ void cfs_recovery_forget_urgent(struct cfs_recovery *r)
 	r->urgent_counts.count = r->urgent_counts.down = r->urgent_rebuilds.count = 0;
 }
 
+/* A mere retry would wait for all moves, although those shards' objects may lack replicas. */
+static void recount_for_returned_shards(struct cfs_recovery *r)
+{
+	const struct cfs_shard_view *view = cfs_directory_view(r->p.directory);
+	uint64_t up_shards = 0;
+
+	for (uint32_t shard = 1; shard < view->table.n_shards; shard++)
+		up_shards |= (uint64_t)(view->status[shard].up != 0) << shard;
+	for_each_active(pg, r)
+	{
+		struct group *g = group_of(r, pg);
+
+		g->uncounted |= !g->scanning && g->found.down_shards & up_shards;
+	}
+}
+
 void cfs_recovery_prune(struct cfs_recovery *r)
 {
 	const uint64_t now = recovery_now(r);
 	uint32_t kept = 0;
 
+	recount_for_returned_shards(r);
 	r->rebuilding = false;
 	cfs_recovery_forget_urgent(r);
 	for_each_active(pg, r)

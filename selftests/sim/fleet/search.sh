@@ -98,6 +98,10 @@ else
 	search --start 20180012
 	# A prober gives up a connection attempt in an outage, and proves the link soon afterwards.
 	search --start 166392854
+	# A scrub books a crawling drive just before the cluster is to come to rest.
+	search --start 81923339
+	# Groups are counted while a shard is down, and a drain goes on after its return.
+	search --start 81923519
 	search --basic --start 16 --replay
 	# Added shards learn the tag of an encrypted bucket's data key, which a replay must repeat.
 	search --start 516775613 --replay

@@ -2,12 +2,15 @@
 /* commands.c - administrators who do not ask whether a command is wise, and may undo it. */
 #include "search.h"
 
+#include "server/target/service_i.h"
+
 #include <claudefs/wire_preview.h>
 
 #define JOBS_MAX 6U
 #define REPEAT_NS (50 * MS)
 #define ANSWER_LIMIT_NS (40 * SECOND) /* without faults */
 #define CRAWLING_RATE (2 * CFS_KIB)
+#define LONG_BOOKING_NS (20 * SECOND)
 #define SHARD_ACTION(action) ((enum cfs_member_action)(action))
 
 static struct job {
@@ -90,6 +93,17 @@ static void update_join_lines(void)
 	}
 }
 
+/* At the crawling rate, a few objects book a drive for longer than the search waits for rest. */
+static void cancel_long_bookings(const struct server *s)
+{
+	const struct cfs_service *service = s->node->host.service;
+	const uint64_t now_ns = cfs_clock_boot_ns(s->node->host.p.clock);
+
+	for (unsigned i = 0; i < service->n_targets; i++)
+		if (service->targets[i]->budget.spent_ns > now_ns + LONG_BOOKING_NS)
+			service->targets[i]->budget.spent_ns = now_ns;
+}
+
 static void tick(void *arg)
 {
 	cfs_sim_at(world->sim, now() + REPEAT_NS, tick, arg);
@@ -102,6 +116,8 @@ static void tick(void *arg)
 
 		if (s->node)
 			cfs_tasks_set_rates(&s->node->tasks, 0, search.resting ? 0 : rate);
+		if (s->node && search.resting)
+			cancel_long_bookings(s);
 	}
 	for (struct job *job = jobs; job < jobs + JOBS_MAX; job++)
 		if (job->name && now() >= job->due_ns)
