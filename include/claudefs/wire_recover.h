@@ -71,5 +71,10 @@ enum cfs_recover_action {
  * byte: 1 once all of the image has been read and verified, and until then 0.
  */
 #define CFS_BACKUP_POLL (UINT64_MAX - 2)
+/*
+ * In addr[1] of BACKUP_READ for an added shard: this node has the image, whichever leads by now.
+ * Earlier releases ignore it, and ask the leader.
+ */
+#define CFS_BACKUP_IS_HERE 1
 
 #endif

@@ -182,8 +182,9 @@ static void answered(struct cfs_peer_call *peer, int err, struct cfs_msg *reply)
 
 bool cfs_directory_call(struct cfs_directory *d, struct cfs_shard_call *call)
 {
-	const uint64_t member = candidate(d, call->shard, 0);
-	const char *addr = cfs_directory_address(d, call->shard, member);
+	const uint64_t member = call->is_local ? 0 : candidate(d, call->shard, 0);
+	const char *addr =
+		call->is_local ? d->host->advertise : cfs_directory_address(d, call->shard, member);
 	struct cfs_peers *peers = addr ? peers_of(d, call->shard) : NULL;
 	int rc;
 

@@ -39,6 +39,7 @@ struct cfs_shard_call {
 	uint16_t opcode;
 	const void *body;
 	uint32_t body_len;
+	bool is_local; /* it goes to this node's member instead of the leader */
 	/* @reply: the leader's, borrowed, with any status. NULL: ask again later. */
 	void (*done)(struct cfs_shard_call *call, const struct cfs_msg *reply);
 	/* private */

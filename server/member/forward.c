@@ -33,8 +33,8 @@ static void answered(struct cfs_shard_call *call, const struct cfs_msg *reply)
 	cfs_job_free(&f->job);
 }
 
-void cfs_forward(const struct cfs_host *host, uint32_t shard, struct cfs_caller *caller,
-		 const struct cfs_msg *msg)
+static void forward(const struct cfs_host *host, uint32_t shard, bool is_local,
+		    struct cfs_caller *caller, const struct cfs_msg *msg)
 {
 	static const char absent[] = "it names a shard that does not exist";
 	const uint32_t len = cfs_le32_to_cpu(msg->hdr.body_len);
@@ -59,7 +59,20 @@ void cfs_forward(const struct cfs_host *host, uint32_t shard, struct cfs_caller 
 					   .opcode = cfs_le16_to_cpu(msg->hdr.opcode),
 					   .body = f->body,
 					   .body_len = len,
+					   .is_local = is_local,
 					   .done = answered };
 	if (!cfs_directory_call(host->directory, &f->call))
 		answered(&f->call, NULL);
+}
+
+void cfs_forward(const struct cfs_host *host, uint32_t shard, struct cfs_caller *caller,
+		 const struct cfs_msg *msg)
+{
+	forward(host, shard, false, caller, msg);
+}
+
+void cfs_forward_locally(const struct cfs_host *host, uint32_t shard, struct cfs_caller *caller,
+			 const struct cfs_msg *msg)
+{
+	forward(host, shard, true, caller, msg);
 }

@@ -8,5 +8,8 @@
 /* The caller has been authorised. It gets that leader's reply, EAGAIN, or a refusal with a line. */
 void cfs_forward(const struct cfs_host *host, uint32_t shard, struct cfs_caller *caller,
 		 const struct cfs_msg *msg);
+/* The same for this node's member of the shard, whether or not it leads. */
+void cfs_forward_locally(const struct cfs_host *host, uint32_t shard, struct cfs_caller *caller,
+			 const struct cfs_msg *msg);
 
 #endif

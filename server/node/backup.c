@@ -93,6 +93,8 @@ bool cfs_node_recover_request(struct cfs_node *n, struct cfs_caller *caller,
 		return false;
 	if (shard >= CFS_SHARDS_MAX) {
 		reply(&r, EINVAL, "there is no such shard");
+	} else if (shard && !needs_leader && req->addr[1] == CFS_BACKUP_IS_HERE) {
+		cfs_forward_locally(&n->host, shard, caller, msg);
 	} else if (shard && of_backup) {
 		cfs_forward(&n->host, shard, caller, msg);
 	} else if (needs_leader && !cfs_node_is_leader(n)) {

@@ -114,7 +114,7 @@ static void on_access(struct cfs_port *port, struct cfs_msg *msg)
 	cfs_caller_reply(port->caller, &msg->hdr, status, &rep, rep.len ? sizeof(rep) : 0);
 }
 
-static void on_admin(struct cfs_port *port, struct cfs_msg *msg)
+static void serve_admin(struct cfs_port *port, struct cfs_msg *msg)
 {
 	const struct cfs_member_req *req = msg->body;
 	struct cfs_replica *r = port->replica;
@@ -141,6 +141,18 @@ static void on_admin(struct cfs_port *port, struct cfs_msg *msg)
 	default:
 		reply(port, msg, CFS_E_PROTO);
 	}
+}
+
+/* A member that has opened an image goes on serving it after a handover. */
+static void on_admin(struct cfs_port *port, struct cfs_msg *msg)
+{
+	const struct cfs_member_req *req = msg->body;
+
+	if (body_len(msg) == sizeof(*req) && req->addr[1] == CFS_BACKUP_IS_HERE &&
+	    cfs_le32_to_cpu(req->action) == CFS_MEMBER_BACKUP_READ)
+		serve_admin(port, msg);
+	else
+		cfs_port_as_leader(port, msg, serve_admin);
 }
 
 static void on_locate(struct cfs_port *port, struct cfs_msg *msg)
@@ -178,7 +190,7 @@ const struct cfs_handler cfs_member_handlers[] = {
 	CFS_HANDLER(CFS_OP_SHARD_STAGED, PEER_TO_LEADER, on_staged),
 	CFS_HANDLER(CFS_OP_SHARD_LOCATE, PEER_TO_LEADER, on_locate),
 	CFS_HANDLER(CFS_OP_ACCESS, PEER_TO_LEADER, on_access),
-	CFS_HANDLER(CFS_OP_MEMBER, PEER_TO_LEADER, on_admin),
+	CFS_HANDLER(CFS_OP_MEMBER, CFS_FROM_PEER | CFS_NEEDS_LOG, on_admin),
 	CFS_HANDLER(CFS_OP_S3, PEER_TO_LEADER, on_s3),
 	CFS_HANDLER(CFS_OP_HEALTH_REPORT, PEER_TO_LEADER, on_health),
 	{ 0 },

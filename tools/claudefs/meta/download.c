@@ -30,7 +30,8 @@ static int request(struct meta_download *d, uint64_t offset, uint8_t *buf, uint3
 	const struct cfs_member_req req = { .member = cfs_cpu_to_le64(offset),
 					    .action = cfs_cpu_to_le32(CFS_MEMBER_BACKUP_READ),
 					    .value = cfs_cpu_to_le32(d->token),
-					    .addr = { (char)shard_of(d) } };
+					    .addr = { (char)shard_of(d),
+						      d->is_direct ? CFS_BACKUP_IS_HERE : 0 } };
 	uint32_t got = 0;
 
 	if (d->status)
@@ -162,6 +163,18 @@ static int connect_relay(struct meta_download *d)
 	return rc ? cmd_fail_server(d->shards->verb, d->addr, rc) : CMD_OK;
 }
 
+/* A relay would lose the image at a handover, and is kept only if its holder is out of reach. */
+static void bypass_relay(struct meta_download *d, const char *holder)
+{
+	struct cmd_link link;
+
+	if (!holder || cmd_link_open(&link, holder, CFS_ROLE_ADMIN))
+		return;
+	cfs_rpc_close(d->link.conn);
+	d->link = link;
+	d->is_direct = true;
+}
+
 static const char *server_to_ask(const struct meta_download *d)
 {
 	return shard_of(d) ? d->addr : d->shards->server;
@@ -204,6 +217,8 @@ static int open_image(struct meta_download *d, bool for_lost)
 	if (request_image(d, &req, for_lost, &reply))
 		return CMD_FAIL;
 	take_reply(d, reply);
+	if (shard_of(d))
+		bypass_relay(d, json_string_value(json_object_get(reply, "address")));
 	json_decref(reply);
 	rc = shard_of(d) ? 0 : cmd_link_open(&d->link, d->addr, CFS_ROLE_ADMIN);
 	return rc ? cmd_fail_server(d->shards->verb, d->addr, rc) : CMD_OK;
