@@ -33,19 +33,35 @@ static bool is_suspect(struct cfs_lost_files *l, const struct cfs_oid *object)
 	return !l->screened || cfs_spill_set_has(&l->suspects, object);
 }
 
-int cfs_lost_files_add(struct cfs_lost_files *l, const struct cfs_oid *stored)
+static int add_to(struct cfs_lost_files *l, struct cfs_spill_set *set, const struct cfs_oid *stored)
 {
 	const struct cfs_oid object = cfs_oid_object(stored);
 
 	if (cfs_shard_of(cfs_le64_to_cpu(stored->owner)) != l->shard || !is_suspect(l, &object))
 		return l->suspects.error;
-	return cfs_spill_set_add(&l->stored, stored);
+	return cfs_spill_set_add(set, stored);
+}
+
+int cfs_lost_files_add(struct cfs_lost_files *l, const struct cfs_oid *stored)
+{
+	return add_to(l, &l->stored, stored);
+}
+
+int cfs_lost_files_add_doubtful(struct cfs_lost_files *l, const struct cfs_oid *stored)
+{
+	return add_to(l, &l->doubtful, stored);
+}
+
+int cfs_lost_files_error(const struct cfs_lost_files *l)
+{
+	return l->suspects.error ?: l->stored.error ?: l->doubtful.error;
 }
 
 void cfs_lost_files_free(struct cfs_lost_files *l)
 {
 	cfs_spill_set_clear(&l->suspects);
 	cfs_spill_set_clear(&l->stored);
+	cfs_spill_set_clear(&l->doubtful);
 }
 
 static bool is_in_bucket(struct cfs_meta *meta, const struct cfs_oid *oid)
@@ -130,7 +146,10 @@ static enum cfs_file_damage examine(struct cfs_lost_files *l, const struct cfs_e
 	for (uint32_t slot = 0; slot < group.width && found < group.data; slot++) {
 		const struct cfs_oid stored = cfs_oid_stored(&extent->oid, slot);
 
-		found += cfs_spill_set_has(&l->stored, &stored);
+		if (cfs_spill_set_has(&l->stored, &stored))
+			found++;
+		else
+			hidden += cfs_spill_set_has(&l->doubtful, &stored);
 	}
 	for (const struct cfs_holder *h = group.holders; h < group.holders + group.n_holders; h++)
 		hidden +=
@@ -188,8 +207,8 @@ static int note_object(void *arg, uint64_t ino, const struct cfs_extent *extent)
 	struct cfs_spill_set *set = damage == CFS_FILE_LOST ? &w->lost : &w->unreachable;
 
 	(void)ino;
-	if (w->files->stored.error || w->files->suspects.error)
-		return w->files->stored.error ?: w->files->suspects.error;
+	if (cfs_lost_files_error(w->files))
+		return cfs_lost_files_error(w->files);
 	return damage ? cfs_spill_set_add(set, &extent->oid) : 0;
 }
 
@@ -206,7 +225,7 @@ int cfs_lost_files_report(struct cfs_lost_files *l)
 {
 	struct walk w = { .files = l };
 	const struct cfs_damage_search search = { damage_of, report_name, &w };
-	int rc = cfs_spill_set_seal(&l->stored);
+	int rc = cfs_spill_set_seal(&l->stored) ?: cfs_spill_set_seal(&l->doubtful);
 
 	if (!rc)
 		rc = cfs_meta_walk_extents(l->meta, note_object, &w);

@@ -164,7 +164,7 @@ struct cfs_lost_file {
 	bool restorable; /* it is lost, and a copy can be put at `path` */
 };
 
-/* The caller zeroes it, and sets the members up to `outsiders`. It uses four spill sets. */
+/* The caller zeroes it, and sets the members up to `outsiders`. It uses five spill sets. */
 struct cfs_lost_files {
 	const struct cfs_console *console;
 	struct cfs_meta *meta;
@@ -176,6 +176,8 @@ struct cfs_lost_files {
 	bool outsiders; /* nodes that are not in the map may have any object */
 	bool screened; /* only `suspects` can be lost */
 	struct cfs_spill_set suspects, stored;
+	struct cfs_spill_set
+		doubtful; /* listed by failing targets, which have not tried to read them */
 	uint64_t lost, unreachable; /* names of files */
 };
 
@@ -192,7 +194,10 @@ int cfs_lost_files_suspect(struct cfs_lost_files *l, const struct cfs_oid *objec
 /* Returns 1 if a report may have any line, 0 if not, or -errno. */
 int cfs_lost_files_end_screening(struct cfs_lost_files *l);
 int cfs_lost_files_add(struct cfs_lost_files *l, const struct cfs_oid *stored);
+int cfs_lost_files_add_doubtful(struct cfs_lost_files *l, const struct cfs_oid *stored);
 int cfs_lost_files_report(struct cfs_lost_files *l);
+/* Of its spill sets: 0 or -errno. */
+int cfs_lost_files_error(const struct cfs_lost_files *l);
 void cfs_lost_files_free(struct cfs_lost_files *l);
 
 /* ---- forced recovery (docs/internals/recovery.md) ---- */

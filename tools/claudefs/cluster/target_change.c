@@ -384,12 +384,14 @@ static void name_obstacle(const struct change *c)
 {
 	for (size_t i = 0; i < json_array_size(c->server.targets); i++) {
 		const json_t *row = json_array_get(c->server.targets, i);
+		const bool fails = json_is_true(json_object_get(row, "failing"));
 
-		if (is_up(row) || !groups_on(row) || number(row, "id") == c->args->old_id)
+		if ((is_up(row) && !fails) || !groups_on(row) ||
+		    number(row, "id") == c->args->old_id)
 			continue;
-		printf("target %lld of node %lld is down: its groups wait until it is back or "
-		       "rebuilt\n",
-		       number(row, "id"), number(row, "node"));
+		printf("target %lld of node %lld is %s\n", number(row, "id"), number(row, "node"),
+		       fails ? "failing too: its groups wait until you drain or replace it" :
+			       "down: its groups wait until it is back or rebuilt");
 		return;
 	}
 }

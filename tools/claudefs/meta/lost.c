@@ -78,7 +78,7 @@ static int fetch_state(const struct search *s, uint32_t shard, struct cfs_meta *
 
 static void close_state(struct shard *shard, int rc)
 {
-	if (rc < 0 && (shard->files.suspects.error || shard->files.stored.error))
+	if (rc < 0 && cfs_lost_files_error(&shard->files))
 		fail_temporary(rc);
 	else if (rc < 0)
 		cmd_fail(CMD_FAIL, META_LOST, "%s", strerror(-rc));
@@ -87,8 +87,8 @@ static void close_state(struct shard *shard, int rc)
 	shard->files.meta = NULL;
 }
 
-/* They count as down, because they answer from their indexes even if the drives are dead. */
-static int distrust_failing(struct search *s, struct cfs_map *map)
+/* They answer from their indexes even if the drives are dead, so their replicas prove nothing. */
+static int find_failing(struct search *s, const struct cfs_map *map)
 {
 	const struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_TARGET_LIST) };
 	json_t *rows;
@@ -101,10 +101,8 @@ static int distrust_failing(struct search *s, struct cfs_map *map)
 		const struct cfs_target *t = cfs_map_target(
 			map, (uint32_t)json_integer_value(json_object_get(row, "id")));
 
-		if (t && json_is_true(json_object_get(row, "failing"))) {
+		if (t && json_is_true(json_object_get(row, "failing")))
 			s->failing[t - map->targets] = true;
-			map->targets[t - map->targets].up = false;
-		}
 	}
 	json_decref(rows);
 	return CMD_OK;
@@ -117,7 +115,7 @@ static int fetch_map(struct search *s)
 
 	if (cmd_try_map(s->set.leaders[0], &map) && cmd_fetch_map(META_LOST, s->set.server, &map))
 		return CMD_FAIL;
-	if (distrust_failing(s, map)) {
+	if (find_failing(s, map)) {
 		cfs_map_put(map);
 		return CMD_FAIL;
 	}
@@ -148,24 +146,34 @@ static void screen_shard(void *arg, uint32_t id)
 		return;
 	if (!id)
 		s->awaits_accept = cfs_meta_awaits_accept(files->meta);
-	rc = meta_targets_probe(s->targets, files) ?: cfs_lost_files_end_screening(files);
+	rc = meta_targets_probe(s->targets, s->failing, files) ?:
+								 cfs_lost_files_end_screening(files);
 	shard->has_suspects = rc > 0;
 	close_state(shard, rc);
 }
 
 /* ---- step 2 ---- */
 
+struct listing {
+	struct search *search;
+	bool is_failing;
+};
+
 /* An error stays in the shard's sets, and fails its report. */
 static int note_replica(void *arg, const struct cfs_oid *stored)
 {
-	struct search *s = arg;
+	const struct listing *listing = arg;
+	struct search *s = listing->search;
 	struct shard *shard =
 		&s->shards[cfs_shard_of(cfs_le64_to_cpu(stored->owner)) % CFS_SHARDS_MAX];
 
 	if (!shard->has_suspects)
 		return 0;
 	pthread_mutex_lock(&shard->lock);
-	(void)cfs_lost_files_add(&shard->files, stored);
+	if (listing->is_failing)
+		(void)cfs_lost_files_add_doubtful(&shard->files, stored);
+	else
+		(void)cfs_lost_files_add(&shard->files, stored);
 	pthread_mutex_unlock(&shard->lock);
 	return 0;
 }
@@ -173,8 +181,9 @@ static int note_replica(void *arg, const struct cfs_oid *stored)
 static void list_target(void *arg, uint32_t index)
 {
 	struct search *s = arg;
+	struct listing listing = { s, s->failing[index] };
 
-	s->listed[index] = !meta_targets_list(s->targets, index, note_replica, s);
+	s->listed[index] = !meta_targets_list(s->targets, index, note_replica, &listing);
 }
 
 static int look_for_suspects(struct search *s)
@@ -197,10 +206,10 @@ static void name_unlisted(const struct search *s)
 	const struct cfs_map *map = meta_targets_map(s->targets);
 
 	for (uint32_t i = 0; i < map->n_targets; i++)
-		if (!s->listed[i])
+		if (!s->listed[i] || s->failing[i])
 			cmd_fail(CMD_OK, META_LOST, "target %" PRIu32 " of %s is %s",
 				 map->targets[i].id, cfs_map_addr(map, i),
-				 s->failing[i] ? "failing, and should be replaced" :
+				 s->failing[i] ? "failing: drain it, to save what it can read" :
 						 "not available");
 }
 

@@ -53,6 +53,7 @@ struct meta_download {
 	char addr[CFS_ADDR_BYTES];
 	char key[CFS_KEY_ID_CHARS + 1]; /* the id of the one that encrypts the image, or empty */
 	uint32_t token, generation;
+	bool is_direct; /* The link leads to the node that has the image of an added shard. */
 	bool verifies; /* The leader's release verifies images, and commits backups by index. */
 	bool retained; /* It keeps the image's objects, and expects a commit. */
 
@@ -83,8 +84,12 @@ struct meta_targets *meta_targets_new(struct cfs_map *map);
 /* Accepts NULL. */
 void meta_targets_free(struct meta_targets *targets);
 const struct cfs_map *meta_targets_map(const struct meta_targets *targets);
-/* Screens the shard: the objects that their holders do not confirm become suspects. */
-int meta_targets_probe(struct meta_targets *targets, struct cfs_lost_files *files);
+/*
+ * Screens the shard: the objects that their holders do not confirm become suspects. Those that are
+ * @failing, by their indexes, are not asked.
+ */
+int meta_targets_probe(struct meta_targets *targets, const bool *failing,
+		       struct cfs_lost_files *files);
 /* Passes each readable replica to @found. An error of that is not told from the target's. */
 int meta_targets_list(const struct meta_targets *targets, uint32_t index,
 		      int (*found)(void *arg, const struct cfs_oid *stored), void *arg);

@@ -64,6 +64,7 @@ struct batch {
 
 struct probing {
 	struct meta_targets *targets;
+	const bool *failing;
 	struct cfs_lost_files *files;
 	struct batch *batches; /* by the target's index */
 };
@@ -132,7 +133,7 @@ static int probe_object(void *arg, const struct cfs_oid *object)
 	if (!cfs_map_locate(map, cfs_map_group(map, object), &group))
 		return cfs_lost_files_suspect(p->files, object);
 	for (uint32_t slot = 0; !rc && slot < group.width && asked < group.data; slot++) {
-		if (!group.holders[slot].up)
+		if (!group.holders[slot].up || p->failing[group.holders[slot].index])
 			continue;
 		rc = enqueue(p, &group.holders[slot], object);
 		asked++;
@@ -140,9 +141,9 @@ static int probe_object(void *arg, const struct cfs_oid *object)
 	return rc || asked == group.data ? rc : cfs_lost_files_suspect(p->files, object);
 }
 
-int meta_targets_probe(struct meta_targets *t, struct cfs_lost_files *files)
+int meta_targets_probe(struct meta_targets *t, const bool *failing, struct cfs_lost_files *files)
 {
-	struct probing p = { t, files, calloc(t->map->n_targets + 1, sizeof(*p.batches)) };
+	struct probing p = { t, failing, files, calloc(t->map->n_targets + 1, sizeof(*p.batches)) };
 	int rc = p.batches ? cfs_lost_files_screen(files, probe_object, &p) : -ENOMEM;
 
 	for (uint32_t i = 0; !rc && i < t->map->n_targets; i++)
