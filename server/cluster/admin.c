@@ -13,6 +13,7 @@
 #include "server/cluster/outlook.h"
 #include "server/cluster/stop_check.h"
 #include "server/cluster/nodes/target_ids.h"
+#include "server/meta/generation.h"
 
 #include <claudefs/wire_join.h>
 #include <claudefs/wire_preview.h>
@@ -109,6 +110,17 @@ static bool holds_last_replica(const struct cfs_map *map, uint32_t target)
 	return false;
 }
 
+/* A drain copies only what the recovered metadata refers to, and deletes nothing until the accept. */
+static bool may_have_unknown_data(const struct admin *a, const struct cfs_target *t)
+{
+	const bool is_forced =
+		a->req->value && cfs_le32_to_cpu(a->req->action) != CFS_MEMBER_MOVE_DISK;
+
+	return t->up && !is_forced &&
+	       (cfs_meta_awaits_accept(a->node->root->meta) ||
+		cfs_coordinator_held_shard(a->node->coordinator) > 0);
+}
+
 /* Proposes a map in which some targets are no longer wanted, unless it endangers data. */
 static int propose_without(const struct admin *a)
 {
@@ -125,6 +137,13 @@ static int propose_without(const struct admin *a)
 	for (uint32_t i = 0; i < a->node->host->map->n_targets; i++) {
 		const struct cfs_target *t = &a->map->targets[i];
 
+		if (t->state == CFS_TARGET_REMOVED &&
+		    a->node->host->map->targets[i].state < t->state && may_have_unknown_data(a, t))
+			return REFUSE(
+				a, EPERM,
+				"target %" PRIu32
+				" may have data of a newer backup: only drain it until 'claudefs cluster accept', or give that data up with remove --force",
+				t->id);
 		if (t->state != a->node->host->map->targets[i].state &&
 		    t->state != CFS_TARGET_LOST && !t->up && holds_last_replica(a->map, t->id))
 			return REFUSE(
