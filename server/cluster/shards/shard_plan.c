@@ -403,15 +403,32 @@ static void plan_shard(struct cfs_coordinator *c, uint32_t shard)
 	}
 }
 
-/* The former members stop, because they are no longer listed. */
-static void adopt_seed(struct cfs_shard_entry *e, const struct cfs_shard_seed *seed)
+/* A dedicated shard stays so. */
+static uint64_t seed_flags(const struct cfs_coordinator *c, const struct cfs_shard_entry *e,
+			   const struct cfs_shard_seed *seed)
 {
+	const struct cfs_target *t = cfs_map_target(c->node->host->map, (uint32_t)seed->target);
+
+	if (seed->life != e->life || !cfs_shard_is_dedicated(e))
+		return 0;
+	if (t && t->state == CFS_TARGET_DRAINED)
+		return CFS_MEMBER_DEDICATED;
+	return cfs_meta_level(c->node->root->meta) >= CFS_LEVEL_5 ? CFS_MEMBER_AWAITS_DEDICATED : 0;
+}
+
+/* The former members stop, because they are no longer listed. */
+static void adopt_seed(const struct cfs_coordinator *c, struct cfs_shard_entry *e,
+		       const struct cfs_shard_seed *seed)
+{
+	const uint64_t flags = seed_flags(c, e, seed);
+
 	cfs_warn("shard %" PRIu32 " restarts from the metadata recovered on target %" PRIu64,
 		 cfs_member_shard(seed->member), seed->target);
 	memset(e->members, 0, sizeof(e->members));
 	e->members[0] = (struct cfs_shard_member){ .id = seed->member,
 						   .target = seed->target,
-						   .incarnation = seed->incarnation };
+						   .incarnation = seed->incarnation,
+						   .flags = flags };
 	e->n_members = 1;
 	if (seed->life != e->life)
 		e->voters = CFS_SHARD_VOTERS_DEFAULT;
@@ -427,7 +444,7 @@ void cfs_shard_plan(struct cfs_coordinator *c)
 {
 	for (uint32_t shard = 1; shard < c->table.n_shards; shard++)
 		if (cfs_seed_supersedes(&c->seen[shard].seed, &c->table.shards[shard]))
-			adopt_seed(&c->draft.shards[shard], &c->seen[shard].seed);
+			adopt_seed(c, &c->draft.shards[shard], &c->seen[shard].seed);
 		else if (cfs_shard_exists(&c->table.shards[shard]) &&
 			 cfs_coordinator_is_up(c, shard))
 			plan_shard(c, shard);
