@@ -4,6 +4,7 @@
 
 #include "base/escape.h"
 #include "server/meta/check/damaged_files.h"
+#include "server/meta/generation.h"
 #include "server/meta/mirror/mirror.h"
 #include "server/meta/staged.h"
 #include "server/meta/tier/tier.h"
@@ -118,6 +119,7 @@ int cfs_lost_files_screen(struct cfs_lost_files *l,
 			  int (*test)(void *arg, const struct cfs_oid *object), void *arg)
 {
 	l->screened = true;
+	l->awaits_accept = cfs_meta_awaits_accept(l->meta);
 	return cfs_meta_walk_extents(l->meta, screen_extent, &(struct screening){ l, test, arg });
 }
 

@@ -175,6 +175,7 @@ struct cfs_lost_files {
 	bool listed[CFS_MAP_TARGETS_MAX]; /* by index: all its objects have been added */
 	bool outsiders; /* nodes that are not in the map may have any object */
 	bool screened; /* only `suspects` can be lost */
+	bool awaits_accept; /* the state that was screened does */
 	struct cfs_spill_set suspects, stored;
 	struct cfs_spill_set
 		doubtful; /* listed by failing targets, which have not tried to read them */

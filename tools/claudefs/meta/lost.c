@@ -11,8 +11,6 @@
  */
 #include "tools/claudefs/meta/meta_i.h"
 
-#include "server/meta/generation.h"
-
 #include <errno.h>
 #include <inttypes.h>
 #include <jansson.h>
@@ -42,7 +40,6 @@ struct search {
 	struct meta_targets *targets;
 	bool listed[CFS_MAP_TARGETS_MAX], failing[CFS_MAP_TARGETS_MAX];
 	bool outsiders;
-	bool awaits_accept; /* shard 0 does */
 	struct shard shards[CFS_SHARDS_MAX];
 
 	enum format format;
@@ -144,8 +141,6 @@ static void screen_shard(void *arg, uint32_t id)
 		id ? fetch_state(s, id, &files->meta) : open_state(s, &s->first, &files->meta);
 	if (shard->has_failed)
 		return;
-	if (!id)
-		s->awaits_accept = cfs_meta_awaits_accept(files->meta);
 	rc = meta_targets_probe(s->targets, s->failing, files) ?:
 								 cfs_lost_files_end_screening(files);
 	shard->has_suspects = rc > 0;
@@ -326,7 +321,7 @@ static int conclude(struct search *s)
 		puts(s->has_rows ? "\n]" : "[]");
 	if (s->is_incomplete || fflush(stdout) || ferror(stdout))
 		rc = cmd_fail(CMD_FAIL, META_LOST, "cannot write the list, so it is incomplete");
-	if (lost && s->awaits_accept)
+	if (lost && s->shards[0].files.awaits_accept)
 		cmd_fail(CMD_OK, META_LOST,
 			 "the recovered metadata does not know nodes that joined later: start all "
 			 "of them before you delete these files");
