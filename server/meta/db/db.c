@@ -4,6 +4,7 @@
 
 #include "server/meta/db/digest.h"
 #include "server/meta/db/export.h"
+#include "server/meta/db/ranges.h"
 #include "server/meta/db/view.h"
 
 int cfs_ms_db_err(int rc)
@@ -33,7 +34,7 @@ int cfs_ms_live_get(struct cfs_tx *t, const struct cfs_key *k, MDB_val *ret_v)
 {
 	MDB_val key = { k->len, (void *)k->b };
 
-	return cfs_ms_db_err(mdb_get(t->txn, t->dbi, &key, ret_v));
+	return cfs_ranges_check(t, &key, &key) ?: cfs_ms_db_err(mdb_get(t->txn, t->dbi, &key, ret_v));
 }
 
 static bool in_view(const struct cfs_tx *t, const struct cfs_key *k)
@@ -69,6 +70,7 @@ static void note_write(struct cfs_tx *t, const struct cfs_key *k)
 static void add_to_digest(struct cfs_tx *t, const MDB_val *key, uint64_t change)
 {
 	t->digest_change += change;
+	cfs_ranges_add(t->ranges, key, change);
 	if (cfs_digest_has_scanned(t->scan, key))
 		t->scanned_change += change;
 }
@@ -116,11 +118,29 @@ int cfs_ms_db_del(struct cfs_tx *t, const struct cfs_key *k)
 	return rc == MDB_NOTFOUND ? -EUCLEAN : cfs_ms_db_err(rc);
 }
 
-int cfs_ms_db_move(MDB_cursor *cur, const struct cfs_key *k, unsigned prefix_len, MDB_val *ret_k,
+/* As mdb_cursor_get(). The result also rests on the absence of the keys that the cursor passes. */
+static int move_cursor(struct cfs_tx *t, MDB_cursor *cur, MDB_val *key, MDB_val *ret_v,
+		       MDB_cursor_op op)
+{
+	MDB_val from = *key;
+	int rc = 0;
+
+	if (t->checked && (op == MDB_NEXT || op == MDB_PREV))
+		rc = cfs_ms_db_err(mdb_cursor_get(cur, &from, ret_v, MDB_GET_CURRENT));
+	if (!rc)
+		rc = cfs_ms_db_err(mdb_cursor_get(cur, key, ret_v, op));
+	if (!t->checked || rc < 0)
+		return rc;
+	if (op == MDB_PREV || op == MDB_LAST)
+		return cfs_ranges_check(t, rc ? NULL : key, op == MDB_PREV ? &from : NULL) ?: rc;
+	return cfs_ranges_check(t, &from, rc ? NULL : key) ?: rc;
+}
+
+int cfs_ms_db_move(struct cfs_tx *t, MDB_cursor *cur, const struct cfs_key *k, unsigned prefix_len, MDB_val *ret_k,
 		   MDB_val *ret_v, MDB_cursor_op op)
 {
 	MDB_val key = { k->len, (void *)k->b }, v;
-	int rc = cfs_ms_db_err(mdb_cursor_get(cur, &key, &v, op));
+	int rc = move_cursor(t, cur, &key, &v, op);
 
 	if (rc)
 		return rc;
@@ -136,7 +156,7 @@ int cfs_ms_db_seek(struct cfs_tx *t, const struct cfs_key *k, unsigned prefix_le
 {
 	if (in_view(t, k))
 		return cfs_ms_view_seek(t, k, prefix_len, ret_k, ret_v);
-	return cfs_ms_db_move(t->cur, k, prefix_len, ret_k, ret_v, MDB_SET_RANGE);
+	return cfs_ms_db_move(t, t->cur, k, prefix_len, ret_k, ret_v, MDB_SET_RANGE);
 }
 
 int cfs_ms_db_next(struct cfs_tx *t, const struct cfs_key *k, unsigned prefix_len, MDB_val *ret_k,
@@ -144,22 +164,22 @@ int cfs_ms_db_next(struct cfs_tx *t, const struct cfs_key *k, unsigned prefix_le
 {
 	if (in_view(t, k))
 		return cfs_ms_view_next(t, prefix_len, ret_k, ret_v);
-	return cfs_ms_db_move(t->cur, k, prefix_len, ret_k, ret_v, MDB_NEXT);
+	return cfs_ms_db_move(t, t->cur, k, prefix_len, ret_k, ret_v, MDB_NEXT);
 }
 
 int cfs_ms_db_seek_le(struct cfs_tx *t, const struct cfs_key *k, unsigned prefix_len,
 		      MDB_val *ret_k, MDB_val *ret_v)
 {
 	MDB_val key = { k->len, (void *)k->b };
-	int rc = cfs_ms_db_err(mdb_cursor_get(t->cur, &key, ret_v, MDB_SET_RANGE));
+	int rc = move_cursor(t, t->cur, &key, ret_v, MDB_SET_RANGE);
 
 	if (rc == ENOENT)	/* all keys are smaller */
-		return cfs_ms_db_move(t->cur, k, prefix_len, ret_k, ret_v, MDB_LAST);
+		return cfs_ms_db_move(t, t->cur, k, prefix_len, ret_k, ret_v, MDB_LAST);
 	if (rc)
 		return rc;
 	if (key.mv_size == k->len && !memcmp(key.mv_data, k->b, k->len)) {
 		*ret_k = key;
 		return 0;
 	}
-	return cfs_ms_db_move(t->cur, k, prefix_len, ret_k, ret_v, MDB_PREV);
+	return cfs_ms_db_move(t, t->cur, k, prefix_len, ret_k, ret_v, MDB_PREV);
 }

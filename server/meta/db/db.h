@@ -24,6 +24,7 @@ struct cfs_ts {
 struct cfs_digest_scan;
 struct cfs_key_queue;
 struct cfs_meta;
+struct cfs_ranges;
 struct cfs_view;
 
 struct cfs_tx {
@@ -34,6 +35,8 @@ struct cfs_tx {
 	struct cfs_key_queue *written; /* gets the key of each; or NULL */
 	const struct cfs_digest_scan *scan; /* of the running pass */
 	uint64_t digest_change, scanned_change; /* by those writes; by the ones behind the scan */
+	struct cfs_ranges *ranges; /* that its writes change */
+	struct cfs_ranges *checked; /* its reads are checked against these; or NULL */
 	struct cfs_view *view; /* reads see this snapshot; or NULL */
 
 	/* The rest belongs to the state machine. This folder only clears it. */
@@ -73,8 +76,8 @@ int cfs_ms_db_next(struct cfs_tx *t, const struct cfs_key *k, unsigned prefix_le
 		   MDB_val *ret_v);
 /* these two never see a snapshot */
 int cfs_ms_live_get(struct cfs_tx *t, const struct cfs_key *k, MDB_val *ret_v);
-int cfs_ms_db_move(MDB_cursor *cur, const struct cfs_key *k, unsigned prefix_len, MDB_val *ret_k,
-		   MDB_val *ret_v, MDB_cursor_op op);
+int cfs_ms_db_move(struct cfs_tx *t, MDB_cursor *cur, const struct cfs_key *k, unsigned prefix_len,
+		   MDB_val *ret_k, MDB_val *ret_v, MDB_cursor_op op);
 /* the last live key <= k that shares its first prefix_len bytes */
 int cfs_ms_db_seek_le(struct cfs_tx *t, const struct cfs_key *k, unsigned prefix_len,
 		      MDB_val *ret_k, MDB_val *ret_v);

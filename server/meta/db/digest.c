@@ -14,6 +14,8 @@ struct walk {
 	MDB_dbi dbi;
 	MDB_val previous; /* key; empty before the first */
 	size_t value_bytes_max;
+	const MDB_val *last; /* key; or NULL */
+	size_t bytes;
 };
 
 uint64_t cfs_digest_of(const MDB_val *key, const MDB_val *value)
@@ -24,8 +26,7 @@ uint64_t cfs_digest_of(const MDB_val *key, const MDB_val *value)
 			  cfs_hash64(key->mv_data, key->mv_size, 0));
 }
 
-/* In LMDB's order. */
-static int compare(const MDB_val *a, const MDB_val *b)
+int cfs_digest_compare(const MDB_val *a, const MDB_val *b)
 {
 	const int order = memcmp(a->mv_data, b->mv_data, cfs_min(a->mv_size, b->mv_size));
 
@@ -41,7 +42,7 @@ bool cfs_digest_has_scanned(const struct cfs_digest_scan *scan, const MDB_val *k
 {
 	const MDB_val last = last_key(scan);
 
-	return compare(key, &last) <= 0;
+	return cfs_digest_compare(key, &last) <= 0;
 }
 
 static bool is_found(const struct walk *w, MDB_val key)
@@ -60,7 +61,7 @@ static bool share_page(const MDB_val *a, const MDB_val *b)
 static bool is_in_place(const struct walk *w, const MDB_val *key, const MDB_val *value)
 {
 	if (!key->mv_size || key->mv_size > CFS_KEY_MAX || value->mv_size > w->value_bytes_max ||
-	    compare(&w->previous, key) >= 0)
+	    cfs_digest_compare(&w->previous, key) >= 0)
 		return false;
 	return share_page(&w->previous, key) || (is_found(w, w->previous) && is_found(w, *key));
 }
@@ -74,8 +75,9 @@ static int resume(const struct cfs_digest_scan *scan, MDB_cursor *cursor, MDB_va
 
 	*ret_key = last;
 	rc = mdb_cursor_get(cursor, ret_key, ret_value, last.mv_size ? MDB_SET_RANGE : MDB_FIRST);
-	return rc || compare(ret_key, &last) ? rc :
-					       mdb_cursor_get(cursor, ret_key, ret_value, MDB_NEXT);
+	return rc || cfs_digest_compare(ret_key, &last) ?
+		       rc :
+		       mdb_cursor_get(cursor, ret_key, ret_value, MDB_NEXT);
 }
 
 static int read_records(struct cfs_digest_scan *scan, struct walk *w, MDB_cursor *cursor)
@@ -84,9 +86,13 @@ static int read_records(struct cfs_digest_scan *scan, struct walk *w, MDB_cursor
 	size_t bytes = 0;
 	int rc = resume(scan, cursor, &key, &value);
 
-	for (; !rc && bytes < STEP_BYTES; rc = mdb_cursor_get(cursor, &key, &value, MDB_NEXT)) {
+	for (; !rc; rc = mdb_cursor_get(cursor, &key, &value, MDB_NEXT)) {
 		if (!is_in_place(w, &key, &value) || (!bytes && cfs_digest_has_scanned(scan, &key)))
 			return -EUCLEAN;
+		if (w->last && cfs_digest_compare(&key, w->last) > 0)
+			rc = MDB_NOTFOUND;
+		if (rc || bytes >= w->bytes)
+			break;
 		scan->sum += cfs_digest_of(&key, &value);
 		bytes += key.mv_size + value.mv_size + RECORD_OVERHEAD_BYTES;
 		w->previous = key;
@@ -102,9 +108,12 @@ static int read_records(struct cfs_digest_scan *scan, struct walk *w, MDB_cursor
 	return rc ? cfs_ms_db_err(rc) : -EAGAIN;
 }
 
-int cfs_digest_scan_step(struct cfs_digest_scan *scan, MDB_txn *txn, MDB_dbi dbi)
+int cfs_digest_scan_range(struct cfs_digest_scan *scan, MDB_txn *txn, MDB_dbi dbi,
+			  const MDB_val *last, size_t bytes)
 {
-	struct walk w = { .txn = txn, .dbi = dbi, .previous = { 0, "" } };
+	struct walk w = {
+		.txn = txn, .dbi = dbi, .previous = { 0, "" }, .last = last, .bytes = bytes
+	};
 	MDB_cursor *cursor;
 	MDB_stat stat;
 	int rc = mdb_stat(txn, dbi, &stat) ?: mdb_cursor_open(txn, dbi, &cursor);
@@ -115,4 +124,9 @@ int cfs_digest_scan_step(struct cfs_digest_scan *scan, MDB_txn *txn, MDB_dbi dbi
 	rc = read_records(scan, &w, cursor);
 	mdb_cursor_close(cursor);
 	return rc;
+}
+
+int cfs_digest_scan_step(struct cfs_digest_scan *scan, MDB_txn *txn, MDB_dbi dbi)
+{
+	return cfs_digest_scan_range(scan, txn, dbi, NULL, STEP_BYTES);
 }

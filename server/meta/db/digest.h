@@ -22,11 +22,16 @@ struct cfs_digest_scan {
 
 /* 0 for the record that stores the digest. */
 uint64_t cfs_digest_of(const MDB_val *key, const MDB_val *value);
+/* In LMDB's order. */
+int cfs_digest_compare(const MDB_val *a, const MDB_val *b);
 bool cfs_digest_has_scanned(const struct cfs_digest_scan *scan, const MDB_val *key);
 /*
  * Reads the next 256 KiB of records. Returns -EAGAIN if there may be more, 0 at the end, -EUCLEAN
  * if the tree is out of order, or another -errno.
  */
 int cfs_digest_scan_step(struct cfs_digest_scan *scan, MDB_txn *txn, MDB_dbi dbi);
+/* The same for about @bytes. It ends with the key @last, unless that is NULL. */
+int cfs_digest_scan_range(struct cfs_digest_scan *scan, MDB_txn *txn, MDB_dbi dbi,
+			  const MDB_val *last, size_t bytes);
 
 #endif

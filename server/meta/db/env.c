@@ -87,6 +87,7 @@ int cfs_db_begin(struct cfs_db *db, struct cfs_tx *t)
 	t->dbi = db->dbi;
 	t->written = db->written;
 	t->scan = &db->scan;
+	t->ranges = &db->ranges;
 	rc = cfs_ms_db_err(mdb_txn_begin(db->env, NULL, 0, &t->txn));
 	if (rc)
 		return rc;
@@ -132,6 +133,8 @@ int cfs_db_commit(struct cfs_db *db, struct cfs_tx *t)
 		db->scan.sum += t->scanned_change;
 		cfs_db_room_committed(db);
 		cfs_db_proof_renew(db);
+	} else {
+		cfs_ranges_forget(&db->ranges);
 	}
 	if (!rc && db->rd.txn &&
 	    db->rd_fresh) { /* let the pages that it still shows be used again */
@@ -143,6 +146,8 @@ int cfs_db_commit(struct cfs_db *db, struct cfs_tx *t)
 
 void cfs_db_abort(struct cfs_tx *t)
 {
+	if (t->writes)
+		cfs_ranges_forget(t->ranges);
 	if (t->cur)
 		mdb_cursor_close(t->cur);
 	mdb_txn_abort(t->txn);
@@ -305,6 +310,7 @@ void cfs_db_close(struct cfs_db *db, bool seal)
 	bool clean;
 
 	rd_close(db);
+	cfs_ranges_forget(&db->ranges);
 	clean = seal && db->proof.fd >= 0 && mdb_env_sync(db->env, 1) == 0;
 	cfs_db_proof_close(db, !clean);
 	mdb_env_close(db->env);

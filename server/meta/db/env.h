@@ -13,6 +13,7 @@
 #include "server/meta/db/db.h"
 #include "server/meta/db/digest.h"
 #include "server/meta/db/proof.h"
+#include "server/meta/db/ranges.h"
 
 #include <pthread.h>
 #include <sys/stat.h>
@@ -25,6 +26,7 @@ struct cfs_db { /* NOLINT(clang-analyzer-optin.performance.Padding): one per sha
 	struct cfs_proof proof;
 	uint64_t digest; /* of the last commit, if has_digest */
 	struct cfs_digest_scan scan; /* of the running pass (../scrub.h); else zeros */
+	struct cfs_ranges ranges; /* they include the open transaction */
 	bool has_digest, scanning, damaged;
 	pthread_mutex_t map_lock; /* held to copy the map, and to move it */
 	struct cfs_tx rd; /* the one read transaction; txn is NULL until it is first used */

@@ -100,7 +100,7 @@ int cfs_export_scan(struct cfs_export *e, struct cfs_records *records, size_t un
 	int rc = cfs_db_read(e->db);
 
 	for (MDB_cursor_op op = MDB_SET_RANGE; !rc; op = MDB_NEXT) {
-		rc = cfs_ms_db_move(e->db->rd.cur, &e->next, 0, &key, &value, op);
+		rc = cfs_ms_db_move(&e->db->rd, e->db->rd.cur, &e->next, 0, &key, &value, op);
 		if (rc)
 			break;
 		if (key.mv_size > CFS_KEY_MAX)

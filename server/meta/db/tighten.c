@@ -34,14 +34,14 @@ static int read_run(struct cfs_tx *t, const struct cfs_key *first, const struct 
 		    struct run *run)
 {
 	MDB_val key, value;
-	int rc = cfs_ms_db_move(t->cur, first, 1, &key, &value, MDB_SET_RANGE);
+	int rc = cfs_ms_db_move(t, t->cur, first, 1, &key, &value, MDB_SET_RANGE);
 
 	while (!rc && run->count < RECORDS_MAX &&
 	       key.mv_size + value.mv_size <= BYTES_MAX - run->len &&
 	       memcmp(key.mv_data, end->b, cfs_min(key.mv_size, (size_t)end->len)) < 0) {
 		run->records[run->count].key = keep(run, &key);
 		run->records[run->count++].value = keep(run, &value);
-		rc = cfs_ms_db_move(t->cur, first, 1, &key, &value, MDB_NEXT);
+		rc = cfs_ms_db_move(t, t->cur, first, 1, &key, &value, MDB_NEXT);
 	}
 	return rc == ENOENT ? 0 : rc;
 }

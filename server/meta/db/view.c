@@ -2,6 +2,8 @@
 /* view.c - see view.h. */
 #include "server/meta/db/view.h"
 
+#include "server/meta/db/ranges.h"
+
 void cfs_ms_old_key(struct cfs_key *ret, const struct cfs_key *k, uint64_t epoch)
 {
 	cfs_key_init(ret, CFS_KEY_OLD);
@@ -30,7 +32,7 @@ static int seek_old(struct cfs_tx *t, const struct cfs_key *from, unsigned prefi
 
 	if (rc)
 		return rc;
-	rc = cfs_ms_db_move(cursor, from, prefix_len, ret_k, ret_v, MDB_SET_RANGE);
+	rc = cfs_ms_db_move(t, cursor, from, prefix_len, ret_k, ret_v, MDB_SET_RANGE);
 	mdb_cursor_close(cursor);
 	return rc;
 }
@@ -68,9 +70,11 @@ static int get_saved(struct cfs_tx *t, const struct cfs_key *k, MDB_val *ret_v)
 
 int cfs_ms_view_get(struct cfs_tx *t, const struct cfs_key *k, MDB_val *ret_v)
 {
+	const MDB_val key = { k->len, (void *)k->b };
 	const int rc = get_saved(t, k, ret_v);
 
-	return rc == EAGAIN ? cfs_ms_live_get(t, k, ret_v) : rc;
+	/* If a damaged record has been saved, only the range that it came from shows that. */
+	return rc == EAGAIN ? cfs_ms_live_get(t, k, ret_v) : cfs_ranges_check(t, &key, &key) ?: rc;
 }
 
 static int compare(const struct cfs_key *a, const MDB_val *b)
@@ -113,8 +117,9 @@ static int merge_step(struct cfs_tx *t, unsigned prefix_len, bool after, MDB_val
 
 	if (after)
 		cfs_key_add_u8(&from, 0);
-	rc = saved_rc < 0 ? saved_rc :
-			    cfs_ms_db_move(t->cur, &from, prefix_len, &key, ret_v, MDB_SET_RANGE);
+	rc = saved_rc < 0 ?
+		     saved_rc :
+		     cfs_ms_db_move(t, t->cur, &from, prefix_len, &key, ret_v, MDB_SET_RANGE);
 	view->plain = saved_rc == ENOENT;
 	if (rc < 0 || (rc && view->plain))
 		return rc;
@@ -153,6 +158,6 @@ int cfs_ms_view_seek(struct cfs_tx *t, const struct cfs_key *k, unsigned prefix_
 int cfs_ms_view_next(struct cfs_tx *t, unsigned prefix_len, MDB_val *ret_k, MDB_val *ret_v)
 {
 	if (t->view->plain)
-		return cfs_ms_db_move(t->cur, &t->view->at, prefix_len, ret_k, ret_v, MDB_NEXT);
+		return cfs_ms_db_move(t, t->cur, &t->view->at, prefix_len, ret_k, ret_v, MDB_NEXT);
 	return merge(t, prefix_len, true, ret_k, ret_v);
 }

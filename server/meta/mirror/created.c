@@ -242,7 +242,7 @@ static int advance(struct cfs_diff *d, struct cfs_created *list, size_t capacity
 			 cfs_ms_changes_open(d->t, d->end->root, w.newer->view.epoch, UINT64_MAX,
 					     &w.later);
 
-	while (!rc && list->stage < STAGE_READY && d->left-- > 0)
+	while (!rc && list->stage < STAGE_READY && d->left-- > 0 && !cfs_ranges_is_spent(d->t))
 		rc = take_step(&w);
 	free(w.later.epochs);
 	cfs_changes_rewind(&d->changes);

@@ -307,8 +307,11 @@ static int fill_page(struct cfs_diff *d)
 {
 	int rc = 0;
 
-	while (!rc && d->at.phase < CFS_DIFF_END && d->left-- > 0)
+	while (!rc && d->at.phase < CFS_DIFF_END && d->left-- > 0) {
 		rc = advance(d);
+		if (cfs_ranges_is_spent(d->t))
+			break;
+	}
 	return rc;
 }
 
@@ -334,7 +337,7 @@ int cfs_ms_diff_round(struct cfs_tx *t, const struct cfs_meta_end *end,
 		rc = cfs_ms_created_resume(&d);
 	if (!rc)
 		rc = fill_page(&d);
-	if (d.at.phase == CFS_DIFF_END)
+	if (rc < 0 || d.at.phase == CFS_DIFF_END)
 		cfs_ms_created_drop(&d);
 	return end_page(&d, cursor, rc);
 }
