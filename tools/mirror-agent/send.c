@@ -48,22 +48,50 @@ static int fail_translation(struct cfs_end *end, const struct cfs_translation *t
 			       strerror(-rc));
 }
 
-static int load_page(const struct sender *s, struct cfs_diff_cursor cursor,
-		     struct cfs_page_job *job)
+/* Both buffers have room for a page. @ret_page refers to @translated. */
+static int list_page(const struct sender *s, struct cfs_diff_cursor cursor, uint8_t *spare,
+		     uint8_t *translated, struct cfs_page *ret_page)
 {
 	struct cfs_end *end = s->end;
 	struct cfs_translation t = s->translation;
-	uint8_t *translated = job->plain + sizeof(struct cfs_parcel_head);
-	int rc = cfs_site_diff(&end->site, &s->mirror, &cursor, s->omits ? &s->ids : NULL,
-			       job->spare, &job->page);
+	int rc = cfs_site_diff(&end->site, &s->mirror, &cursor, s->omits ? &s->ids : NULL, spare,
+			       ret_page);
 
 	if (!rc) {
-		rc = cfs_translate_page(&t, &job->page, translated);
+		rc = cfs_translate_page(&t, ret_page, translated);
 		if (rc < 0)
 			return fail_translation(end, &t, rc);
-		rc = cfs_page_decode(&job->page, translated, (size_t)rc);
+		rc = cfs_page_decode(ret_page, translated, (size_t)rc);
 	}
 	return cfs_end_check(end, rc, "list the changes");
+}
+
+static int load_page(const struct sender *s, struct cfs_diff_cursor cursor,
+		     struct cfs_page_job *job)
+{
+	return list_page(s, cursor, job->spare, job->plain + sizeof(struct cfs_parcel_head),
+			 &job->page);
+}
+
+/* Whether the shard still lists these records, wherever it ends its pages now. */
+static bool is_current(const struct sender *s, struct cfs_page_job *job)
+{
+	struct cfs_page again = { .span.to = job->page.span.from };
+	size_t at = sizeof(again.span);
+
+	while (at < job->page.len && again.span.to.phase <= job->page.span.to.phase &&
+	       again.span.to.phase != CFS_DIFF_END) {
+		size_t len;
+
+		if (list_page(s, again.span.to, job->spare, job->spare + CFS_PAGE_BYTES_MAX,
+			      &again))
+			return false;
+		len = cfs_min(again.len - sizeof(again.span), job->page.len - at);
+		if (memcmp(job->page.bytes + at, again.bytes + sizeof(again.span), len) != 0)
+			return false;
+		at += len;
+	}
+	return at == job->page.len;
 }
 
 static int fetch_page(void *arg, struct cfs_page_job *job)
@@ -119,6 +147,8 @@ static int read_data(struct sender *s, struct cfs_page_job *job)
 			return cfs_end_check(end, rc, "read the primary's data");
 		if (!reads_again(s, attempt))
 			break;
+		if (is_current(s, job))
+			continue;
 		if (load_page(s, span.from, job) ||
 		    memcmp(&span, &job->page.span, sizeof(span)) != 0)
 			return cfs_tunnel_stop(&end->tunnel);

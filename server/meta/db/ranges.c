@@ -94,7 +94,6 @@ static int read_range(struct cfs_tx *t, size_t index, size_t bytes,
 	if (index)
 		cfs_key_add_bytes(&ret_scan->last, ranges->of[index - 1]->last,
 				  ranges->of[index - 1]->len);
-	ranges->reads++;
 	rc = cfs_digest_scan_range(ret_scan, t->txn, t->dbi, index + 1 < ranges->n ? &last : NULL,
 				   bytes);
 	return rc ?: ret_scan->sum == range->sum ? 0 : -EUCLEAN;
@@ -150,6 +149,7 @@ static int check_range(struct cfs_tx *t, size_t *index)
 
 	if (ranges->of[first]->serial == ranges->serial)
 		return 0;
+	ranges->reads++;
 	rc = read_range(t, first, 2 * RANGE_BYTES, &scan);
 	if (rc == -EAGAIN) {
 		ranges->rest = first;

@@ -24,7 +24,7 @@ struct cfs_ranges {
 	bool is_dividing;
 	size_t rest; /* the index of what is left to divide */
 	uint64_t serial; /* of the latest check */
-	uint32_t reads, pieces; /* the ranges that it has read, and made */
+	uint32_t reads, pieces; /* the ranges that it has needed, and made */
 	int status; /* its first failure */
 };
 

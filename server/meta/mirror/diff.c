@@ -337,7 +337,8 @@ int cfs_ms_diff_round(struct cfs_tx *t, const struct cfs_meta_end *end,
 		rc = cfs_ms_created_resume(&d);
 	if (!rc)
 		rc = fill_page(&d);
-	if (rc < 0 || d.at.phase == CFS_DIFF_END)
+	/* The list outlasts the last page, because the agent may list an earlier one again. */
+	if (rc < 0)
 		cfs_ms_created_drop(&d);
 	return end_page(&d, cursor, rc);
 }

@@ -3,7 +3,6 @@
 #include "mirror_config/config.h"
 #include "mirror_config/summary.h"
 #include "server/meta/mirror/mirror_i.h"
-#include "server/meta/scrub.h"
 #include "server/meta/volume/kept.h"
 
 #include <claudefs/wire_mirror_age.h>
@@ -151,39 +150,6 @@ static int diff(struct cfs_tx *t, const struct cfs_meta_end *end,
 	return rc ? rc : cfs_ms_complete_page(t, end, m->next.epoch, o);
 }
 
-/* The agent repeats its request after a page that ends where it starts. */
-static int add_empty_page(const struct cfs_volume_call *call, struct cfs_ms_out *o)
-{
-	struct cfs_diff_cursor cursor = { .phase = 0 };
-
-	if (call->action == CFS_QUERY_MIRROR_DIFF && call->name_len < sizeof(cursor))
-		return EINVAL;
-	if (call->action == CFS_QUERY_MIRROR_DIFF)
-		memcpy(&cursor, call->name, sizeof(cursor));
-	o->len = 0;
-	cfs_ms_out_add(o, &(struct cfs_diff_page){ cursor, cursor }, sizeof(struct cfs_diff_page));
-	return 0;
-}
-
-/* The replica keeps whatever a page says, and a move then deletes the original. */
-static int checked_page(struct cfs_tx *t, const struct cfs_volume_call *call, struct cfs_ms_out *o)
-{
-	struct cfs_db *db = &t->m->db;
-	struct cfs_meta_end end;
-	int rc, status;
-
-	if (db->has_digest)
-		cfs_ranges_begin_check(t, &db->ranges, db->digest + t->digest_change);
-	rc = cfs_ms_end_get(t, call->ino, &end);
-	if (!rc)
-		rc = call->action == CFS_QUERY_MIRROR_DIFF ? diff(t, &end, call, o) :
-							     cfs_ms_list_ranges(t, &end, call, o);
-	status = cfs_ranges_end_check(t);
-	if (status == -EUCLEAN)
-		cfs_meta_suspect(t->m);
-	return status == -EAGAIN ? add_empty_page(call, o) : status ?: rc;
-}
-
 static int name_inode(struct cfs_tx *t, const struct cfs_volume_call *call, struct cfs_ms_out *o)
 {
 	char path[CFS_ROW_PATH_MAX];
@@ -205,8 +171,6 @@ int cfs_ms_query_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, st
 
 	if (call->action == CFS_QUERY_MIRROR_MEMBERS)
 		return cfs_ms_list_members(t, &call->args.mirror_members, o);
-	if (call->action == CFS_QUERY_MIRROR_DIFF || call->action == CFS_QUERY_MIRROR_RANGES)
-		return checked_page(t, call, o);
 	rc = cfs_ms_end_get(t, call->ino, &end);
 	if (rc)
 		return rc;
@@ -215,10 +179,14 @@ int cfs_ms_query_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, st
 		return describe(t, &end, o);
 	case CFS_QUERY_MIRROR_STATUS:
 		return status(t, &end, call->args.mirror_status.flags, o);
+	case CFS_QUERY_MIRROR_DIFF:
+		return diff(t, &end, call, o);
 	case CFS_QUERY_MIRROR_PATH:
 		return name_inode(t, call, o);
 	case CFS_QUERY_MIRROR_DAMAGE:
 		return cfs_ms_list_damage(t, &end, call, o);
+	case CFS_QUERY_MIRROR_RANGES:
+		return cfs_ms_list_ranges(t, &end, call, o);
 	case CFS_QUERY_MIRROR_INEXACT:
 		return cfs_ms_list_inexact(t, &end, call->args.list.cursor, o);
 	case CFS_QUERY_MIRROR_WRITER: /* Only the leader knows. */

@@ -3,8 +3,10 @@
 #include "server/meta/atime.h"
 #include "server/meta/cover/cover_i.h"
 #include "server/meta/junction/junction_i.h"
+#include "server/meta/mirror/mirror_i.h"
 #include "server/meta/pack/pack_i.h"
 #include "server/meta/rollback/rollback_i.h"
+#include "server/meta/scrub.h"
 #include "server/meta/volume/slices_i.h"
 #include "server/meta/volume/trash_i.h"
 
@@ -480,7 +482,7 @@ static int totals(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_ms_o
 	return cfs_ms_optional(rc);
 }
 
-int cfs_ms_read_query(struct cfs_tx *t, const uint8_t *body, uint32_t len, struct cfs_ms_out *o)
+static int answer(struct cfs_tx *t, struct cfs_volume_call call, struct cfs_ms_out *o)
 {
 	static row_fn *const lists[] = {
 		[CFS_QUERY_VOLUMES] = volume_row,     [CFS_QUERY_LIMITS] = limit_row,
@@ -491,15 +493,10 @@ int cfs_ms_read_query(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 		[CFS_QUERY_TRASH_LOSS] = loss_row,    [CFS_QUERY_SETTINGS] = settings_row,
 		[CFS_QUERY_PACKED] = packed_row,      [CFS_QUERY_SUBVOLUMES] = subvolume_row,
 	};
-	struct cfs_volume_call call;
 	struct listing l = { .t = t, .call = &call };
 	struct cfs_view view;
-	int rc = cfs_ms_req_volume(body, len, &call);
+	int rc;
 
-	if (!rc)
-		rc = cfs_ms_volumes_ready(t);
-	if (rc)
-		return rc;
 	if (call.action == CFS_QUERY_ROLLBACK)
 		return cfs_ms_query_rollback(t, &call, o);
 	if ((call.action >= CFS_QUERY_MIRRORS && call.action <= CFS_QUERY_MIRROR_PATH) ||
@@ -526,4 +523,44 @@ int cfs_ms_read_query(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 		rc = S_ISDIR(l.top.mode) ? totals(t, &l.top, o) : ENOTDIR;
 	cfs_ms_view_leave(t);
 	return rc;
+}
+
+/* A replica keeps what these say, or is deleted for it. A move then deletes the original. */
+static bool needs_check(struct cfs_tx *t, const struct cfs_volume_call *call)
+{
+	struct cfs_meta_end end;
+
+	switch (call->action) {
+	case CFS_QUERY_MIRROR_DIFF:
+	case CFS_QUERY_MIRROR_RANGES:
+	case CFS_QUERY_MIRROR_MEMBERS:
+		return call->caller.admin;
+	case CFS_QUERY_LIMITS:
+	case CFS_QUERY_USERS:
+	case CFS_QUERY_GROUPS:
+	case CFS_QUERY_SCHEDULES:
+	case CFS_QUERY_SETTINGS:
+	case CFS_QUERY_PACKED:
+	case CFS_QUERY_JUNCTIONS:
+		return !cfs_ms_end_get(t, call->ino, &end) && end.extra.move;
+	default:
+		return false;
+	}
+}
+
+int cfs_ms_read_query(struct cfs_tx *t, const uint8_t *body, uint32_t len, struct cfs_ms_out *o)
+{
+	struct cfs_db *db = &t->m->db;
+	struct cfs_volume_call call;
+	int status, rc = cfs_ms_req_volume(body, len, &call) ?: cfs_ms_volumes_ready(t);
+
+	if (rc)
+		return rc;
+	if (db->has_digest && needs_check(t, &call))
+		cfs_ranges_begin_check(t, &db->ranges, db->digest + t->digest_change);
+	rc = answer(t, call, o);
+	status = cfs_ranges_end_check(t);
+	if (status == -EUCLEAN)
+		cfs_meta_suspect(t->m);
+	return status == -EAGAIN ? CFS_E_GRACE : status ?: rc;
 }

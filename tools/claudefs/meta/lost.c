@@ -204,7 +204,7 @@ static void name_unlisted(const struct search *s)
 		if (!s->listed[i] || s->failing[i])
 			cmd_fail(CMD_OK, META_LOST, "target %" PRIu32 " of %s is %s",
 				 map->targets[i].id, cfs_map_addr(map, i),
-				 s->failing[i] ? "failing: drain it, to save what it can read" :
+				 s->failing[i] ? "failing, so its copies do not count" :
 						 "not available");
 }
 

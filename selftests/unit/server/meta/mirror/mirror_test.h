@@ -235,13 +235,16 @@ static inline struct page *round_page(struct site *from, struct site *to)
 		     .flags = cfs_cpu_to_le32(CFS_VOLUME_ADMIN),
 		     .name_len = cfs_cpu_to_le32(sizeof(body.cursor)) },
 		   site_end(to).cursor };
+	uint32_t status;
 
 	if (body.cursor.phase == CFS_DIFF_END)
 		return NULL;
 	cfs_words_convert(&body.cursor, &body.cursor, sizeof(body.cursor));
-	assert_int_equal(cfs_meta_read(from->s.m, CFS_OP_QUERY, 0, &body, sizeof(body), page.bytes,
-				       &page.len),
-			 0);
+	do
+		status = cfs_meta_read(from->s.m, CFS_OP_QUERY, 0, &body, sizeof(body), page.bytes,
+				       &page.len);
+	while (status == CFS_E_GRACE);
+	assert_int_equal(status, 0);
 	page_copy_objects(from, to, &page);
 	return &page;
 }

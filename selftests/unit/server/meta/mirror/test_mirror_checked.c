@@ -45,24 +45,32 @@ static struct iovec map_state(const struct site *x)
 	return file;
 }
 
-/* Inverts a bit at @distance from each copy of the name. A second call undoes that. */
-static void toggle_near(const struct site *x, const char *name, int distance, uint8_t bit)
+/* Inverts a bit at @distance from each copy of the bytes. A second call undoes that. */
+static void toggle_at(const struct site *x, const void *bytes, size_t len, int distance,
+		      uint8_t bit)
 {
 	const struct iovec file = map_state(x);
 	char *at = file.iov_base, *const end = at + file.iov_len;
 
-	for (; (at = memmem(at, (size_t)(end - at), name, strlen(name))); at++)
+	for (; (at = memmem(at, (size_t)(end - at), bytes, len)); at++)
 		((uint8_t *)at)[distance] ^= bit;
 	munmap(file.iov_base, file.iov_len);
+}
+
+static void toggle_near(const struct site *x, const char *name, int distance, uint8_t bit)
+{
+	toggle_at(x, name, strlen(name), distance, bit);
 }
 
 struct listing {
 	uint32_t status;
 	uint64_t hash; /* of all records, wherever the pages end */
-	unsigned idle_pages;
+	unsigned repeats, pages;
+	struct cfs_diff_cursor last; /* where the last page starts, as words */
 };
 
-static struct listing list_round(struct site *x, const struct cfs_mirror *m)
+static struct listing list_from(struct site *x, const struct cfs_mirror *m,
+				struct cfs_diff_cursor cursor)
 {
 	static struct page page;
 	struct {
@@ -73,22 +81,38 @@ static struct listing list_round(struct site *x, const struct cfs_mirror *m)
 			    .args.mirror_diff.next_serial = cfs_cpu_to_le64(m->next.serial),
 			    .action = cfs_cpu_to_le32(CFS_QUERY_MIRROR_DIFF),
 			    .flags = cfs_cpu_to_le32(CFS_VOLUME_ADMIN),
-			    .name_len = cfs_cpu_to_le32(sizeof(body.cursor)) } };
+			    .name_len = cfs_cpu_to_le32(sizeof(body.cursor)) },
+		   .cursor = cursor };
 	struct listing listing = { .status = 0 };
 	struct cfs_diff_page span;
 
 	while (cfs_le64_to_cpu(body.cursor.phase) != CFS_DIFF_END) {
 		listing.status = cfs_meta_read(x->s.m, CFS_OP_QUERY, 0, &body, sizeof(body),
 					       page.bytes, &page.len);
+		listing.repeats += listing.status == CFS_E_GRACE;
+		if (listing.status == CFS_E_GRACE)
+			continue;
 		if (listing.status)
 			break;
 		memcpy(&span, page.bytes, sizeof(span));
 		for (size_t at = sizeof(span); at < page.len; at += sizeof(uint64_t))
 			listing.hash = cfs_hash_u64(listing.hash ^ cfs_get_le64(page.bytes + at));
-		listing.idle_pages += !memcmp(&span.from, &span.to, sizeof(span.to));
+		listing.pages++;
+		listing.last = span.from;
 		body.cursor = span.to;
 	}
 	return listing;
+}
+
+static struct listing list_round(struct site *x, const struct cfs_mirror *m)
+{
+	return list_from(x, m, (struct cfs_diff_cursor){ .phase = 0 });
+}
+
+static uint32_t list_members(struct site *x)
+{
+	return CALL(&x->s, CFS_QUERY_MIRROR_MEMBERS, .ino = ROOT,
+		    .args.mirror_members.tree = x->root);
 }
 
 static struct cfs_mirror take_point(struct site *x)
@@ -160,11 +184,11 @@ static void a_large_state_is_divided_in_steps_beside_writes(UNUSED void **state)
 	n_wakes = 0;
 	assert_int_equal(round_begin(a, b), 0);
 	m = site_end(a);
-	assert_int_equal(round_page(a, b)->len, sizeof(struct cfs_diff_page));
-	assert_true(a->s.m->db.ranges.is_dividing);
+	assert_int_equal(list_members(a), CFS_E_GRACE);
+	add_files(a, ROOT, 2 * LARGE_FILES, FILES);
 	for (; round_step(a, b); pages++)
 		add_files(a, ROOT, LARGE_FILES + 500 * pages, 500);
-	assert_int_equal(list_round(a, &m).idle_pages, 0);
+	assert_int_equal(list_round(a, &m).repeats, 0);
 	round_finish(a, b);
 	assert_int_equal(site_digest(b), site_digest(a));
 	assert_int_equal(n_wakes, 0);
@@ -187,7 +211,74 @@ static void no_page_comes_from_an_unfinished_division(UNUSED void **state)
 	listing = list_round(x, &m);
 	assert_int_equal(listing.status, EIO);
 	assert_int_equal(listing.hash, 0);
-	assert_int_not_equal(listing.idle_pages, 0);
+	assert_int_not_equal(listing.repeats, 0);
+	discard(x);
+}
+
+static void add_long_names(struct site *x, unsigned first, unsigned count)
+{
+	char name[CFS_NAME_MAX];
+
+	for (unsigned i = first; i < first + count; i++) {
+		snprintf(name, sizeof(name), "%0250u", i);
+		state_file(&x->s, x->root, name);
+	}
+}
+
+/* The agent lists a page again after a failed read, by when it has listed the later ones. */
+static void the_last_page_is_listed_alike_again(UNUSED void **state)
+{
+	struct site *x = site_new(0);
+	struct cfs_mirror m;
+
+	assert_int_equal(cfs_meta_group(x->s.m, true), 0);
+	add_long_names(x, 0, LARGE_FILES);
+	m = take_point(x);
+	MUST(x, CFS_MIRROR_ADVANCE, .args.mirror.point.serial = m.next.serial);
+	add_long_names(x, LARGE_FILES, FILES);
+	add_files(x, ROOT, 0, 4 * FILES);
+	m = take_point(x);
+	assert_int_equal(list_from(x, &m, list_round(x, &m).last).pages, 1);
+	site_free(x);
+}
+
+static void a_wrong_id_of_a_member_is_not_listed(UNUSED void **state)
+{
+	const cfs_le64 id = cfs_cpu_to_le64(0x1122334455667788);
+	struct site *x = site_new(0);
+	uint64_t root = 0;
+
+	site_undo(x, CFS_MIRROR_REMOVE);
+	MUST(x, CFS_MIRROR_ADD, .args.mirror.add.id = 7, .args.mirror.add.self = 10,
+	     .args.mirror.add.move = CFS_MIRROR_TOP, .name = "{}");
+	assert_int_equal(CALL(&x->s, CFS_CONTROL_NEW_VOLUME, .ino = x->root, .name = "member"), 0);
+	assert_int_equal(state_lookup(&x->s, x->root, "member", &root), 0);
+	assert_int_equal(CALL(&x->s, CFS_CONTROL_MIRROR, .ino = root,
+			      .args.mirror.verb = CFS_MIRROR_JOIN,
+			      .args.mirror.join = { .tree = x->root, .id = cfs_le64_to_cpu(id) }),
+			 0);
+	cfs_meta_set_scrubber(x->s.m, wake, NULL);
+	assert_int_equal(list_members(x), 0);
+	toggle_at(x, &id, sizeof(id), 0, 1);
+	assert_int_equal(list_members(x), EIO);
+	discard(x);
+}
+
+static void a_move_gets_no_wrong_quota(UNUSED void **state)
+{
+	const cfs_le64 limit = cfs_cpu_to_le64(0x1234567000);
+	struct site *x = site_new(0);
+
+	site_undo(x, CFS_MIRROR_REMOVE);
+	assert_int_equal(CALL(&x->s, CFS_CONTROL_LIMIT_DIR, .ino = x->root,
+			      .args.limit.bytes = cfs_le64_to_cpu(limit)),
+			 0);
+	MUST(x, CFS_MIRROR_ADD, .args.mirror.add.id = 7, .args.mirror.add.self = 10,
+	     .args.mirror.add.move = CFS_MIRROR_LOSSLESS, .name = "{}");
+	cfs_meta_set_scrubber(x->s.m, wake, NULL);
+	assert_int_equal(CALL(&x->s, CFS_QUERY_LIMITS, .ino = x->root), 0);
+	toggle_at(x, &limit, sizeof(limit), 4, 16);
+	assert_int_equal(CALL(&x->s, CFS_QUERY_LIMITS, .ino = x->root), EIO);
 	discard(x);
 }
 
@@ -198,6 +289,9 @@ int main(void)
 		cmocka_unit_test(a_saved_copy_of_a_damaged_record_is_not_sent),
 		cmocka_unit_test(a_large_state_is_divided_in_steps_beside_writes),
 		cmocka_unit_test(no_page_comes_from_an_unfinished_division),
+		cmocka_unit_test(the_last_page_is_listed_alike_again),
+		cmocka_unit_test(a_wrong_id_of_a_member_is_not_listed),
+		cmocka_unit_test(a_move_gets_no_wrong_quota),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
