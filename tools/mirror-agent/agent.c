@@ -38,7 +38,7 @@ int cfs_agent_connect(const struct cfs_agent *agent, struct claudefs **ret_fs)
 	return rc;
 }
 
-int cfs_agent_claim(const struct cfs_agent *agent, struct cfs_site *site)
+int cfs_agent_claim(const struct cfs_agent *agent, struct cfs_site *site, bool preempts)
 {
 	const struct cfs_site_request none = { 0 };
 	struct cfs_site_record record;
@@ -46,7 +46,7 @@ int cfs_agent_claim(const struct cfs_agent *agent, struct cfs_site *site)
 
 	if (rc)
 		return rc;
-	rc = cfs_site_control(site, CFS_MIRROR_CLAIM, cfs_site_claim(0, false), NULL);
+	rc = cfs_site_control(site, CFS_MIRROR_CLAIM, cfs_site_claim(0, preempts), NULL);
 	if (!rc)
 		rc = cfs_site_read(site, &record);
 	if (!rc && record.mirror.role == CFS_MIRROR_FROZEN)

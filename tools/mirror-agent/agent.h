@@ -29,8 +29,11 @@ struct cfs_agent_end {
 
 /* Opens a session, or logs why not. 0 or -errno. */
 int cfs_agent_connect(const struct cfs_agent *agent, struct claudefs **ret_fs);
-/* Gives @site a new session that has claimed it, and thaws what a dead agent has left frozen. */
-int cfs_agent_claim(const struct cfs_agent *agent, struct cfs_site *site);
+/*
+ * Gives @site a new session that has claimed it, and thaws what a dead agent has left frozen. With
+ * @preempts, it takes the end from another session.
+ */
+int cfs_agent_claim(const struct cfs_agent *agent, struct cfs_site *site, bool preempts);
 /* Runs @run in a detached thread that n_threads counts, with a copy of @arg. False on failure. */
 bool cfs_agent_spawn(struct cfs_agent *agent, void (*run)(void *arg), const void *arg, size_t size);
 

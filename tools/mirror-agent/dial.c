@@ -44,8 +44,9 @@ static bool claim_and_serve(struct cfs_dialer *dialer, const struct cfs_agent_en
 	struct cfs_site site = end->site;
 	bool again = false;
 
-	if (cfs_agent_claim(end->agent, &site))
+	if (cfs_agent_claim(end->agent, &site, record->mirror.agent != 0))
 		return false;
+	dialer->session = cfs_site_session(&site);
 	if (config->local ? reach_locally(end->agent, &attempt) :
 			    cfs_handshake_reach(site.id, config, &dialer->address, &attempt))
 		again = cfs_dialogue_run(end->agent, &site, &attempt.socket, &dialer->step);

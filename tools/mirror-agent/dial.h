@@ -10,6 +10,7 @@
 struct cfs_dialer {
 	struct cfs_backoff step, connection;
 	unsigned address; /* the one to try first */
+	uint64_t session; /* of its last claim, which outlasts it if an outage keeps it from closing */
 };
 
 /* Unless it is backing off, makes one attempt, and serves the connection until that ends. */

@@ -32,11 +32,13 @@ static void attend(struct cfs_agent_end *end, struct cfs_dialer *dialer,
 	if (config.local != (end->agent->local_id != 0))
 		return;
 	end->accepts = record->mirror.side;
-	if (record->mirror.agent || record->mirror.orders & CFS_ORDER_RESTORED)
+	if ((record->mirror.agent && record->mirror.agent != dialer->session) ||
+	    record->mirror.orders & CFS_ORDER_RESTORED)
 		return;
 	if (!record->mirror.side)
 		cfs_dial(dialer, end, record, &config);
-	else if (record->mirror.role == CFS_MIRROR_FROZEN && !cfs_agent_claim(end->agent, &site))
+	else if (record->mirror.role == CFS_MIRROR_FROZEN &&
+		 !cfs_agent_claim(end->agent, &site, false))
 		claudefs_disconnect(site.fs, NULL, 0);
 }
 

@@ -135,9 +135,14 @@ bool cfs_site_is_responsive(const struct cfs_site *site)
 	return cfs_mds_responsive(cfs_mds_of(site->fs->c, site->root));
 }
 
+uint64_t cfs_site_session(const struct cfs_site *site)
+{
+	return cfs_mds_session(cfs_mds_of(site->fs->c, site->root));
+}
+
 bool cfs_site_is_agent(const struct cfs_site *site, const struct cfs_mirror *mirror)
 {
-	return mirror->agent == cfs_mds_session(cfs_mds_of(site->fs->c, site->root));
+	return mirror->agent == cfs_site_session(site);
 }
 
 int cfs_site_read(const struct cfs_site *site, struct cfs_site_record *ret_record)

@@ -56,6 +56,7 @@ bool cfs_site_has_shard(struct claudefs *fs, uint32_t shard);
 int cfs_site_list(struct claudefs *fs, uint32_t shard, struct cfs_site ret_ends[CFS_MIRRORS_MAX]);
 /* Whether a request is likely to be answered. */
 bool cfs_site_is_responsive(const struct cfs_site *site);
+uint64_t cfs_site_session(const struct cfs_site *site);
 bool cfs_site_is_agent(const struct cfs_site *site, const struct cfs_mirror *mirror);
 
 /* -ENOKEY: the end has been removed. */
