@@ -293,6 +293,8 @@ enum cfs_volume_action {
 #define CFS_VOLUME_GROUPS_MAX 1024u
 #define CFS_VOLUME_PRIVILEGED 1u /* file permissions do not apply; root squash clears it */
 #define CFS_VOLUME_ADMIN 2u /* any restriction of the client's certificate clears it */
+/* A query that must wait for a check of the state gets EINPROGRESS instead of CFS_E_GRACE. */
+#define CFS_VOLUME_POLLS 4u
 
 struct cfs_volume_req { /* followed by n_groups le32, then the name */
 	cfs_le64 ino; /* a directory */

@@ -26,8 +26,9 @@ enum cfs_verdict_kind {
  */
 void cfs_meta_set_scrubber(struct cfs_meta *m, void (*wake)(void *arg), void *arg);
 /*
- * Begins a pass if none is running, and reads 256 KiB. Returns -EAGAIN while one is running or
- * wanted, and otherwise 0, -EUCLEAN for a damaged state, or another -errno.
+ * Begins a pass if none is running, and reads 256 KiB; on a shard with a mirror it also checks their
+ * ranges (db/ranges.h). Returns -EAGAIN while one is running or wanted, and otherwise 0, -EUCLEAN
+ * for a damaged state, or another -errno.
  */
 int cfs_meta_scrub_step(struct cfs_meta *m);
 /* A whole pass; blocking. Returns as above. */

@@ -5,10 +5,12 @@
 #include "base/log.h"
 #include "tools/mirror-agent/wait.h"
 
+#include <claudefs/wire_shard.h>
 #include <errno.h>
 #include <inttypes.h>
 
 enum { TICK_MS = 200, ROUND_REPORT_MS = 1000, IDLE_REPORT_MS = 5000, BUSY_MS = 60000 };
+enum { CHECK_POLL_MS = 50, CHECK_QUIET_POLLS = 100 };
 
 static const char *const purposes[CFS_MIRROR_VERBS] = {
 	[CFS_MIRROR_CONFIGURE] = "set the interval",
@@ -34,6 +36,17 @@ int cfs_end_check(struct cfs_end *end, int rc, const char *what)
 	return rc < 0 ?
 		       cfs_tunnel_fail(&end->tunnel, "cannot %s: %s", what, cfs_site_strerror(rc)) :
 		       0;
+}
+
+bool cfs_end_awaits_check(struct cfs_end *end, const struct cfs_site *site, int rc,
+			  unsigned *repeats)
+{
+	if (rc != -EINPROGRESS)
+		return false;
+	if (++*repeats == CHECK_QUIET_POLLS)
+		cfs_info("mirror %016" PRIx64 ": waiting until shard %u has checked its metadata",
+			 end->site.id, cfs_shard_of(site->root));
+	return cfs_agent_sleep(end->tunnel.stop_fd, CHECK_POLL_MS);
 }
 
 int cfs_end_read(struct cfs_end *end, struct cfs_site_record *ret_record)

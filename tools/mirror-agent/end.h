@@ -64,6 +64,12 @@ static inline const struct cfs_end_state *cfs_end_side(const struct cfs_end *end
 
 /* Fails if @rc, the result of the attempt to do @what, is an error. */
 int cfs_end_check(struct cfs_end *end, int rc, const char *what);
+/*
+ * Whether to repeat a query of @site, because @rc says that its leader is still checking the state.
+ * It pauses first. Each repetition advances that check. *@repeats starts at 0.
+ */
+bool cfs_end_awaits_check(struct cfs_end *end, const struct cfs_site *site, int rc,
+			  unsigned *repeats);
 /* Also fails if the claim is lost. */
 int cfs_end_read(struct cfs_end *end, struct cfs_site_record *ret_record);
 /* Repeats the request after EAGAIN, for a minute at most. @ret_result may be NULL. */

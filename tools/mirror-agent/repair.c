@@ -102,8 +102,13 @@ int cfs_repair_list(struct cfs_end *end, struct cfs_repair *repair, uint8_t *buf
 	const uint64_t n = cfs_min(repair->n - repair->next, (uint64_t)CFS_DAMAGE_ITEMS_MAX);
 	struct cfs_mirror_range *first = &repair->ranges[repair->next];
 	struct cfs_diff_cursor to = { .ino = n };
-	int rc = cfs_site_ranges(&end->site, &end->own.mirror, first, (unsigned)n, buf, ret_page);
+	unsigned repeats = 0;
+	int rc;
 
+	do
+		rc = cfs_site_ranges(&end->site, &end->own.mirror, first, (unsigned)n, buf,
+				     ret_page);
+	while (cfs_end_awaits_check(end, &end->site, rc, &repeats));
 	if (rc == -EINVAL) /* an older leader */
 		rc = cfs_page_decode(ret_page, memset(buf, 0, sizeof(ret_page->span)),
 				     sizeof(ret_page->span));

@@ -54,9 +54,13 @@ static int list_page(const struct sender *s, struct cfs_diff_cursor cursor, uint
 {
 	struct cfs_end *end = s->end;
 	struct cfs_translation t = s->translation;
-	int rc = cfs_site_diff(&end->site, &s->mirror, &cursor, s->omits ? &s->ids : NULL, spare,
-			       ret_page);
+	unsigned repeats = 0;
+	int rc;
 
+	do
+		rc = cfs_site_diff(&end->site, &s->mirror, &cursor, s->omits ? &s->ids : NULL,
+				   spare, ret_page);
+	while (cfs_end_awaits_check(end, &end->site, rc, &repeats));
 	if (!rc) {
 		rc = cfs_translate_page(&t, ret_page, translated);
 		if (rc < 0)

@@ -12,12 +12,20 @@
 #include <sys/stat.h>
 #include <xxhash.h>
 
+static bool is_polled(enum cfs_volume_action action)
+{
+	return action == CFS_QUERY_MIRROR_DIFF || action == CFS_QUERY_MIRROR_RANGES ||
+	       action == CFS_QUERY_MIRROR_MEMBERS;
+}
+
 /* Returns the length of the reply. */
 static int ask(const struct cfs_site *site, enum cfs_volume_action action,
 	       const struct cfs_site_request *request, void *ret_reply, size_t size)
 {
-	const struct cfs_volume_caller caller = { .flags = CFS_VOLUME_PRIVILEGED |
-							   CFS_VOLUME_ADMIN };
+	const struct cfs_volume_caller caller = {
+		.flags = CFS_VOLUME_PRIVILEGED | CFS_VOLUME_ADMIN |
+			 (is_polled(action) ? CFS_VOLUME_POLLS : 0),
+	};
 	const struct cfs_volume_req req = {
 		.ino = cfs_cpu_to_le64(site->root),
 		.source = cfs_cpu_to_le64(request->source),

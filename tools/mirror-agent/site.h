@@ -70,7 +70,10 @@ int cfs_site_control(const struct cfs_site *site, enum cfs_mirror_verb verb,
 		     struct cfs_site_request request, struct cfs_mirror_result *ret_result);
 /* -EINVAL: the leader is too old to omit unmapped IDs from a page. */
 int cfs_site_probe_omissions(const struct cfs_site *site);
-/* Reads the page at @cursor into @buf, which has CFS_PAGE_BYTES_MAX bytes. @ids may be NULL. */
+/*
+ * Reads the page at @cursor into @buf, which has CFS_PAGE_BYTES_MAX bytes. @ids may be NULL.
+ * -EINPROGRESS, also for ranges and members: see cfs_end_awaits_check().
+ */
 int cfs_site_diff(const struct cfs_site *site, const struct cfs_mirror *mirror,
 		  const struct cfs_diff_cursor *cursor, const struct cfs_diff_ids *ids,
 		  uint8_t *buf, struct cfs_page *ret_page);

@@ -117,10 +117,13 @@ static int add_member(const struct surveyor *s, const struct cfs_tree_item *item
 static int list_members(const struct surveyor *s, const struct cfs_site *shard)
 {
 	struct cfs_tree_rep rep = { .cursor = 0 };
+	unsigned repeats = 0;
 	int rc;
 
 	do {
-		rc = cfs_site_members(shard, s->top->site.root, &rep);
+		do
+			rc = cfs_site_members(shard, s->top->site.root, &rep);
+		while (cfs_end_awaits_check(s->top, shard, rc, &repeats));
 		for (uint64_t i = 0; !rc && i < rep.n; i++)
 			rc = add_member(s, &rep.items[i]);
 	} while (!rc && rep.cursor);

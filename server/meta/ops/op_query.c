@@ -562,5 +562,7 @@ int cfs_ms_read_query(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 	status = cfs_ranges_end_check(t);
 	if (status == -EUCLEAN)
 		cfs_meta_suspect(t->m);
-	return status == -EAGAIN ? CFS_E_GRACE : status ?: rc;
+	if (status == -EAGAIN)
+		return call.polls ? EINPROGRESS : CFS_E_GRACE;
+	return status ?: rc;
 }

@@ -24,6 +24,7 @@ int cfs_ms_req_volume(const uint8_t *body, uint32_t len, struct cfs_volume_call 
 			    .admin = cfs_le32_to_cpu(req.flags) & CFS_VOLUME_ADMIN,
 			    .n_groups = cfs_le32_to_cpu(req.n_groups) },
 		.name_len = cfs_le32_to_cpu(req.name_len),
+		.polls = cfs_le32_to_cpu(req.flags) & CFS_VOLUME_POLLS,
 	};
 	ret->caller.groups = cfs_take_array(&cur, ret->caller.n_groups, sizeof(cfs_le32), "groups");
 	ret->name = cfs_take(&cur, ret->name_len, "name");

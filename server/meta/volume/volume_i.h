@@ -158,6 +158,7 @@ struct cfs_volume_call {
 	struct cfs_meta_caller caller;
 	const char *name;
 	uint32_t name_len;
+	bool polls; /* CFS_VOLUME_POLLS */
 };
 int cfs_ms_req_volume(const uint8_t *body, uint32_t len, struct cfs_volume_call *ret);
 bool cfs_ms_in_group(const struct cfs_meta_caller *caller, uint32_t gid);

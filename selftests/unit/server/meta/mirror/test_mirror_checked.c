@@ -215,6 +215,60 @@ static void no_page_comes_from_an_unfinished_division(UNUSED void **state)
 	discard(x);
 }
 
+static uint32_t poll_members(struct site *x)
+{
+	const struct cfs_volume_req req = {
+		.ino = cfs_cpu_to_le64(ROOT),
+		.args.mirror_members.tree = cfs_cpu_to_le64(x->root),
+		.action = cfs_cpu_to_le32(CFS_QUERY_MIRROR_MEMBERS),
+		.flags = cfs_cpu_to_le32(CFS_VOLUME_ADMIN | CFS_VOLUME_POLLS),
+	};
+
+	return state_read(&x->s, CFS_OP_QUERY, &req, sizeof(req));
+}
+
+static void an_agent_that_polls_learns_why_it_waits(UNUSED void **state)
+{
+	struct site *x = site_new(0);
+
+	assert_int_equal(cfs_meta_group(x->s.m, true), 0);
+	add_files(x, ROOT, 0, LARGE_FILES);
+	assert_int_equal(poll_members(x), EINPROGRESS);
+	assert_int_equal(poll_members(x), 0);
+	discard(x);
+}
+
+/* The second batch of files makes some ranges too large for one request. */
+static void passes_keep_a_mirrored_state_divided(UNUSED void **state)
+{
+	struct site *x = site_new(0);
+
+	assert_int_equal(cfs_meta_group(x->s.m, true), 0);
+	for (unsigned batch = 0; batch < 2; batch++) {
+		struct cfs_mirror m;
+		struct listing listing;
+
+		add_files(x, x->root, batch * LARGE_FILES, LARGE_FILES);
+		m = take_point(x);
+		assert_int_equal(cfs_meta_verify(x->s.m), 0);
+		listing = list_round(x, &m);
+		assert_int_equal(listing.status, 0);
+		assert_int_equal(listing.repeats, 0);
+		MUST(x, CFS_MIRROR_ADVANCE, .args.mirror.point.serial = m.next.serial);
+	}
+	site_free(x);
+}
+
+static void passes_divide_no_other_state(UNUSED void **state)
+{
+	struct site *x = site_new(0);
+
+	site_undo(x, CFS_MIRROR_REMOVE);
+	assert_int_equal(cfs_meta_verify(x->s.m), 0);
+	assert_int_equal(x->s.m->db.ranges.n, 0);
+	discard(x);
+}
+
 static void add_long_names(struct site *x, unsigned first, unsigned count)
 {
 	char name[CFS_NAME_MAX];
@@ -289,6 +343,9 @@ int main(void)
 		cmocka_unit_test(a_saved_copy_of_a_damaged_record_is_not_sent),
 		cmocka_unit_test(a_large_state_is_divided_in_steps_beside_writes),
 		cmocka_unit_test(no_page_comes_from_an_unfinished_division),
+		cmocka_unit_test(an_agent_that_polls_learns_why_it_waits),
+		cmocka_unit_test(passes_keep_a_mirrored_state_divided),
+		cmocka_unit_test(passes_divide_no_other_state),
 		cmocka_unit_test(the_last_page_is_listed_alike_again),
 		cmocka_unit_test(a_wrong_id_of_a_member_is_not_listed),
 		cmocka_unit_test(a_move_gets_no_wrong_quota),
