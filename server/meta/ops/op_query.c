@@ -525,7 +525,16 @@ static int answer(struct cfs_tx *t, struct cfs_volume_call call, struct cfs_ms_o
 	return rc;
 }
 
-/* A replica keeps what these say, or is deleted for it. A move then deletes the original. */
+/* An agent asks every shard for a tree's members. An empty list deletes no replica. */
+static bool may_have_members(struct cfs_tx *t)
+{
+	uint64_t root = 0;
+	MDB_val v;
+
+	return t->m->st.mirrors.ends || cfs_ms_next_id(t, CFS_KEY_MIRROR_TREE, &root, &v) != ENOENT;
+}
+
+/* A replica keeps what these say, or is deleted for it. A move then deletes the original, side 0. */
 static bool needs_check(struct cfs_tx *t, const struct cfs_volume_call *call)
 {
 	struct cfs_meta_end end;
@@ -533,8 +542,9 @@ static bool needs_check(struct cfs_tx *t, const struct cfs_volume_call *call)
 	switch (call->action) {
 	case CFS_QUERY_MIRROR_DIFF:
 	case CFS_QUERY_MIRROR_RANGES:
-	case CFS_QUERY_MIRROR_MEMBERS:
 		return call->caller.admin;
+	case CFS_QUERY_MIRROR_MEMBERS:
+		return call->caller.admin && may_have_members(t);
 	case CFS_QUERY_LIMITS:
 	case CFS_QUERY_USERS:
 	case CFS_QUERY_GROUPS:
@@ -542,7 +552,7 @@ static bool needs_check(struct cfs_tx *t, const struct cfs_volume_call *call)
 	case CFS_QUERY_SETTINGS:
 	case CFS_QUERY_PACKED:
 	case CFS_QUERY_JUNCTIONS:
-		return !cfs_ms_end_get(t, call->ino, &end) && end.extra.move;
+		return !cfs_ms_end_get(t, call->ino, &end) && end.extra.move && !end.m.side;
 	default:
 		return false;
 	}

@@ -259,12 +259,37 @@ static void passes_keep_a_mirrored_state_divided(UNUSED void **state)
 	site_free(x);
 }
 
-static void passes_divide_no_other_state(UNUSED void **state)
+static void a_wrong_sum_condemns_no_sound_state(UNUSED void **state)
+{
+	struct site *x = site_new(0);
+
+	assert_int_equal(cfs_meta_verify(x->s.m), 0);
+	cfs_ranges_add(&x->s.m->db.ranges, &(MDB_val){ 1, "" }, 1);
+	assert_int_equal(cfs_meta_verify(x->s.m), 0);
+	assert_int_equal(list_members(x), 0);
+	site_free(x);
+}
+
+static void a_shard_without_a_mirror_is_not_divided(UNUSED void **state)
 {
 	struct site *x = site_new(0);
 
 	site_undo(x, CFS_MIRROR_REMOVE);
 	assert_int_equal(cfs_meta_verify(x->s.m), 0);
+	assert_int_equal(list_members(x), 0);
+	assert_int_equal(x->s.m->db.ranges.n, 0);
+	discard(x);
+}
+
+/* The command asks for these quotas while the volume is read-only. */
+static void the_copy_of_a_move_waits_for_no_check(UNUSED void **state)
+{
+	struct site *x = site_new(0);
+
+	site_undo(x, CFS_MIRROR_REMOVE);
+	MUST(x, CFS_MIRROR_ADD, .args.mirror.add.id = 7, .args.mirror.add.self = 11,
+	     .args.mirror.add.side = 1, .args.mirror.add.move = CFS_MIRROR_MOVE_COPY, .name = "{}");
+	assert_int_equal(CALL(&x->s, CFS_QUERY_LIMITS, .ino = x->root), 0);
 	assert_int_equal(x->s.m->db.ranges.n, 0);
 	discard(x);
 }
@@ -345,7 +370,9 @@ int main(void)
 		cmocka_unit_test(no_page_comes_from_an_unfinished_division),
 		cmocka_unit_test(an_agent_that_polls_learns_why_it_waits),
 		cmocka_unit_test(passes_keep_a_mirrored_state_divided),
-		cmocka_unit_test(passes_divide_no_other_state),
+		cmocka_unit_test(a_wrong_sum_condemns_no_sound_state),
+		cmocka_unit_test(a_shard_without_a_mirror_is_not_divided),
+		cmocka_unit_test(the_copy_of_a_move_waits_for_no_check),
 		cmocka_unit_test(the_last_page_is_listed_alike_again),
 		cmocka_unit_test(a_wrong_id_of_a_member_is_not_listed),
 		cmocka_unit_test(a_move_gets_no_wrong_quota),
