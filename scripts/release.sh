@@ -6,6 +6,7 @@ declare -gA RELEASES=(
 	[0.2]=4779bb0b0776e65dc6bb9930ae3149c824c7a8fc
 	[0.3]=cb8f6b663957bb77034be391ca63d6a2cc5dcc3e
 	[0.4]=33b42bb8f9fce186855254109b296004ca603ce6
+	[0.5]=98ab6f1ef99fcb62e69aade7e7f645a434e589f3
 )
 
 # False in a shallow clone or an unpacked archive.

@@ -5,7 +5,7 @@ root: /kubernetes
 # Each ClaudeFS cluster needs its own release, with another name here.
 driverName: claudefs
 
-image: localhost/claudefs-csi:0.5
+image: localhost/claudefs-csi:0.6
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 

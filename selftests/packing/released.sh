@@ -47,7 +47,7 @@ pack_populate original 1 30
 cp -r original changed
 change_files changed/d0
 
-for release in 0.4 0.3 0.2 0.1b; do
+for release in 0.5 0.4 0.3 0.2 0.1b; do
 	use_release $release
 	files=$(pack_value files)
 	cp -r original/d0 a/tree/$release

@@ -3,7 +3,7 @@
 # lane: long
 # timeout: 900
 # parallel: yes
-# upgrade: 0.4
+# upgrade: 0.4,0.5
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh

@@ -3,7 +3,7 @@
 # shard. After a clean stop, all of it is whole and keeps working in this build, through the current
 # and the released client. The mirror also works while only one of its sites is upgraded.
 # lane: long
-# upgrade: 0.3,0.4
+# upgrade: 0.3,0.4,0.5
 # timeout: 1800
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh

@@ -75,7 +75,7 @@ released server_start 4
 try "a released storage node is refused" wait_for 60 says 1 '9514 is refused: .*upgrade it'
 restart 4
 servers_stop 3
-released refuses 3 'format version 13' "a released metadata server does not start"
+released refuses 3 'format version 14' "a released metadata server does not start"
 server_start 3
 try "the cluster is healthy" wait_for 120 nodes_settled
 nodes_verify "every file is there"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Every JSON key and metric of the released commit still exists, on a server and on a mount.
 # lane: long
-# upgrade: 0.1b,0.2,0.3,0.4
+# upgrade: 0.1b,0.2,0.3,0.4,0.5
 # timeout: 1800
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh

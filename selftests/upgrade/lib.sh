@@ -14,7 +14,7 @@
 . "$T_TOP/scripts/release.sh"
 # shellcheck source=selftests/lib/failures/load.sh
 . "$T_TOP/selftests/lib/failures/load.sh"
-declare -gA release_levels=([0.1a]=1 [0.1b]=1 [0.2]=2 [0.3]=3 [0.4]=4)
+declare -gA release_levels=([0.1a]=1 [0.1b]=1 [0.2]=2 [0.3]=3 [0.4]=4 [0.5]=5)
 release_name=${UPGRADE_FROM:-0.1a}
 RELEASE=${RELEASES[$release_name]:?no such release} release_level=${release_levels[$release_name]}
 release_prebuilt=RELEASE_${release_name/./_}_BIN release_prebuilt=${!release_prebuilt-}

@@ -2,13 +2,14 @@
 # The new release is installed, but the server has not been restarted. Its own highest format level
 # is active, so it would confirm a finalization that changes nothing.
 # lane: long
+# upgrade: 0.5
 # timeout: 900
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-UPGRADE_FROM=0.3
+: "${UPGRADE_FROM:=0.3}"
 # shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 upgrade_begin

@@ -2,7 +2,7 @@
 # One server: what the released commit stored opens whole in this build, after a clean stop and after
 # kill -9, through the current and the released client. So do its checkpoint and log alone.
 # lane: long
-# upgrade: 0.1b,0.2,0.3,0.4
+# upgrade: 0.1b,0.2,0.3,0.4,0.5
 # timeout: 1800
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh

@@ -1,7 +1,7 @@
 #!/bin/bash
 # A persistent mount of the release is upgraded under load, with an open and locked file.
 # lane: long
-# upgrade: 0.3,0.4
+# upgrade: 0.3,0.4,0.5
 # timeout: 1200
 # parallel: yes
 : "${UPGRADE_FROM:=0.2}"

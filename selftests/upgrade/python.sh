@@ -2,7 +2,7 @@
 # Programs written for the Python package of the release keep working. The current package has
 # its whole API, and its tests pass on a current server with each mix of package and library.
 # lane: long
-# upgrade: 0.3,0.4
+# upgrade: 0.3,0.4,0.5
 # timeout: 1800
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh

@@ -3,7 +3,7 @@
 # build, back, forward again and to the newest level, under verifying writers. One mount and the
 # mirror's site stay at the release.
 # lane: long
-# upgrade: 0.3,0.4
+# upgrade: 0.3,0.4,0.5
 # timeout: 1800
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh

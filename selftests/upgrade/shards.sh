@@ -2,7 +2,7 @@
 # Three servers of the release, with an added shard, are replaced one by one under a verifying
 # writer of each build. The first is killed. A released and a current member form a quorum.
 # lane: long
-# upgrade: 0.3,0.4
+# upgrade: 0.3,0.4,0.5
 # timeout: 1800
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh

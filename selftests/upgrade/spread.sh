@@ -1,6 +1,6 @@
 #!/bin/bash
 # A released client creates, uses, renames and removes the jobs of a spread tree, beside a current one.
-# upgrade: 0.3,0.4
+# upgrade: 0.3,0.4,0.5
 # lane: long
 # parallel: yes
 # timeout: 900

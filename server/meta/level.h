@@ -19,7 +19,8 @@ enum cfs_level {
 	CFS_LEVEL_3, /* log 10, state 11 */
 	CFS_LEVEL_4, /* log 11, state 12 */
 	CFS_LEVEL_5, /* log 12, state 13 */
-	CFS_LEVEL_MAX = CFS_LEVEL_5,
+	CFS_LEVEL_6, /* log 13, state 14 */
+	CFS_LEVEL_MAX = CFS_LEVEL_6,
 };
 
 static inline uint16_t cfs_level_log_version(enum cfs_level level)

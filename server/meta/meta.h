@@ -55,10 +55,10 @@ int cfs_meta_checkpoint(struct cfs_meta *m, int fd);
  * Version 7 adds CFS_LOG_LINK, and records the directories of hard links. Version 8 adds CFS_LOG_TIER.
  * The first entry of version 9 raises the format level (level.h); later ones of version 8 count as version 9.
  * From then on, CFS_LOG_NOOP records the time that has passed since the entry before (history.h), and there are
- * CONTROL and the records of volume/volume.h. Versions 10 to 12 are levels 3 to 5 in the same way.
+ * CONTROL and the records of volume/volume.h. Versions 10 to 13 are levels 3 to 6 in the same way.
  */
 #define CFS_LOG_MAGIC	0x474f4c43u	/* "CLOG" */
-#define CFS_LOG_VERSION	12u
+#define CFS_LOG_VERSION	13u
 #define CFS_LOG_VERSION_SPACE 4u
 #define CFS_LOG_VERSION_IMMUTABLE 5u
 #define CFS_LOG_VERSION_OBJECTS 6u
@@ -69,6 +69,7 @@ int cfs_meta_checkpoint(struct cfs_meta *m, int fd);
 #define CFS_LOG_VERSION_LEVEL_3 10u
 #define CFS_LOG_VERSION_LEVEL_4 11u
 #define CFS_LOG_VERSION_LEVEL_5 12u
+#define CFS_LOG_VERSION_LEVEL_6 13u
 #define CFS_LOG_BATCH_MAX 256u		/* requests in one entry */
 #define CFS_LOG_ENTRY_MAX (1u << 20)	/* bytes of one entry */
 struct cfs_log_hdr {		/* followed by n records, each padded to 8 bytes */

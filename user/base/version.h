@@ -6,8 +6,8 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#define CFS_VERSION "0.5"
-#define CFS_VERSION_CODE 0x0005u /* major << 8 | minor */
+#define CFS_VERSION "0.6"
+#define CFS_VERSION_CODE 0x0006u /* major << 8 | minor */
 #define CFS_VERSION_TEXT_BYTES sizeof("255.255")
 
 /* Version 0.1 sends no code, which reads as 0. */

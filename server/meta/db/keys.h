@@ -82,7 +82,7 @@
 #include <string.h>
 
 #define CFS_STATE_MAGIC		0x54454d43u	/* "CMET" */
-#define CFS_STATE_VERSION	13u
+#define CFS_STATE_VERSION	14u
 #define CFS_STATE_VERSION_LEVEL_1 9u
 
 enum cfs_key_type {

@@ -90,9 +90,9 @@ static void test_log_entry(void **arg)
 	memcpy(e.buf + offsetof(struct cfs_log_hdr, time) + offsetof(struct cfs_time, nsec), &seven.nsec, 4);
 	entry_add(&e, CFS_OP_SESSION_OPEN, 0, CFS_SLOT_NONE, 0, &so, sizeof(so.req) + 3, NULL, 0);
 	entry_add(&e, CFS_OP_UNLINK, 1000, 2, 5, &ul, sizeof(ul.req) + 2, (uint64_t[]){ 1001 }, 1);
-	expect(e.buf, e.len, ENTRY("0c00"));
+	expect(e.buf, e.len, ENTRY("0d00"));
 	for (unsigned version = 1; version <= CFS_LOG_VERSION; version++) {
-		static const char *const golden[CFS_LOG_VERSION] = { ENTRY("0100"), ENTRY("0200"), ENTRY("0300"), ENTRY("0400"), ENTRY("0500"), ENTRY("0600"), ENTRY("0700"), ENTRY("0800"), ENTRY("0900"), ENTRY("0a00"), ENTRY("0b00"), ENTRY("0c00") };
+		static const char *const golden[CFS_LOG_VERSION] = { ENTRY("0100"), ENTRY("0200"), ENTRY("0300"), ENTRY("0400"), ENTRY("0500"), ENTRY("0600"), ENTRY("0700"), ENTRY("0800"), ENTRY("0900"), ENTRY("0a00"), ENTRY("0b00"), ENTRY("0c00"), ENTRY("0d00") };
 
 		from_hex(golden[version - 1], buf, &len);
 		state_start(&s);
@@ -102,12 +102,10 @@ static void test_log_entry(void **arg)
 		n_sink = 0;
 		assert_int_equal(cfs_meta_apply(s.m, 1, buf, len, sink, NULL), 0);
 		assert_int_equal(n_sink, 2);
-		assert_int_equal(cfs_meta_level(s.m), version < 9 ? CFS_LEVEL_1 : version < 10 ? CFS_LEVEL_2 :
-						      version < 11 ? CFS_LEVEL_3 : version < 12 ? CFS_LEVEL_4 : CFS_LEVEL_5);
+		assert_int_equal(cfs_meta_level(s.m), version < 9 ? CFS_LEVEL_1 : version - 7);
 		cfs_meta_close(s.m);
 		s.m = state_open_at(s.dir, 1 << 20);
-		assert_int_equal(cfs_meta_level(s.m), version < 9 ? CFS_LEVEL_1 : version < 10 ? CFS_LEVEL_2 :
-						      version < 11 ? CFS_LEVEL_3 : version < 12 ? CFS_LEVEL_4 : CFS_LEVEL_5);
+		assert_int_equal(cfs_meta_level(s.m), version < 9 ? CFS_LEVEL_1 : version - 7);
 		state_stop(&s);
 	}
 }
@@ -296,7 +294,7 @@ static void test_versions(void **arg)
 		cfs_meta_close(s.m);
 		if (version > CFS_STATE_VERSION) {
 			assert_int_equal(cfs_meta_open(&p, &s.m, err, sizeof(err)), -EPROTONOSUPPORT);
-			assert_non_null(strstr(err, "format version 14, this program knows 13"));
+			assert_non_null(strstr(err, "format version 15, this program knows 14"));
 			break;
 		}
 		s.m = state_open_at(s.dir, 1 << 20);
