@@ -39,6 +39,8 @@ struct cfs_inode {
 	bool inherited;			/* opened by the process before (takeover.h): it may have lost its names since */
 	bool only_ours;			/* atomic: made here, and never opened by another session */
 	bool orphan;			/* no name any more, kept by us: RELEASE at last close */
+	bool is_wal_index;		/* atomic: see wal_index.h */
+	uint64_t wal_machine;		/* atomic: the one that took its guard last */
 	bool attr_set;
 	struct cfs_attr attr;		/* of an open directory: for fstat after it was removed */
 	/* the kernel does not wait for RELEASE, so locks of open files may still be here when their close(2) has returned */

@@ -10,6 +10,7 @@
 #include "client/fs/locallocks.h"
 #include "client/fs/locks.h"
 #include "client/fs/lockstate.h"
+#include "client/fs/wal_index.h"
 
 #include <claudefs/wire_proxy.h>
 #include <claudefs/wire_volume.h>
@@ -127,6 +128,19 @@ void cfs_locks_await_releases(struct cfs_client *c, uint64_t ino)
 	cfs_inode_put(c, i);
 }
 
+/* Returns 0, or EAGAIN if the grant has to be given back. */
+static int admit_grant(struct cfs_op *op, const struct cfs_fh *fh, const struct cfs_lock_req *body)
+{
+	struct cfs_lock_req unlock = *body;
+
+	if (cfs_wal_index_admits(op, fh, body)) {
+		cfs_wal_index_granted(op, fh, body);
+		return 0;
+	}
+	unlock.kind = CFS_LOCK_UNLOCK;
+	return cfs_op_lock(op, &unlock) ?: EAGAIN;
+}
+
 /* cfs_op_lock() that records the result. Repeated if its grant may have been revoked already. */
 static int try_lock(struct cfs_op *op, const struct cfs_fh *fh, const struct cfs_lock_req *body)
 {
@@ -137,6 +151,12 @@ static int try_lock(struct cfs_op *op, const struct cfs_fh *fh, const struct cfs
 
 	if (cfs_lockstate_refuses(op->c, fh->id, body))
 		return EIO;
+	if (!cfs_wal_index_admits(op, fh, body))
+		return EAGAIN;
+	/* Once the server has the request, a record of the guard would no longer prove anything. */
+	if (body->kind == CFS_LOCK_UNLOCK &&
+	    __atomic_load_n(&fh->i->is_wal_index, __ATOMIC_RELAXED))
+		cfs_lockstate_unlocked(op->c, fh->id, body);
 	do {
 		gen = cfs_mds_session_gen(m);
 		losses = cfs_mds_lock_losses(m);
@@ -144,7 +164,7 @@ static int try_lock(struct cfs_op *op, const struct cfs_fh *fh, const struct cfs
 	} while (!rc && (gen != cfs_mds_session_gen(m) || losses != cfs_mds_lock_losses(m)));
 	if (!rc && body->kind == CFS_LOCK_UNLOCK)
 		cfs_lockstate_unlocked(op->c, fh->id, body);
-	else if (!rc)
+	else if (!rc && !(rc = admit_grant(op, fh, body)))
 		cfs_lockstate_granted(op->c, fh->id, body, gen, losses);
 	return rc >= 0 && cfs_lockstate_refuses(op->c, fh->id, body) ? EIO : rc;
 }
@@ -240,15 +260,18 @@ static int set_lock(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, const 
 {
 	struct cfs_lock_req body =
 		lock_body(fh->i->ino, owner, CFS_LOCK_POSIX, kind_of(lock->l_type));
-	int err = 0;
+	bool takes_guard = false;
+	int err;
 
 	if (cfs_ino_is_view(fh->i->ino)) /* a snapshot has no writer to exclude */
 		return 0;
 	set_range(&body, lock);
 	body.flags = flags;
-	if (body.kind != CFS_LOCK_UNLOCK) /* if it fails: only a needless unlock at close */
+	err = -cfs_wal_index_examine(op, fh, &body, &takes_guard);
+	if (!err && body.kind != CFS_LOCK_UNLOCK) /* if it fails: only a needless unlock at close */
 		err = cfs_inode_owner_add(fh->i, owner, fh, op->c->persist, fh->id);
-	return err ? err : change_lock(op, fh, &body, sleep);
+	/* The grant that ends a wait would bypass cfs_wal_index_admits(). */
+	return err ? err : change_lock(op, fh, &body, sleep && !takes_guard);
 }
 
 int cfs_fs_setlk(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, const struct flock *lock,

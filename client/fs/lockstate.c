@@ -290,6 +290,20 @@ bool cfs_lockstate_overlaps(struct cfs_client *c, uint64_t fh_id, const struct c
 	return h != NULL;
 }
 
+bool cfs_lockstate_is_held(struct cfs_client *c, uint64_t ino, uint64_t byte)
+{
+	struct cfs_lockstate *s = cfs_inodes_lockstate(c);
+	const struct holder *h;
+
+	pthread_mutex_lock(&s->lock);
+	cfs_htable_for_key(h, &s->by_ino, ino, node)
+		if (h->space == CFS_LOCK_POSIX && is_current(c, ino, h->session_gen) &&
+		    cfs_rangeset_covers(&h->ranges, byte, byte + 1))
+			break;
+	pthread_mutex_unlock(&s->lock);
+	return h != NULL;
+}
+
 bool cfs_lockstate_may_hold(struct cfs_client *c, uint64_t owner)
 {
 	return __atomic_load_n(owner_counter(cfs_inodes_lockstate(c), owner), __ATOMIC_RELAXED);

@@ -44,6 +44,8 @@ void cfs_lockstate_revoke(struct cfs_client *c, uint64_t ino);
 void cfs_lockstate_closed(struct cfs_client *c, const struct cfs_fh *fh);
 /* True if the owner of @lock holds a lock on any of its bytes. */
 bool cfs_lockstate_overlaps(struct cfs_client *c, uint64_t fh_id, const struct cfs_lock_req *lock);
+/* True if an owner on this mount has an fcntl(2) lock on @byte that is not revoked. */
+bool cfs_lockstate_is_held(struct cfs_client *c, uint64_t ino, uint64_t byte);
 /* False if @owner holds no lock on any file. May return true for an owner without locks. */
 bool cfs_lockstate_may_hold(struct cfs_client *c, uint64_t owner);
 
