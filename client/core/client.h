@@ -86,6 +86,8 @@ struct cfs_client_counters {
 	uint64_t writes_repaired, writes_refused, thread_waits_expired, access_refresh_failed;
 	uint64_t prefetched_dirs, prefetched_entries;
 	uint64_t batches;
+	uint64_t owner_checks;	/* of callers, because the kernel may hold an outdated owner */
+	uint64_t denied;	/* requests that a server answered with EACCES */
 };
 #define cfs_count(c, field) __atomic_add_fetch(&(c)->n.field, 1, __ATOMIC_RELAXED)
 

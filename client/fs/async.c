@@ -369,7 +369,7 @@ static bool take_inode(struct attempt *a, uint64_t ino, struct cfs_attr *attr)
 		return false;
 	a->intent.ino = ino;
 	return get_attr(a, ino, attr) && attr->parent == a->dir.ino &&
-	       !has_flag(attr, CFS_IF_ACL | CFS_IF_CAPS);
+	       !has_flag(attr, CFS_IF_ACL | CFS_IF_CAPS) && cfs_op_owner_matches(a->op, attr);
 }
 
 static bool set_attr(struct attempt *a, const struct cfs_setattr_req *req)

@@ -331,7 +331,7 @@ static bool set_with_data(struct cfs_op *op, uint64_t ino, const struct cfs_seta
 	cfs_op_guard(op);
 	ttl = cfs_op_ttl(c, ino);
 	done = ttl.until_ns && cfs_dcache_attr(c->dcache, ino, &attr) &&
-	       is_same(&attr, set, valid) &&
+	       is_same(&attr, set, valid) && cfs_op_owner_matches(op, &attr) &&
 	       cfs_data_set_times(d, valid & CFS_SA_MTIME ? &mtime : NULL);
 	if (done) {
 		cfs_count(c, dc_setattr);

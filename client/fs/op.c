@@ -12,6 +12,7 @@
 #include "client/fs/orphans.h"
 
 #include <claudefs/wire_listing.h>
+#include <claudefs/wire_owner.h>
 #include <claudefs/wire_volume.h>
 
 /* ---- errors and requests ---- */
@@ -119,6 +120,8 @@ int cfs_op_call(struct cfs_op *op, struct cfs_op_req *r)
 		call.rep_max = CFS_BODY_MAX;
 	}
 	rc = cfs_call_again(op->c, &call);
+	if (rc == EACCES)
+		cfs_count(op->c, denied);
 	r->rep_len = call.rep_len;
 	r->break_gen = call.break_gen;
 	return rc;
@@ -169,6 +172,34 @@ static bool may_set_parent(const struct cfs_op_req *r)
 	return r->opcode == CFS_OP_LINK || r->opcode == CFS_OP_RENAME;
 }
 
+static int call_if_owner(struct cfs_op *op, struct cfs_op_req *r, size_t want)
+{
+	struct cfs_if_owner condition = { .uid = cfs_cpu_to_le32(op->if_owner.uid) };
+	struct iovec *last = &r->more[CFS_ARRAY_SIZE(r->more) - 1];
+	int rc;
+
+	if (!op->if_owner.applies || !(cfs_client_features(op->c) & CFS_FEAT_IF_OWNER))
+		return cfs_op_call_want(op, r, want);
+	CFS_ASSERT((r->opcode == CFS_OP_SETATTR || r->opcode == CFS_OP_SETXATTR) && !last->iov_len);
+	*last = (struct iovec){ &condition, sizeof(condition) };
+	rc = cfs_op_call_want(op, r, want);
+	*last = (struct iovec){ NULL, 0 };
+	if (rc != CFS_E_PROTO)
+		return rc;
+	/* This leader is of release 0.5. It gets a request that was checked against its attributes. */
+	return op->if_owner.changes ? cfs_op_call_want(op, r, want) : EOWNERDEAD;
+}
+
+bool cfs_op_owner_changed(struct cfs_op *op, int *err)
+{
+	if (*err != EOWNERDEAD)
+		return false;
+	if (++op->if_owner.changes < CFS_OWNER_CHANGES_MAX)
+		return true;
+	*err = ESTALE;
+	return false;
+}
+
 int cfs_op_mutate(struct cfs_op *op, struct cfs_op_req *r, size_t want, const uint64_t *busy,
 		  unsigned n_busy)
 {
@@ -182,7 +213,7 @@ int cfs_op_mutate(struct cfs_op *op, struct cfs_op_req *r, size_t want, const ui
 	for (unsigned i = 0; i < n_busy; i++)
 		if (busy[i])
 			cfs_busy_begin(op->c, busy[i]);
-	rc = cfs_op_call_want(op, r, want);
+	rc = call_if_owner(op, r, want);
 	for (unsigned i = 0; i < n_busy; i++) {
 		if (busy[i] && may_set_parent(r))
 			cfs_intents_revoke(op->c, busy[i]);

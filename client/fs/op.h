@@ -89,6 +89,12 @@ struct cfs_op {
 	bool (*must_be_logged)(uint32_t tid);
 	bool guarded;
 	struct cfs_op_after after;
+	/* The caller's right to a SETATTR or SETXATTR rests on this owner (wire_owner.h). */
+	struct {
+		uint32_t uid;
+		bool applies;
+		uint8_t changes; /* attempts that have found another owner */
+	} if_owner;
 };
 
 /* Waits are interruptible from here on. The front end then fills in the credentials. */
@@ -155,6 +161,19 @@ int cfs_op_call_cached(struct cfs_op *op, struct cfs_op_req *r, size_t want);
  */
 int cfs_op_mutate(struct cfs_op *op, struct cfs_op_req *r, size_t want, const uint64_t *busy,
 		  unsigned n_busy);
+
+/* Whether a change of the inode with these attributes is within op->if_owner. */
+static inline bool cfs_op_owner_matches(const struct cfs_op *op, const struct cfs_attr *attr)
+{
+	return !op->if_owner.applies || op->if_owner.uid == cfs_le32_to_cpu(attr->uid);
+}
+
+/*
+ * Whether a change has failed with *@err because of op->if_owner, and must be checked and tried
+ * again. After CFS_OWNER_CHANGES_MAX attempts, *@err becomes ESTALE instead.
+ */
+#define CFS_OWNER_CHANGES_MAX 8u
+bool cfs_op_owner_changed(struct cfs_op *op, int *err);
 
 /* how long the kernel may keep what is valid now on the inode's shard, and until when that is; 0: not at all */
 struct cfs_ttl {

@@ -7,6 +7,7 @@
 #include "client/core/usage/later.h"
 #include "client/fuse/entries/entries.h"
 #include "client/fuse/entries/notify.h"
+#include "client/fuse/entries/told_owners.h"
 #include "client/fuse/snapshot/frozen.h"
 #include "client/fuse/snapshot/node_handles.h"
 #include "client/fuse/snapshot_nodes.h"
@@ -201,6 +202,7 @@ void cfs_fuse_told(const struct cfs_op *op, const struct cfs_attr *attr)
 	struct cfs_fuse_inode *inode = cfs_fuse_inode(base);
 
 	cfs_dir_access_told(op->c, attr, false);
+	cfs_told_owners_note(op, attr);
 	if (!base)
 		return;
 	pthread_mutex_lock(&base->lock);

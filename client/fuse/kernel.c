@@ -11,6 +11,7 @@
 #include "client/fuse/entries/inherited.h"
 #include "client/fuse/entries/notify.h"
 #include "client/fuse/entries/replies.h"
+#include "client/fuse/entries/told_owners.h"
 #include "client/fuse/snapshot/frozen.h"
 #include "client/fuse/snapshot/node_handles.h"
 
@@ -141,7 +142,8 @@ int cfs_kernel_create(struct cfs_client *c)
 
 	c->kernel = k;
 	if (!k || cfs_holds_create(&k->holds) || cfs_pins_create(&k->pins) ||
-	    cfs_write_order_create(&k->write_order) || cfs_replies_create(&k->replies))
+	    cfs_write_order_create(&k->write_order) || cfs_replies_create(&k->replies) ||
+	    cfs_told_owners_create(&k->owners))
 		return -ENOMEM;
 	return cfs_expire_create(c, &k->expire);
 }
@@ -163,6 +165,7 @@ void cfs_kernel_destroy(struct cfs_client *c)
 	cfs_kernel_stop(c);
 	cfs_write_order_destroy(k->write_order);
 	cfs_replies_destroy(k->replies);
+	cfs_told_owners_destroy(k->owners);
 	cfs_frozen_destroy(k->frozen);
 	cfs_pins_destroy(k->pins);
 	cfs_holds_destroy(k->holds);

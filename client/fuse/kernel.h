@@ -29,6 +29,7 @@ struct cfs_kernel {
 	struct cfs_dir_move moves[CFS_MOVES_MAX];
 	uint64_t inherited_until_ns; /* atomic: a previous daemon's replies get that long */
 	struct cfs_replies *replies;
+	struct cfs_told_owners *owners;
 	struct cfs_suspend *suspend;
 	struct cfs_kept_listing listings[CFS_KEPT_LISTINGS];
 	struct cfs_holds *holds;

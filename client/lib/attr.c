@@ -172,18 +172,22 @@ static int apply_changes(struct cfs_lib_call *call, uint64_t ino, struct claudef
 	struct cfs_attr attr;
 	int rc = cfs_lib_lock(call, ino, 0);
 
-	if (!rc)
-		rc = cfs_lib_attr(call, ino, &attr);
-	if (!rc)
-		rc = may_change(call, &attr, file, changes);
 	if (rc)
 		return rc;
-	set = to_setattr(call, &attr, changes);
-	cfs_upcall_changing_inode(call, ino);
-	rc = cfs_lib_step(call, cfs_fs_setattr(&call->op, ino, fh, &set, &entry));
-	if (!rc)
-		cfs_abi_export_attr(&entry.attr, ret_attr);
-	return rc;
+	for (unsigned tries = 0; tries < CFS_OWNER_CHANGES_MAX; tries++) {
+		rc = cfs_lib_attr(call, ino, &attr) ?: may_change(call, &attr, file, changes);
+		if (rc)
+			return rc;
+		set = to_setattr(call, &attr, changes);
+		cfs_upcall_changing_inode(call, ino);
+		cfs_perm_tie_to_owner(call, &attr, tries);
+		rc = cfs_lib_step(call, cfs_fs_setattr(&call->op, ino, fh, &set, &entry));
+		if (!rc)
+			cfs_abi_export_attr(&entry.attr, ret_attr);
+		if (rc != -EOWNERDEAD)
+			return rc;
+	}
+	return -ESTALE;
 }
 
 static int setattr(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t ino,

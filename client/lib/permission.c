@@ -13,6 +13,13 @@ bool cfs_perm_in_group(const struct claudefs_caller *caller, uint32_t gid)
 	return caller->gid == gid;
 }
 
+void cfs_perm_tie_to_owner(struct cfs_lib_call *call, const struct cfs_attr *attr, bool is_retry)
+{
+	call->op.if_owner.uid = cfs_le32_to_cpu(attr->uid);
+	call->op.if_owner.applies = !cfs_lib_is_root(call) && cfs_perm_acts_as_owner(call, attr);
+	call->op.if_owner.changes = is_retry;
+}
+
 bool cfs_perm_acts_as_owner(const struct cfs_lib_call *call, const struct cfs_attr *attr)
 {
 	return cfs_lib_is_root(call) || call->caller.uid == cfs_le32_to_cpu(attr->uid);

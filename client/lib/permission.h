@@ -25,6 +25,9 @@ bool cfs_perm_in_group(const struct claudefs_caller *caller, uint32_t gid);
 bool cfs_perm_acts_as_owner(const struct cfs_lib_call *call, const struct cfs_attr *attr);
 bool cfs_perm_keeps_setgid(const struct cfs_lib_call *call, uint32_t gid);
 
+/* The next change fails with -EOWNERDEAD if the caller owns the inode now, and no longer by then. */
+void cfs_perm_tie_to_owner(struct cfs_lib_call *call, const struct cfs_attr *attr, bool is_retry);
+
 /* @want: R_OK, W_OK and X_OK. -EACCES, or -EPERM for writing an immutable inode. */
 int cfs_perm_check(struct cfs_lib_call *call, const struct cfs_attr *attr, unsigned want);
 /* Gets the attributes of a directory that the caller may search. */

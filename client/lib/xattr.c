@@ -163,28 +163,36 @@ int claudefs_listxattr(struct claudefs *fs, const struct claudefs_caller *caller
 	return rc;
 }
 
+static int apply_xattr(struct cfs_lib_call *call, uint64_t ino, struct cfs_setxattr *set)
+{
+	for (unsigned tries = 0; tries < CFS_OWNER_CHANGES_MAX; tries++) {
+		struct cfs_attr attr;
+		int rc = cfs_lib_attr(call, ino, &attr) ?: may_set(call, &attr, set->name);
+
+		if (rc)
+			return rc;
+		set->kill_sgid = set->size && classify(set->name) == CLASS_ACCESS_ACL &&
+				 !cfs_perm_keeps_setgid(call, cfs_le32_to_cpu(attr.gid));
+		cfs_upcall_changing_inode(call, ino);
+		cfs_perm_tie_to_owner(call, &attr, tries);
+		rc = -cfs_fs_setxattr(&call->op, ino, set);
+		if (rc != -EOWNERDEAD)
+			return rc;
+	}
+	return -ESTALE;
+}
+
 static int change_xattr(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t ino,
 			struct cfs_setxattr *set)
 {
 	struct cfs_lib_call call;
-	struct cfs_attr attr;
 	int rc = check_name(set->name);
 
 	if (!rc)
 		rc = cfs_lib_begin_change(&call, fs, caller);
 	if (rc)
 		return rc;
-	rc = cfs_lib_lock(&call, ino, 0);
-	if (!rc)
-		rc = cfs_lib_attr(&call, ino, &attr);
-	if (!rc)
-		rc = may_set(&call, &attr, set->name);
-	if (!rc) {
-		set->kill_sgid = set->size && classify(set->name) == CLASS_ACCESS_ACL &&
-				 !cfs_perm_keeps_setgid(&call, cfs_le32_to_cpu(attr.gid));
-		cfs_upcall_changing_inode(&call, ino);
-		rc = -cfs_fs_setxattr(&call.op, ino, set);
-	}
+	rc = cfs_lib_lock(&call, ino, 0) ?: apply_xattr(&call, ino, set);
 	cfs_lib_end(&call);
 	return rc;
 }

@@ -159,6 +159,7 @@ static json_t *lease_state(struct cfs_client *c)
 	put(o, "writes_refused", load(&c->n.writes_refused));
 	put(o, "thread_waits_expired", load(&c->n.thread_waits_expired));
 	put(o, "access_refresh_failed", load(&c->n.access_refresh_failed));
+	put(o, "owner_checks", load(&c->n.owner_checks));
 	return o;
 }
 
@@ -328,6 +329,7 @@ json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 	put_session(o, &c->mds[0]);
 	json_object_set_new(o, "shards", shards(c));
 	json_object_set_new(o, "tls", cfs_creds_json(cfs_client_link(c)->creds));
+	put(json_object_get(o, "tls"), "denied", load(&c->n.denied));
 	put(o, "map_epoch", cfs_client_map_epoch(c));
 	json_object_set_new(o, "deposed", json_boolean(cfs_client_is_deposed(c)));
 	json_object_set_new(o, "hard", json_boolean(!c->o.softerr));

@@ -2,6 +2,8 @@
 /* dispatch.c - checks a client's message, and answers it or starts a request. */
 #include "server/leader/pipeline.h"
 
+#include <claudefs/wire_owner.h>
+
 static bool is_lock_cancel(const struct cfs_msg *msg)
 {
 	return cfs_le16_to_cpu(msg->hdr.opcode) == CFS_OP_LOCK &&
@@ -60,19 +62,42 @@ static uint32_t find_refusal(struct cfs_shard *s, struct shard_conn *c, const st
 	return opcode == CFS_OP_SESSION_OPEN ? 0 : silence_admit(s, c, opcode);
 }
 
+/* The length of the body without a cfs_if_owner. */
+static uint32_t logged_len(const struct cfs_msg *msg)
+{
+	const uint32_t len = cfs_le32_to_cpu(msg->hdr.body_len);
+	const uint16_t opcode = cfs_le16_to_cpu(msg->hdr.opcode);
+	struct cfs_setxattr_req req;
+	uint64_t own = len;
+
+	if (opcode == CFS_OP_SETATTR) {
+		own = sizeof(struct cfs_setattr_req);
+	} else if (opcode == CFS_OP_SETXATTR && len >= sizeof(req)) {
+		memcpy(&req, msg->body, sizeof(req));
+		own = sizeof(req) + (uint64_t)cfs_le32_to_cpu(req.name_len) +
+		      cfs_le32_to_cpu(req.value_len);
+	}
+	return len == own + sizeof(struct cfs_if_owner) ? (uint32_t)own : len;
+}
+
 /* A @denial of its access is the answer unless the mutation is a repetition. */
 static void start_mutation(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg,
 			   uint32_t denial)
 {
 	const uint16_t opcode = cfs_le16_to_cpu(msg->hdr.opcode);
 	const bool has_slot = opcode != CFS_OP_SESSION_OPEN && opcode != CFS_OP_SESSION_CLOSE;
+	struct cfs_msg_hdr hdr = msg->hdr;
 	struct shard_op *op;
 
 	if (has_slot && !reply_slot_is_free(s, c, msg))
 		return;
-	op = request_new(s, c, &msg->hdr, msg->body);
+	hdr.body_len = cfs_cpu_to_le32(logged_len(msg));
+	op = request_new(s, c, &hdr, msg->body);
 	if (!op)
 		return;
+	op->has_if_owner = hdr.body_len != msg->hdr.body_len;
+	if (op->has_if_owner)
+		op->if_owner = cfs_get_le32((const uint8_t *)msg->body + op->len);
 	if (has_slot) {
 		op->slot = cfs_le32_to_cpu(op->hdr.slot);
 		c->sess->slots[op->slot].op = op;

@@ -8,6 +8,7 @@
 #include <claudefs/wire_writer.h>
 #include <claudefs/wire_atime.h>
 #include <claudefs/wire_idle.h>
+#include <claudefs/wire_owner.h>
 #include <claudefs/wire_stall.h>
 #include <claudefs/wire_silence.h>
 #include <errno.h>
@@ -73,7 +74,7 @@ struct cfs_hello_rep cfs_port_hello_reply(const struct cfs_port *port)
 		.lease_ms = cfs_cpu_to_le32(r->host->p.lease_ms),
 		.features = cfs_cpu_to_le64(
 			(CFS_FEAT_ALL & ~withheld) | CFS_FEAT_IDLE | CFS_FEAT_STALL |
-			CFS_FEAT_RESUME | (has_atimes ? CFS_FEAT_ATIMES : 0) |
+			CFS_FEAT_RESUME | CFS_FEAT_IF_OWNER | (has_atimes ? CFS_FEAT_ATIMES : 0) |
 			(has_writers ? CFS_FEAT_WRITERS | CFS_FEAT_RANGE_ALLOWANCES : 0) |
 			(r->host->p.bucket ? CFS_FEAT_S3 : 0)),
 		.leader_epoch = cfs_cpu_to_le64(r->shard ? cfs_shard_leader_epoch(r->shard) : 0),

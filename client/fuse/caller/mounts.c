@@ -78,6 +78,18 @@ static unsigned flags_of(const struct cfs_client *c, const struct cfs_mount_tabl
 	return all;
 }
 
+bool cfs_mounts_id_mapped(const struct cfs_client *c, uint32_t tid)
+{
+	struct cfs_mount_table *table;
+	bool mapped;
+
+	if (read_table_of(tid, &table))
+		return true;
+	mapped = flags_of(c, table, -1) & CFS_MOUNT_ID_MAPPED;
+	cfs_mount_table_free(table);
+	return mapped;
+}
+
 unsigned cfs_mounts_ioctl_flags(const struct cfs_client *c, uint32_t tid, uint64_t ino)
 {
 	struct cfs_mount_table *table;

@@ -17,6 +17,9 @@ bool cfs_mounts_walk(const struct cfs_client *c, cfs_mounts_fn fn, void *arg);
 /* Whether thread @tid (0: the daemon) sees mounts of this file system, and all are read-only. */
 bool cfs_mounts_read_only(const struct cfs_client *c, uint32_t tid);
 
+/* Whether thread @tid may see an id-mapped mount of this file system. */
+bool cfs_mounts_id_mapped(const struct cfs_client *c, uint32_t tid);
+
 enum { CFS_MOUNT_READ_ONLY = 1, CFS_MOUNT_ID_MAPPED = 2 };
 
 /*

@@ -7,10 +7,12 @@
 #include "client/fuse/entries/expire.h"
 #include "client/fuse/entries/follow.h"
 #include "client/fuse/entries/notify.h"
+#include "client/fuse/ops/ownership.h"
 #include "client/fuse/snapshot/frozen.h"
 #include "client/fuse/snapshot_nodes.h"
 
 #include <linux/capability.h>
+#include <linux/xattr.h>
 #include <sys/syscall.h>
 
 /*
@@ -242,6 +244,32 @@ static bool must_be_durable(const struct cfs_op *op, const struct cfs_setattr *s
 	return !op->tid || cfs_knfsd_is_caller(op->tid);
 }
 
+static enum cfs_owner_right setattr_right(uint32_t valid)
+{
+	const uint32_t now = CFS_SA_ATIME_NOW | CFS_SA_MTIME_NOW;
+
+	if (valid & (CFS_SA_UID | CFS_SA_GID))
+		return CFS_RIGHT_CHOWN;
+	if (valid & CFS_SA_MODE)
+		return CFS_RIGHT_FOWNER;
+	/* Those times come with a truncation, or from the kernel itself. */
+	if (valid & (CFS_SA_SIZE | CFS_SA_CTIME) || !(valid & (now | CFS_SA_ATIME | CFS_SA_MTIME)))
+		return CFS_RIGHT_NONE;
+	return (valid & now) == now ? CFS_RIGHT_TOUCH : CFS_RIGHT_FOWNER;
+}
+
+static int set_attr(struct cfs_op *op, uint64_t ino, struct cfs_fh *fh,
+		    const struct cfs_setattr *set, struct cfs_entry *ret_entry)
+{
+	int err;
+
+	do
+		err = cfs_ownership_check(op, ino, setattr_right(set->valid)) ?:
+			      cfs_fs_setattr(op, ino, fh, set, ret_entry);
+	while (cfs_op_owner_changed(op, &err));
+	return err;
+}
+
 static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set,
 		       struct fuse_file_info *fi)
 {
@@ -268,7 +296,7 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 	if (cfs_told_access_is_refresh(&op, set.valid))
 		err = cfs_fs_getattr(&op, ino, NULL, &entry);
 	else if (!err)
-		err = cfs_fs_setattr(&op, ino, fh, &set, &entry);
+		err = set_attr(&op, ino, fh, &set, &entry);
 	if (set.valid & CFS_SA_SIZE)
 		cfs_size_truncate_end(op.c, ino);
 	if (err) {
@@ -340,6 +368,33 @@ static void op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 	reply_value(&op, err, &names, size);
 }
 
+/* The kernel has just fetched a sticky directory's attributes, but only after it tested the owner. */
+static enum cfs_owner_right setxattr_right(struct cfs_op *op, uint64_t ino, const char *name)
+{
+	struct cfs_attr attr;
+
+	if (!strncmp(name, XATTR_SYSTEM_PREFIX, XATTR_SYSTEM_PREFIX_LEN) ||
+	    !strcmp(name, XATTR_NAME_SELINUX))
+		return CFS_RIGHT_FOWNER;
+	if (strncmp(name, XATTR_USER_PREFIX, XATTR_USER_PREFIX_LEN) != 0 ||
+	    !cfs_dcache_attr(op->c->dcache, ino, &attr))
+		return CFS_RIGHT_NONE;
+	return S_ISDIR(cfs_le32_to_cpu(attr.mode)) && cfs_le32_to_cpu(attr.mode) & S_ISVTX ?
+		       CFS_RIGHT_FOWNER :
+		       CFS_RIGHT_NONE;
+}
+
+static int set_xattr(struct cfs_op *op, uint64_t ino, const struct cfs_setxattr *set)
+{
+	const enum cfs_owner_right right = setxattr_right(op, ino, set->name);
+	int err;
+
+	do
+		err = cfs_ownership_check(op, ino, right) ?: cfs_fs_setxattr(op, ino, set);
+	while (cfs_op_owner_changed(op, &err));
+	return err;
+}
+
 static void op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value,
 			size_t size, int flags)
 {
@@ -356,7 +411,7 @@ static void op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const 
 			     (in->setxattr_flags & FUSE_SETXATTR_ACL_KILL_SGID),
 	};
 
-	cfs_fuse_status(&op, cfs_fs_setxattr(&op, ino, &set));
+	cfs_fuse_status(&op, set_xattr(&op, ino, &set));
 }
 
 static void op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)
@@ -364,7 +419,7 @@ static void op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)
 	const struct cfs_setxattr set = { .name = name, .flags = CFS_XATTR_REMOVE };
 	struct cfs_op op = cfs_fuse_begin(req);
 
-	cfs_fuse_status(&op, cfs_fs_setxattr(&op, ino, &set));
+	cfs_fuse_status(&op, set_xattr(&op, ino, &set));
 }
 
 void cfs_fuse_attr_ops(struct fuse_lowlevel_ops *ops)

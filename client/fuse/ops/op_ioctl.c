@@ -8,6 +8,7 @@
 #include "client/fuse/ops/fuse_sync.h"
 #include "client/fuse/caller/mounts.h"
 #include "client/fuse/ops/op_volume.h"
+#include "client/fuse/ops/ownership.h"
 #include "client/fuse/snapshot/frozen.h"
 #include "placement/erasure.h"
 
@@ -32,7 +33,7 @@ static int get_flags(struct cfs_op *op, uint64_t ino, bool extended, union file_
 	return err;
 }
 
-/* The kernel has checked ownership and CAP_LINUX_IMMUTABLE (vfs_fileattr_set()). */
+/* The kernel has checked CAP_LINUX_IMMUTABLE (vfs_fileattr_set()). */
 static int set_flags(struct cfs_op *op, uint64_t ino, bool extended, const union file_flags *wanted)
 {
 	const struct fsxattr *x = &wanted->extended;
@@ -47,7 +48,11 @@ static int set_flags(struct cfs_op *op, uint64_t ino, bool extended, const union
 	err = get_flags(op, ino, false, &now);
 	if (err || !now.flags == !flags)
 		return err;
-	return cfs_fs_set_immutable(op, ino, flags);
+	do
+		err = cfs_ownership_check(op, ino, CFS_RIGHT_FOWNER) ?:
+			      cfs_fs_set_immutable(op, ino, flags);
+	while (cfs_op_owner_changed(op, &err));
+	return err;
 }
 
 static int get_layout(struct cfs_op *op, uint64_t ino, uint32_t *ret_pool)

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT
 /* op_name.c - FUSE handlers for names. */
 #include "client/fuse/adapter.h"
+#include "client/fuse/entries/told_owners.h"
+#include "client/fuse/ops/ownership.h"
 #include "client/fuse/snapshot/frozen.h"
 
 /* The kernel looks up "." for a file handle whose inode it lacks. That waits as GETATTR does. */
@@ -41,16 +43,20 @@ static void op_lookup(fuse_req_t req, fuse_ino_t dir, const char *name)
 	cfs_op_end(&op);
 }
 
-/* Nothing depends on the kernel's lookup counts. */
 static void op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t nlookup)
 {
-	(void)ino, (void)nlookup;
+	const struct cfs_client *c = fuse_req_userdata(req);
+
+	cfs_told_owners_forget(c->kernel->owners, ino, nlookup);
 	fuse_reply_none(req);
 }
 
 static void op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data *forgets)
 {
-	(void)count, (void)forgets;
+	const struct cfs_client *c = fuse_req_userdata(req);
+
+	for (size_t i = 0; i < count; i++)
+		cfs_told_owners_forget(c->kernel->owners, forgets[i].ino, forgets[i].nlookup);
 	fuse_reply_none(req);
 }
 
@@ -117,17 +123,22 @@ static void op_unlink(fuse_req_t req, fuse_ino_t dir, const char *name)
 static void op_rmdir(fuse_req_t req, fuse_ino_t dir, const char *name)
 {
 	struct cfs_op op = cfs_fuse_begin(req);
+	const int err = cfs_ownership_check_entry(&op, dir, name);
 
-	cfs_fuse_status(&op, cfs_fs_remove(&op, dir, name, true));
+	cfs_fuse_status(&op, err ?: cfs_fs_remove(&op, dir, name, true));
 }
 
 static void op_rename(fuse_req_t req, fuse_ino_t old_dir, const char *old_name, fuse_ino_t new_dir,
 		      const char *new_name, unsigned flags)
 {
 	struct cfs_op op = cfs_fuse_begin(req);
+	int err;
 
 	new_dir = cfs_ino_of_node(op.c, new_dir);
-	cfs_fuse_status(&op, cfs_fs_rename(&op, old_dir, old_name, new_dir, new_name, flags));
+	err = cfs_ownership_check_entry(&op, old_dir, old_name) ?:
+		      cfs_ownership_check_entry(&op, new_dir, new_name);
+	cfs_fuse_status(&op,
+			err ?: cfs_fs_rename(&op, old_dir, old_name, new_dir, new_name, flags));
 }
 
 void cfs_fuse_name_ops(struct fuse_lowlevel_ops *ops)

@@ -6,8 +6,8 @@
  *   confine.c  clients that are confined to a directory
  *   squash.c   clients that may not act as root
  *
- * A request is judged once, on arrival, and may be rewritten before anything else sees it. A body
- * that is too short to judge is left for its decoder to refuse.
+ * A request is judged on arrival, and may be rewritten before anything else sees it. A body that is
+ * too short to judge is left for its decoder to refuse.
  */
 #ifndef CFS_SERVER_LEADER_ADMIT_ACCESS_H
 #define CFS_SERVER_LEADER_ADMIT_ACCESS_H
@@ -50,6 +50,10 @@ uint32_t confine_record_links(struct cfs_shard *s, const struct shard_sess *sess
 			      const struct cfs_msg *msg);
 
 uint32_t squash_admit(const struct access_request *r);
+/* Judges a change of an inode again, because it may have waited behind a chown or chmod. */
+uint32_t squash_readmit(struct cfs_shard *s, struct shard_op *op);
+/* Adds the exclusive lease of a squashed session to the recalls, if @op may end its right to it. */
+void squash_recall_writer(struct cfs_shard *s, const struct shard_op *op, struct cfs_footprint *fp);
 /* Whether some user other than root has that permission. Both overwrite s->out. */
 bool squash_may_read(struct cfs_shard *s, const struct cfs_attr *attr);
 bool squash_may_write(struct cfs_shard *s, const struct cfs_attr *attr);

@@ -133,7 +133,7 @@ static uint32_t need_read(const struct access_request *r, size_t at)
 	return inode_at(r, at, &attr) && !squash_may_read(r->s, &attr) ? EACCES : 0;
 }
 
-/* The holder of the exclusive lease was allowed to write when it got that. */
+/* The holder of the exclusive lease may write, or is just being recalled. */
 static uint32_t need_write(const struct access_request *r, size_t at, size_t flags_at,
 			   uint32_t kill_flag)
 {
@@ -400,4 +400,63 @@ uint32_t squash_admit(const struct access_request *r)
 		return r->len < rules[r->opcode].len ? CFS_E_PROTO : rules[r->opcode].admit(r);
 	/* A delegation's holder would predict other owners than those stored. */
 	return cfs_op_of(r->opcode)->no_permission ? 0 : EACCES;
+}
+
+/* ---- changes of permissions ---- */
+
+uint32_t squash_readmit(struct cfs_shard *s, struct shard_op *op)
+{
+	const struct access_request r = { .s = s,
+					  .sess = op->sess,
+					  .opcode = op->opcode,
+					  .body = op->owned ? op->owned : op->inl,
+					  .len = op->len };
+
+	if (!op->sess || !op->sess->rights.root_squash)
+		return 0;
+	switch (op->opcode) {
+	case CFS_OP_SETATTR:
+	case CFS_OP_SETXATTR:
+	case CFS_OP_COMMIT:
+	case CFS_OP_FALLOCATE:
+	case CFS_OP_COPY:
+		return squash_admit(&r);
+	default:
+		return 0;
+	}
+}
+
+/* Whether the request gives the file to root, or changes who may write root's file. */
+static bool may_protect(struct cfs_shard *s, const struct shard_op *op, uint64_t ino)
+{
+	struct cfs_setattr_req req;
+	struct cfs_attr attr;
+
+	if (op->opcode == CFS_OP_SETATTR) {
+		memcpy(&req, op->body, sizeof(req));
+		if (cfs_le32_to_cpu(req.valid) & CFS_SA_UID)
+			return !req.uid;
+		if (!(cfs_le32_to_cpu(req.valid) & (CFS_SA_MODE | CFS_SA_GID)))
+			return false;
+	}
+	return !cfs_meta_getattr(s->p.meta, ino, &attr) && !attr.uid;
+}
+
+void squash_recall_writer(struct cfs_shard *s, const struct shard_op *op, struct cfs_footprint *fp)
+{
+	if (op->opcode != CFS_OP_SETATTR && op->opcode != CFS_OP_SETXATTR)
+		return;
+	for (struct cfs_fp_break *b = fp->breaks; b < fp->breaks + fp->n_breaks; b++) {
+		const struct cfs_lease_obj *obj = b->ino ? cfs_lease_obj(&s->leases, b->ino) : NULL;
+		const struct shard_sess *writer =
+			obj && obj->excl ?
+				cfs_container_of(obj->excl->owner, struct shard_sess, leases) :
+				NULL;
+
+		if (!writer || !writer->rights.root_squash || b->flags & CFS_BRK_DATA ||
+		    !may_protect(s, op, b->ino))
+			continue;
+		b->flags |= CFS_BRK_DATA;
+		b->to_mode = CFS_LEASE_SHARED;
+	}
 }

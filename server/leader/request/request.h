@@ -115,6 +115,8 @@ struct shard_op {
 	uint32_t len;
 	uint32_t slot;
 	uint16_t opcode; /* of its log record */
+	bool has_if_owner; /* A cfs_if_owner was cut off the body. */
+	uint32_t if_owner;
 
 	uint64_t wait_ino, wait_hash; /* the key that it waits for, or was woken for */
 	bool wait_excl;

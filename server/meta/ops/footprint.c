@@ -11,6 +11,10 @@
 
 #include <linux/fs.h>
 
+#define CHOWN_DIRS_MAX 32u /* of a file's hard links; each takes two keys */
+_Static_assert(CHOWN_DIRS_MAX < CFS_FP_BREAKS_MAX && 2 * CHOWN_DIRS_MAX < CFS_FP_KEYS_MAX,
+	       "a chown's footprint");
+
 /*
  * the inode that a name leads to; ENOENT: none, or no such directory, or no such name is possible
  */
@@ -190,16 +194,26 @@ static int fp_inode(struct cfs_tx *t, struct cfs_footprint *fp, uint64_t ino, un
 	return rc == ENOENT ? 0 : rc;
 }
 
+static void recall_directory(struct cfs_footprint *fp, uint64_t dir)
+{
+	cfs_ms_fp_key(fp, dir, 0, false);
+	cfs_ms_fp_key(fp, dir, CFS_FP_ALL_NAMES, false);
+	fp->breaks[fp->n_breaks++] =
+		(struct cfs_fp_break){ .dir = dir, .governor = dir, .flags = CFS_BRK_DIR };
+}
+
 /*
  * The kernel tests ownership (sticky bit, chmod, utimes) against its cached owner, even if the
- * attributes are invalid. Only a new lookup refreshes that, so a chown expires the inode's entry.
- * An inode does not record its name, so this takes the lease of the whole directory.
+ * attributes are invalid. Only a new lookup refreshes that, so a chown expires the inode's entries,
+ * or the new owner would be refused. An inode does not record its names, so this takes the leases of
+ * whole directories.
  */
 static void recall_entry_on_chown(struct cfs_tx *t, const struct cfs_setattr_req *req,
 				  struct cfs_footprint *fp)
 {
 	const uint32_t valid = cfs_le32_to_cpu(req->valid);
 	struct cfs_inode in;
+	MDB_val value;
 	uint64_t dir;
 
 	if (!(valid & (CFS_SA_UID | CFS_SA_GID)) ||
@@ -211,10 +225,12 @@ static void recall_entry_on_chown(struct cfs_tx *t, const struct cfs_setattr_req
 	dir = in.parent ? in.parent : in.home;
 	if (!in.nlink || !dir || dir == in.ino || cfs_ms_is_anchored(&in))
 		return;
-	cfs_ms_fp_key(fp, dir, 0, false);
-	cfs_ms_fp_key(fp, dir, CFS_FP_ALL_NAMES, false);
-	fp->breaks[fp->n_breaks++] =
-		(struct cfs_fp_break){ .dir = dir, .governor = dir, .flags = CFS_BRK_DIR };
+	recall_directory(fp, dir);
+	for (uint64_t other = 0; !in.parent && fp->n_breaks < CHOWN_DIRS_MAX &&
+				 !cfs_ms_next_pair(t, CFS_KEY_LINK, in.ino, &other, &value);
+	     other++)
+		if (other != dir)
+			recall_directory(fp, other);
 }
 
 int cfs_ms_fp_setattr(struct cfs_tx *t, const uint8_t *body, uint32_t len, struct cfs_footprint *fp)
