@@ -1,6 +1,7 @@
 #!/bin/bash
 # A wrong bit in the leader's object table deletes no data, and the server repairs itself. A single
-# server stops, and its next start repairs it. No client keeps a wrong reply afterwards.
+# server stops, and its next start repairs it. Below format level 6 it can give
+# wrong replies meanwhile, but no client keeps one afterwards.
 # lane: long
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -62,7 +63,7 @@ outlive_wrong_reply() {
 
 has_logged() { grep -q "$2" "claudefsd$1.log"; } # SERVER TEXT
 
-SERVER_SIZE=256M
+SERVER_SIZE=256M T_BIN=$T_PROGS/../level_5
 nodes_three "copies = 2"
 write_file
 leader=$(servers_leader)

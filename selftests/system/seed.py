@@ -174,11 +174,7 @@ class Seed:
         self.periods = excuses.periods
         nowsync = {client.name for client in world.clients if Trait.NOWSYNC in client.traits}
         hung_before = time.monotonic() - HANG_S / 2  # after a failed step, users are still at work
-        found = world.violations + [
-            violation
-            for violation in Checker(calls, excuses, nowsync, hung_before).violations()
-            if not any(excuses.during(call.begin, call.end, history.Kind.DAMAGE) for call in violation.calls[-1:])
-        ]
+        found = [*world.violations, *Checker(calls, excuses, nowsync, hung_before).violations()]
         for name in sorted(self.reporters):
             has_lost_lock = any(client == name for client, _ in reports)
             if not has_lost_lock and not excuses.during(0, math.inf, history.Kind.LOSS, client=name):

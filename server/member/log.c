@@ -23,6 +23,7 @@
 static int on_apply(void *arg, uint64_t index, const void *entry, size_t len)
 {
 	struct cfs_replica *r = arg;
+	const bool lacked_checksums = cfs_meta_lacks_checksums(r->meta);
 	struct cfs_log_rec rec = { 0 };
 	int rc;
 
@@ -34,6 +35,8 @@ static int on_apply(void *arg, uint64_t index, const void *entry, size_t len)
 		cfs_meta_distrust(r->meta);
 	if (rc)
 		return rc;
+	if (!lacked_checksums && cfs_meta_lacks_checksums(r->meta))
+		cfs_meta_suspect(r->meta); /* The steps of a pass add them. */
 	cfs_replica_settle_soon(r);
 	if (len >= sizeof(struct cfs_log_hdr) + sizeof(rec))
 		memcpy(&rec, (const uint8_t *)entry + sizeof(struct cfs_log_hdr), sizeof(rec));

@@ -38,6 +38,15 @@ void cfs_replica_fail_damaged(struct cfs_replica *r)
 	cfs_host_fail(r->host, alone ? -ESTALE : CFS_HOST_REBUILDS, why);
 }
 
+static int add_checksums(struct cfs_replica *r)
+{
+	const int rc = cfs_meta_add_checksums(r->meta);
+
+	if (!cfs_meta_lacks_checksums(r->meta))
+		cfs_info("the state in %s has a checksum for each record", r->shard_dir);
+	return rc;
+}
+
 static void step(struct cfs_timer *timer)
 {
 	struct cfs_replica *r = cfs_container_of(timer, struct cfs_replica, scrub.timer);
@@ -47,6 +56,8 @@ static void step(struct cfs_timer *timer)
 	if (!r->meta)
 		return;
 	rc = cfs_meta_scrub_step(r->meta);
+	if ((!rc || rc == -EAGAIN) && cfs_meta_lacks_checksums(r->meta))
+		rc = add_checksums(r) ?: rc;
 	r->scrub.steps++;
 	if (rc == -EUCLEAN) {
 		cfs_replica_fail_damaged(r);

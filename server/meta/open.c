@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* open.c - opens and closes a shard's state, and loads the counters of all its parts. */
 #include "server/meta/scrub.h"
+#include "server/meta/db/checksum.h"
 #include "server/meta/file.h"
 #include "server/meta/tier/tally.h"
 #include "server/meta/tier/tier_i.h"
@@ -80,6 +81,8 @@ static int load(struct cfs_meta *m, char *errbuf, size_t errlen)
 	}
 	if (!rc)
 		rc = cfs_db_load_digest(&m->db, &t);
+	if (!rc)
+		rc = cfs_checksums_load(&t);
 	if (!rc)
 		rc = cfs_ms_clocks_load(&t);
 	if (!rc)

@@ -21,8 +21,8 @@ enum cfs_verdict_kind {
 };
 
 /*
- * @wake is called when a pass is wanted, and its owner then calls cfs_meta_scrub_step() until that
- * is over. Without one, a wanted pass is made at once.
+ * @wake is called when a pass is wanted or a read has met damage. Its owner later calls
+ * cfs_meta_scrub_step() until that is over. Without one, a wanted pass is made at once.
  */
 void cfs_meta_set_scrubber(struct cfs_meta *m, void (*wake)(void *arg), void *arg);
 /*
@@ -31,6 +31,13 @@ void cfs_meta_set_scrubber(struct cfs_meta *m, void (*wake)(void *arg), void *ar
  * for a damaged state, or another -errno.
  */
 int cfs_meta_scrub_step(struct cfs_meta *m);
+/* Whether some records from below format level 6 have no checksum yet (db/checksum.h). */
+bool cfs_meta_lacks_checksums(const struct cfs_meta *m);
+/*
+ * While that is so, after each step: adds the next ones, and wants the pass that proves them right.
+ * Returns -EAGAIN, or a failure as a step does.
+ */
+int cfs_meta_add_checksums(struct cfs_meta *m);
 /* A whole pass; blocking. Returns as above. */
 int cfs_meta_verify(struct cfs_meta *m);
 /* Asks for a pass, because a record or an image looks damaged. */

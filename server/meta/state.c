@@ -5,6 +5,7 @@
 #include "server/meta/volume/volume_i.h"
 
 #include "base/hash.h"
+#include "server/meta/db/checksum.h"
 #include "server/meta/file.h"
 
 /* ---- transactions --------------------------------------------------------------- */
@@ -167,8 +168,13 @@ int cfs_meta_digest(struct cfs_meta *m, uint64_t *ret_digest)
 		return rc;
 	for (rc = mdb_cursor_get(t->cur, &k, &v, MDB_FIRST); !rc;
 	     rc = mdb_cursor_get(t->cur, &k, &v, MDB_NEXT)) {
-		if (*(const uint8_t *)k.mv_data == CFS_KEY_DIGEST)	/* members store it at different times */
+		const uint8_t type = *(const uint8_t *)k.mv_data;
+
+		/* Members store the digest and the checksums at different times. */
+		if (type == CFS_KEY_DIGEST || type == CFS_KEY_CHECKSUMS)
 			continue;
+		if (!cfs_checksum_strip(&t->checksums_end, &k, &v))
+			return -EUCLEAN;
 		lens[0] = htole64(k.mv_size);
 		lens[1] = htole64(v.mv_size);
 		h = cfs_hash64(lens, sizeof(lens), h);

@@ -3,6 +3,7 @@
 #include "server/node/staged_read.h"
 
 #include "server/node/node_i.h"
+#include "server/meta/scrub.h"
 #include "server/meta/staged.h"
 #include "server/target/fetch.h"
 
@@ -103,7 +104,8 @@ static void leadership_confirmed(struct cfs_raft_read *confirm, int err)
 	struct staged_read *r = cfs_container_of(confirm, struct staged_read, confirm);
 
 	if (err || !serve_from_state(r))
-		finish(r, err ? -EAGAIN : -ENOENT, NULL, 0);
+		finish(r, err || cfs_meta_is_damaged(r->node->root->meta) ? -EAGAIN : -ENOENT, NULL,
+		       0);
 }
 
 void cfs_staged_read(void *node, struct cfs_staged_query *query)

@@ -6,7 +6,9 @@
 
 #include "selftests/sim/clients/damage.h"
 #include "selftests/sim/clients/faults.h"
+#include "selftests/sim/clients/wrong_state.h"
 #include "server/cluster/nodes/membership.h"
+#include "server/meta/scrub.h"
 #include "server/node/node_i.h"
 
 #define DOWN_OUT_MS 600000u /* the default */
@@ -54,11 +56,16 @@ WRAP(void, cfs_raft_log_yield, struct cfs_raft_log *log, uint64_t successor)
 	__real_cfs_raft_log_yield(log, successor);
 }
 
+static void rebuild(void *arg);
+
 static void on_state(void *arg, int err, const char *why)
 {
 	struct server *server = arg;
 
-	if (err && cfs_sim_node_alive(server->machine))
+	if (err && server->serving && wrong_state_is(server->node->root->meta) &&
+	    cfs_meta_is_damaged(server->node->root->meta))
+		after(0, rebuild, server);
+	else if (err && cfs_sim_node_alive(server->machine))
 		fail("%s stops: %s", server->name, why);
 	server->serving = !err;
 }
@@ -167,6 +174,14 @@ void cluster_start(void)
 	}
 }
 
+bool cluster_is_whole(void)
+{
+	for (unsigned i = 0; i < n_servers; i++)
+		if (!servers[i].serving)
+			return false;
+	return true;
+}
+
 uint64_t cluster_term(void)
 {
 	struct cfs_raft_stat stat;
@@ -205,6 +220,13 @@ static void crash(struct server *server, enum cfs_sim_crash how)
 		snprintf(path, sizeof(path), "%s/shard%u", server->name, shard);
 		cfs_meta_discard(path);
 	}
+}
+
+/* As claudefsd or its service manager does after damage to the state. */
+static void rebuild(void *arg)
+{
+	crash(arg, CFS_SIM_KILL);
+	after(between(0, 3 * SECOND), restart, arg);
 }
 
 static void set_parted(const struct server *server, bool parted)

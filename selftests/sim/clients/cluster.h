@@ -18,6 +18,8 @@ void cluster_start(void);
 uint32_t cluster_copies(void);
 /* Whether the server that has @disk has finished its start. */
 bool cluster_serves_from(const struct cfs_sim_disk *disk);
+/* Whether all servers that have the metadata are running. */
+bool cluster_is_whole(void);
 /* The Raft term of shard 0. */
 uint64_t cluster_term(void);
 void cluster_finalize(void *arg);
@@ -35,7 +37,8 @@ bool cluster_cut_power(uint64_t servers_off_ns, uint64_t storage_off_ns);
 /* A leader that reaches no storage node may suspect its own network, and hand over too. */
 static inline bool loses_servers(void)
 {
-	return uses(USE_FAILOVERS) || uses(USE_DOUBTS) || uses(USE_STORAGE);
+	return uses(USE_FAILOVERS) || uses(USE_DOUBTS) || uses(USE_STORAGE) ||
+	       uses(USE_WRONG_STATES);
 }
 
 #endif

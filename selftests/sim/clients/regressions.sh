@@ -39,11 +39,11 @@ simulate --seeds 10 --with wrong-bits --with names --with files
 # A reply does not replace the cached attributes of a later change.
 simulate --seeds 120 --with temporary --with attributes --with stalls
 # The outcome of a chmod from before an eviction does not bring back an old mtime.
-TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --seed 20185012 --without packing
+TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --seed 20185012 --without packing --without wrong-states
 # An evicted mount does not take another's COMMIT for its own, although both clocks are behind.
-TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --seed 48000180 --without packing
+TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --seed 48000180 --without packing --without wrong-states
 # A recall gives no data up for a short error that follows a long wait for targets.
-TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --seed 48000310 --without packing
+TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --seed 48000310 --without packing --without wrong-states
 # A session that is late for a new leader keeps no outdated entries, pages or write-backs.
 simulate --seeds 300 --with level3 --with outages --with failovers --with files --with lost-replies
 done_testing

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "selftests/sim/clients/once.h"
 #include "selftests/sim/clients/programs.h"
+#include "selftests/sim/clients/wrong_state.h"
 #include "server/leader/serve/serve.h"
 
 #define SHARDS_MAX 2u
@@ -39,7 +40,7 @@ WRAP(int, cfs_shard_apply, struct cfs_shard *member, uint64_t index, const void 
 		shard->newest = member;
 		shard->applied_index = index;
 	}
-	if (is_first) {
+	if (is_first && !wrong_state_is(member->p.meta)) {
 		once_check_entry(member->p.meta, entry, size);
 		check_tight_quota();
 	}
@@ -54,12 +55,24 @@ WRAP(void, cfs_shard_destroy, struct cfs_shard *member)
 		if (shard->newest == member)
 			shard->newest = NULL;
 	}
+	if (member)
+		wrong_state_forget(member->p.meta);
 	__real_cfs_shard_destroy(member);
 }
 
 struct cfs_meta *shards_newest_state(uint32_t shard)
 {
-	return shards[shard].newest ? shards[shard].newest->p.meta : NULL;
+	const struct cfs_shard *member = shards[shard].newest;
+
+	return member && !wrong_state_is(member->p.meta) ? member->p.meta : NULL;
+}
+
+struct cfs_meta *shards_any_state(void)
+{
+	const struct shard *shard = &shards[uses(USE_SHARDS) ? pick(SHARDS_MAX) : 0];
+	const struct cfs_shard *member = one_in(4) ? shard->newest : shard->leader;
+
+	return member ? member->p.meta : NULL;
 }
 
 static void report_finding(void *arg, const char *finding)

@@ -6,8 +6,10 @@
 #include "selftests/sim/clients/mount.h"
 #include "server/meta/meta.h"
 
-/* A state with every entry that any server has applied. NULL while no running server has one. */
+/* A state with every entry that any server has applied. NULL unless a sound one is known. */
 struct cfs_meta *shards_newest_state(uint32_t shard);
+/* That of a random member, mostly a leader; or NULL. */
+struct cfs_meta *shards_any_state(void);
 /* Fails the seed unless the newest states pass the checks of fsck. Not for a client's thread. */
 void shards_check_states(void);
 /* Fails the seed if a lease of @mount, which is running, outlasts the leader's record of it. */

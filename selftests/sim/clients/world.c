@@ -7,6 +7,7 @@
 #include "selftests/sim/clients/faults.h"
 #include "selftests/sim/clients/programs.h"
 #include "selftests/sim/clients/shards.h"
+#include "selftests/sim/clients/wrong_state.h"
 
 #define CHANGING_JOBS (feature_bit(USE_SNAPSHOTS) - 1) /* their features */
 #define PHASE_MAX_NS (300 * SECOND)
@@ -71,6 +72,7 @@ static const struct {
 	[USE_BACKLOG] = { "backlog", 50 },
 	[USE_SLICES] = { "slices", 10 },
 	[USE_PACKING] = { "packing", 20 },
+	[USE_WRONG_STATES] = { "wrong-states", 20 },
 };
 
 const char *feature_name(enum feature feature)
@@ -173,6 +175,8 @@ static void run_under_faults(void)
 	for (unsigned seat = 0; seat < n_seats; seat++)
 		programs_start(mounts[seat]);
 	faults_start();
+	if (uses(USE_WRONG_STATES))
+		wrong_state_start();
 	while (!world.ending)
 		cfs_sim_step(world.sim);
 	await_processes();

@@ -84,6 +84,7 @@ enum feature {
 	USE_BACKLOG, /* A few dead objects fill a round of deletion. */
 	USE_SLICES, /* At format level 5: two shards share the tight quota, and some others. */
 	USE_PACKING, /* Small files are packed a moment after each change. */
+	USE_WRONG_STATES, /* At format level 6: a record of a member's state gets a wrong bit. */
 	FEATURES,
 };
 

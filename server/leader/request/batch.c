@@ -10,6 +10,7 @@
 #include "server/meta/elapsed.h"
 #include "server/meta/history.h"
 #include "server/meta/junction/message.h"
+#include "server/meta/scrub.h"
 #include "server/meta/shards.h"
 #include "server/leader/request/request.h"
 
@@ -117,6 +118,9 @@ static bool needs_empty_entry(const struct cfs_shard *s)
 
 static bool worth_it(const struct cfs_shard *s)
 {
+	/* Its records may rest on a failed read, and the sound members would apply them. */
+	if (cfs_meta_is_damaged(s->p.meta))
+		return false;
 	if (!s->batch.n)
 		return s->ready && !s->n_inflight && needs_empty_entry(s);
 	if (s->n_inflight == SHARD_INFLIGHT_MAX)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* request.c - creates requests, answers them, and owns their reason to wait; see request.h. */
 #include "server/leader/request/request.h"
+#include "server/meta/scrub.h"
 
 void shard_reply_hdr(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg_hdr *req,
 		     uint32_t status, const void *body, uint32_t len)
@@ -10,6 +11,11 @@ void shard_reply_hdr(struct cfs_shard *s, struct shard_conn *c, const struct cfs
 
 	if (!c)
 		return;
+	/* The reply may rest on a failed read. This member is about to stop, and another one has it. */
+	if (cfs_meta_is_damaged(s->p.meta)) {
+		status = CFS_E_GRACE;
+		len = msg.body_len = 0;
+	}
 	s->reply_bytes += len;
 	cfs_hdr_init_reply(&msg.hdr, req, status);
 	msg.hdr.map_epoch = cfs_cpu_to_le64(s->map_epoch);

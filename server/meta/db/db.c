@@ -2,7 +2,9 @@
 /* db.c - the few LMDB calls the state machine makes, with our keys and our errors. See db.h. */
 #include "server/meta/db/db.h"
 
+#include "server/meta/db/checksum.h"
 #include "server/meta/db/digest.h"
+#include "server/meta/db/env.h"
 #include "server/meta/db/export.h"
 #include "server/meta/db/ranges.h"
 #include "server/meta/db/view.h"
@@ -30,11 +32,78 @@ int cfs_ms_db_err(int rc)
 	}
 }
 
+/* ---- verified reads ---- */
+
+/* A caller may take any failure for an absent record, so the damage must not depend on its result. */
+static int note_damage(struct cfs_tx *t, int rc)
+{
+	if (rc == -EUCLEAN)
+		cfs_db_distrust(t->db);
+	return rc;
+}
+
+static int verified_move(struct cfs_tx *t, MDB_cursor *cur, MDB_val *key, MDB_val *ret_v,
+			 MDB_cursor_op op)
+{
+	const int rc = cfs_ms_db_err(mdb_cursor_get(cur, key, ret_v, op));
+
+	return rc || cfs_checksum_strip(&t->checksums_end, key, ret_v) ? rc : -EUCLEAN;
+}
+
+/*
+ * MDB_SET_RANGE. A damaged key hides its own record, and misleads the searches that pass it. Such a
+ * search ends next to that key, or between two records that do not enclose the wanted one.
+ */
+static int verified_seek(struct cfs_tx *t, MDB_cursor *cur, MDB_val *key, MDB_val *ret_v)
+{
+	const MDB_val wanted = *key;
+	const int found = verified_move(t, cur, key, ret_v, MDB_SET_RANGE);
+	MDB_val before, value;
+	int rc, order;
+
+	if (found < 0 || !t->checksums_end.len)
+		return found;
+	order = found ? 1 : cfs_digest_compare(key, &wanted);
+	if (order <= 0)
+		return order ? -EUCLEAN : 0;
+	rc = verified_move(t, cur, &before, &value, found ? MDB_LAST : MDB_PREV);
+	if (rc < 0)
+		return rc;
+	if (!rc && cfs_digest_compare(&before, &wanted) >= 0)
+		return -EUCLEAN;
+	if (found)
+		return found;
+	return cfs_ms_db_err(mdb_cursor_get(cur, &before, &value, rc ? MDB_FIRST : MDB_NEXT));
+}
+
+/* Returns ENOENT, or -errno. */
+static int verify_absence(struct cfs_tx *t, const MDB_val *absent)
+{
+	MDB_val key = *absent, value;
+	MDB_cursor *cursor;
+	int rc = cfs_ms_db_err(mdb_cursor_open(t->txn, t->dbi, &cursor));
+
+	if (rc)
+		return rc;
+	rc = verified_seek(t, cursor, &key, &value);
+	mdb_cursor_close(cursor);
+	/* Unlike a lookup, a cursor that a branch has misled continues in the next leaf. */
+	return rc ?: cfs_digest_compare(&key, absent) ? ENOENT : -EUCLEAN;
+}
+
 int cfs_ms_live_get(struct cfs_tx *t, const struct cfs_key *k, MDB_val *ret_v)
 {
 	MDB_val key = { k->len, (void *)k->b };
+	int rc = cfs_ranges_check(t, &key, &key);
 
-	return cfs_ranges_check(t, &key, &key) ?: cfs_ms_db_err(mdb_get(t->txn, t->dbi, &key, ret_v));
+	if (rc)
+		return rc;
+	rc = cfs_ms_db_err(mdb_get(t->txn, t->dbi, &key, ret_v));
+	if (!rc && !cfs_checksum_strip(&t->checksums_end, &key, ret_v))
+		rc = -EUCLEAN;
+	else if (rc == ENOENT && t->checksums_end.len)
+		rc = verify_absence(t, &key);
+	return note_damage(t, rc);
 }
 
 static bool in_view(const struct cfs_tx *t, const struct cfs_key *k)
@@ -78,24 +147,32 @@ static void add_to_digest(struct cfs_tx *t, const MDB_val *key, uint64_t change)
 /* The digest needs the old value. A cursor finds it and changes it in one descent of the tree. */
 int cfs_ms_db_put(struct cfs_tx *t, const struct cfs_key *k, const void *v, size_t len)
 {
-	MDB_val key = { k->len, (void *)k->b }, val = { len, (void *)v }, old = val;
-	uint64_t change = cfs_digest_of(&key, &val);
+	MDB_val key = { k->len, (void *)k->b };
+	const size_t extra = cfs_checksum_covers(&t->checksums_end, &key) ? CFS_CHECKSUM_BYTES : 0;
+	const cfs_le32 checksum = extra ? cfs_checksum_of(&key, &(MDB_val){ len, (void *)v }) : 0;
+	MDB_val stored = { len + extra, NULL };
+	uint64_t old_hash = 0;
 	MDB_cursor *cursor;
 	int rc = mdb_cursor_open(t->txn, t->dbi, &cursor);
 
 	if (rc)
 		return cfs_ms_db_err(rc);
-	CFS_ASSERT(!t->view);
+	CFS_ASSERT(!t->view && len <= CFS_CHECKED_VALUE_MAX);
 	note_write(t, k);
-	rc = mdb_cursor_put(cursor, &key, &old, MDB_NOOVERWRITE);
+	rc = mdb_cursor_put(cursor, &key, &stored, MDB_NOOVERWRITE | MDB_RESERVE);
 	if (rc == MDB_KEYEXIST) {
-		change -= cfs_digest_of(&key, &old);
-		rc = mdb_cursor_put(cursor, &key, &val, 0);
+		old_hash = cfs_digest_of(&key, &stored);
+		stored.mv_size = len + extra;
+		rc = mdb_cursor_put(cursor, &key, &stored, MDB_RESERVE);
 	}
 	mdb_cursor_close(cursor);
-	if (!rc)
-		add_to_digest(t, &key, change);
-	return cfs_ms_db_err(rc);
+	if (rc)
+		return cfs_ms_db_err(rc);
+	if (len)
+		memmove(stored.mv_data, v, len);
+	memcpy((uint8_t *)stored.mv_data + len, &checksum, extra);
+	add_to_digest(t, &key, cfs_digest_of(&key, &stored) - old_hash);
+	return 0;
 }
 
 int cfs_ms_db_del(struct cfs_tx *t, const struct cfs_key *k)
@@ -128,7 +205,8 @@ static int move_cursor(struct cfs_tx *t, MDB_cursor *cur, MDB_val *key, MDB_val 
 	if (t->checked && (op == MDB_NEXT || op == MDB_PREV))
 		rc = cfs_ms_db_err(mdb_cursor_get(cur, &from, ret_v, MDB_GET_CURRENT));
 	if (!rc)
-		rc = cfs_ms_db_err(mdb_cursor_get(cur, key, ret_v, op));
+		rc = note_damage(t, op == MDB_SET_RANGE ? verified_seek(t, cur, key, ret_v) :
+							  verified_move(t, cur, key, ret_v, op));
 	if (!t->checked || rc < 0)
 		return rc;
 	if (op == MDB_PREV || op == MDB_LAST)

@@ -3,7 +3,8 @@
  * db.h - a transaction on a shard's LMDB file, and access to its keys (keys.h).
  *
  * Functions return 0, ENOENT for a missing key, or a negative errno if the file could not be read or
- * written. A transaction belongs to the state's thread.
+ * written. A read that meets a damaged record returns -EUCLEAN, and marks the state as damaged. A
+ * transaction belongs to the state's thread.
  */
 #ifndef CFS_SERVER_META_DB_DB_H
 #define CFS_SERVER_META_DB_DB_H
@@ -21,6 +22,7 @@ struct cfs_ts {
 	uint32_t nsec;
 };
 
+struct cfs_db;
 struct cfs_digest_scan;
 struct cfs_key_queue;
 struct cfs_meta;
@@ -28,6 +30,7 @@ struct cfs_ranges;
 struct cfs_view;
 
 struct cfs_tx {
+	struct cfs_db *db;
 	MDB_txn *txn;
 	MDB_dbi dbi;
 	MDB_cursor *cur;
@@ -38,6 +41,7 @@ struct cfs_tx {
 	struct cfs_ranges *ranges; /* that its writes change */
 	struct cfs_ranges *checked; /* its reads are checked against these; or NULL */
 	struct cfs_view *view; /* reads see this snapshot; or NULL */
+	struct cfs_key checksums_end; /* see checksum.h */
 
 	/* The rest belongs to the state machine. This folder only clears it. */
 	struct cfs_meta *m;
@@ -81,7 +85,7 @@ int cfs_ms_db_move(struct cfs_tx *t, MDB_cursor *cur, const struct cfs_key *k, u
 /* the last live key <= k that shares its first prefix_len bytes */
 int cfs_ms_db_seek_le(struct cfs_tx *t, const struct cfs_key *k, unsigned prefix_len,
 		      MDB_val *ret_k, MDB_val *ret_v);
-/* Stores up to 2,048 records of one type, from @first to before @end, in fewer pages. */
+/* Stores up to 2,048 records, from @first to before @end, in fewer pages. */
 int cfs_ms_db_tighten(struct cfs_tx *t, const struct cfs_key *first, const struct cfs_key *end);
 
 #endif

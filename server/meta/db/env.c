@@ -84,7 +84,9 @@ int cfs_db_begin(struct cfs_db *db, struct cfs_tx *t)
 	int rc;
 
 	memset(t, 0, sizeof(*t));
+	t->db = db;
 	t->dbi = db->dbi;
+	t->checksums_end = db->checksums_end;
 	t->written = db->written;
 	t->scan = &db->scan;
 	t->ranges = &db->ranges;
@@ -130,6 +132,7 @@ int cfs_db_commit(struct cfs_db *db, struct cfs_tx *t)
 	t->txn = NULL;
 	if (!rc) {
 		db->digest += t->digest_change;
+		db->checksums_end = t->checksums_end;
 		db->scan.sum += t->scanned_change;
 		cfs_db_room_committed(db);
 		cfs_db_proof_renew(db);
@@ -168,16 +171,19 @@ int cfs_db_read(struct cfs_db *db)
 			db->rd.txn = NULL;
 			return rc;
 		}
+		db->rd.db = db;
 		db->rd.dbi = db->dbi;
-		db->rd_fresh = true;
 	} else if (!db->rd_fresh) {
 		rc = cfs_ms_db_err(mdb_txn_renew(db->rd.txn));
 		if (!rc)
 			rc = cfs_ms_db_err(mdb_cursor_renew(db->rd.txn, db->rd.cur));
 		if (rc)
 			return rc;
-		db->rd_fresh = true;
+	} else {
+		return 0;
 	}
+	db->rd.checksums_end = db->checksums_end;
+	db->rd_fresh = true;
 	return 0;
 }
 
@@ -302,6 +308,16 @@ void cfs_db_trust(struct cfs_db *db)
 {
 	if (db->whole)
 		cfs_db_proof_open(db);
+}
+
+void cfs_db_distrust(struct cfs_db *db)
+{
+	const bool is_new = !db->damaged;
+
+	db->damaged = true;
+	cfs_db_proof_close(db, true);
+	if (is_new && db->on_damage)
+		db->on_damage(db);
 }
 
 void cfs_db_close(struct cfs_db *db, bool seal)

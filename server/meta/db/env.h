@@ -27,7 +27,9 @@ struct cfs_db { /* NOLINT(clang-analyzer-optin.performance.Padding): one per sha
 	uint64_t digest; /* of the last commit, if has_digest */
 	struct cfs_digest_scan scan; /* of the running pass (../scrub.h); else zeros */
 	struct cfs_ranges ranges; /* they include the open transaction */
+	struct cfs_key checksums_end; /* of the last commit; see checksum.h */
 	bool has_digest, scanning, damaged;
+	void (*on_damage)(struct cfs_db *db); /* may be NULL; called inside a transaction */
 	pthread_mutex_t map_lock; /* held to copy the map, and to move it */
 	struct cfs_tx rd; /* the one read transaction; txn is NULL until it is first used */
 	bool rd_fresh; /* it shows the last commit */
@@ -43,6 +45,8 @@ int cfs_db_open(struct cfs_db *db, const char *path, uint64_t map_bytes, char *e
 		size_t errlen);
 /* The caller has accepted the content. From now on commits renew the proof, and closing can seal. */
 void cfs_db_trust(struct cfs_db *db);
+/* The state is damaged: the next start rebuilds it. */
+void cfs_db_distrust(struct cfs_db *db);
 void cfs_db_close(struct cfs_db *db, bool seal);
 
 int cfs_db_begin(struct cfs_db *db, struct cfs_tx *t);

@@ -25,6 +25,13 @@ static bool has_scanned(const struct cfs_export *e, const struct cfs_key *key)
 	return !e->scanning || order < 0 || (!order && key->len < e->next.len);
 }
 
+/* With its checksum, and unverified: the export's digest covers it. */
+static int get_stored(struct cfs_tx *t, const struct cfs_key *key, MDB_val *ret_value)
+{
+	return cfs_ms_db_err(
+		mdb_get(t->txn, t->dbi, &(MDB_val){ key->len, (void *)key->b }, ret_value));
+}
+
 /* A key that is not pending has its exported value, also if this transaction is aborted later. */
 void cfs_export_note_write(struct cfs_tx *t, const struct cfs_key *key)
 {
@@ -33,7 +40,7 @@ void cfs_export_note_write(struct cfs_tx *t, const struct cfs_key *key)
 
 	if (e->written.overflowed || cfs_key_queue_has(&e->written, key))
 		return;
-	if (has_scanned(e, key) && !cfs_ms_live_get(t, key, &value))
+	if (has_scanned(e, key) && !get_stored(t, key, &value))
 		e->digest -= cfs_digest_of(&(MDB_val){ key->len, (void *)key->b }, &value);
 	cfs_key_queue_add(&e->written, key);
 }
@@ -96,11 +103,11 @@ static int append(struct cfs_records *r, const MDB_val *key, const MDB_val *valu
 /* It reads the last commit. What an open transaction has written is among the pending keys. */
 int cfs_export_scan(struct cfs_export *e, struct cfs_records *records, size_t until_bytes)
 {
-	MDB_val key, value;
+	MDB_val key = { e->next.len, e->next.b }, value;
 	int rc = cfs_db_read(e->db);
 
 	for (MDB_cursor_op op = MDB_SET_RANGE; !rc; op = MDB_NEXT) {
-		rc = cfs_ms_db_move(&e->db->rd, e->db->rd.cur, &e->next, 0, &key, &value, op);
+		rc = cfs_ms_db_err(mdb_cursor_get(e->db->rd.cur, &key, &value, op));
 		if (rc)
 			break;
 		if (key.mv_size > CFS_KEY_MAX)
@@ -130,7 +137,7 @@ int cfs_export_changes(struct cfs_export *e, struct cfs_records *records, size_t
 	while (!rc && records->len < until_bytes && cfs_key_queue_take(&e->written, &key)) {
 		MDB_val value;
 
-		rc = cfs_ms_live_get(&e->db->rd, &key, &value);
+		rc = get_stored(&e->db->rd, &key, &value);
 		if (!rc && has_scanned(e, &key))
 			e->digest += cfs_digest_of(&(MDB_val){ key.len, key.b }, &value);
 		if (rc >= 0)

@@ -19,6 +19,7 @@
  * SHARD    -                                     cfs_shards_state as le64 words; absent: zeros. Since version 10
  * SHARD_TABLE -                                  body of CFS_LOG_SHARDS (shards.h). Since version 10
  * DIGEST   -                                     le64 digest of all other records (digest.h); may be absent. Since version 13
+ * CHECKSUMS -                                    the key below which values end with a checksum (checksum.h). Since version 14
  * HOLD     -                                     nothing: no data may be deleted (generation.h). Since version 10
  * INODE    ino                                   cfs_inode_rec; once it is counted, a cfs_inode_home follows;
  *                                                since version 11 also a cfs_inode_extra, unless that is zero
@@ -97,6 +98,7 @@ enum cfs_key_type {
 	CFS_KEY_SHARD = 0x08,
 	CFS_KEY_SHARD_TABLE = 0x09,
 	CFS_KEY_DIGEST = 0x0a,
+	CFS_KEY_CHECKSUMS = 0x0b,
 	CFS_KEY_HOLD = 0x0c,
 	CFS_KEY_MIRRORS = 0x0d,
 	CFS_KEY_CLOCKS = 0x0e, /* elapsed.h */

@@ -30,20 +30,21 @@ static MDB_val keep(struct run *run, const MDB_val *val)
 	return copy;
 }
 
+/* The records keep their checksums, so a damaged one stays so. */
 static int read_run(struct cfs_tx *t, const struct cfs_key *first, const struct cfs_key *end,
 		    struct run *run)
 {
-	MDB_val key, value;
-	int rc = cfs_ms_db_move(t, t->cur, first, 1, &key, &value, MDB_SET_RANGE);
+	MDB_val key = { first->len, (void *)first->b }, value;
+	int rc = mdb_cursor_get(t->cur, &key, &value, MDB_SET_RANGE);
 
 	while (!rc && run->count < RECORDS_MAX &&
 	       key.mv_size + value.mv_size <= BYTES_MAX - run->len &&
 	       memcmp(key.mv_data, end->b, cfs_min(key.mv_size, (size_t)end->len)) < 0) {
 		run->records[run->count].key = keep(run, &key);
 		run->records[run->count++].value = keep(run, &value);
-		rc = cfs_ms_db_move(t, t->cur, first, 1, &key, &value, MDB_NEXT);
+		rc = mdb_cursor_get(t->cur, &key, &value, MDB_NEXT);
 	}
-	return rc == ENOENT ? 0 : rc;
+	return rc == MDB_NOTFOUND ? 0 : cfs_ms_db_err(rc);
 }
 
 /* No record changes, so neither the digest nor an export needs to know. */

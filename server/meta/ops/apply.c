@@ -8,6 +8,7 @@
  * malformed request inside a sound entry fails by itself.
  */
 #include "server/meta/ops.h"
+#include "server/meta/db/checksum.h"
 #include "server/meta/tier/tier_i.h"
 #include "server/meta/volume/volume_i.h"
 
@@ -252,6 +253,11 @@ static int run_entry(struct cfs_tx *t, uint64_t index, const uint8_t *entry, siz
 	}
 	if (!rc)
 		rc = cfs_ms_totals_flush(t);
+	/* This completes the checksums of a small state, such as a new cluster's. */
+	if (!rc && m->st.level >= CFS_LEVEL_6 && !t->checksums_end.len)
+		rc = cfs_checksums_extend(t);
+	if (m->db.damaged) /* The result may differ from the other members'. */
+		rc = -EUCLEAN;
 	if (!rc)
 		m->st.applied = index;
 	return rc;

@@ -49,10 +49,18 @@ static int set_up(void **arg)
 	return 0;
 }
 
+/* Its records have no checksums, so a damaged one can be used. */
+static int set_up_level_5(void **arg)
+{
+	state_log_version = CFS_LOG_VERSION_LEVEL_5;
+	return set_up(arg);
+}
+
 static int tear_down(void **arg)
 {
 	struct state *s = *arg;
 
+	state_log_version = CFS_LOG_VERSION;
 	cfs_meta_close(s->m);
 	state_rmdir(s->dir);
 	free(s);
@@ -235,7 +243,8 @@ int main(void)
 		TEST(a_wrong_value_is_found_and_the_state_is_rebuilt),
 		TEST(a_wrong_key_is_found),
 		TEST(a_wrong_key_in_a_branch_is_found),
-		TEST(damage_is_found_after_its_record_is_gone),
+		cmocka_unit_test_setup_teardown(damage_is_found_after_its_record_is_gone,
+						set_up_level_5, tear_down),
 		TEST(the_digest_outlasts_a_restart),
 		TEST(a_new_state_keeps_its_digest_across_a_restart),
 		TEST(an_image_is_verified_as_it_was_pinned),

@@ -157,11 +157,14 @@ static void a_wrong_bit_never_changes_a_round(UNUSED void **state)
 	site_free(x);
 }
 
+/* From level 6 on, the record's checksum prevents the copy. */
 static void a_saved_copy_of_a_damaged_record_is_not_sent(UNUSED void **state)
 {
-	struct site *x = site_new(0);
+	struct site *x;
 	struct cfs_mirror m;
 
+	state_log_version = CFS_LOG_VERSION_LEVEL_5;
+	x = site_new(0);
 	add_files(x, x->root, 0, FILES);
 	m = take_point(x);
 	assert_int_equal(list_round(x, &m).status, 0);
@@ -169,6 +172,7 @@ static void a_saved_copy_of_a_damaged_record_is_not_sent(UNUSED void **state)
 	assert_int_equal(state_remove(&x->s, x->root, "file-77-", false), 0);
 	assert_int_equal(list_round(x, &m).status, EIO);
 	discard(x);
+	state_log_version = CFS_LOG_VERSION;
 }
 
 static void a_large_state_is_divided_in_steps_beside_writes(UNUSED void **state)
