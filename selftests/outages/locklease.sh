@@ -61,12 +61,10 @@ else
 	not_ok "servers die while a counter is raised under locks: none is lost" "$(cat counter.log)"
 fi
 
-# A file that the stopped client has just created may be dirty, and others wait longer for that.
-touch b/stopped
 hold stopped
 await a stopped
 suspend_pid "$(cluster_pid a)"
-try "a client that is stopped: others get its locks after its lease" timeout "$(slow 20)" flock b/stopped true
+try "a client that is stopped: others get its locks after seven lease times" timeout "$(slow 60)" flock b/stopped true
 kill -CONT "$(cluster_pid a)"
 try "who waited there has lost nothing, and gets the lock" wait_for 15 [ -e stopped.had ]
 touch stopped.go

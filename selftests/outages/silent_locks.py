@@ -47,9 +47,10 @@ os.kill(PID, signal.SIGSTOP)
 try:
     wait_for(lambda: all(state_of(tid) == "T" for tid in os.listdir(f"/proc/{PID}/task")))
     os.mkdir("b/new")  # returns when a is silent
+    check(is_locked(probe), True, "a silent client keeps its lock at first")
+    wait_for(lambda: not is_locked(probe))
     for kind in KINDS:
         os.close(read_lock(kind, f"b/{kind}"))
-    check(is_locked(probe), False, "a test does not find a silent client's lock")
     check(outcome(fcntl.flock, create("b/wanted"), fcntl.LOCK_EX | fcntl.LOCK_NB), "ok",
           "a conflicting request succeeds at the first attempt")
 finally:

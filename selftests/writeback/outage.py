@@ -8,7 +8,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from locking import KINDS, UNLOCK, check, create, done, error_of, is_locked, lock, outcome, reap, spawn, wait_for
+from locking import KINDS, UNLOCK, check, create, done, error_of, is_locked, lock, outcome, wait_for
 
 HERE, THERE = map(Path, sys.argv[1:])
 threads = ThreadPoolExecutor()
@@ -33,7 +33,7 @@ for name in "job", "db", "quiet", "own":
     (THERE / name).mkdir()
 for name in "db/db", "db/journal", "job/script", "job/unused", "job/cached":
     (THERE / name).write_bytes(b"old")
-database, journal = lock("posix", create(HERE / "db/db")), create(HERE / "db/journal")
+database = lock("posix", create(HERE / "db/db"))
 locked = {kind: lock(kind, written(f"job/{kind}")) for kind in KINDS}
 temporary, script = written("job/temporary"), create(HERE / "job/script")
 os.unlink(HERE / "job/temporary")
@@ -53,7 +53,7 @@ check(claudefs("client", "ls", os.environ["CLUSTER_ADDR"]).count("silent"), 1, "
 (THERE / "job/cached").write_bytes(b"new")
 os.unlink(THERE / "job/script")
 os.unlink(THERE / "job/unused")
-lock("posix", create(THERE / "db/db"))
+locking = threads.submit(outcome, lock, "posix", create(THERE / "db/db"))
 reading = threads.submit((THERE / "job/closed").read_bytes)
 for name in "job", "quiet":
     os.mkdir(THERE / name / ".snap/s")
@@ -70,12 +70,8 @@ for kind, fd in locked.items():
     held = error_of(fcntl.flock, other, fcntl.LOCK_EX | fcntl.LOCK_NB) == errno.EAGAIN or is_locked(other)
     check((held, outcome(os.write, fd, b"+"), outcome(os.fsync, fd), os.read(other, 9)),
           (True, "ok", "ok", b"dirty+"), f"an unwanted {kind} lock stays, with its data")
-check((removal.result(), (THERE / "db/journal").exists()), ("EIO", True),
-      "a removal that was sent under the lost lock is withdrawn")
-check([outcome(os.write, database, b"x"), outcome(os.write, journal, b"x"), outcome(os.ftruncate, journal, 0),
-       outcome(create, HERE / "db/wal"), outcome(os.rename, HERE / "job/new", HERE / "db/new")],
-      ["EIO"] * 5, "its loser changes nothing in that directory")
-check(reap(spawn(create, HERE / "db/other")), "ok", "another process does")
+check((removal.result(), (THERE / "db/journal").exists(), locking.done()), ("ok", False, False),
+      "a wanted lock on a clean file stays too, and so does what was sent under it")
 lock("posix", database, UNLOCK)
-check(outcome(create, HERE / "db/wal"), "ok", "and so does the loser once it has unlocked")
+check(locking.result(), "ok", "the other mount gets the lock afterwards")
 done()

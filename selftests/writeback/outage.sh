@@ -1,5 +1,5 @@
 #!/bin/bash
-# An outage of more than a lease time costs a client only the lock that another mount takes.
+# An outage of more than a lease time costs a client nothing, not even a lock that others want.
 # lane: gate
 # parallel: yes
 . "$T_TOP/selftests/lib/tap.sh"

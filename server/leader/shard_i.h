@@ -43,7 +43,7 @@
 #define SHARD_LOCK_BLOCKERS  16u	    /* of each of them: how many that it waits for */
 
 /* These count lease times from the end of the session's lease. */
-#define SILENCE_DIRTY_LIVES 6u /* others wait for what may be dirty */
+#define SILENCE_DIRTY_LIVES 6u /* others wait for locks, and for what may be dirty */
 #define SILENCE_KEPT_LIVES 92u /* 15 minutes by default, and time to reconnect */
 
 #define SILENCE_VOLUMES_MAX 8u /* beyond so many, the snapshots of all volumes are marked */
@@ -99,6 +99,7 @@ struct shard_silence {
 	uint8_t beats; /* counts answered heartbeats */
 	uint32_t n_revoking; /* CFS_LOG_REVOKE records on their way */
 	uint64_t expiry_ns;
+	uint64_t takes_locks_ns; /* it was absent itself, and takes no lock from others until then */
 	uint64_t returning_ns; /* the client has been heard again: nothing is taken until then */
 	const struct shard_conn *resuming; /* it has asked here, and has lost nothing since */
 	struct cfs_list due_link; /* in cfs_shard.silent_due */

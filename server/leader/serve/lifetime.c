@@ -94,6 +94,7 @@ static int load_one(void *arg, uint64_t id, uint32_t slots, const char *name)
 	if (rc)
 		return rc;
 	sess->is_older = true;
+	silence_was_absent(s, sess); /* for as long as there was no leader */
 	return inherit_load(s, sess) ?: silence_load(s, sess);
 }
 
@@ -187,6 +188,8 @@ static void renew(const struct cfs_shard *s, const struct shard_conn *c)
 {
 	const uint64_t short_ns = cfs_min(s->lease_ns, CFS_SHORT_LEASE_MS * CFS_NSEC_PER_MSEC);
 
+	if (s->now_ns > c->sess->deadline_ns)
+		silence_was_absent(s, c->sess);
 	c->sess->lease_ns = cfs_max(c->sess->lease_ns, c->short_lease && !c->busy ? short_ns : s->lease_ns);
 	c->sess->deadline_ns = s->now_ns + c->sess->lease_ns;
 	c->sess->was_busy |= c->busy;
@@ -330,6 +333,7 @@ void sess_sweep(struct cfs_shard *s)
 		}
 		break_resend(s, sess, false);
 		share_enforce(s, sess);
+		locks_yielded |= silence_ends_wait(s, sess);
 		if (silence_protects(sess)) {
 			if (s->grace ? holds_up_grace(s, sess) : s->now_ns >= sess->deadline_ns + drift_ns)
 				silence_begin(s, sess);

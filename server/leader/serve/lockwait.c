@@ -75,7 +75,7 @@ static enum verdict await_lease(struct cfs_shard *s, struct shard_op *op)
 	}
 	keys_release(s, op);
 	want_no_lease(op);
-	if (revoke_locks(s, &(struct cfs_lock_holder){ .session = id }, 1, op->ino))
+	if (revoke_locks(s, op, &(struct cfs_lock_holder){ .session = id }, 1))
 		return queue_up(s, op);
 	holder = sess_find(s, id);
 	rc = !holder ? -ESRCH : cfs_list_empty(&op->brks) ? break_locks(s, op, holder, op->ino) : 0;
@@ -163,7 +163,7 @@ enum verdict lock_start(struct cfs_shard *s, struct shard_op *op)
 	if (req.kind == CFS_LOCK_CONVERT)
 		return VERDICT_NEXT;
 	n = cfs_meta_lock_blockers(s->p.meta, op->sess->id, &req, in_the_way, SHARD_LOCK_BLOCKERS);
-	if (n > 0 && revoke_locks(s, in_the_way, (unsigned)n, op->ino)) {
+	if (n > 0 && revoke_locks(s, op, in_the_way, (unsigned)n)) {
 		keys_release(s, op);
 		return queue_up(s, op);
 	}
@@ -199,7 +199,7 @@ static enum verdict await_revocation(struct cfs_shard *s, struct shard_op *op)
 	if (!lock_req(op, &req))
 		return VERDICT_NEXT;
 	n = cfs_meta_lock_blockers(s->p.meta, op->sess->id, &req, in_the_way, SHARD_LOCK_BLOCKERS);
-	if (n <= 0 || !revoke_locks(s, in_the_way, (unsigned)n, op->ino))
+	if (n <= 0 || !revoke_locks(s, op, in_the_way, (unsigned)n))
 		return VERDICT_NEXT;
 	return queue_up(s, op);
 }

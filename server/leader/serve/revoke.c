@@ -150,14 +150,19 @@ void revoke_due(struct cfs_shard *s)
 
 /* ---- locks ---- */
 
-static bool yields_locks(struct cfs_shard *s, const struct cfs_lock_holder *holder, uint64_t ino)
+/* A lock can protect any file, so it lasts as long as dirty data does, even on a clean file. */
+static bool yields_locks(struct cfs_shard *s, const struct cfs_lock_holder *holder)
 {
 	const struct shard_sess *sess = sess_find(s, holder->session);
-	const enum silence_yield yield = sess ? silence_yield(s, sess) : YIELDS_NOTHING;
 
-	if (yield && cfs_pid_is_proxy(holder->pid) && proxy_locks_are_held(s, sess))
-		return false;
-	return yield == YIELDS_ALL || (yield == YIELDS_CLEAN && !may_be_dirty(s, sess, ino));
+	return sess && silence_yield(s, sess) == YIELDS_ALL &&
+	       !(cfs_pid_is_proxy(holder->pid) && proxy_locks_are_held(s, sess));
+}
+
+/* After an outage that has hit both, the first client to return must not take the other's locks. */
+static bool may_take_locks(const struct cfs_shard *s, const struct shard_sess *sess)
+{
+	return s->now_ns <= sess->deadline_ns && s->now_ns >= sess->silence.takes_locks_ns;
 }
 
 /* The lease goes too, so that what was written under the locks cannot be committed later. */
@@ -177,16 +182,18 @@ static bool revoke_locks_of(struct cfs_shard *s, struct shard_sess *sess, uint64
 }
 
 /* Nothing is revoked while another holder would keep the request from succeeding. */
-bool revoke_locks(struct cfs_shard *s, const struct cfs_lock_holder *holders, unsigned n,
-		  uint64_t ino)
+bool revoke_locks(struct cfs_shard *s, const struct shard_op *op,
+		  const struct cfs_lock_holder *holders, unsigned n)
 {
 	bool any = false;
 
+	if (!may_take_locks(s, op->sess))
+		return false;
 	for (unsigned i = 0; i < n; i++)
-		if (!yields_locks(s, &holders[i], ino))
+		if (!yields_locks(s, &holders[i]))
 			return false;
 	for (unsigned i = 0; i < n; i++)
 		if (!i || holders[i].session != holders[i - 1].session)
-			any |= revoke_locks_of(s, sess_find(s, holders[i].session), ino);
+			any |= revoke_locks_of(s, sess_find(s, holders[i].session), op->ino);
 	return any;
 }

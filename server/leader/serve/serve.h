@@ -167,6 +167,10 @@ void silence_opened(struct cfs_shard *s, struct shard_sess *sess, const struct s
 void silence_begin(struct cfs_shard *s, struct shard_sess *sess);
 /* At each tick, for a silent session. True if lock requests should try again. */
 bool silence_sweep(struct cfs_shard *s, struct shard_sess *sess);
+/* The client could not reach the leader until now, so its wait for silent holders of locks restarts. */
+void silence_was_absent(const struct cfs_shard *s, struct shard_sess *sess);
+/* True once when that wait has ended, if the session has requests that may now take locks. */
+bool silence_ends_wait(const struct cfs_shard *s, struct shard_sess *sess);
 /* The status with which the session's silence refuses a request, or 0. */
 uint32_t silence_admit(struct cfs_shard *s, struct shard_conn *c, uint16_t opcode);
 /* A heartbeat is being answered. */
@@ -180,8 +184,8 @@ void silence_applied(struct cfs_shard *s, const struct shard_op *op);
 /* Answers recalls in the place of silent sessions, as far as they yield. */
 void revoke_due(struct cfs_shard *s);
 /* True if the holders' locks on @ino are being revoked. The lock queue is woken afterwards. */
-bool revoke_locks(struct cfs_shard *s, const struct cfs_lock_holder *holders, unsigned n,
-		  uint64_t ino);
+bool revoke_locks(struct cfs_shard *s, const struct shard_op *op,
+		  const struct cfs_lock_holder *holders, unsigned n);
 /* Records events for the files that an evicted session may have left dirty. */
 void revoke_report_eviction(struct cfs_shard *s, struct shard_sess *sess);
 /* Records how many such files no event has named. */

@@ -194,6 +194,19 @@ bool silence_sweep(struct cfs_shard *s, struct shard_sess *sess)
 
 /* ---- resuming ---- */
 
+void silence_was_absent(const struct cfs_shard *s, struct shard_sess *sess)
+{
+	sess->silence.takes_locks_ns = s->now_ns + SILENCE_DIRTY_LIVES * s->lease_ns;
+}
+
+bool silence_ends_wait(const struct cfs_shard *s, struct shard_sess *sess)
+{
+	if (!sess->silence.takes_locks_ns || s->now_ns < sess->silence.takes_locks_ns)
+		return false;
+	sess->silence.takes_locks_ns = 0;
+	return sess->n_ops;
+}
+
 /* A client that keeps coming back without resuming delays others as long as a slow recall may. */
 static void hold_off(struct cfs_shard *s, const struct shard_conn *c)
 {
@@ -309,6 +322,7 @@ static void leave_silence(struct cfs_shard *s, struct shard_sess *sess)
 	sess->silence.resuming = NULL;
 	sess->deadline_ns = s->now_ns + s->lease_ns;
 	sess->leases_known = true;
+	silence_was_absent(s, sess);
 	revoke_report_rest(s, sess);
 }
 

@@ -51,6 +51,56 @@ static void dirty_data_is_awaited_for_a_minute(void **state)
 	assert_null(revoke_find_doubt(t->w->shard, ROOT));
 }
 
+static uint64_t send_lock_wait(struct shard_test *t, uint64_t file)
+{
+	return client_send(t->b, CFS_OP_LOCK, 0, t->buf,
+			   body_lock(t->buf, file, 1, 0, 9, CFS_LOCK_WRITE, true));
+}
+
+static void a_lock_on_a_clean_file_is_kept_as_long(void **state)
+{
+	struct shard_test *t = *state;
+
+	expect_wait_s(t, send_lock_wait(t, locked_file(t, "f", 0)), 70);
+}
+
+static void a_lock_lease_is_kept_as_long(void **state)
+{
+	struct shard_test *t = *state;
+	const uint64_t file = client_create(t->a, ROOT, "f", REG, 0, NULL);
+	const size_t len = body_lock(t->buf, file, 1, 20, 29, CFS_LOCK_WRITE, false);
+
+	t->buf[offsetof(struct cfs_lock_req, flags)] = CFS_LF_LEASE;
+	assert_int_equal(client_call(t->a, CFS_OP_LOCK, 0, t->buf, len, NULL, 0), 0);
+	expect_wait_s(t, send_lock_wait(t, file), 70);
+}
+
+static void the_absence_of_the_waiter_does_not_count(void **state)
+{
+	struct shard_test *t = *state;
+	const uint64_t file = locked_file(t, "f", 0);
+
+	run_s(t, 35);
+	for (unsigned i = 0; i < 4 * 40; i++) {
+		fake_clock_advance_ms(&t->w->clock, 250);
+		world_settle(t->w);
+	}
+	assert_int_equal(try_lock(t, t->b, file), EAGAIN);
+	client_heartbeat(t->b);
+	expect_wait_s(t, send_lock_wait(t, file), 60);
+}
+
+static void the_time_without_a_leader_does_not_count(void **state)
+{
+	struct shard_test *t = *state;
+	const uint64_t file = locked_file(t, "f", 0);
+
+	run_s(t, 65);
+	world_new_leader(t->w);
+	run_s(t, 20);
+	expect_wait_s(t, send_lock_wait(t, file), 40);
+}
+
 static void a_recall_waits_for_the_returning_writer(void **state)
 {
 	struct shard_test *t = *state;
@@ -100,7 +150,7 @@ static void a_failover_keeps_the_silence_and_its_losses(void **state)
 	const uint64_t wanted = locked_file(t, "wanted", 0), kept = locked_file(t, "kept", 0);
 	struct losses losses;
 
-	run_s(t, 11);
+	run_s(t, 71);
 	assert_int_equal(try_lock(t, t->b, wanted), 0);
 	assert_false(cfs_shard_retire(t->w->shard));
 	world_new_leader(t->w);
@@ -136,7 +186,7 @@ static void a_loss_during_the_resumption_restarts_it(void **state)
 	struct shard_test *t = *state;
 	const uint64_t file = locked_file(t, "f", 0);
 
-	run_s(t, 11);
+	run_s(t, 71);
 	assert_int_equal(step(t->a, CFS_RESUME_LOCKS, NULL), 0);
 	assert_int_equal(try_lock(t, t->b, file), EAGAIN);
 	run_s(t, 11);
@@ -273,6 +323,10 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		STORY(unwanted_state_is_kept_for_15_minutes),
 		STORY(dirty_data_is_awaited_for_a_minute),
+		STORY(a_lock_on_a_clean_file_is_kept_as_long),
+		STORY(a_lock_lease_is_kept_as_long),
+		STORY(the_absence_of_the_waiter_does_not_count),
+		STORY(the_time_without_a_leader_does_not_count),
 		STORY(a_recall_waits_for_the_returning_writer),
 		STORY(a_late_reclaim_keeps_a_recalled_lease),
 		STORY(only_a_current_clean_report_shortens_the_wait),
