@@ -75,7 +75,7 @@ struct cfs_pst_annex {
 	uint8_t state;			/* CFS_PST_FH_FREE */
 	uint8_t kind;			/* CFS_PST_ANNEX */
 	uint8_t writes;			/* one of them is a write lock */
-	uint8_t pad;
+	uint8_t flocks;			/* instead, `pid` is the login session of an exclusive flock(2) lock */
 	uint32_t owner;			/* the low half of their owner */
 };
 _Static_assert(sizeof(struct cfs_pst_annex) == sizeof(struct cfs_pst_fh), "cfs_pst_annex");

@@ -145,12 +145,13 @@ static int admit_grant(struct cfs_op *op, const struct cfs_fh *fh, const struct 
 static int try_lock(struct cfs_op *op, const struct cfs_fh *fh, const struct cfs_lock_req *body)
 {
 	const struct cfs_mds *m = cfs_mds_of(op->c, fh->i->ino);
+	enum cfs_lock_verdict verdict = cfs_lockstate_judge(op->c, fh->id, body);
 	uint32_t losses;
 	uint64_t gen;
 	int rc;
 
-	if (cfs_lockstate_refuses(op->c, fh->id, body))
-		return EIO;
+	if (verdict != CFS_LOCK_PROCEEDS)
+		return verdict == CFS_LOCK_IS_REFUSED ? EIO : 0;
 	if (!cfs_wal_index_admits(op, fh, body))
 		return EAGAIN;
 	/* Once the server has the request, a record of the guard would no longer prove anything. */
@@ -166,7 +167,10 @@ static int try_lock(struct cfs_op *op, const struct cfs_fh *fh, const struct cfs
 		cfs_lockstate_unlocked(op->c, fh->id, body);
 	else if (!rc && !(rc = admit_grant(op, fh, body)))
 		cfs_lockstate_granted(op->c, fh->id, body, gen, losses);
-	return rc >= 0 && cfs_lockstate_refuses(op->c, fh->id, body) ? EIO : rc;
+	verdict = cfs_lockstate_judge(op->c, fh->id, body);
+	if (rc < 0 || verdict == CFS_LOCK_PROCEEDS)
+		return rc;
+	return verdict == CFS_LOCK_IS_REFUSED ? EIO : 0;
 }
 
 /* who does not want to wait for others does not have to wait for himself: locks of files that were closed before are none */

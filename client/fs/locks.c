@@ -445,7 +445,7 @@ static void fail_stale(struct lane *l)
 		w->session_gen = gen;
 		if (stop || state == CFS_SESS_UNUSED ||
 		    (w->cancel && w->slot.slot == CFS_SLOT_NONE && !w->may_hold) ||
-		    (w->slot.slot == CFS_SLOT_NONE && cfs_lockstate_refuses(l->c, w->fh_id, &w->body))) {
+		    (w->slot.slot == CFS_SLOT_NONE && cfs_lockstate_judge(l->c, w->fh_id, &w->body) != CFS_LOCK_PROCEEDS)) {
 			cfs_list_del(pos);
 			cfs_list_add_tail(&failed, pos);
 		}

@@ -10,16 +10,20 @@
 #include "base/log.h"
 #include "base/proc.h"
 #include "client/cache/paths.h"
+#include "client/core/login.h"
 #include "client/core/persist.h"
 #include "client/data/rangeset.h"
+#include "client/fs/locks.h"
 #include "client/fs/op.h"
 #include "client/fs/parts.h"
 
+#include <claudefs/wire_volume.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>
 
 #define OWNER_COUNTERS 16384u
+#define AWAITED_MAX 8u /* closed files with a lost lock that one call waits for */
 #define GEN_REVOKED 0u /* sessions count from 1 */
 #define GEN_INHERITED 1u
 #define GEN_NO_HOLDERS UINT64_MAX
@@ -30,10 +34,11 @@ struct holder {
 	uint64_t ino, fh_id, owner;
 	uint64_t session_gen;
 	pid_t pid; /* fcntl(2) locks: the process; 0 if unknown */
+	uint32_t login; /* an exclusive flock(2) lock: the session that took it */
 	enum cfs_lock_space space;
 	bool logged;
 	struct cfs_rangeset ranges;
-	struct cfs_rangeset write_ranges; /* those of its fcntl(2) write locks */
+	struct cfs_rangeset write_ranges; /* those of its write locks */
 	uint64_t dir; /* of the file, once it has such a lock; 0 if unknown */
 };
 
@@ -83,16 +88,25 @@ static void account(struct cfs_lockstate *s, const struct holder *h, int delta)
 	__atomic_add_fetch(owner_counter(s, h->owner), delta, __ATOMIC_RELAXED);
 }
 
-/* There is room for one process of each open file, so one with a write lock comes first. */
+/* There is room for one holder of each open file, so the one with the widest fence comes first. */
+static unsigned fence_width(const struct holder *h)
+{
+	if (h->space == CFS_LOCK_FLOCK)
+		return h->write_ranges.n ? 3 : 0;
+	return h->write_ranges.n ? 2 : h->pid != 0;
+}
+
 static void save_process(struct cfs_client *c, uint64_t ino, uint64_t fh_id)
 {
 	const struct holder *h, *best = NULL;
 	struct cfs_pst_annex annex = { .dir = 0 };
 
 	cfs_htable_for_key(h, &cfs_inodes_lockstate(c)->by_ino, ino, node)
-		if (h->fh_id == fh_id && h->pid && (!best || h->write_ranges.n))
+		if (h->fh_id == fh_id && fence_width(h) > (best ? fence_width(best) : 0))
 			best = h;
-	if (best)
+	if (best && best->space == CFS_LOCK_FLOCK)
+		annex = (struct cfs_pst_annex){ .dir = best->dir, .pid = best->login, .flocks = 1 };
+	else if (best)
 		annex = (struct cfs_pst_annex){ .dir = best->dir,
 						.pid = (uint32_t)best->pid,
 						.writes = best->write_ranges.n != 0,
@@ -212,7 +226,9 @@ void cfs_lockstate_granted(struct cfs_client *c, uint64_t fh_id, const struct cf
 	cfs_rangeset_add(&h->ranges, start, end);
 	if (lock_losses != cfs_mds_lock_losses(cfs_mds_of(c, h->ino)))
 		holder_revoke(c, h);
-	if (h->pid && lock->kind == CFS_LOCK_WRITE) {
+	if (lock->kind == CFS_LOCK_WRITE) {
+		if (h->space == CFS_LOCK_FLOCK && !h->write_ranges.n)
+			h->login = cfs_login_of(cfs_le32_to_cpu(lock->pid));
 		cfs_rangeset_add(&h->write_ranges, start, end);
 		if (!h->dir)
 			h->dir = directory_of(c, h->ino, cfs_fhtab_get(c->fs->fhtab, fh_id));
@@ -326,6 +342,20 @@ static bool is_thread_of(pid_t tid, pid_t pid)
 	return tid > 0 && pid > 0 && (!tgkill(pid, tid, 0) || errno == EPERM);
 }
 
+/*
+ * Whether the lock fences this thread's caller beyond the open file that took it. The holder of an
+ * flock(2) lock often leaves the work to its children. Callers outside the PID namespace cannot be
+ * told apart, but the write-back of a mapping is none of them.
+ */
+static bool covers_caller(const struct holder *h, const struct cfs_thread *t)
+{
+	if (t->writes_pages)
+		return false;
+	if (h->space == CFS_LOCK_FLOCK)
+		return h->write_ranges.n && h->login == cfs_login_of(t->pid);
+	return h->pid ? is_thread_of((pid_t)t->pid, h->pid) : h->write_ranges.n && !t->pid;
+}
+
 static bool find_revoked(struct cfs_client *c, uint64_t ino, uint64_t fh_id)
 {
 	struct cfs_lockstate *s = cfs_inodes_lockstate(c);
@@ -341,7 +371,7 @@ static bool find_revoked(struct cfs_client *c, uint64_t ino, uint64_t fh_id)
 			has_valid_lock |= h->fh_id == fh_id;
 		else if (h->fh_id == fh_id || !t->serves)
 			of_file = h;
-		else if (!of_process && is_thread_of((pid_t)t->pid, h->pid))
+		else if (!of_process && covers_caller(h, t))
 			of_process = h;
 	}
 	/* A process may recover by opening and locking the file again. */
@@ -364,20 +394,48 @@ bool cfs_lockstate_revoked(struct cfs_client *c, const struct cfs_fh *fh)
 	return !none_revoked(c, fh->i->ino) && find_revoked(c, fh->i->ino, fh->id);
 }
 
-bool cfs_lockstate_refuses(struct cfs_client *c, uint64_t fh_id, const struct cfs_lock_req *lock)
+static bool is_downgrade(const struct holder *h, const struct cfs_lock_req *lock)
+{
+	return lock->kind == CFS_LOCK_READ &&
+	       cfs_rangeset_covers(&h->write_ranges, cfs_le64_to_cpu(lock->start),
+				   cfs_le64_to_cpu(lock->end) + 1);
+}
+
+enum cfs_lock_verdict cfs_lockstate_judge(struct cfs_client *c, uint64_t fh_id,
+					  const struct cfs_lock_req *lock)
 {
 	struct cfs_lockstate *s = cfs_inodes_lockstate(c);
 	const uint64_t ino = cfs_le64_to_cpu(lock->ino);
+	enum cfs_lock_verdict verdict = CFS_LOCK_PROCEEDS;
 	const struct holder *h;
-	bool revoked;
 
 	if (lock->kind == CFS_LOCK_UNLOCK || none_revoked(c, ino))
-		return false;
+		return verdict;
 	pthread_mutex_lock(&s->lock);
 	h = find_holder(s, fh_id, lock);
-	revoked = h && !is_current(c, ino, h->session_gen);
+	if (h && !is_current(c, ino, h->session_gen))
+		verdict = is_downgrade(h, lock) ? CFS_LOCK_IS_MOOT : CFS_LOCK_IS_REFUSED;
 	pthread_mutex_unlock(&s->lock);
-	return revoked;
+	return verdict;
+}
+
+void cfs_lockstate_await_release(struct cfs_client *c, uint64_t ino)
+{
+	struct cfs_lockstate *s = cfs_inodes_lockstate(c);
+	uint64_t locked[AWAITED_MAX];
+	const struct holder *h;
+	unsigned n = 0;
+
+	if (cfs_likely(none_revoked(c, ino)))
+		return;
+	pthread_mutex_lock(&s->lock);
+	cfs_htable_for_each(h, &s->by_ino, node)
+		if (n < AWAITED_MAX && !is_current(c, h->ino, h->session_gen) &&
+		    covers_caller(h, cfs_thread_self(c)))
+			locked[n++] = h->ino;
+	pthread_mutex_unlock(&s->lock);
+	while (n)
+		cfs_locks_await_releases(c, locked[--n]);
 }
 
 /* A kernel thread, which has no address space, serves the many clients of a gateway. */
@@ -388,7 +446,7 @@ static bool is_user_process(pid_t tid)
 	return cfs_proc_status((uint32_t)tid, "VmSize:", size, sizeof(size));
 }
 
-/* True if the caller has lost an fcntl(2) write lock on a file in @dir other than @except. */
+/* True if the caller has lost a write lock on a file in @dir other than @except. */
 static bool is_barred_from(struct cfs_client *c, uint64_t dir, uint64_t except)
 {
 	struct cfs_lockstate *s = cfs_inodes_lockstate(c);
@@ -403,10 +461,10 @@ static bool is_barred_from(struct cfs_client *c, uint64_t dir, uint64_t except)
 	pthread_mutex_lock(&s->lock);
 	cfs_htable_for_each(h, &s->by_ino, node)
 		if (h->dir == dir && h->write_ranges.n && h->ino != except &&
-		    !is_current(c, h->ino, h->session_gen) && is_thread_of((pid_t)t->pid, h->pid))
+		    !is_current(c, h->ino, h->session_gen) && covers_caller(h, t))
 			break;
 	pthread_mutex_unlock(&s->lock);
-	return h && is_user_process((pid_t)t->pid);
+	return h && (!t->pid || is_user_process((pid_t)t->pid));
 }
 
 static bool is_beside_lost_lock(struct cfs_client *c, uint64_t ino)
@@ -443,6 +501,8 @@ bool cfs_lockstate_forbids(struct cfs_client *c, uint16_t opcode, const void *fi
 	case CFS_OP_RENAME:
 		return is_barred_from(c, FIELD(cfs_rename_req, old_dir), 0) ||
 		       is_barred_from(c, FIELD(cfs_rename_req, new_dir), 0);
+	case CFS_OP_CONTROL:
+		return is_barred_from(c, FIELD(cfs_volume_req, ino), 0);
 	case CFS_OP_SETATTR:
 	case CFS_OP_SETXATTR:
 		return is_beside_lost_lock(c, cfs_get_le64(fixed));
@@ -492,7 +552,11 @@ static void restore_holder(struct cfs_client *c, uint64_t fh_id, enum cfs_lock_s
 		init.session_gen = GEN_INHERITED;
 	cfs_rangeset_add(&init.ranges, 0, (uint64_t)INT64_MAX + 1);
 	annex = cfs_persist_annex(c->persist, fh_id);
-	if (space == CFS_LOCK_POSIX && annex.owner == (uint32_t)owner) {
+	if (space == CFS_LOCK_FLOCK && annex.flocks) {
+		init.login = annex.pid;
+		init.dir = annex.dir;
+		cfs_rangeset_add_set(&init.write_ranges, &init.ranges);
+	} else if (space == CFS_LOCK_POSIX && !annex.flocks && annex.owner == (uint32_t)owner) {
 		init.pid = (pid_t)annex.pid;
 		init.dir = annex.dir;
 		if (annex.writes)

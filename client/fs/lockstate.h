@@ -4,9 +4,9 @@
  *
  * An eviction or an outage can revoke locks, and no system call reports that. I/O therefore
  * fails with EIO until the application has released all its locks on the file or closed it. This
- * applies to the open file that took the lock and, for fcntl(2) locks, to the whole process.
- * A process that has lost an fcntl(2) write lock cannot change that file's directory or the other
- * files in it either, because the lock may protect a journal there.
+ * applies to the open file that took the lock, to the whole process for an fcntl(2) lock, and to
+ * the login session for an exclusive flock(2) lock. After the loss of a write lock, these cannot
+ * change that file's directory or the other files in it either, because the lock may protect them.
  *
  * Thread-safe. Only the leaf mutex of persist.h is taken under this one, so callers may hold any
  * other lock. There is at most one record per open file and lock owner, and no more ranges than were
@@ -51,11 +51,25 @@ bool cfs_lockstate_may_hold(struct cfs_client *c, uint64_t owner);
 
 /* True if the request that this thread serves must not do I/O through @fh. */
 bool cfs_lockstate_revoked(struct cfs_client *c, const struct cfs_fh *fh);
+
+/* What becomes of a request whose owner may have lost locks through that open file. */
+enum cfs_lock_verdict {
+	CFS_LOCK_PROCEEDS,
+	/* Its owner would act on what it has read: SQLite would write a journal of stale pages. */
+	CFS_LOCK_IS_REFUSED,
+	/*
+	 * It turns a lost write lock into a read lock. Like an unlock it succeeds, and the fence stays.
+	 * SQLite does that after its commit, and would report an error as a failure of the commit.
+	 */
+	CFS_LOCK_IS_MOOT,
+};
+enum cfs_lock_verdict cfs_lockstate_judge(struct cfs_client *c, uint64_t fh_id,
+					  const struct cfs_lock_req *lock);
 /*
- * True if @lock would add to locks that its owner has lost through that open file. It must fail, or
- * the owner would act on what it read under them: SQLite would write a journal of stale pages.
+ * close(2) returns before the RELEASE that ends a fence. This waits for one that may be on its way,
+ * before the caller uses the shard of @ino. No lock may be held.
  */
-bool cfs_lockstate_refuses(struct cfs_client *c, uint64_t fh_id, const struct cfs_lock_req *lock);
+void cfs_lockstate_await_release(struct cfs_client *c, uint64_t ino);
 /* cfs_upward_ops.fenced */
 bool cfs_lockstate_fenced(struct cfs_client *c, uint64_t ino);
 /* cfs_upward_ops.forbids */

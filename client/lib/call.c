@@ -68,6 +68,9 @@ static void begin_op(struct cfs_lib_call *call)
 	call->op.gid = call->caller.gid;
 	call->op.umask = call->caller.umask;
 	call->op.tid = call->caller.pid ? call->caller.pid : call->fs->pid;
+	/* A gateway's calls are made for many jobs, which it cannot tell apart. */
+	__atomic_store_n(&call->op.t->pid, call->fs->proxy_locks ? 0 : call->op.tid,
+			 __ATOMIC_RELAXED);
 	call->op_start_ns = call->fs->upcalls.store ? cfs_boot_ns() : 0;
 	cfs_payer_set(cfs_accounts_identify(call->fs->c->accounts,
 					    (struct cfs_usage_caller){ call->fs->pid,

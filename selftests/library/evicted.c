@@ -48,8 +48,9 @@ int main(int argc, char **argv)
 	end_test("cached attributes expire before the client is evicted");
 	EXPECT(claudefs_read(file, &root, buf, sizeof(buf), 0), -EIO);
 	EXPECT(claudefs_write(file, &root, "old", 3, 0), -EIO);
+	EXPECT(claudefs_unlink(fs, &root, ROOT, "locked"), -EIO);
 	EXPECT(claudefs_close(file), 0);
-	end_test("a file whose lock was lost gives EIO");
+	end_test("a file whose lock was lost gives EIO, and so does its directory");
 	REQUIRE(claudefs_open(fs, &root, ino, O_RDONLY, &file), 0);
 	EXPECT(claudefs_read(file, &root, buf, sizeof(buf), 0), 3);
 	EXPECT(strcmp(buf, "new"), 0);

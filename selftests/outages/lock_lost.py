@@ -1,4 +1,4 @@
-"""lock_lost.py MOUNT OTHER_MOUNT DAEMON_PID [takeover]: see lock_lost.sh."""
+"""lock_lost.py MOUNT OTHER_MOUNT DAEMON_PID: see lock_lost.sh."""
 import os
 import signal
 import subprocess
@@ -8,7 +8,8 @@ import threading
 from locking import (EXCLUSIVE, KINDS, SHARED, UNLOCK, check, create, done, is_blocked_on, lock,
                      outcome, reap, spawn, state_of, wait_for)
 
-HERE, THERE, PID, TAKEOVER = sys.argv[1], sys.argv[2], int(sys.argv[3]), len(sys.argv) > 4
+HERE, THERE, PID = sys.argv[1], sys.argv[2], int(sys.argv[3])
+TAKEOVER = HERE == "inherited"
 NEW = b"the new holder's data"
 WRITES = {
     "write": lambda fd: os.pwrite(fd, b"stale", 0),
@@ -27,8 +28,17 @@ files = {}
 
 
 def path(name, mount=HERE):
-    directory = "fcntl/" if name in ("posix", "ofd", "journal", "neighbour") else ""
-    return f"{mount}/{directory}{HERE} {name}"
+    if name in ("posix", "ofd", "journal", "neighbour"):
+        return f"{mount}/{HERE}/fcntl/{name}"
+    return f"{mount}/{HERE}/{'flock/' * (name in ('flock', 'waited', 'count', *WRITES))}{name}"
+
+
+def in_other_job(function, *args):
+    return reap(spawn(lambda: (os.setsid(), function(*args))))
+
+
+def rewrite(name):
+    write(create(path(name)))
 
 
 def prepare(name):
@@ -64,9 +74,11 @@ def daemon():
     raise ProcessLookupError("the holder has no daemon")
 
 
-os.makedirs(f"{HERE}/fcntl", exist_ok=True)
+for directory in "fcntl", "flock":
+    os.makedirs(f"{HERE}/{HERE}/{directory}")
 prepare("never locked")
 prepare("neighbour")
+os.close(prepare("count"))
 for kind in KINDS:
     lock(kind, prepare(kind))
     lock(kind, lock(kind, prepare(f"released {kind}"), EXCLUSIVE, 5, 5), UNLOCK, 5, 5)
@@ -110,6 +122,13 @@ check([outcome(write, create(path("posix"))), outcome(os.truncate, path("posix")
       f"{HERE}: a POSIX lock fences the whole process")
 check(outcome(create, path("journal")), "EIO", f"{HERE}: it creates no file beside the locked one")
 check(outcome(write, files["neighbour"]), "EIO", f"{HERE}: nor does it write an open one there")
+check([reap(spawn(rewrite, "count")), reap(spawn(rewrite, "flock")), reap(spawn(os.unlink, path("count")))],
+      ["EIO"] * 3, f"{HERE}: an exclusive flock fences its directory for the holder's children")
+check(in_other_job(rewrite, "count"), "ok", f"{HERE}: but not for the user's other jobs")
+for kind in KINDS:
+    check([outcome(lock, kind, files[kind], SHARED), outcome(OPERATIONS["read"], files[kind]),
+           outcome(lock, kind, files[kind])], ["ok", "EIO", "EIO"],
+          f"{HERE}: {kind}: a downgrade succeeds, as after SQLite's commit, and the fence stays")
 check({os.pread(create(path(name, THERE)), 9999, 0) for name in (*KINDS, *WRITES)}, {NEW},
       f"{HERE}: the new holder's data is intact")
 for name in ("waited", "partly released"):
@@ -119,8 +138,11 @@ check([outcome(lock, "posix", files["partly released"]), outcome(write, files["p
 for name in ("never locked", *(f"released {kind}" for kind in KINDS)):
     check(outcome(write, files[name]), "ok", f"{HERE}: {name}: the write succeeds")
 for kind in KINDS:
-    check(reap(spawn(lambda: write(create(path(kind))))), "ok", f"{HERE}: {kind}: other processes write")
+    check(in_other_job(rewrite, kind), "ok", f"{HERE}: {kind}: other jobs write")
     lock(kind, files[kind], UNLOCK)
+for name in "waited", *WRITES:
+    os.close(files[name])
+check(outcome(rewrite, "count"), "ok", f"{HERE}: the fence ends with the last close")
 for kind in KINDS:
     check(outcome(write, lock(kind, files[kind])), "ok",
           f"{HERE}: {kind}: unlocking and locking again recovers")
