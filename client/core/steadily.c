@@ -12,9 +12,14 @@
 #include <string.h>
 
 /* leaves nothing behind that the kernel would have to know when it fails, nor needs its bytes */
-static bool can_fail(const struct fuse_in_header *in)
+static bool can_fail(const struct cfs_thread *t)
 {
-	switch (in->opcode) {
+	switch (t->head.opcode) {
+	case FUSE_UNLINK:
+	case FUSE_RMDIR:
+	case FUSE_RENAME:
+	case FUSE_RENAME2:
+		return !t->n_busy;	/* it writes back before its change */
 	case FUSE_OPEN:
 	case FUSE_SETATTR:
 	case FUSE_WRITE:
@@ -79,7 +84,7 @@ bool cfs_call_steadily(struct cfs_client *c, void (*fn)(void *arg), void *arg)
 	if (t->in)	/* a caller of the library has no stand-in */
 		memcpy(&t->head, t->in, sizeof(t->head));
 	__atomic_store_n(&t->heard_ns, cfs_boot_ns(), __ATOMIC_RELAXED);
-	may = t->in && can_fail(&t->head);
+	may = t->in && can_fail(t);
 	if (may)
 		__atomic_store_n(&t->standin, CFS_STANDIN_MAY, __ATOMIC_SEQ_CST);
 	fn(arg);

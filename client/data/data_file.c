@@ -80,6 +80,8 @@ void cfs_data_release(struct cfs_data *d, int flags)
 	CFS_DATA_LOCKED(d);
 	count_close(d, flags);
 	d->was_closed = true;
+	if (!d->n_mappers)
+		cfs_dirty_unmapped(d);
 	cfs_acquire_note_closed(d);
 	if (!d->n_open) {
 		cfs_readahead_end(d);

@@ -23,6 +23,27 @@ int cfs_data_sync_all(struct cfs_client *c, uint32_t *seen);
  */
 int cfs_data_flush_range(struct cfs_data *d, uint64_t off, uint64_t len);
 
+/* The login session @login (core/login.h) has closed the file, which it could write. */
+void cfs_data_note_closed(struct cfs_data *d, uint32_t login);
+/* A mapping can outlive its descriptor, so its pages count as written before that close. */
+void cfs_data_note_mapped_write(struct cfs_data *d);
+/* False if no such file is dirty. Takes no lock. */
+bool cfs_data_any_closed(struct cfs_client *c);
+
+struct cfs_closed_set {
+	uint32_t login;
+	uint64_t except; /* an inode, or 0 */
+};
+
+/**
+ * cfs_data_store_closed() - store the files that a login session has closed; waits as fsync does.
+ * Return: 0, also if the cluster refuses a file or its data was lost; otherwise -errno.
+ */
+int cfs_data_store_closed(struct cfs_client *c, struct cfs_closed_set files);
+
+/* Whether the cluster may have bytes of the file from @off on. True if no lease says. */
+bool cfs_data_may_have_stored(struct cfs_data *d, uint64_t off);
+
 /* Makes cfs_data_sync_all() report a loss of something other than file data. @err: -errno */
 void cfs_data_count_loss(struct cfs_client *c, int err);
 

@@ -8,6 +8,8 @@
 #include "client/fs/ahead/prefetch.h"
 #include "client/fs/atime/queue.h"
 #include "client/fs/fs.h"
+#include "client/fs/lockstate.h"
+#include "client/fs/order.h"
 #include "client/fs/privs.h"
 #include "client/fs/removed.h"
 
@@ -200,7 +202,10 @@ static int set_size(struct cfs_op *op, uint64_t ino, const struct cfs_setattr *s
 			return ENOMEM;
 		attr.ino = 0;
 	}
-	rc = resize_data(op, d ? d : fh->i->data, set, &attr);
+	cfs_lockstate_await_release(c, ino);
+	rc = cfs_order_overwrite(op, d ? d : fh->i->data, ino, set->size);
+	if (!rc)
+		rc = resize_data(op, d ? d : fh->i->data, set, &attr);
 	if (d)
 		cfs_data_put(d);
 	if (rc)

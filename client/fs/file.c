@@ -13,6 +13,7 @@
 #include "client/fs/fs.h"
 #include "client/fs/intents.h"
 #include "client/fs/lockstate.h"
+#include "client/fs/order.h"
 #include "client/fs/orphans.h"
 #include "client/fs/privs.h"
 #include "client/fs/snapdir.h"
@@ -243,9 +244,12 @@ static int open_data(struct cfs_op *op, struct cfs_fh *fh, const struct cfs_open
 	int rc = cfs_data_open(fh->i->data, open->flags);
 	const uint32_t loss_mark = cfs_data_loss_mark(fh->i->data);
 
+	cfs_lockstate_await_release(c, fh->i->ino);
 	if (rc || !(open->flags & O_TRUNC))
 		return rc;
-	rc = -cfs_privs_clear(op, fh->i->ino, open->unprivileged);
+	rc = -cfs_order_overwrite(op, fh->i->data, fh->i->ino, 0);
+	if (!rc)
+		rc = -cfs_privs_clear(op, fh->i->ino, open->unprivileged);
 	if (!rc)
 		rc = cfs_data_setsize(fh->i->data, 0, false, &attr);
 	if (!rc)
@@ -569,7 +573,12 @@ int cfs_fs_flush(struct cfs_op *op, struct cfs_fh *fh, uint64_t lock_owner)
 		return cfs_op_errno(cfs_data_error(fh->i->data, fh->err_seen, false));
 	if (!rc)
 		rc = clear_setid_after_write(op, fh);
-	return cfs_op_errno(rc ? rc : cfs_data_error(fh->i->data, fh->err_seen, true));
+	if (!rc)
+		rc = cfs_data_error(fh->i->data, fh->err_seen, true);
+	/* RELEASE would be too late: close(2) does not wait for it, and it names no caller. */
+	if (wrote_named_file(fh))
+		cfs_order_closed(op, fh);
+	return cfs_op_errno(rc);
 }
 
 static void locks_releasing(struct cfs_fh *fh, struct cfs_release *release)

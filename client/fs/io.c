@@ -6,6 +6,7 @@
 #include "client/fs/fs.h"
 #include "client/fs/intents.h"
 #include "client/fs/lockstate.h"
+#include "client/fs/order.h"
 #include "client/fs/privs.h"
 
 #include <unistd.h>
@@ -53,6 +54,10 @@ int cfs_fs_admit_write(struct cfs_op *op, struct cfs_fh *fh, struct cfs_io *io)
 		err = EFBIG;
 	if (err || io->how & CFS_DATA_MAPPED)
 		return err;
+	if (!(fh->flags & O_APPEND))
+		err = cfs_order_overwrite(op, fh->i->data, fh->i->ino, io->off);
+	if (err)
+		return err;
 	/* Nobody caches the attributes of a file that is written through. */
 	if (io->unprivileged && cfs_data_is_contended(fh->i->data))
 		io->how |= CFS_DATA_KILLPRIV;
@@ -75,6 +80,8 @@ int64_t cfs_fs_write(struct cfs_op *op, struct cfs_fh *fh, const struct cfs_io *
 	const int err = cfs_fs_admit_write(op, fh, &admitted);
 	const int64_t n = err ? -err : cfs_fs_store(fh->i, &admitted, 0);
 
+	if (n > 0 && io->how & CFS_DATA_MAPPED)
+		cfs_data_note_mapped_write(fh->i->data);
 	return n < 0 && !err ? -cfs_op_errno((int)n) : n;
 }
 
@@ -139,7 +146,10 @@ int cfs_fs_fallocate(struct cfs_op *op, struct cfs_fh *fh, int mode, off_t off, 
 	if (cfs_data_pass(d))
 		return cfs_op_errno(
 			cfs_pass_fallocate(cfs_data_pass(d), mode, (uint64_t)off, (uint64_t)len));
-	rc = cfs_privs_clear(op, fh->i->ino, unprivileged);
+	if (mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE))
+		rc = cfs_order_overwrite(op, d, fh->i->ino, (uint64_t)off);
+	if (!rc)
+		rc = cfs_privs_clear(op, fh->i->ino, unprivileged);
 	if (!rc)
 		rc = mode & FALLOC_FL_PUNCH_HOLE ?
 			     cfs_data_flush_range(d, (uint64_t)off, (uint64_t)len) :
@@ -187,7 +197,9 @@ int64_t cfs_fs_copy(struct cfs_op *op, struct cfs_fh *in, uint64_t in_off, struc
 		return -EOPNOTSUPP; /* the server has none of the data, so the caller copies it */
 	if (!len)
 		return 0;
-	rc = cfs_privs_clear(op, out->i->ino, unprivileged);
+	rc = cfs_order_overwrite(op, dst, out->i->ino, out_off);
+	if (!rc)
+		rc = cfs_privs_clear(op, out->i->ino, unprivileged);
 	if (!rc)
 		rc = cfs_data_flush_range(src, in_off, len);
 	if (!rc)

@@ -12,6 +12,7 @@
 #include "client/fs/fs.h"
 #include "client/fs/intents.h"
 #include "client/fs/junction.h"
+#include "client/fs/order.h"
 #include "client/fs/orphans.h"
 #include "client/fs/removals.h"
 #include "client/fs/snapdir.h"
@@ -454,6 +455,8 @@ int cfs_fs_remove(struct cfs_op *op, uint64_t dir, const char *name, bool rmdir)
 
 	if (!err)
 		err = cfs_snapdir_may_change(op, dir);
+	if (!err && (!rmdir || cfs_ino_is_view(dir)))
+		err = cfs_order_removal(op, dir, name, len);
 	if (err)
 		return err;
 	if (!cfs_ino_is_view(dir))
@@ -602,6 +605,10 @@ int cfs_fs_rename(struct cfs_op *op, uint64_t parent, const char *name, uint64_t
 		return EINVAL;
 	if (!cfs_same_shard(parent, newparent))
 		return EXDEV;
+	if (!(flags & RENAME_NOREPLACE_))
+		rc = a.exchange ? cfs_order_destruction(op) : cfs_order_removal(op, newparent, newname, a.new_len);
+	if (rc)
+		return rc;
 	body.old_len = cfs_cpu_to_le32((uint32_t)a.old_len);
 	body.new_len = cfs_cpu_to_le32((uint32_t)a.new_len);
 	r.more[0] = (struct iovec){ (void *)(uintptr_t)name, a.old_len };

@@ -4,6 +4,8 @@
 
 #include "client/fs/fs.h"
 #include "client/fs/intents.h"
+#include "client/fs/lockstate.h"
+#include "client/fs/order.h"
 #include "client/fs/removals.h"
 
 #include <claudefs/wire_mirror.h>
@@ -14,6 +16,19 @@ static size_t reply_size(const struct cfs_volume_req *req)
 		return sizeof(union cfs_control_rep);
 	return cfs_le32_to_cpu(req->action) == CFS_QUERY_TOTALS ? sizeof(struct cfs_totals_rep) :
 								  sizeof(struct cfs_rows_rep);
+}
+
+static bool destroys_data(const struct cfs_volume_req *req)
+{
+	switch (cfs_le32_to_cpu(req->action)) {
+	case CFS_CONTROL_EXCHANGE:
+	case CFS_CONTROL_REMOVE:
+	case CFS_CONTROL_ROLLBACK:
+	case CFS_CONTROL_TRASH_DROP:
+		return true;
+	default:
+		return false;
+	}
 }
 
 int cfs_fs_volume(struct cfs_op *op, const struct cfs_volume_caller *caller,
@@ -42,6 +57,10 @@ int cfs_fs_volume(struct cfs_op *op, const struct cfs_volume_caller *caller,
 		return E2BIG;
 	if (cfs_le32_to_cpu(req->name_len) > cfs_volume_name_max(cfs_le32_to_cpu(req->action)))
 		return ENAMETOOLONG;
+	rc = destroys_data(req) ? cfs_order_destruction(op) : 0;
+	if (rc)
+		return rc;
+	cfs_lockstate_await_release(op->c, cfs_le64_to_cpu(req->ino));
 	for (uint32_t i = 0; i < caller->n_groups; i++)
 		groups[i] = cfs_cpu_to_le32(caller->groups[i]);
 	body.uid = cfs_cpu_to_le32(caller->uid);

@@ -154,10 +154,10 @@ cluster_mount() { # NAME [OPTS]
 	# the kernel's switch must be on while a mount asks for rings
 	if cluster_real && cluster_tier_has uring; then uring_with Y cluster_mount_here "$@"; else cluster_mount_here "$@"; fi
 }
-cluster_mount_unobserved() { # NAME: a client in its own PID namespace, which cannot examine callers
+cluster_mount_unobserved() { # NAME [OPTS]: a client in its own PID namespace, which cannot examine callers
 	mkdir -p "$T_DIR/$1"
 	: >"$T_DIR/client-$1.log" # An earlier mount's line must not end the wait.
-	unshare --pid --fork --kill-child "$T_BIN/claudefs" mount -f -o "cachedir=$T_DIR/cache-$1" \
+	unshare --pid --fork --kill-child "$T_BIN/claudefs" mount -f -o "cachedir=$T_DIR/cache-$1${2:+,$2}" \
 		"$CLUSTER_ADDR" "$T_DIR/$1" >"$T_DIR/client-$1.log" 2>&1 &
 	echo $! >"$T_DIR/$1.pid"
 	cluster_mounts+=("$1")

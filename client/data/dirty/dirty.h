@@ -56,6 +56,27 @@ void cfs_dirty_unstrand(struct cfs_data *d);
 bool cfs_dirty_any_evicted(const struct cfs_data_ctx *g);
 bool cfs_dirty_any_stranded(const struct cfs_data_ctx *g);
 
+/* ---- closed.c: dirty files that a login session has closed ---- */
+
+struct cfs_closed_search {
+	struct cfs_closed_set wanted;
+	uint64_t limit; /* the last close that counts; 0 at first */
+	uint64_t found_at; /* the last close before the latest result */
+};
+
+/*
+ * Returns up to @max files, each with a reference, and 0 at the end. A file is found again until
+ * cfs_dirty_closed_stored(). Needs no lock.
+ */
+unsigned cfs_dirty_find_closed(struct cfs_data_ctx *g, struct cfs_closed_search *search,
+			       struct cfs_data **ret_files, unsigned max);
+/* The closes up to @number need no more write-back. The caller has a reference of its own. */
+void cfs_dirty_closed_stored(struct cfs_data *d, uint64_t number);
+/* The same for all closes, if nothing is pending. */
+void cfs_dirty_closed_if_clean(struct cfs_data *d);
+/* No writable mapping is left. */
+void cfs_dirty_unmapped(struct cfs_data *d);
+
 /* ---- loss.c ---- */
 
 void cfs_dirty_note_loss(struct cfs_data *d, int err, uint64_t bytes);

@@ -14,6 +14,8 @@ uint64_t cfs_dirty_blocks_missing(const struct cfs_data *d, uint64_t off, uint64
 /* A COMMIT from before the loss of the lease has landed. */
 void cfs_dirty_stranded_stored(struct cfs_data *d, const struct cfs_attr *attr, uint64_t end);
 void cfs_dirty_kick_locked(struct cfs_data_ctx *g);
+void cfs_dirty_closed_start(struct cfs_data_ctx *g);
+void cfs_dirty_closed_stop(struct cfs_data_ctx *g);
 
 static inline struct cfs_dirty_queue *cfs_dirty_queue_of(struct cfs_data_ctx *g, uint64_t ino)
 {

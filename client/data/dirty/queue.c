@@ -85,6 +85,7 @@ static void requeue(struct cfs_data *d)
 	cfs_data_lock(d);
 	if (cfs_dirty_is_stranded(d) || (cfs_dirty_any(d) && !cfs_dirty_is_flushing(d)))
 		cfs_dirty_enqueue(d);
+	cfs_dirty_closed_if_clean(d);
 	cfs_data_unlock_put(&d);
 }
 
@@ -158,6 +159,7 @@ void cfs_dirty_enqueue(struct cfs_data *d)
 
 void cfs_dirty_dequeue(struct cfs_data *d)
 {
+	cfs_dirty_closed_if_clean(d);
 	CFS_LOCKED(&d->g->dirty.lock);
 	if (d->dirty.queue.place != CFS_UNQUEUED)
 		cfs_data_put(dequeue(d));
@@ -213,6 +215,7 @@ int cfs_dirty_start(struct cfs_data_ctx *g, struct cfs_flusher_work work)
 	g->dirty.work = work;
 	pthread_mutex_init(&g->dirty.lock, NULL);
 	cfs_cond_init(&g->dirty.throttle_cond);
+	cfs_dirty_closed_start(g);
 	for (uint32_t mds = 0; mds < CFS_SHARDS_MAX; mds++) {
 		g->dirty.queues[mds] = (struct cfs_dirty_queue){ .g = g, .mds = mds };
 		cfs_list_init(&g->dirty.queues[mds].dirty_list);
@@ -236,4 +239,5 @@ void cfs_dirty_stop(struct cfs_data_ctx *g)
 			cfs_data_put(dequeue(
 				cfs_list_first(&q->dirty_list, struct cfs_data, dirty.queue.link)));
 	}
+	cfs_dirty_closed_stop(g);
 }

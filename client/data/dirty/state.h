@@ -8,6 +8,8 @@
 #include "client/core/sizing.h"
 #include "client/data/rangeset.h"
 
+#define CFS_CLOSED_LISTS 251u
+
 struct cfs_data;
 struct cfs_data_ctx;
 
@@ -50,6 +52,14 @@ struct cfs_data_dirty {
 		uint64_t due_ms; /* 0: at once, without taking other files along */
 		enum cfs_queue_place place;
 	} queue;
+
+	struct { /* closed.c; changed under both the inode's and the mount's lock */
+		struct cfs_list link; /* holds a reference */
+		uint64_t first,
+			last; /* numbers of the closes that may be unstored; 0: not listed */
+		uint32_t login;
+	} closed;
+	uint32_t mapper; /* 1 + the login session that has closed it while it may be mapped; or 0 */
 
 	struct { /* while a snapshot is being taken, writers must not outrun write-back */
 		uint64_t until_ms;
@@ -111,6 +121,9 @@ struct cfs_mount_dirty {
 	bool stop;
 	uint64_t queues_started; /* a bit for each */
 	struct cfs_dirty_queue queues[CFS_SHARDS_MAX];
+	uint64_t n_closes;
+	uint64_t n_closed; /* atomic: files in these lists */
+	struct cfs_list closed[CFS_CLOSED_LISTS + 1]; /* by login session; the last is for several */
 };
 
 #endif

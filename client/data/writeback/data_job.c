@@ -106,6 +106,7 @@ static void give_back(struct cfs_data_job *j)
 	}
 	if (cfs_dirty_any(d))	/* a flusher that came by has left it to this job */
 		cfs_dirty_enqueue(d);
+	cfs_dirty_closed_if_clean(d);
 	cfs_content_unflag(d);
 	cfs_content_io_end(d);
 	free(j->inl_buf);

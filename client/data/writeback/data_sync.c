@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* data_sync.c - fsync of one file, and see data_sync.h. */
+#include "client/data/writeback/detach.h"
 #include "client/data/writeback/writeback.h"
 
 #define DRAIN_POLL_MS 20u
@@ -137,6 +138,53 @@ static int sync_files(struct cfs_client *c)
 	}
 	free(many);
 	return rc;
+}
+
+/* Waiting does not end these errors, and deleting must work in spite of them. */
+static bool is_refusal(int rc)
+{
+	return rc == -ENOSPC || rc == -EDQUOT || rc == -EFBIG || rc == -EROFS || rc == -EPERM ||
+	       rc == -EACCES;
+}
+
+static int store_closed(struct cfs_data *d, uint64_t last_close)
+{
+	const int rc = cfs_data_flush(d);
+
+	CFS_DATA_LOCKED(d);
+	if (cfs_given_up(rc) || (rc && !is_refusal(rc) && cfs_dirty_pending(d)))
+		return rc;
+	/* Also after a refusal, or each removal of `rm -r` would send the same data again. */
+	cfs_dirty_closed_stored(d, last_close);
+	return 0;
+}
+
+int cfs_data_store_closed(struct cfs_client *c, struct cfs_closed_set files)
+{
+	struct cfs_closed_search search = { .wanted = files };
+	struct cfs_data *found[CFS_DATA_FLUSH_MANY];
+	struct batch b = { .files = found };
+	int rc = 0;
+
+	while (!rc && (b.n = cfs_dirty_find_closed(cfs_data_ctx_of(c), &search, found,
+						   CFS_ARRAY_SIZE(found)))) {
+		/* A caller of the library could not cancel the batch. */
+		if (b.n > 1 && !cfs_data_may_detach(found[0]) &&
+		    cfs_call_steadily(c, flush_batch, &b))
+			rc = -EINTR;
+		for (unsigned i = 0; i < b.n; i++) {
+			if (!rc)
+				rc = store_closed(found[i], search.found_at);
+			cfs_data_put(found[i]);
+		}
+	}
+	return rc;
+}
+
+bool cfs_data_may_have_stored(struct cfs_data *d, uint64_t off)
+{
+	CFS_DATA_LOCKED(d);
+	return cfs_lease_mode(d) == CFS_LEASE_NONE || off < cfs_stored(d)->size;
 }
 
 static bool reclaim(struct cfs_data *d, void *arg)

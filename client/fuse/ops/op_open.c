@@ -8,6 +8,7 @@
 #include "client/core/persist.h"
 #include "client/data/data_coherence.h"
 #include "client/data/passthrough/pass.h"
+#include "client/fs/order.h"
 #include "client/fs/privs.h"
 #include "client/fuse/adapter.h"
 #include "client/fuse/ops/fuse_fh.h"
@@ -126,6 +127,16 @@ static void end_open(struct cfs_op *op, int rc, struct cfs_fh *fh, uint64_t id)
 		cfs_persist_fh_opened(op->c->persist, id);
 }
 
+/* A write that is passed through makes no request that could wait. */
+static int order_unseen_writes(const struct cfs_op *op, const struct cfs_fh *fh,
+			       const struct fuse_file_info *fi)
+{
+	if (!fi->backing_id || (fi->flags & O_ACCMODE) == O_RDONLY ||
+	    fi->flags & (O_APPEND | O_TRUNC))
+		return 0;
+	return cfs_order_overwrite(op, fh->i->data, fh->i->ino, 0);
+}
+
 static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct cfs_open open = { .flags = fi->flags, .unprivileged = fi->kill_suidgid };
@@ -150,6 +161,12 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	}
 	CFS_ASSERT(open.fh);
 	choose_path(&op, &open, fi);
+	err = order_unseen_writes(&op, open.fh, fi);
+	if (err) {
+		cfs_fh_put(op.c, open.fh);
+		cfs_fuse_status(&op, err);
+		return;
+	}
 	if (fi->flags & O_TRUNC) {
 		cfs_fuse_told_size(open.fh->i, 0);
 		cfs_append_truncated(op.c, ino, 0);

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * order.h - stores a job's new files before it destroys old data, so that a crash cannot take both.
+ *
+ * A job is a login session (core/login.h). The functions that return an errno may wait as fsync
+ * does, so they are called outside of guards, and before the operation has changed anything. While
+ * no closed file is dirty, they cost one load.
+ */
+#ifndef CFS_CLIENT_ORDER_H
+#define CFS_CLIENT_ORDER_H
+
+#include "client/fs/op.h"
+
+/* The caller closes a descriptor of @fh, through which it may have written. */
+void cfs_order_closed(const struct cfs_op *op, const struct cfs_fh *fh);
+
+/* Before an operation that may destroy any data. */
+int cfs_order_destruction(const struct cfs_op *op);
+/* Before the file's bytes from @off on are cut off or replaced. */
+int cfs_order_overwrite(const struct cfs_op *op, struct cfs_data *d, uint64_t ino, uint64_t off);
+/* Before the entry @name of @dir is removed or replaced, if there is one. */
+int cfs_order_removal(struct cfs_op *op, uint64_t dir, const char *name, size_t len);
+
+#endif
