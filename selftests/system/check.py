@@ -35,8 +35,11 @@ class Checker:
         self.hung_before = hung_before
         self.calls, self.excuses, self.nowsync_clients = calls, excuses, nowsync_clients
         self.by_path: dict[str, list[Call]] = collections.defaultdict(list)
+        self.removals: dict[str, list[Call]] = collections.defaultdict(list)
         for call in calls:
             self.by_path[call.path].append(call)
+            if call.orders:
+                self.removals[call.user].append(call)
         # The reads of each value. One by another client proves that the value was stored.
         self.seen: dict[tuple[str, str], list[Call]] = collections.defaultdict(list)
         for call in calls:
@@ -72,7 +75,17 @@ class Checker:
         begin = self.excuses.age_of_pages(read)
         witnesses = self.seen[write.key, write.value] if is_unique(write) else []
         was_stored = any(other.client != write.client and other.end < begin for other in witnesses)
+        was_stored |= read.view != View.BACKUP and self.was_ordered(write, begin)
         return write.end < begin and (was_stored or not self.excuses.may_lack(read, write))
+
+    def was_ordered(self, write: Call, before: float) -> bool:
+        """Whether a removal by its user has stored this closed file."""
+        if write.value != tree.FULL:
+            return False
+        removal = next((call for call in self.removals[write.user] if write.end < call.begin), None)
+        if not removal or removal.end >= before or self.excuses.may_lack_space(removal):
+            return False
+        return not self.excuses.during(write.begin, removal.end, Kind.LOSS, Kind.CRASH, client=write.client)
 
     def check_read(self, read: Call) -> Iterator[Violation]:
         initial = Call("", "", Op.WRITE, read.key, tree.initial_value(read.key), 0, 0, durable=True)
@@ -222,7 +235,7 @@ class Checker:
         return was_used or bool(end and not call.path)
 
     def may_have_lost_lock(self, call: Call) -> bool:
-        """Only a conflicting request takes a lock from a client that is silent."""
+        """Only a conflicting request takes a lock from a client that is silent for as long as its dirty files last."""
         since = call.locked_at or call.begin
         if not (call.locked_at or call.op == Op.LOCK):
             return False
@@ -232,4 +245,4 @@ class Checker:
             for other in self.by_path[call.path]
             if other.begin < call.end and since < other.end
         )
-        return contested and bool(self.excuses.may_be_silent(call.client, since, call.end))
+        return contested and self.excuses.may_be_silent_for_long(call.client, since, call.end)

@@ -50,6 +50,9 @@ TAKEN_LOCK = [
 ]
 FENCED = write("a", COUNTER, "a1", 11, locked_at=1.5, error="EIO")
 SILENCE = period(Kind.AWAY, 2, 10, "a", lingers_s=12)
+LONG_FAULT = period(Kind.FAULT, 2, 30)
+CRASH = period(Kind.CRASH, 5, 6, "a")
+REMOVAL = write("a", tree.NAMES[0], tree.ABSENT, 3, orders=True)
 FULL = Period(Kind.FAULT, FULL_DISK, 1, 5)
 NO_SPACE = write("a", SLOT, "a1", 2, error="ENOSPC")
 
@@ -83,8 +86,11 @@ EXAMPLES = {
     "a stale read after a short silence": ("does not see", *DIRTY, SILENCE, read("b", RESULT, tree.EMPTY, 30)),
     "a starved mount's old page": ("", write("a", SLOT, "a1", 6), *STARVED),
     "a page that was old before the starvation": ("does not see", write("a", SLOT, "a1", 1), *STARVED),
-    "a fenced write": ("", *TAKEN_LOCK, SILENCE, FENCED),
-    "a fenced write that takes effect": ("passed on", *TAKEN_LOCK, SILENCE, FENCED, read("c", COUNTER, "a1", 30)),
+    "a fenced write": ("", *TAKEN_LOCK, LONG_FAULT, FENCED),
+    "a lock that is lost to a short silence": ("fails", *TAKEN_LOCK, SILENCE, FENCED),
+    "a closed file that is lost in a crash": ("", *DIRTY, CRASH, LOST),
+    "the same after a removal": ("without a report", *DIRTY, REMOVAL, CRASH, LOST),
+    "a fenced write that takes effect": ("passed on", *TAKEN_LOCK, LONG_FAULT, FENCED, read("c", COUNTER, "a1", 30)),
     "a lock that is lost to a storage outage": ("fails", *TAKEN_LOCK, period(Kind.SIDE_FAULT, 2, 10), FENCED),
     "no space with one full voter": ("fails", FULL, NO_SPACE),
     "no space with a full voter in the quorum": ("", FULL, period(Kind.FAULT, 1, 5), NO_SPACE),

@@ -1,9 +1,11 @@
 """What the contract allows after the faults of a seed (docs/reference/semantics.md, "Exceptions")."""
 
+import dataclasses
+
 import tree
 from history import Call, Kind, Op, Period, View
 
-DIRTY_LEASES = 7  # of silence, until a client can lose its dirty files
+DIRTY_LEASES = 7  # of silence, until a client can lose its dirty files and locks
 SILENCE_MARGIN_LEASES = 1  # a silence may begin that much before its fault, and end that much later
 BRIEF_LEASES = 0.125  # an absence that is shorter costs no lock
 FULL_DISK = "full system disk"
@@ -47,6 +49,14 @@ class Excuses:
             if away.end - away.lingers_s - away.begin > BRIEF_LEASES * self.lease_s
         ]
         return absences + self.during(begin, end, Kind.FAULT)
+
+    def may_be_silent_for_long(self, client: str, begin: float, end: float) -> bool:
+        periods = [dataclasses.replace(period, client=client) for period in self.may_be_silent(client, 0, end)]
+        shortest_s = (DIRTY_LEASES - 2 * SILENCE_MARGIN_LEASES) * self.lease_s
+        return any(
+            period.overlaps(begin, end) and period.end - period.lingers_s - period.begin > shortest_s
+            for period in joined(periods)
+        )
 
     def may_lack_space(self, call: Call) -> bool:
         """Whether a quorum may need a voter whose system disk is full."""

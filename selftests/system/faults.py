@@ -13,7 +13,7 @@ from random import Random
 
 import tree
 from clients import Client, Gateway, Library, Mount
-from cluster import DOWN_OUT_S, RETRY_S, Bucket, Server
+from cluster import DOWN_OUT_S, LEASE_S, RETRY_S, Bucket, Server
 from history import Kind
 from hosts import Host
 from machines import both_ways, send, until
@@ -147,6 +147,20 @@ async def partition(world: World, choice: Random) -> None:
             cut = await world.network.cut(directions)
             await asyncio.sleep(length(choice))
             await world.network.mend(cut)
+
+
+async def await_port(world: World, client: Client, seconds: float) -> None:
+    with suffering(world, client, "switch restart", Kind.AWAY):
+        cut = await world.network.isolate(client.machine)
+        await asyncio.sleep(seconds)
+        await world.network.mend(cut)
+
+
+async def switch_restart(world: World, choice: Random) -> None:
+    """It cuts off all clients, whose ports are not ready at the same time."""
+    async with world.event("switch-restart", [Trait.CLIENT_AWAY]):
+        seconds = choice.uniform(2, 4) * LEASE_S
+        await asyncio.gather(*(await_port(world, client, seconds + choice.uniform(0, 3)) for client in world.clients))
 
 
 async def slow_link(world: World, choice: Random) -> None:
@@ -332,6 +346,7 @@ FAULTS = {
     "old-machine": old_machine,
     "storage-outage": storage_outage,
     "partition": partition,
+    "switch-restart": switch_restart,
     "slow-link": slow_link,
     "stall": stall,
     "starve-jobs": starve_jobs,

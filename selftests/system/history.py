@@ -48,6 +48,7 @@ class Call:
     durable: bool = False
     locked_at: float = 0  # when the lock that covers the call was granted
     view: View = View.LIVE
+    orders: bool = False  # it removes stored data, so it first stores the files that its user has closed
     was_open: bool = False  # the file was opened before the call
     torn_bytes: str = ""  # of a slot that no single write explains, in hexadecimal
 

@@ -130,6 +130,7 @@ class User(Reader):
             self.list_results: 0.5,
             self.publish: 0.7,
             self.withdraw: 0.2,
+            self.move: 0.5,
             lambda: self.read_whole(self.random.choice(tree.NAMES)): 1,
             self.protect: 0.5,
             lambda: self.read_mode(self.random.choice(list(tree.MODES))): 1,
@@ -235,8 +236,14 @@ class User(Reader):
         with self.recorder.call(Op.WRITE, self.random.choice(tree.NAMES), tree.ABSENT, self.names_are_durable) as call:
             try:
                 self.access.unlink(call.key)
+                call.orders = Trait.GATEWAY not in self.traits
             except FileNotFoundError:
                 call.op = Op.READ
+
+    def move(self) -> None:
+        self.publish()
+        self.produce()
+        self.withdraw()
 
     def protect(self) -> None:
         path = next(path for path, owner in tree.MODES.items() if owner == os.getuid())

@@ -65,6 +65,7 @@ PREREQUISITES: dict[str, Trait] = {
 # These events have their trait whichever victim they choose.
 EVENT_TRAITS = {
     "takeover": Trait.CLIENT_AWAY,
+    "switch-restart": Trait.CLIENT_AWAY,
     "full-system-disk": Trait.FULL_SYSTEM_DISK,
     "hung-key": Trait.HUNG_KEY,
     "change-key": Trait.KEY_CHANGE,

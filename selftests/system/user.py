@@ -3,6 +3,7 @@
 import argparse
 import ctypes
 import os
+import signal
 from pathlib import Path
 
 import tree
@@ -11,6 +12,8 @@ from access_library import LibraryAccess
 from access_nfs import NfsAccess
 from history import Recorder, View
 from jobs import Board, Reader, User
+
+PR_SET_PDEATHSIG = 1
 
 
 def parse() -> argparse.Namespace:
@@ -42,6 +45,12 @@ def connect_as_user(options: argparse.Namespace) -> Access:
     return NfsAccess(options.nfs, options.name) if options.nfs else MountAccess(options.mount)
 
 
+def become_job() -> None:
+    """Each user has a login session of its own, which ends with the search."""
+    os.setsid()
+    ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+
+
 def main(options: argparse.Namespace) -> None:
     if options.task == "populate":
         tree.populate(Path(options.mount))
@@ -51,6 +60,7 @@ def main(options: argparse.Namespace) -> None:
     board = Board(options.directory / "board")
     access = connect_as_user(options)
     if options.task == "work":
+        become_job()
         User(access, recorder, board, options.seed, options.traits).work(options.directory / "stop")
     else:
         results = [path for paths in board.results() for path in paths]

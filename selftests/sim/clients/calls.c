@@ -25,7 +25,7 @@ static struct cfs_op *begin(struct process *p, const char *call, uint64_t ino)
 	trace("%s of inode %" PRIu64, call, ino);
 	reach(SAW_CALL);
 	p->op = cfs_op_begin(p->mount->client, (struct cfs_request *)p);
-	p->op.tid = p->op.t->pid = current->id;
+	p->op.tid = p->op.t->pid = current->id | (p->in_child ? TASK_CHILD : 0);
 	p->op.must_be_logged = is_nfsd_thread;
 	p->op.t->answered = false;
 	p->mount->last_request += 2;

@@ -20,6 +20,7 @@ struct process {
 	bool signalled; /* during its latest request */
 	bool dying; /* it got a fatal signal, and only closes its files */
 	bool ignores_signals;
+	bool in_child; /* Its calls come from another process of its login session. */
 	uint32_t proxy_tag; /* If not 0, its fcntl locks are proxy locks. */
 
 	/* Its latest request. */

@@ -129,8 +129,8 @@ uint64_t damage_wrong_reads(void)
 
 static bool stores_data(const char *call)
 {
-	static const char *const calls[] = { "write", "fsync",	   "syncfs",
-					     "copy",  "fallocate", "truncate" };
+	static const char *const calls[] = { "write",	  "fsync",    "syncfs", "copy",
+					     "fallocate", "truncate", "remove", "rename" };
 
 	for (size_t i = 0; i < CFS_ARRAY_SIZE(calls); i++)
 		if (!strcmp(call, calls[i]))

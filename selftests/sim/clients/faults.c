@@ -19,10 +19,13 @@
 #define REPLY_DELAY_MAX_NS (30 * MS)
 #define RETRY_LAG_MAX_NS (400 * MS)
 #define OPCODES 128u /* that clients use */
+#define LAPSE_NS (12 * SECOND) /* a silence that surely outlasts the lease */
+#define LOCK_WAIT_NS (55 * SECOND) /* a holder's silence that a waiter must have witnessed */
 #define LONG_STALL_NS (900 * SECOND) /* beyond every timer of clients and servers */
 
 /* The shortest outage for each exposure. A lease of 10 s is renewed every 2.5 s. */
-static const uint64_t outage_limits_ns[EXPOSURES] = { 5 * SECOND, 60 * SECOND, 900 * SECOND };
+static const uint64_t outage_limits_ns[EXPOSURES] = { 5 * SECOND, 60 * SECOND, 60 * SECOND,
+						      900 * SECOND };
 
 static unsigned n_left;
 static unsigned requests_to_skip; /* plus one; 0: no fault is aimed */
@@ -54,7 +57,7 @@ static void update_exposure(struct mount *mount)
 	while (n < EXPOSURES && length_ns >= outage_limits_ns[n])
 		n++;
 	if (failover) { /* leases that are not reclaimed in time end */
-		n = cfs_max(n, mount->has_marks ? EXPOSED_LOCKS + 1u : EXPOSED_DIRTY + 1u);
+		n = cfs_max(n, mount->has_marks ? EXPOSED_CLEAN + 1u : EXPOSED_DIRTY + 1u);
 		mount->unknown_until_ns = until_ns;
 	}
 	if (n && uses(USE_LEVEL_3) && !world.options.strict)
@@ -65,7 +68,40 @@ static void update_exposure(struct mount *mount)
 	if (mount->evicted_ns >= mount->outage_begin_ns)
 		n = EXPOSURES;
 	for (unsigned i = 0; i < n; i++)
-		mount->exposed_until_ns[i] = until_ns;
+		if (i != EXPOSED_LOCKS || n == EXPOSURES) /* see watch_locks() */
+			mount->exposed_until_ns[i] = until_ns;
+}
+
+static bool has_lapsed(const struct mount *mount)
+{
+	return mount->silent_ns && now() > mount->silent_ns + LAPSE_NS;
+}
+
+/* A new session has no history, so it may take a lock at once. */
+static bool may_take_locks(const struct mount *waiter, const struct mount *holder)
+{
+	if (waiter == holder)
+		return false;
+	return was_exposed(waiter, EXPOSED_SESSION, holder->outage_begin_ns) ||
+	       (!has_lapsed(waiter) && now() >= waiter->returned_ns + LOCK_WAIT_NS) ||
+	       !waiter->ready;
+}
+
+/* An outage costs locks only while another mount has reached the leader for long enough. */
+static void watch_locks(void *arg)
+{
+	for (unsigned seat = 0; seat < n_seats; seat++) {
+		struct mount *holder = mounts[seat];
+		uint64_t *until_ns = holder->exposed_until_ns;
+
+		if (!was_exposed(holder, EXPOSED_DIRTY, now()) ||
+		    now() < holder->outage_begin_ns + LOCK_WAIT_NS)
+			continue;
+		for (unsigned other = 0; other < n_seats; other++)
+			if (may_take_locks(mounts[other], holder))
+				until_ns[EXPOSED_LOCKS] = until_ns[EXPOSED_DIRTY];
+	}
+	after(SECOND / 4, watch_locks, arg);
 }
 
 /* For @length_ns the mount may be unable to renew its lease. */
@@ -92,6 +128,8 @@ static void set_link(struct mount *mount, enum link_state link)
 {
 	if (mount->crashed)
 		return;
+	if (has_lapsed(mount))
+		mount->returned_ns = now();
 	mount->link = link;
 	mount->silent_ns = link == LINK_DOWN ? now() : 0;
 	cfs_sim_net_isolate(mount->machine, link == LINK_DOWN);
@@ -147,11 +185,13 @@ static void start_outage(struct mount *mount, uint64_t length_ns)
 static void inject_outage(struct mount *mount)
 {
 	const uint64_t length_ns = outage_length();
-	const bool whole_rack = one_in(8);
+	const bool whole_rack = one_in(uses(USE_LOCKS) ? 4 : 8);
 
+	/* The ports of a switch are not ready at the same time. */
 	for (unsigned seat = 0; seat < n_seats; seat++)
 		if (whole_rack || seat == mount->seat)
-			start_outage(mounts[seat], length_ns);
+			start_outage(mounts[seat],
+				     length_ns + (whole_rack ? between(0, length_ns / 8) : 0));
 }
 
 static void inject_cut_commit(struct mount *mount)
@@ -539,6 +579,8 @@ void faults_start(void)
 {
 	if (uses(USE_FINALIZE))
 		after(between(0, one_in(2) ? 5 * SECOND : 300 * SECOND), cluster_finalize, NULL);
+	if (uses(USE_LOCKS))
+		watch_locks(NULL);
 	n_left = 1 + pick(FAULTS_MAX);
 	schedule_next();
 	send_signals(NULL);

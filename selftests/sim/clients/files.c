@@ -216,7 +216,7 @@ bool file_read(const struct handle *h, unsigned first, unsigned n, uint64_t *ret
 	struct cell cells[CELLS_MAX];
 
 	/* In an outage, a waiting call keeps old pages readable. fstat is the remedy. */
-	if (h->open.inode->n_dropping && was_exposed(current->mount, EXPOSED_LOCKS, now()) &&
+	if (h->open.inode->n_dropping && was_exposed(current->mount, EXPOSED_CLEAN, now()) &&
 	    !file_stat(h))
 		return false;
 	trace("reads %s[%u+%u]", h->file->name, first, n);

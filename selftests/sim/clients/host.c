@@ -89,12 +89,20 @@ WRAP(int, tgkill, pid_t pid, pid_t tid, int signal)
 	return pid == tid ? 0 : -1;
 }
 
+WRAP(pid_t, getsid, pid_t pid)
+{
+	const struct task *task = task_find((uint32_t)pid & ~TASK_CHILD);
+
+	errno = ESRCH;
+	return task ? (pid_t)(task->login ? task->login : task->id) : -1;
+}
+
 /* The client asks only whether the caller has an address space. */
 WRAP(bool, cfs_proc_status, uint32_t tid, const char *key, char *value, size_t size)
 {
 	CFS_ASSERT(!strcmp(key, "VmSize:"));
 	snprintf(value, size, "4 kB");
-	return task_find(tid);
+	return task_find(tid & ~TASK_CHILD);
 }
 
 WRAP(ssize_t, readlink, const char *path, char *target, size_t size)

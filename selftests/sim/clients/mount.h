@@ -4,7 +4,7 @@
 #define CFS_CLIENTSIM_MOUNT_H
 
 #include "client/core/client.h"
-#include "selftests/sim/clients/world.h"
+#include "selftests/sim/clients/task.h"
 
 #define SEATS_MAX 4u
 #define MOUNTS_MAX 32u
@@ -16,8 +16,9 @@ enum direction { TO_MOUNT, FROM_MOUNT, DIRECTIONS };
 
 /* What the faults allow the cluster to take from a mount. Each includes those before it. */
 enum exposure {
-	EXPOSED_LOCKS, /* the locks that another mount asks for */
+	EXPOSED_CLEAN, /* the leases without dirty data */
 	EXPOSED_DIRTY, /* the dirty files and delegations that another mount uses */
+	EXPOSED_LOCKS, /* the locks that another mount asks for */
 	EXPOSED_SESSION, /* everything */
 	EXPOSURES,
 };
@@ -38,6 +39,7 @@ struct mount {
 	enum link_state link;
 	uint64_t outage_begin_ns, outage_end_ns; /* outages in quick succession count as one */
 	uint64_t silent_ns; /* since when nothing passes its link; 0 while something does */
+	uint64_t returned_ns; /* the end of its last silence that outlasted its lease */
 	bool has_marks; /* When that began, its dirty files were safe from a failover. */
 	uint64_t exposed_until_ns[EXPOSURES];
 	uint64_t unknown_until_ns; /* a new leader may not know which files it has open */
@@ -66,7 +68,7 @@ static inline bool is_pod(const struct mount *mount)
 /* Some tasks stand for the kernel's NFS server, which never syncs a directory. */
 static inline bool is_nfsd_thread(uint32_t tid)
 {
-	return uses(USE_SCRATCH) && tid % 5 == 0;
+	return uses(USE_SCRATCH) && (tid & ~TASK_CHILD) % 5 == 0;
 }
 
 /* Starts a new mount in @seat. */

@@ -26,7 +26,7 @@ static const struct job {
 	{ USE_TEMPORARY, 2, job_temporary }, { USE_NAMES, 1, job_names },
 	{ USE_SNAPSHOTS, 5, job_snapshot },  { USE_QUOTA, 10, job_quota },
 	{ USE_FULL_CLUSTER, 10, job_fill },  { USE_FILES, 5, job_scan },
-	{ USE_TEMPORARY, 4, job_atime },
+	{ USE_TEMPORARY, 4, job_atime },     { USE_TEMPORARY, 2, job_move },
 };
 
 static void *process_main(void *arg)
@@ -52,12 +52,15 @@ void process_start(struct mount *mount, job_fn *job)
 
 static void run_jobs(struct process *p)
 {
+	static uint32_t last_login = TASK_CHILD;
+
 	while (think(p)) {
 		const struct job *job;
 
 		do
 			job = &jobs[pick(CFS_ARRAY_SIZE(jobs))];
 		while (!uses(job->feature) || !one_in(job->one_in));
+		p->task->login = ++last_login;
 		job->run(p);
 		p->dying = false; /* the next job stands for a new process */
 	}

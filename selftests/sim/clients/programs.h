@@ -67,6 +67,8 @@ struct watch watch_begin(void);
 bool watch_continues(const struct process *p, struct watch *watch);
 /* job_locks.c */
 job_fn set_up_locks, job_transaction;
+/* job_moves.c */
+job_fn job_move;
 /* job_names.c */
 job_fn job_names, job_checkpoints, job_search, watch_name, check_names;
 /* job_packing.c */

@@ -26,7 +26,7 @@ static bool is_any_mount_silent(void)
 {
 	for (unsigned seat = 0; seat < n_seats; seat++)
 		if (mounts[seat]->link != LINK_UP && !mounts[seat]->crashed &&
-		    was_exposed(mounts[seat], EXPOSED_LOCKS, now()))
+		    was_exposed(mounts[seat], EXPOSED_CLEAN, now()))
 			return true;
 	return false;
 }

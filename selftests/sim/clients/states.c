@@ -26,6 +26,7 @@ const char *const state_names[STATES] = {
 	[SAW_LOCK_WAIT] = "lock waits",
 	[SAW_INTERRUPTED_LOCK] = "interrupted lock waits",
 	[SAW_REVOKED_LOCK] = "revoked locks",
+	[SAW_ORDERED_REMOVAL] = "removals that stored a closed file first",
 	[SAW_KILLED_CALL] = "abandoned calls",
 	[SAW_REMOTE_REMOVAL] = "temporary files removed by another process",
 	[SAW_COMPLETE_SNAPSHOT] = "complete snapshots",

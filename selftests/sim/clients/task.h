@@ -14,11 +14,13 @@
 #include "selftests/sim/clients/world.h"
 
 #define TASK_KEYS 64u
+#define TASK_CHILD (1u << 30) /* in a process id: a child of that task */
 
 struct mount;
 
 struct task {
 	uint32_t id;
+	uint32_t login; /* its session; 0: the same as its id */
 	struct mount *mount;
 	bool ended;
 	bool awaits_page;

@@ -58,7 +58,7 @@ void gateway_ends(void)
 /* @p has just got a lock. A grant that an outage has delayed may be older than the others. */
 static void check_exclusion(const struct process *p, uint64_t ino, short type)
 {
-	if (was_exposed(p->mount, EXPOSED_LOCKS, p->asked_ns))
+	if (was_exposed(p->mount, EXPOSED_CLEAN, p->asked_ns))
 		return;
 	for (struct nfs_client *other = clients; other < clients + NFS_CLIENTS; other++) {
 		if (other->ino != ino || (other->type == F_RDLCK && type == F_RDLCK))
@@ -131,7 +131,7 @@ static bool acquire(struct process *p, struct nfs_client *client, struct open_fi
 		hold(client, ret_file, type);
 		return true;
 	}
-	if (err != EAGAIN && !was_exposed(p->mount, EXPOSED_LOCKS, opened_ns))
+	if (err != EAGAIN && !was_exposed(p->mount, EXPOSED_CLEAN, opened_ns))
 		succeeded(p, err, "a guarded file");
 	sys_close(ret_file);
 	return false;

@@ -120,7 +120,7 @@ static bool use_journal(const struct holder *holder)
 	static unsigned n_journals;
 	const struct handle *h = &holder->handle;
 	struct process *p = h->open.process;
-	const bool fenced = holder->revoked && holder->database->call == BY_FCNTL;
+	const bool fenced = holder->revoked;
 	struct open_file journal;
 	char name[NAME_BYTES];
 	int err;
@@ -135,6 +135,16 @@ static bool use_journal(const struct holder *holder)
 	return may_lose_intents(h->locked_ns) ? !err : file_succeeded(h, err);
 }
 
+/* As SQLite does after its commit, which an error would turn into a failure. */
+static bool downgrade(struct holder *holder)
+{
+	struct open_file *open = &holder->handle.open;
+
+	holder->type = F_RDLCK;
+	return succeeded(open->process, sys_lock(open, holder->database->call, F_RDLCK, false),
+			 holder->handle.file->name);
+}
+
 static bool step(struct holder *holder)
 {
 	struct handle *h = &holder->handle;
@@ -147,6 +157,7 @@ static bool step(struct holder *holder)
 			file_succeeded(h, sys_lock(&h->open, BY_FCNTL, holder->type, false)));
 	if (holder->type == F_RDLCK || one_in(3))
 		return read_again(holder);
+	h->open.process->in_child = holder->database->call == BY_FLOCK && one_in(2);
 	if (one_in(4))
 		return use_journal(holder);
 	if (one_in(4))
@@ -168,6 +179,9 @@ static bool transact(struct holder *holder)
 		return one_in(2);
 	for (unsigned n = 1 + pick(STEPS_MAX); ok && n && think(h->open.process); n--)
 		ok = step(holder);
+	h->open.process->in_child = false;
+	if (ok && holder->type == F_WRLCK && !h->open.process->dying && one_in(2))
+		ok = downgrade(holder) && read_again(holder);
 	cfs_list_del(&holder->link);
 	if (!ok || one_in(4) ||
 	    !file_succeeded(h, sys_lock(&h->open, holder->database->call, F_UNLCK, false)))

@@ -133,7 +133,7 @@ static int use_file(struct process *p, const struct pod *pod)
 
 	if (err)
 		return err;
-	if (!was_exposed(p->mount, EXPOSED_LOCKS, pod->claimed_ns) && think(p))
+	if (!was_exposed(p->mount, EXPOSED_CLEAN, pod->claimed_ns) && think(p))
 		check_record(&file);
 	while (!err && think(p) && !one_in(20)) {
 		err = write_record(pod, &file);
