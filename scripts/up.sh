@@ -11,6 +11,7 @@
 # ACCEL=1 also turns on every fast path that this kernel allows, and reports each (accel.sh).
 # The first server then schedules the whole machine, if the kernel has sched_ext (up-sched.sh).
 set -euo pipefail
+umask go-w
 cd "$(dirname "$0")/.."
 . scripts/up-common.sh
 . scripts/accel.sh
@@ -60,7 +61,7 @@ start_server() { # DIR
 		die "claudefsd did not start: $(tail -qn 1 "$1/start.log" "$1/claudefsd.log" 2>/dev/null | grep . | tail -n 1)"
 }
 mount_with() { # MORE-OPTIONS
-	timeout 60 "$BIN/claudefs" mount "${servers:-127.0.0.1:$PORT}" "$MNT" -o "cachedir=$UP/cache,cache=cto$TLS_OPTION$1" \
+	timeout 60 "$BIN/claudefs" mount "${servers:-127.0.0.1:$PORT}" "$MNT" -o "cachedir=$UP/cache$TLS_OPTION$1" \
 		>"$UP/mount.log" 2>&1 </dev/null
 }
 await_health() { # Servers that have just started report "unknown". Bad health is no reason to fail.
@@ -70,6 +71,16 @@ await_health() { # Servers that have just started report "unknown". Bad health i
 		[ $SECONDS -lt $end ] || break
 		sleep 0.2
 	done
+}
+passthrough_obstacle() { # prints nothing if the mount can pass files through
+	local state
+	state=$("$BIN/claudefs" status "$MNT" | sed -nE 's/^fastpath +passthrough: //p') || true
+	case $state in
+	on | on,*) ;;
+	*CAP_SYS_ADMIN*) echo "it needs CAP_SYS_ADMIN$([ $EUID = 0 ] || echo ": run sudo make up")" ;;
+	*", "?*) echo "${state#*, }" ;;
+	*) echo "${state:-the mount does not report its status}" ;;
+	esac
 }
 
 ACCEL=${ACCEL:-0}
@@ -85,6 +96,7 @@ nfs_prepare
 take_over
 cluster_size
 mkdir -p "$UP/state" "$UP/cache"
+chmod 700 "$UP/state" "$UP/cache"
 store=$UP/store.img
 tls_prepare
 s3_prepare
@@ -141,7 +153,6 @@ claudefs=$(typed "$BIN/claudefs") mnt=$(typed "$MNT")
 admin=$claudefs address=
 [ "$PORT" = 9510 ] || address=" 127.0.0.1:$PORT"
 echo "${already}mounted at ${MNT#"$PWD/"}"
-"$BIN/claudefs" status "$MNT" | sed -nE 's/^cache +(.*)/cache:      \1 (the default of mount is strict)/p'
 [ "$ACCEL" = 0 ] || accel_report
 [ "$ACCEL" = 0 ] || sched_report
 if [ "$TLS" = 1 ]; then
@@ -155,10 +166,17 @@ fi
 [ "$NFS" = 0 ] || nfs_report
 echo "state:      $admin status$address"
 echo "stop:       make down"
+obstacle=$(passthrough_obstacle)
+[ -z "$obstacle" ] || echo "no passthrough: $obstacle"
 cat <<END
 
 Try these: store a tree, take a snapshot, and check the servers.
     cp -r docs $mnt/ && $claudefs du $mnt/docs
     $claudefs snapshot create $mnt && ls $mnt/.snap
     $admin health$address
+END
+[ "$obstacle" ] || cat <<END
+This one shows FUSE passthrough: the kernel reads a snapshot's large file without the client.
+    head -c 32M /dev/urandom >$mnt/large && f=\$($claudefs snapshot create $mnt "large-\$(date +%s%N)")/large &&
+        $claudefs warmup "\$f" && cksum "\$f" && $claudefs status $mnt | grep ^served
 END

@@ -14,8 +14,15 @@ cleanup down
 
 is "$(down)" "was not up" "down before up does nothing"
 out=$(up)
-is "$(wc -l <<<"$out")" 9 "up prints nine lines"
-like "$out" "mounted at .*/mnt"$'\n'"cache: +cto: close-to-open.*claudefs status 127.0.0.1:19510"$'\n'".*make down" "where, with which consistency, how it is, how to stop" || exit
+try "up prints a dozen lines at most" test "$(wc -l <<<"$out")" -le 12
+like "$out" "mounted at .*/mnt"$'\n'"state: .*claudefs status 127.0.0.1:19510"$'\n'".*make down" "where, how it is, how to stop" || exit
+like "$("$T_BIN/claudefs" status --json "$MNT")" '"cache": *"strict"' "the mount has the default consistency"
+if "$T_BIN/claudefs" status "$MNT" | grep -q '^fastpath  passthrough: on'; then
+	like "$(cd "$T_TOP" && sh -c "$(tail -n 2 <<<"$out")")" " 1 passthrough opens" "the last suggestion shows passthrough"
+else
+	like "$out" $'\n'"no passthrough: [a-z]" "up says what passthrough lacks"
+fi
+is "$(find "$UP"/{state,cache,claudefsd.log,store.img} -maxdepth 0 -perm /077)" "" "other users can read neither data nor names"
 try "the mount takes a file" sh -c "echo kept >$MNT/file && sync $MNT/file"
 like "$(up)" "^already up: mounted" "up again says that it is up"
 like "$(PORT=19511 up)" "127.0.0.1:19510" "and on which port it is, whatever was asked for"

@@ -1,5 +1,5 @@
 #!/bin/bash
-# After `make up`, with or without sudo, the user who typed it can write to the mount, and the three
+# After `make up`, with or without sudo, the user who typed it can write to the mount, and the
 # suggested commands work. The README's variants work after a plain `make up`, and remove no data.
 # lane: ci,long
 # parallel: yes

@@ -4,7 +4,7 @@
 #   as_user COMMAND...       runs COMMAND in the checkout, as that user
 #   with_sudo COMMAND...     runs it as sudo would for that user
 #   typing COMMAND...        as_user, followed by what COMMAND has asked sudo to run
-#   suggestions_work OUTPUT  results: the three commands at the end of OUTPUT work for the user
+#   suggestions_work OUTPUT  results: the commands at the end of OUTPUT work for the user
 USER_ID=65534
 [ "$T_ISOLATED" = net ] || skip_all "needs namespaces"
 [ -u "$(command -v fusermount3)" ] || skip_all "fusermount3 is not set-uid"
@@ -23,11 +23,18 @@ typing() {
 	with_sudo "${asked[@]}"
 }
 suggestions_work() {
-	local command
-	like "$(tail -n 4 <<<"$1")" "^Try these" "it ends with three things to try" || return
-	while read -r command; do
-		try "$command" as_user sh -c "$command"
-	done < <(tail -n 3 <<<"$1")
+	local command commands
+	mapfile -t commands < <(sed -n '/^Try these/,/^This one/s/^    //p' <<<"$1")
+	is ${#commands[@]} 3 "it ends with three things to try" || return
+	for command in "${commands[@]}"; do try "$command" as_user sh -c "$command"; done
+	command=$(sed -n '/^This one/,$s/^    //p' <<<"$1")
+	if [ "$command" ]; then
+		like "$(as_user sh -c "$command")" " [1-9][0-9]* passthrough opens" "the next shows passthrough"
+	elif [ -e build/up/run-by-root ]; then
+		like "$1" "no passthrough: (this|the) [a-z]" "it says what passthrough lacks"
+	else
+		like "$1" "no passthrough: (this kernel|it needs CAP_SYS_ADMIN: run sudo make up)" "passthrough needs root"
+	fi
 }
 
 mkdir -p home/checkout/{docs,build/release} dev
