@@ -106,7 +106,7 @@ start() { # SERVERS PORT
 	fi
 	configure "$1" "$2" "$plugins"
 	[ ! -e "$log" ] || mv "$log" "$log.old"
-	: >"$log"
+	(umask 077 && : >"$log") # It names users' files.
 	[ -z "$(ss -Hltn "sport = :$2")" ] || die "port $2 is in use"
 	# Ganesha registers with D-Bus if it finds a bus. A trial must not take a system service's name.
 	DBUS_SYSTEM_BUS_ADDRESS=unix:path=$dir/no-bus LD_PRELOAD=$plugins/bind_address.so \

@@ -9,6 +9,7 @@ BIN=$(realpath -m "${BIN:-build/release/bin}")
 
 die() { echo "${0##*/}: $*" >&2; exit 1; }
 stop_everything() { UP=$UP_TOP scripts/down.sh >/dev/null; }
+private_log() { (umask 077 && touch "$1") && chmod 600 "$1"; } # FILE: it names users' files
 typed() { printf %q "${1#"$PWD/"}"; } # PATH: as the user would type it
 ours() { # PID PROGRAM: does this process run our PROGRAM? (a rebuilt one reads "... (deleted)")
 	local exe

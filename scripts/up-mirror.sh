@@ -24,6 +24,7 @@ mirror_agent() { # DIR PORT SERVERS
 	! mirror_agent_pid "$1" >/dev/null || return 0
 	need_port
 	[ "$TLS" = 0 ] || tls=(--tls "$1/tls/client")
+	private_log "$1/mirror.log"
 	setsid "$BIN/claudefs-mirror" --listen "127.0.0.1:$PORT" "${tls[@]}" "$3" \
 		>>"$1/mirror.log" 2>&1 </dev/null &
 	echo $! >"$1/mirror.pid"

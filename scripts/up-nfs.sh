@@ -42,7 +42,7 @@ mount_for_nfsd() { # TYPE DIR
 }
 export_mounted() { MNT=$NFS_MOUNT mounted; }
 
-# ./mnt has cache=cto, so the gateway has a mount of its own. A server that runs already is shared.
+# The gateway has a persistent mount of its own. A server that runs already is shared.
 knfsd_up() { # SERVERS
 	local options="cachedir=$NFS_DIR/cache,persist=auto$TLS_OPTION" error pipes port
 	command -v exportfs >/dev/null || (
@@ -91,6 +91,7 @@ ganesha_down() { scripts/nfs-ganesha.sh stop "$NFS_DIR/ganesha"; }
 
 nfs_up() { # SERVERS
 	mkdir -p "$NFS_DIR"
+	private_log "$NFS_DIR/log"
 	echo "$NFS" >"$NFS_DIR/kind"
 	"${NFS}_up" "$1"
 }

@@ -14,6 +14,7 @@
 #include "client/mount/mount_i.h"
 
 #include "base/cond.h"
+#include "base/escape.h"
 #include "base/heap.h"
 #include "base/log.h"
 #include "base/manager.h"
@@ -1006,7 +1007,7 @@ static void leave_caller(const struct mounted *m, int report)
 	char unreachable[1024];
 
 	if (cfs_reach_describe(m->c, unreachable, sizeof(unreachable)))
-		fprintf(stderr, "claudefs: warning: %s\n", unreachable);
+		cfs_print_line(STDERR_FILENO, "claudefs: warning: %s", unreachable);
 	setsid();
 	cfs_stdnull(STDERR_FILENO);
 	if (write(report, "", 1) != 1)
@@ -1030,7 +1031,7 @@ int cfs_mount_run(const struct cfs_mount_opts *o, int report, struct cfs_persist
 		else if (quiet)
 			cfs_err("%s", m.err);
 		else
-			fprintf(stderr, "claudefs: %s\n", m.err);
+			cfs_print_line(STDERR_FILENO, "claudefs: %s", m.err);
 	} else {
 		if (!quiet)
 			cfs_mount_atime_warn(m.c, o);

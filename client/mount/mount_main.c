@@ -5,8 +5,10 @@
  */
 #include "client/mount/mount_i.h"
 
+#include "base/escape.h"
 #include "base/log.h"
 #include "client/core/persist.h"
+#include "client/mount/control/run_dir.h"
 #include "client/mount/fuseblk.h"
 #include "client/mount/holder.h"
 #include "client/mount/attach/utab.h"
@@ -35,7 +37,7 @@ static int run_held(const struct cfs_mount_opts *o, int report, int sock, int me
 	if (report >= 0)
 		dprintf(report, "%s", why);
 	else
-		fprintf(stderr, "claudefs: %s\n", why);
+		cfs_print_line(STDERR_FILENO, "claudefs: %s", why);
 	return 1;
 }
 
@@ -98,20 +100,16 @@ static int check_persist(const struct cfs_mount_opts *o)
 static int start_log(const struct cfs_mount_opts *o)
 {
 	enum cfs_log_level level = o->debug ? CFS_LOG_DEBUG : CFS_LOG_INFO;
-	char path[PATH_MAX], *dot;
+	char path[PATH_MAX];
 
 	if (o->logfile[0])
 		return cfs_log_init("claudefs", o->logfile, level);
 	if (o->foreground)
 		return cfs_log_init("claudefs", NULL, level);
 	/* beside the control socket */
-	if (cfs_mount_control_path(o->mountpoint, path, sizeof(path) - 4))
+	if (cfs_mount_control_path(o->mountpoint, path, sizeof(path) - 4) ||
+	    cfs_run_dir_prepare(path, o->allow_other && !geteuid()))
 		return cfs_log_init("claudefs", NULL, level);
-	dot = strrchr(path, '/');
-	*dot = 0;
-	if (mkdir(path, 0755) && errno != EEXIST)
-		return cfs_log_init("claudefs", NULL, level);
-	*dot = '/';
 	strcpy(strrchr(path, '.'), ".log");
 	if (cfs_log_init("claudefs", path, level))
 		return cfs_log_init("claudefs", NULL, level);
@@ -132,11 +130,11 @@ static int wait_for_child(const struct cfs_mount_opts *o, pid_t pid, int fd)
 	if (n == 1 && !text[0]) {
 		if (!stat(o->mountpoint, &st))
 			return 0;
-		fprintf(stderr, "claudefs: %s: %s\n", o->mountpoint, strerror(errno));
+		cfs_print_line(STDERR_FILENO, "claudefs: %s: %s", o->mountpoint, strerror(errno));
 		return 1;
 	}
 	waitpid(pid, NULL, 0);
-	fprintf(stderr, "claudefs: %s\n", n ? text : "the process that serves the mount died");
+	cfs_print_line(STDERR_FILENO, "claudefs: %s", n ? text : "the process that serves the mount died");
 	return 1;
 }
 
@@ -155,7 +153,7 @@ int cfs_mount_main(const struct cfs_mount_opts *o)
 		return rc ? 1 : run_takeover(o);
 	}
 	if (!cfs_mount_goes_on() && (stat(o->mountpoint, &st) || !S_ISDIR(st.st_mode))) {
-		fprintf(stderr, "claudefs: mount point %s: %s\n", o->mountpoint,
+		cfs_print_line(STDERR_FILENO, "claudefs: mount point %s: %s", o->mountpoint,
 			S_ISDIR(st.st_mode) ? strerror(errno) : errno == ENOENT ? strerror(errno) : "not a directory");
 		return 1;
 	}
@@ -165,7 +163,7 @@ int cfs_mount_main(const struct cfs_mount_opts *o)
 	}
 	rc = start_log(o);
 	if (rc) {
-		fprintf(stderr, "claudefs: log file %s: %s\n", o->logfile, strerror(-rc));
+		cfs_print_line(STDERR_FILENO, "claudefs: log file %s: %s", o->logfile, strerror(-rc));
 		return 1;
 	}
 	if (!cfs_mount_goes_on())

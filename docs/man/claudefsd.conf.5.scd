@@ -105,7 +105,8 @@ Quote the whole name, or rename the file.
 	The server writes its process ID there while it serves. Default: none.
 
 *log_file* = _FILE_
-	The log is appended to it, and SIGHUP reopens it. Default: standard error.
+	The log is appended to it, and SIGHUP reopens it. A new log has mode 0600, and so has one that
+	was open to everybody. Default: standard error.
 
 *log_level* = error | warning | info | debug
 	Default: info.

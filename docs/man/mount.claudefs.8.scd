@@ -220,6 +220,7 @@ docs/guide/tuning.md says which options suit which workload.
 	Appends the log to _FILE_. Default: /run/claudefs/_MOUNTPOINT_.log, with each inner /
 	replaced by -; in the foreground, standard error. An ordinary user's log and control socket
 	are in $XDG_RUNTIME_DIR/claudefs, or else in claudefs-_UID_ in /tmp, $TMPDIR or /dev/shm.
+	The socket and a new log have mode 0600, and so has a log that was open to everybody.
 
 *relatime*, *noatime*
 	Whether opening a file for reading moves its access time, about once a day. Default: *relatime*.

@@ -46,7 +46,8 @@ struct cfs_limit_args {
 struct cfs_new_volume_args {
 	uint64_t shard; /* or CFS_VOLUME_ANY_SHARD */
 	uint64_t trash_entry; /* the junction that it restores, or 0 */
-	uint64_t pad0[3];
+	uint64_t is_private; /* from level 6: mode 0700, also under a default ACL */
+	uint64_t pad0[2];
 	uint64_t umask;
 };
 

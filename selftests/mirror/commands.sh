@@ -33,6 +33,7 @@ refused "choose a new path" "and a plain directory cannot become one" add b/plai
 try "and the refused volume stays writable" mv b/used/file b/used/kept
 add b/v "${replica[@]}" >token
 is "$(add b/v "${replica[@]}")" "$(<token)" "repeating add prints the same token"
+is "$(stat -c %a b/v)" 700 "a new replica is private until it gets the permissions of its primary"
 refused "no complete round" "an empty replica cannot be promoted" claudefs mirror promote --force b/v
 
 secret=$(grep -oP '[0-9a-f]{64}(?=@)' token)
@@ -49,12 +50,12 @@ refused "not the root of a mirrored" "none of these added a mirror" claudefs mir
 try "the token is read from standard input" add a/v --to - --interval 1h --uid-map <(echo 0 0 1) <token
 refused "mirrored already" "a volume has one mirror" add a/v --to token
 refused "mirrored already" "and a primary does not become a replica" add a/v "${replica[@]}"
-for action in ls status sync pause promote resync remove; do
-	refused "only an administrator" "a user cannot run $action" as 1234 ./claudefs mirror $action b/v
-done
 
 try "sync works at the replica" claudefs mirror sync b/v
 mirror_same a/v b/v "between sites with separate authorities"
+for action in ls status sync pause promote resync remove; do
+	refused "only an administrator" "a user cannot run $action" as 1234 ./claudefs mirror $action b/v
+done
 like "$(claudefs mirror ls b)" $'PATH\nreplica +idle +[0-9]+s +1h  b/v$' "ls shows the end"
 is "$(claudefs mirror ls --json a | json '[(m["path"], m["role"], m["uid_map"]) for m in j["mirrors"]]')" \
 	"[('a/v', 'primary', [[0, 0, 1]])]" "also as JSON"

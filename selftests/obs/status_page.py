@@ -95,10 +95,10 @@ with webdriver.Chrome(service=Service("/usr/bin/chromedriver"), options=options)
     check("with a problem", lambda: texts("#problems li") and texts("#health") == ["degraded"])
     os.kill(int(victim_pid), signal.SIGCONT)
     check("no file is damaged", lambda: not browser.find_element("id", "damage").is_displayed())
-    damage = {"damaged_files": 2, "files": [{"inode": 7, "state": "lost", "path": "/<img src=x>"}]}
+    damage = {"damaged_files": 2, "files": [{"inode": 7, "state": "<img src=x>"}]}
     shown = browser.execute_script(
         "showFiles({health: arguments[0]}); return document.getElementById('damage').innerText", damage)
-    check("damaged files are named, as text", lambda: "/<img src=x>" in shown and "1 more" in shown)
+    check("damaged files are listed, as text", lambda: "<img src=x>" in shown and "1 more" in shown)
     browser.execute_script("const status = arguments[0]; "
                            "window.fetch = async () => new Response(JSON.stringify(status))", large_cluster())
     check("200 nodes are counted", lambda: texts("#node-tally") == ["199 up, 1 down"])

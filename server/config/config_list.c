@@ -2,6 +2,7 @@
 /* config_list.c - see config_list.h. */
 #include "server/config/config_list.h"
 
+#include "base/escape.h"
 #include "dev/nvme.h"
 #include "server/reactor/task.h"
 
@@ -176,9 +177,11 @@ void cfs_config_print(const struct cfs_config *c, FILE *out)
 		json_object_foreach(section, key, value)
 		{
 			const char *text = json_string_value(value);
+			char shown[4 * PATH_MAX];
 
 			if (text)
-				fprintf(out, "%s = %s%s%s\n", key, quote_for(key, text), text,
+				fprintf(out, "%s = %s%s%s\n", key, quote_for(key, text),
+					cfs_escape_message(text, shown, sizeof(shown)),
 					quote_for(key, text));
 			else
 				fprintf(out, "# %s is not set\n", key);

@@ -15,6 +15,7 @@
 
 #include "base/backoff.h"
 #include "base/boottime.h"
+#include "base/escape.h"
 #include "base/log.h"
 #include "base/machine.h"
 #include "base/manager.h"
@@ -682,15 +683,15 @@ static int check(struct server *s)
 	    (s->config.key_file && cfs_key_file_read(s->config.key_file, &ring, s->why)))
 		return cfs_process_complain(&s->process, "%s", s->why);
 	if (rc)
-		fprintf(stderr, "claudefsd: warning: %s\n", s->why);
+		cfs_print_line(STDERR_FILENO, "claudefsd: warning: %s", s->why);
 	if (cfs_config_uses_s3(&s->config)) {
 		char source[sizeof(s->why)];
 
 		if (cfs_config_probe_s3(&s->config, source, s->why, sizeof(s->why)))
 			return cfs_process_complain(&s->process, "[s3] %s", s->why);
-		fprintf(stderr, "claudefsd: [s3] credentials from %s\n", source);
+		cfs_print_line(STDERR_FILENO, "claudefsd: [s3] credentials from %s", source);
 		if (s->why[0])
-			fprintf(stderr, "claudefsd: warning: %s\n", s->why);
+			cfs_print_line(STDERR_FILENO, "claudefsd: warning: %s", s->why);
 	}
 	return 0;
 }
@@ -730,7 +731,7 @@ int main(int argc, char **argv)
 		rc = cfs_process_complain(p, "cannot make paths absolute: %s", strerror(-rc));
 		goto out;
 	}
-	umask(027);
+	umask(077);
 	if (o.daemon) {
 		rc = cfs_process_daemonize(p);
 		if (rc) {

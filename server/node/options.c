@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/addr.h"
+#include "base/escape.h"
 #include "server/config/config_list.h"
 
 static void usage(FILE *f)
@@ -105,7 +106,7 @@ static int read_all(struct cfs_process *p, int argc, char **argv, struct cfs_con
 		}
 	}
 	if (optind < argc) {
-		fprintf(stderr, "claudefsd: unexpected argument '%s'\n", argv[optind]);
+		cfs_print_line(STDERR_FILENO, "claudefsd: unexpected argument '%s'", argv[optind]);
 		return usage_error();
 	}
 	if (!file && o->check && !has_target)
@@ -118,7 +119,7 @@ static int read_all(struct cfs_process *p, int argc, char **argv, struct cfs_con
 		if (c < OPT_KEY || c >= OPT_CHECK)
 			continue;
 		if (set_option(config, option_keys[c - OPT_KEY], optarg, &why)) {
-			fprintf(stderr, "claudefsd: --%s %s: %s\n",
+			cfs_print_line(STDERR_FILENO, "claudefsd: --%s %s: %s",
 				long_options[c - OPT_KEY + 1].name, optarg, why);
 			return usage_error();
 		}
@@ -126,9 +127,9 @@ static int read_all(struct cfs_process *p, int argc, char **argv, struct cfs_con
 	if (cfs_config_check(config, err, sizeof(err)))
 		return cfs_process_complain(p, "%s", err);
 	if (cfs_config_has_empty_target(config, err, sizeof(err)))
-		fprintf(stderr, "claudefsd: warning: %s\n", err);
+		cfs_print_line(STDERR_FILENO, "claudefsd: warning: %s", err);
 	if (cfs_config_is_exposed(config))
-		fprintf(stderr, "claudefsd: warning: listen = %s without tls: anyone who can connect has full access\n",
+		cfs_print_line(STDERR_FILENO, "claudefsd: warning: listen = %s without tls: anyone who can connect has full access",
 			config->listen);
 	return -1;
 }

@@ -115,6 +115,15 @@ char *cfs_node_measurements(struct cfs_node *n, bool with_jobs)
 	return json_dumps(root, JSON_COMPACT);
 }
 
+/* Every local user can read the page. */
+static void hide_file_names(const json_t *health)
+{
+	const json_t *files = json_object_get(health, "files");
+
+	for (size_t i = 0; i < json_array_size(files); i++)
+		json_object_del(json_array_get(files, i), "path");
+}
+
 char *cfs_node_overview(struct cfs_node *n, bool with_jobs)
 {
 	char *text = cfs_node_status(n);
@@ -133,6 +142,7 @@ char *cfs_node_overview(struct cfs_node *n, bool with_jobs)
 						CFS_MEMBER_LIST));
 	else if (n->cluster.events)
 		json_object_set_new(root, "events", cfs_events_newest_json(n->cluster.events));
+	hide_file_names(json_object_get(root, "health"));
 	text = json_dumps(root, JSON_COMPACT);
 	json_decref(root);
 	return text;

@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/escape.h"
 #include "base/log.h"
 #include "base/machine.h"
 #include "server/leader/lease.h"
@@ -39,7 +40,7 @@ int cfs_process_complain(struct cfs_process *p, const char *fmt, ...)
 	vsnprintf(line, sizeof(line), fmt, ap);
 	va_end(ap);
 	if (p->err_fd >= 0)
-		dprintf(p->err_fd, "claudefsd: %s\n", line);
+		cfs_print_line(p->err_fd, "claudefsd: %s", line);
 	if (p->err_fd < 0 || p->has_log)
 		cfs_err("%s", line);
 	return CFS_EXIT_FAILED;
@@ -47,11 +48,11 @@ int cfs_process_complain(struct cfs_process *p, const char *fmt, ...)
 
 int cfs_process_log(struct cfs_process *p, const char *path)
 {
-	int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
+	int fd = cfs_log_open(path);
 	int rc = 0;
 
 	if (fd < 0)
-		return -errno;
+		return fd;
 	if (dup2(fd, STDERR_FILENO) < 0)
 		rc = -errno;
 	if (fd != STDERR_FILENO)

@@ -193,7 +193,7 @@ function showFiles({ health }) {
   const leftOut = (health?.damaged_files ?? 0) - files.length;
 
   byId("damage").hidden = !files.length;
-  showTable("files", [["Inode", "inode"], ["State", "state"], ["Path", "path"]], files, () => "faulty");
+  showTable("files", [["Inode", "inode"], ["State", "state"]], files, () => "faulty");
   setText("more-files", leftOut > 0 ? `${count(leftOut)} more are not listed.` : "");
 }
 

@@ -101,7 +101,7 @@ static bool is_transient(int err, uint64_t start_ns)
 				cfs_boot_ns() - start_ns < 3 * CFS_NSEC_PER_SEC);
 }
 
-static int make(const char *path, uint64_t shard)
+static int make(const char *path, uint64_t shard, bool is_private)
 {
 	const uint64_t start_ns = cfs_boot_ns();
 	const mode_t mask = umask(0);
@@ -110,7 +110,9 @@ static int make(const char *path, uint64_t shard)
 	const struct volume_request request = { .action = CFS_CONTROL_NEW_VOLUME,
 						.name = place.name,
 						.args.new_volume.shard = shard,
-						.args.new_volume.umask = mask };
+						.args.new_volume.is_private = is_private,
+						.args.new_volume.umask =
+							is_private ? S_IRWXG | S_IRWXO : mask };
 	int err = place_open(path, &place);
 
 	umask(mask);
@@ -119,7 +121,10 @@ static int make(const char *path, uint64_t shard)
 	do
 		err = volume_control(place.dir, &request, NULL);
 	while (is_transient(err, start_ns) && volume_retry(&waited_us));
-	return err;
+	/* Below level 6, a default ACL has taken the place of the umask. */
+	return !err && is_private && fchmodat(place.dir, place.name, S_IRWXU, AT_SYMLINK_NOFOLLOW) ?
+		       errno :
+		       err;
 }
 
 static int refuse_make(const struct args *args, int err)
@@ -143,7 +148,7 @@ static int refuse_make(const struct args *args, int err)
 	}
 }
 
-int volume_create(const struct args *args)
+static int create(const struct args *args, bool is_private)
 {
 	uint64_t shard = CFS_VOLUME_ANY_SHARD;
 	struct stat st;
@@ -157,7 +162,7 @@ int volume_create(const struct args *args)
 			args->path,
 			"it exists, and stays on shard %u: convert it, and then use claudefs volume move",
 			cfs_shard_of(st.st_ino));
-	err = exists ? convert(args->path) : make(args->path, shard);
+	err = exists ? convert(args->path) : make(args->path, shard, is_private);
 	if (err)
 		return exists ? refuse_create(args->path, err) : refuse_make(args, err);
 	if (args->json && inode_stat(AT_FDCWD, args->path, &st, 0))
@@ -167,6 +172,16 @@ int volume_create(const struct args *args)
 					   json_pack("{s:b,s:i}", "converted", exists, "shard",
 						     (int)cfs_shard_of(st.st_ino)),
 					   args->path);
+}
+
+int volume_create(const struct args *args)
+{
+	return create(args, false);
+}
+
+int volume_create_private(const struct args *args)
+{
+	return create(args, true);
 }
 
 /* Depth 0 ends the setting. */

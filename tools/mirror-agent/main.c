@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* main.c - claudefs-mirror(8): options, start and exit. docs/internals/mirror.md has the design. */
+#include "base/escape.h"
 #include "base/log.h"
 #include "base/manager.h"
 #include "base/version.h"
@@ -16,6 +17,7 @@
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #define PROGRAM "claudefs-mirror"
 
@@ -49,7 +51,7 @@ static struct cfs_agent agent = {
 
 static CFS_NORETURN void usage_error(const char *text)
 {
-	fprintf(stderr, PROGRAM ": %s; see --help\n", text);
+	cfs_print_line(STDERR_FILENO, PROGRAM ": %s; see --help", text);
 	exit(EXIT_USAGE);
 }
 

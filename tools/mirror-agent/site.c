@@ -314,7 +314,9 @@ int cfs_site_tree(const struct cfs_site *site, uint64_t *ret_tree)
 int cfs_site_new_volume(const struct cfs_site *site, const char *name)
 {
 	const struct cfs_site_request request = {
-		.args.new_volume = { .shard = CFS_VOLUME_ANY_SHARD, .umask = S_IRWXG | S_IRWXO },
+		.args.new_volume = { .shard = CFS_VOLUME_ANY_SHARD,
+				     .is_private = true,
+				     .umask = S_IRWXG | S_IRWXO },
 		.name = name,
 		.name_len = strlen(name),
 	};

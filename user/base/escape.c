@@ -4,10 +4,12 @@
 
 #include <ctype.h>
 #include <jansson.h>
+#include <stdarg.h>
 #include <stdbool.h>
 #include <stdio.h>
 
 enum { DELETE = 0x7f, SEQUENCE_MAX = 4 /* bytes of an escape or a character */ };
+enum { LINE_BYTES = 5120 }; /* for a path and a sentence */
 
 /* U+200E, U+200F, U+2028 to U+202E and U+2066 to U+2069 break a line, or reorder text. */
 static bool is_layout_control(const unsigned char *p)
@@ -63,6 +65,17 @@ const char *cfs_escape(const char *text, char *buf, size_t size)
 const char *cfs_escape_message(const char *text, char *buf, size_t size)
 {
 	return escape(text, false, buf, size);
+}
+
+void cfs_print_line(int fd, const char *format, ...)
+{
+	char text[LINE_BYTES], line[2 * LINE_BYTES];
+	va_list args;
+
+	va_start(args, format);
+	vsnprintf(text, sizeof(text), format, args);
+	va_end(args);
+	dprintf(fd, "%s\n", cfs_escape_message(text, line, sizeof(line)));
 }
 
 void cfs_make_printable(char *text)

@@ -5,11 +5,13 @@
 #include "base/log.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -17,13 +19,31 @@ static FILE *log_sink;
 static char log_ident[32] = "claudefs";
 static int log_level = CFS_LOG_INFO;
 
+int cfs_log_open(const char *path)
+{
+	const int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, S_IRUSR | S_IWUSR);
+	struct stat st;
+
+	if (fd < 0)
+		return -errno;
+	/* An administrator may have given a group access on purpose. */
+	if (!fstat(fd, &st) && S_ISREG(st.st_mode) && st.st_mode & S_IRWXO)
+		(void)fchmod(fd, st.st_mode & S_IRWXU);
+	return fd;
+}
+
 int cfs_log_init(const char *ident, const char *path, enum cfs_log_level level)
 {
 	if (path) {
-		FILE *f = fopen(path, "ae");
+		const int fd = cfs_log_open(path);
+		FILE *f = fd < 0 ? NULL : fdopen(fd, "a");
 
-		if (!f)
-			return -errno;
+		if (fd < 0)
+			return fd;
+		if (!f) {
+			close(fd);
+			return -ENOMEM;
+		}
 		setvbuf(f, NULL, _IOLBF, 0);
 		if (log_sink)
 			fclose(log_sink);

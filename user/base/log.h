@@ -19,6 +19,11 @@
 
 enum cfs_log_level { CFS_LOG_ERR = 3, CFS_LOG_WARN = 4, CFS_LOG_INFO = 6, CFS_LOG_DEBUG = 7 };
 
+/*
+ * Opens a log for appending. It names users' files, so a new one is private, and one that everybody
+ * may access becomes so. Returns a descriptor or -errno.
+ */
+int cfs_log_open(const char *path);
 /** cfs_log_init() - @ident: program name in each line; @path: file to append to, NULL: stderr. 0 or -errno */
 int cfs_log_init(const char *ident, const char *path, enum cfs_log_level level);
 void cfs_log_set_level(enum cfs_log_level level);

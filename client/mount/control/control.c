@@ -9,6 +9,7 @@
 #include "client/data/data.h"
 #include "client/fs/intents.h"
 #include "client/mount/control/public.h"
+#include "client/mount/control/run_dir.h"
 #include "client/mount/drain.h"
 #include "client/mount/holder.h"
 #include "client/mount/mount.h"
@@ -324,15 +325,6 @@ static void *control_main(void *arg)
 	return NULL;
 }
 
-static int make_directory(const char *dir, bool is_public)
-{
-	const mode_t mode = 0755;
-
-	if (mkdir(dir, mode))
-		return errno == EEXIST ? 0 : -errno;
-	return is_public && chmod(dir, mode) ? -errno : 0; /* whatever the umask is */
-}
-
 int cfs_control_start(struct cfs_client *c, const struct cfs_mount_opts *o, uint32_t connection,
 		      struct cfs_drain *drain, struct cfs_warmup *warmup,
 		      struct cfs_control **ret_k)
@@ -356,13 +348,15 @@ int cfs_control_start(struct cfs_client *c, const struct cfs_mount_opts *o, uint
 	snprintf(dir, sizeof(dir), "%s", k->sa.sun_path);
 	*strrchr(dir, '/') = 0;
 	is_public = o->allow_other && !strcmp(dir, CFS_RUN_DIR_OF_ROOT);
-	rc = make_directory(dir, is_public);
+	rc = cfs_run_dir_prepare(k->sa.sun_path, is_public);
 	if (rc)
 		goto fail;
 	unlink(k->sa.sun_path); /* of a mount here that died */
 	k->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	k->stop_fd = eventfd(0, EFD_CLOEXEC);
-	if (k->fd < 0 || k->stop_fd < 0 || bind(k->fd, (struct sockaddr *)&k->sa, sizeof(k->sa)) ||
+	/* The file gets the socket's mode, less the umask. */
+	if (k->fd < 0 || k->stop_fd < 0 || fchmod(k->fd, S_IRUSR | S_IWUSR) ||
+	    bind(k->fd, (struct sockaddr *)&k->sa, sizeof(k->sa)) ||
 	    listen(k->fd, 8) || stat(k->sa.sun_path, &k->bound)) {
 		rc = -errno;
 		goto fail;

@@ -35,7 +35,7 @@ static bool choose(const char *parent, const char *name, char ret_path[CFS_RUN_D
 	if (!parent || parent[0] != '/' || strlen(parent) >= PARENT_MAX)
 		return false;
 	snprintf(ret_path, CFS_RUN_DIR_MAX, "%s/%s", parent, name);
-	if (stat(ret_path, &st))
+	if (lstat(ret_path, &st))
 		return errno == ENOENT && !faccessat(AT_FDCWD, parent, W_OK | X_OK, AT_EACCESS);
 	return st.st_uid == geteuid() && !faccessat(AT_FDCWD, ret_path, W_OK | X_OK, AT_EACCESS);
 }
@@ -59,4 +59,18 @@ void cfs_run_dir(char ret_path[CFS_RUN_DIR_MAX])
 		if (choose(shared[i], name, ret_path))
 			return;
 	snprintf(ret_path, CFS_RUN_DIR_MAX, "/tmp/%s", name);
+}
+
+int cfs_run_dir_prepare(const char *path, bool is_public)
+{
+	const mode_t mode = 0755;
+	char dir[CFS_RUN_DIR_MAX];
+	struct stat st;
+
+	snprintf(dir, sizeof(dir), "%.*s", (int)(strrchr(path, '/') - path), path);
+	if (!mkdir(dir, mode))
+		return is_public && chmod(dir, mode) ? -errno : 0; /* whatever the umask is */
+	if (errno != EEXIST || lstat(dir, &st))
+		return -errno;
+	return !st.st_uid || st.st_uid == geteuid() ? 0 : -EACCES;
 }

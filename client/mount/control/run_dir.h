@@ -3,6 +3,8 @@
 #ifndef CFS_CLIENT_RUN_DIR_H
 #define CFS_CLIENT_RUN_DIR_H
 
+#include <stdbool.h>
+
 #define CFS_RUN_DIR_OF_ROOT "/run/claudefs"
 
 enum { CFS_RUN_DIR_MAX = 80 };
@@ -12,5 +14,10 @@ enum { CFS_RUN_DIR_MAX = 80 };
  * $XDG_RUNTIME_DIR/claudefs, and claudefs-UID in /tmp, $TMPDIR or /dev/shm.
  */
 void cfs_run_dir(char ret_path[CFS_RUN_DIR_MAX]);
+/*
+ * Creates the directory of the file at @path if it is missing. Returns 0 or -errno; -EACCES if it
+ * belongs to another user, who could put files of their own in place of the log and the socket.
+ */
+int cfs_run_dir_prepare(const char *path, bool is_public);
 
 #endif

@@ -112,6 +112,7 @@ int cfs_ms_op_decide(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 static int attach(struct cfs_tx *t, const struct cfs_junction_msg *msg)
 {
 	const struct cfs_volume_call call = { .ino = msg->dir,
+					      .args.new_volume.is_private = !msg->root,
 					      .args.new_volume.umask = msg->root ? 022 : 077,
 					      .name = (const char *)msg->tail,
 					      .name_len = msg->tail_len };

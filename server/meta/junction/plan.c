@@ -181,7 +181,7 @@ static int plan_control(struct cfs_tx *t, const uint8_t *body, uint32_t len,
 	if (cfs_ms_req_volume(body, len, &call) || call.action != CFS_CONTROL_NEW_VOLUME ||
 	    (!cfs_ms_trash_restores_volume(t, &call) && !call.caller.admin))
 		return ENOENT;
-	return plan_create(t, &call, ACCESSPERMS, plan);
+	return plan_create(t, &call, cfs_ms_new_volume_mode(t, &call), plan);
 }
 
 static int plan_seal(struct cfs_tx *t, uint64_t dir, const char *name, uint32_t len,

@@ -110,6 +110,12 @@ int cfs_ms_volume_nest(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs
 	return cfs_ms_volume_begin(t, &outer, root);
 }
 
+uint32_t cfs_ms_new_volume_mode(const struct cfs_tx *t, const struct cfs_volume_call *call)
+{
+	return call->args.new_volume.is_private && t->m->st.level >= CFS_LEVEL_6 ? S_IRWXU :
+										   ACCESSPERMS;
+}
+
 int cfs_ms_mkdir(struct cfs_tx *t, const struct cfs_volume_call *call)
 {
 	const struct cfs_mknode_req req = {
@@ -117,7 +123,7 @@ int cfs_ms_mkdir(struct cfs_tx *t, const struct cfs_volume_call *call)
 		.cred = { .uid = cfs_cpu_to_le32(call->caller.uid),
 			  .gid = cfs_cpu_to_le32(call->caller.gid),
 			  .umask = cfs_cpu_to_le32((uint32_t)call->args.new_volume.umask) },
-		.mode = cfs_cpu_to_le32(S_IFDIR | ACCESSPERMS),
+		.mode = cfs_cpu_to_le32(S_IFDIR | cfs_ms_new_volume_mode(t, call)),
 		.name_len = cfs_cpu_to_le32(call->name_len),
 	};
 	uint8_t body[sizeof(req) + CFS_NAME_MAX];

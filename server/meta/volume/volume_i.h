@@ -204,6 +204,8 @@ uint32_t cfs_ms_inherited_depth(const struct cfs_inode *dir);
 int cfs_ms_volume_nest(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inode *root);
 /* Flags a new subdirectory of @dir as a junction or a volume, and with its depth. Writes nothing. */
 int cfs_ms_classify_subdir(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inode *in);
+/* The permissions that a CFS_CONTROL_NEW_VOLUME asks for, before the umask or a default ACL. */
+uint32_t cfs_ms_new_volume_mode(const struct cfs_tx *t, const struct cfs_volume_call *call);
 /* The MKNODE that a CFS_CONTROL_NEW_VOLUME with a valid name stands for. */
 int cfs_ms_mkdir(struct cfs_tx *t, const struct cfs_volume_call *call);
 

@@ -196,7 +196,8 @@ static int add_spare(struct move *m)
 	uint32_t layout;
 	int err;
 
-	if (volume_create(&(struct args){ .path = m->spare_path, .shard = m->args->shard }) ||
+	if (volume_create_private(
+		    &(struct args){ .path = m->spare_path, .shard = m->args->shard }) ||
 	    look(m))
 		return CMD_FAIL;
 	if (ioctl(m->named.dir, CFS_IOC_GET_LAYOUT, &layout) ||

@@ -208,7 +208,7 @@ static int add_replica(const struct args *args)
 	end.state.side = 1;
 	code = apply_options(args, &end, &seconds);
 	if (!code && missing)
-		code = volume_create(&(const struct args){ .path = args->path });
+		code = volume_create_private(&(const struct args){ .path = args->path });
 	if (code)
 		return code;
 	err = store_replica(args, &end);
