@@ -25,13 +25,13 @@ claudefs cert issue --confine /mine tls client tenant tls/tenant
 # The files have modes 0700 and 0600. They are root's, except in the column "user".
 cat >expected <<-END
 	request               server  admin   client  reader  squash  user    inside  outside
-	query                 ok      ok      ok      ok      EACCES  ok      ok      ENOENT
-	control:limit         ok      ok      ok      EROFS   EACCES  EPERM   EPERM   EPERM
-	snapshot:take         ok      ok      ok      EROFS   EPERM   ok      ok      ENOENT
-	snapshot:delete       ok      ok      ok      EROFS   EPERM   ok      ok      ENOENT
-	lookup                ok      ok      ok      ok      EACCES  ok      ok      ESTALE
+	query                 ok      ok      ok      ok      EACCES  ok      ok      EACCES
+	control:limit         ok      ok      ok      EROFS   EACCES  EPERM   EPERM   EACCES
+	snapshot:take         ok      ok      ok      EROFS   EPERM   ok      ok      EACCES
+	snapshot:delete       ok      ok      ok      EROFS   EPERM   ok      ok      EACCES
+	lookup                ok      ok      ok      ok      EACCES  ok      ok      EACCES
 	getattr               ok      ok      ok      ok      ok      ok      ok      ENOENT
-	readdir               ok      ok      ok      ok      EACCES  ok      ok      ENOENT
+	readdir               ok      ok      ok      ok      EACCES  ok      ok      EACCES
 	readlink              ok      ok      ok      ok      ok      ok      ok      ENOENT
 	getxattr              ok      ok      ok      ok      EACCES  ok      ok      ENOENT
 	listxattr             ok      ok      ok      ok      ok      ok      ok      ENOENT
@@ -52,11 +52,11 @@ cat >expected <<-END
 	obj_delete:as-other   session session session EROFS   session session session session
 	obj_delete:checkpoint session session session EROFS   session session session session
 	setattr               ok      ok      ok      EROFS   EPERM   ok      ok      ENOENT
-	mknode                ok      ok      ok      EROFS   EACCES  ok      ok      ENOENT
-	mknode:device         ok      ok      ok      EROFS   EPERM   EPERM   ok      ENOENT
-	link                  ok      ok      ok      EROFS   EPERM   ok      ok      ENOENT
-	rename                ok      ok      ok      EROFS   EACCES  ok      ok      ENOENT
-	unlink                ok      ok      ok      EROFS   EACCES  ok      ok      ENOENT
+	mknode                ok      ok      ok      EROFS   EACCES  ok      ok      EACCES
+	mknode:device         ok      ok      ok      EROFS   EPERM   EPERM   ok      EACCES
+	link                  ok      ok      ok      EROFS   EPERM   ok      ok      EACCES
+	rename                ok      ok      ok      EROFS   EACCES  ok      ok      EACCES
+	unlink                ok      ok      ok      EROFS   EACCES  ok      ok      EACCES
 	setxattr              ok      ok      ok      EROFS   EACCES  ok      ok      ENOENT
 	setxattr:trusted      ok      ok      ok      EROFS   EPERM   EPERM   ok      ENOENT
 	fallocate             ok      ok      ok      EROFS   EACCES  ok      ok      ENOENT
@@ -68,7 +68,7 @@ cat >expected <<-END
 	lock                  ok      ok      ok      ok      EACCES  ok      ok      ENOENT
 	setattr:chown         ok      ok      ok      EROFS   EPERM   EPERM   ok      ENOENT
 	release               ok      ok      ok      ok      ok      ok      ok      ok
-	delegate              ok      ok      ok      EROFS   EACCES  EACCES  ok      ENOENT
+	delegate              ok      ok      ok      EROFS   EACCES  EACCES  ok      EACCES
 	reserve               ok      ok      ok      EROFS   EACCES  EACCES  ok      ok
 	intents               ok      ok      ok      EROFS   EACCES  EACCES  ok      ok
 	heartbeat             ok      ok      ok      ok      ok      ok      ok      ok
@@ -76,7 +76,7 @@ cat >expected <<-END
 	lease_return          ok      ok      ok      ok      ok      ok      ok      ok
 	resume                ok      ok      ok      ok      ok      ok      ok      ok
 	outcome:other         EIO     EIO     EIO     EIO     EIO     EIO     EIO     EIO
-	writer                ok      ok      ok      EROFS   EACCES  EACCES  ok      ENOENT
+	writer                ok      ok      ok      EROFS   EACCES  EACCES  ok      EACCES
 	session_close         ok      ok      ok      ok      ok      ok      ok      ok
 	session_close:other   session session session session session session session session
 	status                ok      ok      ok      ok      ok      ok      EACCES  EACCES

@@ -61,7 +61,7 @@ try "... and its data is unchanged" cmp data red/a/out/file
 exec {inside}<red/inner
 mv all/tenants/red all/tenants/former
 echo secret >all/tenants/former/inner/secret
-fails "it cannot read a new file after its directory has been renamed" "Stale|No such" cat "/proc/self/fd/$inside/secret"
+fails "it cannot read a new file after its directory has been renamed" "Permission denied" cat "/proc/self/fd/$inside/secret"
 mv all/tenants/former all/tenants/red
 is "$(cat red/inner/secret)" secret "it can once the directory is back"
 exec {inside}<&-

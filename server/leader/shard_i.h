@@ -163,6 +163,7 @@ struct shard_sess {
 	struct shard_silence silence;
 	char *name;
 	struct cfs_rights rights; /* known once a connection is bound */
+	uint64_t transit_wait_ns; /* confine.c: when it began to wait for a root that is outside */
 	struct shard_slot slots[];
 };
 

@@ -271,6 +271,19 @@ static void print_mount_atimes(json_t *root)
 		       (long long)dropped);
 }
 
+static void print_denials(json_t *root)
+{
+	const char *dir = "/";
+	json_int_t denied = 0;
+	int squashed = 0;
+
+	json_unpack(root, "{s:{s?s, s?b, s?I}}", "tls", "directory", &dir, "root_squash", &squashed, "denied", &denied);
+	if (denied && strcmp(dir, "/"))
+		printf("! %lld requests were denied: the certificate is confined to what is at %s now%s. "
+		       "If a directory was moved, move it back, or issue a certificate for its new path\n",
+		       (long long)denied, dir, squashed ? ", and squashes root" : "");
+}
+
 void status_print_mount(json_t *root)
 {
 	json_int_t left = 0, names = 0, attrs = 0, dirs = 0, cached = 0, dirty = 0, lost = 0, fetched, local;
@@ -309,6 +322,7 @@ void status_print_mount(json_t *root)
 		       tier_counter(root, "nowsync", "lost"), tier_counter(root, "nowsync", "recalls"));
 	print_scheduler(root);
 	print_tls(root);
+	print_denials(root);
 	status_print_link_counts(root);
 	cmd_print_fast_paths(tiers);
 	json_object_foreach(tiers, key, t) {

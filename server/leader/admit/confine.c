@@ -2,9 +2,10 @@
 /*
  * confine.c - see access.h.
  *
- * The number of an inode that the session may not use is replaced by one that no inode has, so the
+ * The number of a file that the session may not use is replaced by one that no inode has, so the
  * request fails as it would for a deleted file. That includes numbers that are unused now, which
- * might be in use when the request is applied.
+ * might be in use when the request is applied. A directory gives EACCES instead, because a deleted
+ * one is empty.
  */
 #include "server/leader/admit/access.h"
 #include "server/meta/subtree.h"
@@ -12,6 +13,8 @@
 #include "server/meta/volume/volume.h"
 #include <claudefs/wire_atime.h>
 #include <sys/stat.h>
+
+#define TRANSIT_WAIT_NS CFS_NSEC_PER_SEC /* It can delay the rename by as much. */
 
 struct scope {
 	const struct access_request *r;
@@ -85,6 +88,15 @@ static bool is_path_walk(const struct access_request *r, const char *rest)
 	       is_name(r, sizeof(struct cfs_lookup_req), "..", 2);
 }
 
+/* An inode that cannot be read may be one. */
+static bool is_linked_directory(struct cfs_meta *meta, uint64_t ino)
+{
+	struct cfs_attr attr;
+	const int rc = cfs_meta_getattr(meta, ino, &attr);
+
+	return rc ? rc < 0 && rc != -ENOENT : S_ISDIR(cfs_le32_to_cpu(attr.mode)) && attr.nlink;
+}
+
 /* The inode number at this offset of the body. */
 static uint32_t admit_inode(struct scope *scope, size_t at)
 {
@@ -100,6 +112,8 @@ static uint32_t admit_inode(struct scope *scope, size_t at)
 	rest = cfs_subtree_path_from(&scope->tree, ino);
 	if (rest)
 		return is_path_walk(r, rest) ? 0 : EACCES;
+	if (is_linked_directory(r->s->p.meta, ino))
+		return EACCES;
 	access_hide(r, at);
 	return 0;
 }
@@ -216,6 +230,16 @@ static uint32_t admit(struct scope *scope)
 	}
 }
 
+/* A root that is outside by its old path may just have been moved in, and is about to learn that. */
+static uint32_t await_new_path(const struct access_request *r)
+{
+	uint64_t *since_ns = &r->sess->transit_wait_ns;
+
+	if (!*since_ns || r->s->now_ns - *since_ns > 2 * TRANSIT_WAIT_NS)
+		*since_ns = r->s->now_ns;
+	return r->s->now_ns - *since_ns < TRANSIT_WAIT_NS ? CFS_E_GRACE : EACCES;
+}
+
 /*
  * A request waits while its volume is in transit. The root's permissions are exempt, because a kernel
  * asks for them with the parent directory locked, where the rename has to invalidate an entry.
@@ -226,8 +250,11 @@ uint32_t confine_admit(const struct access_request *r)
 	const uint32_t status = admit(&scope);
 	const uint64_t root = scope.tree.in_transit;
 
-	return !root || (asks_permissions(r) && cfs_get_le64(r->body) == root) ? status :
-										 CFS_E_GRACE;
+	if (!root)
+		return status;
+	if (!asks_permissions(r) || cfs_get_le64(r->body) != root)
+		return CFS_E_GRACE;
+	return status == EACCES ? await_new_path(r) : status;
 }
 
 /* ---- hard links from before the LINK keys ---- */

@@ -145,7 +145,7 @@ static void a_tenant_sees_only_its_own_snapshots(void **state)
 	assert_int_equal(open_in(f.admin, f.secret, whole, CFS_LEASE_SHARED), 0);
 	assert_int_equal(open_in(f.tenant, f.secret, whole, CFS_LEASE_SHARED), ENOENT);
 	assert_int_equal(open_in(f.tenant, f.secret, own, CFS_LEASE_SHARED), ENOENT);
-	assert_int_equal(snapshot(f.tenant, f.out), ENOENT);
+	assert_int_equal(snapshot(f.tenant, f.out), EACCES);
 	assert_int_not_equal(delete_snapshot(f.tenant, ROOT), 0);
 	assert_int_equal(rows(f.tenant, CFS_QUERY_SNAPSHOTS, f.in), 1);
 	assert_int_equal(rows(f.admin, CFS_QUERY_SNAPSHOTS, ROOT), 2);
@@ -162,14 +162,14 @@ static void a_tenant_stays_inside(void **state)
 	assert_int_equal(call(f.admin, CFS_CONTROL_TRASH, ROOT, 0, ""), 0);
 	assert_int_equal(call(f.tenant, CFS_CONTROL_CLONE, f.in, f.secret, ""), ENOENT);
 	assert_int_equal(call(f.tenant, CFS_CONTROL_CLONE, f.in, ROOT, ""), ENOENT);
-	assert_int_equal(call(f.tenant, CFS_CONTROL_REMOVE, f.out, 0, "secret"), ENOENT);
+	assert_int_equal(call(f.tenant, CFS_CONTROL_REMOVE, f.out, 0, "secret"), EACCES);
 	assert_int_not_equal(call(f.tenant, CFS_CONTROL_REMOVE, ROOT, 0, "out"), 0);
 	assert_int_equal(request(f.admin, CFS_OP_UNLINK,
 				 body_unlink(f.buf, f.out, "secret", false, 0, false)),
 			 0);
 	for (enum cfs_volume_action a = CFS_QUERY_TOTALS; a <= CFS_QUERY_TRASH; a++) {
 		assert_int_not_equal(call(f.tenant, a, ROOT, 0, ""), 0);
-		assert_int_equal(call(f.tenant, a, f.out, 0, ""), ENOENT);
+		assert_int_equal(call(f.tenant, a, f.out, 0, ""), EACCES);
 	}
 	assert_int_equal(call(f.tenant, CFS_QUERY_USERS, f.in, 0, ""), EACCES);
 	assert_int_equal(rows(f.tenant, CFS_QUERY_TRASH, f.in), 0);
@@ -217,7 +217,7 @@ static void test_rollback(void **state)
 	f.w->meta->st.level = CFS_LEVEL_3;
 	assert_int_equal(snapshot(f.admin, f.out), 0);
 	outer = cfs_le64_to_cpu(f.rep.attr.ino);
-	assert_int_equal(call(f.tenant, CFS_CONTROL_ROLLBACK, f.out, outer, ""), ENOENT);
+	assert_int_equal(call(f.tenant, CFS_CONTROL_ROLLBACK, f.out, outer, ""), EACCES);
 	assert_int_equal(call(f.tenant, CFS_CONTROL_ROLLBACK, f.in, outer, ""), EXDEV);
 	assert_int_equal(snapshot(f.admin, f.in), 0);
 	inner = cfs_le64_to_cpu(f.rep.attr.ino);

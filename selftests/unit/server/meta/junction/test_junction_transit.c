@@ -224,7 +224,7 @@ static void test_confined_clients_wait(void **state)
 	struct fed_session *prober = confined(t, &identities[2], "/red");
 
 	expect(fed_make(before, t->w, "early", S_IFREG), 0);
-	expect(fed_make(after, t->w, "never", S_IFREG), ENOENT);
+	expect(fed_make(after, t->w, "never", S_IFREG), EACCES);
 	move(t->admin, red, green, 0);
 	while (cfs_meta_transit(state_of(t->f, t->red), t->red).phase != CFS_TRANSIT_READY)
 		assert_true(fed_step(t->f));
@@ -239,8 +239,8 @@ static void test_confined_clients_wait(void **state)
 	fed_run_ms(t->f, 4ull * FED_LEASE_MS);
 	assert_true(prober->busy && before->busy && after->busy);
 	t->f->shards[2].cut_off = false;
-	expect(prober, ESTALE);
-	expect(before, ENOENT);
+	expect(prober, EACCES);
+	expect(before, EACCES);
 	expect(after, 0);
 }
 
