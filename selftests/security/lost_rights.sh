@@ -34,6 +34,11 @@ rmdir a/teams/red/gone
 is "$(perl -e 'opendir(my $dir, "/dev/fd/5") or die $!; print(grep(!/^\.\.?$/, readdir($dir)), $! + 0)')" 0 \
 	"a directory that was removed is still empty"
 exec 5<red/data 6<red/volume 7<red/volume/.snap/monday
+mkdir a/teams/red/known
+head -c 100k /dev/urandom >a/teams/red/known/file
+ln -s file a/teams/red/known/link
+cluster_sync a
+stat red/known/{file,link} >/dev/null
 lacks "status has no complaint" denied claudefs status red
 mv a/teams a/groups
 for dir in . data volume; do echo text >a/groups/red/$dir/later; done
@@ -42,6 +47,11 @@ for dir in red /dev/fd/{5,6}; do
 	denied "$dir: so does a lookup" stat "$dir/later"
 	denied "$dir: and a creation" touch "$dir/new"
 done
+for call in cat "chmod 600" "truncate -s 0" "setfattr -n user.a" "ln -t red" rm; do
+	# shellcheck disable=SC2086 # a command with its options
+	fails "$call: a file whose entry is cached does not look deleted" "Permission denied|Stale" $call red/known/file
+done
+fails "nor does a link" "Permission denied|Stale" readlink -v red/known/link
 fails "a snapshot is not empty either" "Permission denied" ls /dev/fd/7/
 exec 5<&- 6<&- 7<&-
 like "$(claudefs status red)" "! [0-9]+ requests were denied: the certificate is confined to what is at /teams/red now" \
