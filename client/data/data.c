@@ -41,6 +41,7 @@ static void destroy(struct cfs_data *d)
 	CFS_ASSERT(cfs_medium_is_plain(d) || cfs_medium_is_local(d));
 	cfs_dirty_free(d);
 	cfs_content_drop(d);
+	cfs_content_end_rescue(d);
 	cfs_pass_free(cfs_data_pass(d));
 	cfs_pages_free(d);
 	pthread_mutex_destroy(&d->lock);

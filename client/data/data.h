@@ -220,8 +220,8 @@ bool cfs_data_ask(struct cfs_data *d, struct cfs_attr *attr);
 void cfs_data_answered(struct cfs_data *d);
 /* Gives up the unused part of its quota allowance. Returns the ceiling that it keeps, or 0 */
 uint64_t cfs_data_trim(struct cfs_data *d);
-/* A program here is removing a name of it, so its disappearance is no loss until the next open. */
-void cfs_data_expect_removal(struct cfs_data *d);
+/* Whether a program here is removing its last name, or has done so. Its disappearance is then no loss. */
+void cfs_data_expect_removal(struct cfs_data *d, bool expected);
 /* Would the trash keep it? Known only under the exclusive lease */
 bool cfs_data_goes_to_trash(struct cfs_data *d);
 /* is there anything, bytes, size or times, that the server has not confirmed? Blocks for no request */

@@ -69,6 +69,9 @@ void cfs_data_drop_refused(struct cfs_data *d, uint64_t off, uint64_t end);
  */
 void cfs_data_page_write_arrives(struct cfs_data *d, uint64_t end);
 void cfs_data_page_write_leaves(struct cfs_data *d);
+/* Keeps the pages of a mapping whose WRITE fails with @err in the recovery directory. */
+void cfs_data_rescue_pages(struct cfs_data *d, const void *bytes, uint64_t size, uint64_t off,
+			   int err);
 /* Has all pages dropped without waiting, for a request that may hold one locked. */
 void cfs_data_drop_pages_later(struct cfs_client *c, uint64_t ino);
 /* Waits as long for the drops that follow writes. Until then, a page may lack appended bytes. */

@@ -13,7 +13,6 @@ bool cfs_open_is_access(int flags)
 static void count_open(struct cfs_data *d, int flags)
 {
 	d->n_open++;
-	cfs_dirty_reopened(d);
 	cfs_readahead_opened(d);
 	d->n_writers += (flags & O_ACCMODE) != O_RDONLY;
 	d->n_mappers += (flags & O_ACCMODE) == O_RDWR;

@@ -74,6 +74,8 @@ int cfs_data_reclaim_stranded(struct cfs_client *c);
 
 /* How many files cfs_data_stop() has moved to the recovery directory. */
 uint64_t cfs_data_saved_files(struct cfs_client *c);
+/* The cache directory, which holds the recovery directory. */
+const char *cfs_data_cache_path(struct cfs_client *c);
 
 /* Charges the file's write-back to the calling thread's payer from now on. */
 void cfs_data_adopt_payer(struct cfs_data *d);

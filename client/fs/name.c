@@ -340,8 +340,21 @@ static uint64_t hint_begin(struct cfs_client *c, uint64_t dir, const char *name,
 	return ino;
 }
 
-static void hint_end(struct cfs_client *c, uint64_t ino)
+/* Undoes prepare_removal(): if the file disappears later, its dirty data is missed. */
+static void victim_stays(struct cfs_client *c, uint64_t victim)
 {
+	struct cfs_data *d = victim && cfs_has_data(c) ? cfs_data_find(c, victim) : NULL;
+
+	if (d)
+		cfs_data_expect_removal(d, false);
+	cfs_data_put(d);
+}
+
+/* After a failure. @rc: of the request, which may yet take effect if it was given up; 0 if none was sent. */
+static void hint_end(struct cfs_client *c, uint64_t ino, int rc)
+{
+	if (!cfs_call_gave_up(rc))
+		victim_stays(c, ino);
 	if (ino)
 		cfs_victim_end(c, ino);
 }
@@ -353,7 +366,7 @@ static int prepare_removal(struct cfs_client *c, uint64_t victim)
 	const int rc = d && cfs_data_goes_to_trash(d) && cfs_data_unsaved(d) ? cfs_data_flush(d) : 0;
 
 	if (d)
-		cfs_data_expect_removal(d);
+		cfs_data_expect_removal(d, true);
 	cfs_data_put(d);
 	if (cfs_ino_slot(victim) == CFS_SLOT_SNAPDIR)
 		return EROFS;
@@ -466,7 +479,7 @@ int cfs_fs_remove(struct cfs_op *op, uint64_t dir, const char *name, bool rmdir)
 		body.pad[0] = (uint8_t)cfs_snapdir_remover(op, dir, victim);
 	err = prepare_removal(c, victim);
 	if (err) {
-		hint_end(c, victim);
+		hint_end(c, victim, 0);
 		return err;
 	}
 	after.hold = victim && !rmdir && cfs_front(c)->refs.hold_local(c, victim, name);
@@ -474,7 +487,7 @@ int cfs_fs_remove(struct cfs_op *op, uint64_t dir, const char *name, bool rmdir)
 	body.hint_ino = cfs_cpu_to_le64(cfs_same_shard(dir, victim) ? victim : 0);
 	rc = cfs_op_mutate(op, &r, sizeof(rep), (const uint64_t[]){ dir, rmdir ? victim : 0 }, 2);
 	if (rc) {
-		hint_end(c, victim);
+		hint_end(c, victim, rc);
 		cfs_dcache_drop_name(c->dcache, dir, name, len);
 		return cfs_op_errno(rc);
 	}
@@ -483,6 +496,8 @@ int cfs_fs_remove(struct cfs_op *op, uint64_t dir, const char *name, bool rmdir)
 	cfs_debug("unlink %llu/%s: hint %llu open %u; inode %llu links %u orphan %u", (unsigned long long)dir, name,
 		  (unsigned long long)victim, body.hint_open, (unsigned long long)cfs_attr_ino(&rep.attr),
 		  cfs_le32_to_cpu(rep.attr.nlink), cfs_le32_to_cpu(rep.orphan));
+	if (rep.attr.nlink || cfs_attr_ino(&rep.attr) != victim)
+		victim_stays(c, victim);
 	forget_data(op, &rep.attr, valid, rep.orphan);
 	cfs_op_guard(op);
 	ttl = cfs_op_ttl(c, dir);
@@ -624,7 +639,7 @@ int cfs_fs_rename(struct cfs_op *op, uint64_t parent, const char *name, uint64_t
 	rc = cfs_is_snapdir_name(name, a.old_len) && cfs_ino_is_view(cfs_hint_get(c, parent, name, a.old_len)) ? EROFS :
 													      prepare_removal(c, victim);
 	if (rc) {
-		hint_end(c, victim);
+		hint_end(c, victim, 0);
 		return rc;
 	}
 	after.hold = victim && !a.exchange && cfs_front(c)->refs.hold_local(c, victim, newname);
@@ -633,7 +648,7 @@ int cfs_fs_rename(struct cfs_op *op, uint64_t parent, const char *name, uint64_t
 	body.hint_ino = cfs_cpu_to_le64(cfs_same_shard(newparent, victim) ? victim : 0);
 	rc = cfs_op_mutate(op, &r, sizeof(rep), (const uint64_t[]){ parent, newparent, moved, victim }, 4);
 	if (rc) {
-		hint_end(c, victim);
+		hint_end(c, victim, rc);
 		cfs_dcache_drop_name(c->dcache, parent, name, a.old_len);
 		cfs_dcache_drop_name(c->dcache, newparent, newname, a.new_len);
 		return cfs_op_errno(rc);
@@ -645,6 +660,8 @@ int cfs_fs_rename(struct cfs_op *op, uint64_t parent, const char *name, uint64_t
 		  (unsigned long long)parent, name, (unsigned long long)newparent, newname, (unsigned long long)victim,
 		  body.hint_open, (unsigned long long)cfs_attr_ino(&rep.attr), (unsigned long long)cfs_attr_ino(&rep.other),
 		  cfs_le32_to_cpu(rep.other.nlink), cfs_le32_to_cpu(rep.orphan));
+	if (rep.other.nlink || cfs_attr_ino(&rep.other) != victim)
+		victim_stays(c, victim);
 	if (rep.other.ino && !a.exchange)
 		forget_data(op, &rep.other, cfs_le32_to_cpu(rep.valid), rep.orphan);
 	cfs_op_guard(op);

@@ -11,6 +11,7 @@
 #include "client/core/client.h"
 #include "client/core/placement.h"
 #include "client/data/data.h"
+#include "client/data/data_sync.h"
 #include "client/fs/intents.h"
 #include "client/fs/parts.h"
 #include "client/fuse/kernel.h"
@@ -350,6 +351,8 @@ json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 	json_object_set_new(o, "cache", cache_state(c));
 	json_object_set_new(o, "leases", lease_state(c));
 	json_object_set_new(o, "data", data_state(c));
+	if (cfs_has_data(c))
+		json_object_set_new(o, "cachedir", path_json(cfs_data_cache_path(c)));
 	json_object_set_new(o, "opens", opens_state(c));
 	json_object_set_new(o, "passthrough_opens", passthrough_opens(c));
 	json_object_set_new(o, "nowsync", nowsync_state(c));

@@ -83,6 +83,8 @@ except OSError as e:
 got = [open("b/" + name).read() for name in ("log", "kept", "refused")]
 assert got == ["before after", "mine", "your"], got
 END
+is "$(head -c 4 "$(dirname "$(grep -lx refused cache-a/recovered/*/path)")/data")" mine "refused pages are kept too"
+like "$(claudefs status a)" "! dirty data could not be stored 3 times.*/recovered" "status says where"
 cluster_kill9 a
 cluster_end
 done_testing

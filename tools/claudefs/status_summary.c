@@ -284,6 +284,18 @@ static void print_denials(json_t *root)
 		       (long long)denied, dir, squashed ? ", and squashes root" : "");
 }
 
+static void print_losses(json_t *root)
+{
+	const char *cachedir = json_string_value(json_object_get(root, "cachedir"));
+	const long long losses = tier_counter(root, "data", "files_lost");
+
+	if (!losses)
+		return;
+	printf("! dirty data could not be stored %lld times: the mount's log names the files, whose data is in ", losses);
+	cmd_print_text(cachedir ? cachedir : "CACHEDIR");
+	puts("/recovered");
+}
+
 void status_print_mount(json_t *root)
 {
 	json_int_t left = 0, names = 0, attrs = 0, dirs = 0, cached = 0, dirty = 0, lost = 0, fetched, local;
@@ -336,6 +348,7 @@ void status_print_mount(json_t *root)
 	print_opens(root);
 	status_print_unreachable(root);
 	status_print_storage_wait(root);
+	print_losses(root);
 	if (!left && !strcmp(state, "live"))
 		puts("! the lease has expired: the server does not answer, and nothing is served from caches");
 	if (lost)

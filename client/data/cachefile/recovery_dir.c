@@ -116,6 +116,39 @@ int cfs_recovery_save(struct cfs_cachestore *s, struct cfs_cachefile *cf,
 	return close_entry(dir, fds, rc);
 }
 
+static int open_entry(int cachedir, const char *name, int fds[FILE_COUNT])
+{
+	const int dir = openat(cachedir, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
+
+	if (dir < 0)
+		return -errno;
+	fds[FILE_PATH] = -1;
+	fds[FILE_RANGES] = openat(dir, names[FILE_RANGES], O_WRONLY | O_APPEND | O_CLOEXEC);
+	fds[FILE_DATA] = openat(dir, names[FILE_DATA], O_WRONLY | O_CLOEXEC);
+	return fds[FILE_RANGES] < 0 || fds[FILE_DATA] < 0 ? close_entry(dir, fds, -ENOENT) : dir;
+}
+
+int cfs_recovery_add(int cachedir, uint64_t ino, struct cfs_range range, const void *bytes,
+		     const char *path, char name[CFS_RECOVERY_NAME_MAX])
+{
+	const size_t len = range.end - range.off;
+	int fds[FILE_COUNT], rc = 0;
+	int dir = open_entry(cachedir, name, fds);
+	ssize_t n;
+
+	if (dir < 0) {
+		dir = make_entry(cachedir, ino, name);
+		if (dir < 0)
+			return dir;
+		rc = open_files(dir, FILE_COUNT, path, fds);
+	}
+	if (!rc && (n = pwrite(fds[FILE_DATA], bytes, len, (off_t)range.off)) != (ssize_t)len)
+		rc = n < 0 ? -errno : -ENOSPC;
+	if (!rc && dprintf(fds[FILE_RANGES], "%" PRIu64 " %zu\n", range.off, len) < 0)
+		rc = -errno;
+	return close_entry(dir, fds, rc);
+}
+
 static int list_data(int fd, int ranges)
 {
 	for (off_t off = 0, end; (off = lseek(fd, off, SEEK_DATA)) >= 0; off = end) {

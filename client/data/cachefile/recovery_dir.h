@@ -23,7 +23,14 @@ int cfs_recovery_save(struct cfs_cachestore *s, struct cfs_cachefile *cf,
 		      const struct cfs_rangeset *ranges, const char *path,
 		      char ret_name[CFS_RECOVERY_NAME_MAX]);
 
-/* The same for all of the cache file @fd, which an earlier mount left in @cachedir. It is renamed. */
+/*
+ * Adds @bytes, which belong at @range, to the directory @name, durably. If @name is empty or has been
+ * removed, it becomes the name of a new directory.
+ */
+int cfs_recovery_add(int cachedir, uint64_t ino, struct cfs_range range, const void *bytes,
+		     const char *path, char name[CFS_RECOVERY_NAME_MAX]);
+
+/* As cfs_recovery_save(), for all of the cache file @fd, which an earlier mount left in @cachedir. It is renamed. */
 int cfs_recovery_adopt(int cachedir, uint64_t ino, int fd, const char *path,
 		       char ret_name[CFS_RECOVERY_NAME_MAX]);
 

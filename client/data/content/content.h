@@ -172,6 +172,11 @@ void cfs_content_rescue(struct cfs_data *d, const struct cfs_rangeset *ranges, i
 			const char *why);
 void cfs_content_rescue_from(struct cfs_data *d, struct cfs_cachefile *file,
 			     const struct cfs_rangeset *ranges, int err, const char *why);
+/* The same for pages of a mapping, which the kernel drops. Those of one file share an entry. */
+void cfs_content_rescue_pages(struct cfs_data *d, struct cfs_range range, const void *bytes,
+			      int err);
+/* Before the inode is freed. */
+void cfs_content_end_rescue(struct cfs_data *d);
 /* May this cache file of an earlier mount hold data that the cluster lacks? Needs no lock. */
 bool cfs_content_is_flagged(int fd);
 /* 0 if the cache file @fd can be flagged; otherwise warns. Needs no backing file. */

@@ -10,6 +10,7 @@
 #include "base/escape.h"
 #include "client/data/cachefile/recovery_dir.h"
 #include "client/data/content/content.h"
+#include "client/data/data_coherence.h"
 
 #include <stdio.h>
 #include <sys/xattr.h>
@@ -84,28 +85,70 @@ bool cfs_content_salvage(const struct cfs_data_ctx *g, int dir, uint64_t ino, in
 	return !rc;
 }
 
+struct rescue {
+	char path[PATH_MAX];
+	uint64_t bytes;
+	int err; /* for fsync */
+	const char *why;
+};
+
+/* @rc: of saving the bytes in the directory @entry. */
+static void report(struct cfs_data *d, const struct rescue *r, const char *entry, int rc)
+{
+	char name[LOGGED_NAME_MAX];
+
+	if (r->bytes && !rc)
+		cfs_dirty_note_saved(d);
+	cfs_dirty_note_loss(d, r->err, r->bytes);
+	cfs_escape(r->path, name, sizeof(name));
+	if (!r->bytes)
+		cfs_err("%s: its size and times were not written back: %s", name, r->why);
+	else if (rc)
+		cfs_err("%s: %" PRIu64 " bytes were not written back: %s; saving them failed: %s",
+			name, r->bytes, r->why, strerror(-rc));
+	else
+		cfs_err("%s: %" PRIu64 " bytes were not written back: %s; they are in %s/%s", name,
+			r->bytes, r->why, d->g->cachedir, entry);
+}
+
 void cfs_content_rescue_from(struct cfs_data *d, struct cfs_cachefile *file,
 			     const struct cfs_rangeset *ranges, int err, const char *why)
 {
-	char path[PATH_MAX], name[LOGGED_NAME_MAX], entry[CFS_RECOVERY_NAME_MAX];
-	uint64_t bytes = ranges->bytes;
-	int rc = 0;
+	struct rescue r = { .bytes = ranges->bytes, .err = err, .why = why };
+	char entry[CFS_RECOVERY_NAME_MAX];
 
-	cfs_data_path(d, path, sizeof(path));
-	if (bytes)
-		rc = cfs_recovery_save(&d->g->store, file, ranges, path, entry);
-	if (bytes && !rc)
-		cfs_dirty_note_saved(d);
-	cfs_dirty_note_loss(d, err, bytes);
-	cfs_escape(path, name, sizeof(name));
-	if (!bytes)
-		cfs_err("%s: its size and times were not written back: %s", name, why);
-	else if (rc)
-		cfs_err("%s: %" PRIu64 " bytes were not written back: %s; saving them failed: %s",
-			name, bytes, why, strerror(-rc));
-	else
-		cfs_err("%s: %" PRIu64 " bytes were not written back: %s; they are in %s/%s", name,
-			bytes, why, d->g->cachedir, entry);
+	cfs_data_path(d, r.path, sizeof(r.path));
+	report(d, &r, entry,
+	       r.bytes ? cfs_recovery_save(&d->g->store, file, ranges, r.path, entry) : 0);
+}
+
+void cfs_content_rescue_pages(struct cfs_data *d, struct cfs_range range, const void *bytes,
+			      int err)
+{
+	struct rescue r = { .bytes = range.end - range.off,
+			    .err = err,
+			    .why = "stores through a mapping were refused" };
+	char entry[CFS_RECOVERY_NAME_MAX];
+	int rc;
+
+	cfs_data_path(d, r.path, sizeof(r.path));
+	snprintf(entry, sizeof(entry), "%s", d->content.rescued_pages ?: "");
+	rc = cfs_recovery_add(d->g->store.dirfd, d->ino, range, bytes, r.path, entry);
+	free(d->content.rescued_pages);
+	d->content.rescued_pages = strdup(entry); /* without it, the next pages get a new entry */
+	report(d, &r, entry, rc);
+}
+
+void cfs_content_end_rescue(struct cfs_data *d)
+{
+	free(d->content.rescued_pages);
+}
+
+void cfs_data_rescue_pages(struct cfs_data *d, const void *bytes, uint64_t size, uint64_t off,
+			   int err)
+{
+	CFS_DATA_LOCKED(d);
+	cfs_content_rescue_pages(d, (struct cfs_range){ off, off + size }, bytes, err);
 }
 
 void cfs_content_rescue(struct cfs_data *d, const struct cfs_rangeset *ranges, int err,

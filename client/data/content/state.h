@@ -53,6 +53,7 @@ struct cfs_data_content {
 	struct cfs_cache_key saved_key; /* of the file's record, if file.recorded */
 	struct cfs_write_run write_run;
 	struct cfs_backlog *backlog; /* backlog.c; or NULL */
+	char *rescued_pages; /* salvage.c: their entry in the recovery directory; or NULL */
 	unsigned n_io; /* reads without the lock */
 	unsigned n_filling; /* threads that evict other files for this one */
 	bool drop_later; /* lost while in use: cfs_content_io_end() drops the content */

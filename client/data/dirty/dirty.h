@@ -50,7 +50,6 @@ void cfs_dirty_evicted(struct cfs_data *d, bool with_session);
 const char *cfs_dirty_conflict(const struct cfs_data *d, const struct cfs_open_rep *rep);
 /* The same if the file is gone. NULL: nobody misses the data. */
 const char *cfs_dirty_deletion_conflict(const struct cfs_data *d);
-void cfs_dirty_reopened(struct cfs_data *d);
 /* Forgets stranded data. */
 void cfs_dirty_unstrand(struct cfs_data *d);
 bool cfs_dirty_any_evicted(const struct cfs_data_ctx *g);

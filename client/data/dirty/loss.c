@@ -70,6 +70,11 @@ uint64_t cfs_data_saved_files(struct cfs_client *c)
 	return g ? __atomic_load_n(&g->dirty.n_saved, __ATOMIC_RELAXED) : 0;
 }
 
+const char *cfs_data_cache_path(struct cfs_client *c)
+{
+	return cfs_data_ctx_of(c)->cachedir;
+}
+
 bool cfs_dirty_describe(struct cfs_data *d, struct cfs_unstored *file)
 {
 	CFS_DATA_LOCKED(d);

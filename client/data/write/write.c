@@ -72,13 +72,8 @@ static int obtain_lease(struct cfs_data *d, const struct writing *w)
 		return rc == CFS_DATA_CONTENDED || rc == -EAGAIN ? AGAIN : rc;
 	if (cfs_call_fenced(d->g->c, d->ino))
 		return -EIO;
-	if (!mapped || cfs_pages_state(d) != CFS_PAGES_OUTDATED)
-		return 0;
-	cfs_err("inode %" PRIu64
-		": a mapped page was not written back: the file changed while this client was evicted",
-		d->ino);
-	cfs_dirty_note_loss(d, -EIO, w->size);
-	return -EIO;
+	/* The file changed while this client was evicted, and the page would undo that. */
+	return mapped && cfs_pages_state(d) == CFS_PAGES_OUTDATED ? -EIO : 0;
 }
 
 static int choose_offset(struct cfs_data *d, struct writing *w)
@@ -274,8 +269,7 @@ static int apply_parked(struct cfs_data *d, const struct writing *own, int rc)
 					    rc == -EDQUOT || rc == -ENOSPC ? 0 : rc);
 
 		if (err && err != -EDQUOT) /* secure_space() has noted that one */
-			cfs_dirty_note_discard(d, err, p->range.end - p->range.off,
-					       "stores through a mapping were refused");
+			cfs_content_rescue_pages(d, p->range, p->bytes, err);
 		rc = err ? err : rc;
 	}
 	return rc;

@@ -198,6 +198,8 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 
 		n = err ? -err : n;
 	}
+	if (n < 0 && n != -EDQUOT && fi->writepage)
+		cfs_data_rescue_pages(fh->i->data, buf, size, (uint64_t)off, (int)n);
 	if (n > 0 && fi->writepage && op.c->persist)
 		cfs_data_pages_committed(fh->i->data, (uint64_t)off, (uint64_t)n);
 	if (!w.direct && !fi->writepage && n < (int64_t)size)

@@ -288,6 +288,7 @@ static void audit(struct file *file)
 
 void file_audit(uint64_t ino)
 {
+	handover_see_commit(ino);
 	for (unsigned i = 0; i < tree.n_files; i++)
 		if (tree.files[i]->ino == ino && tree.files[i]->kind != FILE_LOG)
 			audit(tree.files[i]);

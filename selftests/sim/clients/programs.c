@@ -27,6 +27,7 @@ static const struct job {
 	{ USE_SNAPSHOTS, 5, job_snapshot },  { USE_QUOTA, 10, job_quota },
 	{ USE_FULL_CLUSTER, 10, job_fill },  { USE_FILES, 5, job_scan },
 	{ USE_TEMPORARY, 4, job_atime },     { USE_TEMPORARY, 2, job_move },
+	{ USE_TEMPORARY, 1, job_handover },
 };
 
 static void *process_main(void *arg)

@@ -67,6 +67,9 @@ struct watch watch_begin(void);
 bool watch_continues(const struct process *p, struct watch *watch);
 /* job_locks.c */
 job_fn set_up_locks, job_transaction;
+/* job_handover.c */
+job_fn job_handover;
+void handover_see_commit(uint64_t ino);
 /* job_moves.c */
 job_fn job_move;
 /* job_names.c */

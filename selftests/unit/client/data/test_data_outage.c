@@ -66,7 +66,7 @@ static void an_unanswered_removal_is_no_loss(void **state)
 	uint32_t seen = 0;
 
 	(void)state;
-	cfs_data_expect_removal(file);
+	cfs_data_expect_removal(file, true);
 	fake_file(INO)->gone = true;
 	cfs_data_revoked(fake.clients, &(uint64_t){ INO }, 1);
 	assert_int_equal(cfs_data_sync_all(fake.clients, &seen), 0);
