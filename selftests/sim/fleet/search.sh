@@ -42,6 +42,8 @@ else
 	search --start 31142073
 	# The wrong bit is in the key of a file that a user then moves to the trash.
 	search --start 31142363
+	# ok-to-stop is asked for the new holder of a slot whose previous holder is down.
+	search --start 518
 	# A rebuild could complete only groups that have a full target.
 	search --start 32001291
 	# ok-to-stop is asked while a target verifies all its objects.
