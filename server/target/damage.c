@@ -17,6 +17,7 @@
 #define SURPRISES_MAX 2u /* more suggest that a whole region has been overwritten */
 #define QUIET_NS CFS_NSEC_PER_SEC /* changes that follow each other sooner are reported together */
 #define RECOUNT_NS (30 * CFS_NSEC_PER_SEC) /* for the leader to hear of `recount_groups` */
+#define MISSES_PAUSE_MAX_NS (2 * RECOUNT_NS) /* so that `recount_groups` is cleared in between */
 #define ROUND_PAUSE_MIN_NS CFS_NSEC_PER_SEC
 #define ROUND_PAUSE_MAX_NS (300 * CFS_NSEC_PER_SEC)
 #define ROUND_PAUSE_PART 4u /* of the time for which the list has not changed */
@@ -87,11 +88,39 @@ void cfs_damage_remind(struct cfs_local_target *t)
 	damage->untold = true;
 }
 
+/* Recovery counts a dirty group anyway, and a miss there is ordinary until its backfill ends. */
+void cfs_damage_note_miss(struct cfs_damage *damage, const struct cfs_map *map,
+			  const struct cfs_oid *oid)
+{
+	const uint32_t pg = map ? cfs_map_group(map, oid) : 0;
+
+	if (map && cfs_map_has_group(map, pg) && !cfs_map_is_dirty(map, pg))
+		atomic_fetch_or(&damage->missed_groups, bit_of(pg));
+}
+
+/* Any client can ask for objects that never existed, so reports that follow each other get rarer. */
+static void tell_misses(struct cfs_local_target *t)
+{
+	struct cfs_damage *damage = &t->damage;
+	const uint64_t since_ns = now(t) - damage->misses_told_ns;
+	const uint64_t doubled_ns = 2 * damage->misses_pause_ns;
+
+	if (!atomic_load(&damage->missed_groups) || since_ns < damage->misses_pause_ns)
+		return;
+	damage->misses_pause_ns =
+		since_ns < doubled_ns ? cfs_min(doubled_ns, MISSES_PAUSE_MAX_NS) : QUIET_NS;
+	damage->misses_told_ns = damage->changed_ns = now(t);
+	damage->recount_groups |= atomic_exchange(&damage->missed_groups, 0);
+	cfs_damage_touch(t);
+	cfs_target_publish(t);
+}
+
 /* What did not fit into the list is looked for as soon as most of it has been repaired. */
 void cfs_damage_review(struct cfs_local_target *t)
 {
 	struct cfs_damage *damage = &t->damage;
 
+	tell_misses(t);
 	cfs_damage_remind(t);
 	if (damage->untold && now(t) >= damage->changed_ns + QUIET_NS) {
 		cfs_damage_touch(t);

@@ -218,6 +218,15 @@ static void reply_waiting(struct object_op *op)
 	cfs_job_free(&op->job);
 }
 
+/* After the last source has failed. Without this, a clean group is counted only twice a day. */
+static void end_unread(struct object_op *op, uint32_t status)
+{
+	if (status == CFS_E_NOOBJECT && op->target && !op->caller->is_server)
+		cfs_damage_note_miss(&op->target->damage, cfs_reactor_map(op->job.reactor),
+				     &op->read.oid);
+	cfs_object_op_end(op, status);
+}
+
 static void blob_done(struct cfs_request *r)
 {
 	struct object_op *op = op_of(r);
@@ -233,8 +242,7 @@ static void blob_done(struct cfs_request *r)
 		return;
 	}
 	if (r->status) {
-		cfs_object_op_end(op,
-				  op->miss_status == CFS_E_NOOBJECT ? r->status : op->miss_status);
+		end_unread(op, op->miss_status == CFS_E_NOOBJECT ? r->status : op->miss_status);
 		return;
 	}
 	cfs_payload_crcs(blocks.data, blocks.len, op->crcs);

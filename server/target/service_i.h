@@ -58,6 +58,8 @@ struct cfs_damage {
 	struct cfs_oid_filter filter; /* of those */
 	uint64_t groups, recount_groups; /* as in cfs_target_report */
 	_Atomic uint64_t hashes; /* bit cfs_oid_hash() % 64 of each, for other threads */
+	_Atomic uint64_t missed_groups; /* clean ones in which a client has missed an object */
+	uint64_t misses_told_ns, misses_pause_ns;
 	bool shrunk; /* `filter`, `groups` and `hashes` cover former members too */
 	uint32_t replacing; /* repairs between the deletion of a replica and the end of its write */
 	bool untold; /* the list has changed since the last touch */
@@ -221,6 +223,9 @@ void cfs_damage_prune(struct cfs_local_target *t, const struct cfs_oid *oids, ui
 void cfs_damage_replaced(struct cfs_local_target *t, const struct cfs_oid *oid, int err);
 /* A read of the replica, or of a part of it, has succeeded. */
 void cfs_damage_note_read(struct cfs_damage *damage, const struct cfs_oid *oid);
+/* Any reactor: a client has asked for an object that is neither here nor at another source. */
+void cfs_damage_note_miss(struct cfs_damage *damage, const struct cfs_map *map,
+			  const struct cfs_oid *oid);
 void cfs_damage_note_failure(struct cfs_local_target *t, const struct cfs_oid *oid);
 /* After failed reads of its replicas, has the list reported again. The pauses double up to 300 s. */
 void cfs_damage_remind(struct cfs_local_target *t);
