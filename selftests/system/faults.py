@@ -233,10 +233,12 @@ async def full_system_disk(world: World, choice: Random) -> None:
         await asyncio.gather(*(fill(server, choice.random() < 0.5, choice.uniform(2, 10)) for server in servers))
 
 
-def metadata_places(path: Path) -> list[int]:
+def metadata_places(path: Path, with_data: bool = False) -> list[int]:
     """It recognizes metadata by the name of a result. The leading dot of the pattern makes the search fast."""
     owners = [rf"(?<={user}\.)(?<!{tree.RESULTS}/{user}\.)" for user in ("first", "second")]
     names = re.compile(rf"\.(?:{'|'.join(owners)})\d+-\d+(?![\d\n])".encode())
+    if with_data:  # a file begins with its token
+        names = re.compile(rb"\.(?:(?<=first\.)|(?<=second\.))\d+-\d+")
     places, end = [], 0
     with path.open("r+b") as file, mmap.mmap(file.fileno(), 0) as image, contextlib.suppress(OSError):
         while True:  # until ENXIO after the last extent
@@ -248,9 +250,9 @@ def metadata_places(path: Path) -> list[int]:
     return places
 
 
-def spoil(path: Path, choice: Random) -> None:
-    """Changes a bit or a whole block that has metadata."""
-    places = metadata_places(path)
+def spoil(path: Path, choice: Random, with_data: bool = False) -> None:
+    """Changes a bit or a whole block that has metadata, or with_data also the data of a small file."""
+    places = metadata_places(path, with_data)
     with path.open("r+b") as file, mmap.mmap(file.fileno(), 0) as image:
         place = choice.choice(places)
         if choice.getrandbits(1):
@@ -270,10 +272,10 @@ def server_to_damage(world: World, choice: Random) -> Server:
 async def damaged_state(world: World, choice: Random) -> None:
     server = server_to_damage(world, choice)
     async with world.event("damaged-state", [Trait.DAMAGED_STATE, Trait.FAILOVER], [server]):
-        with suffering(world, server, "damaged state", Kind.FAULT), world.period(Kind.DAMAGE, server.name):
+        with suffering(world, server, "damaged state", Kind.FAULT):
             service, deadline = server.service, time.monotonic() + DETECTION_S
             rebuilds, crashes = service.log.read_bytes().count(REBUILT), len(service.crashes)
-            spoil(choice.choice(sorted(server.state.rglob("data.mdb"))), choice)
+            spoil(choice.choice(sorted(server.state.rglob("data.mdb"))), choice, with_data=True)
             # Damage on a free page is never found.
             await until(lambda: service.log.read_bytes().count(REBUILT) > rebuilds or time.monotonic() > deadline)
             world.reached["rebuilt states"] += service.log.read_bytes().count(REBUILT) > rebuilds

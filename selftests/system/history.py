@@ -69,7 +69,6 @@ class Kind(enum.StrEnum):
     NO_BUCKET = enum.auto()
     FAULT = enum.auto()  # of a metadata server or its network
     SIDE_FAULT = enum.auto()  # of another part, which costs no lease or lock
-    DAMAGE = enum.auto()  # a server has not found the damage in its state yet, and may reply wrongly
     COMMAND = enum.auto()
 
 
