@@ -50,6 +50,7 @@ struct cfs_call {
 	uint64_t break_gen;		/* out: the client's break_gen before the request was sent */
 	uint64_t session_gen;		/* out: cfs_mds.session_gen of the session that it was made under */
 	uint32_t timeout_ms;		/* 0: as the mount's options say; else give up after this: -ETIMEDOUT */
+	uint64_t map_epoch;		/* of a mutation that names new objects (see COMMIT in wire.h); else 0 */
 	uint64_t fenced_ino;		/* not 0: fails with -EIO, unsent, if cfs_call_fenced() */
 	const struct cfs_commit_cover *covers;	/* of a COMMIT on a persistent mount: one for each item */
 	uint32_t n_covers;

@@ -110,6 +110,7 @@ int cfs_op_call(struct cfs_op *op, struct cfs_op_req *r)
 		.rep = r->rep,
 		.rep_max = r->rep_max,
 		.timeout_ms = r->timeout_ms,
+		.map_epoch = r->map_epoch,
 	};
 	int rc;
 

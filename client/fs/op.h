@@ -84,6 +84,7 @@ struct cfs_op {
 	uint32_t uid, gid, umask;
 	uint32_t tid; /* of the caller; 0: unknown */
 	uint32_t timeout_ms; /* of cfs_fs_volume(), in place of the mount's; or 0 */
+	uint64_t map_epoch; /* of cfs_fs_volume(), as in struct cfs_call */
 	bool retry; /* the caller got ESTALE and tries once more */
 	/* Whether no fsync will follow, so it is synchronous even with nowsync. May be NULL. */
 	bool (*must_be_logged)(uint32_t tid);
@@ -145,6 +146,7 @@ struct cfs_op_req {
 	uint32_t rep_len; /* out */
 	uint64_t break_gen; /* out */
 	uint32_t timeout_ms;
+	uint64_t map_epoch;
 };
 int cfs_op_call(struct cfs_op *op, struct cfs_op_req *r);
 /* the same, and the reply must have at least `want` bytes (when the status is 0), else -EPROTO */

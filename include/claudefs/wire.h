@@ -651,6 +651,10 @@ _Static_assert(sizeof(struct cfs_setxattr_req) == 24, "cfs_setxattr_req");
  * each object in one COMMIT only, there as often as it likes. Extents for a file that has inline
  * data must cover all of it (else EINVAL: first make an object of it). The size grows to
  * the end of the extents by itself; with CFS_CI_APPEND it is that end, and `size` is ignored.
+ *
+ * The header's `map_epoch`, unless it is 0, is that of the oldest map by which the objects were
+ * written. ENOMEDIUM, for the request: a target may have lost them since, so write them again.
+ * The same holds for a CONTROL that names new objects. Leaders of release 0.5 check neither.
  */
 struct cfs_commit_req {		/* followed by n items */
 	cfs_le32 n;		/* <= CFS_COMMIT_MAX */

@@ -32,6 +32,6 @@ struct cfs_claim cfs_shard_claim(struct cfs_shard *s);
 bool cfs_shard_give_way(struct cfs_shard *s);
 
 /* For a shard whose own state has no map. */
-void cfs_shard_set_map(struct cfs_shard *s, const struct cfs_map *map);
+void cfs_shard_set_map(struct cfs_shard *s, struct cfs_map *map);
 
 #endif

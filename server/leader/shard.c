@@ -416,6 +416,7 @@ void cfs_shard_destroy(struct cfs_shard *s)
 				     cfs_list_first(&s->conn_list, struct shard_conn, link)->conn);
 	if (s->leases.objs.buckets)
 		cfs_leases_free(&s->leases);
+	late_forget_map(s);
 	marks_free(s);
 	quota_free(s);
 	jobs_free(s);

@@ -253,6 +253,8 @@ struct cfs_shard {
 	uint64_t request_ns;	/* of a client's last read or logged change; 0: none */
 	uint64_t evicted_writer_ns[SHARD_EVICTION_BUCKETS];	/* the last such time, by a hash of the volume; 0: never */
 	uint64_t map_epoch;
+	struct cfs_map *map;	/* these two: admit/late.c */
+	uint64_t loss_epoch;
 	struct cfs_timer tick;
 	uint64_t lease_ns, tick_ns;
 	uint64_t tick_due_ns;

@@ -200,13 +200,6 @@ const uint8_t *cfs_service_cluster(const struct cfs_service *s);
 
 /* ---- the open targets: the journal's, then in the order of their ids ---- */
 
-/* An incarnation is the time of the format, with its low bits drawn again at each start. */
-#define CFS_INCARNATION_START_BITS 24u
-static inline bool cfs_same_disk(uint64_t incarnation, uint64_t other)
-{
-	return !((incarnation ^ other) >> CFS_INCARNATION_START_BITS);
-}
-
 struct cfs_target_status {
 	uint32_t id;
 	const char *path;

@@ -251,8 +251,9 @@ static int write_alone(const struct batch *b, const struct object *object)
 {
 	const struct cfs_object_source *src = &object->source;
 	struct cfs_extent stored;
-	const int rc =
-		cfs_data_object_put(b->c->data, src->ino, src->pool, src->data, src->len, &stored);
+	uint64_t map_epoch;
+	const int rc = cfs_data_object_put(b->c->data, src->ino, src->pool, src->data, src->len,
+					   &stored, &map_epoch);
 
 	if (!rc)
 		name_object(b->page, object, stored.oid);

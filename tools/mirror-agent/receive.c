@@ -3,6 +3,8 @@
 #include "tools/mirror-agent/receive.h"
 
 #include "base/log.h"
+#include "client/core/client.h"
+#include "client/lib/call.h"
 #include "tools/mirror-agent/objects.h"
 #include "tools/mirror-agent/repair.h"
 #include "tools/mirror-agent/stages.h"
@@ -83,6 +85,7 @@ static void write_and_verify(const struct receiver *r, struct cfs_page_job *job)
 	struct cfs_end *end = r->end;
 	uint64_t ino;
 
+	job->map_epoch = job->page.n_pieces ? cfs_client_map_epoch(end->site.fs->c) : 0;
 	if (!job->page.n_pieces ||
 	    cfs_end_check(end, cfs_objects_write(&end->site, &job->page, layout),
 			  "store the replica's data"))
@@ -120,11 +123,13 @@ static int send_progress(struct receiver *r, bool committed)
 }
 
 /* After a failure some objects may be in use, so only garbage collection can delete them. */
-static void submit(struct receiver *r, const struct cfs_page *page)
+static void submit(struct receiver *r, const struct cfs_page_job *job)
 {
+	const struct cfs_page *page = &job->page;
 	const struct cfs_site_request request = { .args.mirror.receive.data_bytes = page->data_len,
 						  .name = page->bytes,
-						  .name_len = page->len };
+						  .name_len = page->len,
+						  .map_epoch = job->map_epoch };
 
 	if (cfs_end_control(r->end, CFS_MIRROR_RECEIVE, request, NULL))
 		return;
@@ -175,7 +180,7 @@ static void apply_page(void *arg, struct cfs_page_job *job)
 	if (end->tunnel.state == CFS_TUNNEL_OPEN && has_lost_data(&job->page))
 		keep_base(r);
 	if (end->tunnel.state == CFS_TUNNEL_OPEN)
-		submit(r, &job->page);
+		submit(r, job);
 	else
 		cfs_objects_delete(&end->site, &job->page);
 	if (job->reserved)

@@ -42,6 +42,7 @@ static int ask(const struct cfs_site *site, enum cfs_volume_action action,
 	if (rc < 0)
 		return rc;
 	call.op.timeout_ms = request->cancel ? UINT32_MAX : 0;
+	call.op.map_epoch = request->map_epoch;
 	rc = -cfs_fs_volume(&call.op, &caller, &req, request->name, &reply);
 	if (!rc)
 		rc = reply.iov_len > size ? -EPROTO : (int)reply.iov_len;

@@ -28,6 +28,7 @@ struct cfs_site_request {
 	union cfs_volume_args args;
 	const void *name;
 	size_t name_len;
+	uint64_t map_epoch; /* of the objects that it names (see COMMIT in wire.h); or 0 */
 	/* For one that waits for clients: it has no timeout, and ends with -EINTR. Or NULL. */
 	struct claudefs_cancel *cancel;
 };

@@ -16,6 +16,7 @@ struct cfs_page_job {
 	uint8_t *plain, *spare; /* CFS_PARCEL_MAX bytes each */
 	size_t plain_len, packed_len;
 	ZSTD_CCtx *zstd;
+	uint64_t map_epoch; /* from before its objects were written; or 0 */
 	bool repairs; /* it precedes the difference */
 	bool suspends; /* the round's turn ends with it */
 	bool reserved; /* it holds a space grant */

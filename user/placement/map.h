@@ -58,6 +58,13 @@ struct cfs_target {
 	bool up, fixed_weight;
 };
 
+/* An incarnation is the time of the format, with its low bits drawn again at each start. */
+#define CFS_INCARNATION_START_BITS 24u
+static inline bool cfs_same_disk(uint64_t incarnation, uint64_t other)
+{
+	return !((incarnation ^ other) >> CFS_INCARNATION_START_BITS);
+}
+
 /* Clients wait for a target that is down, even if it is out, until its data is given up. */
 static inline bool cfs_target_is_awaited(const struct cfs_target *t)
 {

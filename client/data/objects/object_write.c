@@ -3,6 +3,7 @@
 #include "client/data/objects/object_write.h"
 
 #include "base/crc32c.h"
+#include "client/core/client.h"
 #include "client/core/placement.h"
 
 /* What one target is sent. */
@@ -155,6 +156,7 @@ unsigned cfs_object_write_prepare(struct cfs_client *c, struct cfs_object_write 
 				  const struct cfs_object_source *src, struct cfs_call *calls,
 				  uint32_t *targets)
 {
+	w->map_epoch = cfs_client_map_epoch(c) ?: 1;
 	w->n_calls = 0;
 	w->bytes = w->bytes_in_place = 0;
 	if (src->pool == CFS_POOL_REPLICATED || !prepare_fragments(c, w, src, calls))

@@ -24,6 +24,7 @@ struct cfs_object_source {
 /* One attempt. It and the source stay in place until the calls have ended. */
 struct cfs_object_write {
 	struct cfs_oid oid;
+	uint64_t map_epoch; /* not later than that of the map which chose the targets; never 0 */
 	unsigned n_calls; /* 0: the map is not known */
 	uint64_t bytes, bytes_in_place; /* of all calls; of those, sent from the file */
 	struct cfs_stored_write {

@@ -83,21 +83,25 @@ static int object(struct cfs_data *d, enum cfs_pool_id layout, const void *buf, 
 		  struct cfs_data_commit *ci)
 {
 	const uint64_t start_ns = cfs_boot_ns();
-	uint64_t stalled_ns = 0;
+	uint64_t stalled_ns = 0, map_epoch;
 	struct cfs_extent ext;
 	int rc;
 
 	do
-		rc = cfs_data_object_put(d->g, d->ino, layout, buf, len, &ext);
+		rc = cfs_data_object_put(d->g, d->ino, layout, buf, len, &ext, &map_epoch);
 	while (cfs_target_await_store(d->g->c, &rc, &stalled_ns));
 	if (rc)
 		return !cfs_given_up(rc) && cfs_client_was_cut_off(d->g->c, d->ino, start_ns) ? -ERESTART : rc;
 	ext.file_off = cfs_cpu_to_le64(flags & CFS_CI_APPEND ? 0 : off);
 	*ci = (struct cfs_data_commit){
-		.ino = d->ino, .flags = flags, .ext = &ext, .n_ext = 1, .may_refuse = true,
+		.ino = d->ino, .flags = flags, .ext = &ext, .n_ext = 1, .map_epoch = map_epoch, .may_refuse = true,
 	};
 	cfs_data_commit_alone(d->g, ci);
 	ci->ext = NULL;
+	if (ci->rc == -EHOSTUNREACH) {	/* The write starts again under a lease, which stores it anew. */
+		cfs_object_delete(d->g->c, &ext.oid);
+		return -ERESTART;
+	}
 	/* The session that wrote the object has ended, and the servers collect it. */
 	if (ci->rc == -ERESTART || (ci->rc == -EPERM && cfs_client_was_cut_off(d->g->c, d->ino, start_ns)))
 		return -ERESTART;

@@ -7,6 +7,7 @@
  * Items of one inode never meet here: one write-back has an inode.
  */
 #include "base/errname.h"
+#include "client/core/client.h"
 #include "client/core/usage/accounts.h"
 #include "client/data/writeback/job_i.h"
 #include "client/data/writeback/senders.h"
@@ -61,7 +62,7 @@ static void charge_bytes(const struct cfs_data_commit *ci)
 }
 
 /* one request; every item gets its rc */
-static void send(struct cfs_data_ctx *g, struct cfs_data_commit **v, unsigned n, uint32_t body_len)
+static void send_request(struct cfs_data_ctx *g, struct cfs_data_commit **v, unsigned n, uint32_t body_len)
 {
 	uint32_t rep_len = (uint32_t)(sizeof(struct cfs_commit_rep) + n * sizeof(struct cfs_commit_result));
 	unsigned char *body = malloc(body_len), *rep = malloc(rep_len);
@@ -80,6 +81,8 @@ static void send(struct cfs_data_ctx *g, struct cfs_data_commit **v, unsigned n,
 	if (!body || !rep)
 		goto out;
 	encode(body, v, n);
+	for (unsigned i = 0; i < n; i++)
+		call.map_epoch = cfs_data_older_epoch(call.map_epoch, v[i]->map_epoch);
 	for (unsigned i = 0; g->p.takeover && i < n; i++)
 		covers[call.n_covers++] = (struct cfs_commit_cover){ v[i]->ino, v[i]->write_serial, v[i]->size };
 	call.covers = covers;
@@ -102,6 +105,11 @@ static void send(struct cfs_data_ctx *g, struct cfs_data_commit **v, unsigned n,
 	if (!rc && (call.rep_len != rep_len || cfs_le32_to_cpu(head.n) != n)) {
 		cfs_err("malformed reply of %u bytes to a COMMIT of %u files", call.rep_len, n);
 		rc = -EPROTO;
+	}
+	if (rc == ENOMEDIUM) {
+		cfs_info("inode %" PRIu64 ": a target may have lost uncommitted data, which is written again", v[0]->ino);
+		(void)cfs_client_map_refresh(g->c); /* By its old map, the next attempt would be refused too. */
+		rc = -EHOSTUNREACH;
 	}
 	rc = rc == CFS_E_UNAPPLIED && !v[0]->may_refuse ? -EIO : cfs_data_errno(rc);
 	stat_add(g, commits, 1);
@@ -164,10 +172,10 @@ static void turn(struct cfs_commit_queue *q)
 	k = take(q, batch, &len);
 	q->n_commits++;
 	pthread_mutex_unlock(&q->commit_lock);
-	send(q->g, batch, k, len);
-	/* The leader refuses the whole request for one file that has no allowance, or no lease. */
+	send_request(q->g, batch, k, len);
+	/* The leader refuses the whole request for one file that has no allowance, no lease, or late objects. */
 	for (unsigned i = 0; k > 1 && i < k; i++)
-		if (batch[i]->rc == -EDQUOT || batch[i]->rc == -EBUSY)
+		if (batch[i]->rc == -EDQUOT || batch[i]->rc == -EBUSY || batch[i]->rc == -EHOSTUNREACH)
 			cfs_data_commit_alone(q->g, batch[i]);
 	pthread_mutex_lock(&q->commit_lock);
 	q->n_commits--;
@@ -220,7 +228,7 @@ static uint32_t send_begun(void *arg)
 void cfs_data_commit_alone(struct cfs_data_ctx *g, struct cfs_data_commit *ci)
 {
 	CFS_ASSERT(ci->n_ext <= CFS_DATA_COMMIT_EXTENTS && ci->inline_len <= CFS_STAGE_LARGE_MAX);
-	send(g, &ci, 1, (uint32_t)sizeof(struct cfs_commit_req) + item_len(ci));
+	send_request(g, &ci, 1, (uint32_t)sizeof(struct cfs_commit_req) + item_len(ci));
 	if (!ci->rc && ci->flags & CFS_CI_STAGE)
 		stat_add(g, bytes_written_net, ci->inline_len);
 }

@@ -180,7 +180,7 @@ static void describe(const struct cfs_data_job *j, struct cfs_data_commit *ci, u
 		.mtime = j->own.mtime,
 		.flags = CFS_CI_MTIME | (j->own.kill_priv ? CFS_CI_KILLPRIV : 0) | (j->inl ? CFS_CI_INLINE : 0),
 		.inl = j->inl_buf, .inline_len = j->inl ? (uint32_t)j->own.size : 0,
-		.ext = j->ext, .n_ext = n_ext, .write_serial = j->write_serial,
+		.ext = j->ext, .n_ext = n_ext, .map_epoch = j->map_epoch, .write_serial = j->write_serial,
 	};
 	/* what lets the server keep the file's ctime, and accept the data on a full cluster */
 	if (!(cfs_client_features(d->g->c) & CFS_FEAT_WRITEBACK))
@@ -227,7 +227,7 @@ static void arrived(struct cfs_data_job *j, const struct cfs_data_commit *ci, ui
 static bool may_have_arrived(int rc)
 {
 	return rc != -ENOSPC && rc != -EDQUOT && rc != -ENOENT && rc != -ESTALE && rc != -EFBIG && rc != -EBUSY &&
-	       rc != -EROFS;
+	       rc != -EROFS && rc != -EHOSTUNREACH;
 }
 
 void cfs_data_job_committed(struct cfs_data_job *j, bool last)
@@ -239,7 +239,7 @@ void cfs_data_job_committed(struct cfs_data_job *j, bool last)
 	}
 	arrived(j, &j->ci, last ? UINT64_MAX : j->pos);
 	j->n_ext = 0;
-	j->bytes = 0;
+	j->bytes = j->map_epoch = 0;
 	j->own.kill_priv = false;
 }
 
@@ -264,6 +264,7 @@ void cfs_data_job_part_begin(struct cfs_data_job *j, uint32_t n_ext, uint64_t en
 	/* the places of the others are still empty */
 	j->ext = NULL;
 	j->cap_ext = 0;
+	j->map_epoch = 0;
 	j->n_ext -= n_ext;
 	j->own.kill_priv = false;
 	cfs_data_commit_begin(j->d->g, &j->part.ci);

@@ -604,6 +604,7 @@ static int add_extents(const struct cfs_data_objects *o, const struct object *ob
 		j->ext = ext;
 		j->cap_ext = j->n_ext;
 	}
+	j->map_epoch = cfs_data_older_epoch(j->map_epoch, obj->write.map_epoch);
 	for (uint32_t i = 0; i < obj->n; i++) {
 		const struct piece *p = &o->pieces[obj->first + i];
 
@@ -639,7 +640,7 @@ uint32_t cfs_data_objects_ready(struct cfs_data_objects *o, struct cfs_data_job 
 }
 
 int cfs_data_object_put(struct cfs_data_ctx *g, uint64_t ino, enum cfs_pool_id layout, const void *buf, uint32_t len,
-			struct cfs_extent *ret_ext)
+			struct cfs_extent *ret_ext, uint64_t *ret_map_epoch)
 {
 	bool coded = cfs_object_pool(layout, len) != CFS_POOL_REPLICATED;
 	int err = cfs_target_check_writable(g->c);
@@ -656,6 +657,7 @@ int cfs_data_object_put(struct cfs_data_ctx *g, uint64_t ino, enum cfs_pool_id l
 		cfs_client_need_pool(g->c, layout);
 	write_remaining(g, obj, 1, 0);
 	*ret_ext = (struct cfs_extent){ .len = cfs_cpu_to_le32(len), .oid = obj->write.oid, .obj_len = cfs_cpu_to_le32(len) };
+	*ret_map_epoch = obj->write.map_epoch;
 	err = obj->rc;
 	free(obj);
 	return err;

@@ -208,8 +208,10 @@ void cfs_ranges_closed(struct cfs_data *d)
 	d->wb.ranges = NULL;
 }
 
-static int commit(struct flush *f, const struct cfs_oid *oid, bool staged)
+/* Without a @map_epoch, the object travels inside the COMMIT. */
+static int commit(struct flush *f, const struct cfs_oid *oid, uint64_t map_epoch)
 {
+	const bool staged = !map_epoch;
 	struct batch *b = f->batch;
 	const struct cfs_time now = cfs_data_time();
 	struct cfs_data_commit ci = {
@@ -224,6 +226,7 @@ static int commit(struct flush *f, const struct cfs_oid *oid, bool staged)
 		.inline_len = staged ? f->len : 0,
 		.ext = b->extents,
 		.n_ext = f->n_extents,
+		.map_epoch = map_epoch,
 	};
 
 	for (uint32_t i = 0; i < f->n_extents; i++) {
@@ -239,22 +242,23 @@ static void store(struct flush *f)
 {
 	struct cfs_data *d = f->d;
 	struct cfs_extent object;
+	uint64_t map_epoch;
 	bool doomed;
 
 	f->rc = -EMSGSIZE;
 	if (!cfs_layout_exceeds_replicas(f->pool) && f->len <= CFS_STAGE_LARGE_MAX &&
 	    f->n_extents <= STAGED_EXTENTS_MAX) {
 		object.oid = cfs_client_new_oid(d->g->c, d->ino);
-		f->rc = commit(f, &object.oid, true);
+		f->rc = commit(f, &object.oid, 0);
 	}
 	if (f->rc == -EMSGSIZE) {
-		f->rc = cfs_data_object_put(d->g, d->ino, f->pool, f->batch->bytes, f->len,
-					    &object);
+		f->rc = cfs_data_object_put(d->g, d->ino, f->pool, f->batch->bytes, f->len, &object,
+					    &map_epoch);
 		cfs_data_lock(d);
 		doomed = d->wb.ranges->doomed;
 		cfs_data_unlock(d);
 		if (!f->rc)
-			f->rc = doomed ? -EIO : commit(f, &object.oid, false);
+			f->rc = doomed ? -EIO : commit(f, &object.oid, map_epoch);
 	}
 	cfs_client_changed(d->g->c, d->ino);
 }

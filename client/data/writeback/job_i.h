@@ -21,10 +21,11 @@ struct cfs_data_commit {
 	const void *inl;
 	uint32_t inline_len;
 	const struct cfs_extent *ext;
+	uint64_t map_epoch; /* the oldest by which its objects were written; 0 if it has none */
 	uint64_t write_serial; /* it stores the writes up to this one, below @size */
 	uint32_t n_ext; /* <= CFS_DATA_COMMIT_EXTENTS */
 	/* out */
-	int rc; /* 0 or -errno */
+	int rc; /* 0 or -errno; -EHOSTUNREACH: a target may have lost the objects, so write them again */
 	struct cfs_attr attr;
 	uint64_t off; /* where an append landed */
 	bool contended; /* CFS_CR_CONTENDED */
@@ -35,6 +36,11 @@ struct cfs_data_commit {
 	bool done;
 	bool busy; /* others may see the change first, so the BPF maps must not answer */
 };
+/* The older of two such epochs. */
+static inline uint64_t cfs_data_older_epoch(uint64_t a, uint64_t b)
+{
+	return a && b ? cfs_min(a, b) : a | b;
+}
 #define CFS_DATA_COMMIT_EXTENTS 4096u
 #define CFS_DATA_COMMIT_BYTES \
 	(64ull << 20) /* at most in objects of a file that are not committed */
@@ -66,6 +72,7 @@ struct cfs_data_job {
 	uint64_t pos; /* flight is in objects up to here */
 	uint64_t bytes; /* in objects, not committed */
 	struct cfs_extent *ext; /* what is in objects and not committed */
+	uint64_t map_epoch; /* of those, as in cfs_data_commit */
 	bool maybe_committed; /* the last COMMIT of it has an outcome that we do not know */
 	uint32_t n_ext, cap_ext;
 	int rc;

@@ -17,7 +17,8 @@ void cfs_writeback_most(struct cfs_data *d);
 void cfs_writeback_many(struct cfs_data_ctx *g, struct cfs_data **v, unsigned n);
 /* Stores one object from memory on all its targets. The extent lacks file_off. 0 or -errno. */
 int cfs_data_object_put(struct cfs_data_ctx *g, uint64_t ino, enum cfs_pool_id layout,
-			const void *buf, uint32_t len, struct cfs_extent *ret_ext);
+			const void *buf, uint32_t len, struct cfs_extent *ret_ext,
+			uint64_t *ret_map_epoch);
 /*
  * Commits all that was written before the call. With @for_break it does not wait for a
  * truncation, which waits for the break. Needs the lock, and drops it. 0 or -errno.

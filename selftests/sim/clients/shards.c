@@ -166,6 +166,15 @@ WRAP(bool, commit_is_stale, struct cfs_shard *leader, const struct shard_op *op)
 	return stale;
 }
 
+WRAP(bool, commit_is_late, const struct cfs_shard *leader, const struct shard_op *op)
+{
+	const bool late = __real_commit_is_late(leader, op);
+
+	if (late)
+		reach(SAW_LATE_COMMIT);
+	return late;
+}
+
 /* ---- dirty marks ---- */
 
 bool shards_have_marks(const struct mount *mount)

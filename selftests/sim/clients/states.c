@@ -113,6 +113,8 @@ const char *const state_names[STATES] = {
 	[SAW_DEPOSED_WHILE_PACKING] = "changes of the leader during a pack",
 	[SAW_PACKED_READ] = "reads from a cached pack",
 	[SAW_PACKED_SNAPSHOT_READ] = "reads of a snapshot from a cached pack",
+	[SAW_WRONG_STATE] = "wrong bits in a member's state",
+	[SAW_LATE_COMMIT] = "commits refused because a target may have lost their objects",
 };
 
 void states_export(void)

@@ -87,6 +87,7 @@ static void spoil(struct cfs_meta *meta)
 		return;
 	note("a state gets a wrong bit in a record of type %#x", *(const uint8_t *)key.mv_data);
 	invert_bit(one_in(4) ? &key : &value);
+	reach(SAW_WRONG_STATE);
 	spoiled = meta;
 	spoiled_ns = now();
 	n_left--;

@@ -218,6 +218,10 @@ void call_leader(struct client *c, enum cfs_opcode opcode, const void *body, siz
 		c->call.hdr.slot = 0;
 		c->call.hdr.seq = cfs_cpu_to_le64(++c->seq);
 	}
+	if (opcode == CFS_OP_COMMIT) {
+		c->call.hdr.map_epoch = cfs_cpu_to_le64(c->commit_epoch);
+		c->commit_epoch = 0;
+	}
 	send_call(c);
 }
 

@@ -88,6 +88,8 @@ struct object {
 	bool misread; /* a drive has been made to misread it */
 	bool relocated; /* compaction may have replaced it */
 	bool staged; /* the log has it, and its targets need not */
+	uint64_t map_epoch; /* that its COMMIT states; 0, as from a client of 0.5: none */
+	bool destroyed; /* before its commit, and the leaders know of the new drive */
 	bool doomed; /* more of it has been destroyed than its redundancy covers */
 };
 
@@ -123,6 +125,7 @@ struct client {
 	uint64_t session, seq, tag, leader_epoch, beat_ns, beat_tag, heard_epoch;
 	struct cfs_map *map;
 	struct cfs_map_fetch fetch;
+	uint64_t commit_epoch; /* for the header of its next COMMIT */
 	struct call {
 		reply_fn *done; /* NULL: idle */
 		struct link *link;
@@ -366,6 +369,9 @@ void scenario_late_commit(uint64_t seed, unsigned copies);
 void scenario_previous_holders_down(uint64_t seed);
 void scenario_clean_and_move(uint64_t seed);
 void scenario_uncommitted_replica(uint64_t seed);
+void scenario_commit_after_loss(uint64_t seed);
+void scenario_commit_after_departure(uint64_t seed);
+void scenario_read_of_missing_object(uint64_t seed);
 
 /* fill.c */
 void scenario_fill(uint64_t seed);

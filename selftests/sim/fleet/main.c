@@ -115,6 +115,12 @@ static void run_move_tests(uint64_t seed)
 	result(world_end(), "a group that is cleaned and moved at once leaves no stray");
 	scenario_uncommitted_replica(seed);
 	result(world_end(), "health waits for the replicas of uncommitted objects");
+	scenario_commit_after_loss(seed);
+	result(world_end(), "a commit is refused after the loss of its object's only disk");
+	scenario_commit_after_departure(seed);
+	result(world_end(), "and after a move from down targets, but not after a restart");
+	scenario_read_of_missing_object(seed);
+	result(world_end(), "health reports a missing object once a read has failed");
 	scenario_misread_during_drain(seed, true);
 	result(world_end(), "a drain goes on around an unreadable object, and keeps it");
 	scenario_misread_during_drain(seed, false);

@@ -191,3 +191,99 @@ void scenario_uncommitted_replica(uint64_t seed)
 	commit();
 	end();
 }
+
+static void lose_first_disk(void)
+{
+	world->outage = true;
+	server_crash(first_holder(0), CFS_SIM_POWER);
+	server_format(first_holder(0), 0);
+	server_start(first_holder(0));
+	run_for(LATE_NS);
+}
+
+static void expect_refusal(void)
+{
+	const uint32_t status = script_commit(subject.client, &subject.file);
+
+	if (status != ENOMEDIUM)
+		fail("the commit of an object that may be gone ends with status %u", status);
+}
+
+static bool first_holder_is_down(void)
+{
+	return leader() && !cfs_map_group_up(leader()->node->host.map, subject.pg);
+}
+
+/* The leader changes too, and its successor has followed the maps only as a follower. */
+void scenario_commit_after_loss(uint64_t seed)
+{
+	struct server *old_leader;
+
+	if (!begin(seed, 1, 1))
+		return;
+	subject.file.object->map_epoch = subject.client->map->epoch;
+	world->outage = true;
+	server_crash(first_holder(0), CFS_SIM_POWER);
+	if (!run_until(first_holder_is_down, QUIET_NS))
+		fail("the target stays up");
+	expect_refusal();
+	lose_first_disk();
+	expect_refusal();
+	old_leader = leader();
+	server_crash(old_leader, CFS_SIM_KILL);
+	run_for(LATE_NS);
+	server_start(old_leader);
+	expect_refusal();
+	end();
+}
+
+/* A restart of one holder costs no rewrite, unlike a move that forgets both. */
+void scenario_commit_after_departure(uint64_t seed)
+{
+	if (!begin(seed, 2, 2))
+		return;
+	subject.file.object->map_epoch = subject.client->map->epoch;
+	server_crash(first_holder(0), CFS_SIM_KILL);
+	server_start(first_holder(0));
+	run_for(LATE_NS);
+	commit();
+	script_fetch_map(subject.client);
+	subject.file.object->state = OBJECT_UNSURE;
+	if (script_remove(subject.client, &subject.file, false) ||
+	    script_create(subject.client, &subject.file, S_IFREG | 0644, NULL) ||
+	    script_write(subject.client, &subject.file, subject.pg, 2))
+		fail("a second object cannot be written");
+	if (world->failed)
+		return;
+	subject.file.object->map_epoch = subject.client->map->epoch;
+	move_and_stop();
+	run_for(LATE_NS);
+	expect_refusal();
+	end();
+}
+
+static bool counts_a_loss(void)
+{
+	struct cfs_census census;
+
+	cfs_recovery_census(leader()->node->cluster.recovery, &census);
+	return census.counts.lost && !says_healthy(leader());
+}
+
+/* A client of 0.5 states no epoch, so it commits into a group that is clean again. */
+void scenario_read_of_missing_object(uint64_t seed)
+{
+	if (!begin(seed, 1, 1))
+		return;
+	lose_first_disk();
+	commit();
+	script_fetch_map(subject.client);
+	if (counts_a_loss() || script_read(subject.client, &subject.file,
+					   subject.group.holders[0].target) != CFS_E_NOOBJECT)
+		fail("the object is not missing unnoticed");
+	if (!run_until(counts_a_loss, 5 * SECOND))
+		fail("a read has failed, but health knows of no loss");
+	if (script_remove(subject.client, &subject.file, false))
+		fail("the lost file cannot be removed");
+	end();
+}

@@ -194,6 +194,7 @@ uint32_t script_commit(struct client *c, const struct file *f)
 	if (!script_take_over(c) || c->session != cfs_le64_to_cpu(f->object->oid.owner))
 		return ESTALE;
 	f->object->state = OBJECT_UNSURE;
+	c->commit_epoch = f->object->map_epoch;
 	status = commit(c, &item, &extent);
 	if (status != ESTALE)
 		f->object->state = status ? OBJECT_DEAD : OBJECT_LIVE;

@@ -230,8 +230,10 @@ void server_crash(struct server *s, enum cfs_sim_crash how)
 	s->serving = false;
 	if (how == CFS_SIM_POWER && is_metadata(s))
 		discard_state(s);
-	if (how == CFS_SIM_POWER)
+	if (how == CFS_SIM_POWER) {
 		discard_added_shards(s);
+		s->has_damaged_state = false;
+	}
 }
 
 static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *at)

@@ -69,6 +69,14 @@ bool shortage_is_unlogged(const struct cfs_shard *s);
 /* Whether this write-back would overwrite what others wrote after its lease had ended. */
 bool commit_is_stale(struct cfs_shard *s, const struct shard_op *op);
 
+/* ---- late.c ---- */
+
+void late_follow_map(struct cfs_shard *s, struct cfs_map *map);
+/* The next map is compared with none, so all earlier objects are in doubt. */
+void late_forget_map(struct cfs_shard *s);
+/* Whether the request names objects that were written before a target may have lost them. */
+bool commit_is_late(const struct cfs_shard *s, const struct shard_op *op);
+
 /* ---- quota.c ---- */
 
 int quota_init(struct cfs_shard *s);

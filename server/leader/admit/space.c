@@ -240,8 +240,9 @@ static void follow_targets(struct cfs_shard *s, const struct cfs_map *map)
 	s->space.n_up = n_up;
 }
 
-void cfs_shard_set_map(struct cfs_shard *s, const struct cfs_map *map)
+void cfs_shard_set_map(struct cfs_shard *s, struct cfs_map *map)
 {
+	late_follow_map(s, map);
 	follow_targets(s, map);
 	s->map_epoch = map->epoch;
 	s->space.replicas = cfs_map_replicas(map);

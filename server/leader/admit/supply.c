@@ -46,6 +46,8 @@ void supply_note_map(struct cfs_shard *s)
 
 	if (cfs_meta_map(s->p.meta, &map, &why))
 		return;
+	if (!s->ready) /* As a follower, it has skipped the maps. */
+		late_forget_map(s);
 	cfs_shard_set_map(s, map);
 	cfs_map_put(map);
 }

@@ -113,3 +113,33 @@ void event_abandon(void)
 		abandon_drain(target);
 	}
 }
+
+static bool has_new_drive(uint32_t target, uint64_t old_incarnation)
+{
+	const struct cfs_target *t;
+
+	follow_map();
+	t = cfs_map_target(world->map, target);
+	return t && t->up && !cfs_same_disk(t->incarnation, old_incarnation);
+}
+
+/* A drive dies with uncommitted data. Later events commit that, soon or long after the repair. */
+void event_lost_drive(void)
+{
+	const uint32_t target = world->map->targets[pick(world->map->n_targets)].id;
+	const struct server *s = server_of(target);
+	uint64_t incarnation;
+
+	if ((is_metadata(s) && target == s->index) || !rest() || !is_used(target) ||
+	    !can_assess_loss(s))
+		return;
+	incarnation = cfs_map_target(world->map, target)->incarnation;
+	for (unsigned left = 1 + pick(3); left; left--)
+		event_write_uncommitted();
+	abandon_drive(target);
+	run_for(pick(2) ? 10 * SECOND : (10 + pick(15 * LEASE_MS / 1000)) * SECOND);
+	if (!has_new_drive(target, incarnation))
+		return;
+	run_for(NOTICE_NS); /* for the added shards */
+	for_each_object(o) o->destroyed |= o->state == OBJECT_WRITTEN && o->doomed;
+}

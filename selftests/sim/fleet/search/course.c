@@ -45,6 +45,7 @@ static const struct {
 	[WITH_CORRUPT_BLOBS] = { "corrupt-blobs", 60 },
 	[WITH_DAMAGED_STATES] = { "damaged-states", 25 },
 	[WITH_TWO_JOURNALS] = { "two-journals", 70 },
+	[WITH_LOST_DRIVES] = { "lost-drives", 20 },
 };
 
 #define WEIGHT_MAX 8U
@@ -90,6 +91,7 @@ static const struct event interludes[] = {
 	{ event_corrupt_blob, WITH_CORRUPT_BLOBS, 3 },
 	{ event_damaged_state, WITH_DAMAGED_STATES, 2 },
 	{ event_two_journals, WITH_TWO_JOURNALS, 3 },
+	{ event_lost_drive, WITH_LOST_DRIVES, 3 },
 };
 
 static unsigned below(struct cfs_rng *rng, unsigned n)
@@ -154,6 +156,9 @@ static void create_world(uint64_t seed, unsigned nodes)
 		search.with[WITH_DESTRUCTION] = true;
 		search.with[WITH_COMPACTION] = shape.compacts = false;
 	}
+	/* Only with one replica does a single drive take uncommitted data with it. */
+	search.with[WITH_LOST_DRIVES] |= shape.copies == 1 && !search_stays_basic;
+	search.with[WITH_LOST_DRIVES] &= !search.with[WITH_COMPACTION];
 	search.with[WITH_CORRUPT_BLOBS] &= search.with[WITH_S3];
 	if (search.with[WITH_STAGING])
 		shape.disk_bytes = STAGING_DISK_BYTES;

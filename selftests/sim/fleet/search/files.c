@@ -156,20 +156,29 @@ static struct cfs_extent extent_of(const struct user_file *f, uint64_t index)
 				    .obj_len = cfs_cpu_to_le32(f->objects[index]->len) };
 }
 
+/* The others are written as by a client of 0.5, whose late commits are never refused. */
+static bool states_epoch(const struct user_file *f)
+{
+	return search.with[WITH_LOST_DRIVES] && (f - search.files) % 4;
+}
+
 /* @req: a COMMIT with one item. */
 static uint32_t send_commit(struct user_file *f, const void *req, size_t len)
 {
 	struct client *c = client_of(f->volume);
 	uint32_t status = ESTALE;
 
-	if (script_take_over(c) && c->session == cfs_le64_to_cpu(f->objects[0]->oid.owner))
+	if (script_take_over(c) && c->session == cfs_le64_to_cpu(f->objects[0]->oid.owner)) {
+		c->commit_epoch = states_epoch(f) ? f->objects[0]->map_epoch : 0;
 		status = script_ask(c, CFS_OP_COMMIT, req, len);
+	}
 	if (!status)
 		status = cfs_get_le32((const uint8_t *)script_reply() +
 				      sizeof(struct cfs_commit_rep));
 	if (status) {
 		give_up(f);
-		return status;
+		return status == ENOMEDIUM ? ENODEV :
+					     status; /* as the real client, which retries */
 	}
 	return_grant(f);
 	files_set_state(f, FILE_COMMITTED);
@@ -249,10 +258,24 @@ void files_note_degraded(void)
 	for_each_file(f) f->degraded |= f->state == FILE_WRITTEN && lacks_replicas(f);
 }
 
+static bool is_destroyed(const struct user_file *f)
+{
+	for (uint32_t i = 0; i < f->n_objects; i++)
+		if (f->objects[i]->destroyed)
+			return true;
+	return false;
+}
+
 void files_commit(struct user_file *f)
 {
-	if (commit(f))
+	const uint32_t status = commit(f);
+
+	reach_if(is_destroyed(f) && status == ENODEV, RARE_COMMIT_AFTER_LOSS);
+	if (status)
 		return;
+	if (is_destroyed(f) && states_epoch(f))
+		fail("a file is committed although the drive with its data has been replaced");
+	reach_if(is_destroyed(f), RARE_UNCHECKED_COMMIT_AFTER_LOSS);
 	reach_if(first_target(f) != f->first_target, RARE_COMMIT_AFTER_MOVE);
 	reach_if(f->degraded,
 		 lacks_replicas(f) ? RARE_COMMIT_BEFORE_REPAIR : RARE_COMMIT_AFTER_REPAIR);

@@ -130,6 +130,7 @@ uint32_t io_write(struct client *c, enum cfs_pool_id pool, uint32_t len, struct 
 		if (!status) {
 			reach_if(pool_of(o) == CFS_POOLS - 1, RARE_WIDEST_CODE);
 			o->state = OBJECT_WRITTEN;
+			o->map_epoch = c->map->epoch;
 			world->n_objects++;
 			*ret = o;
 			break;

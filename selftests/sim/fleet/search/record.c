@@ -57,6 +57,8 @@ static const char *const rare_names[RARE_STATES] = {
 	[RARE_EVICTION_OF_OVERWRITTEN_BLOB] = "an eviction that meets a wrong blob header",
 	[RARE_DAMAGED_STATE] = "a damaged state on the leader of shard 0",
 	[RARE_DAMAGED_STATE_OF_ADDED_SHARD] = "a damaged state on the leader of an added shard",
+	[RARE_COMMIT_AFTER_LOSS] = "a refused commit of an object whose drive was lost",
+	[RARE_UNCHECKED_COMMIT_AFTER_LOSS] = "such a commit by a client of 0.5",
 };
 
 static unsigned seeds_reaching[RARE_STATES];

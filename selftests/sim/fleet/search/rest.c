@@ -52,7 +52,7 @@ static void read_objects(bool only_misread)
 {
 	for_each_object(o)
 	{
-		if (o->state != OBJECT_LIVE || (only_misread && !o->misread))
+		if (o->state != OBJECT_LIVE || (only_misread && !o->misread && !o->destroyed))
 			continue;
 		if (o->evicted && !o->misread && pick(8)) /* bucket_watch() checks its blob */
 			continue;

@@ -75,6 +75,7 @@ enum feature {
 	WITH_CORRUPT_BLOBS,
 	WITH_DAMAGED_STATES,
 	WITH_TWO_JOURNALS,
+	WITH_LOST_DRIVES,
 	FEATURES
 };
 
@@ -127,6 +128,8 @@ enum rare_state {
 	RARE_EVICTION_OF_OVERWRITTEN_BLOB,
 	RARE_DAMAGED_STATE,
 	RARE_DAMAGED_STATE_OF_ADDED_SHARD,
+	RARE_COMMIT_AFTER_LOSS,
+	RARE_UNCHECKED_COMMIT_AFTER_LOSS,
 	RARE_STATES
 };
 
@@ -366,6 +369,7 @@ void compaction_verify(void);
 /* abandon.c */
 void event_abandon(void);
 void event_two_journals(void);
+void event_lost_drive(void);
 
 /* promises.c */
 /* At rest. */

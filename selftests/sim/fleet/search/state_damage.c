@@ -81,7 +81,7 @@ static void await_detection(const struct server *s, uint32_t shard)
 	if (leader())
 		for_each_target(t)
 			cfs_recovery_note_strays(leader()->node->cluster.recovery, t->id);
-	while (member_serves(s, shard) && !world->failed) {
+	while (s->has_damaged_state && member_serves(s, shard) && !world->failed) {
 		search.faulty_until_ns = cfs_max(search.faulty_until_ns, now() + LOOK_NS);
 		run_for(LOOK_NS);
 		if (now() > end_ns)
