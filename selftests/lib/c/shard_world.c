@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "rpc/codec.h"
+#include "server/meta/level.h"
 
 /* ---- the leader ------------------------------------------------------------------------------------ */
 static void space(void *arg, uint64_t *ret_total, uint64_t *ret_free)
@@ -51,6 +52,7 @@ static void make_shard(struct world *w)
 
 	assert_int_equal(cfs_shard_create(&p, &w->shard), 0);
 	w->log.shard = w->shard;
+	cfs_shard_raise_level(w->shard, CFS_LEVEL_MAX);
 }
 
 struct world *world_new(void)

@@ -24,12 +24,11 @@ static inline void connect_resumable(struct client *c)
 	cfs_shard_conn_hello(c->w->shard, &c->cb->conn, CFS_HELLO_RESUMES | CFS_HELLO_ANSWERS);
 }
 
-static inline int setup_at(void **state, enum cfs_level level)
+static inline int setup_silence(void **state)
 {
 	const int rc = shard_test_setup(state);
 	struct shard_test *t = *state;
 
-	cfs_shard_raise_level(t->w->shard, level);
 	assert_int_equal(client_call(t->c, CFS_OP_SESSION_CLOSE, -1, NULL, 0, NULL, 0), 0);
 	connect_resumable(t->a);
 	client_heartbeat(t->a);

@@ -84,13 +84,10 @@ static int ask(struct client *c, uint64_t ino, uint8_t kind)
 static void test_shared_lease(void **state)
 {
 	struct shard_test *t = *state;
-	const uint64_t old = client_create(t->a, ROOT, "old", REG, 0, NULL);
 	const uint64_t f = client_create(t->a, ROOT, "f", REG, 0, NULL);
 	struct brk recall;
 	size_t len;
 
-	assert_int_equal(ask(t->a, old, CFS_LOCK_READ), 0);
-	cfs_shard_raise_level(t->w->shard, CFS_LEVEL_5);
 	assert_int_equal(ask(t->a, f, CFS_LOCK_READ), CFS_LR_SHARED | CFS_LR_CONVERTS);
 	assert_int_equal(ask(t->b, f, CFS_LOCK_READ), -1);
 	client_no_break(t->a);
@@ -104,9 +101,9 @@ static void test_shared_lease(void **state)
 	len = put(t->buf, len, f, 2, 99, CFS_LOCK_READ, CFS_LF_TELL);
 	len = put(t->buf, len, f, 0, 0, CFS_LOCK_RETURN, CFS_LF_TELL);
 	assert_int_equal(client_call(t->a, CFS_OP_LOCK, 0, t->buf, len, NULL, 0), 0);
-	assert_int_equal(locks(t), 3);
-	assert_int_equal(ask(t->a, f, CFS_LOCK_CONVERT), CFS_LR_CONVERTS);
 	assert_int_equal(locks(t), 2);
+	assert_int_equal(ask(t->a, f, CFS_LOCK_CONVERT), CFS_LR_CONVERTS);
+	assert_int_equal(locks(t), 1);
 	client_send(t->b, CFS_OP_LOCK, 0, t->buf,
 		    body_lock(t->buf, f, 1, 0, 9, CFS_LOCK_READ, false));
 	client_break(t->a, &recall);

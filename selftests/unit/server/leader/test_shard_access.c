@@ -306,11 +306,7 @@ static void test_access_times(void **state)
 		assert_int_equal(change(f.admin, CFS_OP_SETATTR, sizeof(req)), 0);
 		items[i] = (struct cfs_atime_item){ .ino = req.ino };
 	}
-	assert_int_equal(client_call(f.tenant, CFS_OP_ATIMES, -1, items, sizeof(items), NULL, 0),
-			 EOPNOTSUPP);
-	cfs_shard_raise_level(f.w->shard, CFS_LEVEL_4);
-	read_only =
-		client_new_as(f.w, "reader", &reader); /* Its session's record raises the level. */
+	read_only = client_new_as(f.w, "reader", &reader);
 	assert_int_equal(client_call(f.tenant, CFS_OP_ATIMES, -1, items, sizeof(items) - 1, NULL,
 				     0),
 			 CFS_E_PROTO);

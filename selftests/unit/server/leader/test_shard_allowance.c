@@ -45,7 +45,6 @@ static int setup(void **state)
 
 	(void)state;
 	f.w = world_new();
-	f.w->meta->st.level = CFS_LEVEL_2;
 	f.c = client_new(f.w, "writer");
 	f.dir = client_create(f.c, ROOT, "dir", DIR, 0, NULL);
 	f.linked = client_create(f.c, ROOT, "linked", REG, 0, NULL);

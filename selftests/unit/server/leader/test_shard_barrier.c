@@ -28,7 +28,6 @@ static int setup(void **state)
 {
 	(void)state;
 	f.w = world_new();
-	f.w->meta->st.level = CFS_LEVEL_2;
 	f.admin = client_new(f.w, "admin");
 	f.writer = client_new(f.w, "writer");
 	f.other = client_new(f.w, "other");
@@ -173,6 +172,7 @@ static void a_stalled_client_ends_the_pause(void **state)
 	fake_clock_advance_ms(&f.w->clock, SHARD_PAUSE_MS - 1);
 	client_no_reply(f.writer);
 	fake_clock_advance_ms(&f.w->clock, 1);
+	world_settle(f.w); /* the lease's mark */
 	assert_int_equal(client_reply(f.writer, open, NULL), 0);
 	client_answer(f.writer, &recall, 0);
 	await_recall(f.idle, &recall);
@@ -215,6 +215,11 @@ static void a_pause_ends_with_its_leader(void **state)
 	assert_int_equal(client_reply(f.writer, open, NULL), CFS_E_NOTLEADER);
 	client_answer(f.writer, &recall, 0);
 	fake_clock_advance_ms(&f.w->clock, 2ull * WORLD_LEASE_MS);
+	world_settle(f.w);
+	assert_int_equal(client_call(f.writer, CFS_OP_RECLAIM, -1, f.buf,
+				     body_lease(f.buf, 0, CFS_LEASE_NONE, 0, CFS_RECLAIM_LAST),
+				     NULL, 0),
+			 0);
 	assert_int_equal(client_open(f.writer, f.idle, CFS_LEASE_EXCL, 0, NULL), 0);
 }
 

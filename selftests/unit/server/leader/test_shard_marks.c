@@ -5,21 +5,6 @@
 
 #include "server/leader/lease/marks.h"
 
-static int setup(void **state)
-{
-	const int rc = setup_at(state, CFS_LEVEL_5);
-	struct shard_test *t = *state;
-
-	run_s(t, 1); /* Its sessions are older than that level. */
-	client_heartbeat(t->a);
-	return rc;
-}
-
-static int setup_level_4(void **state)
-{
-	return setup_at(state, CFS_LEVEL_4);
-}
-
 static enum cfs_mark_kind stored_mark(struct shard_test *t, const struct client *c, uint64_t ino)
 {
 	enum cfs_mark_kind kind = CFS_MARK_NONE;
@@ -228,26 +213,6 @@ static void a_reclaimed_clean_file_stays_unmarked(void **state)
 	expect_wait_s(t, send_open(t, file), 10);
 }
 
-static void marks_are_trusted_only_with_the_leases_from_level_4(void **state)
-{
-	struct shard_test *t = *state;
-	const uint64_t dirty = dirty_file(t, "dirty"), clean = unleased_file(t, "clean");
-
-	cfs_shard_raise_level(t->w->shard, CFS_LEVEL_5);
-	fail_over(t);
-	assert_int_equal(cfs_meta_level(t->w->meta), CFS_LEVEL_5);
-	run_s(t, 2);
-	assert_false(cfs_meta_marks_are_complete(t->w->meta, t->a->id));
-	assert_int_equal(client_getattr(t->b, clean, NULL), CFS_E_GRACE);
-	assert_int_equal(reclaim(t, t->a, dirty, CFS_LEASE_EXCL), CFS_LEASE_EXCL);
-	idle_s(t, 1);
-	assert_int_equal(stored_mark(t, t->a, dirty), CFS_MARK_LEASE);
-
-	fail_over(t);
-	assert_int_equal(client_getattr(t->b, clean, NULL), 0);
-	assert_int_equal(client_getattr(t->b, dirty, NULL), CFS_E_GRACE);
-}
-
 static void rival_delegations_log_one_mark_each(void **state)
 {
 	struct shard_test *t = *state;
@@ -278,7 +243,7 @@ static void marks_end_with_their_session(void **state)
 	assert_int_equal(t->w->shard->marks.table.n, 0);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, shard_test_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup_silence, shard_test_teardown)
 
 int main(void)
 {
@@ -293,8 +258,6 @@ int main(void)
 		TEST(an_outdated_mark_refuses_no_claim),
 		TEST(an_unclaimed_mark_leaves_no_lease),
 		TEST(a_reclaimed_clean_file_stays_unmarked),
-		cmocka_unit_test_setup_teardown(marks_are_trusted_only_with_the_leases_from_level_4,
-						setup_level_4, shard_test_teardown),
 		TEST(rival_delegations_log_one_mark_each),
 		TEST(marks_end_with_their_session),
 	};

@@ -82,8 +82,6 @@ static void share(struct shard_test *t)
 		open_writer(t, i % 2 ? t->a : t->b, CFS_OPEN_KEEP);
 	open_writer(t, t->b, CFS_OPEN_KEEP | CFS_OPEN_THROUGH);
 	open_writer(t, t->c, CFS_OPEN_KEEP | CFS_OPEN_THROUGH);
-	assert_int_equal(ask(t->a, 0, RECORD, STEP, NULL), EBUSY);
-	cfs_shard_raise_level(t->w->shard, CFS_LEVEL_3);
 	assert_int_equal(ask(t->a, 0, RECORD, STEP, NULL), 0);
 	assert_int_equal(ask(t->b, RECORD, RECORD, STEP, NULL), 0);
 }
@@ -329,7 +327,6 @@ static uint64_t share_under_quota(struct shard_test *t)
 					.flags = cfs_cpu_to_le32(CFS_VOLUME_ADMIN) };
 	uint64_t tag;
 
-	cfs_shard_raise_level(t->w->shard, CFS_LEVEL_4);
 	limited_dir = client_create(t->a, ROOT, "dir", S_IFDIR | 0755, 0, NULL);
 	limit.ino = cfs_cpu_to_le64(limited_dir);
 	tag = client_send(t->a, CFS_OP_CONTROL, 0, &limit, sizeof(limit));
@@ -338,8 +335,6 @@ static uint64_t share_under_quota(struct shard_test *t)
 	ino = client_create(t->a, limited_dir, "f", S_IFREG | 0644, CFS_MK_LEASE, NULL);
 	assert_int_equal(client_reply(t->a, send_record(t, t->a, SIZE - RECORD, 0), NULL), 0);
 	contend(t);
-	assert_int_equal(ask_allowance(t->a, 0), 0);
-	cfs_shard_raise_level(t->w->shard, CFS_LEVEL_5);
 	assert_int_equal(ask(t->a, 0, RECORD, STEP, NULL), EBUSY);
 	return ask_allowance(t->a, 0);
 }

@@ -6,11 +6,6 @@
  */
 #include "silence_test.h"
 
-static int setup(void **state)
-{
-	return setup_at(state, CFS_LEVEL_4);
-}
-
 static void unwanted_state_is_kept_for_15_minutes(void **state)
 {
 	struct shard_test *t = *state;
@@ -316,7 +311,7 @@ static void a_delayed_copy_leaves_no_request_unanswered(void **state)
 	assert_int_equal(client_reply(t->b, tag, NULL), CFS_E_GRACE);
 }
 
-#define STORY(test) cmocka_unit_test_setup_teardown(test, setup, shard_test_teardown)
+#define STORY(test) cmocka_unit_test_setup_teardown(test, setup_silence, shard_test_teardown)
 
 int main(void)
 {

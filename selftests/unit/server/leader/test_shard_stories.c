@@ -553,7 +553,8 @@ static void test_new_leader(void **state)
 	fake_sent_free(m);
 	assert_int_equal(item.mode, CFS_LEASE_NONE);
 	assert_int_equal(client_call(t->a, CFS_OP_RECLAIM, -1, t->buf, body_lease(t->buf, 0, 0, 0, CFS_RECLAIM_LAST), NULL, 0), 0);
-	assert_int_equal(client_lookup(t->a, ROOT, "f", &e), CFS_E_GRACE); /* c has not come */
+	assert_int_equal(client_lookup(t->a, ROOT, "f", &e), 0); /* c has not come, but has nothing dirty */
+	assert_int_equal(client_open(t->a, ino, CFS_LEASE_EXCL, 0, NULL), CFS_E_GRACE);
 	assert_true(shard_test_stat(t).grace);
 	assert_int_equal(client_call(t->c, CFS_OP_RECLAIM, -1, t->buf, body_lease(t->buf, 0, 0, 0, CFS_RECLAIM_LAST), NULL, 0), 0);
 	assert_false(shard_test_stat(t).grace);

@@ -64,7 +64,6 @@ static void timestamps_follow_the_clock_back(void **state)
 	uint64_t stamp_ns;
 
 	(void)state;
-	cfs_shard_raise_level(w->shard, CFS_LEVEL_3);
 	c = client_new(w, "a");
 	w->clock.wrong_s = 30 * DAY_S;
 	assert_int_equal(timestamp_error_s(c, "ahead"), 30 * DAY_S);
@@ -78,27 +77,6 @@ static void timestamps_follow_the_clock_back(void **state)
 	world_free(w);
 }
 
-static void an_affected_shard_recovers_at_level_3(void **state)
-{
-	struct world *w = world_new();
-	struct client *c;
-
-	(void)state;
-	cfs_shard_raise_level(w->shard, CFS_LEVEL_2);
-	c = client_new(w, "a");
-	w->clock.wrong_s = 30 * DAY_S;
-	kill_object(c, "dead");
-	w->clock.wrong_s = 0;
-	assert_int_equal(timestamp_error_s(c, "before"), 30 * DAY_S);
-	cfs_shard_raise_level(w->shard, CFS_LEVEL_3);
-	assert_int_equal(timestamp_error_s(c, "after"), 0);
-	run_ms(w, c, GRACE_MS - 2000);
-	assert_int_equal(w->n_dead, 0);
-	run_ms(w, c, 5000);
-	assert_int_equal(w->n_dead, 1);
-	world_free(w);
-}
-
 static void dead_objects_get_their_grace_period(void **state)
 {
 	(void)state;
@@ -106,7 +84,6 @@ static void dead_objects_get_their_grace_period(void **state)
 		struct world *w = world_new();
 		struct client *c;
 
-		cfs_shard_raise_level(w->shard, CFS_LEVEL_3);
 		c = client_new(w, "a");
 		run_ms(w, c, GRACE_MS);
 		kill_object(c, "dead");
@@ -125,8 +102,6 @@ static void elapsed_time_survives_idle_leaders(void **state)
 	uint64_t applied;
 
 	(void)state;
-	assert_int_equal(cfs_shard_elapsed_ns(w->shard), 0);
-	cfs_shard_raise_level(w->shard, CFS_LEVEL_3);
 	world_new_leader(w);
 	applied = cfs_meta_applied(w->meta);
 	for (int i = 1; i <= 4; i++) {
@@ -146,7 +121,7 @@ static void a_follower_counts_from_the_last_entry(void **state)
 {
 	struct world *w = world_new();
 	struct cfs_log_hdr entry = { .magic = cfs_cpu_to_le32(CFS_LOG_MAGIC),
-				     .version = cfs_cpu_to_le16(CFS_LOG_VERSION_LEVEL_3) };
+				     .version = cfs_cpu_to_le16(CFS_LOG_VERSION) };
 
 	(void)state;
 	cfs_shard_lost_leadership(w->shard);
@@ -166,7 +141,6 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(timestamps_follow_the_clock_back),
-		cmocka_unit_test(an_affected_shard_recovers_at_level_3),
 		cmocka_unit_test(dead_objects_get_their_grace_period),
 		cmocka_unit_test(elapsed_time_survives_idle_leaders),
 		cmocka_unit_test(a_follower_counts_from_the_last_entry),

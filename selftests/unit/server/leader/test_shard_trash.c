@@ -39,10 +39,9 @@ static void control(enum cfs_volume_action action, uint64_t dir, struct cfs_volu
 	assert_int_equal(client_reply(c, tag, NULL), 0);
 }
 
-static void begin(enum cfs_level level, uint64_t keep_s)
+static void begin(uint64_t keep_s)
 {
 	w = world_new();
-	cfs_shard_raise_level(w->shard, level);
 	c = client_new(w, "a");
 	cfs_shard_conn_hello(w->shard, &c->worker->conn, CFS_HELLO_VOLUMES);
 	run_ms(1000);
@@ -146,7 +145,7 @@ static void squeeze(void)
 static void clock_steps_do_not_change_retention(void **state)
 {
 	(void)state;
-	begin(CFS_LEVEL_3, 20);
+	begin(20);
 	for (int days = -30; days <= 30; days += 60) {
 		discard(ROOT, ANN, 0, 1);
 		w->clock.wrong_s = days * DAY_S;
@@ -157,27 +156,10 @@ static void clock_steps_do_not_change_retention(void **state)
 	}
 }
 
-static void older_entries_count_from_the_upgrade(void **state)
-{
-	(void)state;
-	begin(CFS_LEVEL_2, 20);
-	discard(ROOT, ANN, 1, 1);
-	w->clock.wrong_s = 30 * DAY_S;
-	discard(ROOT, BOB, 1, 1);
-	w->clock.wrong_s = 0;
-	cfs_shard_raise_level(w->shard, CFS_LEVEL_3);
-	discard(ROOT, BOB, 0, 1);
-	run_ms(19000);
-	assert_int_equal(usage_of(ANN).data_bytes, CFS_MIB);
-	assert_int_equal(usage_of(BOB).entries, 2);
-	run_ms(2000);
-	assert_int_equal(entries(), 0);
-}
-
 static void churn_spares_other_users(void **state)
 {
 	(void)state;
-	begin(CFS_LEVEL_3, DAY_S);
+	begin(DAY_S);
 	discard(ROOT, ANN, 1, 8);
 	discard(ROOT, BOB, 1, 64);
 	for (int i = 0; i < 3; i++) {
@@ -203,7 +185,7 @@ static void run_short(uint64_t withheld_bytes, unsigned ms)
 static void an_outage_expires_trash_late_and_sparingly(void **state)
 {
 	(void)state;
-	begin(CFS_LEVEL_3, DAY_S);
+	begin(DAY_S);
 	discard(ROOT, ANN, 1, 20);
 	run_short(CFS_ALL_WITHHELD, 2 * WORLD_DOWN_OUT_MS);
 	run_short(50 * CFS_MIB, WORLD_DOWN_OUT_MS - 1000);
@@ -225,7 +207,7 @@ static void elect(void)
 static void elections_do_not_delay_expiry(void **state)
 {
 	(void)state;
-	begin(CFS_LEVEL_4, DAY_S);
+	begin(DAY_S);
 	discard(ROOT, ANN, 1, 20);
 	run_short(50 * CFS_MIB, WORLD_DOWN_OUT_MS - 1000); /* this one ends, and does not count */
 	elect();
@@ -240,7 +222,7 @@ static void elections_do_not_delay_expiry(void **state)
 static void an_outage_does_not_delay_expiry_in_a_full_cluster(void **state)
 {
 	(void)state;
-	begin(CFS_LEVEL_3, DAY_S);
+	begin(DAY_S);
 	discard(ROOT, ANN, 1, 20);
 	w->space_withheld = CFS_MIB;
 	squeeze();
@@ -251,7 +233,7 @@ static void an_outage_does_not_delay_expiry_in_a_full_cluster(void **state)
 static void a_small_shortage_in_an_outage_takes_no_whole_step(void **state)
 {
 	(void)state;
-	begin(CFS_LEVEL_3, DAY_S);
+	begin(DAY_S);
 	discard(ROOT, ANN, 1, 20);
 	run_short(CFS_MIB, 2000);
 	assert_in_range(entries(), 18, 19);
@@ -263,7 +245,7 @@ static void the_oldest_of_many_volumes_goes_first(void **state)
 	uint64_t roots[VOLUMES];
 
 	(void)state;
-	begin(CFS_LEVEL_3, DAY_S);
+	begin(DAY_S);
 	control(CFS_CONTROL_AUTO_VOLUMES, ROOT,
 		(struct cfs_volume_req){ .args.auto_volumes.enable = cfs_cpu_to_le64(1) });
 	for (unsigned i = 0; i < VOLUMES; i++) {
@@ -284,7 +266,7 @@ static void other_shards_go_first_with_older_or_larger_trash(void **state)
 	const uint64_t day_ns = DAY_S * CFS_NSEC_PER_SEC;
 
 	(void)state;
-	begin(CFS_LEVEL_3, DAY_S);
+	begin(DAY_S);
 	discard(ROOT, ANN, 1, 4);
 	run_ms(60000);
 	discard(ROOT, ANN, 1, 1);
@@ -303,7 +285,7 @@ static void other_shards_go_first_with_older_or_larger_trash(void **state)
 static void a_quota_bounds_data_and_empty_files(void **state)
 {
 	(void)state;
-	begin(CFS_LEVEL_3, DAY_S);
+	begin(DAY_S);
 	const uint64_t team = client_create(c, ROOT, "team", S_IFDIR | 0777, 0, NULL);
 
 	control(CFS_CONTROL_LIMIT_DIR, team,
@@ -327,7 +309,7 @@ static void data_written_after_the_deletion_is_charged(void **state)
 	cfs_le64 ino;
 
 	(void)state;
-	begin(CFS_LEVEL_3, DAY_S);
+	begin(DAY_S);
 	ino = cfs_cpu_to_le64(create(ROOT, ANN, CFS_MK_LEASE));
 	unlink_file(ROOT, cfs_le64_to_cpu(ino));
 	store(cfs_le64_to_cpu(ino), 3);
@@ -342,7 +324,7 @@ static void fsck_repairs_the_index(void **state)
 	static const enum cfs_key_type types[] = { CFS_KEY_TRASH_INFO, CFS_KEY_TRASH_USAGE };
 
 	(void)state;
-	begin(CFS_LEVEL_3, DAY_S);
+	begin(DAY_S);
 	discard(ROOT, ANN, 1, 2);
 	for (size_t i = 0; i < CFS_ARRAY_SIZE(types); i++) {
 		struct cfs_tx t;
@@ -364,7 +346,6 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_teardown(clock_steps_do_not_change_retention, end),
-		cmocka_unit_test_teardown(older_entries_count_from_the_upgrade, end),
 		cmocka_unit_test_teardown(churn_spares_other_users, end),
 		cmocka_unit_test_teardown(an_outage_expires_trash_late_and_sparingly, end),
 		cmocka_unit_test_teardown(elections_do_not_delay_expiry, end),

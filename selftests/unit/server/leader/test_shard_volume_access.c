@@ -36,14 +36,26 @@ static struct {
 	_Alignas(8) char buf[1024];
 } f;
 
+static void let_owners_take_snapshots(void)
+{
+	const struct cfs_volume_req req = {
+		.ino = cfs_cpu_to_le64(ROOT),
+		.args.snapshot_policy.policy = cfs_cpu_to_le64(CFS_SNAP_POLICY_OWNERS),
+		.action = cfs_cpu_to_le32(CFS_CONTROL_SNAPSHOT_POLICY),
+		.flags = cfs_cpu_to_le32(CFS_VOLUME_PRIVILEGED | CFS_VOLUME_ADMIN),
+	};
+
+	assert_int_equal(client_call(f.admin, CFS_OP_CONTROL, 0, &req, sizeof(req), NULL, 0), 0);
+}
+
 static int setup(void **state)
 {
 	(void)state;
 	f.w = world_new();
-	f.w->meta->st.level = CFS_LEVEL_2;
 	f.admin = client_new(f.w, "admin");
 	f.tenant = client_new_as(f.w, "tenant", &confined);
 	f.nobody = client_new_as(f.w, "nobody", &squashed);
+	let_owners_take_snapshots();
 	f.in = client_create(f.admin, ROOT, "in", DIR, 0, NULL);
 	f.out = client_create(f.admin, ROOT, "out", DIR, 0, NULL);
 	f.file = client_create(f.admin, f.in, "file", REG, 0, NULL);
@@ -214,7 +226,6 @@ static void test_rollback(void **state)
 	uint64_t id = 0, inner, outer;
 
 	(void)state;
-	f.w->meta->st.level = CFS_LEVEL_3;
 	assert_int_equal(snapshot(f.admin, f.out), 0);
 	outer = cfs_le64_to_cpu(f.rep.attr.ino);
 	assert_int_equal(call(f.tenant, CFS_CONTROL_ROLLBACK, f.out, outer, ""), EACCES);

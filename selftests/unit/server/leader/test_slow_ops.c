@@ -88,7 +88,6 @@ static void a_barrier_names_the_writer(void **state)
 	struct cfs_slow_ops slow;
 	uint64_t dir;
 
-	t->w->meta->st.level = CFS_LEVEL_2;
 	dir = client_create(t->a, ROOT, "d", DIR, 0, NULL);
 	client_create(t->a, dir, "f", REG, CFS_MK_LEASE, NULL);
 	client_send(t->b, CFS_OP_MKNODE, 0, t->buf,

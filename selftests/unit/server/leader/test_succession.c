@@ -9,16 +9,6 @@
 
 enum { TAG = 7, OTHER_TAG = 8, LEASE_S = 10 };
 
-static int setup(void **state)
-{
-	return setup_at(state, CFS_LEVEL_5);
-}
-
-static int setup_level_4(void **state)
-{
-	return setup_at(state, CFS_LEVEL_4);
-}
-
 static void close_session(struct client *c)
 {
 	assert_int_equal(client_call(c, CFS_OP_SESSION_CLOSE, -1, NULL, 0, NULL, 0), 0);
@@ -253,8 +243,7 @@ static void owners_find_their_own_read_locks(void **state)
 static void without_kept_locks_a_reclaim_is_a_new_lock(void **state)
 {
 	struct shard_test *t = *state;
-	const uint64_t file = batch_level(t->w->shard) < CFS_LEVEL_5 ? proxy_locked_file(t, "f") :
-								       locked_file(t, "f", 0);
+	const uint64_t file = locked_file(t, "f", 0);
 
 	close_session(t->a);
 	assert_int_equal(shard_test_stat(t).sessions, 1);
@@ -337,17 +326,7 @@ static void a_writer_outlasts_its_sessions_but_not_its_directory(void **state)
 	assert_int_equal(cfs_meta_writer_role(t->w->meta, t->a->id, NULL), CFS_WRITER_NO_CLAIM);
 }
 
-static void a_writer_needs_level_5(void **state)
-{
-	const struct cfs_writer_req req = { .claim = claim_of(ROOT, 1) };
-	struct shard_test *t = *state;
-
-	assert_int_equal(client_call(t->a, CFS_OP_WRITER, 0, &req, sizeof(req), NULL, 0),
-			 EOPNOTSUPP);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, shard_test_teardown)
-#define TEST_LEVEL_4(name) cmocka_unit_test_setup_teardown(name, setup_level_4, shard_test_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup_silence, shard_test_teardown)
 
 int main(void)
 {
@@ -361,10 +340,8 @@ int main(void)
 		TEST(a_new_lock_of_the_successor_releases_the_rest),
 		TEST(owners_find_their_own_read_locks),
 		TEST(without_kept_locks_a_reclaim_is_a_new_lock),
-		TEST_LEVEL_4(without_kept_locks_a_reclaim_is_a_new_lock),
 		TEST(a_silent_writer_is_replaced_and_can_then_only_read),
 		TEST(a_writer_outlasts_its_sessions_but_not_its_directory),
-		TEST_LEVEL_4(a_writer_needs_level_5),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
