@@ -179,9 +179,9 @@ void cfs_persist_commit_sending(struct cfs_persist *p, const struct cfs_call *ca
 	const struct cfs_list *pos;
 
 	pthread_mutex_lock(&p->owners_lock);
-	for (; sent.item < call->n_covers; sent.item++)
+	for (uint32_t i = 0; i < call->n_covers; i++, sent.item++)
 		cfs_list_for_each(pos, &p->writes)
-			cover(p, note_at(pos), &call->covers[sent.item], sent);
+			cover(p, note_at(pos), &call->covers[i], sent);
 	pthread_mutex_unlock(&p->owners_lock);
 }
 

@@ -322,7 +322,7 @@ static void verify_space(struct life *l)
 
 uint32_t life_run(struct life *l)
 {
-	static void (*const endings[])(struct life * l) = { crash, stop, crash };
+	static void (*const endings[])(struct life *l) = { crash, stop, crash };
 	uint32_t ops;
 
 	prepare(l);

@@ -39,9 +39,9 @@ static json_t *server_section(const struct cfs_config *c)
 					      [CFS_LOG_WARN] = "warning",
 					      [CFS_LOG_INFO] = "info",
 					      [CFS_LOG_DEBUG] = "debug" };
-	static const char *const modes[] = {
-		[CFS_SCHED_AUTO] = "auto", [CFS_SCHED_EXT] = "ext", [CFS_SCHED_OFF] = "off"
-	};
+	static const char *const modes[] = { [CFS_SCHED_AUTO] = "auto",
+					     [CFS_SCHED_EXT] = "ext",
+					     [CFS_SCHED_OFF] = "off" };
 	struct cfs_tasks rates = { 0 };
 	json_t *s = json_object();
 

@@ -23,9 +23,9 @@ struct output {
 
 static void on_finding(void *arg, enum cfs_fsck_finding kind, const char *text)
 {
-	static const char *const kinds[] = {
-		[CFS_FSCK_ERROR] = "error", [CFS_FSCK_FIXED] = "fixed", [CFS_FSCK_NOTE] = "note"
-	};
+	static const char *const kinds[] = { [CFS_FSCK_ERROR] = "error",
+					     [CFS_FSCK_FIXED] = "fixed",
+					     [CFS_FSCK_NOTE] = "note" };
 	struct output *out = arg;
 
 	progress_hide(&out->bar);

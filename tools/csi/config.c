@@ -87,9 +87,9 @@ static const char *local_path(const char *option)
 
 static enum csi_fencing fencing(void)
 {
-	static const char *const words[] = {
-		[CSI_FENCE_NEW] = "new", [CSI_FENCE_ALL] = "all", [CSI_FENCE_OFF] = "off"
-	};
+	static const char *const words[] = { [CSI_FENCE_NEW] = "new",
+					     [CSI_FENCE_ALL] = "all",
+					     [CSI_FENCE_OFF] = "off" };
 
 	for (enum csi_fencing choice = 0; choice < CFS_ARRAY_SIZE(words); choice++)
 		if (!strcmp(optarg, words[choice]))

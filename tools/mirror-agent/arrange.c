@@ -35,7 +35,7 @@ struct holders {
 		struct holder *counterpart; /* at the other site, or NULL */
 		size_t volumes; /* in it */
 		bool touched;
-	} * of;
+	} *of;
 	size_t n;
 };
 

@@ -97,10 +97,9 @@ const char *cfs_tls_strerror(int err)
 
 const char *cfs_cert_role_name(enum cfs_cert_role role)
 {
-	static const char *const names[] = {
-		"none", [CFS_CERT_CLIENT] = "client", [CFS_CERT_ADMIN] = "admin",
-		[CFS_CERT_SERVER] = "server"
-	};
+	static const char *const names[] = { "none", [CFS_CERT_CLIENT] = "client",
+					     [CFS_CERT_ADMIN] = "admin",
+					     [CFS_CERT_SERVER] = "server" };
 
 	return names[role];
 }

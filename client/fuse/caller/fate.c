@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SIGNAL_BIT(signal) (1ULL << ((signal)-1))
+#define SIGNAL_BIT(signal) (1ULL << ((signal) - 1))
 /* By default these are ignored, or only stop the process. */
 #define HARMLESS_SIGNALS                                                                         \
 	(SIGNAL_BIT(SIGCHLD) | SIGNAL_BIT(SIGCONT) | SIGNAL_BIT(SIGURG) | SIGNAL_BIT(SIGWINCH) | \

@@ -197,7 +197,7 @@ CHECK(posix, "closing any descriptor releases the process's locks")
 static struct history {
 	_Atomic uint64_t begun, done, opens;
 	atomic_bool stop;
-} * history;
+} *history;
 
 /* What a reader found, between the end of change @since and the beginning of @until. */
 struct sighting {

@@ -17,7 +17,7 @@ static struct object {
 	uint32_t size;
 	uint32_t n_writes; /* that stores have completed */
 	uint8_t bytes[];
-} * objects[BUCKETS];
+} *objects[BUCKETS];
 
 /* A write that a store has not finished. After a crash it stays, behind all later ones. */
 static struct pending {
@@ -26,7 +26,7 @@ static struct pending {
 	void (*done)(struct cfs_store_write *write, int err);
 	bool refused;
 	const uint32_t *crcs;
-} * pending_writes;
+} *pending_writes;
 
 static uint64_t n_staged; /* It counts the extents of the latest read that were only staged. */
 

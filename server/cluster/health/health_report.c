@@ -26,7 +26,7 @@
 #define FULL_BYTES_MAX (1024 * CFS_MIB)
 
 /* In JSON, an escaped byte of a path takes five. */
-_Static_assert(HEALTH_FILES_MAX *CFS_PATH_WALK_BYTES * 5 <= CFS_BODY_MAX / 2, "the report fits");
+_Static_assert(HEALTH_FILES_MAX * CFS_PATH_WALK_BYTES * 5 <= CFS_BODY_MAX / 2, "the report fits");
 
 static void raise_to(struct verdict *verdict, enum severity severity)
 {

@@ -102,9 +102,9 @@ void cfs_health_survey_tick(struct health_scans *h, bool leads)
 
 /* ---- the report ---- */
 
-static const char *const kinds[] = {
-	[CFS_LIMIT_DIR] = "directory", [CFS_LIMIT_USER] = "user", [CFS_LIMIT_GROUP] = "group"
-};
+static const char *const kinds[] = { [CFS_LIMIT_DIR] = "directory",
+				     [CFS_LIMIT_USER] = "user",
+				     [CFS_LIMIT_GROUP] = "group" };
 
 static json_t *limit_json(uint64_t limit)
 {

@@ -16,7 +16,7 @@ struct cfs_ck_snapshots {
 	size_t n_refs, cap_refs;
 	struct held {
 		uint64_t epoch, bytes;
-	} * held; /* of each snapshot, in order */
+	} *held; /* of each snapshot, in order */
 	size_t n_held, cap_held;
 };
 

@@ -213,7 +213,7 @@ static int add_roots(const struct walk *w)
 
 static int take_step(struct walk *w)
 {
-	static int (*const steps[])(struct walk * w) = {
+	static int (*const steps[])(struct walk *w) = {
 		[STAGE_JOBS] = job_step,   [STAGE_ENDED_JOBS] = ended_job_step,
 		[STAGE_NAMES] = name_step, [STAGE_DIRECTORIES] = directory_step,
 		[STAGE_SORT] = sort_step,

@@ -121,6 +121,7 @@ static const struct cfs_meta_op requests[] = {
 };
 
 static const struct cfs_meta_op records[] = {
+	/* NOLINTNEXTLINE(misc-redundant-expression): the first of the series */
 	[CFS_LOG_FENCE -
 	 CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL, .slotless = true, .apply = fence },
 	[CFS_LOG_DEAD_DONE - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
@@ -130,12 +131,12 @@ static const struct cfs_meta_op records[] = {
 					  .slotless = true,
 					  .apply = cfs_ms_op_map },
 	[CFS_LOG_NOOP -
-		CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL, .slotless = true, .apply = noop },
+	 CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL, .slotless = true, .apply = noop },
 	[CFS_LOG_FAIL - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL, .apply = fail },
 	[CFS_LOG_PURGE -
-		CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL, .slotless = true, .apply = purge },
+	 CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL, .slotless = true, .apply = purge },
 	[CFS_LOG_MOVER -
-		CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL, .slotless = true, .apply = mover },
+	 CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL, .slotless = true, .apply = mover },
 	[CFS_LOG_RELOCATE - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
 					       .slotless = true,
 					       .apply = cfs_ms_op_relocate },
@@ -182,8 +183,8 @@ static const struct cfs_meta_op records[] = {
 					       .slotless = true,
 					       .footprint = cfs_ms_fp_junction,
 					       .apply = cfs_ms_op_junction },
-	[CFS_LOG_DECIDE -
-		CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL, .apply = cfs_ms_op_decide },
+	[CFS_LOG_DECIDE - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
+					     .apply = cfs_ms_op_decide },
 	[CFS_LOG_COVER - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
 					    .slotless = true,
 					    .footprint = cfs_ms_fp_cover,

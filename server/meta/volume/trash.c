@@ -11,9 +11,8 @@
 
 struct cfs_totals cfs_ms_trash_charge(const struct cfs_trash_entry *entry)
 {
-	return (struct cfs_totals){
-		{ [CFS_TOTAL_TRASH_BYTES] = entry->bytes, [CFS_TOTAL_TRASH_ENTRIES] = 1 }
-	};
+	return (struct cfs_totals){ { [CFS_TOTAL_TRASH_BYTES] = entry->bytes,
+				      [CFS_TOTAL_TRASH_ENTRIES] = 1 } };
 }
 
 static int count_entry(struct cfs_tx *t, uint64_t root, const struct cfs_trash_entry *entry,

@@ -46,10 +46,7 @@ struct cfs_handler {
 	enum cfs_handler_flags flags;
 	cfs_port_serve_fn *serve;
 };
-#define CFS_HANDLER(opcode, flags, serve)            \
-	{                                            \
-		(opcode), (opcode), (flags), (serve) \
-	}
+#define CFS_HANDLER(opcode, flags, serve) { (opcode), (opcode), (flags), (serve) }
 
 /* member_query.c */
 extern const struct cfs_handler cfs_member_handlers[];

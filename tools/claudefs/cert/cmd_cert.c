@@ -302,7 +302,7 @@ static const struct cmd_action actions[] = {
 
 static int run(struct job *j, const struct cmd_line *line)
 {
-	static int (*const handlers[])(struct job * j) = {
+	static int (*const handlers[])(struct job *j) = {
 		[INIT] = init,		[ISSUE] = issue,     [TOKEN] = make_token,
 		[REVOKE] = revoke_name, [PUBLISH] = publish, [LIST] = list,
 	};

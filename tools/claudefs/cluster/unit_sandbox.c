@@ -61,7 +61,8 @@ static bool resolve(const char *path, char ret_path[PATH_MAX])
 /* The result is empty if systemd cannot be asked. */
 static void read_settings(char ret_settings[SETTINGS_BYTES])
 {
-	FILE *pipe = popen(SHOW_SETTINGS, "re"); /* NOLINT(cert-env33-c): a constant command */
+	/* NOLINTNEXTLINE(bugprone-command-processor): a constant command */
+	FILE *pipe = popen(SHOW_SETTINGS, "re");
 
 	ret_settings[pipe ? fread(ret_settings, 1, SETTINGS_BYTES - 1, pipe) : 0] = 0;
 	if (pipe)

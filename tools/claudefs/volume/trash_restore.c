@@ -28,7 +28,7 @@ struct restore {
 		struct nested *next;
 		char *path;
 		bool may_be_empty, has_losses;
-	} * nested;
+	} *nested;
 };
 
 /* As the user would type a path of the plan. */

@@ -27,7 +27,8 @@
 struct claudefs *csi_fs;
 static char tag[TAG_LENGTH + 1];
 static uint64_t root_ino;
-static const char *const prefixes[] = { [CSI_VOLUME] = CSI_VOLUME_PREFIX, [CSI_SNAPSHOT] = "snap-" };
+static const char *const prefixes[] = { [CSI_VOLUME] = CSI_VOLUME_PREFIX,
+					[CSI_SNAPSHOT] = "snap-" };
 
 static int make_dir(uint64_t parent, const char *name, uint32_t mode, uint64_t *ret_ino)
 {

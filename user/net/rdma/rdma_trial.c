@@ -12,7 +12,7 @@
 /* All trials share these. The source stays zero, and nothing reads the sink. */
 static struct {
 	uint8_t source[CFS_RDMA_TRIAL_BYTES], sink[CFS_RDMA_TRIAL_BYTES];
-} * buffers;
+} *buffers;
 
 static void map_buffers(void)
 {

@@ -38,7 +38,7 @@ static void test_model(void **state)
 					   .space = (uint8_t)(1 + cfs_rng_below(&r, 2)),
 					   .kind = (uint8_t)(1 + cfs_rng_below(&r, 3)) };
 		const struct cfs_held_lock *other = cfs_locktab_conflict(&t, &l);
-		uint8_t(*h)[BYTES] = have[l.space - 1];
+		uint8_t (*h)[BYTES] = have[l.space - 1];
 		bool conflict = false;
 		unsigned runs = 0;
 

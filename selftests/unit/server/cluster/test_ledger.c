@@ -81,7 +81,7 @@ static void wrong_lengths_are_refused(void **state)
 	struct cfs_ledger *ledger = cfs_ledger_new(PERIOD_NS);
 
 	(void)state;
-	for (uint32_t len = 0; len < sizeof(reports); len++)
+	for (uint32_t len = 0; len < 2 * sizeof(reports[0]); len++)
 		assert_int_equal(cfs_ledger_take(ledger, &from, reports, len),
 				 len == CFS_USAGE_REPORT_BYTES(1) ? 0 : CFS_E_PROTO);
 	cfs_ledger_free(ledger);

@@ -286,10 +286,9 @@ static void test_repair(void **state)
 
 static void test_message_format(void **state)
 {
-	static const uint8_t golden[] = {
-		[0] = 1,  [8] = 2,  [16] = 3, [24] = 4,	 [32] = 5,  [40] = 6,
-		[48] = 7, [56] = 8, [64] = 9, [72] = 10, [80] = 't'
-	};
+	static const uint8_t golden[] = { [0] = 1,  [8] = 2,   [16] = 3,  [24] = 4,
+					  [32] = 5, [40] = 6,  [48] = 7,  [56] = 8,
+					  [64] = 9, [72] = 10, [80] = 't' };
 	const struct cfs_junction_msg msg = { .kind = CFS_JUNCTION_CREATE,
 					      .shard = 2,
 					      .life = 3,

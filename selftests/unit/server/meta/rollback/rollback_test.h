@@ -94,9 +94,9 @@ static inline uint64_t run_miss(struct state *s, const struct run *run, const ch
 {
 	const size_t at = sizeof(struct cfs_rollback_rep);
 
-	for (uint64_t n = 1;
-	     !CALL(s, CFS_QUERY_ROLLBACK, .ino = run->top, .args.rollback_job.id = run->id,
-					  .args.rollback_job.miss = n, .caller.uid = run->uid);
+	for (uint64_t n = 1; !CALL(s, CFS_QUERY_ROLLBACK, .ino = run->top,
+				   .args.rollback_job.id = run->id, .args.rollback_job.miss = n,
+				   .caller.uid = run->uid);
 	     n++)
 		if (s->rep_len == at + strlen(path) && !memcmp(s->rep + at, path, strlen(path)))
 			return cfs_get_le64(s->rep + offsetof(struct cfs_rollback_rep, status));
