@@ -8,11 +8,14 @@
 SHELL := /bin/bash
 
 VARIANT ?= release
+# The tests build with GCC whatever CC is. Lint and the fuzzers use CLANG.
+export GCC ?= gcc
+export CLANG ?= clang-22
 ifeq ($(origin CC),default)
-CC := gcc
+CC := $(GCC)
 endif
 ifeq ($(VARIANT),fuzz)
-CC := clang
+CC := $(CLANG)
 endif
 ifeq ($(MAKELEVEL),0)
 MAKEFLAGS += -j$(shell nproc)
@@ -27,7 +30,7 @@ O := $(B)/$(VARIANT)$(if $(findstring clang,$(CC)),$(if $(filter fuzz,$(VARIANT)
 # For another target, set CC, AR, SYSROOT, CPPFLAGS, LDFLAGS and PKG_CONFIG_*, and a B and DEPS of its own.
 DEPS ?= $(if $(SYSROOT),$(B),build)/deps
 SYSROOT_FLAG := $(if $(SYSROOT),--sysroot=$(SYSROOT))
-deps_sh = DEPS='$(DEPS)' scripts/deps.sh
+deps_sh = GCC='$(GCC)' DEPS='$(DEPS)' scripts/deps.sh
 
 # Release packages have the pinned libraries and every optional part.
 ifneq ($(filter deb deb-fsal image,$(MAKECMDGOALS)),)
@@ -38,6 +41,8 @@ endif
 # Every goal that compiles reads deps.mk; when it is missing or old, make first makes it, then starts over.
 no_deps := help clean dist distclean down check-includes kmod install-dkms test-debian13 portable rpm wheel
 ifneq ($(filter-out $(no_deps),$(or $(MAKECMDGOALS),all)),)
+COMPILER := $(shell CC='$(CC)' scripts/compiler.sh)
+$(if $(word 2,$(COMPILER)),$(error $(COMPILER)))
 include $(DEPS)/deps.mk
 $(DEPS)/deps.mk: $(wildcard scripts/deps* scripts/deps.patches/*) $(if $(if $(filter 1,$(PINNED)),$(DEPS_PINNED),$(DEPS_LMDB)),,FORCE)
 	$(Q)$(deps_sh) $(if $(filter test test-repeat test-ci,$(MAKECMDGOALS)),gate)
@@ -48,12 +53,14 @@ include scripts/mk/build.mk
 include scripts/mk/install.mk
 include $(filter-out $(addprefix scripts/mk/,optional.mk build.mk install.mk),$(wildcard scripts/mk/*.mk))
 
-.PHONY: all everything deps dist up down check-build check-includes sim fuzz install clean distclean help
+.PHONY: all everything up-programs deps dist up down check-build check-includes sim fuzz install clean distclean help
 
 all: $(PROGRAMS) $(BENCHES) $(MANPAGES)		## programs and manual pages (the default)
 	$(report_left_out)
 
 everything: all $(LIBS) $(TEST_PROGRAMS)	## all, and every library and test program of this VARIANT
+
+up-programs: $(PROGRAMS) $(if $(filter 1,$(MIRROR)),$(MIRROR_AGENT))
 
 deps:						## packages and static libraries the build needs
 	$(deps_sh)
@@ -63,15 +70,15 @@ dist:						## a source archive that builds with no network, in build/dist
 
 up:						## build, format a store, start a server, mount it at ./mnt; NODES=3: a cluster; SHARDS=4: metadata shards; S3=1: with an S3 tier; MIRROR=1: with a second site; NFS=1: with a gateway; ACCEL=1: all fast paths
 	@scripts/machine.sh --sudo
-	@scripts/build-phase.sh 'building the programs' $(MAKE) VARIANT=release all >&2
+	@scripts/build-phase.sh 'building the programs' $(MAKE) VARIANT=release up-programs >&2
 	@scripts/up.sh
 
 down:						## unmount ./mnt, stop the server, undo ACCEL=1; data stays
 	@scripts/down.sh
 
 check-build:					## everything, with gcc and with clang, without a warning
-	@$(MAKE) --no-print-directory VARIANT=release CC=gcc everything
-	@$(MAKE) --no-print-directory VARIANT=release CC=clang everything
+	@$(MAKE) --no-print-directory VARIANT=release CC=$(GCC) everything
+	@$(MAKE) --no-print-directory VARIANT=release CC=$(CLANG) everything
 
 check-includes:					## the include graph runs one way
 	@scripts/check-includes.sh
@@ -89,9 +96,9 @@ clean:						## what was compiled; keeps build/deps and the data in build/up
 	rm -rf $(addprefix $(B)/,release* asan* tsan* fuzz* bpf dist man proto claudefs-csi.tar deb portable rpm wheel test-run*)
 
 distclean: clean				## clean, and the libraries of `make deps`
-	rm -rf build/deps build/dl build/kmod build/debian13 $(B)/matrix
+	rm -rf build/deps build/dl build/kmod build/debian13 $(B)/newest-glibc
 
 help:						## this text
-	@echo 'make [target] [VARIANT=release|asan|tsan] [CC=gcc|clang] [V=1] [B=build/name]'
+	@echo 'make [target] [VARIANT=release|asan|tsan] [GCC=gcc-16] [CC=clang-22] [V=1] [B=build/name]'
 	@sed -n 's/^\([a-z-]*\):[^#]*## /\1\t/p' $(firstword $(MAKEFILE_LIST)) scripts/mk/*.mk | \
 		while IFS=$$'\t' read -r t d; do printf '  %-15s %s\n' "$$t" "$$d"; done

@@ -2,7 +2,7 @@
 # cross.sh ARCH [TARGET...]: builds for arm64 or ppc64el on an x86_64 machine, in build/cross/ARCH.
 #
 # A TARGET is a goal of make (`all` by default), or a path below the release directory, such as
-# bin/claudefsd. The compiler and the libraries are those of Debian 12, unpacked below build/dl/vm.
+# bin/claudefsd. The compiler is CLANG. Debian 12's binutils and libraries are unpacked below build/dl/vm.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . selftests/vm/machine/arch.sh
@@ -11,6 +11,7 @@ if ! arch_select "${1-}" || [ "$arch" = amd64 ]; then
 	exit 2
 fi
 shift
+command -v "${CLANG:-clang-22}" >/dev/null || scripts/deps.sh gate
 selftests/vm/machine/setup.sh "cc-$arch" "root-$arch"
 vm=${VM_CACHE:-build/dl/vm}
 tools=$(realpath "$vm/cc-$arch")/usr root=$(realpath "$vm/root-$arch") out=build/cross/$arch
@@ -22,7 +23,8 @@ wrap() { # NAME COMMAND...: binutils are not installed, so they must be told whe
 	mv "$out/bin/$1.$$" "$out/bin/$1"
 }
 mkdir -p "$out/bin"
-wrap cc "$(command -v ccache || echo env)" "$tools/bin/$arch_triplet-gcc-12"
+wrap cc "$(command -v ccache || echo env)" "${CLANG:-clang-22}" --target="$arch_triplet" -Qunused-arguments \
+	--gcc-install-dir="$tools/lib/gcc-cross/$arch_triplet/12" -B"$tools/$arch_triplet/bin" -L"$tools/$arch_triplet/lib"
 wrap ar "$tools/bin/$arch_triplet-ar"
 
 export PKG_CONFIG_LIBDIR=$root/usr/lib/$arch_triplet/pkgconfig:$root/usr/share/pkgconfig PKG_CONFIG_PATH=

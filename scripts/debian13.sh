@@ -59,6 +59,8 @@ enter() { # ROOT COMMAND...
 	hash -r
 	umount --lazy /mnt
 	cd /src
+	GCC=$(scripts/conda-gcc.sh) # Debian 13 has gcc 14.
+	export GCC
 	exec "$@"
 }
 

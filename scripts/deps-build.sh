@@ -5,7 +5,7 @@
 hardening='-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2'
 
 compile() { # OPTION...: the files that standard input names
-	xargs -n 4 -P "$(nproc)" $CC -std=gnu11 -O2 -g -fPIC ${CPPFLAGS-} $hardening "$@" -c
+	xargs -n 4 -P "$(nproc)" $CC -std=gnu11 -O2 -g1 -fPIC ${CPPFLAGS-} $hardening "$@" -c
 }
 keep_licenses() { install -Dm644 -t "$prefix/licenses/$1" "${@:2}"; } # SOURCE FILE...
 
@@ -27,7 +27,7 @@ meson_cross_file() { # CPU
 build_fuse3() {
 	local cpu options=(-Dutils=false -Dexamples=false -Dtests=false -Duseroot=false)
 	# A PKG_CONFIG_SYSROOT_DIR would be prepended to the paths of our liburing, so they are also given here.
-	export CPPFLAGS="-I$prefix/include ${CPPFLAGS-} $hardening" LDFLAGS="-L$prefix/lib ${LDFLAGS-}"
+	export CPPFLAGS="-g1 -I$prefix/include ${CPPFLAGS-} $hardening" LDFLAGS="-L$prefix/lib ${LDFLAGS-}"
 	export PKG_CONFIG_PATH=$prefix/lib/pkgconfig${PKG_CONFIG_PATH:+:$PKG_CONFIG_PATH}
 	if grep -q enable-custom-io meson_options.txt; then options+=(-Denable-custom-io=true); fi
 	cpu=$($CC -dumpmachine | cut -d- -f1)
@@ -35,12 +35,12 @@ build_fuse3() {
 		meson_cross_file "$cpu" >cross.ini
 		options+=(--cross-file cross.ini --pkg-config-path "${PKG_CONFIG_PATH//:/,}")
 	fi
-	meson setup b --prefix="$prefix" --libdir=lib --buildtype=release --debug -Ddefault_library=static "${options[@]}" &&
+	meson setup b --prefix="$prefix" --libdir=lib --buildtype=plain -Doptimization=2 -Ddefault_library=static "${options[@]}" &&
 		ninja -C b && meson install -C b --no-rebuild && keep_licenses fuse3 LICENSE LGPL2.txt
 }
 
 build_libbpf() { # without its -Werror, which newer compilers and C libraries trip
-	CFLAGS="-g -O2 -std=gnu89 -fPIC ${CPPFLAGS-} $hardening" make -C src -j"$(nproc)" CC="$CC" AR="$AR" \
+	CFLAGS="-g1 -O2 -std=gnu89 -fPIC ${CPPFLAGS-} $hardening" make -C src -j"$(nproc)" CC="$CC" AR="$AR" \
 		BUILD_STATIC_ONLY=1 PREFIX="$prefix" LIBDIR="$prefix/lib" install install_uapi_headers &&
 		keep_licenses libbpf LICENSE*
 }

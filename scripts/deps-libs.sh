@@ -18,14 +18,14 @@ die() { say "$@" >&2 && exit 1; }
 DEPS=${DEPS:-build/deps} PINNED=${PINNED:-0}
 prefix=$(realpath -ms "$DEPS") dl=$(realpath -ms "${DEPS_CACHE:-build/dl}")
 [[ $prefix != *[[:space:]]* ]] || die "the libraries do not build below a path with white space: move the checkout"
-export CC=${CC:-gcc} AR=${AR:-ar} PKG_CONFIG=${PKG_CONFIG:-pkg-config}
+export CC=${CC:-${GCC:-gcc}} AR=${AR:-ar} PKG_CONFIG=${PKG_CONFIG:-pkg-config}
 if [ "${SYSROOT-}" ]; then
 	CC+=" --sysroot=$(realpath "$SYSROOT")"
 	export PKG_CONFIG_LIBDIR=${PKG_CONFIG_LIBDIR:-$SYSROOT/usr/lib64/pkgconfig:$SYSROOT/usr/lib/pkgconfig}
 fi
-hardening+=" $(scripts/zero-init.sh)"
+[ "$(scripts/compiler.sh)" != gcc ] || hardening+=" -fzero-init-padding-bits=all"
 patches=$(realpath "${DEPS_PATCHES:-scripts/deps.patches}")
-hash=$(cat scripts/{deps-libs,deps-build,zero-init}.sh "$patches"/*.patch "$PINS" | sha256sum)
+hash=$(cat scripts/{deps-libs,deps-build}.sh "$patches"/*.patch "$PINS" | sha256sum)
 
 # ---- installed libraries ----------------------------------------------------------------------------------
 installed_version() { "$PKG_CONFIG" --modversion "$1" 2>/dev/null; }

@@ -2,7 +2,7 @@
 # find-tool.sh clang|bpftool: prints the path of one that can build the BPF programs, or fails.
 # shellcheck disable=SC2317 # the functions are called by composed names
 set -uo pipefail
-CLANG_MINIMUM=16
+CLANG_MINIMUM=18
 
 # The highest number in a name comes first, and a plain "clang" last.
 clang_candidates() {

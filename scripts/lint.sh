@@ -10,6 +10,7 @@ set -euo pipefail
 export LC_ALL=C
 PASSED=${CLAUDEFS_LINT_PASSED:-119d9c61074ba40ff39c8b9853eead5f28cfba6f} # its files have passed
 EXEMPT=scripts/lint.exempt
+CLANG=${CLANG:-clang-22}
 
 git() { command git -c core.quotePath=false "$@"; }
 
@@ -61,7 +62,7 @@ tidy() { # FLAGS FILE...
 	[ $# -gt 0 ] || return 0
 	filter=$(IFS='|' && echo "(^|/)(${headers[*]:-none})\$")
 	printf '%s\0' "$@" |
-		xargs -0 -P "$(nproc)" -I{} clang-tidy --quiet --header-filter="$filter" \
+		xargs -0 -P "$(nproc)" -I{} "${CLANG/clang/clang-tidy}" --quiet --header-filter="$filter" \
 			${LINT_QUICK:+"--checks=-clang-analyzer-*"} {} -- "${flags[@]}" 2>&1 |
 		sed '/^[0-9]* warnings\? generated\.$/d'
 }
@@ -120,7 +121,7 @@ done < <(new_files | $select)
 mapfile -t python < <(new_files | grep '\.py$' | $select)
 
 failed=()
-[ ${#formatted[@]} = 0 ] || clang-format --dry-run -Werror "${formatted[@]}" || failed+=(clang-format)
+[ ${#formatted[@]} = 0 ] || "${CLANG/clang/clang-format}" --dry-run -Werror "${formatted[@]}" || failed+=(clang-format)
 tidy "${LINT_CFLAGS-}" "${sources[@]}" || failed+=(clang-tidy)
 tidy "${LINT_BPF_FLAGS-}" "${bpf[@]}" || failed+=("clang-tidy (BPF)")
 check_scripts "${scripts[@]}" || failed+=(shellcheck)

@@ -25,7 +25,7 @@ check_fuse() {
 io_uring_is_refused() {
 	local probe status=0
 	probe=$(mktemp) || return
-	gcc -xc - -o "$probe" 2>/dev/null <<-'END' && { "$probe" 2>/dev/null || status=$?; }
+	"${GCC:-gcc}" -xc - -o "$probe" 2>/dev/null <<-'END' && { "$probe" 2>/dev/null || status=$?; }
 		#include <errno.h>
 		#include <sys/syscall.h>
 		#include <unistd.h>

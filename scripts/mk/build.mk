@@ -9,32 +9,34 @@
 #   selftests/lib/programs/X.c -> selftests/progs/X           selftests/sim/*/** -> selftests/progs/{sim,fleet,clientsim}
 
 # ---- flags ------------------------------------------------------------------------------------------------
-# C23, by the name that the compilers of RHEL 9 and Debian 12 know too.
-STANDARD := -std=gnu2x
-ZERO_INIT := $(shell CC='$(CC)' scripts/zero-init.sh)
+STANDARD := -std=gnu23
+# With the first option an initializer clears a whole union and all padding, as it does with clang.
+# The second saves the time of collecting garbage in a compiler that soon ends.
+GCC_FLAGS := $(if $(filter gcc,$(COMPILER)),-fzero-init-padding-bits=all --param=ggc-min-heapsize=524288)
 WARN := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla -Werror
 # Empty, not 1: a source that defines _GNU_SOURCE itself then says the same.
 CPPFLAGS_ALL = $(SYSROOT_FLAG) -D_GNU_SOURCE= -D_FILE_OFFSET_BITS=64 -I. -Iinclude -Iuser $(DEPS_CFLAGS) $(CPPFLAGS)
-DEBUG_INFO ?= -g
-CFLAGS_ALL = $(STANDARD) $(ZERO_INIT) $(WARN) $(DEBUG_INFO) -fPIC -fno-semantic-interposition -fno-omit-frame-pointer -pthread $(FLAGS_$(VARIANT)) $(CFLAGS)
+# Enough for backtraces and profiles. For a debugger, build with DEBUG_INFO=-g.
+DEBUG_INFO ?= -g1
+CFLAGS_ALL = $(STANDARD) $(GCC_FLAGS) $(WARN) $(DEBUG_INFO) -fPIC -fno-semantic-interposition -fno-omit-frame-pointer -pthread $(FLAGS_$(VARIANT)) $(CFLAGS)
 # For the checks that run clang beside a build with gcc.
-CLANG_CFLAGS = $(filter-out $(ZERO_INIT),$(CFLAGS_ALL))
+CLANG_CFLAGS = $(filter-out $(GCC_FLAGS),$(CFLAGS_ALL))
 LDFLAGS_ALL = $(SYSROOT_FLAG) -pthread $(filter -fsanitize=%,$(FLAGS_$(VARIANT))) -Wl,--as-needed,-z,relro,-z,now $(DEPS_LDFLAGS) $(LDFLAGS)
 FAST_LINKER := $(if $(SYSROOT),,$(if $(shell command -v ld.gold),-fuse-ld=gold))
 LDLIBS_ALL = $(DEPS_LIBS) $(DEPS_LMDB) -lisal -lxxhash -linih -ljansson -lgnutls -lcurl -lexpat -lmicrohttpd -lnuma -lmount -lblkid -lelf -lz -ldl -lm $(LDLIBS)
 
 # The packages contain this variant, so the tests run it with the same hardening.
 FLAGS_release := -O2 $(if $(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
-# -g1 keeps the line numbers of reports. For a debugger, build with CFLAGS=-g2. With sanitizers, -Og
-# compiles a third faster than -O1, and the gate spends more time compiling this variant than running it.
+# With sanitizers, -Og compiles a third faster than -O1, and the gate spends more time compiling this
+# variant than running it.
 # The three checks that it leaves out are slow to compile, and ASan reports the accesses that they guard.
-FLAGS_asan := -Og -g1 -fsanitize=address,undefined -fno-sanitize=null,object-size,pointer-overflow -fno-sanitize-recover=all
+FLAGS_asan := -Og -fsanitize=address,undefined -fno-sanitize=null,object-size,pointer-overflow -fno-sanitize-recover=all
 FLAGS_tsan := -O1 -fsanitize=thread
 FLAGS_fuzz := -O1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all
 ifeq ($(FLAGS_$(VARIANT)),)
 $(error VARIANT=$(VARIANT): must be release, asan, tsan or fuzz)
 endif
-ifeq ($(findstring clang,$(CC))$(filter release,$(VARIANT)),) # gcc's guess is often wrong under sanitizers
+ifeq ($(filter clang,$(COMPILER))$(filter release,$(VARIANT)),) # gcc's guess is often wrong under sanitizers
 CFLAGS_ALL += -Wno-maybe-uninitialized
 endif
 
@@ -78,7 +80,7 @@ TEST_PROGRAMS := $(UNITS) $(PROGS) $(SIM) $(FLEET)
 LIBFUZZER := -fsanitize=fuzzer
 ifeq ($(VARIANT),asan) # without coverage, the fuzz targets can only replay inputs
 TEST_PROGRAMS += $(FUZZERS)
-LIBFUZZER = $(shell clang -print-file-name=libclang_rt.fuzzer-$$(uname -m).a) -l:libstdc++.so.6 $(FAST_LINKER)
+LIBFUZZER = $(shell $(CLANG) -print-file-name=libclang_rt.fuzzer-$$(uname -m).a) -l:libstdc++.so.6 $(FAST_LINKER)
 endif
 ifeq ($(VARIANT),fuzz) # here main() is libFuzzer's, and only its targets make sense
 PROGRAMS :=
@@ -100,25 +102,13 @@ $(O)/obj/%.o: %.c $(DEPS)/stamp-libs scripts/mk/build.mk
 	$(Q)mkdir -p $(@D) && $(CC) $(CPPFLAGS_ALL) $(CFLAGS_ALL) $(USE_PRECOMPILED) -MMD -MP -c $< -o $@
 $(DEPS)/stamp-libs: ;
 # The long functions of unit tests compile a third faster this way.
-$(B)/asan/obj/selftests/unit/%.o: private FLAGS_asan += -O0
-ifeq ($(findstring clang,$(CC)),)
+$(B)/asan/obj/selftests/unit/%: private FLAGS_asan += -O0
+# The command waits for servers and disks. The client and the server's code that it links keep -O2.
+$(addprefix $(O)/obj/tools/,claudefs/% precompiled.%): private FLAGS_release += -Og
+ifeq ($(COMPILER),gcc)
 # The checks of ASan compile a fifth faster as calls. They stay inline where tests spend their time.
-$(addprefix $(B)/asan/obj/,client/%.o tools/%.o selftests/unit/%.o): \
+$(addprefix $(B)/asan/obj/,client/% tools/% selftests/unit/%): \
 	private FLAGS_asan += --param asan-instrumentation-with-call-threshold=0
-ifeq ($(VARIANT),asan)
-# gcc falls back to the copy of the header if a source's flags do not suit the precompiled one.
-PRECOMPILED := $(O)/precompiled.h
-# These sources give another meaning to a name of those headers.
-SRC_clashing := client/mount/mount_opts.c client/data/rangeset.c client/data/writeback/data_commit.c \
-	server/store/zone.c
-PRECOMPILED_USERS := $(call obj,$(filter-out $(SRC_clashing),$(SRC_user) $(SRC_server) $(SRC_client) $(SRC_sim) \
-	$(filter selftests/lib/sim/%,$(SRC_test))))
-$(PRECOMPILED).gch: scripts/mk/precompiled.h $(DEPS)/stamp-libs scripts/mk/build.mk
-	$(call say,CC,$<)
-	$(Q)mkdir -p $(@D) && cp $< $(PRECOMPILED) && $(CC) $(CPPFLAGS_ALL) $(CFLAGS_ALL) -x c-header $< -o $@
-$(PRECOMPILED_USERS): $(PRECOMPILED).gch
-$(PRECOMPILED_USERS): private USE_PRECOMPILED := -include $(PRECOMPILED)
-endif
 endif
 # xxhash.h forces the inlining of calls through pointers, which gcc cannot do with -Og.
 SRC_xxhash := user/base/hash.c client/lib/xxhash.c client/data/cachefile/cache_record.c \

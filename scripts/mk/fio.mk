@@ -10,7 +10,7 @@ build/dl/fio/source/config-host.h:
 
 $(FIO_ENGINE): tools/fio/engine.c include/claudefs/claudefs.h $(FIO_SRC)/config-host.h $(O)/lib/libclaudefs.so.1
 	$(call say,LD,$@)
-	$(Q)$(CC) $(STANDARD) $(ZERO_INIT) -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -DBITS_PER_LONG=__LONG_WIDTH__ $(WARN) -O2 -g -fPIC -shared \
+	$(Q)$(CC) $(STANDARD) $(GCC_FLAGS) -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -DBITS_PER_LONG=__LONG_WIDTH__ $(WARN) -O2 -g -fPIC -shared \
 		-Iinclude -isystem $(FIO_SRC) -include config-host.h $< $(O)/lib/libclaudefs.so.1 -Wl,-rpath,'$$ORIGIN' -o $@
 
 fio-engine: $(FIO_ENGINE)			## an I/O engine for fio that uses libclaudefs

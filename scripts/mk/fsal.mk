@@ -28,14 +28,14 @@ $(FSAL): $(FSAL_OBJECTS) $(O)/lib/libclaudefs.so.1
 
 $(FSAL_PRELOAD): client/nfs/preload/bind_address.c scripts/mk/fsal.mk
 	$(call say,LD,$@)
-	$(Q)mkdir -p $(@D) && $(CC) $(STANDARD) $(ZERO_INIT) -D_GNU_SOURCE $(WARN) -O2 -fPIC -shared $< -o $@
+	$(Q)mkdir -p $(@D) && $(CC) $(STANDARD) $(GCC_FLAGS) -D_GNU_SOURCE $(WARN) -O2 -fPIC -shared $< -o $@
 
 fsal: $(FSAL) $(FSAL_PRELOAD)			## the NFS-Ganesha FSAL; installs nfs-ganesha and fetches its source
 
 lint-fsal: $(GANESHA_CONFIG)			## clang-tidy and clang's warnings on the FSAL
-	@printf '%s\n' $(FSAL_SOURCES) | xargs -P "$$(nproc)" -I{} clang-tidy --quiet --header-filter=client/nfs/ \
+	@printf '%s\n' $(FSAL_SOURCES) | xargs -P "$$(nproc)" -I{} $(subst clang,clang-tidy,$(CLANG)) --quiet --header-filter=client/nfs/ \
 		{} -- $(STANDARD) $(CPPFLAGS_ALL) $(FSAL_CPPFLAGS)
-	@clang -fsyntax-only $(CPPFLAGS_ALL) $(CLANG_CFLAGS) $(FSAL_CPPFLAGS) -Wno-unused-parameter $(FSAL_SOURCES)
+	@$(CLANG) -fsyntax-only $(CPPFLAGS_ALL) $(CLANG_CFLAGS) $(FSAL_CPPFLAGS) -Wno-unused-parameter $(FSAL_SOURCES)
 
 deb-fsal: deb fsal				## build/deb/nfs-ganesha-claudefs_VERSION_ARCH.deb, beside `make deb`
 	@scripts/deb-fsal.sh

@@ -14,7 +14,7 @@ DESCRIPTOR_CALLS := __open64_2 __openat64_2 epoll_create1 eventfd fopen64 memfd_
 	open64 openat64 socket timerfd_create
 # With -z nodelete, dlclose() leaves the code of the thread that sets up RDMA links.
 SHARED_LDFLAGS := -shared -z nodelete -Wl,-soname,$(SONAME),--version-script=$(LIB_MAP),--gc-sections \
-	$(if $(and $(findstring clang,$(CC)),$(filter-out release,$(VARIANT))),,-z defs) \
+	$(if $(and $(filter clang,$(COMPILER)),$(filter-out release,$(VARIANT))),,-z defs) \
 	$(DESCRIPTOR_CALLS:%=-Xlinker --wrap=%) \
 	-Wl,--wrap=pthread_create,--wrap=cfs_assert_fail -Wl,--enable-new-dtags,-rpath,'$$ORIGIN'
 

@@ -16,7 +16,7 @@ PROTOC := $(shell command -v protoc-gen-c >/dev/null && \
 endif
 
 LEFT_OUT := $(strip \
-	$(if $(BPF_CLANG),,'the BPF programs, which need clang 16 or later') \
+	$(if $(BPF_CLANG),,'the BPF programs, which need clang 18 or later') \
 	$(if $(BPFTOOL),,'the BPF programs, which need bpftool') \
 	$(if $(SCDOC),,'the manual pages, which need scdoc') \
 	$(if $(PROTOC),,'the CSI driver, which needs protoc, protobuf-c and nghttp2'))

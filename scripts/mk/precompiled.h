@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * precompiled.h - the system headers that nearly every source reads. gcc's sanitized build parses
- * them once. The other builds do not use this file, so they still notice a missing include.
+ * precompiled.h - the headers that most sources read; see precompiled.mk.
  */
 #ifndef CFS_PRECOMPILED_H
 #define CFS_PRECOMPILED_H
@@ -24,5 +23,16 @@
 #include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
+
+#include "base/base.h"
+#include "base/clock.h"
+#include "base/htable.h"
+#include "base/log.h"
+#include "rpc/codec.h"
+
+#include <claudefs/disk.h>
+#include <claudefs/wire.h>
+#include <claudefs/wire_map.h>
+#include <claudefs/wire_volume.h>
 
 #endif

@@ -36,8 +36,8 @@ test-vm:					## the tests that boot a virtual machine; T=pattern, RESUME=1 or FA
 test-long:					## fresh seeds, fuzzing, TSan, kill loops, packages, upgrade; T=, RESUME=1, FAILED=1 as above
 	$(call run_tests,$(TEST_VARIANTS),--lane long)
 
-test-portable:					## other C libraries and compilers, the offline build and the packages; needs micromamba
-	@command -v micromamba >/dev/null || { echo "make test-portable needs micromamba, for other compilers and C libraries"; \
+test-portable:					## other C libraries, the offline build and the packages; needs micromamba
+	@command -v micromamba >/dev/null || { echo "make test-portable needs micromamba, for other C libraries"; \
 		echo "0 passed, 1 failed, 0 skipped"; exit 1; }
 	-@scripts/dist.sh >/dev/null # fetches the pinned archives for portable/offline, which has no network
 	$(call run_tests,gate,--lane portable,gate)
@@ -53,15 +53,15 @@ choose-seeds:					## choose the gate's seeds again: SEARCH=sim/fleet/search for 
 	@$(foreach s,$(SEARCH),selftests/choose_seeds.py selftests/$(s) --programs $(B)/release/selftests \
 		$(if $(CPU_SECONDS),--seconds $(CPU_SECONDS)) &&) true
 
-build_gate := VARIANT=release CC=gcc gate-programs
+build_gate := VARIANT=release CC=$(GCC) gate-programs
 build_ci := $(build_gate)
-build_release := VARIANT=release CC=gcc everything
-build_asan := VARIANT=asan CC=gcc everything
+build_release := VARIANT=release CC=$(GCC) everything
+build_asan := VARIANT=asan CC=$(GCC) everything
 build_fuzz := VARIANT=fuzz everything
 build_tsan := VARIANT=tsan all threaded-units
-build_asan_gate := VARIANT=asan CC=gcc LANES=gate lane-programs
-build_asan_ci := VARIANT=asan CC=gcc LANES='gate|ci' lane-programs
-build_fsal := VARIANT=release CC=gcc fsal
+build_asan_gate := VARIANT=asan CC=$(GCC) LANES=gate lane-programs
+build_asan_ci := VARIANT=asan CC=$(GCC) LANES='gate|ci' lane-programs
+build_fsal := VARIANT=release CC=$(GCC) fsal
 title_gate := the test programs
 title_ci := the test programs
 title_asan_gate := with sanitizers
@@ -90,15 +90,15 @@ lane-programs: $(PROGRAMS) $(filter $(addprefix %/,$(ASAN_HELPERS)),$(PROGS))
 endif
 endif
 
-objects: $(OBJECTS) $(call obj,$(SRC_mirror))	## compile every source and link nothing, as the compiler matrix does
+objects: $(OBJECTS) $(call obj,$(SRC_mirror))	## compile every source and link nothing
 
 # Unlike those of gcc, the warnings of clang do not depend on code generation.
 check-clang: $(SKELETONS)			## every source passes clang without a warning; builds nothing
 	@printf '%s\n' $(OBJECTS:$(O)/obj/%.o=%.c) | $(or $(CLANG_FILTER),cat) | xargs -r -n 16 -P "$$(nproc)" \
-		clang -fsyntax-only $(CPPFLAGS_ALL) $(CLANG_CFLAGS)
+		$(CLANG) -fsyntax-only $(CPPFLAGS_ALL) $(CLANG_CFLAGS)
 
 define run_lint
-	@hash git clang-format clang-tidy shellcheck 2>/dev/null || $(deps_sh) gate
+	@hash git $(subst clang,clang-format,$(CLANG)) $(subst clang,clang-tidy,$(CLANG)) shellcheck 2>/dev/null || $(deps_sh) gate
 	@LINT_CFLAGS='$(STANDARD) $(CPPFLAGS_ALL)' LINT_BPF_FLAGS='$(BPF_FLAGS)' $(1)
 endef
 

@@ -19,7 +19,6 @@ stamp="$env $(cat scripts/portable/{pins,sources,env.sh} | sha256sum)"
 [ "$(cat "$env/stamp" 2>/dev/null)" != "$stamp" ] || exit 0
 command -v micromamba >/dev/null ||
 	die "make portable, make rpm and make wheel need micromamba, which fetches glibc 2.34 and the libraries"
-command -v gcc >/dev/null || scripts/deps.sh
 packages=()
 while read -r package checksum; do
 	[[ $checksum =~ ^[0-9a-f]{64}$ ]] || die "scripts/portable/pins has no checksum for $package"
@@ -49,7 +48,7 @@ done
 root=$env/sysroot
 cat >"$env/cc" <<END
 #!/bin/sh
-exec gcc --sysroot='$root' -B'$root/usr/lib64' -isystem '$env/include' "\$@" \\
+exec ${GCC:-gcc} --sysroot='$root' -B'$root/usr/lib64' -isystem '$env/include' "\$@" \\
 	-L'$root/usr/lib64' -L'$root/lib64' -L'$env/lib' -Wl,-rpath-link,'$root/lib64:$env/lib'
 END
 chmod +x "$env/cc"

@@ -23,7 +23,7 @@ library_build() {
 	local name=$1 flags
 	shift
 	read -ra flags < <(pkg-config --cflags --libs claudefs)
-	try "$name builds with pkg-config" gcc -std=gnu2x -D_GNU_SOURCE -g -Wall -Wextra -Werror -pthread \
+	try "$name builds with pkg-config" "${GCC:-gcc}" -std=gnu23 -D_GNU_SOURCE -g -Wall -Wextra -Werror -pthread \
 		"${library_cflags[@]}" "$@" "${flags[@]}" -Wl,-rpath,"$(pkg-config --variable=libdir claudefs)" \
 		-o "$T_DIR/$name" || exit
 }

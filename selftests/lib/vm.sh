@@ -31,7 +31,7 @@ vm_need() {
 }
 vm_kmod() {
 	local kernel
-	[ -e "${B:-$T_TOP/build}/bpf/fuse_answer.bpf.o" ] || skip_all "built without BPF programs (clang-19 or bpftool is missing)"
+	[ -e "${B:-$T_TOP/build}/bpf/fuse_answer.bpf.o" ] || skip_all "built without BPF programs (clang or bpftool is missing)"
 	kernel=$(readlink -f "${VM_CACHE:-$T_TOP/build/dl/vm}/$1") kernel=${kernel##*/"$1"-}
 	if ! "$T_TOP/scripts/kmod.sh" "$kernel" >"$T_DIR/kmod.log" 2>&1; then
 		not_ok "the kernel module for $kernel can be built" "$(tail -n 5 "$T_DIR/kmod.log")"

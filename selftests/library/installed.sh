@@ -19,7 +19,7 @@ lib=$T_DIR/usr/lib/libclaudefs.so.1 header=$T_DIR/usr/include/claudefs/claudefs.
 
 is "$(cd usr/include && find . -type f)" ./claudefs/claudefs.h "only the public header is installed"
 try "it is ISO C99" gcc -std=c99 -pedantic -Wall -Wextra -Werror -fsyntax-only -x c "$header"
-try "it is ISO C++11" clang++ -std=c++11 -pedantic -Wall -Wextra -Werror -fsyntax-only -x c++ "$header"
+try "it is ISO C++11" clang++-22 -std=c++11 -pedantic -Wall -Wextra -Werror -fsyntax-only -x c++ "$header"
 is "$(nm -D --defined-only "$lib" | awk '$2 != "A" {print $3}' | sed -E 's/_1\.[0-9]+$/_1/' | sort)" \
 	"$(sed -n 's/^[a-z0-9_]* \(claudefs_[a-z_]*\)(.*/\1@@CLAUDEFS_1/p' "$header" | sort)" \
 	"the library exports the header's functions and nothing else"

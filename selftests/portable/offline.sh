@@ -26,7 +26,7 @@ try "nothing was downloaded" test -z "$(find tree/build/dl -name '*.tar*')"
 
 fails "a complete build refuses to do without bpftool" "cannot leave out the BPF programs" build BPFTOOL= COMPLETE=1
 rm -r tree/build/{man,release/bin/claudefs-csi}
-is "$(build BPF_CLANG= SCDOC= PROTOC=)" "left out: the BPF programs, which need clang 16 or later
+is "$(build BPF_CLANG= SCDOC= PROTOC=)" "left out: the BPF programs, which need clang 18 or later
 left out: the manual pages, which need scdoc
 left out: the CSI driver, which needs protoc, protobuf-c and nghttp2" "another build lists what it left out"
 T_BIN=$T_DIR/tree/build/release/bin

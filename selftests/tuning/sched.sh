@@ -12,7 +12,7 @@
 # shellcheck source=selftests/lib/vm.sh
 . "$T_TOP/selftests/lib/vm.sh"
 [ -e "$T_TOP/build/bpf/meta_sched.skel.h" ] || [ -e "${B:-build}/bpf/meta_sched.skel.h" ] ||
-	skip_all "built without BPF programs: clang-19 or bpftool are missing"
+	skip_all "built without BPF programs: clang or bpftool are missing"
 kernel=${SCHED_KERNEL:-7}
 vm_need "$kernel"
 vm_tap --kernel "$kernel" --icount --timeout 800 -- "$T_TOP/selftests/tuning/guest/sched.sh"

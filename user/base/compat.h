@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * compat.h - what the oldest supported systems lack: glibc 2.34, Linux 5.14's headers and
- * libcurl 7.76.
+ * compat.h - what the portable build lacks, which has RHEL 9's glibc 2.34 and kernel headers.
  *
  * The wrappers are used with every C library, so that all builds run the same code. They return -1
  * and set errno, like the functions of glibc 2.36. Before that version, <sys/mount.h> must be
@@ -60,9 +59,6 @@ struct cfs_nvme_uring_cmd {
 _Static_assert(sizeof(struct cfs_nvme_uring_cmd) == 72, "NVMe ABI");
 #define CFS_NVME_URING_CMD_IO _IOWR('N', 0x80, struct cfs_nvme_uring_cmd)
 #define CFS_NVME_URING_CMD_IO_VEC _IOWR('N', 0x81, struct cfs_nvme_uring_cmd)
-
-/* libcurl 7.87. An older one refuses the option, so callers ignore the result. */
-#define CFS_CURLOPT_QUICK_EXIT ((CURLoption)(CURLOPTTYPE_LONG + 322))
 
 static inline int cfs_fsopen(const char *type, unsigned flags)
 {

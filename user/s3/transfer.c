@@ -276,7 +276,7 @@ static bool set_connection(struct cfs_s3_attempt *a, const struct cfs_s3_options
 	if (!cfs_s3_set_trust(a->easy, o->ca_file))
 		return false;
 	/* A cancelled transfer does not wait for its name lookup. */
-	curl_easy_setopt(a->easy, CFS_CURLOPT_QUICK_EXIT, 1L);
+	curl_easy_setopt(a->easy, CURLOPT_QUICK_EXIT, 1L);
 	return SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) && SET(NOSIGNAL, 1L) &&
 	       SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) && SET(TCP_KEEPALIVE, 1L) &&
 	       SET(CONNECTTIMEOUT, (long)o->timeout_s) && SET(LOW_SPEED_LIMIT, STALL_BYTES_PER_S) &&

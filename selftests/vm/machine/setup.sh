@@ -8,7 +8,7 @@
 #   luks        udev and cryptsetup, for the same reason
 #   7 6.1 ...   the newest kernel of that series in Debian's suites, with modules and an initial ramdisk
 #   qemu-cross  the same QEMU for the other architectures, arm64 and ppc64el (ARCH)
-#   cc-ARCH     the cross compiler
+#   cc-ARCH     binutils and libgcc for the cross build
 #   root-ARCH   libraries, headers and tools of ARCH: the compiler's sysroot and the guest's root file system
 #   6.1-ARCH    a kernel for ARCH with large pages
 #
@@ -223,7 +223,7 @@ for part in "$@"; do
 	case $part in
 	qemu) make_qemu qemu qemu-system-x86 seabios ;;
 	qemu-cross) make_qemu qemu-cross qemu-system-{arm,ppc} ;;
-	cc-*) make_tools "$part" {gcc-12,cpp-12,binutils}"-$arch_triplet" {libgcc-12-dev,libgcc-s1}"-$arch-cross" ;;
+	cc-*) make_tools "$part" "binutils-$arch_triplet" {libgcc-12-dev,libgcc-s1}"-$arch-cross" ;;
 	root-*) make_root "$part" "${arch_packages[@]}" ;;
 	guest) make_tools guest busybox-static kmod libkmod2 zstd e2fsprogs libext2fs2 libcom-err2 libss2 ;;
 	autofs) make_tools autofs autofs libnsl2 libtirpc3 libxml2 ;;

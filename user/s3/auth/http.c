@@ -58,7 +58,7 @@ static bool set_request(CURL *easy, struct cfs_aws_fetch *f, const struct cfs_aw
 		return false;
 	if (r->form && !SET(POSTFIELDS, r->form))
 		return false;
-	curl_easy_setopt(easy, CFS_CURLOPT_QUICK_EXIT, 1L);
+	curl_easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L);
 	return SET(URL, url) && SET(CUSTOMREQUEST, r->method) && SET(TIMEOUT, (long)s->timeout_s) &&
 	       SET(NOSIGNAL, 1L) && SET(USERAGENT, "claudefs") &&
 	       SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) && SET(WRITEFUNCTION, on_receive) &&

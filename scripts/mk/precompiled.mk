@@ -1,0 +1,23 @@
+# precompiled.mk: gcc parses the headers of precompiled.h once for each set of flags. clang does not use
+# them, so lint still notices a missing include.
+
+# These sources give another meaning to a name of those headers.
+SRC_clashing := client/mount/mount_opts.c client/data/rangeset.c client/data/writeback/data_commit.c \
+	server/store/zone.c
+
+# $(call precompile,DIRECTORY,SOURCES): the header gets the flags of the objects in that directory.
+define precompile
+$(O)/obj/$(1)/precompiled.h.gch: scripts/mk/precompiled.h $(DEPS)/stamp-libs scripts/mk/build.mk
+	$$(call say,CC,$$<)
+	$$(Q)mkdir -p $$(@D) && cp $$< $$(@D) && $$(CC) $$(CPPFLAGS_ALL) $$(CFLAGS_ALL) -MMD -MP -x c-header $$< -o $$@
+-include $(O)/obj/$(1)/precompiled.h.d
+$(call obj,$(filter-out $(SRC_clashing),$(2))): $(O)/obj/$(1)/precompiled.h.gch
+$(call obj,$(filter-out $(SRC_clashing),$(2))): private USE_PRECOMPILED := -include $(O)/obj/$(1)/precompiled.h
+endef
+
+ifeq ($(COMPILER),gcc)
+$(eval $(call precompile,user,$(SRC_user) $(SRC_server) $(SRC_client) $(SRC_lib) $(SRC_sim) $(SRC_fleet) \
+	$(SRC_clientsim) $(SRC_test)))
+$(eval $(call precompile,tools,$(SRC_cli)))
+$(eval $(call precompile,selftests/unit,$(SRC_unit)))
+endif
