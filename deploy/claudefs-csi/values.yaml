@@ -44,8 +44,8 @@ snapshotClass:
 
 # An empty image omits a sidecar.
 sidecars:
-  provisioner: registry.k8s.io/sig-storage/csi-provisioner:v6.4.0
-  resizer: registry.k8s.io/sig-storage/csi-resizer:v2.3.0
+  provisioner: registry.k8s.io/sig-storage/csi-provisioner:v6.4.1
+  resizer: registry.k8s.io/sig-storage/csi-resizer:v2.3.1
   snapshotter: registry.k8s.io/sig-storage/csi-snapshotter:v8.7.0
 # Further arguments, which override the chart's. Example: {provisioner: [--worker-threads=20]}
 sidecarArgs: {}
