@@ -256,7 +256,10 @@ def spoil(path: Path, choice: Random, with_data: bool = False) -> None:
     with path.open("r+b") as file, mmap.mmap(file.fileno(), 0) as image:
         place = choice.choice(places)
         if choice.getrandbits(1):
-            image[place + choice.randint(-64, 64)] ^= 1 << choice.randrange(8)
+            distance, bit, token = choice.randint(-64, 64), 1 << choice.randrange(8), image[place : place + 6]
+            # Most copies in a state are on free pages, so each gets the bit.
+            for copy in [at for at in places if image[at : at + 6] == token] if with_data else [place]:
+                image[copy + distance] ^= bit
         else:
             place -= place % BLOCK_BYTES
             image[place : place + BLOCK_BYTES] = choice.randbytes(BLOCK_BYTES)
