@@ -4,6 +4,11 @@
 # These sources give another meaning to a name of those headers.
 SRC_clashing := client/mount/mount_opts.c client/data/rangeset.c client/data/writeback/data_commit.c \
 	server/store/zone.c
+# These tests change a macro before their first include, which must come after it.
+SRC_own_macros := $(shell awk '/^.include/ {nextfile} /^.(define|undef) / {print FILENAME; nextfile}' \
+	$(SRC_clientsim) $(SRC_unit) /dev/null)
+SRC_clashing += $(SRC_own_macros)
+$(call obj,$(SRC_clashing)): scripts/mk/precompiled.mk
 
 # $(call precompile,DIRECTORY,SOURCES): the header gets the flags of the objects in that directory.
 define precompile
