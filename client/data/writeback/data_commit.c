@@ -7,7 +7,6 @@
  * Items of one inode never meet here: one write-back has an inode.
  */
 #include "base/errname.h"
-#include "client/core/client.h"
 #include "client/core/usage/accounts.h"
 #include "client/data/writeback/job_i.h"
 #include "client/data/writeback/senders.h"
@@ -108,7 +107,6 @@ static void send_request(struct cfs_data_ctx *g, struct cfs_data_commit **v, uns
 	}
 	if (rc == ENOMEDIUM) {
 		cfs_info("inode %" PRIu64 ": a target may have lost uncommitted data, which is written again", v[0]->ino);
-		(void)cfs_client_map_refresh(g->c); /* By its old map, the next attempt would be refused too. */
 		rc = -EHOSTUNREACH;
 	}
 	rc = rc == CFS_E_UNAPPLIED && !v[0]->may_refuse ? -EIO : cfs_data_errno(rc);
