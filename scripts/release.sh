@@ -8,6 +8,7 @@ declare -gA RELEASES=(
 	[0.4]=33b42bb8f9fce186855254109b296004ca603ce6
 	[0.5]=98ab6f1ef99fcb62e69aade7e7f645a434e589f3
 )
+PREVIOUS_RELEASE=0.5 # the only one whose programs run beside this tree's
 
 # False in a shallow clone or an unpacked archive.
 release_in_history() { git -C "$1" cat-file -e "${RELEASES[0.1a]}^{commit}" 2>/dev/null; } # CHECKOUT

@@ -382,9 +382,9 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 
 *claudefs cluster finalize* [_SERVER_]
 	Ends an upgrade: the cluster starts to use the current formats, and refuses older servers
-	from then on. Every node must be up and upgraded. Older clients keep working.
+	from then on. Every node must be up and upgraded. Clients of release 0.5 keep working.
 
-*claudefs cluster* recover [--shard _N_] [--yes] [--finalize] [--no-s3]++
+*claudefs cluster* recover [--shard _N_] [--yes] [--no-s3]++
 *claudefs cluster* rejoin [--yes] [--force] | accept [--yes] [--force] [_SERVER_]
 	*recover* makes this stopped metadata server the only voter, after a majority is lost for good.
 	Changes that had not reached it are lost. It refuses while a quorum or a server with newer
@@ -398,9 +398,8 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	metadata cannot be saved. *accept* needs it while a metadata server has not rejoined, or a
 	node that is not a member has data.
 
-	All three ask for confirmation, unless *--yes* is given. *--finalize* lets a recovery raise
-	format level 1. *--no-s3* does not compare the metadata with the bucket. See
-	docs/guide/recovery.md.
+	All three ask for confirmation, unless *--yes* is given. *--no-s3* does not compare the
+	metadata with the bucket. See docs/guide/recovery.md.
 
 *claudefs key* create _FILE_ | change [--config _FILE_] _NEW_FILE_
 	*create* writes a new key for *key_file* in *claudefsd.conf*(5), and never overwrites a file.
@@ -408,7 +407,7 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	bucket, without uploading the data again. Run it on every server. See docs/guide/encryption.md.
 
 *claudefs meta* backup [--config _FILE_] [--tls _DIR_] _FILE_ [_SERVER_]++
-*claudefs meta* restore [--yes] [--finalize] [--no-s3] _FILE_ | lost [--json | --null] [_SERVER_]
+*claudefs meta* restore [--yes] [--no-s3] _FILE_ | lost [--json | --null] [_SERVER_]
 	*backup* saves a consistent, checksummed image of a running cluster's metadata, without file
 	data. It replaces no other file than an earlier backup. *restore* puts an image onto this
 	server's targets, while all metadata servers are stopped, and refuses a damaged or foreign

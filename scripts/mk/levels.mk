@@ -1,5 +1,5 @@
-# levels.mk: servers that found a cluster at a lower format level.
-LEVELS := level_1 level_4 level_5
+# levels.mk: a server that stays at the previous release's format level.
+LEVELS := level_5
 LEVEL_DIRS := $(addprefix $(O)/selftests/,$(LEVELS))
 -include $(patsubst %.o,%.d,$(call obj,$(LEVELS:%=selftests/upgrade/%.c)))
 

@@ -41,12 +41,10 @@ SERVER_SIZE=256M
 
 # ---- an existing cluster ----
 servers_begin
-T_BIN=$T_PROGS/../level_4 server_make 1 '' "$REQUIRED"
+server_make 1 '' ''
 health_expect healthy 0 1
-restart 1 ''
+restart 1 "/^\[server\]/a $REQUIRED"
 health_expect healthy 0 1
-fails "the requirement needs level 5" 'cluster finalize' require
-try "the cluster is finalized" wait_for 60 cfs cluster finalize "$NODES_ADDR"
 nodes_add_storage 2
 try "one server's setting binds no other" requires False
 try "but health warns" wait_for 30 warns

@@ -33,13 +33,11 @@ flush_and_stop() {
 
 imitate_luks
 s3_start fake
-T_BIN=$T_PROGS/../level_4 cluster_start 256M
+cluster_start 256M
 try "the cluster has formed" wait_for 60 cfs health "$CLUSTER_ADDR"
 cluster_stop
 set_required
 cluster_restart
-backup level_4
-try "the cluster is finalized" wait_for 60 cfs cluster finalize "$CLUSTER_ADDR"
 backup before
 try "it requires encryption" wait_for 60 cfs cluster enable encryption "$CLUSTER_ADDR"
 backup after
@@ -52,7 +50,6 @@ set_required
 try "with the setting, the older one is restored" restore before
 starts_with "the requirement stays" True
 cluster_stop
-like "$(restore level_4)" 'cluster enable encryption.*Done' "a backup that cannot have it comes with a warning"
 try "the newest is restored" restore after
 tier_configure claudefsd.conf
 starts_with "it has the requirement" True

@@ -80,21 +80,20 @@ mirror_once() { # and leaves only the replica
 all_readable() {
 	local path
 	for path in fresh/coded/*/ fresh/coded/.snap/one/old fresh/replica; do diff -r want "$path" || return; done
-	for path in synced contended ranges staged; do cmp records fresh/coded/$path || return; done
+	for path in synced contended ranges; do cmp records fresh/coded/$path || return; done
 }
 
 released coded_begin "down_out_seconds = 0"
 released coded_grow 6
-try "two replicas" claudefs member copies 2 "$CLUSTER_ADDR"
-try "erasure is enabled" claudefs cluster enable erasure "$CLUSTER_ADDR"
+try "two replicas" released cfs member copies 2 "$CLUSTER_ADDR"
+try "erasure is enabled" released cfs cluster enable erasure "$CLUSTER_ADDR"
 released cluster_mount old
-try "a volume" claudefs volume create old/coded
-try "an older mount sets the layout" claudefs layout set old/coded 4+2
+try "a volume" released cfs volume create old/coded
+try "the release sets the layout" released cfs layout set old/coded 4+2
 try "the release stores short objects as replicas" cp -r want old/coded/before
 released cluster_umount old
 servers_stop
 for i in "${SERVERS[@]}"; do server_start "$i"; done
-try "the cluster is upgraded" wait_for 120 claudefs cluster finalize "$CLUSTER_ADDR"
 try "the leader codes them" wait_for 90 moved_since 0 11
 
 cluster_mount a
@@ -121,14 +120,6 @@ for name in b c; do cluster_umount $name; done
 sync a/coded/a/*
 try "no replica is left" wait_for 150 all_coded
 is "$(moved)" "$before" "the clients have coded their objects themselves"
-
-before=$(moved)
-released cluster_mount old
-try "a released client writes short objects as replicas" cp -r want old/coded/released
-try "and stages others" write_records sync old/coded/staged
-try "it reads short coded objects" diff -r want old/coded/a
-released cluster_umount old
-try "the leader codes what it wrote" wait_for 90 moved_since "$before" 12
 
 before=$(moved)
 cp -r want a/plain

@@ -11,14 +11,7 @@
 . "$T_TOP/selftests/lib/cluster.sh"
 # shellcheck source=selftests/lib/vm.sh
 . "$T_TOP/selftests/lib/vm.sh"
-UPGRADE_FROM=0.1b
-# shellcheck source=selftests/upgrade/lib.sh
-. "$T_TOP/selftests/upgrade/lib.sh"
 vm_need 7
-if release_in_history "$T_TOP"; then
-	upgrade_begin
-	export T_RELEASED_BIN=$release_bin
-fi
 read -ra parts <<<"${T_PARTS:-link mount tls memlock}"
 vm_tap_steady --timeout 800 --disk "$T_DIR/scratch,size=6G,cache=unsafe" -- \
 	"$T_TOP/selftests/rdma/guest/rdma.sh" "${parts[@]}"

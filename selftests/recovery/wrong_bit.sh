@@ -33,6 +33,8 @@ mkdir a/many
 touch a/many/{1..600} # more than the finalization itself converts
 echo 'the dose is 100 units' >a/notes
 cluster_umount a
+servers_stop
+for i in 1 2 3; do server_start $i; done
 try "the cluster is finalized" wait_for 60 claudefs cluster finalize "$NODES_ADDR"
 for i in 1 2 3; do
 	try "server $i adds the checksums" wait_for 30 has_logged $i "has a checksum for each record"

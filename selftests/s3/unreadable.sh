@@ -40,9 +40,6 @@ for mode in tiered cache; do
 done
 try "one block reads again" cluster_flip "$(image)" c-passing-spot
 fails "a flush still reports the other" "cannot be read from flash" tier flush a
-if [ "${RELEASE_0_3_BIN-}" ]; then
-	fails "so does that of release 0.3" "the rest is uploaded" "$RELEASE_0_3_BIN/claudefs" s3 flush a
-fi
 cluster_umount a
 cluster_stop
 

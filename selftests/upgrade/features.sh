@@ -1,7 +1,7 @@
 #!/bin/bash
 # The release stores snapshots, clones, trash, quotas and a mirror, on shard 0 and on an added
-# shard. After a clean stop, all of it is whole and keeps working in this build, through the current
-# and the released client. The mirror also works while only one of its sites is upgraded.
+# shard. After a clean stop, all of it is whole and keeps working in this build. The previous
+# release's client works too, and so does its mirror while only one site is upgraded.
 # lane: long
 # upgrade: 0.3,0.4,0.5
 # timeout: 1800
@@ -38,16 +38,18 @@ sync_mirrors() { # FROM TO WHAT
 	done
 }
 
-# After a kill, the released mount stays.
+keeps_mounts() { [ "$how" = kill ] && is_previous; }
 upgrade_site() { # SITE
 	try "site $1 runs the release" runs "server-$1" "$release_bin/claudefsd"
 	[ "$how" = kill ] || cluster_umount "$1"
 	"site_$how" "agent-$1"
 	"site_$how" "server-$1"
+	[ "$how" = stop ] || keeps_mounts || cluster_kill9 "$1"
+	[ "$how$1" != killa ] || keeps_mounts || for shard in 0 1; do load_stop load$shard 3; done
 	site_server "$1"
 	site_agent "$1"
 	try "site $1 runs this build" runs "server-$1" "$current_bin/claudefsd"
-	[ "$how" = kill ] || released site_mount "$1"
+	keeps_mounts || compatible site_mount "$1"
 	site_mount "$1" "new-$1"
 }
 
@@ -74,27 +76,32 @@ for shard in 0 1; do
 done
 
 use_programs "$current_bin"
+is_previous && other_bin=$release_bin || other_bin=$current_bin
 upgrade_site a
 for shard in 0 1; do
-	if [ "$how" = kill ]; then
+	if keeps_mounts; then
 		load_advances load$shard "the released mount goes on with the current server" 0
 		load_stop load$shard 0
 	fi
 	verify_volume new-a $shard
-	PATH=$release_bin:$PATH verify_volume a $shard
+	! is_previous || PATH=$release_bin:$PATH verify_volume a $shard
 	for name in new-a a; do load_check load$shard $name/busy$shard; done
 done
 use_volume new-a 0 a
-PATH=$release_bin:$PATH use_volume a 1 new-a
-sync_mirrors new-a b "to a released site"
+PATH=$other_bin:$PATH use_volume a 1 new-a
+! is_previous || sync_mirrors new-a b "to a released site"
 
 upgrade_site b
 for shard in 0 1; do
-	mirror_same new-a/m$shard new-b/m$shard "m$shard: the released replica is intact"
+	try "m$shard: the released replica is intact" diff -r --no-dereference -x unsent new-{a,b}/m$shard/sub
 	refused "Read-only" "m$shard: ... and read-only" touch new-b/m$shard/new
 done
 change_mirrors new-a upgraded
 sync_mirrors new-a new-b "between current sites"
+# A crashed mount may have unstored writes, which would hold up the promotion.
+for id in $(site_in a claudefs client ls --json "$CLUSTER_ADDR" | json '" ".join(str(c["id"]) for c in j if not c["connections"])'); do
+	site_in a claudefs client evict "$id" "$CLUSTER_ADDR" 2>/dev/null
+done
 for shard in 0 1; do try "m$shard: the replica is promoted" claudefs mirror promote new-b/m$shard; done
 change_mirrors new-b promoted
 sync_mirrors new-b new-a "in the other direction"

@@ -1,7 +1,6 @@
 #!/bin/bash
-# Every JSON key and metric of the released commit still exists, on a server and on a mount.
+# Every JSON key and metric of the previous release still exists, on a server and on a mount.
 # lane: long
-# upgrade: 0.1b,0.2,0.3,0.4,0.5
 # timeout: 1800
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -12,6 +11,7 @@
 . "$T_TOP/selftests/lib/servers.sh"
 # shellcheck source=selftests/lib/health.sh
 . "$T_TOP/selftests/lib/health.sh"
+UPGRADE_FROM=previous
 # shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 upgrade_begin

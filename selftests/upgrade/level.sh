@@ -1,7 +1,6 @@
 #!/bin/bash
-# The format level rises only on request, and only when every node can follow. Features that need
-# it are refused until then. A server that reports level 1 stands in for the release that
-# upgrade/finalize builds.
+# The highest format level comes only on request, and only when every node can follow. A server that
+# reports level 5 stands in for the previous release.
 # lane: gate
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -15,48 +14,37 @@
 # shellcheck source=selftests/lib/nodes.sh
 . "$T_TOP/selftests/lib/nodes.sh"
 
-older() { T_BIN=$T_PROGS/../level_1 "$@"; }
+older() { T_BIN=$T_PROGS/../level_5 "$@"; }
 finalize() { claudefs cluster finalize "$NODES_ADDR"; }
 level_is() { [ "$(server_status "$1" 's["node"]["format_level"]')" = "$2" ]; } # SERVER LEVEL
 says() { [[ $("${@:2}" 2>&1) =~ $1 ]]; } # REGEX COMMAND...
-read_moves_atime() {
-	cat a/dir/one >/dev/null && claudefs sync a && [ "$(stat -c %X a/dir/one)" != 1000 ]
-}
 
 SERVER_SIZE=256M SERVER_LINES="lease_ms = 3000"
 older nodes_three 'copies = 2'
-try "a cluster of older servers has level 1" level_is 1 1
-cluster_mount a relatime
-like "$(<client-a.log)" "not recorded: .* below format level 4" "relatime warns"
+try "a cluster of older servers has level 5" level_is 1 5
+cluster_mount a
 mkdir a/dir
 for name in one two three; do head -c 100000 /dev/urandom >a/dir/$name; done
 cluster_sync a
-nodes_sums a/dir >expected
+nodes_sums a >sums
 
 for i in 1 2; do servers_stop $i && server_start $i && health_expect healthy 0 $i; done
 fails "finalize waits for the last older server" "node 3 .* runs an older release" finalize
 servers_stop 3 && server_start 3
 try "then health asks for it" wait_for 60 says "run 'claudefs cluster finalize'" health 1
-try "the level has not risen by itself" level_is 1 1
-fails "snapshots are refused" "cluster finalize" claudefs snapshot create a/dir one
-fails "and so are shards" "cluster finalize" claudefs shard add "$NODES_ADDR"
-touch -a -d @1000 a/dir/one
-fails "reads move no access time" "" read_moves_atime
+try "the level has not risen by itself" level_is 1 5
+fails "nothing was migrated" "" says migrated health 1
 
 try "the cluster is finalized" wait_for 60 finalize
 for i in 1 2 3; do
 	try "server $i has the newest level" wait_for 30 level_is $i "$(newest_level)"
 done
-try "the earlier files are counted" wait_for 60 says '"files": ?3,' claudefs du --json a/dir
-try "the mount begins to report accesses" wait_for 30 read_moves_atime
-try "the mount takes a snapshot" claudefs snapshot create a/dir one
-rm a/dir/*
-is "$(nodes_sums a/dir/.snap/one)" "$(<expected)" "which has them"
 cluster_umount a
+nodes_verify "the files are intact"
 
 servers_stop 3
 fails "an older server is refused from now on" "cannot follow the cluster's format level" \
-	timeout "$(slow 60)" "$T_PROGS/../level_1/claudefsd" --config 3.conf
+	timeout "$(slow 60)" "$T_PROGS/../level_5/claudefsd" --config 3.conf
 servers_stop 1 2
 for i in 1 2 3; do try "fsck finds nothing on server $i" server_fsck $i; done
 cluster_end

@@ -1,16 +1,15 @@
 #!/bin/bash
 # A persistent mount of the release is upgraded under load, with an open and locked file.
 # lane: long
-# upgrade: 0.3,0.4,0.5
 # timeout: 1200
 # parallel: yes
-: "${UPGRADE_FROM:=0.2}"
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 # shellcheck source=selftests/persist/lib.sh
 . "$T_TOP/selftests/persist/lib.sh"
+UPGRADE_FROM=previous
 # shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 kernel_need fuse-resend

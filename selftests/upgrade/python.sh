@@ -2,7 +2,6 @@
 # Programs written for the Python package of the release keep working. The current package has
 # its whole API, and its tests pass on a current server with each mix of package and library.
 # lane: long
-# upgrade: 0.3,0.4,0.5
 # timeout: 1800
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -11,7 +10,7 @@
 . "$T_TOP/selftests/lib/cluster.sh"
 # shellcheck source=selftests/lib/python.sh
 . "$T_TOP/selftests/lib/python.sh"
-: "${UPGRADE_FROM:=0.2}"
+UPGRADE_FROM=previous
 # shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 python_use gate

@@ -1,6 +1,6 @@
 #!/bin/bash
-# A cluster of the latest release that has lost its quorum is recovered by this build, which needs
-# --finalize. A client of that release stays mounted, and sees nothing of the lost tail.
+# A cluster of format level 1 that has lost its quorum is recovered by this build, and migrates. Its
+# former voters keep their metadata until they rejoin.
 # lane: long
 # timeout: 1200
 # parallel: yes
@@ -40,14 +40,15 @@ servers_stop 1
 cp second old/changed
 cluster_sync old
 try "the tail is written and cached" cmp old/changed second
+cluster_umount old
 servers_stop 2 3
 
-declines "claudefs cluster finalize" "the recovery does not finalize by itself" \
-	cluster recover --config 1.conf --yes
-try "it does with --finalize" cfs cluster recover --config 1.conf --yes --finalize
+try "the survivor is recovered" cfs cluster recover --config 1.conf --yes
 start 1
 try "deletion is on hold" wait_for 60 is_held 1
-try "the released client reads the recovered content" wait_for 60 cmp -s old/changed first
+try "the format level is 5" level_is 1 5
+cluster_mount old
+try "a client reads the recovered content" wait_for 60 cmp -s old/changed first
 released start 2 3
 try "released voters are refused" wait_for 60 says 1 "9513 is refused"
 sleep 3 # a checkpoint would be sent now
@@ -58,11 +59,11 @@ start 2 3
 try "there are three voters" wait_for 120 voters_are 1 3
 try "the recovery is accepted" cfs cluster accept --yes 127.0.0.1:9511
 settled "the cluster is healthy"
-try "the released client writes" dd if=second of=old/new conv=fsync status=none
+try "the client writes" dd if=second of=old/new conv=fsync status=none
 nodes_sums old >sums.new
 try "... and has all earlier files" sh -c 'cd old && sha256sum --quiet -c ../sums'
 cluster_umount old
 mv sums.new sums
-nodes_verify "a current client reads the same"
+nodes_verify "a new client reads the same"
 servers_stop
 done_testing

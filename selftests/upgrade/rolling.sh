@@ -1,5 +1,5 @@
 #!/bin/bash
-# A rolling upgrade from the latest release, back, and forward again, with TLS, erasure coding and
+# A rolling upgrade from the previous release, back, and forward again, with TLS, erasure coding and
 # S3, under verifying writers of both builds. At each mix, the builds have applied one log to equal
 # states. The longest stall of each writer is printed.
 # lane: long
@@ -19,7 +19,7 @@
 . "$T_TOP/selftests/lib/s3.sh"
 # shellcheck source=selftests/lib/tier.sh
 . "$T_TOP/selftests/lib/tier.sh"
-UPGRADE_FROM=0.1b
+UPGRADE_FROM=previous
 # shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 upgrade_begin
@@ -81,10 +81,12 @@ try "new files are coded" wait_for 60 claudefs layout set new 2+1
 try "the release stores every kind of file" populate old/data
 cluster_sync old
 
+try "ok-to-stop accepts these clients" wait_for 120 node ok-to-stop 4
+fails "finalize names an older voter" "node .* runs an older release" claudefs cluster finalize "$NODES_ADDR"
 roll new forward
 version=$(claudefs --version | cut -d' ' -f2)
 try "node ls shows the versions" wait_for 30 versions_are node "$version $version $version $version"
-try "so does client ls" wait_for 30 versions_are client "0.1 $version"
+try "so does client ls" wait_for 30 versions_are client "$release_name $version"
 health_expect healthy 0 1 # it may have been the last to restart
 like "$(health 1)" "run 'claudefs cluster finalize'" "health mentions the pending finalize"
 roll old back
@@ -107,7 +109,7 @@ rm -r state2/shard0
 released server_start 2
 LOAD_OPS=40 load_advances reverse "the writers go on" 0 1
 compare_states "one released server"
-try "node ls shows the mix" wait_for 30 versions_are node "0.1 $version $version $version"
+try "node ls shows the mix" wait_for 30 versions_are node "$release_name $version $version $version"
 servers_stop 2
 server_start 2
 try "the cluster is finalized" wait_for 120 claudefs cluster finalize "$NODES_ADDR"

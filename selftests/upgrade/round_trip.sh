@@ -1,9 +1,8 @@
 #!/bin/bash
-# Three servers of a release with shards, snapshots, quotas, trash, S3 and a mirror go to this
-# build, back, forward again and to the newest level, under verifying writers. One mount and the
-# mirror's site stay at the release.
+# Three servers of the previous release with shards, snapshots, quotas, trash, S3 and a mirror go
+# to this build, back, forward again and to the newest level, under verifying writers. One mount and
+# the mirror's site stay at the release.
 # lane: long
-# upgrade: 0.3,0.4,0.5
 # timeout: 1800
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -24,7 +23,7 @@
 . "$T_TOP/selftests/lib/tier.sh"
 # shellcheck source=selftests/upgrade/volumes.sh
 . "$T_TOP/selftests/upgrade/volumes.sh"
-: "${UPGRADE_FROM:=0.2}"
+UPGRADE_FROM=previous
 # shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 upgrade_begin
@@ -35,7 +34,6 @@ start_agent() { # NAME PORT SERVERS
 	site_spawn "$1" "$T_BIN/claudefs-mirror" --listen "127.0.0.1:$2" "$3"
 	site_await "$1" grep -q ":$(printf %X "$2") 00000000:0000 0A" /proc/net/tcp
 }
-level_is() { [ "$(server_status "$1" 's["node"]["format_level"]')" = "$2" ]; } # SERVER LEVEL
 has_passed() { [ "$(grep -c ^round writer.log)" -gt "$1" ] || tap_gone "$writer"; } # ROUND
 
 # The load stands still, so that the two sites can be compared.

@@ -31,6 +31,7 @@ int cfs_cluster_load_map(struct cfs_cluster_node *n)
 	const char *why = "";
 	const int rc = cfs_meta_map(n->root->meta, &map, &why);
 
+	cfs_migration_observe(n);
 	if (rc == -ENOENT)
 		return 0;
 	if (rc) {
@@ -116,7 +117,7 @@ int cfs_cluster_propose_map(struct cfs_cluster_node *n, const struct cfs_map *ma
 
 /*
  * Raft made us leader: the shard becomes leader when the map is right, so that no client sees a
- * wrong one
+ * wrong one, and when the state is migrated
  */
 static void lead(struct cfs_cluster_node *n)
 {

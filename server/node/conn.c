@@ -160,6 +160,7 @@ static void on_hello(struct node_conn *nc, const struct cfs_msg *msg)
 	struct cfs_hello hello;
 	struct cfs_cursor c;
 	uint32_t status = 0, role, flags;
+	bool outdated = false;
 
 	cfs_cursor_init(&c, msg->body, cfs_le32_to_cpu(msg->hdr.body_len));
 	cfs_take_struct(&c, &req);
@@ -183,6 +184,10 @@ static void on_hello(struct node_conn *nc, const struct cfs_msg *msg)
 		status = EACCES;
 	else if (role == CFS_ROLE_PEER && memcmp(req.cluster, n->host.cluster, sizeof(any)))
 		status = CFS_E_CLUSTER;
+	else if (role != CFS_ROLE_PEER) /* servers send no version: their reports have it */
+		outdated = cfs_outdated_refuses(&n->outdated, nc->conn.caller.conn->peer, flags, cfs_clock_boot_ns(n->host.p.clock));
+	if (outdated)
+		status = CFS_E_VERSION;
 	hello = (struct cfs_hello){ msg->hdr, (enum cfs_role)role, flags };
 	if (!status && (turn_away(nc, &hello) || hand_over(nc, &hello)))
 		return;
@@ -193,7 +198,7 @@ static void on_hello(struct node_conn *nc, const struct cfs_msg *msg)
 		cfs_member_conn_greet(&nc->conn, &hello);
 		return;
 	}
-	if (status)
+	if (status && !outdated)
 		cfs_info("HELLO of %s refused with %s", nc->conn.caller.conn->peer, cfs_error_name(status));
 	cfs_caller_reply(&nc->conn.caller, &msg->hdr, status ? status : CFS_E_NOTLEADER, NULL, 0);
 	cfs_caller_close(&nc->conn.caller);		/* the answer goes out first */

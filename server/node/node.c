@@ -112,6 +112,8 @@ static void add_notes(void *arg, struct cfs_notes *notes)
 
 	cfs_disks_notes(n, notes);
 	cfs_connection_notes(notes);
+	cfs_outdated_notes(&n->outdated, now(n), notes);
+	cfs_migration_notes(&n->cluster, notes);
 	cfs_scrub_notes(n->host.service, notes);
 	cfs_member_notes(&n->member, notes);
 	cfs_agent_notes(n->agent, notes);

@@ -16,6 +16,7 @@
 #include "server/cluster/events/events.h"
 #include "server/node/backup.h"
 #include "server/node/node.h"
+#include "server/node/outdated.h"
 #include "server/node/overview.h"
 #include "server/node/sharding/agent.h"
 
@@ -43,6 +44,7 @@ struct cfs_node {
 	bool stores_stopped;
 	uint64_t born_ns, open_ns;
 	struct cfs_overview overview;
+	struct cfs_outdated outdated;
 	struct cfs_ledger *ledger; /* usage.c; or NULL */
 	uint64_t ledger_epoch;
 	struct cfs_revocations *revocations; /* NULL: no TLS */

@@ -233,7 +233,7 @@ struct cfs_recover_params {
 	const struct cfs_console *console;
 	const struct cfs_config *config; /* of a metadata server, unless `shard` is set */
 	uint32_t shard;
-	bool force, finalize, no_s3;
+	bool force, no_s3;
 	/* These return as the functions here do. Their results start zeroed. */
 	int (*confirm)(const struct cfs_recover_params *params);
 	int (*ask_node)(const struct cfs_recover_params *params, const char *addr,

@@ -51,10 +51,6 @@ int cfs_recover_examine(struct cfs_recover *r, struct cfs_meta *meta)
 	struct cfs_map *map;
 	int rc;
 
-	if (!r->shard && cfs_meta_level(meta) < CFS_LEVEL_2 && !r->params->finalize)
-		return recover_fail(r, "the metadata is from before 'claudefs cluster finalize': "
-				       "upgrade or stop all nodes of older releases, and add "
-				       "--finalize");
 	rc = cfs_meta_check(meta, false, print_first_fault, &(struct examination){ .recover = r });
 	if (rc > 0)
 		recover_say(r, "It has %d such faults, which a recovery keeps.", rc);
@@ -267,8 +263,7 @@ static int keep_requirement(const struct cfs_recover *r, struct cfs_meta *meta)
 		recover_say(
 			r,
 			"This metadata does not require encryption of every node. To require it, "
-			"run %s'claudefs cluster enable encryption' afterwards.",
-			has_level ? "" : "'claudefs cluster finalize' and ");
+			"run 'claudefs cluster enable encryption' afterwards.");
 	return 0;
 }
 

@@ -73,7 +73,6 @@ static int prepare(struct invocation *call, const char *verb, const struct recov
 						    .config = &call->config,
 						    .shard = shard,
 						    .force = options->force,
-						    .finalize = options->finalize,
 						    .no_s3 = options->no_s3,
 						    .confirm = on_confirm,
 						    .ask_node = on_ask_node,

@@ -9,12 +9,11 @@
 struct recover_options {
 	const char *config; /* NULL: the default */
 	uint32_t shard; /* of cluster recover */
-	bool yes, force, finalize, no_s3;
+	bool yes, force, no_s3;
 };
 
-#define RECOVER_HELP                                                        \
-	"  --yes          do not ask for confirmation\n"                    \
-	"  --finalize     finalize a pending upgrade, as a recovery must\n" \
+#define RECOVER_HELP                                     \
+	"  --yes          do not ask for confirmation\n" \
 	"  --no-s3        do not compare the metadata with the blobs in the S3 bucket\n"
 
 int cmd_cluster_recover(const struct recover_options *options);

@@ -8,6 +8,8 @@
 
 #define CFS_VERSION "0.6"
 #define CFS_VERSION_CODE 0x0006u /* major << 8 | minor */
+#define CFS_PREVIOUS_VERSION_CODE 0x0005u /* servers refuse older clients */
+#define CFS_PREVIOUS_LEVEL 5u /* its highest format level; servers migrate a lower one */
 #define CFS_VERSION_TEXT_BYTES sizeof("255.255")
 
 /* Version 0.1 sends no code, which reads as 0. */

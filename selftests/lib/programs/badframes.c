@@ -15,6 +15,7 @@
 
 #include <claudefs/wire.h>
 #include "base/crc32c.h"
+#include "base/version.h"
 
 static struct sockaddr_in server;
 /* For an answer that must come. It only detects a hang. */
@@ -122,7 +123,8 @@ static bool answer(int fd, struct cfs_msg_hdr *h, int timeout_ms)
 static bool hello(int fd, unsigned role, uint64_t session, struct cfs_msg_hdr *h)
 {
 	struct cfs_hello_req q = { .version_min = cfs_cpu_to_le32(1), .version_max = cfs_cpu_to_le32(1),
-				   .role = cfs_cpu_to_le32(role) };
+				   .role = cfs_cpu_to_le32(role),
+				   .flags = cfs_cpu_to_le32(CFS_VERSION_CODE << CFS_HELLO_VERSION_SHIFT) };
 
 	*h = header(CFS_OP_HELLO);
 	h->session = cfs_cpu_to_le64(session);
@@ -216,7 +218,8 @@ CHECK(noise_, "bytes without any meaning")
 CHECK(cut, "frames that end anywhere")
 {
 	struct cfs_hello_req q = { .version_min = cfs_cpu_to_le32(1), .version_max = cfs_cpu_to_le32(1),
-				   .role = cfs_cpu_to_le32(CFS_ROLE_WORKER) };
+				   .role = cfs_cpu_to_le32(CFS_ROLE_WORKER),
+				   .flags = cfs_cpu_to_le32(CFS_VERSION_CODE << CFS_HELLO_VERSION_SHIFT) };
 	uint8_t frame[sizeof(struct cfs_msg_hdr) + sizeof(q)];
 
 	for (size_t len = 0; len < sizeof(frame); len++) {
@@ -265,7 +268,8 @@ CHECK(hellos, "HELLOs of other versions, features, clusters, roles, sessions")
 {
 	for (int i = 0; i < 8; i++) {
 		struct cfs_hello_req q = { .version_min = cfs_cpu_to_le32(1), .version_max = cfs_cpu_to_le32(1),
-					   .role = cfs_cpu_to_le32(CFS_ROLE_WORKER) };
+					   .role = cfs_cpu_to_le32(CFS_ROLE_WORKER),
+					   .flags = cfs_cpu_to_le32(CFS_VERSION_CODE << CFS_HELLO_VERSION_SHIFT) };
 		struct cfs_msg_hdr h = header(CFS_OP_HELLO);
 		int fd = dial();
 

@@ -3,10 +3,9 @@
  * coherence.c - two mounts, one process: what a call on one mount did is seen by the next call on the other,
  * whatever that one had cached: names, absent names, attributes, listings, pages, mappings.
  *
- *	coherence [--rounds N] [--released] A B [SCENARIO]...
+ *	coherence [--rounds N] A B [SCENARIO]...
  *
  * Each scenario runs N rounds, acting on A and B by turns, and prints its rate.
- * --released: B is a client of a released commit.
  */
 #include "prog.h"
 
@@ -19,7 +18,6 @@
 static const char *root[2];
 static char dir[2][2100];
 static unsigned rounds = 200;
-static bool b_is_released;
 static uint64_t rng = 1;
 static uint8_t buf[1 << 18], want[1 << 18];
 
@@ -541,8 +539,7 @@ CHECK(seeks, "SEEK_DATA and SEEK_HOLE find what the other mount has not yet stor
 
 	fd[0] = (int)OK(open(at(0, "f"), O_CREAT | O_RDWR, 0644));
 	fd[1] = (int)OK(open(at(1, "f"), O_RDWR));
-	/* Released clients seek without recalling the writer, on any server. So B only writes. */
-	for (unsigned w = b_is_released; w < 2; w++) {
+	for (unsigned w = 0; w < 2; w++) {
 		OK(ftruncate(fd[w], 0));
 		IS(pwrite(fd[w], want, 70000, 0), 70000);
 		IS(lseek(fd[!w], 60000, SEEK_DATA), 60000);
@@ -688,7 +685,6 @@ static bool run_one(const struct check *c, unsigned n)
 int main(int argc, char **argv)
 {
 	static const struct option opts[] = { { "rounds", required_argument, NULL, 'r' },
-					      { "released", no_argument, NULL, 'o' },
 					      { 0 } };
 	unsigned n = 0, failed = 0;
 	int c;
@@ -696,13 +692,11 @@ int main(int argc, char **argv)
 	while ((c = getopt_long(argc, argv, "", opts, NULL)) != -1) {
 		if (c == 'r')
 			rounds = (unsigned)atoi(optarg);
-		else if (c == 'o')
-			b_is_released = true;
 		else
 			return 2;
 	}
 	if (argc - optind < 2) {
-		fprintf(stderr, "usage: coherence [--rounds N] [--released] A B [SCENARIO]...\n");
+		fprintf(stderr, "usage: coherence [--rounds N] A B [SCENARIO]...\n");
 		return 2;
 	}
 	root[0] = argv[optind];

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* guest.c ADDRESS TOKEN: prints what a server answers to a peer without a certificate. */
 #include "net/link.h"
+#include "base/version.h"
 #include "rpc/codec.h"
 #include "rpc/conn.h"
 #include "tls/token.h"
@@ -43,7 +44,9 @@ int main(int argc, char **argv)
 	static const char large[CFS_TOKEN_REQUEST_MAX + 1];
 	const struct cfs_hello_req hello = { .version_min = cfs_cpu_to_le32(CFS_WIRE_VERSION),
 					     .version_max = cfs_cpu_to_le32(CFS_WIRE_VERSION),
-					     .role = cfs_cpu_to_le32(CFS_ROLE_ADMIN) };
+					     .role = cfs_cpu_to_le32(CFS_ROLE_ADMIN),
+					     .flags = cfs_cpu_to_le32(CFS_VERSION_CODE
+								      << CFS_HELLO_VERSION_SHIFT) };
 	struct cfs_token token;
 	unsigned answered = 0;
 	uint32_t status = 0;

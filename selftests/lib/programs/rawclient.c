@@ -24,6 +24,7 @@
 #include <unistd.h>
 
 #include "base/base.h"
+#include "base/version.h"
 #include "rpc/codec.h"
 #include "rpc/conn.h"
 #include "tls/creds.h"
@@ -461,7 +462,8 @@ static int odd_hello(uint32_t min, uint32_t max, uint64_t features, uint8_t clus
 	struct cfs_hello_req req = { .version_min = cfs_cpu_to_le32(min),
 				     .version_max = cfs_cpu_to_le32(max),
 				     .features = cfs_cpu_to_le64(features),
-				     .role = cfs_cpu_to_le32(role) };
+				     .role = cfs_cpu_to_le32(role),
+				     .flags = cfs_cpu_to_le32(CFS_VERSION_CODE << CFS_HELLO_VERSION_SHIFT) };
 	struct cfs_msg_hdr hdr;
 	int rc;
 

@@ -119,14 +119,6 @@ part_memlock() {
 		--config claudefsd.conf >claudefsd.log 2>&1 </dev/null &
 	echo $! >server.pid
 	wait_for "$T_START_SECONDS" cluster_up $! 0
-	if [ "${T_RELEASED_BIN-}" ]; then
-		T_BIN=$T_RELEASED_BIN T_MOUNT_OPTS='' cluster_mount a
-		stays_on_tcp "little locked memory, released client"
-		try "it reports a rejection" wait_for 20 reports ./a rejected
-		cluster_umount a
-	else
-		skip "the released commit is not in this checkout" "a released client"
-	fi
 	cluster_mount a
 	stays_on_tcp "little locked memory"
 	try "the mount reports memlock" wait_for 20 reports ./a memlock
@@ -297,11 +289,6 @@ part_fabric_released() {
 	far_mount
 	start_writers
 	try "a released server is reached over RDMA" carries_data
-	rdma_drop_large from
-	try "the mount reports a stall" wait_for 60 gives_reason stalled
-	try "the writers advance" writers_advance
-	is "$(fallbacks)" 1 "the mount has fallen back once"
-	rdma_mend
 	cluster_stop
 	cluster_restart
 	try "RDMA returns when the server is upgraded" carries_data

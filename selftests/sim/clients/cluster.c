@@ -38,13 +38,13 @@ static struct server *const storage = servers + SERVERS_MAX;
 static bool finalizing;
 
 /* A new cluster takes the level of its first map. */
-WRAP(int, cfs_cluster_propose_map, void *node, struct cfs_map *map, enum cfs_level level,
-     uint64_t *ret_index)
+WRAP(int, cfs_cluster_propose_map, struct cfs_cluster_node *node, struct cfs_map *map,
+     enum cfs_level level, uint64_t *ret_index)
 {
-	if (uses(USE_LEVEL_3))
+	if (uses(USE_MIGRATION) && !node->host->map)
 		level = CFS_LEVEL_3;
 	else if (uses(USE_FINALIZE) && !finalizing)
-		level = CFS_LEVEL_4;
+		level = CFS_LEVEL_SERVED;
 	return __real_cfs_cluster_propose_map(node, map, level, ret_index);
 }
 

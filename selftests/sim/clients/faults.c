@@ -60,8 +60,6 @@ static void update_exposure(struct mount *mount)
 		n = cfs_max(n, mount->has_marks ? EXPOSED_CLEAN + 1u : EXPOSED_DIRTY + 1u);
 		mount->unknown_until_ns = until_ns;
 	}
-	if (n && uses(USE_LEVEL_3) && !world.options.strict)
-		n = EXPOSURES;
 	/* A reset that is followed by silence looks like the end of the client's process. */
 	if (n && mount->reset_ns && mount->outage_begin_ns < mount->reset_ns + 3 * SECOND)
 		n = EXPOSURES;
@@ -109,8 +107,7 @@ static void count_as_outage(struct mount *mount, uint64_t length_ns)
 {
 	if (!lingers(mount->outage_end_ns, now())) {
 		mount->outage_begin_ns = now();
-		mount->has_marks =
-			uses(USE_FINALIZE) ? shards_have_marks(mount) : !uses(USE_LEVEL_3);
+		mount->has_marks = !uses(USE_FINALIZE) || shards_have_marks(mount);
 	}
 	mount->outage_end_ns = cfs_max(mount->outage_end_ns, now() + faults_last(length_ns));
 	update_exposure(mount);

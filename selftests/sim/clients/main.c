@@ -33,7 +33,6 @@ CFS_NORETURN static void usage(int status)
 	      "  --with FEATURE     enable it in every seed\n"
 	      "  --without FEATURE  disable it in every seed\n"
 	      "  --only             disable all features that no --with names\n"
-	      "  --strict           hold format level 3 to the rules of level 4\n"
 	      "  --replay           run each seed twice, and compare the events\n"
 	      "  --trace            print every call, message and log line\n"
 	      "features:",
@@ -78,7 +77,6 @@ static void parse_options(int argc, char **argv)
 		{ "with", required_argument, NULL, '+' },
 		{ "without", required_argument, NULL, '-' },
 		{ "only", no_argument, NULL, 'o' },
-		{ "strict", no_argument, NULL, 'S' },
 		{ "replay", no_argument, NULL, 'r' },
 		{ "trace", no_argument, NULL, 't' },
 		{ "help", no_argument, NULL, 'h' },
@@ -108,9 +106,6 @@ static void parse_options(int argc, char **argv)
 			break;
 		case 'o':
 			world.options.without = UINT64_MAX;
-			break;
-		case 'S':
-			world.options.strict = true;
 			break;
 		case 'r':
 			search.replay = true;

@@ -11,13 +11,13 @@
 simulate() { TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --only "$@"; }
 
 # A wait for a lock under a lock lease outlasts an eviction.
-simulate --seeds 10 --with outages --with locks --with level3
+simulate --seeds 10 --with outages --with locks
 # A removed file whose RELEASE waits for its reply is not reported as lost.
 simulate --seeds 30 --with outages --with temporary
 # An outage that ends during a path check is not blamed on the leader.
 simulate --seeds 20 --with outages --with files --with shards
 # A session that has missed a grace period uses no outdated cache.
-simulate --seeds 120 --with outages --with failovers --with files --with locks --with level3
+simulate --seeds 120 --with outages --with failovers --with files --with locks
 # A lock wait that has turned to a follower finds the leader again.
 simulate --seeds 100 --with locks --with lost-replies --with shards
 # One file's lost lease fails no write that waits at the limit of dirty data.
@@ -45,5 +45,5 @@ TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --seed 48000180 --without packing --
 # A recall gives no data up for a short error that follows a long wait for targets.
 TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --seed 48000310 --without packing --without wrong-states
 # A session that is late for a new leader keeps no outdated entries, pages or write-backs.
-simulate --seeds 300 --with level3 --with outages --with failovers --with files --with lost-replies
+simulate --seeds 300 --with outages --with failovers --with files --with lost-replies
 done_testing

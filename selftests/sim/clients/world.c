@@ -28,7 +28,7 @@ static const struct {
 	[USE_TRUNCATION] = { "truncation", 50 },
 	[USE_NOWSYNC] = { "nowsync", 30 },
 	[USE_SHARDS] = { "shards", 15 },
-	[USE_LEVEL_3] = { "level3", 15 },
+	[USE_MIGRATION] = { "migration", 15 },
 	[USE_OUTAGES] = { "outages", 80 },
 	[USE_LOST_REPLIES] = { "lost-replies", 40 },
 	[USE_FAILOVERS] = { "failovers", 40 },
@@ -96,22 +96,11 @@ static void choose_features(void)
 	if (one_in(3))
 		world.features =
 			(world.features & ~CHANGING_JOBS) | feature_bit(pick(USE_SNAPSHOTS));
-	/* What these cost together depends on the format level. */
-	if (uses(USE_FINALIZE) || (uses(USE_LEVEL_3) && world.seed % 2))
-		world.features |= feature_bit(USE_FILES) | feature_bit(USE_OUTAGES) |
-				  feature_bit(USE_FAILOVERS);
 	world.features = (world.features & ~world.options.without) | world.options.with;
 	if (!(world.features & CHANGING_JOBS))
 		world.features |= feature_bit(USE_FILES);
-	if (uses(USE_LEVEL_3))
-		world.features &= ~feature_bit(USE_FINALIZE);
-	if (uses(USE_LEVEL_3) || uses(USE_FINALIZE))
-		world.features &= ~(feature_bit(USE_GATEWAY) | feature_bit(USE_POD) |
-				    feature_bit(USE_PACKING));
-	if (uses(USE_LEVEL_3) || uses(USE_FINALIZE) || !uses(USE_NOWSYNC))
+	if (!uses(USE_NOWSYNC))
 		world.features &= ~feature_bit(USE_SCRATCH);
-	if (uses(USE_LEVEL_3) || uses(USE_FINALIZE))
-		world.features &= ~feature_bit(USE_SLICES);
 	if (uses(USE_SLICES))
 		world.features |= feature_bit(USE_SHARDS) | feature_bit(USE_TIGHT_QUOTA);
 	if (uses(USE_SHARDS))

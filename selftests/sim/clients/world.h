@@ -40,7 +40,7 @@ enum feature {
 	USE_TRUNCATION,
 	USE_NOWSYNC,
 	USE_SHARDS,
-	USE_LEVEL_3,
+	USE_MIGRATION, /* The cluster is founded at format level 3, and migrates. */
 	USE_OUTAGES,
 	USE_LOST_REPLIES,
 	USE_FAILOVERS,
@@ -75,14 +75,14 @@ enum feature {
 	USE_GROWTH, /* Files grow without holes, and a few pages fill a COMMIT. */
 	USE_SMALL_CACHE, /* The directory cache has its least size, and programs overfill it. */
 	USE_LOST_RESULTS, /* A mount that is being evicted loses the results of its mutations. */
-	USE_FINALIZE, /* The cluster starts at format level 4, and is finalized under load. */
+	USE_FINALIZE, /* The cluster starts at format level 5, and is finalized under load. */
 	USE_GATEWAY, /* The first mount also holds proxy locks, and is restarted. */
 	USE_POD, /* The last mount is a single writer, and is moved to another machine. */
 	USE_SCRATCH, /* Most `nowsync` mounts are default ones, and a volume's setting changes. */
 	USE_CROWDS, /* With names: all mounts change one directory at once, and two are a crowd. */
 	USE_TIGHT_QUOTA, /* All mounts write the same files at once, which exceed a lasting quota. */
 	USE_BACKLOG, /* A few dead objects fill a round of deletion. */
-	USE_SLICES, /* At format level 5: two shards share the tight quota, and some others. */
+	USE_SLICES, /* Two shards share the tight quota, and some others. */
 	USE_PACKING, /* Small files are packed a moment after each change. */
 	USE_WRONG_STATES, /* At format level 6: a record of a member's state gets a wrong bit. */
 	FEATURES,
@@ -90,7 +90,6 @@ enum feature {
 
 struct options {
 	uint64_t with, without; /* a bit for each feature that is forced on or off */
-	bool strict; /* format level 3 is held to the rules of level 4 */
 	bool trace;
 };
 

@@ -2,6 +2,7 @@
 /* client.c - a client's connections, session and map. It has one call in flight, and no cache. */
 #include "fleet.h"
 
+#include "base/version.h"
 #define TICK_NS (20 * MS)
 #define SILENCE_NS SECOND /* then a connection is given up */
 #define BEAT_NS (LEASE_MS * MS / 4)
@@ -186,9 +187,10 @@ static void dial(struct client *c, struct link *l, unsigned server)
 		.version_min = cfs_cpu_to_le32(CFS_WIRE_VERSION),
 		.version_max = cfs_cpu_to_le32(CFS_WIRE_VERSION),
 		.role = cfs_cpu_to_le32(l == &c->callback ? CFS_ROLE_CALLBACK : CFS_ROLE_WORKER),
-		.flags = cfs_cpu_to_le32(c->legacy			      ? 0 :
-					 l == &c->worker || l == &c->callback ? to_leader :
-										CFS_HELLO_DATA),
+		.flags = cfs_cpu_to_le32(CFS_VERSION_CODE << CFS_HELLO_VERSION_SHIFT |
+					 (c->legacy			       ? 0 :
+					  l == &c->worker || l == &c->callback ? to_leader :
+										 CFS_HELLO_DATA)),
 	};
 	struct cfs_net *net = cfs_sim_node_net(c->machine);
 

@@ -7,6 +7,7 @@
  * Everything happens in its node's callbacks. client_reset() makes a new life.
  */
 #include "sim_i.h"
+#include "base/version.h"
 
 #define TICK_NS		(2 * MS)
 #define SILENT_NS	(3000 * MS)	/* a request without an answer for that long: another connection */
@@ -839,7 +840,7 @@ static void dial(struct link *l)
 	struct client_s *c = l->c;
 	struct cfs_net *net = cfs_sim_node_net(c->sn);
 	struct cfs_hello_req req = { .version_min = cfs_cpu_to_le32(1), .version_max = cfs_cpu_to_le32(1),
-		.flags = cfs_cpu_to_le32(W->volumes.on ? CFS_HELLO_VOLUMES : 0),
+		.flags = cfs_cpu_to_le32((W->volumes.on ? CFS_HELLO_VOLUMES : 0) | CFS_VERSION_CODE << CFS_HELLO_VERSION_SHIFT),
 		.role = cfs_cpu_to_le32(l->i == CALLBACK ? CFS_ROLE_CALLBACK : CFS_ROLE_WORKER) };
 	struct cfs_msg_hdr hdr;
 

@@ -202,12 +202,29 @@ static json_t *no_quorum_report(const struct cfs_health *h)
 	return report;
 }
 
+static json_t *migration_report(const struct cfs_health *h, const struct cfs_map_node *older)
+{
+	char text[200];
+
+	snprintf(text, sizeof(text),
+		 "the metadata is not migrated while server %.100s runs an older release: "
+		 "upgrade or stop it",
+		 cfs_node_name(h->node, older->addr));
+	return cfs_health_bare_report("unavailable", text);
+}
+
 json_t *cfs_health_json(struct cfs_health *h)
 {
 	const struct health_copy *copy = &h->copy;
 	const bool has_copy = json_is_object(copy->report) && !is_rejoining(h) &&
 			      !copy_is_outdated(copy) && now(h) < copy->fetched_ns + COPY_VALID_NS;
+	const struct cfs_map_node *older =
+		h->node->root->meta && cfs_migration_is_due(h->node) ?
+			cfs_migration_obstacle(h->node, h->node->host->map) :
+			NULL;
 
+	if (older && !has_copy)
+		return migration_report(h, older);
 	if (!cfs_health_has_quorum(h) && !(has_copy && is_journal_stalled(h)))
 		return no_quorum_report(h);
 	if (leads(h))

@@ -80,10 +80,10 @@ struct health_survey {
 #define HEALTH_LAPSES_MAX 8u /* that the report of a shard names */
 
 struct health_lapses {
-	uint64_t count;
+	uint64_t count, n_unowned; /* the first includes the second */
 	unsigned n_listed;
 	struct health_lapse {
-		enum { LAPSE_SCHEDULE, LAPSE_COVER, LAPSE_MISSED } kind;
+		enum { LAPSE_SCHEDULE, LAPSE_COVER, LAPSE_MISSED, LAPSE_UNOWNED } kind;
 		bool serious; /* of an administrator's schedule or cover */
 		uint64_t dir, seconds, late_s;
 		int status;

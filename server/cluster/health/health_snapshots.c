@@ -25,6 +25,7 @@ static void note(struct health_lapses *lapses, struct health_lapse lapse)
 	unsigned at = lapses->n_listed;
 
 	lapses->count++;
+	lapses->n_unowned += lapse.kind == LAPSE_UNOWNED;
 	lapses->n_listed = cfs_min(at + 1, HEALTH_LAPSES_MAX);
 	for (; at && lapse.serious && !lapses->listed[at - 1].serious; at--)
 		if (at < HEALTH_LAPSES_MAX)
@@ -43,17 +44,21 @@ static void check_schedule(struct health_scans *h, const struct cfs_schedule_sta
 
 	if (!cfs_meta_schedule_due(meta, rule, wall_ns, elapsed_ns, &due_s, &late_ns))
 		late_ns = 0;
-	if (late_ns > FAILING_NS || cfs_meta_level(meta) < CFS_LEVEL_3)
+	if (late_ns > FAILING_NS)
 		status = cfs_meta_schedule_obstacle(meta, rule);
-	if (late_ns > (status ? FAILING_NS : LATE_NS) || status == EOPNOTSUPP)
+	if (late_ns > (status ? FAILING_NS : LATE_NS))
 		note(&h->protection.next,
 		     (struct health_lapse){ .kind = LAPSE_SCHEDULE,
-					    .serious = status != EOPNOTSUPP &&
-						       cfs_meta_schedule_is_protected(meta, rule),
+					    .serious = cfs_meta_schedule_is_protected(meta, rule),
 					    .dir = rule->dir,
 					    .seconds = rule->seconds,
 					    .late_s = late_ns / CFS_NSEC_PER_SEC,
 					    .status = status });
+	else if (rule->rule.author == CFS_AUTHOR_UNKNOWN &&
+		 !cfs_meta_schedule_is_protected(meta, rule)) /* from below format level 3 */
+		note(&h->protection.next, (struct health_lapse){ .kind = LAPSE_UNOWNED,
+								 .dir = rule->dir,
+								 .seconds = rule->seconds });
 }
 
 /* Only the origin reports a cover, since it waits for the other shards. */
@@ -152,10 +157,10 @@ static json_t *describe(struct cfs_meta *meta, const struct health_lapse *lapse)
 		line = json_sprintf("a snapshot of %s has not reached all its volumes for %" PRIu64
 				    " s: a shard is down, or its metadata is full",
 				    path, lapse->late_s);
-	else if (lapse->status == EOPNOTSUPP)
-		line = json_sprintf("the schedule of %s does not protect its automatic volumes: "
-				    "run 'claudefs cluster finalize'",
-				    path);
+	else if (lapse->kind == LAPSE_UNOWNED)
+		line = json_sprintf("the migrated schedule of %s every %" PRIu64
+				    " s belongs to the directory's owner: set it again",
+				    path, lapse->seconds);
 	else
 		line = json_sprintf("the snapshot of %s every %" PRIu64 " s is %" PRIu64
 				    " s late: %s",
@@ -170,7 +175,7 @@ void cfs_health_add_protection(const struct health_scans *h, json_t *report, jso
 	json_t *warnings = json_object_get(report, "warnings");
 
 	json_object_set_new(json_object_get(report, "volumes"), "snapshots_missed",
-			    json_integer((json_int_t)lapses->count));
+			    json_integer((json_int_t)(lapses->count - lapses->n_unowned)));
 	for (unsigned i = 0; i < lapses->n_listed; i++) {
 		json_t *line = describe(h->replica->meta, &lapses->listed[i]);
 
@@ -180,7 +185,10 @@ void cfs_health_add_protection(const struct health_scans *h, json_t *report, jso
 			json_array_append_new(warnings, line);
 	}
 	if (lapses->count > lapses->n_listed)
-		json_array_append_new(warnings,
-				      json_sprintf("%" PRIu64 " more snapshots are late or missing",
-						   lapses->count - lapses->n_listed));
+		json_array_append_new(
+			warnings,
+			json_sprintf(
+				"%" PRIu64
+				" more snapshots are late or missing, or their schedules migrated",
+				lapses->count - lapses->n_listed));
 }

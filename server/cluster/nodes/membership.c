@@ -7,6 +7,7 @@
 #include "server/cluster/map/planner.h"
 #include "server/cluster/outlook.h"
 #include "server/member/shard_table.h"
+#include "server/meta/history.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -71,10 +72,19 @@ const struct cfs_map_node *cfs_membership_below(struct cfs_membership *ms,
 /* A new cluster starts at the highest level that all its founders can follow. */
 int cfs_membership_propose(struct cfs_membership *ms, struct cfs_map *map)
 {
-	const bool newest = !ms->node->host->map && !cfs_membership_below(ms, map, CFS_LEVEL_MAX);
+	struct cfs_meta *meta = ms->node->root->meta;
+	const bool is_new = !ms->node->host->map && !cfs_meta_founded_ns(meta);
 
-	return cfs_membership_propose_at(
-		ms, map, newest ? CFS_LEVEL_MAX : cfs_meta_level(ms->node->root->meta));
+	if (is_new && !cfs_membership_below(ms, map, CFS_LEVEL_MAX))
+		return cfs_membership_propose_at(ms, map, CFS_LEVEL_MAX);
+	if (!cfs_migration_is_due(ms->node))
+		return cfs_membership_propose_at(ms, map, cfs_meta_level(meta));
+	if (!cfs_migration_may_begin(ms->node, map))
+		return -EAGAIN;
+	if (!is_new)
+		cfs_info("migrating the metadata from format level %u to %u", cfs_meta_level(meta),
+			 CFS_LEVEL_SERVED);
+	return cfs_membership_propose_at(ms, map, CFS_LEVEL_SERVED);
 }
 
 int cfs_membership_propose_at(struct cfs_membership *ms, struct cfs_map *map, enum cfs_level level)
@@ -209,7 +219,7 @@ static int improve(struct cfs_membership *ms, struct cfs_map *map)
 				cfs_plan_pool(map, CFS_POOL_REPLICATED);
 		return rc == -ENOSPC ? -EAGAIN : rc ? rc : 1;
 	}
-	changed |= n->host->map->legacy;
+	changed |= n->host->map->legacy || cfs_migration_is_due(n);
 	if (!cfs_replica_leads(n->root) || now(ms) < ms->next_plan_ns)
 		return changed;
 	changed |= settle(n->recovery, map);
@@ -239,11 +249,15 @@ int cfs_membership_update(struct cfs_membership *ms)
 
 	if (ms->proposed_index || (!cfs_replica_leads(n->root) && !cfs_admission_tick(ms)))
 		return -EAGAIN;
+	refresh(ms);
+	/* Each draft would log its changes again while the migration waits. */
+	if (n->host->map && cfs_migration_is_due(n) &&
+	    !cfs_migration_may_begin(ms->node, n->host->map))
+		return -EAGAIN;
 	map = n->host->map ? cfs_map_copy(n->host->map) :
 			     cfs_map_new(cfs_max(n->host->p.copies, 1u));
 	if (!map)
 		return -ENOMEM;
-	refresh(ms);
 	cfs_cluster_withhold(ms->node);
 	rc = improve(ms, map);
 	if (rc == 1) {

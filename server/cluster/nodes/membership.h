@@ -12,6 +12,7 @@
 #ifndef CFS_SERVER_CLUSTER_MEMBERSHIP_H
 #define CFS_SERVER_CLUSTER_MEMBERSHIP_H
 
+#include "server/cluster/migration.h"
 #include "server/cluster/nodes/roster.h"
 #include "server/cluster/nodes/target_ids.h"
 
@@ -24,6 +25,7 @@ struct cfs_membership {
 	struct cfs_survey survey; /* see cfs_membership_survey() */
 	uint64_t surveyed_epoch; /* 0: outdated */
 	uint64_t ticked_ns;
+	struct cfs_migration migration;
 	/* the leader's */
 	uint64_t proposed_index; /* of the map that is on its way through the log; 0: none */
 	uint64_t planned_epoch, next_plan_ns, warned_ns;

@@ -3,6 +3,7 @@
 #include "server/node/sharding/member.h"
 
 #include "server/cluster/health/shard_health.h"
+#include "server/cluster/migration.h"
 #include "server/meta/pack/pack.h"
 #include "server/meta/shards.h"
 #include "server/node/sharding/member_conn.h"
@@ -116,7 +117,7 @@ void cfs_member_start_jobs(struct cfs_member *m)
 {
 	const struct cfs_replica *r = &m->replica;
 
-	if (!cfs_member_is_founded(m))
+	if (!cfs_member_is_founded(m) || cfs_meta_level(r->meta) < CFS_LEVEL_SERVED)
 		return;
 	if (!m->compacting) {
 		m->compacting = true;

@@ -2,6 +2,7 @@
 /* runner.c - starts and stops a runner's member, and keeps it informed; see runner_i.h. */
 #include "server/node/sharding/runner_i.h"
 
+#include "server/cluster/migration.h"
 #include "server/meta/generation.h"
 #include "server/member/load.h"
 #include "server/meta/level.h"
@@ -90,15 +91,24 @@ static void inform_shard(struct cfs_runner *r)
 	cfs_replica_follow_view(&r->member.replica);
 }
 
+/* A shard serves nothing before its leader's first entry, which has the cluster's format level. */
+static void lead_if_due(struct cfs_runner *r)
+{
+	const struct cfs_replica *replica = &r->member.replica;
+	const uint64_t level = cfs_directory_view(r->host.directory)->level;
+
+	if (!replica->raft_leads || cfs_replica_leads(replica) ||
+	    (level < CFS_LEVEL_SERVED && cfs_meta_level(replica->meta) < CFS_LEVEL_SERVED))
+		return;
+	inform_shard(r);
+	cfs_shard_raise_level(replica->shard, level);
+	cfs_member_lead(&r->member);
+}
+
 static void leadership(void *runner)
 {
-	struct cfs_runner *r = runner;
-
-	if (r->member.replica.raft_leads) {
-		inform_shard(r);
-		cfs_member_lead(&r->member);
-	}
-	tick_in(r, 0);
+	lead_if_due(runner);
+	tick_in(runner, 0);
 }
 
 static const char *route(void *runner, uint64_t id, const char *addr)
@@ -240,6 +250,7 @@ static void serve(struct cfs_runner *r)
 	cfs_raft_log_set_floor(r->member.replica.raft, runner_status(r)->floor);
 	inform_shard(r);
 	follow_orders(r);
+	lead_if_due(r);
 	cfs_member_start_jobs(&r->member);
 	cfs_raft_log_stat(r->member.replica.raft, &raft);
 	report.term = raft.term;

@@ -161,7 +161,7 @@ static const struct cmd_action actions[] = {
 	[JOIN] = { "join", SETUP_OPTIONS "storage first-id", 1, CMD_ANY_NUMBER },
 	[ENABLE] = { "enable", "tls", 1, 2 },
 	[FINALIZE] = { "finalize", "tls", 0, 1 },
-	[RECOVER] = { "recover", "yes finalize no-s3 shard", 0, 0 },
+	[RECOVER] = { "recover", "yes no-s3 shard", 0, 0 },
 	[REJOIN] = { "rejoin", "yes force", 0, 0 },
 	[ACCEPT] = { "accept", "tls yes force", 0, 1 },
 	{ 0 },
@@ -178,7 +178,7 @@ static const char usage[] =
 	"       claudefs cluster join --token TOKEN [--tls DIR] SERVER [MOUNTPOINT]\n"
 	"       claudefs cluster enable erasure|encryption [--tls DIR] [SERVER]\n"
 	"       claudefs cluster finalize [--tls DIR] [SERVER]\n"
-	"       claudefs cluster recover [--shard N] [--yes] [--finalize] [--no-s3]\n"
+	"       claudefs cluster recover [--shard N] [--yes] [--no-s3]\n"
 	"       claudefs cluster rejoin [--yes] [--force]\n"
 	"       claudefs cluster accept [--tls DIR] [--yes] [--force] [SERVER]\n"
 	"init sets up a cluster's first server, and join each further server or client.\n"
@@ -303,7 +303,6 @@ int cmd_cluster(int argc, char **argv)
 		{ "token", .parse = parse_token, .arg = &args },
 		{ "start", .flag = &s->start },
 		{ "yes", .flag = &args.recover.yes },
-		{ "finalize", .flag = &args.recover.finalize },
 		{ "shard", .number = &shard, .max = CFS_SHARDS_MAX - 1 },
 		{ "no-s3", .flag = &args.recover.no_s3 },
 		CMD_ACCESS_OPTIONS(&args.access),

@@ -2,6 +2,7 @@
 /* cmd_node.c - `claudefs node`: list and change the nodes of a cluster. */
 #include "tools/claudefs/admin_call.h"
 #include "tools/claudefs/cluster/preview.h"
+#include "tools/claudefs/cluster/upgrade_check.h"
 #include "tools/claudefs/cmd.h"
 #include "tools/claudefs/options.h"
 #include "tools/claudefs/node_operand.h"
@@ -97,7 +98,8 @@ static int ok_to_stop(const char *server, const char *name, const struct cfs_mem
 	char refusal[128];
 
 	snprintf(refusal, sizeof(refusal), "do not stop server %.100s: ", name);
-	if (cmd_admin_call(VERB, server, req, refusal, NULL))
+	if (cmd_check_upgrade(VERB, server, refusal) ||
+	    cmd_admin_call(VERB, server, req, refusal, NULL))
 		return CMD_FAIL;
 	printf("server %s can be stopped\n", name);
 	return CMD_OK;

@@ -9,7 +9,7 @@
 
 static const char usage[] =
 	"Usage: claudefs meta backup [--config FILE] [--tls DIR] FILE [SERVER]\n"
-	"       claudefs meta restore [--config FILE] [--yes] [--finalize] [--no-s3] FILE\n"
+	"       claudefs meta restore [--config FILE] [--yes] [--no-s3] FILE\n"
 	"       claudefs meta lost [--config FILE] [--tls DIR] [--json | --null] [SERVER]\n"
 	"backup saves a consistent image of a running cluster's metadata, without file\n"
 	"data.\n"
@@ -28,7 +28,7 @@ int cmd_meta(int argc, char **argv)
 	enum { BACKUP, RESTORE, LOST };
 	static const struct cmd_action actions[] = {
 		[BACKUP] = { "backup", "tls", 1, 2 },
-		[RESTORE] = { "restore", "yes finalize no-s3", 1, 1 },
+		[RESTORE] = { "restore", "yes no-s3", 1, 1 },
 		[LOST] = { "lost", "tls json null", 0, 1 },
 		{ 0 },
 	};
@@ -39,7 +39,6 @@ int cmd_meta(int argc, char **argv)
 		{ "config", .letter = 'c', .text = &access.config },
 		{ "tls", .text = &access.tls },
 		{ "yes", .flag = &restore.yes },
-		{ "finalize", .flag = &restore.finalize },
 		{ "no-s3", .flag = &restore.no_s3 },
 		{ "json", .flag = &json },
 		{ "null", .flag = &null },

@@ -26,7 +26,7 @@ static bool access_file(struct process *p, struct old_file *old)
 	if (!succeeded(p, sys_open(p, old->ino, flags, &file), "an old file"))
 		return false;
 	sys_close(&file);
-	old->accessed |= flags == O_RDONLY && !uses(USE_LEVEL_3);
+	old->accessed |= flags == O_RDONLY;
 	return true;
 }
 

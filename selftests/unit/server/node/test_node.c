@@ -20,6 +20,7 @@
 #include <cmocka.h>
 
 #include "server/node/node_i.h"
+#include "base/version.h"
 #include "server/store/store_i.h"
 #include "selftests/lib/sim/sim.h"
 #include "server/cluster/nodes/mark_file.h"
@@ -275,7 +276,8 @@ static bool dial(void)
 	struct cfs_net *net = cfs_sim_node_net(cl.sn);
 	struct cfs_hello_req req = { .version_min = cfs_cpu_to_le32(1),
 				     .version_max = cfs_cpu_to_le32(1),
-				     .role = cfs_cpu_to_le32(CFS_ROLE_WORKER) };
+				     .role = cfs_cpu_to_le32(CFS_ROLE_WORKER),
+				     .flags = cfs_cpu_to_le32(CFS_VERSION_CODE << CFS_HELLO_VERSION_SHIFT) };
 	struct cfs_msg_hdr hdr;
 
 	hang_up();

@@ -19,6 +19,7 @@
 #include <cmocka.h>
 
 #include "server/cluster/shards/coordinator_i.h"
+#include "base/version.h"
 #include "server/meta/shards.h"
 #include "server/node/node_i.h"
 #include "server/node/sharding/runner_i.h"
@@ -418,7 +419,9 @@ static void dial(struct client *c, const struct server *s, uint32_t shard, enum 
 	struct cfs_hello_req req = { .version_min = cfs_cpu_to_le32(CFS_WIRE_VERSION),
 				     .version_max = cfs_cpu_to_le32(CFS_WIRE_VERSION),
 				     .role = cfs_cpu_to_le32(role),
-				     .flags = cfs_cpu_to_le32(shard << CFS_HELLO_SHARD_SHIFT) };
+				     .flags = cfs_cpu_to_le32(shard << CFS_HELLO_SHARD_SHIFT |
+							      CFS_VERSION_CODE
+								      << CFS_HELLO_VERSION_SHIFT) };
 
 	memcpy(req.cluster, s->node->host.cluster, sizeof(req.cluster));
 	assert_int_equal(net->ops->connect(net, s->addr, &handler, c, &c->conn), 0);

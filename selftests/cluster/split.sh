@@ -1,7 +1,7 @@
 #!/bin/bash
-# A cluster outgrows its placement groups. They are split once the released client has left, under
-# a verifying writer and the loss of a node and of the leader. That client is then refused. Shards,
-# garbage collection, fsck and a change of the drives' budget work with the large map.
+# A cluster outgrows its placement groups. They are split under a verifying writer and the loss of a
+# node and of the leader. Shards, garbage collection, fsck and a change of the drives' budget work
+# with the large map.
 # lane: long
 # timeout: 1500
 # parallel: yes
@@ -15,10 +15,6 @@
 . "$T_TOP/selftests/lib/health.sh"
 # shellcheck source=selftests/lib/nodes.sh
 . "$T_TOP/selftests/lib/nodes.sh"
-UPGRADE_FROM=0.1b
-# shellcheck source=selftests/upgrade/lib.sh
-. "$T_TOP/selftests/upgrade/lib.sh"
-upgrade_begin
 servers_begin
 CLUSTER_ADDR=127.0.0.1:9511,127.0.0.1:9512,127.0.0.1:9513
 
@@ -36,7 +32,6 @@ make_server() { # SERVER CLUSTER-LINES SERVER-LINES: with 15 targets
 	server_start "$1"
 }
 holds() { [ "$(server_status "$1" "$2")" = True ]; } # SERVER EXPRESSION
-says() { [[ $(health 1) = *"$1"* ]]; }
 storage_is_empty() { # Metadata servers keep checkpoints.
 	local i
 	for i in 4 5 6 7; do holds $i 'not any(t["objects"] for t in s["targets"])' || return; done
@@ -69,22 +64,16 @@ for dir in plain coded sharded; do
 done
 cluster_sync a
 nodes_sums a >sums
-released cluster_mount old
 
 for i in 4 5 6 7; do
 	make_server $i "join = $NODES_ADDR" 'role = storage'
 	try "storage node $i is added" wait_for 60 node add "127.0.0.1:951$i"
 done
-try "health says that the released client holds up the split" wait_for 400 says "earlier release"
-try "the map is as it was" holds 1 'not s["map"]["large"]'
-try "that client still reads" cmp a/plain/old1 old/plain/old1
 cluster_mount b
 write_and_verify >writer.log 2>&1 &
 writer=$!
 cleanup stop_pid $writer
-cluster_umount old
-try "the map is enlarged once it has left" wait_for 60 holds 7 's["map"]["large"]'
-like "$(released claudefs mount "$CLUSTER_ADDR" old)" "another protocol version" "it is now refused"
+try "the map is enlarged" wait_for 400 holds 7 's["map"]["large"]'
 
 try "the replicated groups are split" wait_for 600 holds 1 's["map"]["pgs"] > 2048 and s["map"]["moves"] > 0'
 for victim in 7 "$(servers_leader)"; do

@@ -1,6 +1,7 @@
 #!/bin/bash
-# The data key of release 0.4 outlasts the upgrade, and restores of what that release has saved.
+# The data key of a release outlasts the upgrade, and restores of what that release has saved.
 # lane: long
+# upgrade: 0.5
 # parallel: yes
 # timeout: 900
 # shellcheck source=selftests/lib/tap.sh
@@ -13,7 +14,7 @@
 . "$T_TOP/selftests/lib/tier.sh"
 # shellcheck source=selftests/encryption/lib.sh
 . "$T_TOP/selftests/encryption/lib.sh"
-UPGRADE_FROM=0.4
+: "${UPGRADE_FROM:=0.4}"
 # shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 
@@ -38,8 +39,8 @@ try "its prefix is copied" copy_keys fs drill ''
 
 restart_on fs key
 try "the key is changed" cfs key change --config claudefsd.conf new
-released restart_on fs key
-tier_expect "the release still uses the bucket" 's["state"] == "active"'
+compatible restart_on fs key
+tier_expect "the bucket is still in use" 's["state"] == "active"'
 restart_on fs key
 try "the upgrade is finalized" wait_for 60 cfs cluster finalize "$CLUSTER_ADDR"
 moves_to second
@@ -49,7 +50,8 @@ tier_configure claudefsd.conf
 try "the release's backup is restored" cfs meta restore --config claudefsd.conf --yes backup
 tier_configure claudefsd.conf "prefix = third"
 cluster_restart
-fails "that has no data key, so an empty prefix is refused" 'copy data-key/0' take_over
+((release_level >= 5)) ||
+	fails "that has no data key, so an empty prefix is refused" 'copy data-key/0' take_over
 cluster_stop
 
 tier_configure claudefsd.conf "prefix = drill"
