@@ -52,10 +52,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		cfs_map_put(map);
 		return 0;
 	}
-	cfs_map_encode(map, CFS_MAP_V1, first);
-	len = cfs_map_encode(map, CFS_MAP_V2, first);
+	len = cfs_map_encode(map, first);
 	CFS_ASSERT(!cfs_map_decode(first, len, &again, &why));
-	CFS_ASSERT(cfs_map_encode(again, CFS_MAP_V2, second) == len && !memcmp(first, second, len));
+	CFS_ASSERT(cfs_map_encode(again, second) == len && !memcmp(first, second, len));
 	cfs_map_put(again);
 	cfs_map_put(map);
 	return 0;

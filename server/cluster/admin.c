@@ -339,10 +339,6 @@ static int set_maintenance(const struct admin *a)
 	if (seconds > CFS_MAINTENANCE_MAX_S)
 		return REFUSE(a, EINVAL, "maintenance lasts %u days at most",
 			      CFS_MAINTENANCE_MAX_S / 86400);
-	if (seconds && cfs_meta_level(a->node->root->meta) < CFS_LEVEL_2)
-		return REFUSE(
-			a, EPERM,
-			"older servers would ignore it: run 'claudefs cluster finalize' first");
 	return cfs_maintenance_set(node, seconds, a->node) ? propose(a) : 0;
 }
 
@@ -575,8 +571,6 @@ static int enable_encryption(const struct admin *a)
 
 	if (cfs_encryption_is_required(a->node))
 		return 0;
-	if (cfs_meta_level(a->node->root->meta) < CFS_LEVEL_5)
-		return REFUSE(a, EPERM, "it needs format level 5: run claudefs cluster finalize");
 	cfs_membership_survey(ms);
 	node = cfs_encryption_find_plain(a->node, a->map);
 	if (node)

@@ -67,7 +67,7 @@ static int propose(struct cfs_cluster_node *n, const struct cfs_map_bytes *bytes
 {
 	const size_t body = bytes->len;
 	/* It may be this leader's first entry, which has to record the gap before it: see history.h. */
-	const bool noop = level > CFS_LEVEL_1 && !cfs_shard_is_leader(n->root->shard);
+	const bool noop = !cfs_shard_is_leader(n->root->shard);
 	const uint16_t records = 1 + noop + requires_encryption;
 	size_t len = cfs_align_up(
 		sizeof(struct cfs_log_hdr) + records * sizeof(struct cfs_log_rec) + body, 8);
@@ -108,7 +108,7 @@ int cfs_cluster_propose_map(struct cfs_cluster_node *n, const struct cfs_map *ma
 			    enum cfs_level level, uint64_t *ret_index)
 {
 	struct cfs_map_bytes *bytes = cfs_map_pack(n->host->map, map);
-	const bool requires_encryption = cfs_encryption_is_due(n, map, level);
+	const bool requires_encryption = cfs_encryption_is_due(n, map);
 	const int rc = bytes ? propose(n, bytes, level, requires_encryption, ret_index) : -ENOMEM;
 
 	cfs_map_bytes_put(bytes);

@@ -204,7 +204,6 @@ static void confirm_and_answer(struct cfs_cluster_node *n, struct cfs_locate *lo
 		leadership_confirmed(&l->confirm, 0);
 }
 
-/* A leader of an earlier release does not know the question, but takes the read. */
 static void leader_answered(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
 {
 	struct lookup *l = cfs_container_of(call, struct lookup, leader_call);

@@ -4,7 +4,6 @@
 
 #include "server/meta/history.h"
 #include "server/meta/file.h"
-#include "server/meta/level.h"
 #include "server/meta/retention.h"
 #include "server/meta/scrub.h"
 
@@ -135,16 +134,6 @@ static void check_pages(void *arg)
 	}
 }
 
-/* If the record is lost, the objects of the previous backup merely stay longer. */
-static void conclude_if_saved(struct cfs_backup *b)
-{
-	if (!b->saved || b->verdict == -EAGAIN)
-		return;
-	if (!b->verdict && b->index && b->replica->shard)
-		propose(b->replica, CFS_RETENTION_SAVED, b->index);
-	cfs_backup_end(b);
-}
-
 static void pages_checked(void *arg)
 {
 	struct cfs_backup_check *c = arg;
@@ -167,7 +156,6 @@ static void pages_checked(void *arg)
 		cfs_meta_suspect(b->replica->meta);
 	b->check = NULL;
 	b->verdict = rc;
-	conclude_if_saved(b);
 }
 
 static int start_check(struct cfs_backup *b)
@@ -232,18 +220,13 @@ static void open_image(const struct request *r)
 {
 	struct cfs_backup *b = r->backup;
 	struct cfs_meta *meta = r->replica->meta;
-	const bool retains = cfs_le32_to_cpu(r->body->value) != CFS_BACKUP_FOR_LOST &&
-			     cfs_meta_level(meta) >= CFS_LEVEL_4;
+	const bool retains = cfs_le32_to_cpu(r->body->value) != CFS_BACKUP_FOR_LOST;
 	const char *key_file = r->replica->host->p.key_file;
 	char why[CFS_KEY_WHY_MAX];
 	int rc;
 
 	if (b->image) {
 		reply(r, EBUSY, "another backup is running, or was interrupted in the last 15 s");
-		return;
-	}
-	if (key_file && cfs_meta_level(meta) < CFS_LEVEL_4) {
-		reply(r, ENOKEY, CFS_TEXT_KEY_NEEDS_LEVEL);
 		return;
 	}
 	if (retains && !cfs_meta_retention_has_begun(meta)) {
@@ -271,8 +254,7 @@ static void open_image(const struct request *r)
 		return;
 	}
 	cfs_key_poll_end(&b->key);
-	b->index = retains ? cfs_meta_applied(meta) : 0;
-	b->sent = b->saved = false;
+	b->sent = false;
 	b->verdict = -EAGAIN;
 	b->token = (uint32_t)b->clock->ops->random(b->clock);
 	keep_alive(b);
@@ -300,17 +282,9 @@ static void poll_image(const struct request *r)
 	cfs_caller_reply(r->caller, r->hdr, 0, &verified, sizeof(verified));
 }
 
-static void close_image(const struct request *r, bool saved)
+static void close_image(const struct request *r)
 {
-	struct cfs_backup *b = r->backup;
-
-	b->saved = saved && b->sent;
-	if (b->saved) {
-		cfs_timer_cancel(b->clock, &b->idle);
-		conclude_if_saved(b);
-	} else {
-		cfs_backup_end(b);
-	}
+	cfs_backup_end(r->backup);
 	reply(r, 0, "");
 }
 
@@ -349,7 +323,7 @@ static void read_image(const struct request *r)
 	else if (offset == CFS_BACKUP_POLL)
 		poll_image(r);
 	else if (offset >= served_bytes(b))
-		close_image(r, offset == CFS_BACKUP_SAVED);
+		close_image(r);
 	else
 		read_piece(r, offset);
 }

@@ -17,9 +17,7 @@ struct cfs_backup {
 	struct cfs_meta_image *image; /* NULL: none is running */
 	struct cfs_clock *clock;
 	uint32_t token;
-	uint64_t index; /* of the image, if its objects are retained; else 0 */
 	bool sent; /* its last byte has been read */
-	bool saved; /* an older command has stored it, and has not waited for the verification */
 	int verdict; /* -EAGAIN until the verification has ended; then 0 or -errno */
 	struct cfs_backup_check *check; /* the verification that is under way, or NULL */
 	const struct cfs_replica *replica;

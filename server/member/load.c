@@ -129,13 +129,6 @@ uint64_t cfs_replica_reserved_in_cluster(struct cfs_replica *r)
 	return cfs_meta_reserved(r->meta) + others.claim.reserved;
 }
 
-/* Below level 3, early expiry also takes the entries that are only in S3, and frees nothing. */
-static bool expiry_is_blind(struct cfs_replica *r)
-{
-	return cfs_meta_level(r->meta) < CFS_LEVEL_3 &&
-	       cfs_meta_tier(r->meta)->residences[CFS_EVICTED].objects;
-}
-
 static bool has_evictable_data(struct cfs_replica *r)
 {
 	struct cfs_shard_load others;
@@ -149,8 +142,7 @@ static bool has_evictable_data(struct cfs_replica *r)
 
 bool cfs_replica_tier_frees_flash(struct cfs_replica *r)
 {
-	return r->host->p.bucket && (!r->jobs->tier_is_stuck(r) || expiry_is_blind(r)) &&
-	       has_evictable_data(r);
+	return r->host->p.bucket && !r->jobs->tier_is_stuck(r) && has_evictable_data(r);
 }
 
 bool cfs_replica_tier_is_evicting(struct cfs_replica *r)

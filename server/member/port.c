@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* port.c - see port.h. */
 #include "server/member/port.h"
-#include "server/meta/level.h"
 
 #include "tls/creds.h"
 
@@ -67,16 +66,13 @@ struct cfs_hello_rep cfs_port_hello_reply(const struct cfs_port *port)
 	const struct cfs_rights *rights = cfs_port_rights(port);
 	const uint64_t withheld = rights->read_only || rights->root_squash ? CFS_FEAT_DELEGATE : 0;
 	const struct cfs_replica *r = port->replica;
-	const bool has_atimes = r->meta && cfs_meta_level(r->meta) >= CFS_LEVEL_4;
-	const bool has_writers = r->meta && cfs_meta_level(r->meta) >= CFS_LEVEL_5;
 	struct cfs_hello_rep rep = {
 		.version = cfs_cpu_to_le32(CFS_WIRE_VERSION),
 		.lease_ms = cfs_cpu_to_le32(r->host->p.lease_ms),
 		.features = cfs_cpu_to_le64(
 			(CFS_FEAT_ALL & ~withheld) | CFS_FEAT_IDLE | CFS_FEAT_STALL |
-			CFS_FEAT_RESUME | CFS_FEAT_IF_OWNER | (has_atimes ? CFS_FEAT_ATIMES : 0) |
-			(has_writers ? CFS_FEAT_WRITERS | CFS_FEAT_RANGE_ALLOWANCES : 0) |
-			(r->host->p.bucket ? CFS_FEAT_S3 : 0)),
+			CFS_FEAT_RESUME | CFS_FEAT_IF_OWNER | CFS_FEAT_ATIMES | CFS_FEAT_WRITERS |
+			CFS_FEAT_RANGE_ALLOWANCES | (r->host->p.bucket ? CFS_FEAT_S3 : 0)),
 		.leader_epoch = cfs_cpu_to_le64(r->shard ? cfs_shard_leader_epoch(r->shard) : 0),
 		.body_max = cfs_cpu_to_le32(CFS_BODY_MAX),
 		.payload_max = cfs_cpu_to_le32(CFS_PAYLOAD_MAX),
@@ -93,7 +89,6 @@ void cfs_port_open(struct cfs_port *port, uint64_t session, enum cfs_role role, 
 	struct cfs_shard *shard = port->replica->shard;
 
 	port->session = session;
-	port->follows_large_map = flags & CFS_HELLO_LARGE_MAP;
 	port->shim.who = port->caller->conn->who;
 	port->caller->is_server = role == CFS_ROLE_PEER;
 	port->in_shard = shard && (role == CFS_ROLE_WORKER || role == CFS_ROLE_CALLBACK);
@@ -165,15 +160,7 @@ void cfs_port_as_leader(struct cfs_port *port, struct cfs_msg *msg, cfs_port_ser
 
 static void deliver(struct cfs_port *port, struct cfs_msg *msg)
 {
-	const struct cfs_map *map = port->replica->host->map;
-
-	if (port->caller->closing)
-		return;
-	/* Followers refuse too, since a client reports the answer of the last server that it tries. */
-	if (cfs_le16_to_cpu(msg->hdr.opcode) == CFS_OP_SESSION_OPEN && map && map->large &&
-	    !port->follows_large_map)
-		cfs_caller_reply(port->caller, &msg->hdr, CFS_E_VERSION, NULL, 0);
-	else
+	if (!port->caller->closing)
 		cfs_shard_msg(port->replica->shard, &port->shim, msg);
 }
 

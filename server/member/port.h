@@ -19,7 +19,6 @@ struct cfs_port {
 	void (*replied)(struct cfs_port *port, const struct cfs_msg_hdr *reply);
 	uint64_t session;
 	bool in_shard;
-	bool follows_large_map;
 };
 
 void cfs_port_init(struct cfs_port *port, struct cfs_replica *replica, struct cfs_caller *caller);

@@ -34,8 +34,8 @@ enum cfs_member_state {
 
 enum cfs_member_flag {
 	CFS_MEMBER_DEDICATED = 1, /* the target was drained already, so that does not move it */
-	CFS_MEMBER_PINNED = 2, /* it was chosen although a better rack existed; from level 4 on */
-	CFS_MEMBER_AWAITS_DEDICATED = 4, /* one is not replaced yet; from level 5 on */
+	CFS_MEMBER_PINNED = 2, /* it was chosen although a better rack existed */
+	CFS_MEMBER_AWAITS_DEDICATED = 4, /* one is not replaced yet */
 };
 
 /* A member that loses its journal is replaced by one with a new id, so no vote is ever forgotten. */

@@ -2,8 +2,6 @@
 /* shard_view.c - see shard_view.h. */
 #include "server/member/shard_view.h"
 
-#include "server/meta/level.h"
-
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -28,7 +26,7 @@ _Static_assert(sizeof(struct cfs_shard_view) + CFS_MAP_TARGETS_MAX * sizeof(stru
 		       CFS_BODY_MAX,
 	       "a view fits");
 
-/* Older nodes refuse a longer report. They are gone when a shard has its first offer. */
+/* The previous release refuses a list of offers that are all empty. */
 static bool has_offers(const struct cfs_shard_report *report)
 {
 	for (uint64_t i = 0; i < report->n_members; i++)
@@ -149,14 +147,11 @@ size_t cfs_shard_view_encode(void *out, const struct cfs_shard_view *view,
 	for (uint64_t i = 0; i < view->table.n_shards; i++)
 		at += cfs_words_put(at, &view->status[i], STATUS_BYTES);
 	at = put_targets(at, view->targets, head.n_targets);
-	if (view->level)
-		at += cfs_words_put(at, &view->level, sizeof(view->level));
-	for (uint64_t i = 0; view->level && i < view->table.n_shards; i++)
+	at += cfs_words_put(at, &view->level, sizeof(view->level));
+	for (uint64_t i = 0; i < view->table.n_shards; i++)
 		at += cfs_words_put(at, &view->status[i].load.trash, OFFER_BYTES);
-	if (view->level >= CFS_LEVEL_4)
-		at += cfs_words_put(at, &view->withheld_bytes, sizeof(view->withheld_bytes));
-	if (view->level >= CFS_LEVEL_5)
-		at += cfs_words_put(at, &view->key_tag, sizeof(view->key_tag));
+	at += cfs_words_put(at, &view->withheld_bytes, sizeof(view->withheld_bytes));
+	at += cfs_words_put(at, &view->key_tag, sizeof(view->key_tag));
 	return (size_t)(at - (uint8_t *)out);
 }
 
@@ -183,17 +178,11 @@ struct cfs_shard_view *cfs_shard_view_decode(const void *body, size_t len,
 	for (uint64_t i = 0; i < view->table.n_shards; i++)
 		cfs_words_take(&c, &view->status[i], STATUS_BYTES);
 	targets = cfs_take(&c, head.n_targets * target_bytes(head.n_targets), "targets");
-	if (c.left) {
-		cfs_words_take(&c, &view->level, sizeof(view->level));
-		if (!view->level) /* no sender includes that one */
-			cfs_cursor_fail(&c, "level");
-	}
-	for (uint64_t i = 0; view->level && i < view->table.n_shards; i++)
+	cfs_words_take(&c, &view->level, sizeof(view->level));
+	for (uint64_t i = 0; i < view->table.n_shards; i++)
 		cfs_words_take(&c, &view->status[i].load.trash, OFFER_BYTES);
-	if (view->level >= CFS_LEVEL_4)
-		cfs_words_take(&c, &view->withheld_bytes, sizeof(view->withheld_bytes));
-	if (view->level >= CFS_LEVEL_5)
-		cfs_words_take(&c, &view->key_tag, sizeof(view->key_tag));
+	cfs_words_take(&c, &view->withheld_bytes, sizeof(view->withheld_bytes));
+	cfs_words_take(&c, &view->key_tag, sizeof(view->key_tag));
 	if (cfs_cursor_end(&c)) {
 		cfs_shard_view_put(view);
 		return NULL;

@@ -29,7 +29,7 @@ struct cfs_shard_load {
 	uint64_t deletion_held; /* it was recovered, and that is not accepted yet */
 	uint64_t short_of_space, frees_space;
 	struct cfs_claim claim;
-	/* From level 3 on. It is not sent here, but with those of the others at the message's end. */
+	/* It is not sent here, but with those of the others at the message's end. */
 	struct cfs_trash_offer trash;
 };
 
@@ -55,7 +55,7 @@ struct cfs_member_report {
 	uint64_t term, applied;
 	struct cfs_shard_seed seed; /* of a member that is not listed yet */
 	/* of a leader */
-	uint64_t level; /* of its state, or 0 until it is founded; releases up to 0.4 send only 1 */
+	uint64_t level; /* of its state, or 0 until it is founded */
 	uint64_t retired, next_generation;
 	uint64_t voters[CFS_SHARD_MEMBERS_MAX]; /* in its configuration; 0: none */
 	uint64_t departed; /* a leaving member whose removal is committed, or 0 */
@@ -91,9 +91,9 @@ struct cfs_shard_view {
 	} head;
 	struct cfs_shard_table table; /* not sent to a node that has this version */
 	struct cfs_shard_status status[CFS_SHARDS_MAX];
-	uint64_t level; /* enum cfs_level; sent last, and only from level 3 on. Else 0 */
-	uint64_t withheld_bytes; /* of the free space; sent after that, from level 4 on */
-	uint64_t key_tag; /* server/s3/cluster_key.h; sent after that, from level 5 on */
+	uint64_t level; /* enum cfs_level; 0 until the leader has sent a view */
+	uint64_t withheld_bytes; /* of the free space */
+	uint64_t key_tag; /* server/s3/cluster_key.h */
 	uint64_t made_ns; /* not after it was asked for */
 	_Atomic unsigned refs;
 	struct cfs_target_report targets[]; /* by index in the map; zeros: no report */

@@ -99,8 +99,7 @@ static void on_node_report(struct cfs_port *port, struct cfs_msg *msg)
 	cfs_membership_on_report(n->cluster.membership, &report, &rep);
 	if (!cfs_cluster_leader_addr(&n->cluster, rep.leader) && n->root->raft_leads)
 		snprintf(rep.leader, sizeof(rep.leader), "%s", n->host.advertise);
-	cfs_caller_reply(port->caller, &msg->hdr, 0, &rep,
-			 (uint32_t)(report.facts.bytes ? sizeof(rep) : strlen(rep.leader)));
+	cfs_caller_reply(port->caller, &msg->hdr, 0, &rep, sizeof(rep));
 }
 
 static void on_node_name(struct cfs_port *port, struct cfs_msg *msg)

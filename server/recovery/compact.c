@@ -21,10 +21,10 @@
  * all targets of its group before the file gets it.
  *
  * A file that a snapshot or the trash has is compacted in place, together with its saved extents
- * (server/meta/repack.h). That needs format level 3, and joins nothing.
+ * (server/meta/repack.h). That joins nothing.
  *
- * From that level on, objects that survive fewer failures than their file's layout are moved too,
- * even if another file shares them: those of older clients, of copies, and of a pool's outage.
+ * Objects that survive fewer failures than their file's layout are moved too,
+ * even if another file shares them: those of older releases, of copies, and of a pool's outage.
  *
  * What is left alone: objects that another file shares, unless this one has only a sliver of
  * them; what cannot be read, so rot is never copied as good data. A file with more objects than
@@ -486,7 +486,7 @@ static bool is_weak(const struct cfs_compact *c, const struct cfs_oid *oid)
 	const enum cfs_pool_id pool = cfs_pg_pool(cfs_oid_pg(oid));
 	struct cfs_tier_object object;
 
-	return c->layout != CFS_POOL_REPLICATED && pool < CFS_POOLS && cfs_meta_level(c->r->meta) >= CFS_LEVEL_3 &&
+	return c->layout != CFS_POOL_REPLICATED && pool < CFS_POOLS &&
 	       failures_survived(c, pool) < failures_survived(c, c->layout) &&
 	       (cfs_meta_tier_object(c->r->meta, oid, &object) || !object.blob);
 }

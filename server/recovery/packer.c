@@ -178,8 +178,7 @@ static void fail_pass(struct cfs_packer *p, const char *what, int err)
 
 static bool may_work(const struct cfs_packer *p)
 {
-	return p->r->host->map && !p->r->host->p.no_compact &&
-	       cfs_meta_level(p->r->meta) >= CFS_LEVEL_5 && !cfs_meta_holds_deletion(p->r->meta);
+	return p->r->host->map && !p->r->host->p.no_compact && !cfs_meta_holds_deletion(p->r->meta);
 }
 
 static void begin_pass(struct cfs_packer *p)

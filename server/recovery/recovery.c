@@ -13,7 +13,7 @@
 #include <string.h>
 
 #define TICK_NS (500 * CFS_NSEC_PER_MSEC)
-/* A client of an earlier release may complete a write by an outdated map this late, in leases. */
+/* A client may complete a write by an outdated map this late, in leases. */
 #define LATE_WRITE_LEASES 12u
 #define ROUTINE_DELAY_NS (120 * CFS_NSEC_PER_SEC) /* a new leader has more urgent work */
 /* A target rereads a corrupt replica several times in this period. */
@@ -435,8 +435,7 @@ uint32_t cfs_recovery_needed(const struct cfs_recovery *r, uint32_t pg)
 
 /*
  * An uncommitted object might be only on previous holders that are down, and a clean group forgets
- * them. A current client writes it again once it has the new map, so they only get some time. An
- * earlier client may commit it at any time, so they stay holders for as long as there is one.
+ * them. A client writes it again once it has the new map, so they only get some time.
  */
 static bool may_sweep(const struct cfs_recovery *r, const struct group *g,
 		      const struct cfs_placement *group)
@@ -450,10 +449,6 @@ static bool may_sweep(const struct cfs_recovery *r, const struct group *g,
 			down_slots |= 1u << group->holders[i].slot;
 	}
 	down = (uint32_t)__builtin_popcount(down_slots);
-	if (group->pool == CFS_POOL_REPLICATED &&
-	    down >= cfs_map_write_quorum(r->map, group->pool) &&
-	    cfs_shard_has_legacy_writer(r->shard))
-		return false;
 	return down <= group->width - group->data || !cfs_recovery_awaits_writers(r, g);
 }
 

@@ -13,7 +13,7 @@
  * A group with lost or unreachable objects stays dirty. It lets go of its previous holders, except
  * for the *keepers*: those that have, or may have, a part of such an object. That may read again.
  *
- * From format level 5 on, a group that has not moved is first compared by its targets' digests, which
+ * A group that has not moved is first compared by its targets' digests, which
  * usually saves all these listings (witness.c).
  *
  * Only the map's dirty marks and moves are durable. A new leader resumes from them, and reads

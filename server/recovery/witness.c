@@ -64,8 +64,8 @@ bool cfs_witness_may_compare(const struct cfs_recovery *r, uint32_t pg)
 	const struct group *g = group_of(r, pg);
 	struct cfs_placement group;
 
-	return cfs_meta_level(r->meta) >= CFS_LEVEL_5 && !g->differs && !g->sweeping &&
-	       !g->pending_keepers && cfs_map_locate(r->map, pg, &group) && group.width > 1 &&
+	return !g->differs && !g->sweeping && !g->pending_keepers &&
+	       cfs_map_locate(r->map, pg, &group) && group.width > 1 &&
 	       group.n_holders == group.width && cfs_map_group_up(r->map, pg) >= group.data;
 }
 

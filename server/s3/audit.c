@@ -180,7 +180,7 @@ static void end_page(struct auditor *a)
 		memcpy(a->pass.after, a->page[a->count - 1].key, sizeof(a->pass.after));
 	else
 		end_pass(a);
-	if (audited != tier_state(t)->audited_blob && cfs_meta_level(t->meta) >= CFS_LEVEL_3)
+	if (audited != tier_state(t)->audited_blob)
 		cfs_tier_log(t, &(struct tier_record){ .action = CFS_TIER_AUDITED, .id = audited });
 	a->record = t->term.logged;
 	cfs_tier_kick(t);

@@ -96,16 +96,6 @@ static bool is_encrypted(const struct cfs_s3_tier *t)
 	return stat.encrypted;
 }
 
-/* A released server would take ciphertext for corruption. The first map sets a new cluster's level. */
-static bool awaits_level(struct cfs_s3_tier *t)
-{
-	if (cfs_meta_level(t->meta) >= CFS_LEVEL_4 || !is_encrypted(t))
-		return false;
-	if (cfs_tier_space(t).total)
-		refuse(t, true, CFS_TEXT_KEY_NEEDS_LEVEL);
-	return true;
-}
-
 /* A plain claim is final, so one server's incomplete configuration must not decide it. */
 static bool awaits_key(struct cfs_s3_tier *t)
 {
@@ -175,7 +165,7 @@ static void judge(struct claim *c)
 			       "the prefix has no owner, so this cluster's blobs are elsewhere: "
 			       "check endpoint, bucket and prefix; if the bucket was emptied or "
 			       "replaced, see claudefs s3 take-over");
-		else if (!awaits_level(t) && !look_for_data(c) && !awaits_key(t) &&
+		else if (!look_for_data(c) && !awaits_key(t) &&
 			 !has_key_conflict(t, cfs_cluster_key_new_conflict(t)))
 			write_owner(c);
 	} else if (req->rc && req->rc != -ERANGE) {

@@ -2,7 +2,7 @@
 /*
  * cluster_key.c - keeps all blobs of a cluster under one data key, whichever prefix it is given.
  *
- * From format level 5, shard 0 records the prefix's envelope before its first upload, and a new
+ * Shard 0 records the prefix's envelope before its first upload, and a new
  * prefix gets that key. Without a record, the administrator has to copy it there.
  */
 #include "server/s3/cluster_key.h"
@@ -92,12 +92,11 @@ const char *cfs_cluster_key_new_conflict(const struct cfs_s3_tier *t)
 bool cfs_cluster_key_is_new(struct cfs_s3_tier *t, struct cfs_envelope *ret_envelope)
 {
 	const uint64_t found = cfs_prefix_key_tag(t->p.bucket, ret_envelope);
-	const bool has_record = cfs_meta_level(t->meta) >= CFS_LEVEL_5;
 	struct cfs_envelope recorded;
 
-	if (found && (!has_record || found == recorded_tag(t)))
+	if (found && found == recorded_tag(t))
 		t->abandons_key = false;
-	if (!found || !has_record || !t->p.shards)
+	if (!found || !t->p.shards)
 		return false;
 	return cfs_meta_data_key(t->meta, &recorded) ||
 	       memcmp(&recorded, ret_envelope, sizeof(recorded)) != 0;

@@ -142,7 +142,7 @@ static inline uint64_t tier_real_ms(const struct cfs_s3_tier *t)
 	return cfs_clock_real_ns(t->p.clock) / CFS_NSEC_PER_MSEC;
 }
 
-/* 0 below level 3, and on a server that does not lead. */
+/* 0 on a server that does not lead. */
 static inline uint64_t tier_elapsed_ms(const struct cfs_s3_tier *t)
 {
 	const uint64_t ns = t->meta ? cfs_shard_elapsed_ns(t->shard) : 0;
@@ -173,11 +173,6 @@ static inline bool tier_within(const struct cfs_s3_tier *t, uint64_t then_ns, ui
 static inline const struct cfs_s3_state *tier_state(const struct cfs_s3_tier *t)
 {
 	return cfs_meta_tier(t->meta);
-}
-
-static inline bool tier_stores_spares(const struct cfs_s3_tier *t)
-{
-	return cfs_meta_level(t->meta) >= CFS_LEVEL_4;
 }
 
 static inline bool tier_is_applied(const struct cfs_s3_tier *t, uint64_t record)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /*
- * unpin.c - drops the pins of files in the trash, which no command can name. Format level 3.
+ * unpin.c - drops the pins of files in the trash, which no command can name.
  *
  * A term's first pass reads the whole trash, and each later one only the entries that are new.
  * A step examines CFS_TIER_STEP entries, and changes as many extents.
@@ -29,8 +29,7 @@ static void step(struct tier_job *job)
 	int got;
 
 	if (!tier_state(t)->pinned.objects || !cfs_meta_volumes(t->meta)->trash_entries ||
-	    cfs_meta_level(t->meta) < CFS_LEVEL_3 || !tier_is_applied(t, u->record) ||
-	    tier_within(t, u->stepped_ns, PAUSE_NS))
+	    !tier_is_applied(t, u->record) || tier_within(t, u->stepped_ns, PAUSE_NS))
 		return;
 	if (!u->passing && u->pass_index == cfs_meta_applied(t->meta))
 		return;

@@ -5,7 +5,7 @@
  * Such an object goes to the end of its queue, so that it delays no other, and is tried again. A
  * recovery point or a flush goes on without it only once the failures have lasted, because each new
  * point displaces an older one. The object's entry in the state has the time of its first failure, so
- * an election does not restart the wait. Below format level 4 there is no such mark, and they wait.
+ * an election does not restart the wait.
  */
 #include "server/s3/pack.h"
 #include "server/s3/tier_i.h"
@@ -44,7 +44,7 @@ static uint32_t next_mark(const struct cfs_s3_tier *t, uint32_t mark, enum cfs_p
 {
 	const uint32_t next_s = (uint32_t)(tier_elapsed_ms(t) / 1000 + 1) & CFS_MISREAD_SINCE_S;
 
-	if (result == CFS_PACK_OK || cfs_meta_level(t->meta) < CFS_LEVEL_4)
+	if (result == CFS_PACK_OK)
 		return 0;
 	if (result == CFS_PACK_BAD_COPIES && !(mark & CFS_MISREAD_CORRUPT))
 		return next_s | CFS_MISREAD_CORRUPT;

@@ -13,8 +13,6 @@
 #define CFS_KEY_PREFIX "claudefs-key-"
 #define CFS_KEYS_MAX 256u
 #define CFS_KEY_WHY_MAX 200u
-#define CFS_TEXT_KEY_NEEDS_LEVEL \
-	"key_file needs format level 4: upgrade all servers, and run claudefs cluster finalize"
 
 struct cfs_keyring {
 	unsigned count;

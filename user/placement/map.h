@@ -108,9 +108,8 @@ void cfs_map_put(struct cfs_map *map);
 
 /* ---- encoding (map_codec.c) ---- */
 
-enum cfs_map_format { CFS_MAP_V1 = 1, CFS_MAP_V2 = CFS_MAP_VERSION };
 /* Of a map that is not large. Writes at most CFS_BODY_MAX bytes, and returns how many. */
-uint32_t cfs_map_encode(const struct cfs_map *map, enum cfs_map_format format, void *buf);
+uint32_t cfs_map_encode(const struct cfs_map *map, void *buf);
 
 /**
  * cfs_map_decode() - check and decode untrusted bytes of any version and alignment.

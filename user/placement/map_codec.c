@@ -19,50 +19,6 @@ _Static_assert(sizeof(struct cfs_map_head) + CFS_MAP_NODES_MAX * sizeof(struct c
 
 /* ---- encoding ---- */
 
-/*
- * Clients of version 1 write to every target of a group. In a group that takes degraded writes, a
- * target that is up therefore stands in for each that is down. Storing an object twice is harmless.
- */
-static void put_acting_row(const struct cfs_map *map, uint32_t pg, struct cfs_builder *b)
-{
-	const bool degraded = cfs_map_access(map, pg) == CFS_GROUP_DEGRADED;
-	struct cfs_placement p;
-
-	CFS_ASSERT(cfs_map_locate(map, pg, &p));
-	for (uint32_t slot = 0; slot < p.width; slot++) {
-		uint32_t acting = slot;
-		cfs_le32 id;
-
-		while (degraded && !p.holders[acting].up)
-			acting = acting + 1 < p.width ? acting + 1 : 0;
-		id = cfs_cpu_to_le32(p.holders[acting].target);
-		cfs_put_struct(b, &id);
-	}
-}
-
-static void encode_v1(const struct cfs_map *map, struct cfs_builder *b)
-{
-	const struct cfs_map_pool *pool = &map->pools[CFS_POOL_REPLICATED];
-	const struct cfs_map_rep rep = { .epoch = cfs_cpu_to_le64(map->epoch),
-					 .n_targets = cfs_cpu_to_le32(map->n_targets),
-					 .n_pgs = cfs_cpu_to_le32(pool->n_pgs),
-					 .replicas = cfs_cpu_to_le32(pool->width),
-					 .shards = cfs_cpu_to_le32(map->shards) };
-
-	cfs_put_struct(b, &rep);
-	for (uint32_t i = 0; i < map->n_targets; i++) {
-		struct cfs_map_target rec = {
-			.id = cfs_cpu_to_le32(map->targets[i].id),
-			.state = cfs_cpu_to_le32(map->targets[i].up ? CFS_TARGET_UP : 0),
-		};
-
-		memcpy(rec.addr, cfs_map_addr(map, i), sizeof(rec.addr));
-		cfs_put_struct(b, &rec);
-	}
-	for (uint32_t pg = 0; pg < pool->n_pgs; pg++)
-		put_acting_row(map, pg, b);
-}
-
 struct cfs_map_node_rec cfs_map_make_node(const struct cfs_map_node *node)
 {
 	struct cfs_map_node_rec rec = {
@@ -151,16 +107,13 @@ static void encode_v2(const struct cfs_map *map, struct cfs_builder *b)
 	}
 }
 
-uint32_t cfs_map_encode(const struct cfs_map *map, enum cfs_map_format format, void *buf)
+uint32_t cfs_map_encode(const struct cfs_map *map, void *buf)
 {
 	struct cfs_builder b;
 
 	CFS_ASSERT(!map->large);
 	cfs_builder_init(&b, buf, CFS_BODY_MAX);
-	if (format == CFS_MAP_V1)
-		encode_v1(map, &b);
-	else
-		encode_v2(map, &b);
+	encode_v2(map, &b);
 	CFS_ASSERT(cfs_builder_ok(&b) == 0);
 	return (uint32_t)b.len;
 }

@@ -358,7 +358,7 @@ struct cfs_map_bytes *cfs_map_pack(const struct cfs_map *base, const struct cfs_
 	bytes->base_epoch = from->epoch;
 	bytes->epoch = map->epoch;
 	bytes->len = map->large ? encode_delta(from, map, bytes->data, size) :
-				  cfs_map_encode(map, CFS_MAP_V2, bytes->data);
+				  cfs_map_encode(map, bytes->data);
 	if (!bytes->len) {
 		free(bytes);
 		return NULL;

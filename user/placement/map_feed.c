@@ -123,8 +123,7 @@ uint32_t cfs_map_serve(const struct cfs_map *map, const void *request, size_t le
 	version = cfs_le32_to_cpu(req.version);
 	*ret_len = 0;
 	if (!map->large)
-		*ret_len =
-			cfs_map_encode(map, version >= CFS_MAP_V2 ? CFS_MAP_V2 : CFS_MAP_V1, reply);
+		*ret_len = cfs_map_encode(map, reply);
 	else if (version < CFS_MAP_VERSION_LARGE)
 		return CFS_E_VERSION;
 	else if (!map->feed)

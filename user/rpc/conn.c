@@ -241,7 +241,6 @@ int cfs_rpc_hello_with(struct cfs_rpc_conn *conn, const struct cfs_rpc_hello *he
 	/* Leases must not depend on a second link. */
 	if (!status && hello->role == CFS_ROLE_WORKER)
 		cfs_rdma_direct_enable(&conn->rdma, (struct cfs_rdma_welcome){ .offered = cfs_le64_to_cpu(rep.features) & CFS_FEAT_RDMA,
-									       .has_trial = cfs_le64_to_cpu(rep.features) & CFS_FEAT_RDMA_TRIAL,
 									       .has_session = hello->session });
 	*ret_rep = rep;
 	return (int)status;

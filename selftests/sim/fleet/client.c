@@ -3,6 +3,7 @@
 #include "fleet.h"
 
 #include "base/version.h"
+
 #define TICK_NS (20 * MS)
 #define SILENCE_NS SECOND /* then a connection is given up */
 #define BEAT_NS (LEASE_MS * MS / 4)
@@ -187,10 +188,9 @@ static void dial(struct client *c, struct link *l, unsigned server)
 		.version_min = cfs_cpu_to_le32(CFS_WIRE_VERSION),
 		.version_max = cfs_cpu_to_le32(CFS_WIRE_VERSION),
 		.role = cfs_cpu_to_le32(l == &c->callback ? CFS_ROLE_CALLBACK : CFS_ROLE_WORKER),
-		.flags = cfs_cpu_to_le32(CFS_VERSION_CODE << CFS_HELLO_VERSION_SHIFT |
-					 (c->legacy			       ? 0 :
-					  l == &c->worker || l == &c->callback ? to_leader :
-										 CFS_HELLO_DATA)),
+		.flags = cfs_cpu_to_le32(
+			CFS_VERSION_CODE << CFS_HELLO_VERSION_SHIFT |
+			(l == &c->worker || l == &c->callback ? to_leader : CFS_HELLO_DATA)),
 	};
 	struct cfs_net *net = cfs_sim_node_net(c->machine);
 
@@ -269,7 +269,7 @@ void client_fetch_map(struct client *c, void (*next)(struct client *c))
 	client_pause(c, 0, next);
 	cfs_map_fetch_end(&c->fetch);
 	cfs_map_fetch_begin(&c->fetch, c->map);
-	call_leader(c, CFS_OP_MAP, &c->fetch.req, c->legacy ? 0 : c->fetch.req_len, map_fetched);
+	call_leader(c, CFS_OP_MAP, &c->fetch.req, c->fetch.req_len, map_fetched);
 }
 
 static void session_opened(struct client *c, uint32_t status, const struct cfs_msg *reply)
@@ -306,7 +306,7 @@ static void keep_session(struct client *c)
 						     cfs_cpu_to_le64(c->grant.unused),
 						     cfs_cpu_to_le64(c->grant.need) };
 
-		notify(&c->callback, CFS_OP_HEARTBEAT, &grant, c->legacy ? 0 : sizeof(grant));
+		notify(&c->callback, CFS_OP_HEARTBEAT, &grant, sizeof(grant));
 		c->beat_tag = c->tag;
 		c->beat_ns = now();
 	}
@@ -340,7 +340,6 @@ void client_start(struct client *c, unsigned index)
 
 	snprintf(name, sizeof(name), "c%u", index);
 	c->index = index;
-	c->legacy = !index && !world->shape.search;
 	CFS_ASSERT(!cfs_sim_node_create(world->sim, name, &c->machine));
 	tick(c);
 }

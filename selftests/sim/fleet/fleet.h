@@ -112,7 +112,6 @@ struct link {
 
 struct client {
 	unsigned index;
-	bool legacy; /* behaves like the released client */
 	bool dormant; /* it opens no session */
 	uint32_t shard;
 	struct grant {
@@ -365,7 +364,6 @@ void scenario_rebuild_first(uint64_t seed);
 void scenario_collision(uint64_t seed);
 
 /* moves.c */
-void scenario_late_commit(uint64_t seed, unsigned copies);
 void scenario_previous_holders_down(uint64_t seed);
 void scenario_clean_and_move(uint64_t seed);
 void scenario_uncommitted_replica(uint64_t seed);

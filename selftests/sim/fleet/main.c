@@ -105,10 +105,6 @@ static void run_fill(uint64_t seed)
 
 static void run_move_tests(uint64_t seed)
 {
-	scenario_late_commit(seed, 2);
-	result(world_end(), "a released client's late commit survives a move from down targets");
-	scenario_late_commit(seed, 3);
-	result(world_end(), "so does that of a degraded write");
 	scenario_previous_holders_down(seed);
 	result(world_end(), "an object on previous holders that are down is not reported missing");
 	scenario_clean_and_move(seed);

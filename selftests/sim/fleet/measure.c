@@ -52,7 +52,7 @@ static bool measure(struct costs *costs)
 		costs->per_file =
 			(double)world->counts.client_requests / (double)world->counts.reads;
 		costs->groups = world->map->pools[CFS_POOL_REPLICATED].n_pgs;
-		costs->map_bytes = cfs_map_encode(world->map, CFS_MAP_V2, encoded);
+		costs->map_bytes = cfs_map_encode(world->map, encoded);
 		costs->moved = add_node();
 	}
 	return world_end();

@@ -19,7 +19,7 @@ static struct subject {
 	struct cfs_placement group;
 } subject;
 
-/* The released client stores the object on @slots targets. False if the world has failed. */
+/* A client stores the object on @slots targets. False if the world has failed. */
 static bool begin(uint64_t seed, unsigned copies, uint32_t slots)
 {
 	const struct shape shape = {
@@ -103,17 +103,6 @@ static uint32_t move_and_stop(void)
 	server_crash(first_holder(0), CFS_SIM_KILL);
 	server_crash(first_holder(1), CFS_SIM_KILL);
 	return target;
-}
-
-/* With three copies the write is a degraded one, which reaches two targets. */
-void scenario_late_commit(uint64_t seed, unsigned copies)
-{
-	if (!begin(seed, copies, 2))
-		return;
-	move_and_stop();
-	run_for(LATE_NS);
-	commit();
-	end();
 }
 
 void scenario_previous_holders_down(uint64_t seed)

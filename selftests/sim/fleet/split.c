@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* split.c - groups are split under verifying writers and faults, once the released client has left. */
+/* split.c - groups are split under verifying writers and faults. */
 #include "fleet.h"
 
 #define SPLITS 2u
@@ -22,11 +22,6 @@ void scenario_split(uint64_t seed, unsigned nodes)
 	world->workload = WORK_MIXED;
 	run_for(2 * SECOND);
 	want_splits();
-	run_for(3 * SECOND);
-	if (world->map->large || !warns_of("earlier release"))
-		fail("the released client does not hold up the split, or health does not say so");
-	client_reset(&world->clients[0]);
-	world->clients[0].legacy = false;
 	faults_start(true);
 	admin_start();
 	run_for((20 + pick(20)) * SECOND);

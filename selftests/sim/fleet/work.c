@@ -191,9 +191,9 @@ static void commit(struct client *c)
 		  { .ino = cfs_cpu_to_le64(c->file->ino), .n_extents = cfs_cpu_to_le32(1) },
 		  { .len = len, .oid = c->object->oid, .obj_len = len } };
 
-	if (!c->legacy && c->heard_epoch > c->map->epoch) {
+	if (c->heard_epoch > c->map->epoch) {
 		client_fetch_map(c, commit);
-	} else if (!c->legacy && targets_changed(c)) {
+	} else if (targets_changed(c)) {
 		c->object->state = OBJECT_DEAD;
 		start_write(c);
 	} else {
@@ -375,7 +375,7 @@ static void unlink_file(struct client *c)
 static void mixed_operation(struct client *c)
 {
 	struct object *other = world->clients[pick(CLIENTS)].files[pick(MIXED_FILES)].object;
-	const enum cfs_pool_id pool = c->legacy ? CFS_POOL_REPLICATED : pick(CFS_POOLS);
+	const enum cfs_pool_id pool = pick(CFS_POOLS);
 	const uint32_t dice = pick(10);
 
 	c->file = &c->files[pick(MIXED_FILES)];
@@ -386,7 +386,7 @@ static void mixed_operation(struct client *c)
 		start_write(c);
 	else if (dice == 2)
 		unlink_file(c);
-	else if (other && !(c->legacy && cfs_pg_pool(cfs_oid_pg(&other->oid))))
+	else if (other)
 		read_object(c, other);
 	else
 		rest(c);

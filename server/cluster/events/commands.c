@@ -116,7 +116,7 @@ static void describe_paths(const struct cfs_cluster_node *n, uint64_t ino, uint6
 			 count - 1);
 }
 
-/* A command has many requests. An earlier release does not mark the first one of an action on files. */
+/* A command has many requests. The first one of an action on files is marked. */
 void cfs_events_s3_command(const struct cfs_cluster_node *n, const struct cfs_caller *caller,
 			   const struct cfs_msg *msg)
 {

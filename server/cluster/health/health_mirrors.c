@@ -58,17 +58,11 @@ static void list_end(json_t *mirrors, json_t *row)
 	json_array_remove(ends, LISTED_MAX);
 }
 
-/* Turns the ages into those of the present. Below format level 3 only the lag is known. */
+/* Turns the ages into those of the present. */
 static void update_ages(const struct cfs_replica *r, struct cfs_mirror_view *end)
 {
 	const uint64_t idle_ns = cfs_shard_idle_ns(r->shard);
-	const uint64_t wall_ns = cfs_clock_real_ns(r->host->p.clock);
 
-	if (!end->has_ages) {
-		end->lag_ns = cfs_mirror_lag_seconds(&end->mirror, wall_ns) * CFS_NSEC_PER_SEC;
-		end->silent_ns = end->stalled_ns = end->frozen_ns = 0;
-		return;
-	}
 	end->lag_ns += idle_ns;
 	end->silent_ns += idle_ns;
 	end->stalled_ns += idle_ns;

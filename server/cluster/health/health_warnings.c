@@ -3,14 +3,11 @@
 #include "server/cluster/health/health_i.h"
 #include "server/cluster/map/maintenance.h"
 #include "server/cluster/nodes/target_ids.h"
-#include "server/meta/elapsed.h"
-#include "server/meta/history.h"
 
 #include <inttypes.h>
 #include <jansson.h>
 
 #define LISTED_MAX 16u /* nodes, and clients, that get a line each */
-#define CLOCK_AHEAD_NS (300 * CFS_NSEC_PER_SEC)
 
 struct expiring {
 	json_t *lines;
@@ -149,47 +146,13 @@ static void check_keepers(const struct cfs_cluster_node *n, json_t *lines)
 	}
 }
 
-/* Below format level 3, timestamps never go back. health_vitals.c reports clocks that are wrong. */
-static void check_timestamps(const struct cfs_cluster_node *n, json_t *lines)
-{
-	const uint64_t seen_ns = cfs_meta_time_ns(n->root->meta);
-	const time_t seen = (time_t)(seen_ns / CFS_NSEC_PER_SEC);
-	char date[32];
-	struct tm tm;
-
-	if (!cfs_meta_elapsed_ns(n->root->meta) &&
-	    seen_ns > cfs_clock_real_ns(n->host->p.clock) + CLOCK_AHEAD_NS &&
-	    gmtime_r(&seen, &tm) && strftime(date, sizeof(date), "%F %R UTC", &tm))
-		json_array_append_new(
-			lines,
-			json_sprintf("a leader's clock has shown %s: changes get this "
-				     "timestamp until then, or until claudefs cluster finalize",
-				     date));
-}
-
-static void check_map_size(const struct cfs_cluster_node *n, json_t *lines)
-{
-	const enum cfs_enlargement state = cfs_membership_enlargement(n->membership, n->host->map);
-
-	if (state == CFS_ENLARGE_AWAITS_LEVEL || state == CFS_ENLARGE_AWAITS_CLIENTS)
-		json_array_append_new(
-			lines,
-			json_sprintf("the cluster needs more placement groups, which wait %s",
-				     state == CFS_ENLARGE_AWAITS_LEVEL ?
-					     "for 'claudefs cluster finalize'" :
-					     "until no client of an earlier release has a "
-					     "session: see 'claudefs client ls'"));
-}
-
 void cfs_health_add_warnings(const struct cfs_health *h, json_t *lines)
 {
 	struct expiring e = { .lines = lines, .now = time(NULL) };
 
 	check_nodes(h->node, &e);
 	check_revocations(h->node, e.lines);
-	check_timestamps(h->node, e.lines);
 	check_clients(h->node, &e);
-	check_map_size(h->node, e.lines);
 	check_reservations(h->node, e.lines);
 	check_keepers(h->node, e.lines);
 	cfs_maintenance_warn(h->node->host->map, h->node, e.lines);

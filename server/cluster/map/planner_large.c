@@ -35,7 +35,7 @@ static bool lacks_groups(const struct cfs_map *map, enum cfs_pool_id id, uint32_
 	       pool->n_pgs * pool->width < slots * targets;
 }
 
-/* It shuts out older clients, so it waits until the shortage is twice as large as for a split. */
+/* It cannot be undone, so it waits until the shortage is twice as large as for a split. */
 bool cfs_plan_needs_large(const struct cfs_map *map, uint32_t split_slots)
 {
 	bool needs = map->n_targets > CFS_SMALL_MAP_TARGETS_MAX - SPARE_TARGETS;

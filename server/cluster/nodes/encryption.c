@@ -74,10 +74,9 @@ const struct cfs_map_node *cfs_encryption_find_plain(const struct cfs_cluster_no
 	return NULL;
 }
 
-bool cfs_encryption_is_due(const struct cfs_cluster_node *n, const struct cfs_map *map,
-			   enum cfs_level level)
+bool cfs_encryption_is_due(const struct cfs_cluster_node *n, const struct cfs_map *map)
 {
-	return level >= CFS_LEVEL_5 && (!n->host->map || n->membership->wants_encryption) &&
+	return (!n->host->map || n->membership->wants_encryption) &&
 	       !cfs_encryption_find_plain(n, map) && !cfs_encryption_is_required(n);
 }
 
@@ -164,7 +163,7 @@ static void compare_settings(const struct cfs_cluster_node *n, json_t *warnings)
 
 		if (entry && cfs_report_has(&entry->report, CFS_REPORT_LUKS_REQUIRED)) {
 			with++;
-		} else if (entry && cfs_report_level(&entry->report) >= CFS_LEVEL_5) {
+		} else if (entry) {
 			example = n->host->map->nodes[i].addr;
 			without++;
 		}

@@ -36,8 +36,7 @@ bool cfs_encryption_refuses(const struct cfs_cluster_node *n, const struct cfs_r
 const struct cfs_map_node *cfs_encryption_find_plain(const struct cfs_cluster_node *n,
 						     const struct cfs_map *map);
 /* Whether the log entry of @map adds the requirement: at the founding, or on request. */
-bool cfs_encryption_is_due(const struct cfs_cluster_node *n, const struct cfs_map *map,
-			   enum cfs_level level);
+bool cfs_encryption_is_due(const struct cfs_cluster_node *n, const struct cfs_map *map);
 /* For STATUS: what a further node needs. */
 struct json_t *cfs_encryption_needs_json(const struct cfs_cluster_node *n);
 

@@ -25,7 +25,7 @@ struct receiver {
 	bool calling;
 	char addr[CFS_ADDR_BYTES];
 	struct cfs_peer_call call;
-	uint32_t flags, short_bytes; /* of the report; its length without the facts */
+	uint32_t flags; /* of the report */
 	uint8_t body[sizeof(struct cfs_report)];
 };
 
@@ -210,21 +210,16 @@ static void map_fetched(struct cfs_peer_call *call, int err, struct cfs_msg *rep
 	cfs_map_fetch_end(&h->fetch);
 }
 
-/* A server of format level 1 sends the leader's address alone. */
-static struct cfs_report_reply decode_reply(const struct receiver *to, const struct cfs_msg *msg)
+static struct cfs_report_reply decode_reply(const struct cfs_msg *msg)
 {
 	const size_t len = cfs_le32_to_cpu(msg->hdr.body_len);
 	struct cfs_report_reply reply = { .verdict = cfs_cpu_to_le32(CFS_VERDICT_NONE) };
 
 	if (len)
-		memcpy(&reply, msg->body,
-		       cfs_min(len, to->call.body_len > to->short_bytes ? sizeof(reply) :
-									  sizeof(reply.leader)));
+		memcpy(&reply, msg->body, cfs_min(len, sizeof(reply)));
 	reply.leader[sizeof(reply.leader) - 1] = 0;
 	return reply;
 }
-
-static void report_done(struct cfs_peer_call *call, int err, struct cfs_msg *reply);
 
 /* Whether this is a new metadata server that waits to be added. It has no use for a verdict. */
 static bool is_applicant(const struct cfs_cluster_node *n)
@@ -240,14 +235,6 @@ static bool is_applicant(const struct cfs_cluster_node *n)
 	return true;
 }
 
-static void call_receiver(struct receiver *to, uint32_t len)
-{
-	to->call = (struct cfs_peer_call){
-		.opcode = CFS_OP_NODE_REPORT, .body = to->body, .body_len = len, .done = report_done
-	};
-	to->calling = !cfs_peer_call(to->heartbeat->node->host->peers, to->addr, &to->call);
-}
-
 static void report_done(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
 {
 	struct receiver *to = cfs_container_of(call, struct receiver, call);
@@ -256,13 +243,9 @@ static void report_done(struct cfs_peer_call *call, int err, struct cfs_msg *rep
 	struct cfs_report_reply answer;
 
 	to->calling = false;
-	if (err || h->closed)
+	if (err || h->closed || reply->hdr.status || is_applicant(n))
 		return;
-	if (cfs_le32_to_cpu(reply->hdr.status) == CFS_E_PROTO && call->body_len > to->short_bytes)
-		call_receiver(to, to->short_bytes);
-	if (reply->hdr.status || is_applicant(n))
-		return;
-	answer = decode_reply(to, reply);
+	answer = decode_reply(reply);
 	if (cfs_le32_to_cpu(answer.generation) < cfs_fence_generation(n) ||
 	    (cfs_le32_to_cpu(answer.verdict) != CFS_VERDICT_FOREIGN &&
 	     cfs_fence_meet(h->node, cfs_le32_to_cpu(answer.generation))))
@@ -302,8 +285,11 @@ static void send_report(struct cfs_heartbeat *h, const char *addr, const struct 
 	idle->heartbeat = h;
 	snprintf(idle->addr, sizeof(idle->addr), "%s", addr);
 	idle->flags = cfs_le32_to_cpu(report->head.flags);
-	idle->short_bytes = cfs_report_bytes(report);
-	call_receiver(idle, cfs_report_encode(report, idle->body));
+	idle->call = (struct cfs_peer_call){ .opcode = CFS_OP_NODE_REPORT,
+					     .body = idle->body,
+					     .body_len = cfs_report_encode(report, idle->body),
+					     .done = report_done };
+	idle->calling = !cfs_peer_call(h->node->host->peers, idle->addr, &idle->call);
 }
 
 /* The leader may have moved. And a copy of the leader has no member to ask but the original. */

@@ -134,19 +134,6 @@ static bool add_found_holders(struct cfs_recovery *recovery, struct cfs_map *map
 	return changed;
 }
 
-enum cfs_enlargement cfs_membership_enlargement(const struct cfs_membership *ms,
-						const struct cfs_map *map)
-{
-	const struct cfs_cluster_node *n = ms->node;
-
-	if (!cfs_plan_needs_large(map, n->host->p.split_slots))
-		return CFS_ENLARGE_NEEDLESS;
-	if (cfs_meta_level(n->root->meta) < CFS_LEVEL_3)
-		return CFS_ENLARGE_AWAITS_LEVEL;
-	return cfs_shard_has_small_map_client(n->root->shard) ? CFS_ENLARGE_AWAITS_CLIENTS :
-								CFS_ENLARGE_NOW;
-}
-
 /* 0 if the node has not said. */
 static uint32_t copies_of(const struct cfs_membership *ms, const struct cfs_map_node *node)
 {
@@ -224,9 +211,8 @@ static int improve(struct cfs_membership *ms, struct cfs_map *map)
 		return changed;
 	changed |= settle(n->recovery, map);
 	changed |= add_found_holders(n->recovery, map);
-	if (cfs_membership_enlargement(ms, map) == CFS_ENLARGE_NOW) {
-		cfs_info(
-			"the cluster map is enlarged: clients of earlier releases can no longer mount");
+	if (cfs_plan_needs_large(map, n->host->p.split_slots)) {
+		cfs_info("the cluster map is enlarged");
 		changed = map->large = true;
 	}
 	if (!changed && !is_plan_due(ms, map))

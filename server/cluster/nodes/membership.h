@@ -87,16 +87,6 @@ const struct cfs_map_node *cfs_membership_below(struct cfs_membership *ms,
 /* Starts to create the pool if that is enabled and possible. True while the caller should wait. */
 bool cfs_membership_awaits_pool(struct cfs_membership *ms, enum cfs_pool_id pool);
 
-enum cfs_enlargement {
-	CFS_ENLARGE_NEEDLESS,
-	CFS_ENLARGE_AWAITS_LEVEL,
-	CFS_ENLARGE_AWAITS_CLIENTS,
-	CFS_ENLARGE_NOW,
-};
-/* Whether the leader makes @map large; see claudefs/wire_map_delta.h. */
-enum cfs_enlargement cfs_membership_enlargement(const struct cfs_membership *ms,
-						const struct cfs_map *map);
-
 /* map_update.c */
 /* Return: 1 if it has changed the map, 0, -EAGAIN if a first map lacks a report, or -errno. */
 int cfs_map_update(struct cfs_membership *ms, struct cfs_map *map);

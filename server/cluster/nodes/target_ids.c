@@ -44,11 +44,6 @@ static void note_all(struct census *c, const struct cfs_cluster_node *n, const s
 	}
 }
 
-static bool records_ids(const struct cfs_cluster_node *n)
-{
-	return cfs_meta_level(n->root->meta) >= CFS_LEVEL_5;
-}
-
 /* Return: 1, 0 or -errno. */
 static int is_spent(const struct cfs_cluster_node *n, uint32_t id)
 {
@@ -140,16 +135,14 @@ static int add_grant(const struct cfs_cluster_node *n, uint64_t request, uint32_
 		rc = -ENOSPC;
 	for (uint32_t i = 0; i < count; i++)
 		ids[i] = cfs_cpu_to_le32((uint32_t)first + i);
-	if (!rc && records_ids(n))
+	if (!rc)
 		rc = spend(n, ids, count);
 	if (rc)
 		return rc == -ENOTCONN ? -EAGAIN : rc;
 	grants->end = first + count;
-	grants->latest[grants->count++ % CFS_MAP_NODES_MAX] =
-		(struct cfs_id_grant){ .request = request,
-				       .first = (uint32_t)first,
-				       .count = count,
-				       .logged = records_ids(n) };
+	grants->latest[grants->count++ % CFS_MAP_NODES_MAX] = (struct cfs_id_grant){
+		.request = request, .first = (uint32_t)first, .count = count
+	};
 	return 0;
 }
 _Static_assert(CFS_NODE_TARGETS_MAX <= CFS_SPEND_IDS_MAX, "the ids of a node fit one record");
@@ -166,7 +159,7 @@ int cfs_target_ids_grant(const struct cfs_cluster_node *n, uint64_t request, uin
 	if (rc)
 		return rc;
 	grant = find_grant(grants, request, count);
-	rc = !grant ? 0 : grant->logged ? is_spent(n, grant->first) : 1;
+	rc = grant ? is_spent(n, grant->first) : 0;
 	if (rc <= 0)
 		return rc ? rc : -EAGAIN;
 	*ret_first = grant->first;
@@ -180,7 +173,7 @@ bool cfs_target_ids_release(const struct cfs_cluster_node *n, const uint32_t *id
 	cfs_le32 unspent[CFS_SPEND_IDS_MAX];
 	uint32_t n_unspent = 0;
 
-	for (uint32_t i = 0; records_ids(n) && i < count && n_unspent < CFS_SPEND_IDS_MAX; i++)
+	for (uint32_t i = 0; i < count && n_unspent < CFS_SPEND_IDS_MAX; i++)
 		if (is_spent(n, ids[i]) != 1)
 			unspent[n_unspent++] = cfs_cpu_to_le32(ids[i]);
 	if (n_unspent && now_ns >= grants->spent_ns + SPEND_AGAIN_NS) {

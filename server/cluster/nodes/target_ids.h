@@ -4,8 +4,8 @@
  *
  * The id of a disk is *reserved* by a target in the map that is out and has never been seen, so the
  * log orders concurrent requests. It comes in like any target that returns. The ids of a joining
- * node are *granted*. From format level 5 on, the log records an id as *spent* before it is granted
- * and before it leaves the map. Below that level, only this leader remembers its grants.
+ * node are *granted*. The log records an id as *spent* before it is granted and before it leaves
+ * the map.
  */
 #ifndef CFS_SERVER_CLUSTER_TARGET_IDS_H
 #define CFS_SERVER_CLUSTER_TARGET_IDS_H
@@ -22,7 +22,6 @@ struct cfs_id_grants {
 	struct cfs_id_grant {
 		uint64_t request;
 		uint32_t first, count;
-		bool logged;
 	} latest[CFS_MAP_NODES_MAX];
 };
 

@@ -277,8 +277,7 @@ static int publish(struct cfs_coordinator *c)
 	view->table = c->table;
 	view->head.table_version = c->table.version;
 	view->head.deletion_held = cfs_meta_holds_deletion(n->root->meta);
-	if (cfs_meta_level(n->root->meta) >= CFS_LEVEL_3) /* older nodes refuse a longer view */
-		view->level = cfs_meta_level(n->root->meta);
+	view->level = cfs_meta_level(n->root->meta);
 	view->head.s3 = n->tier != NULL;
 	view->head.s3_tiered = cfs_cluster_s3_is_tiered(n);
 	view->key_tag = cfs_cluster_key_tag(n->root->meta);

@@ -46,7 +46,7 @@ static uint32_t choose_members(struct cfs_coordinator *c, uint32_t shard,
 			return REFUSE(EPERM, "node %" PRIu32 " is not eligible: " ELIGIBLE, id);
 	}
 	cfs_shard_plan_fill(c, shard);
-	if (cfs_get_le32(req->addr) && cfs_meta_level(c->node->root->meta) >= CFS_LEVEL_4)
+	if (cfs_get_le32(req->addr))
 		cfs_shard_plan_pin(c, shard);
 	if (e->n_members == e->voters ||
 	    (e->n_members && e->voters == CFS_SHARD_VOTERS_DEFAULT && map->n_nodes < e->voters))
@@ -111,10 +111,6 @@ static uint32_t add(struct cfs_coordinator *c, const struct cfs_member_req *req,
 	}
 	if (voters != CFS_SHARD_VOTERS_DEFAULT && voters != CFS_SHARD_VOTERS_MAX)
 		return REFUSE(EINVAL, "a shard has 3 or 5 members");
-	if (cfs_meta_level(c->node->root->meta) < CFS_LEVEL_2)
-		return REFUSE(
-			EPERM,
-			"older servers cannot run shards: run 'claudefs cluster finalize' first");
 	if (cfs_meta_holds_deletion(c->node->root->meta))
 		return REFUSE(EPERM,
 			      "the metadata was recovered: run 'claudefs cluster accept' first");

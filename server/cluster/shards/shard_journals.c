@@ -25,8 +25,6 @@ void cfs_shard_record_former(struct cfs_coordinator *c)
 
 void cfs_shard_take_unknown(struct cfs_coordinator *c, const struct cfs_shard_report *report)
 {
-	if (cfs_meta_level(c->node->root->meta) < CFS_LEVEL_2)
-		return;
 	for (uint64_t i = 0; i < report->n_unknown && c->n_unknown < CFS_ARRAY_SIZE(c->unknown);
 	     i++)
 		if (cfs_journal_is_news(&c->table, report->unknown[i].id))

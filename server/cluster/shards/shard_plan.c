@@ -206,9 +206,8 @@ void cfs_shard_plan_fill(struct cfs_coordinator *c, uint32_t shard)
 static void record_vacancy(struct cfs_coordinator *c, uint32_t shard)
 {
 	struct cfs_shard_entry *e = &c->draft.shards[shard];
-	const bool awaits = count_staying(e) < e->voters &&
-			    cfs_shard_is_dedicated(&c->table.shards[shard]) &&
-			    cfs_meta_level(c->node->root->meta) >= CFS_LEVEL_5;
+	const bool awaits =
+		count_staying(e) < e->voters && cfs_shard_is_dedicated(&c->table.shards[shard]);
 
 	for (uint64_t i = 0; i < e->n_members; i++) {
 		e->members[i].flags &= ~(uint64_t)CFS_MEMBER_AWAITS_DEDICATED;
@@ -389,7 +388,7 @@ static void plan_shard(struct cfs_coordinator *c, uint32_t shard)
 		e->state = CFS_SHARD_DRAINING;
 	} else if (departed && departed->state != CFS_MEMBER_STAYS && e->n_members > 1) {
 		drop_member(e, (uint64_t)(departed - e->members));
-		/* Its node is free again. Below level 5, the next table forgets the dedication. */
+		/* Its node is free again. */
 		if (cfs_shard_is_dedicated(&c->table.shards[shard]) && !leader->load.deletion_held)
 			cfs_shard_plan_fill(c, shard);
 		record_vacancy(c, shard);
@@ -413,7 +412,7 @@ static uint64_t seed_flags(const struct cfs_coordinator *c, const struct cfs_sha
 		return 0;
 	if (t && t->state == CFS_TARGET_DRAINED)
 		return CFS_MEMBER_DEDICATED;
-	return cfs_meta_level(c->node->root->meta) >= CFS_LEVEL_5 ? CFS_MEMBER_AWAITS_DEDICATED : 0;
+	return CFS_MEMBER_AWAITS_DEDICATED;
 }
 
 /* The former members stop, because they are no longer listed. */

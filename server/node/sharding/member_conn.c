@@ -56,7 +56,7 @@ void cfs_member_conn_greet(struct cfs_member_conn *c, const struct cfs_hello *he
 	const uint32_t status = cfs_member_check_hello(cfs_member_of(c->port.replica), hello);
 	const struct cfs_hello_rep rep = cfs_port_hello_reply(&c->port);
 
-	/* Every release of the client reopens these when it needs them. */
+	/* A client reopens these when it needs them. */
 	c->caller.pinned = hello->role != CFS_ROLE_WORKER || !hello->hdr.session;
 	cfs_caller_reply(&c->caller, &hello->hdr, status, &rep,
 			 status == CFS_E_NOTLEADER ? 0 : sizeof(rep));

@@ -127,22 +127,13 @@ static void space(void *runner, uint64_t *ret_total, uint64_t *ret_free)
 	*ret_free = cfs_directory_view(r->host.directory)->head.free_bytes;
 }
 
-/* Below format level 4 the view does not say, so any failure or move may explain a shortage. */
 static uint64_t withheld_space(void *runner)
 {
 	const struct cfs_runner *r = runner;
-	const struct cfs_shard_view *view = cfs_directory_view(r->host.directory);
-	const struct cfs_map *map = r->host.map;
-	bool disturbed;
 
-	if (!cfs_directory_is_fresh(r->host.directory) || !map)
+	if (!cfs_directory_is_fresh(r->host.directory) || !r->host.map)
 		return CFS_ALL_WITHHELD;
-	if (view->level >= CFS_LEVEL_4)
-		return view->withheld_bytes;
-	disturbed = map->n_moves != 0;
-	for (const struct cfs_target *t = map->targets; t < map->targets + map->n_targets; t++)
-		disturbed |= !t->up && t->state == CFS_TARGET_IN;
-	return disturbed ? view->head.total_bytes : 0;
+	return cfs_directory_view(r->host.directory)->withheld_bytes;
 }
 
 const struct cfs_replica_hooks cfs_runner_replica_hooks = {

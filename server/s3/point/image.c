@@ -2,8 +2,6 @@
 /* image.c - see image.h. */
 #include "server/s3/point/image.h"
 
-#include "server/meta/level.h"
-
 #include <stdio.h>
 
 #define RETRY_NS (2 * TIER_SECOND)
@@ -95,7 +93,7 @@ bool cfs_image_seal_part(struct cfs_image *image, struct cfs_image_part *part)
 	cfs_tier_prepare_put(&part->call, records->bytes, records->len);
 	part->call.req.purpose = CFS_BUCKET_FOR_POINT;
 	cfs_s3_key(part->call.req.key, CFS_S3_STATE, image->id, part->number);
-	part->needs_spare = tier_stores_spares(image->tier);
+	part->needs_spare = true;
 	put(image, part);
 	return true;
 }
@@ -116,7 +114,7 @@ static void step_part(struct cfs_image *image, struct cfs_image_part *part)
 {
 	const bool stored = part->phase == CFS_PART_STORING && !part->call.req.rc;
 
-	if (part->phase == CFS_PART_FREE || part->call.busy || part == image->file.reading)
+	if (part->phase == CFS_PART_FREE || part->call.busy)
 		return;
 	if (stored && part->needs_spare && part->image_id == image->id)
 		put_spare(image, part);
@@ -139,7 +137,6 @@ void cfs_image_drop(struct cfs_image *image)
 	if (image->stream.export)
 		cfs_meta_export_close(image->tier->meta, image->stream.export);
 	image->stream.export = NULL;
-	cfs_file_image_close(image);
 	image->id = image->bytes = image->count = image->cut_count = 0;
 	image->has_point = false;
 }
@@ -170,14 +167,12 @@ void cfs_image_step(struct cfs_image *image)
 		step_part(image, &image->uploads[i]);
 	if (image->stream.export)
 		cfs_stream_step(image);
-	cfs_file_image_step(image);
 }
 
 void cfs_image_prepare(struct cfs_image *image)
 {
 	image->error[0] = 0;
-	if (cfs_meta_level(image->tier->meta) >= CFS_LEVEL_3)
-		cfs_stream_prepare(image);
+	cfs_stream_prepare(image);
 }
 
 bool cfs_image_is_prepared(const struct cfs_image *image)
@@ -190,9 +185,9 @@ bool cfs_image_is_prepared(const struct cfs_image *image)
 
 bool cfs_image_cut(struct cfs_image *image, uint64_t *ret_point)
 {
-	if (!(image->stream.export ? cfs_stream_cut(image) : cfs_file_image_cut(image)))
+	if (!image->stream.export || !cfs_stream_cut(image))
 		return false;
-	*ret_point = image->stream.export ? ++image->tier->term.last_id : image->id;
+	*ret_point = ++image->tier->term.last_id;
 	return true;
 }
 
@@ -210,13 +205,5 @@ bool cfs_image_is_stored(const struct cfs_image *image)
 
 struct cfs_manifest *cfs_image_manifest(const struct cfs_image *image)
 {
-	return cfs_manifest_new(image->stream.export ? CFS_MANIFEST_OF_RECORDS :
-						       CFS_MANIFEST_OF_FILE,
-				image->id, image->parts, image->cut_count);
-}
-
-void cfs_image_end_cut(struct cfs_image *image)
-{
-	if (!image->stream.export)
-		cfs_image_drop(image);
+	return cfs_manifest_new(CFS_MANIFEST_OF_RECORDS, image->id, image->parts, image->cut_count);
 }

@@ -2,9 +2,8 @@
 /*
  * image.h - the metadata of recovery points, on its way into the bucket.
  *
- *   image.c    chooses the format, and stores the parts
- *   stream.c   from format level 3: a stream of records, which many points share
- *   file.c     below it: the LMDB file, for one point
+ *   image.c    stores the parts
+ *   stream.c   fills them with a stream of records, which many points share
  */
 #ifndef CFS_SERVER_S3_POINT_IMAGE_H
 #define CFS_SERVER_S3_POINT_IMAGE_H
@@ -14,8 +13,6 @@
 #include "server/s3/manifest.h"
 #include "server/s3/tier_i.h"
 
-#include <pthread.h>
-
 #define CFS_IMAGE_PART_BYTES (4u << 20)
 #define CFS_IMAGE_UPLOADS 4u
 
@@ -23,7 +20,7 @@ enum cfs_part_phase { CFS_PART_FREE, CFS_PART_FILLING, CFS_PART_STORING, CFS_PAR
 
 struct cfs_image_part {
 	enum cfs_part_phase phase;
-	struct cfs_records records; /* or bytes of the file */
+	struct cfs_records records;
 	uint64_t image_id, retry_ns;
 	uint32_t number;
 	unsigned calls;
@@ -44,18 +41,9 @@ struct cfs_image {
 	uint32_t cut_count; /* of those that the open point needs */
 	uint64_t bytes;
 	struct {
-		struct cfs_export *export; /* NULL: this is no stream */
+		struct cfs_export *export; /* NULL: there is no image */
 		uint64_t begun_ns;
 	} stream;
-	struct {
-		/* The helper thread reads under this lock, so the file can be closed at any time. */
-		pthread_mutex_t lock;
-		struct cfs_meta_image *pinned;
-		struct cfs_image_part *reading;
-		uint64_t offset;
-		int rc;
-		bool busy;
-	} file;
 };
 
 /* Call it in each step. */
@@ -70,7 +58,6 @@ bool cfs_image_cut(struct cfs_image *image, uint64_t *ret_point);
 bool cfs_image_is_stored(const struct cfs_image *image);
 /* Of the parts up to the cut. NULL if out of memory. */
 struct cfs_manifest *cfs_image_manifest(const struct cfs_image *image);
-void cfs_image_end_cut(struct cfs_image *image);
 /* Lets go of the state at once. Requests that are in flight still end. */
 void cfs_image_drop(struct cfs_image *image);
 /* After cfs_image_drop(), when nothing is in flight. */
@@ -84,7 +71,7 @@ static inline bool cfs_put_is_worth_repeating(const struct tier_call *call, unsi
 	return call->req.rc == -EIO && !call->full && calls < calls_max;
 }
 
-/* ---- for the two formats ---- */
+/* ---- for stream.c ---- */
 
 /* Drops the image, and ends the attempt. */
 void cfs_image_fail(struct cfs_image *image, const char *why);
@@ -98,9 +85,5 @@ bool cfs_image_seal_part(struct cfs_image *image, struct cfs_image_part *part);
 void cfs_stream_prepare(struct cfs_image *image);
 void cfs_stream_step(struct cfs_image *image);
 bool cfs_stream_cut(struct cfs_image *image);
-
-bool cfs_file_image_cut(struct cfs_image *image);
-void cfs_file_image_step(struct cfs_image *image);
-void cfs_file_image_close(struct cfs_image *image);
 
 #endif

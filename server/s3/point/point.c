@@ -148,7 +148,7 @@ static void store_manifest(struct point *p)
 	m->first_blob = cfs_cpu_to_le64(p->first_blob);
 	m->last_blob = cfs_cpu_to_le64(t->term.last_id);
 	cfs_manifest_seal(m);
-	put_manifest(p, tier_stores_spares(t) ? POINT_STORING_SPARE : POINT_STORING_MANIFEST);
+	put_manifest(p, POINT_STORING_SPARE);
 }
 
 static void await_data(struct point *p)
@@ -212,7 +212,6 @@ static void end_attempt(struct point *p)
 	free(p->manifest);
 	p->manifest = NULL;
 	t->term.open_point = 0;
-	cfs_image_end_cut(&p->image);
 	p->record = tier_state(t)->hold ? log_hold(t, 0) : 0;
 	p->phase = tier_state(t)->hold ? POINT_ENDING : POINT_IDLE;
 }

@@ -225,7 +225,7 @@ static void end_pass(struct retirer *r)
 	struct cfs_s3_tier *t = r->job.tier;
 	const struct kept_point *newest = r->points;
 	const bool has_parts = newest->image_id && r->newest_bytes == newest->image_bytes;
-	const bool lacks_spares = tier_stores_spares(t) && r->spare_bytes != newest->image_bytes;
+	const bool lacks_spares = r->spare_bytes != newest->image_bytes;
 
 	r->phase = RETIRE_IDLE;
 	r->pass_after_ns = tier_now(t) +

@@ -137,8 +137,6 @@ static void advance(struct cfs_rdma_attempt *a)
 	} else if (!cfs_rdma_link_established(a->link)) {
 		if (is_overdue(a))
 			conclude(a, CFS_NO_RDMA_UNREACHABLE);
-	} else if (a->kind == CFS_RDMA_CONNECT_WITHOUT_TRIAL) {
-		conclude(a, CFS_NO_RDMA_NONE);
 	} else {
 		run_trial(a);
 	}

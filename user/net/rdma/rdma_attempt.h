@@ -19,7 +19,6 @@ struct cfs_rdma_attempt;
 enum cfs_rdma_attempt_kind {
 	CFS_RDMA_ACCEPT,
 	CFS_RDMA_CONNECT,
-	CFS_RDMA_CONNECT_WITHOUT_TRIAL, /* to a server of an earlier release */
 };
 
 /*

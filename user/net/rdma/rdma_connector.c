@@ -20,13 +20,8 @@ struct cfs_rdma_plan cfs_rdma_connector_plan(struct cfs_rdma_connector *c, uint6
 	if (now_ns < c->not_before_ns)
 		return plan;
 	c->stalls_seen = cfs_rdma_stall_count();
-	/* Without a trial, only a program's request could show whether the link works again. */
-	if (!c->has_trial && cfs_rdma_stalled_since(&c->host, 0)) {
-		c->not_before_ns = UINT64_MAX;
-		return plan;
-	}
 	c->not_before_ns = cfs_rdma_paused_until(&c->host);
-	if (c->has_trial && c->not_before_ns != known_pause_ns)
+	if (c->not_before_ns != known_pause_ns)
 		plan.fault = cfs_rdma_fault_of(cfs_rdma_last_outcome(&c->host, CFS_RDMA_CONNECTOR));
 	if (now_ns < c->not_before_ns)
 		return plan;
@@ -39,12 +34,10 @@ struct cfs_rdma_plan cfs_rdma_connector_plan(struct cfs_rdma_connector *c, uint6
 struct cfs_rdma_attempt *cfs_rdma_connector_begin(struct cfs_rdma_connector *c,
 						  const struct cfs_msg_hdr *hdr, const void *body)
 {
-	const enum cfs_rdma_attempt_kind kind =
-		c->has_trial ? CFS_RDMA_CONNECT : CFS_RDMA_CONNECT_WITHOUT_TRIAL;
 	struct cfs_rdma_link *link;
 	const enum cfs_no_rdma reason = cfs_rdma_link_take_offer(&c->host, hdr, body, &link);
 	struct cfs_rdma_attempt *attempt =
-		reason ? NULL : cfs_rdma_attempt_begin(link, kind, &c->host);
+		reason ? NULL : cfs_rdma_attempt_begin(link, CFS_RDMA_CONNECT, &c->host);
 
 	if (!attempt)
 		note_failure(c, reason ?: CFS_NO_RDMA_SETUP);

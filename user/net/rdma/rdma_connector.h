@@ -10,7 +10,6 @@
 
 struct cfs_rdma_connector {
 	struct cfs_addr host;
-	bool has_trial; /* the server has CFS_FEAT_RDMA_TRIAL */
 	uint64_t not_before_ns;
 	uint64_t stalls_seen; /* see cfs_rdma_stall_count() */
 };

@@ -52,7 +52,6 @@ void cfs_rdma_direct_enable(struct cfs_rdma_direct *r, struct cfs_rdma_welcome w
 	if (!welcome.has_session)
 		return;
 	r->obstacle = obstacle;
-	r->connector.has_trial = welcome.has_trial;
 	if (!obstacle)
 		r->phase = CFS_RDMA_IDLE;
 	else if (r->requested)

@@ -40,7 +40,6 @@ struct cfs_rdma_direct {
 /* What the accepted HELLO of a worker's connection has shown. */
 struct cfs_rdma_welcome {
 	bool offered; /* CFS_FEAT_RDMA */
-	bool has_trial; /* CFS_FEAT_RDMA_TRIAL */
 	bool has_session;
 };
 

@@ -71,7 +71,7 @@ bool cfs_rdma_link_lacks_memory(const struct cfs_rdma_link *link);
 /* ---- the trial: a large transfer in each direction, before the link carries any request ---- */
 
 enum cfs_rdma_trial {
-	CFS_RDMA_TRIAL_NONE, /* it has not begun; a connector of an earlier release makes none */
+	CFS_RDMA_TRIAL_NONE, /* it has not begun */
 	CFS_RDMA_TRIAL_RECEIVING,
 	CFS_RDMA_TRIAL_SENDING,
 	CFS_RDMA_TRIAL_PASSED,

@@ -370,7 +370,6 @@ static void welcomed(struct rdma_conn *c, const struct cfs_hello_rep *welcome)
 	else if (!(cfs_le64_to_cpu(welcome->features) & CFS_FEAT_RDMA))
 		c->obstacle = CFS_NO_RDMA_NOT_OFFERED;
 	c->peer = c->connector.host = c->host;
-	c->connector.has_trial = cfs_le64_to_cpu(welcome->features) & CFS_FEAT_RDMA_TRIAL;
 	if (!c->obstacle) {
 		c->phase = CFS_RDMA_IDLE;
 		rdma_upgrade_try(c);

@@ -51,7 +51,7 @@ static void map(const struct node *n, void *body, uint32_t *ret_len)
 	};
 
 	snprintf(node.addr, sizeof(node.addr), "%s", addr[tells]);
-	*ret_len = cfs_map_encode(&m, CFS_MAP_V2, body);
+	*ret_len = cfs_map_encode(&m, body);
 }
 
 static uint32_t answer(struct node *n, uint16_t opcode, void *body, uint32_t *ret_len)

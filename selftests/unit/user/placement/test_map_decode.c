@@ -52,8 +52,6 @@ static void test_layout(void **state)
 	assert_true(cfs_map_locate(map, 1, &group));
 	assert_true(group.dirty && group.holders[0].target == 2 && group.holders[1].target == 1);
 	assert_false(cfs_map_locate(map, 2, &group));
-	assert_int_equal(cfs_map_encode(map, CFS_MAP_V1, out), sizeof(e));
-	assert_memory_equal(out, &e, sizeof(e));
 	cfs_map_put(map);
 }
 
@@ -84,7 +82,7 @@ static void test_layout_v2(void **state)
 	assert_true(cfs_map_locate(map, 0, &group));
 	assert_true(group.dirty && group.n_holders == 2 && group.holders[0].target == 5 &&
 		    group.holders[1].target == 6);
-	assert_int_equal(cfs_map_encode(map, CFS_MAP_V2, out), sizeof(golden_v2));
+	assert_int_equal(cfs_map_encode(map, out), sizeof(golden_v2));
 	assert_memory_equal(out, golden_v2, sizeof(golden_v2));
 	cfs_map_put(map);
 }

@@ -44,12 +44,12 @@ static struct cfs_map *cluster(uint32_t nodes, uint32_t replicas, int racks)
 	return map;
 }
 
-static struct cfs_map *decoded(const struct cfs_map *map, enum cfs_map_format format)
+static struct cfs_map *decoded(const struct cfs_map *map)
 {
 	struct cfs_map *back;
 	const char *why;
 
-	assert_int_equal(cfs_map_decode(bytes, cfs_map_encode(map, format, bytes), &back, &why), 0);
+	assert_int_equal(cfs_map_decode(bytes, cfs_map_encode(map, bytes), &back, &why), 0);
 	return back;
 }
 
@@ -60,8 +60,7 @@ static uint32_t converge(struct cfs_map *map)
 
 	for (unsigned steps = 0; cfs_plan(map, true); steps++) {
 		assert_in_range(steps, 0, 100);
-		cfs_map_put(decoded(map, CFS_MAP_V1));
-		cfs_map_put(decoded(map, CFS_MAP_V2));
+		cfs_map_put(decoded(map));
 		moved += map->n_moves;
 		while (map->n_moves)
 			cfs_map_clean(map, map->moves[0].pg);
@@ -196,28 +195,23 @@ static void the_only_replica_stays_until_it_is_given_up(void **state)
 	cfs_map_drop_target(map, 0);
 	cfs_map_drop_node(map, 0);
 	assert_string_equal(cfs_map_addr(map, 0), "n1:1");
-	cfs_map_put(decoded(map, CFS_MAP_V2));
+	cfs_map_put(decoded(map));
 	cfs_map_put(map);
 }
 
 static void degraded_writes_only_without_a_complete_group(void **state)
 {
-	struct cfs_map *three = cluster(3, 3, 0), *four = cluster(4, 3, 0), *old;
-	struct cfs_placement g;
+	struct cfs_map *three = cluster(3, 3, 0), *four = cluster(4, 3, 0);
 
 	(void)state;
 	three->targets[1].up = four->targets[1].up = false;
 	assert_false(cfs_map_allow_degraded(four));
 	assert_true(cfs_map_allow_degraded(three));
 	assert_int_equal(cfs_map_access(three, 0), CFS_GROUP_DEGRADED);
-	old = decoded(three, CFS_MAP_V1); /* an old client sees a group whose targets are all up */
-	assert_true(cfs_map_locate(old, 0, &g));
-	assert_int_equal(cfs_map_group_up(old, 0), 3);
 	three->targets[2].up = false;
 	assert_int_equal(cfs_map_access(three, 0), CFS_GROUP_UNWRITABLE);
 	cfs_map_put(three);
 	cfs_map_put(four);
-	cfs_map_put(old);
 }
 
 static void a_single_server_grows(void **state)
@@ -264,7 +258,7 @@ static void many_moves_do_not_tie_a_group_to_a_dead_target(void **state)
 	}
 	assert_int_equal(map->n_moves, CFS_MAP_PREVIOUS_MAX);
 	assert_int_equal(cfs_map_group_up(map, pg), 11);
-	cfs_map_put(decoded(map, CFS_MAP_V2));
+	cfs_map_put(decoded(map));
 	cfs_map_put(map);
 }
 
@@ -294,8 +288,8 @@ static void the_largest_cluster_fits_a_message(void **state)
 	assert_int_equal(cfs_plan(map, false), 1);
 	assert_int_equal(cfs_plan(map, false), 1);
 	assert_int_equal(map->pools[0].n_pgs, CFS_MAP_PGS_MAX);
-	assert_in_range(cfs_map_encode(map, CFS_MAP_V2, bytes), 150000, 170000);
-	cfs_map_put(decoded(map, CFS_MAP_V2));
+	assert_in_range(cfs_map_encode(map, bytes), 150000, 170000);
+	cfs_map_put(decoded(map));
 	cfs_map_put(map);
 }
 

@@ -31,9 +31,9 @@ static void maintenance_takes_the_last_bytes_of_a_target(void **state)
 	assert_int_equal(cfs_map_add_target(map, &(struct cfs_target){ .weight = 1, .up = true }),
 			 0);
 	assert_int_equal(cfs_plan_pool(map, CFS_POOL_REPLICATED), 0);
-	len = cfs_map_encode(map, CFS_MAP_V2, plain);
+	len = cfs_map_encode(map, plain);
 	map->nodes[0].maintenance_end_s = 0x71020304;
-	assert_int_equal(cfs_map_encode(map, CFS_MAP_V2, marked), len);
+	assert_int_equal(cfs_map_encode(map, marked), len);
 	memcpy(plain + offset, golden, sizeof(golden));
 	assert_memory_equal(plain, marked, len);
 	assert_int_equal(cfs_map_decode(marked, len, &back, &why), 0);

@@ -176,12 +176,10 @@ static void test_map(void **arg)
 			   .replicas = cfs_cpu_to_le32(1),
 			   .shards = cfs_cpu_to_le32(1) },
 		  .target = { .addr = "here:1" } };
-	static uint8_t out[CFS_BODY_MAX];
 	struct cfs_statfs_rep fs;
 	struct state s;
 	struct cfs_map *stored;
 	const char *why;
-	uint32_t len;
 
 	(void)arg;
 	state_start(&s);
@@ -190,10 +188,8 @@ static void test_map(void **arg)
 			 CFS_E_PROTO);
 	assert_int_equal(state_apply(&s, CFS_LOG_MAP, 0, CFS_SLOT_NONE, 0, &map, sizeof(map)), 0);
 	assert_int_equal(cfs_meta_map(s.m, &stored, &why), 0);
-	len = cfs_map_encode(stored, CFS_MAP_V1, out);
+	assert_true(stored->legacy && stored->epoch == 3);
 	cfs_map_put(stored);
-	assert_int_equal(len, sizeof(map));
-	assert_memory_equal(out, &map, len);
 	/* epochs grow */
 	assert_int_equal(state_apply(&s, CFS_LOG_MAP, 0, CFS_SLOT_NONE, 0, &map, sizeof(map)),
 			 CFS_E_MAPEPOCH);

@@ -127,7 +127,7 @@ static int set_up(void **state)
 				       .completion_fd = eventfd(0, EFD_NONBLOCK),
 				       .established = true,
 				       .next_trial = CFS_RDMA_TRIAL_SENDING };
-	connector = (struct cfs_rdma_connector){ .has_trial = true };
+	connector = (struct cfs_rdma_connector){ 0 };
 	has_memory = true;
 	snprintf(addr, sizeof(addr), "192.0.2.%u:1", ++n_hosts);
 	return cfs_addr_parse(addr, true, &connector.host, 1) == 1 ? 0 : -1;
@@ -289,22 +289,6 @@ static void a_released_client_switches_without_a_trial(void **state)
 	assert_ptr_equal(cfs_rdma_attempt_take(attempt), &fake);
 }
 
-static void a_released_server_is_not_tried_after_a_stall(void **state)
-{
-	struct cfs_rdma_attempt *attempt;
-
-	(void)state;
-	connector.has_trial = false;
-	attempt = begin();
-	AWAIT(cfs_rdma_attempt_is_over(attempt));
-	assert_ptr_equal(cfs_rdma_connector_finish(&connector, attempt), &fake);
-	stall(&connector);
-	pass_seconds(CFS_RDMA_STALL_PAUSE_MAX_S);
-	assert_false(plan().ask);
-	connector = (struct cfs_rdma_connector){ .host = connector.host, .has_trial = true };
-	assert_true(plan().ask);
-}
-
 /* ---- links in use ---- */
 
 static void one_stall_ends_the_idle_links_to_its_host(void **state)
@@ -388,7 +372,6 @@ int main(void)
 		TEST(a_device_lost_in_a_trial_is_tried_again_after_a_pause),
 		TEST(a_stall_voids_an_earlier_trial),
 		TEST(a_released_client_switches_without_a_trial),
-		TEST(a_released_server_is_not_tried_after_a_stall),
 		TEST(one_stall_ends_the_idle_links_to_its_host),
 		TEST(repeated_stalls_lengthen_the_pause),
 		TEST(little_locked_memory_means_tcp),
