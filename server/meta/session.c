@@ -66,7 +66,8 @@ bool cfs_meta_session_exists(struct cfs_meta *m, uint64_t session)
 	struct cfs_session_rec s;
 	struct cfs_tx *t;
 
-	return !cfs_ms_state_rd(m, &t) && !cfs_ms_session_get(t, session, &s);
+	return cfs_ms_state_rd(m, &t) ||
+	       cfs_ms_session_get(t, session, &s) != ENOENT; /* unreadable is not absent */
 }
 
 uint64_t cfs_meta_session_principal(struct cfs_meta *m, uint64_t session)

@@ -3,6 +3,7 @@
 #include "server/node/usage.h"
 
 #include "obs/prom.h"
+#include "server/meta/scrub.h"
 #include "server/cluster/health/health.h"
 #include "server/cluster/usage/ledger.h"
 #include "server/node/node_i.h"
@@ -43,7 +44,7 @@ static uint32_t take(const struct cfs_port *port, const struct cfs_msg *msg)
 	/* A connection can name any session in its HELLO. */
 	if (!from.name ||
 	    (principal && cfs_meta_session_principal(n->root->meta, port->session) != principal))
-		return CFS_E_BADSESSION;
+		return cfs_meta_is_damaged(n->root->meta) ? CFS_E_GRACE : CFS_E_BADSESSION;
 	return cfs_ledger_take(ledger, &from, msg->body, cfs_le32_to_cpu(msg->hdr.body_len));
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* access.c - see access.h. */
 #include "server/leader/admit/access.h"
+#include "server/meta/scrub.h"
 
 #include "server/meta/pack/pack.h"
 #include "tls/creds.h"
@@ -171,8 +172,8 @@ static uint32_t limit_to_member(struct cfs_shard *s, struct shard_sess *sess,
 	return confine_admit_object(s, sess, req->dir, member.volume);
 }
 
-uint32_t cfs_shard_access(struct cfs_shard *s, const struct cfs_access_req *req,
-			  struct cfs_access_rep *ret_rep)
+static uint32_t judge_access(struct cfs_shard *s, const struct cfs_access_req *req,
+			     struct cfs_access_rep *ret_rep)
 {
 	const uint64_t ino = cfs_le64_to_cpu(req->pos.ino);
 	struct shard_sess *sess = sess_find(s, cfs_le64_to_cpu(req->session));
@@ -197,4 +198,13 @@ uint32_t cfs_shard_access(struct cfs_shard *s, const struct cfs_access_req *req,
 	if (!stores(s->p.meta, req, &extent))
 		return CFS_E_NOOBJECT;
 	return cfs_oid_is_pack(&req->oid) ? limit_to_member(s, sess, req, &extent, ret_rep) : 0;
+}
+
+uint32_t cfs_shard_access(struct cfs_shard *s, const struct cfs_access_req *req,
+			  struct cfs_access_rep *ret_rep)
+{
+	const uint32_t status = judge_access(s, req, ret_rep);
+
+	/* After a failed read, a refusal would make the client give up its session or its data. */
+	return cfs_meta_is_damaged(s->p.meta) ? CFS_E_GRACE : status;
 }

@@ -397,12 +397,27 @@ static void full_pages_are_not_doubled(UNUSED void **arg)
 	assert_in_range(leaf_pages(), before, before * 7 / 5);
 }
 
+static void a_damaged_session_is_not_absent(UNUSED void **arg)
+{
+	struct cfs_key k;
+	const void *record;
+
+	start_at(CFS_LEVEL_6);
+	cfs_key_u64(&k, CFS_KEY_SESSION, s.session);
+	record = stored(&k).mv_data;
+	assert_false(cfs_meta_session_exists(s.m, s.session + 1));
+	toggle(record, 0);
+	assert_true(cfs_meta_session_exists(s.m, s.session));
+	toggle(record, 0);
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, tear_down)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(the_format_is_fixed),
+		TEST(a_damaged_session_is_not_absent),
 		TEST(no_bit_of_a_key_or_value_changes_a_reply),
 		TEST(a_wrong_key_in_a_branch_hides_no_name),
 		TEST(a_member_stops_instead_of_copying_a_wrong_bit),
