@@ -84,7 +84,7 @@ static bool may_defer(const struct attempt *a, uint64_t dir)
 	const struct cfs_op *op = a->op;
 
 	return !cfs_ino_is_view(dir) && (op->c->o.nowsync || volume_permits(a, dir)) &&
-	       !(op->must_be_logged && op->must_be_logged(op->tid));
+	       !(op->is_knfsd && op->is_knfsd(op->tid)); /* it would send no fsync */
 }
 
 static bool enter(struct attempt *a, uint64_t dir)

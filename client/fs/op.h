@@ -86,8 +86,8 @@ struct cfs_op {
 	uint32_t timeout_ms; /* of cfs_fs_volume(), in place of the mount's; or 0 */
 	uint64_t map_epoch; /* of cfs_fs_volume(), as in struct cfs_call */
 	bool retry; /* the caller got ESTALE and tries once more */
-	/* Whether no fsync will follow, so it is synchronous even with nowsync. May be NULL. */
-	bool (*must_be_logged)(uint32_t tid);
+	/* Whether the caller is the kernel's NFS server. May be NULL. */
+	bool (*is_knfsd)(uint32_t tid);
 	bool guarded;
 	struct cfs_op_after after;
 	/* The caller's right to a SETATTR or SETXATTR rests on this owner (wire_owner.h). */

@@ -115,7 +115,7 @@ static uint64_t machine_of(const struct cfs_op *op, const struct cfs_lock_req *l
 
 	if (cfs_pid_is_proxy(pid) && pid != CFS_PID_PROXY)
 		return pid;
-	if (pid == CFS_PID_PROXY || (op->must_be_logged && op->must_be_logged(op->tid)))
+	if (pid == CFS_PID_PROXY || (op->is_knfsd && op->is_knfsd(op->tid)))
 		return cfs_hash_u64(cfs_le64_to_cpu(lock->owner)) | 1;
 	return THIS_MACHINE;
 }

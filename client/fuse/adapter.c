@@ -40,7 +40,7 @@ struct cfs_op cfs_fuse_begin(fuse_req_t req)
 	op.gid = ctx->gid;
 	op.umask = ctx->umask;
 	op.tid = (uint32_t)ctx->pid;
-	op.must_be_logged = cfs_knfsd_is_caller;
+	op.is_knfsd = cfs_knfsd_is_caller;
 	cfs_payer_set(find_payer(&op));
 	return op;
 }
