@@ -43,6 +43,7 @@ int cfs_dirty_quota_admit(struct cfs_data *d, uint64_t bytes, struct cfs_admissi
 {
 	const uint64_t need = cfs_stored(d)->alloc + d->dirty.space.fresh.bytes + bytes;
 	uint64_t paused_ms;
+	bool delays_recall;
 	int rc;
 
 	if (!cfs_dirty_is_limited(d) || !bytes || need <= d->dirty.quota.ceiling)
@@ -53,7 +54,9 @@ int cfs_dirty_quota_admit(struct cfs_data *d, uint64_t bytes, struct cfs_admissi
 	/* The last two mean that the lease has ended, which this client is about to learn. */
 	if (rc != EAGAIN && rc != ESTALE && rc != CFS_E_BADSESSION)
 		return cfs_data_errno(rc);
-	if (a->quota_waited_ms > (cfs_lease_is_recalled(d) ? RECALL_WAIT_MS : WAIT_MS))
+	/* Nobody waits for the recall of a session that has ended. */
+	delays_recall = cfs_lease_is_recalled(d) && rc != CFS_E_BADSESSION;
+	if (a->quota_waited_ms > (delays_recall ? RECALL_WAIT_MS : WAIT_MS))
 		return rc == EAGAIN ? -EDQUOT : -EIO;
 	/* Only the pauses count, because a request may have waited through an outage. */
 	paused_ms = cfs_data_now_ms();

@@ -298,9 +298,8 @@ void cfs_data_job_end(struct cfs_data_job *j)
 		take_back(g, j->ext, j->n_ext);
 	cfs_data_lock(d);
 	if (j->rc == -ENOENT || j->rc == -ESTALE) {
-		/* deleted; nobody misses the bytes unless it is open here */
-		if (cfs_lease_losses(d) == j->lost_seq)
-			cfs_acquire_lose(d, d->n_open ? j->rc : 0);
+		if (cfs_lease_losses(d) == j->lost_seq) /* deleted */
+			cfs_acquire_abandon(d, j->rc, cfs_dirty_deletion_conflict(d));
 		j->rc = 0;
 	}
 	if (j->rc == -ENODATA || j->rc == -EBUSY) {

@@ -26,7 +26,7 @@ static struct cfs_op *begin(struct process *p, const char *call, uint64_t ino)
 	reach(SAW_CALL);
 	p->op = cfs_op_begin(p->mount->client, (struct cfs_request *)p);
 	p->op.tid = p->op.t->pid = current->id | (p->in_child ? TASK_CHILD : 0);
-	p->op.must_be_logged = is_nfsd_thread;
+	p->op.is_knfsd = is_nfsd_thread;
 	p->op.t->answered = false;
 	p->mount->last_request += 2;
 	p->request = p->mount->last_request;

@@ -23,6 +23,7 @@ const char *const state_names[STATES] = {
 	[SAW_EVICTION] = "evictions",
 	[SAW_RECOVERED_FILE] = "dirty files that outlived their lease",
 	[SAW_LOST_FILE] = "dirty files that were given up",
+	[SAW_MOVED_DIRTY_FILE] = "files that were moved without their data",
 	[SAW_LOCK_WAIT] = "lock waits",
 	[SAW_INTERRUPTED_LOCK] = "interrupted lock waits",
 	[SAW_REVOKED_LOCK] = "revoked locks",

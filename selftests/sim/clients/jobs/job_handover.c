@@ -74,7 +74,7 @@ static enum stage verify(const struct process *p, const struct handover *handove
 	if (losses_of(p) == handover->losses)
 		fail("%s was moved without its data, and its writer reports no loss",
 		     handover->file->name);
-	reach(SAW_LOST_FILE);
+	reach(SAW_MOVED_DIRTY_FILE);
 	return IDLE;
 }
 

@@ -11,6 +11,7 @@
 #include "selftests/unit/client/data/fake_server.h"
 
 #include "client/data/data_coherence.h"
+#include "client/data/dirty/dirty_i.h"
 #include "client/data/recall/recall.h"
 #include "client/data/data_sync.h"
 
@@ -171,6 +172,31 @@ static void a_snapshot_before_a_truncation_of_stored_data_is_complete(void **sta
 	assert_false(marks_snapshot());
 }
 
+static void a_write_under_a_quota_outlasts_the_recall_of_an_ended_session(void **state)
+{
+	struct cfs_admission admission = { .quota_waited_ms = 5000 };
+
+	(void)state;
+	CFS_DATA_LOCKED(file);
+	cfs_dirty_quota_begin(file, CFS_V_LIMITED);
+	cfs_recall_begin(file);
+	fake.clients[0].dead = true;
+	const int rc = cfs_dirty_quota_admit(file, CFS_ALLOC_BLOCK, &admission);
+
+	fake.clients[0].dead = false;
+	cfs_recall_end(file);
+	assert_int_equal(rc, -EAGAIN);
+}
+
+static void a_commit_to_a_file_that_another_mount_has_removed_is_a_loss(void **state)
+{
+	uint32_t seen = 0;
+
+	(void)state;
+	answer_commits_with(ENOENT);
+	assert_int_not_equal(cfs_data_sync_all(fake.clients, &seen), 0);
+}
+
 #define STORY(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -178,6 +204,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		STORY(a_reader_costs_no_refused_data),
 		STORY(an_unanswered_removal_is_no_loss),
+		STORY(a_commit_to_a_file_that_another_mount_has_removed_is_a_loss),
+		STORY(a_write_under_a_quota_outlasts_the_recall_of_an_ended_session),
 		STORY(a_delayed_write_drops_the_page_that_was_read_meanwhile),
 		STORY(the_kernel_gets_no_page_without_a_lease),
 		STORY(a_snapshot_without_the_writes_that_a_truncation_discarded_is_marked),
