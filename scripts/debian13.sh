@@ -13,9 +13,7 @@ stamp=$root/.claudefs-root
 
 say() { echo "debian13: $*" >&2; }
 die() { say "$@"; exit 1; }
-# shellcheck source=scripts/packages.sh
 . scripts/packages.sh
-# shellcheck source=scripts/debian-source.sh
 . scripts/debian-source.sh
 
 bootstrap() {

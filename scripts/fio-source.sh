@@ -6,7 +6,6 @@ cd "$(dirname "$0")/.."
 dl=$PWD/build/dl/fio
 
 die() { echo "fio-source: $*" >&2; exit 1; }
-# shellcheck source=scripts/debian-source.sh
 . scripts/debian-source.sh
 
 debian_source "$dl" bookworm fio

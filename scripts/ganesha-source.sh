@@ -14,9 +14,7 @@ options+='|_USE_9P|_USE_NFS3|_USE_NLM|_USE_RQUOTA|USE_NFSACL3'
 
 say() { echo "ganesha-source: $*" >&2; }
 die() { say "$@"; exit 1; }
-# shellcheck source=scripts/packages.sh
 . scripts/packages.sh
-# shellcheck source=scripts/debian-source.sh
 . scripts/debian-source.sh
 
 install_packages() {

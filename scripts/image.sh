@@ -6,7 +6,6 @@ set -euo pipefail
 top=$(realpath "$(dirname "$0")/..")
 say() { echo "image: $*" >&2; }
 die() { say "$@" && exit 1; }
-# shellcheck source=scripts/packages.sh
 . "$top/scripts/packages.sh"
 [ $# -ge 3 ] || die "usage: scripts/image.sh ARCHIVE NAME PROGRAM..."
 archive=$1 name=$2

@@ -23,7 +23,6 @@ directory_delegations=/sys/module/nfsv4/parameters/directory_delegations
 say() { echo "nfs-ganesha: $*" >&2; }
 die() { say "$@"; exit 1; }
 usage() { echo "usage: scripts/nfs-ganesha.sh start|configure DIR SERVERS [PORT] | stop DIR" >&2; exit 2; }
-# shellcheck source=scripts/packages.sh
 . "$top/scripts/packages.sh"
 
 pid() { # fails unless it runs. A stale file may name another process.

@@ -43,13 +43,9 @@ set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
 export LC_ALL=C TZ=UTC T_TOP=$PWD
 unset LANGUAGE
-# shellcheck source=selftests/lib/aws_env.sh
 . selftests/lib/aws_env.sh || exit 1
-# shellcheck source=selftests/lib/runner/case.sh
 . selftests/lib/runner/case.sh || exit 1
-# shellcheck source=selftests/lib/runner/queue.sh
 . selftests/lib/runner/queue.sh || exit 1
-# shellcheck source=selftests/lib/runner/summary.sh
 . selftests/lib/runner/summary.sh || exit 1
 umask 022
 B=${B:-build} JOBS=${JOBS:-2}

@@ -3,11 +3,8 @@
 # Accesses arrive unasked, also on a full cluster, and outlast a restart of the server.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/atime/lib.sh
 . "$T_TOP/selftests/atime/lib.sh"
 cluster_real || skip_all "this counts the server's work"
 FILES=$(by_lane 2500 10000)

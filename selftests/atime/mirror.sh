@@ -2,11 +2,8 @@
 # Accesses add nothing to a mirror's rounds, so a promotion starts the replica's record again.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/mirror.sh
 . "$T_TOP/selftests/lib/mirror.sh"
-# shellcheck source=selftests/atime/lib.sh
 . "$T_TOP/selftests/atime/lib.sh"
 
 has_new_record() { [ "$(atime_state b since)" -gt "$since" ]; }

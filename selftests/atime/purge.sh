@@ -4,15 +4,10 @@
 # a spread tree.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/atime/lib.sh
 . "$T_TOP/selftests/atime/lib.sh"
-# shellcheck source=selftests/lib/wall_clock.sh
 . "$T_TOP/selftests/lib/wall_clock.sh"
-# shellcheck source=selftests/lib/guide/blocks.sh
 . "$T_TOP/selftests/lib/guide/blocks.sh"
 cluster_real || skip_all "this steps the server's clock"
 wall_begin

@@ -2,13 +2,9 @@
 # Python's reads move access times, also in a worker that ends without a disconnect.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/python.sh
 . "$T_TOP/selftests/lib/python.sh"
-# shellcheck source=selftests/atime/lib.sh
 . "$T_TOP/selftests/atime/lib.sh"
 cluster_real || skip_all "the library needs a server"
 python_use gate

@@ -2,11 +2,8 @@
 # Each way to read moves an old access time, and nothing else does.
 # lane: gate
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/atime/lib.sh
 . "$T_TOP/selftests/atime/lib.sh"
 cluster_real || skip_all "this is about the client's reports"
 T_TLS=1

@@ -3,7 +3,6 @@
 # lane: ci
 # needs: nothing
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 counts() { databench "$@" | cut -d' ' -f1,2; }

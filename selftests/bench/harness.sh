@@ -2,11 +2,8 @@
 # The benchmark harness rejects bad arguments, takes turns, computes medians and ratios, runs
 # workloads as an ordinary user, reports a failed part and leaves nothing behind.
 # lane: ci
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=tools/bench/harness/common.sh
 . "$T_TOP/tools/bench/harness/common.sh"
-# shellcheck source=tools/bench/harness/results.sh
 . "$T_TOP/tools/bench/harness/results.sh"
 
 [[ $T_ISOLATED && -c /dev/fuse ]] || skip_all "needs namespaces and /dev/fuse"

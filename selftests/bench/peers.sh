@@ -4,11 +4,8 @@
 # lane: long
 # timeout: 900
 # net: host
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/fio_engine.sh
 . "$T_TOP/selftests/lib/fio_engine.sh"
-# shellcheck source=tools/bench/peers.d/packages.sh
 . "$T_TOP/tools/bench/peers.d/packages.sh"
 
 [[ $T_ISOLATED && -c /dev/fuse ]] || skip_all "needs namespaces and /dev/fuse"

@@ -4,7 +4,6 @@
 # lane: ci
 # needs: nothing
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 table() { python3 "$T_TOP/tools/bench/peers.d/table.py" raw.tsv >output 2>&1; }

@@ -3,7 +3,6 @@
 # lane: ci
 # needs: nothing
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 mkdir -p selftests/fake progs

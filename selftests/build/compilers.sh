@@ -3,7 +3,6 @@
 # build shows the warnings of gcc, and lint those of clang.
 # lane: long
 # timeout: 3600
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 cd "$T_TOP" || exit 1

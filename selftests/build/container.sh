@@ -3,7 +3,6 @@
 # the cases that cannot run.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 [ "$T_ISOLATED" ] || skip_all "needs a mount namespace"
 check=$T_TOP/scripts/machine.sh

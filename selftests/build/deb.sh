@@ -4,14 +4,12 @@
 # lane: long
 # timeout: 1500
 # net: host
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 command -v dpkg-buildpackage >/dev/null || skip_all "no dpkg-dev"
 [ "$T_ISOLATED" ] || skip_all "no mount namespace to install into"
 say() { diag "$@"; }
 die() { not_ok "$*" && exit 1; }
-# shellcheck source=scripts/packages.sh
 . "$T_TOP/scripts/packages.sh"
 command -v lintian >/dev/null || install_without_services lintian || exit
 

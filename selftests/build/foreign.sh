@@ -2,9 +2,7 @@
 # The runner leaves the mounts and BPF pins of others alone, with and without namespaces.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 [ "$T_ISOLATED" = net ] || skip_all "needs namespaces"
 

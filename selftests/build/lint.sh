@@ -5,9 +5,7 @@
 # needs: nothing
 # timeout: 1200
 # parallel: background
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=scripts/release.sh
 . "$T_TOP/scripts/release.sh"
 
 if in_gate; then

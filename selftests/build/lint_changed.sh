@@ -4,9 +4,7 @@
 # needs: nothing
 # timeout: 1800
 # parallel: background
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=scripts/release.sh
 . "$T_TOP/scripts/release.sh"
 
 release_in_history "$T_TOP" || skip_all "lint needs a full git clone"

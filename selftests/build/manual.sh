@@ -4,7 +4,6 @@
 # lane: ci
 # needs: nothing
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 cd "$T_TOP" || exit 1

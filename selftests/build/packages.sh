@@ -4,7 +4,6 @@
 # lane: ci
 # parallel: yes
 # needs: nothing
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 export PACKAGE_TABLE=$T_DIR/table OS_RELEASE=$T_DIR/os-release
 cat >table <<'END'

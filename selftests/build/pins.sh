@@ -4,12 +4,10 @@
 # lane: ci
 # parallel: yes
 # needs: nothing
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 export PINS=$T_DIR/pins PIN_BUNDLE=$T_DIR/vendor DEPS=$T_DIR/deps DEPS_CACHE=$T_DIR/cache
 export DEPS_MIRROR=file://$T_DIR/mirror PKG_CONFIG_LIBDIR=$T_DIR/installed
 unset PINNED SYSROOT PKG_CONFIG_PATH
-# shellcheck source=scripts/deps-pin.sh
 . "$T_TOP/scripts/deps-pin.sh"
 
 sources() { awk '/^[a-z]/ {print $1}' "$1" | sort; }

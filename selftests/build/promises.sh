@@ -3,7 +3,6 @@
 # lane: gate
 # needs: nothing
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 rows() { sed -n '/^## Promises about data$/,/^## /p' "$1" | grep '^| ' | tail -n +2; } # PAGE

@@ -2,7 +2,6 @@
 # `make test-repeat` lists a case that fails in one round only, and keeps its logs.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 mkdir -p tree/selftests/{lib,c}

@@ -2,7 +2,6 @@
 # The test runner counts what a case says, and fails a case that lies, dies, hangs, or leaves something behind.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 mkdir -p tree/selftests/lib tree/selftests/c tree/scripts

@@ -3,7 +3,6 @@
 # lane: gate
 # needs: nothing
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 check=$T_TOP/scripts/check_troubleshooting.py

@@ -2,7 +2,6 @@
 # `make up` and `make down`: a short report, idempotent both ways, data survives, an occupied port is named.
 # lane: gate
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 [ -w /dev/fuse ] || skip_all "no /dev/fuse"

@@ -2,9 +2,7 @@
 # `make up ACCEL=1` on this machine's kernel: it mounts with the fast paths that exist, explains the
 # others, and `make down` restores only what was changed. fast-paths/accel covers the modules.
 # lane: ci
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_need
 

@@ -2,7 +2,6 @@
 # `make up NODES=3` starts a cluster, restarts what is missing, and keeps its data; also with TLS=1.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 export UP=$T_DIR/up MNT=$T_DIR/mnt BIN=$T_BIN

@@ -2,7 +2,6 @@
 # `make up MIRROR=1` starts two sites with a mirror between them, and `make down` ends both.
 # lane: long
 # timeout: 600
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 export UP=$T_DIR/plain MNT=$T_DIR/mnt BIN=$T_BIN

@@ -9,9 +9,7 @@ if [ "${1-}" != isolated ] && [ "$T_ISOLATED" ]; then
 	exit
 fi
 [ -z "$T_ISOLATED" ] || ip link set lo up
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/fill.sh
 . "$T_TOP/selftests/lib/fill.sh"
 
 export UP=$T_DIR/up MNT=$T_DIR/mnt BIN=$T_BIN CLAUDEFS_TLS=$T_DIR/up/tls/admin

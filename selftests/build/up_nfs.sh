@@ -10,7 +10,6 @@ if [ "${1-}" != isolated ] && [ "$T_ISOLATED" ]; then
 	exit
 fi
 [ -z "$T_ISOLATED" ] || ip link set lo up
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 export UP=$T_DIR/up MNT=$T_DIR/mnt BIN=$T_BIN

@@ -2,7 +2,6 @@
 # `make up SHARDS=n` spreads directories over n shards, with one server or three and TLS.
 # lane: long
 # timeout: 600
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 export UP=$T_DIR/one MNT=$T_DIR/mnt BIN=$T_BIN

@@ -3,9 +3,7 @@
 # suggested commands work. The README's variants work after a plain `make up`, and remove no data.
 # lane: ci,long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/build/user_checkout.sh
 . "$T_TOP/selftests/build/user_checkout.sh"
 
 starts() { # typing|with_sudo SETTING...

@@ -4,11 +4,8 @@
 # lane: long
 # timeout: 600
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
 
 held() { server_status "$1" 's["targets"][0]["live_bytes"] >> 20'; } # SERVER

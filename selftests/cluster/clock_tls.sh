@@ -2,13 +2,9 @@
 # Health explains a server that is down because its clock is beyond the life of the certificates.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/wall_clock.sh
 . "$T_TOP/selftests/lib/wall_clock.sh"
 
 says() { "$T_BIN/claudefs" health 127.0.0.1:9511 | grep -q "$1"; }

@@ -3,9 +3,7 @@
 # while existing mounts, administrators and peers still get through.
 # lane: gate
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_real || skip_all "this needs a real server"
 

@@ -2,13 +2,9 @@
 # Hundreds of sessions return to a new leader with all their leases, and a mount among them goes on.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/crowd.sh
 . "$T_TOP/selftests/lib/crowd.sh"
 
 cd "$T_DIR" || exit 1

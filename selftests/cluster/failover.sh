@@ -4,13 +4,9 @@
 # lane: gate
 # timeout: 600
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/failures/load.sh
 . "$T_TOP/selftests/lib/failures/load.sh"
 
 SERVER_LINES="lease_ms = 4000"

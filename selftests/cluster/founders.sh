@@ -4,13 +4,9 @@
 # lane: ci
 # parallel: yes
 # timeout: 180
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/page.sh
 . "$T_TOP/selftests/lib/page.sh"
 
 T_TLS=''

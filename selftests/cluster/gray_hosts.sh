@@ -4,11 +4,8 @@
 # lane: long
 # timeout: 900
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/failures/gray.sh
 . "$T_TOP/selftests/lib/failures/gray.sh"
-# shellcheck source=selftests/lib/wall_clock.sh
 . "$T_TOP/selftests/lib/wall_clock.sh"
 
 leads_no_more() { [[ $(timeout 5 "$T_BIN/claudefs" status --json "$NETNS_NET.$(($1 % 3 + 1)):9510") ]] &&

@@ -3,15 +3,10 @@
 # health names the target, and after a failover a new mount deletes and writes again.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/health.sh
 . "$T_TOP/selftests/lib/health.sh"
-# shellcheck source=selftests/lib/fill.sh
 . "$T_TOP/selftests/lib/fill.sh"
 
 follows() { servers_led && [ "$(servers_leader)" != "$1" ]; }

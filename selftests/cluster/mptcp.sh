@@ -4,13 +4,9 @@
 # lane: gate,long
 # timeout: 300
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/cluster/two_links.sh
 . "$T_TOP/selftests/cluster/two_links.sh"
 command -v fio >/dev/null || skip_all "no fio"
 

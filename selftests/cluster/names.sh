@@ -2,11 +2,8 @@
 # Nodes are shown by host name, in natural order, and commands accept a name or an address for an ID.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
 
 [ "$T_ISOLATED" = net ] || skip_all "this needs a network namespace of its own"

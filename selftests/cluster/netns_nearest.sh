@@ -2,13 +2,9 @@
 # A client reads from its own machine or rack while those have a replica, and otherwise elsewhere.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/netns.sh
 . "$T_TOP/selftests/lib/netns.sh"
 
 sent_bytes() { server_status "$1" 's["objects"]["sent_bytes"]'; } # unlike eth0's, without link probes

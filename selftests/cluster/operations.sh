@@ -4,15 +4,10 @@
 # lane: long
 # timeout: 600
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/netns.sh
 . "$T_TOP/selftests/lib/netns.sh"
-# shellcheck source=selftests/lib/guide/machines.sh
 . "$T_TOP/selftests/lib/guide/machines.sh"
 
 GUIDE_PAGES=(install operations recovery troubleshooting upgrade)

@@ -3,11 +3,8 @@
 # ends the client's session. Nodes refuse a list of another CA, and one that loses a revocation.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
 
 [ "$T_ISOLATED" ] || skip_all "no mount namespace"

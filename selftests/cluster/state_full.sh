@@ -3,11 +3,8 @@
 # see no error, and it keeps running as a follower and catches up once space is freed.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
 
 applied() { server_status "$1" 's["raft"]["applied_index"]'; }

@@ -4,13 +4,9 @@
 # lane: long
 # timeout: 400
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/failures/load.sh
 . "$T_TOP/selftests/lib/failures/load.sh"
 
 roll() { # STEP SED-SCRIPT ROUND: edits each server's configuration and restarts it

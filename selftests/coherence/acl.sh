@@ -2,11 +2,8 @@
 # An ACL that changed after the kernel's attributes had expired applies under the file's new name.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/volume_commands.sh
 . "$T_TOP/selftests/lib/volume_commands.sh"
 
 commands_begin

@@ -4,13 +4,9 @@
 # when another process takes over the mount, and when the client is evicted.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/volume_commands.sh
 . "$T_TOP/selftests/lib/volume_commands.sh"
-# shellcheck source=selftests/lib/ask_once.sh
 . "$T_TOP/selftests/lib/ask_once.sh"
 
 LEASE_MS=8000

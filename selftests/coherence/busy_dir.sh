@@ -5,9 +5,7 @@
 # parallel: yes
 # tiers: yes
 # timeout: 240
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cat /proc/self/stack >/dev/null || skip_all "kernel stacks are not readable"
 

@@ -4,7 +4,6 @@
 # variant: tsan
 # needs: nothing
 # timeout: 900
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 export CMOCKA_MESSAGE_OUTPUT=TAP TSAN_OPTIONS=exitcode=66

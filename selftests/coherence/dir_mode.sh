@@ -1,9 +1,7 @@
 #!/bin/bash
 # A directory's new mode applies at once on another mount, although its entries change meanwhile.
 # lane: long
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 # Each of its requests is still on the way when a recall for the other mount's mkdir arrives.

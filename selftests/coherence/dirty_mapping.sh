@@ -2,9 +2,7 @@
 # Another mount writes a file while this one has many unsynced stores, or many busy readers.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 scenario() { timeout "$(slow 100)" python3 "$T_TOP/selftests/coherence/dirty_mapping.py" "$@"; }

@@ -4,9 +4,7 @@
 # lane: ci
 # parallel: idle
 # tiers: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_real || skip_all "there is no client to stop"
 (($(ulimit -Hn) >= 4096 && $(awk '/^MemTotal/ {print $2}' /proc/meminfo) >= 4 << 20)) ||

@@ -3,13 +3,9 @@
 # ACL and entries remain coherent, and the FUSE root above it cannot be reached.
 # lane: gate
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/volume_commands.sh
 . "$T_TOP/selftests/lib/volume_commands.sh"
-# shellcheck source=selftests/lib/ask_once.sh
 . "$T_TOP/selftests/lib/ask_once.sh"
 cluster_real || skip_all "there is no client to count requests"
 

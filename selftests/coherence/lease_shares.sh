@@ -2,11 +2,8 @@
 # Mounts that cache more than the lease table holds keep their data, and never read stale bytes.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/crowd.sh
 . "$T_TOP/selftests/lib/crowd.sh"
 
 cluster_real || skip_all "this needs a real server"

@@ -3,9 +3,7 @@
 # same pages. No call hangs, and no store or write is lost.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 scenario() { timeout -s KILL "$(slow 60)" python3 "$T_TOP/selftests/coherence/mapped_calls.py" "$@"; }

@@ -3,9 +3,7 @@
 # lane: gate
 # timeout: 300
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 [ "$(id -u)" = 0 ] || skip_all "changing owners needs root"

@@ -3,9 +3,7 @@
 # set-id bits.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 cluster_real || skip_all "another file system"

@@ -2,9 +2,7 @@
 # The bytes of a refused write cannot be read afterwards, although the kernel has cached them.
 # lane: gate
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 # Prints the error, and how many bytes differ from the hole that was there.

@@ -4,9 +4,7 @@
 # parallel: yes
 # timeout: 500
 # tiers: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 through() { # MOUNT: writes that went through there

@@ -2,11 +2,8 @@
 # A client that takes longer than its lease to drop a file's pages keeps its session and its locks.
 # lane: long
 # timeout: 600
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/crowd.sh
 . "$T_TOP/selftests/lib/crowd.sh"
 
 cluster_real || skip_all "this needs a real server"

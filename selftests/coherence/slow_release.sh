@@ -3,9 +3,7 @@
 # release waits for a stopped reader, because cache=cto publishes a file before it unlocks it.
 # lane: ci
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_real || skip_all "there is no client to stop"
 kernel_need fuse-passthrough

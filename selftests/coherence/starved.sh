@@ -4,9 +4,7 @@
 # its callers. See starved.py.
 # lane: gate,long
 # oldest: long
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_real || skip_all "there is no client"
 (($(nproc) > 1)) || skip_all "this needs two processors"

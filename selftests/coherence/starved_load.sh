@@ -3,9 +3,7 @@
 # at nice 19 or SCHED_IDLE beside busy loops, and under a cgroup's CPU limit.
 # lane: long
 # timeout: 1800
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_real || skip_all "there is no client"
 

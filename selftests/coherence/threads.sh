@@ -5,14 +5,12 @@
 # parallel: yes
 # timeout: 400
 # tiers: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 tsan=$(dirname "$(dirname "$T_BIN")")/tsan
 [ -x "$tsan/bin/claudefs" ] || { not_ok "built with VARIANT=tsan" "no $tsan/bin/claudefs"; done_testing; exit; }
 T_BIN=$tsan/bin
 export T_BIN TSAN_OPTIONS="log_path=$T_DIR/tsan exitcode=0 report_bugs=1 history_size=4"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 cluster_start

@@ -3,13 +3,9 @@
 # Kubernetes programs: protoc encodes the messages, and curl carries them.
 # lane: gate
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/csi.sh
 . "$T_TOP/selftests/lib/csi.sh"
-# shellcheck source=selftests/csi/calls.sh
 . "$T_TOP/selftests/csi/calls.sh"
 
 dirty_bytes() { claudefs status --json "stage/$1" | sed -n 's/.*"dirty_bytes": *\([0-9]*\).*/\1/p'; } # DIRECTORY

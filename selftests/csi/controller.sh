@@ -2,11 +2,8 @@
 # The Controller service on two shards: repeats, concurrency, error codes, and what must not be deleted.
 # lane: long
 # timeout: 600
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/csi.sh
 . "$T_TOP/selftests/lib/csi.sh"
 
 snapshot() { csi CreateSnapshot "\"source_volume_id\": \"$1\", \"name\": \"$2\""; }

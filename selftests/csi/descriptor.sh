@@ -2,11 +2,8 @@
 # The driver's messages have the fields of the kubelet's, and its options are documented.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/csi.sh
 . "$T_TOP/selftests/lib/csi.sh"
 
 differences() { # SED-SCRIPT: applied to the definitions first

@@ -2,7 +2,6 @@
 # A program starts in an image, also if this machine has one of its libraries in an unusual place.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 command -v umoci >/dev/null || skip_all "this needs umoci, which scripts/kubernetes.sh fetch installs"

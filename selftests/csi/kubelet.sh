@@ -2,13 +2,9 @@
 # The image and the chart with a real kubelet: sharing, quotas, snapshots, restarts under I/O, a drain.
 # lane: long
 # timeout: 1200
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/csi.sh
 . "$T_TOP/selftests/lib/csi.sh"
-# shellcheck source=selftests/lib/kubernetes.sh
 . "$T_TOP/selftests/lib/kubernetes.sh"
 
 uid_of() { kubectl -n claudefs get pod -l "app=claudefs-$1" -o 'jsonpath={.items[*].metadata.uid}'; }

@@ -3,11 +3,8 @@
 # lane: long
 # timeout: 600
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/csi.sh
 . "$T_TOP/selftests/lib/csi.sh"
 
 claim() { echo "\"parameters\": {\"csi.storage.k8s.io/pvc/namespace\": \"$1\", \"csi.storage.k8s.io/pvc/name\": \"$2\"}"; }

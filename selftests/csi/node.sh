@@ -2,11 +2,8 @@
 # The Node service and the mounter: confinement, dead mounts, dirty data and certificate renewal.
 # lane: long
 # timeout: 600
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/csi.sh
 . "$T_TOP/selftests/lib/csi.sh"
 
 stats() { csi_on NodeGetVolumeStats "$one" "\"volume_path\": \"$T_DIR/$1\""; }

@@ -2,7 +2,6 @@
 # A format erases a backup GPT whose primary table is gone, and doctor names one that is left.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 PATH=$PATH:/usr/sbin:/sbin
 command -v sfdisk >/dev/null || skip_all "sfdisk is not installed"

@@ -4,21 +4,14 @@
 # timeout: 300
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/health.sh
 . "$T_TOP/selftests/lib/health.sh"
-# shellcheck source=selftests/lib/nodes.sh
 . "$T_TOP/selftests/lib/nodes.sh"
-# shellcheck source=selftests/lib/mistakes.sh
 . "$T_TOP/selftests/lib/mistakes.sh"
 servers_begin
 CLUSTER_ADDR=127.0.0.1:9511
-# shellcheck source=selftests/lib/failures/slow_disk.sh
 . "$T_TOP/selftests/lib/failures/slow_disk.sh"
 cleanup slow_disk_unplug
 

@@ -3,13 +3,9 @@
 # nothing.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/failures/slow_disk.sh
 . "$T_TOP/selftests/lib/failures/slow_disk.sh"
 
 server_format() { slow_disk_format "$1"; }

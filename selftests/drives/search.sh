@@ -5,7 +5,6 @@
 # needs: nothing
 # parallel: background
 # timeout: 3600
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 if in_gate; then

@@ -2,11 +2,8 @@
 # With a key file, metadata leaves the server only encrypted, and backups outlast a key change.
 # lane: gate
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/encryption/lib.sh
 . "$T_TOP/selftests/encryption/lib.sh"
 
 backup() { cfs meta backup "$1" "$CLUSTER_ADDR"; }

@@ -3,11 +3,8 @@
 # lane: ci
 # parallel: yes
 # timeout: 600
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/encryption/lib.sh
 . "$T_TOP/selftests/encryption/lib.sh"
 
 health_says() { [[ $(cfs health "$CLUSTER_ADDR") =~ $1 ]]; }

@@ -2,15 +2,10 @@
 # A prefix that has plain data refuses a key, and works again without it.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/s3.sh
 . "$T_TOP/selftests/lib/s3.sh"
-# shellcheck source=selftests/lib/tier.sh
 . "$T_TOP/selftests/lib/tier.sh"
-# shellcheck source=selftests/encryption/lib.sh
 . "$T_TOP/selftests/encryption/lib.sh"
 
 create_keys key

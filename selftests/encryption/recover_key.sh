@@ -4,21 +4,13 @@
 # lane: long
 # parallel: yes
 # timeout: 600
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/health.sh
 . "$T_TOP/selftests/lib/health.sh"
-# shellcheck source=selftests/lib/nodes.sh
 . "$T_TOP/selftests/lib/nodes.sh"
-# shellcheck source=selftests/lib/s3.sh
 . "$T_TOP/selftests/lib/s3.sh"
-# shellcheck source=selftests/lib/tier.sh
 . "$T_TOP/selftests/lib/tier.sh"
-# shellcheck source=selftests/encryption/lib.sh
 . "$T_TOP/selftests/encryption/lib.sh"
 
 set_prefix() { sed -i "s/^prefix = .*/prefix = $2/" "$1.conf"; } # SERVER PREFIX

@@ -2,11 +2,8 @@
 # `encryption = required` refuses what is not on LUKS2. encryption/luks has real LUKS devices.
 # lane: gate
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/encryption/lib.sh
 . "$T_TOP/selftests/encryption/lib.sh"
 
 # The host's own drive may be encrypted, but ClaudeFS and tmpfs never count as that.

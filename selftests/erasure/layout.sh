@@ -3,15 +3,10 @@
 # restart, and is seen at once by another mount. Only the owner sets it.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/nowsync.sh
 . "$T_TOP/selftests/lib/nowsync.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/coded.sh
 . "$T_TOP/selftests/lib/coded.sh"
 
 coded_begin ""

@@ -4,9 +4,7 @@
 # program itself is tested in the machine of selftests/fast-paths/bpf.sh.
 # lane: vm
 # guest: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 table() { cat /sys/fs/bpf/claudefs/*-a/"$1"; }

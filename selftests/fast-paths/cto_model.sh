@@ -6,9 +6,7 @@
 # parallel: yes
 # timeout: 1500
 # tiers: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 cluster_real || skip_all "another file system"

@@ -3,13 +3,9 @@
 # works all the same. fast-paths/module_failures.sh has the steps that need the kernel modules.
 # lane: long
 # timeout: 1500
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/uring.sh
 . "$T_TOP/selftests/lib/uring.sh"
-# shellcheck source=selftests/lib/fast_paths/failures.sh
 . "$T_TOP/selftests/lib/fast_paths/failures.sh"
 uring_need
 failures_begin

@@ -3,9 +3,7 @@
 # long lane, a mapping outlives its snapshot and the reuse of its inode number.
 # lane: gate,long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 cluster_real || skip_all "another file system"

@@ -2,11 +2,8 @@
 # Large writes leave the cache file without a copy. The content is right at any size and offset, also
 # when it is overwritten while it is being sent.
 # lane: long
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/uring.sh
 . "$T_TOP/selftests/lib/uring.sh"
 cluster_real || skip_all "this reads the counters of claudefs mount"
 

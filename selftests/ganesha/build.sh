@@ -3,7 +3,6 @@
 # lane: long
 # timeout: 900
 # net: host
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 build=${T_BIN%/release/bin}

@@ -5,13 +5,9 @@
 # timeout: 2700
 # parallel: yes
 # net: host
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/vm.sh
 . "$T_TOP/selftests/lib/vm.sh"
-# shellcheck source=selftests/lib/ganesha.sh
 . "$T_TOP/selftests/lib/ganesha.sh"
 vm_need 7
 ganesha_need

@@ -3,15 +3,10 @@
 # lane: ci
 # parallel: yes
 # timeout: 900
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/volume_commands.sh
 . "$T_TOP/selftests/lib/volume_commands.sh"
-# shellcheck source=selftests/lib/spread.sh
 . "$T_TOP/selftests/lib/spread.sh"
-# shellcheck source=selftests/lib/ganesha.sh
 . "$T_TOP/selftests/lib/ganesha.sh"
 
 cluster_real || skip_all "the FSAL needs a server"

@@ -1,8 +1,6 @@
 # lib.sh: runs the blocks of docs/guide/smb-s3.md on one machine. Source it after tap.sh.
 # shellcheck shell=bash
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/guide/blocks.sh
 . "$T_TOP/selftests/lib/guide/blocks.sh"
 
 OWNER=daemon # an account that every system has

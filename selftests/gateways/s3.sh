@@ -4,7 +4,6 @@
 # parallel: yes
 # net: host
 # timeout: 900
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 # The distribution's rclone may be too old. Only its installation uses the machine's network.
@@ -15,7 +14,6 @@ if [ -z "${INSTALLED-}" ]; then
 	INSTALLED=1 exec unshare --net "$0"
 fi
 ip link set lo up
-# shellcheck source=selftests/gateways/lib.sh
 . "$T_TOP/selftests/gateways/lib.sh"
 
 mkdir bin && cp "$prefix/bin/rclone" bin

@@ -2,9 +2,7 @@
 # Samba serves a mount as docs/guide/smb-s3.md says, with previous versions from snapshots.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/gateways/lib.sh
 . "$T_TOP/selftests/gateways/lib.sh"
 
 PATH=$PATH:/usr/sbin

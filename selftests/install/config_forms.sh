@@ -4,7 +4,6 @@
 # lane: gate
 # needs: io_uring
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 serve() { # LISTEN STATE-DIR TARGET

@@ -4,7 +4,6 @@
 # lane: gate
 # needs: io_uring
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 helps() { # WHAT COMMAND...: prints how it is used, and no error

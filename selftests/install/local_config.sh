@@ -2,11 +2,8 @@
 # Administrative commands take the address and the credentials from the server's configuration.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
 
 [ "$T_ISOLATED" = net ] || skip_all "no network namespace"

@@ -3,9 +3,7 @@
 # the helpers in /sbin an fstab line is mounted once however often `mount -a` runs, and umount(8) returns when all is saved.
 # lane: gate
 # timeout: 400
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 cluster_real || skip_all "no process stands behind a bind mount"

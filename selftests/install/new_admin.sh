@@ -3,11 +3,8 @@
 # credentials, the effective configuration, and keys that a reload cannot apply.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
 
 [ "$T_ISOLATED" = net ] || skip_all "no network namespace"

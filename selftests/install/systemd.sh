@@ -5,20 +5,15 @@
 # timeout: 2400
 # parallel: yes
 # net: host
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/vm.sh
 . "$T_TOP/selftests/lib/vm.sh"
 UPGRADE_FROM=previous
-# shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 vm_need 7 nfs
 upgrade_begin
 say() { diag "$@"; }
 die() { not_ok "$*" && exit 1; }
-# shellcheck source=scripts/packages.sh
 . "$T_TOP/scripts/packages.sh"
 command -v systemctl >/dev/null || install_without_services systemd || exit
 

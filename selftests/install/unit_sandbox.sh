@@ -3,7 +3,6 @@
 # the unit never gives up. A stand-in for systemctl reports the settings of the real unit.
 # lane: gate
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 [ "$T_ISOLATED" = net ] || skip_all "this needs namespaces of its own"

@@ -28,7 +28,6 @@ aws_start() { # after s3_start fake
 }
 
 aws_use() { # SOURCE: the only one for programs that start from now on
-	# shellcheck source=selftests/lib/aws_env.sh
 	. "$T_TOP/selftests/lib/aws_env.sh"
 	export AWS_ENDPOINT_URL_STS=$aws_url AWS_EC2_METADATA_SERVICE_ENDPOINT=$aws_url/
 	case $1 in

@@ -29,9 +29,7 @@
 # LEASE_MS: how long the server's leases last, if not as usual.
 # Process ids are in $T_DIR/NAME.pid, logs in $T_DIR/{claudefsd,client-NAME}.log.
 
-# shellcheck source=selftests/lib/uring.sh
 . "$T_TOP/selftests/lib/uring.sh"
-# shellcheck source=selftests/lib/kernel.sh
 . "$T_TOP/selftests/lib/kernel.sh"
 
 CLUSTER_ADDR=127.0.0.1:9510

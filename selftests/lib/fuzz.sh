@@ -1,7 +1,6 @@
 #!/bin/bash
 # fuzz.sh PROGRAM: one libFuzzer target as a test case, started by run.sh. Replays the corpus that
 # fuzz/seeds.py writes; in the long lane it then fuzzes for FUZZ_SECONDS.
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 fuzzer=("$1" "-timeout=$(slow 20)" "-artifact_prefix=$T_DIR/")
 seconds=${FUZZ_SECONDS:-60}

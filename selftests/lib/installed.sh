@@ -1,7 +1,6 @@
 #!/bin/bash
 # installed.sh packages|clone DIR: installs ClaudeFS from DIR, removes DIR, and uses the result.
 # build/deb.sh runs it in mount and network namespaces of its own. Prints TAP.
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 from=$1 source=$2 work=$T_DIR/from-$1
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin

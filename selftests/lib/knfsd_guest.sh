@@ -9,7 +9,6 @@
 #   knfsd_mount PATH DIR [OPTIONS]
 #   knfsd_count DIR OP       prints how many such requests the NFS mount at DIR has sent
 #   knfsd_errors DIR OP      and how many of them have failed
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 if [ ! -d /gateway ]; then
 	guest_modules fuse nfsv4 && guest_scratch scratch /mnt && mkdir /mnt/gateway || exit 1

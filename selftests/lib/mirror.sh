@@ -18,9 +18,7 @@
 # The link options are those of tools/bench/wanlink.c. A site's files are in site-SITE/, and logs
 # in NAME.log. Before mirror_begin, a case may set SITE_SIZE[SITE], SITE_SERVER[SITE] (lines at the
 # end of [server]), the array SITE_SYSCTL and SITE_MOUNT_OPTS.
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/volume_commands.sh
 . "$T_TOP/selftests/lib/volume_commands.sh"
 
 declare -A SITE_HOST=([a]=10.78.0.1 [b]=10.78.0.2) SITE_SIZE=([a]=4G [b]=4G) SITE_SERVER=()

@@ -1,6 +1,5 @@
 # shellcheck shell=bash
 # mirror_faults.sh: mirror.sh, and helpers for cases in which rounds fail. Source it after tap.sh.
-# shellcheck source=selftests/lib/mirror.sh
 . "$T_TOP/selftests/lib/mirror.sh"
 
 random_file() { dd if=/dev/urandom of="$1" bs=1M count="$2" conv=fsync status=none; } # PATH MIB

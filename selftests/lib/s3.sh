@@ -50,7 +50,6 @@
 #     broken_xml          a listing lacks its end
 #     short_pages         a listing has at most keys=2 entries
 # libcurl repeats a request by itself if a reused connection closes before any reply.
-# shellcheck source=selftests/lib/minio.sh
 . "$T_TOP/selftests/lib/minio.sh"
 s3_dir=$T_DIR/s3 s3_kind='' s3_pid=''
 unset AWS_SESSION_TOKEN AWS_PROFILE

@@ -2,11 +2,8 @@
 # The fio engine writes what a mount reads, and reads what it wrote, locally and over TCP.
 # lane: long
 # net: host
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/fio_engine.sh
 . "$T_TOP/selftests/lib/fio_engine.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_real || skip_all "the library needs a server"
 

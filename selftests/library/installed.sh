@@ -3,11 +3,8 @@
 # API program beside a mount.
 # lane: gate
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/library.sh
 . "$T_TOP/selftests/lib/library.sh"
 
 cluster_real || skip_all "the library needs a server"

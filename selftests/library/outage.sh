@@ -2,11 +2,8 @@
 # libclaudefs under ASan and UBSan: when the client is evicted, and when the server is stopped.
 # lane: gate
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/library.sh
 . "$T_TOP/selftests/lib/library.sh"
 
 cluster_real || skip_all "the library needs a server"

@@ -2,11 +2,8 @@
 # libclaudefs under ASan and UBSan: the API program beside a mount.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/library.sh
 . "$T_TOP/selftests/lib/library.sh"
 
 cluster_real || skip_all "the library needs a server"

@@ -3,9 +3,7 @@
 # import of many small modules, and records of a shared file under a quota, which stays exact.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_real || skip_all "this counts the server's work"
 RECORD=47008

@@ -3,9 +3,7 @@
 # Reading only a few files of each directory wastes a bounded amount.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_real || skip_all "this counts the client's work"
 BYTES=65536

@@ -2,9 +2,7 @@
 # A state that is older than the checkpoint is replaced in a directory that cannot hold both.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 write_xattrs() { # 30 MB

@@ -2,11 +2,8 @@
 # A server whose system disk is full when it starts tries again, and serves once there is space.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
 
 has_tried_twice() { [ "$(grep -c 'the server starts again' claudefsd1.log)" -ge 2 ]; }

@@ -3,11 +3,8 @@
 # lane: long
 # parallel: idle
 # timeout: 600
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/mirror.sh
 . "$T_TOP/selftests/lib/mirror.sh"
-# shellcheck source=selftests/lib/wall_clock.sh
 . "$T_TOP/selftests/lib/wall_clock.sh"
 
 lag_between() { # MIN MAX: at both sites

@@ -4,9 +4,7 @@
 # lane: long
 # parallel: idle
 # timeout: 900
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/mirror.sh
 . "$T_TOP/selftests/lib/mirror.sh"
 
 stored() { site_in "$1" claudefs status --json "$CLUSTER_ADDR" | json 'j["targets"][0]["live_bytes"] >> 20'; }

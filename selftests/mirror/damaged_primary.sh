@@ -4,11 +4,8 @@
 # lane: ci
 # parallel: yes
 # timeout: 300
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/mirror_faults.sh
 . "$T_TOP/selftests/lib/mirror_faults.sh"
-# shellcheck source=selftests/lib/recover.sh
 . "$T_TOP/selftests/lib/recover.sh"
 
 replica_has_lost() { [ "$(site_in b claudefs health --json "$CLUSTER_ADDR" | json 'j["damaged_files"]')" = "$1" ]; }

@@ -2,9 +2,7 @@
 # A wrong bit in the state of the primary's server stops the round, and does not reach the replica.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/mirror_faults.sh
 . "$T_TOP/selftests/lib/mirror_faults.sh"
 
 spoil_name() {

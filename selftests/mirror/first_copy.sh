@@ -2,9 +2,7 @@
 # An agent on a server needs no options, and `mirror status` shows the progress of the first copy.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/mirror.sh
 . "$T_TOP/selftests/lib/mirror.sh"
 
 # Only the agent sees the file, in a mount namespace of its own.

@@ -4,9 +4,7 @@
 # lane: ci
 # parallel: yes
 # timeout: 900
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/mirror_faults.sh
 . "$T_TOP/selftests/lib/mirror_faults.sh"
 
 named_entries() { getfacl -cnE "$1" | grep -E ':[0-9]+:' | xargs; }

@@ -2,9 +2,7 @@
 # A round waits for the first check of a large state, which takes longer than the agent's timeout.
 # lane: long
 # timeout: 900
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/mirror_faults.sh
 . "$T_TOP/selftests/lib/mirror_faults.sh"
 
 # A request checks 256 of these values, so 100,000 take 20 s.

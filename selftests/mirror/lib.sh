@@ -1,7 +1,6 @@
 # shellcheck shell=bash
 # lib.sh: mirror_faults.sh, with a mirror of the directory of volumes `home`, on two shards at
 # each site. Source it after tap.sh.
-# shellcheck source=selftests/lib/mirror_faults.sh
 . "$T_TOP/selftests/lib/mirror_faults.sh"
 
 tree_begin() {

@@ -4,9 +4,7 @@
 # lane: long
 # parallel: yes
 # timeout: 300
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/mirror_faults.sh
 . "$T_TOP/selftests/lib/mirror_faults.sh"
 
 ask() { site_in a claudefs "$@" "$CLUSTER_ADDR" 2>&1; }

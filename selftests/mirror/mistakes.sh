@@ -3,9 +3,7 @@
 # lane: long
 # parallel: yes
 # timeout: 600
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/mirror.sh
 . "$T_TOP/selftests/lib/mirror.sh"
 
 pair() { # NAME

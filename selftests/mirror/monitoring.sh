@@ -3,11 +3,8 @@
 # lane: long
 # parallel: idle
 # timeout: 600
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/mirror.sh
 . "$T_TOP/selftests/lib/mirror.sh"
-# shellcheck source=selftests/lib/page.sh
 . "$T_TOP/selftests/lib/page.sh"
 
 curl() { site_in a curl "$@"; }

@@ -3,9 +3,7 @@
 # leader to fence that session.
 # lane: long
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/mirror_faults.sh
 . "$T_TOP/selftests/lib/mirror_faults.sh"
 
 SITE_SIZE=([a]=256M [b]=256M)

@@ -2,11 +2,8 @@
 # The guide's steps restore a lost file from the replica, although rounds are due between them.
 # lane: long
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/mirror_faults.sh
 . "$T_TOP/selftests/lib/mirror_faults.sh"
-# shellcheck source=selftests/lib/recover.sh
 . "$T_TOP/selftests/lib/recover.sh"
 
 guide() { # SED-ADDRESS: runs those commands of the guide

@@ -4,9 +4,7 @@
 # lane: ci
 # parallel: yes
 # timeout: 900
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/mirror/lib.sh
 . "$T_TOP/selftests/mirror/lib.sh"
 
 tree_begin

@@ -3,9 +3,7 @@
 # lane: ci
 # parallel: yes
 # timeout: 900
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/mirror/lib.sh
 . "$T_TOP/selftests/mirror/lib.sh"
 
 move() { site_in "${1%%/*}" claudefs volume move --yes "$1" --shard "$2"; } # DIR SHARD

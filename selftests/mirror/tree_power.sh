@@ -4,9 +4,7 @@
 # lane: long
 # parallel: yes
 # timeout: 1800
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/mirror/lib.sh
 . "$T_TOP/selftests/mirror/lib.sh"
 
 # All its processes are killed, and its mount is gone.

@@ -3,9 +3,7 @@
 # client's nor data that awaits recovery. It also works where no directory is writable.
 # lane: gate
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_real || skip_all "there is no cache directory"
 [ "$T_ISOLATED" ] || skip_all "needs a mount namespace"

@@ -3,11 +3,8 @@
 # Linux 5.14, a mount uses no optional kernel feature.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
 
 servers_begin

@@ -4,9 +4,7 @@
 # lane: ci
 # timeout: 300
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 cluster_real || skip_all "this is about claudefs mount"

@@ -3,9 +3,7 @@
 # would turn EINTR into ERESTARTSYS, which reaches a caller without a signal as the errno 512.
 # lane: long
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_real || skip_all "there is no client process"
 

@@ -4,9 +4,7 @@
 # lane: long
 # timeout: 900
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/failures/gray.sh
 . "$T_TOP/selftests/lib/failures/gray.sh"
 
 command -v nft >/dev/null || skip_all "this needs nftables"

@@ -4,5 +4,4 @@
 # timeout: 900
 # parallel: yes
 T_TLS=1
-# shellcheck source=selftests/network/clients.sh
 . "$T_TOP/selftests/network/clients.sh"

@@ -3,9 +3,7 @@
 # put the blame on its link nor hide that a path is mended.
 # lane: long
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/failures/gray.sh
 . "$T_TOP/selftests/lib/failures/gray.sh"
 
 ROUTER=5

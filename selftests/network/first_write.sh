@@ -2,9 +2,7 @@
 # The first write of a mount meets a narrow path, so the client has no other wait to compare it with.
 # lane: long
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/failures/gray.sh
 . "$T_TOP/selftests/lib/failures/gray.sh"
 
 NETNS_SERVERS+=(4)

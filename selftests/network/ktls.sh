@@ -4,11 +4,8 @@
 # timeout: 2100
 # net: host
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/vm.sh
 . "$T_TOP/selftests/lib/vm.sh"
 vm_need 7 6.12 6.1
 vm_tap_steady --timeout 800 --disk "$T_DIR/scratch,size=8G,cache=unsafe" -- "$T_TOP/selftests/network/guest/ktls.sh"

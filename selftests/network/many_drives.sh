@@ -2,9 +2,7 @@
 # A client avoids all drives behind a narrow path at once, instead of waiting for each in turn.
 # lane: long
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/failures/gray.sh
 . "$T_TOP/selftests/lib/failures/gray.sh"
 
 bytes_on_path() { tc -s -j qdisc show dev veth3 | jq '.[] | select(.kind == "bfifo") | .bytes'; }

@@ -2,9 +2,7 @@
 # `claudefs status` describes the connections of a server and of a mount, and `doctor` the network.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 cluster_real || skip_all "this needs a real server"

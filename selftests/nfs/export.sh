@@ -3,9 +3,7 @@
 # the calls that it makes. nfs/knfsd tests the real ones.
 # lane: gate
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_real || skip_all "only ClaudeFS is exported"
 [ "$T_ISOLATED" ] || skip_all "no mount namespace, in which /etc could be replaced"

@@ -5,16 +5,12 @@
 # timeout: 2400
 # It runs alone, because install/systemd builds its packages in the same directory.
 # net: host
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/vm.sh
 . "$T_TOP/selftests/lib/vm.sh"
 vm_need 7 nfs
 say() { diag "$@"; }
 die() { not_ok "$*" && exit 1; }
-# shellcheck source=scripts/packages.sh
 . "$T_TOP/scripts/packages.sh"
 command -v systemctl >/dev/null || install_without_services systemd || exit
 

@@ -4,11 +4,8 @@
 # lane: gate
 # parallel: yes
 # tiers: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/nowsync.sh
 . "$T_TOP/selftests/lib/nowsync.sh"
 
 LEASE_MS=3000 cluster_start

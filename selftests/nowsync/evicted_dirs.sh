@@ -3,9 +3,7 @@
 # operations in it must not count on that delegation.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_real || skip_all "this needs claudefs mount"
 

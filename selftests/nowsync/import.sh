@@ -5,17 +5,11 @@
 # net: host
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/volume_commands.sh
 . "$T_TOP/selftests/lib/volume_commands.sh"
-# shellcheck source=selftests/lib/s3.sh
 . "$T_TOP/selftests/lib/s3.sh"
-# shellcheck source=selftests/lib/tier.sh
 . "$T_TOP/selftests/lib/tier.sh"
-# shellcheck source=selftests/lib/guide/blocks.sh
 . "$T_TOP/selftests/lib/guide/blocks.sh"
 cluster_real || skip_all "this kills a client"
 for tool in fpsync rclone; do command -v $tool >/dev/null || skip_all "$tool is not installed"; done

@@ -3,13 +3,9 @@
 # costs no request elsewhere. Mounts that ask for durability get it there too.
 # lane: gate
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/nowsync.sh
 . "$T_TOP/selftests/lib/nowsync.sh"
-# shellcheck source=selftests/lib/volume_commands.sh
 . "$T_TOP/selftests/lib/volume_commands.sh"
 
 sent() { # MOUNT OPERATION...: the number of those requests

@@ -3,13 +3,9 @@
 # A default mount does, which shows that the check can tell them apart.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/ganesha.sh
 . "$T_TOP/selftests/lib/ganesha.sh"
-# shellcheck source=selftests/lib/library.sh
 . "$T_TOP/selftests/lib/library.sh"
 cluster_real || skip_all "there is no server to stop"
 

@@ -3,13 +3,9 @@
 # restart.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/nowsync.sh
 . "$T_TOP/selftests/lib/nowsync.sh"
-# shellcheck source=selftests/lib/volume_commands.sh
 . "$T_TOP/selftests/lib/volume_commands.sh"
 
 state() { claudefs volume ls --json "$1" | json '"%(shard)d %(nowsync)s" % j["volumes"][0]'; }

@@ -5,11 +5,8 @@
 # lane: vm
 # timeout: 1300
 # net: host
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/vm.sh
 . "$T_TOP/selftests/lib/vm.sh"
 vm_need 7
 vm_tap --timeout 1200 --disk "$T_DIR/scratch,size=2G" -- "$T_TOP/selftests/nvme/guest/nvmet_errors.sh"

@@ -6,11 +6,8 @@
 # timeout: 1700
 # parallel: yes
 # net: host
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/vm.sh
 . "$T_TOP/selftests/lib/vm.sh"
 vm_need 7
 export T_UNIT=${T_PROGS%/progs}/unit/server/store

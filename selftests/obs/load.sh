@@ -3,11 +3,8 @@
 # lane: ci
 # parallel: yes
 # timeout: 300
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/snapshot_mount.sh
 . "$T_TOP/selftests/lib/snapshot_mount.sh"
 
 cluster_real || skip_all "another file system"

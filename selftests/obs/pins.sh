@@ -5,11 +5,8 @@
 # lane: gate,long
 # parallel: yes
 # timeout: 200
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/persist/lib.sh
 . "$T_TOP/selftests/persist/lib.sh"
 PATH=$PATH:/usr/sbin:/sbin
 cluster_real || skip_all "there is no client"

@@ -2,9 +2,7 @@
 # An ordinary user learns from root's mount why calls wait, and nothing of other users' files.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 user() { env -u CLAUDEFS_TLS setpriv --reuid 1001 --regid 1001 --clear-groups claudefs "$@" 2>&1; }

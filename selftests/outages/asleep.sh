@@ -3,9 +3,7 @@
 # /dev/fuse stays open. The process beside it (client/mount/watch.h) ends the connection, so that callers are told and everything goes.
 # lane: long
 # timeout: 120
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_real || skip_all "there is no client to kill"
 [ "$T_ISOLATED" ] || skip_all "needs a mount namespace of its own"

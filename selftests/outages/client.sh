@@ -5,11 +5,8 @@
 # timeout: 500
 # parallel: yes
 # tiers: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/failures/load.sh
 . "$T_TOP/selftests/lib/failures/load.sh"
 cluster_real || skip_all "there is no client to kill"
 

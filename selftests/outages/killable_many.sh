@@ -4,9 +4,7 @@
 # lane: long
 # timeout: 300
 # tiers: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_real || skip_all "there is no server to stop"
 silent() { suspend_pid "$(cluster_pid server)"; }

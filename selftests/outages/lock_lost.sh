@@ -4,9 +4,7 @@
 # granted by the server, and locks inherited from an earlier daemon.
 # lane: gate
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_real || skip_all "there is no client to evict"
 

@@ -3,9 +3,7 @@
 # others meet them afterwards, or get them when their holder is gone; and no increment under a lock is lost while servers die.
 # lane: long
 # timeout: 300
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_real || skip_all "there is no server to kill"
 export LEASE_MS=4000

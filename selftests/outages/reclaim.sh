@@ -3,9 +3,7 @@
 # several names, and what has left the cache of the client but not that of the kernel.
 # lane: gate
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 LEASE_MS=300000

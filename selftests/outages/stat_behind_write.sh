@@ -3,9 +3,7 @@
 # lane: ci
 # timeout: 90
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 has_ended() { ! kill -0 "$1" 2>/dev/null; } # PID

@@ -2,11 +2,8 @@
 # A metadata backup restores files whose packs were compacted after it.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/packing/lib.sh
 . "$T_TOP/selftests/packing/lib.sh"
 
 restart_with() { # SED-COMMAND, for the configuration

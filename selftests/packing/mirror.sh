@@ -4,13 +4,9 @@
 # lane: long
 # parallel: yes
 # timeout: 600
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/mirror_faults.sh
 . "$T_TOP/selftests/lib/mirror_faults.sh"
-# shellcheck source=selftests/lib/recover.sh
 . "$T_TOP/selftests/lib/recover.sh"
-# shellcheck source=selftests/packing/lib.sh
 . "$T_TOP/selftests/packing/lib.sh"
 
 remount() { cluster_umount "$1" && rm -r "cache-$1" && site_mount "$1"; } # SITE

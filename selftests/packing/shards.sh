@@ -2,13 +2,9 @@
 # The setting reaches existing and new volumes on other shards, and follows a move.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/packing/lib.sh
 . "$T_TOP/selftests/packing/lib.sh"
-# shellcheck source=selftests/lib/volume_commands.sh
 . "$T_TOP/selftests/lib/volume_commands.sh"
 
 settings() { claudefs volume ls --json a/tree | json 'sorted({v["pack"] for v in j["volumes"]})'; }

@@ -2,11 +2,8 @@
 # With two copies of this repository, a file takes at most 500 bytes of metadata once it is packed.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/packing/lib.sh
 . "$T_TOP/selftests/packing/lib.sh"
 
 used() { cluster_status 's["shard"]["db_used_bytes"]'; }

@@ -4,15 +4,10 @@
 # lane: long
 # parallel: yes
 # timeout: 400
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/packing/lib.sh
 . "$T_TOP/selftests/packing/lib.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/coded.sh
 . "$T_TOP/selftests/lib/coded.sh"
 cd "$T_DIR" || exit 1
 

@@ -3,11 +3,8 @@
 # and the holder that it starts goes on with the mount. Every operation is done once, locks stay, and nothing is kept after the unmount.
 # lane: long
 # timeout: 300
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/persist/lib.sh
 . "$T_TOP/selftests/persist/lib.sh"
 cluster_real || skip_all "there is no client to kill"
 kernel_need fuse-resend

@@ -2,11 +2,8 @@
 # The dirty pages of a persistent mount's mapping share commits, in msync and in a recall.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/direct.sh
 . "$T_TOP/selftests/lib/direct.sh"
 cluster_real || skip_all "this is about claudefs mount"
 kernel_need fuse-resend

@@ -4,9 +4,7 @@
 # lane: portable
 # timeout: 2400
 # net: host
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/portable/packaged.sh
 . "$T_TOP/selftests/portable/packaged.sh"
 
 portable_make portable

@@ -4,11 +4,8 @@
 # timeout: 900
 # parallel: yes
 # net: host
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/vm.sh
 . "$T_TOP/selftests/lib/vm.sh"
 vm_need 7
 vm_tap_steady --timeout 600 --disk "$T_DIR/scratch,size=8G" -- "$T_TOP/selftests/portable/guest/smoke.sh"

@@ -3,9 +3,7 @@
 # and its programs store a file. Without the optional tools it builds too, and says what it left out.
 # lane: portable
 # timeout: 2400
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 [ -e "$T_TOP/.git" ] || skip_all "make dist needs a git checkout"
 [ "$T_ISOLATED" = net ] || skip_all "needs a network namespace"

@@ -4,13 +4,9 @@
 # timeout: 3600
 # parallel: yes
 # net: host
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/vm.sh
 . "$T_TOP/selftests/lib/vm.sh"
-# shellcheck source=selftests/lib/arch/vm_cross.sh
 . "$T_TOP/selftests/lib/arch/vm_cross.sh"
 vm_cross_cases ppc64el
 done_testing

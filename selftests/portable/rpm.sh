@@ -4,13 +4,10 @@
 # lane: portable
 # timeout: 2400
 # net: host
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/portable/packaged.sh
 . "$T_TOP/selftests/portable/packaged.sh"
 say() { diag "$@"; }
 die() { not_ok "$*" && exit 1; }
-# shellcheck source=scripts/packages.sh
 . "$T_TOP/scripts/packages.sh"
 
 command -v rpmlint >/dev/null || install_without_services rpmlint || exit

@@ -3,13 +3,9 @@
 # lane: portable
 # timeout: 2400
 # net: host
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/portable/packaged.sh
 . "$T_TOP/selftests/portable/packaged.sh"
-# shellcheck source=selftests/lib/python.sh
 . "$T_TOP/selftests/lib/python.sh"
 
 portable_make wheel

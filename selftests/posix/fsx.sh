@@ -5,9 +5,7 @@
 # parallel: yes
 # timeout: 300
 # tiers: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 alone=${T_OPS-$(by_lane 1000 5000)} ops=${T_OPS-$(by_lane 600 3000)}

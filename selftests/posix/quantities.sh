@@ -4,9 +4,7 @@
 # lane: long
 # parallel: yes
 # timeout: 3200
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 cluster_start 16G

@@ -3,9 +3,7 @@
 # runs this on Linux 6.1.
 # lane: long
 # timeout: 300
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 cluster_real || skip_all "no process stands behind a bind mount"

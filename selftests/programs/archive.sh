@@ -4,9 +4,7 @@
 # lane: long
 # timeout: 300
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 command -v setfacl >/dev/null || skip_all "no setfacl"
 command -v getfattr >/dev/null || skip_all "no getfattr"

@@ -4,9 +4,7 @@
 # lane: long
 # timeout: 200
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 command -v fio >/dev/null || skip_all "no fio"
 

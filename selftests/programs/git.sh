@@ -4,9 +4,7 @@
 # lane: gate,long
 # timeout: 240
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 command -v git >/dev/null || skip_all "no git"
 

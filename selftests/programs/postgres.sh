@@ -4,9 +4,7 @@
 # lane: long
 # timeout: 240
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 command -v setpriv >/dev/null || skip_all "no setpriv"
 

@@ -3,9 +3,7 @@
 # lane: gate,long
 # timeout: 300
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 command -v sqlite3 >/dev/null || skip_all "no sqlite3"
 

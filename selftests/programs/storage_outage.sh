@@ -5,9 +5,7 @@
 # lane: long
 # parallel: yes
 # timeout: 1500
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/tolerance/lib.sh
 . "$T_TOP/selftests/tolerance/lib.sh"
 postgres_bin=$(find /usr/lib/postgresql -maxdepth 2 -name bin 2>/dev/null | sort -V | tail -n 1)
 [ -x "$postgres_bin/initdb" ] || skip_all "no PostgreSQL in /usr/lib/postgresql"

@@ -3,9 +3,7 @@
 # It runs alone: several stressors call sync(2), which waits for the mounts of other cases.
 # lane: long
 # timeout: 400
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 command -v stress-ng >/dev/null || skip_all "no stress-ng"
 

@@ -3,11 +3,8 @@
 # fsspec's wrappers, and with stopped servers and clients.
 # lane: long
 # timeout: 900
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/python.sh
 . "$T_TOP/selftests/lib/python.sh"
 
 cluster_real || skip_all "the library needs a server"

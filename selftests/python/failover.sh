@@ -2,13 +2,9 @@
 # Training survives SIGKILL of its own process, and of the leader during an epoch and a save.
 # lane: long
 # timeout: 600
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/python.sh
 . "$T_TOP/selftests/lib/python.sh"
 
 python_use test

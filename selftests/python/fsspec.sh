@@ -2,11 +2,8 @@
 # The installed Python package: fsspec's abstract suite and files; in the long lane also forks.
 # lane: gate,long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/python.sh
 . "$T_TOP/selftests/lib/python.sh"
 
 cluster_real || skip_all "the library needs a server"

@@ -3,16 +3,13 @@
 # lane: long
 # timeout: 1500
 # net: host
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/python.sh
 . "$T_TOP/selftests/lib/python.sh"
 
 python_use gate
 git -C "$T_TOP" rev-parse HEAD >/dev/null 2>&1 || skip_all "not a git checkout"
 [ "$T_ISOLATED" ] || skip_all "no network namespace for the server"
 if [ "${1-}" = installed ]; then
-	# shellcheck source=selftests/lib/cluster.sh
 	. "$T_TOP/selftests/lib/cluster.sh"
 	T_ISOLATED=net
 	cluster_start

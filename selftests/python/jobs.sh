@@ -2,11 +2,8 @@
 # Python programs that exit, fork and get signals behave as on a mount, and share a node with others.
 # lane: long
 # timeout: 900
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/python.sh
 . "$T_TOP/selftests/lib/python.sh"
 
 cluster_real || skip_all "the library needs a server"

@@ -2,11 +2,8 @@
 # The Python package on volumes of added shards.
 # lane: long
 # timeout: 900
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/python.sh
 . "$T_TOP/selftests/lib/python.sh"
 
 cluster_real || skip_all "the library needs a server"

@@ -2,13 +2,9 @@
 # Where RDMA is not available, status says why, and transport=rdma logs that once.
 # lane: gate
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/netns.sh
 . "$T_TOP/selftests/lib/netns.sh"
 
 [ ! -e /dev/infiniband/rdma_cm ] || skip_all "this machine has rdma_cm"

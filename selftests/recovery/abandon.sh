@@ -4,19 +4,12 @@
 # lane: ci
 # parallel: yes
 # timeout: 300
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/health.sh
 . "$T_TOP/selftests/lib/health.sh"
-# shellcheck source=selftests/lib/nodes.sh
 . "$T_TOP/selftests/lib/nodes.sh"
-# shellcheck source=selftests/lib/disks.sh
 . "$T_TOP/selftests/lib/disks.sh"
-# shellcheck source=selftests/lib/recover.sh
 . "$T_TOP/selftests/lib/recover.sh"
 
 SERVER_SIZE=256M CLUSTER_ADDR=$NODES_ADDR

@@ -4,15 +4,10 @@
 # lane: long
 # parallel: yes
 # timeout: 600
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/health.sh
 . "$T_TOP/selftests/lib/health.sh"
-# shellcheck source=selftests/lib/recover.sh
 . "$T_TOP/selftests/lib/recover.sh"
 
 SERVER_SIZE=512M CLUSTER_ADDR=127.0.0.1:9511

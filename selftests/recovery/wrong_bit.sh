@@ -3,15 +3,10 @@
 # bytes from the next leader. The file is from below format level 6, and nobody has rewritten it.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/health.sh
 . "$T_TOP/selftests/lib/health.sh"
-# shellcheck source=selftests/lib/nodes.sh
 . "$T_TOP/selftests/lib/nodes.sh"
 
 spoil_dose() { # SERVER

@@ -4,11 +4,8 @@
 # lane: ci
 # parallel: yes
 # variant: asan
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/s3.sh
 . "$T_TOP/selftests/lib/s3.sh"
-# shellcheck source=selftests/lib/s3_client.sh
 . "$T_TOP/selftests/lib/s3_client.sh"
 forever=600000
 

@@ -10,11 +10,8 @@ if [ "${1-}" != isolated ] && [ "$T_ISOLATED" ]; then
 	exit
 fi
 [ -z "$T_ISOLATED" ] || ip link set lo up
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/s3.sh
 . "$T_TOP/selftests/lib/s3.sh"
-# shellcheck source=selftests/lib/s3_client.sh
 . "$T_TOP/selftests/lib/s3_client.sh"
 
 S3_TLS=1 s3_start

@@ -3,15 +3,10 @@
 # lane: long
 # parallel: yes
 # timeout: 90
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/tolerance/lib.sh
 . "$T_TOP/selftests/tolerance/lib.sh"
-# shellcheck source=selftests/lib/s3.sh
 . "$T_TOP/selftests/lib/s3.sh"
-# shellcheck source=selftests/lib/tier.sh
 . "$T_TOP/selftests/lib/tier.sh"
-# shellcheck source=selftests/lib/recover.sh
 . "$T_TOP/selftests/lib/recover.sh"
 
 has_sent() { [ "$(s3_count PUT blobs/)" -ge "$1" ]; }

@@ -4,15 +4,10 @@
 # lane: long
 # parallel: idle
 # timeout: 600
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/s3.sh
 . "$T_TOP/selftests/lib/s3.sh"
-# shellcheck source=selftests/lib/tier.sh
 . "$T_TOP/selftests/lib/tier.sh"
 
 MEMBERS=$'members = 1@127.0.0.1:9511 2@127.0.0.1:9512 3@127.0.0.1:9513\ncopies = 2'

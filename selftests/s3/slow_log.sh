@@ -2,15 +2,10 @@
 # A command reports a missing blob only when the metadata has that finding, however slow the log is.
 # lane: gate
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/s3.sh
 . "$T_TOP/selftests/lib/s3.sh"
-# shellcheck source=selftests/lib/tier.sh
 . "$T_TOP/selftests/lib/tier.sh"
-# shellcheck source=selftests/lib/failures/slow_disk.sh
 . "$T_TOP/selftests/lib/failures/slow_disk.sh"
 
 cleanup slow_disk_unplug

@@ -2,13 +2,9 @@
 # An object that flash cannot read stops neither uploads nor recovery points, and a flush reports it.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/s3.sh
 . "$T_TOP/selftests/lib/s3.sh"
-# shellcheck source=selftests/lib/tier.sh
 . "$T_TOP/selftests/lib/tier.sh"
 
 image() { awk '$1 == "path" { print $3 }' claudefsd.conf; }

@@ -3,13 +3,9 @@
 # empty directory or a missing file. A squashed one stops writing a file that root has taken over.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/library.sh
 . "$T_TOP/selftests/lib/library.sh"
-# shellcheck source=selftests/lib/shard_client.sh
 . "$T_TOP/selftests/lib/shard_client.sh"
 
 cluster_real || skip_all "this needs a real server"

@@ -3,11 +3,8 @@
 # control characters, and the manual's recipe for the recovery directory gives a user nothing of root's.
 # lane: ci
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/shard_client.sh
 . "$T_TOP/selftests/lib/shard_client.sh"
 
 cluster_real || skip_all "this needs a real server"

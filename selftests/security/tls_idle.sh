@@ -2,9 +2,7 @@
 # With TLS, a mount keeps its spare connections through a pause that would close plain ones.
 # lane: ci
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_real || skip_all "there is no client to stop"
 

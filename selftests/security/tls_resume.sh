@@ -3,13 +3,9 @@
 # resume, also to a new leader.
 # lane: ci
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/crowd.sh
 . "$T_TOP/selftests/lib/crowd.sh"
 
 handshakes() { mount_counter a "$1_handshakes"; } # full|resumed

@@ -4,21 +4,13 @@
 # lane: long
 # timeout: 600
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/health.sh
 . "$T_TOP/selftests/lib/health.sh"
-# shellcheck source=selftests/lib/nodes.sh
 . "$T_TOP/selftests/lib/nodes.sh"
-# shellcheck source=selftests/lib/shards.sh
 . "$T_TOP/selftests/lib/shards.sh"
-# shellcheck source=selftests/lib/shard_client.sh
 . "$T_TOP/selftests/lib/shard_client.sh"
-# shellcheck source=selftests/lib/nowsync.sh
 . "$T_TOP/selftests/lib/nowsync.sh"
 
 SERVER_SIZE=1G SERVER_LINES="lease_ms = $(slow 3000)"

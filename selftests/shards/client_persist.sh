@@ -4,13 +4,9 @@
 # lane: long
 # timeout: 600
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/shard_client.sh
 . "$T_TOP/selftests/lib/shard_client.sh"
-# shellcheck source=selftests/persist/lib.sh
 . "$T_TOP/selftests/persist/lib.sh"
 kernel_need fuse-resend
 

@@ -3,7 +3,6 @@
 # others. It has no network, so ganesha/build, which precedes it, must have fetched Ganesha.
 # lane: long
 # timeout: 2400
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 cases="posix/names posix/data posix/locks posix/handles posix/open posix/xattr posix/model_two_mounts

@@ -2,17 +2,11 @@
 # A member that keeps failing on a dedicated node is replaced there, if no other node is eligible.
 # lane: long
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/health.sh
 . "$T_TOP/selftests/lib/health.sh"
-# shellcheck source=selftests/lib/nodes.sh
 . "$T_TOP/selftests/lib/nodes.sh"
-# shellcheck source=selftests/lib/shards.sh
 . "$T_TOP/selftests/lib/shards.sh"
 
 SERVER_SIZE=256M SERVER_LINES="lease_ms = 3000"

@@ -2,17 +2,11 @@
 # A member goes to a drained node only to replace a lost one, also if that node is away at first.
 # lane: long
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/health.sh
 . "$T_TOP/selftests/lib/health.sh"
-# shellcheck source=selftests/lib/nodes.sh
 . "$T_TOP/selftests/lib/nodes.sh"
-# shellcheck source=selftests/lib/shards.sh
 . "$T_TOP/selftests/lib/shards.sh"
 
 drain() { node drain "$1" >/dev/null && wait_for 60 node_is "$1" drained; } # NODE

@@ -2,19 +2,12 @@
 # A new shard avoids the drained disk of a node that has another one.
 # lane: long
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/health.sh
 . "$T_TOP/selftests/lib/health.sh"
-# shellcheck source=selftests/lib/nodes.sh
 . "$T_TOP/selftests/lib/nodes.sh"
-# shellcheck source=selftests/lib/mistakes.sh
 . "$T_TOP/selftests/lib/mistakes.sh"
-# shellcheck source=selftests/lib/shards.sh
 . "$T_TOP/selftests/lib/shards.sh"
 
 servers_begin

@@ -3,13 +3,9 @@
 # nowsync, `quota get` and df show the whole tree, and a volume can move under it.
 # lane: ci,long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/volume_commands.sh
 . "$T_TOP/selftests/lib/volume_commands.sh"
-# shellcheck source=selftests/lib/spread.sh
 . "$T_TOP/selftests/lib/spread.sh"
 
 # DIR KEY: the values of DIR and of the limited directories above it, as an ordinary user sees them.

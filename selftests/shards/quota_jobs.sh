@@ -3,13 +3,9 @@
 # on the other shards meanwhile.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/volume_commands.sh
 . "$T_TOP/selftests/lib/volume_commands.sh"
-# shellcheck source=selftests/lib/spread.sh
 . "$T_TOP/selftests/lib/spread.sh"
 
 inodes() { find "$1" -mindepth 1 | wc -l; }

@@ -2,17 +2,11 @@
 # Health lists the slow operations of every shard with their causes, and forgets them afterwards.
 # lane: long
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/health.sh
 . "$T_TOP/selftests/lib/health.sh"
-# shellcheck source=selftests/lib/nodes.sh
 . "$T_TOP/selftests/lib/nodes.sh"
-# shellcheck source=selftests/lib/shards.sh
 . "$T_TOP/selftests/lib/shards.sh"
 
 rows() { health_value "$1" "*sorted({$2 for o in h['slow_operations']['oldest']})" 2>/dev/null; } # SERVER EXPRESSION

@@ -4,13 +4,9 @@
 # lane: ci
 # parallel: yes
 # timeout: 900
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/volume_commands.sh
 . "$T_TOP/selftests/lib/volume_commands.sh"
-# shellcheck source=selftests/lib/spread.sh
 . "$T_TOP/selftests/lib/spread.sh"
 
 spread_begin 3

@@ -1,6 +1,5 @@
 # lib.sh: what the cases of the system search share. Source it after tap.sh.
 # shellcheck shell=bash
-# shellcheck source=selftests/lib/kernel.sh
 . "$T_TOP/selftests/lib/kernel.sh"
 
 [ "$T_ISOLATED" = net ] || skip_all "this needs network namespaces"

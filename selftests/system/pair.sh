@@ -2,17 +2,11 @@
 # The client has a synced file and an open, dirty one when the condition strikes. Afterwards it
 # finishes the second and writes a third, and it and a new mount must read all three.
 # shellcheck shell=bash
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/s3.sh
 . "$T_TOP/selftests/lib/s3.sh"
-# shellcheck source=selftests/lib/tier.sh
 . "$T_TOP/selftests/lib/tier.sh"
-# shellcheck source=selftests/lib/ganesha.sh
 . "$T_TOP/selftests/lib/ganesha.sh"
 
 mode=$1 condition=$2 pair="$1, $2"

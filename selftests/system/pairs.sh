@@ -8,9 +8,7 @@ if [ "$T_ISOLATED" ] && [ "$T_ISOLATED" != net ]; then # only the gateway's buil
 	make -s -C "$T_TOP" VARIANT=release fsal >"$T_DIR/fsal.log" 2>&1 || cat "$T_DIR/fsal.log"
 	T_ISOLATED=net exec unshare --net "$0"
 fi
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/kernel.sh
 . "$T_TOP/selftests/lib/kernel.sh"
 
 for pair in cto-{failover,tls,erasure,s3,eviction} {strict,cto,nowsync,persist,nfs,library}-full; do

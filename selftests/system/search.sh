@@ -3,11 +3,8 @@
 # them with other options of main.py, such as '--start 7 --seeds 1'.
 # lane: long
 # timeout: 3600
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/system/lib.sh
 . "$T_TOP/selftests/system/lib.sh"
-# shellcheck source=selftests/lib/failures/hold.sh
 . "$T_TOP/selftests/lib/failures/hold.sh"
 
 hold_begin

@@ -3,9 +3,7 @@
 # lane: ci
 # timeout: 600
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/system/lib.sh
 . "$T_TOP/selftests/system/lib.sh"
 
 system_search --seconds 4 --only --with tls s3 mirror persist nowsync library gateway gateway_locks pod \

@@ -4,9 +4,7 @@
 # after the outage, or time out together under softerr.
 # lane: long
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/tolerance/lib.sh
 . "$T_TOP/selftests/tolerance/lib.sh"
 
 READERS=100 KILLED=80 SOFT_READERS=40 FOLLOWERS=12

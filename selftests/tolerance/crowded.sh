@@ -2,9 +2,7 @@
 # Another program that briefly fills the file system of a sparse target expires no trash.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 mib() { df -m --output="$1" "$2" | tail -n 1; } # FIELD DIRECTORY

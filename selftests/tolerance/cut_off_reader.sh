@@ -3,9 +3,7 @@
 # replicas or with erasure coding. The nodes hang until the change has returned.
 # lane: long
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/tolerance/lib.sh
 . "$T_TOP/selftests/tolerance/lib.sh"
 
 layouts=(replicated 2+1)

@@ -3,9 +3,7 @@
 # and status says why.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_real || skip_all "there is no server"
 [ -z "${T_TLS-}" ] || skip_all "the proxy cannot read TLS"

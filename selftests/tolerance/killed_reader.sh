@@ -3,9 +3,7 @@
 # reader that needs the same pages keeps waiting.
 # lane: long
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/tolerance/lib.sh
 . "$T_TOP/selftests/tolerance/lib.sh"
 
 is_blocked() { grep -q '^State:.D' "/proc/$1/status"; } # PID

@@ -4,9 +4,7 @@
 # lane: long
 # parallel: idle
 # timeout: 420
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/tolerance/lib.sh
 . "$T_TOP/selftests/tolerance/lib.sh"
 SERVER_SIZE=1G
 SERVER_LINES="lease_ms = 2000"

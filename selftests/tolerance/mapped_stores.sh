@@ -3,9 +3,7 @@
 # waits: when the process that began it is killed or times out, and when the daemon is replaced.
 # lane: long
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/tolerance/lib.sh
 . "$T_TOP/selftests/tolerance/lib.sh"
 
 declare -A options=([hard]="dirtysize=8M" [soft]="dirtysize=8M,softerr,timeo=4") mappers=()

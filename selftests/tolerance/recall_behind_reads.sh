@@ -4,9 +4,7 @@
 # outlasts the leader's limit of 60 leases, and the mount keeps its session.
 # lane: long
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/tolerance/lib.sh
 . "$T_TOP/selftests/tolerance/lib.sh"
 
 FILES=48 LEASE_S=2 RECALL_LEASES=60

@@ -2,9 +2,7 @@
 # Recalls wait for storage, and each new leader sends them again. They take no further threads.
 # lane: long
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/tolerance/lib.sh
 . "$T_TOP/selftests/tolerance/lib.sh"
 
 FILES=60

@@ -3,9 +3,7 @@
 # refuse connections. The data that it could not store is stored later.
 # lane: long
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/tolerance/lib.sh
 . "$T_TOP/selftests/tolerance/lib.sh"
 SERVER_SIZE=1G
 TIMEO_S=10

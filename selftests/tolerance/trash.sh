@@ -3,9 +3,7 @@
 # lane: long
 # parallel: yes
 # timeout: 240
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/tolerance/lib.sh
 . "$T_TOP/selftests/tolerance/lib.sh"
 
 racks_found a b c

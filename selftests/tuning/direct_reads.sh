@@ -4,11 +4,8 @@
 # lane: long
 # timeout: 900
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/direct.sh
 . "$T_TOP/selftests/lib/direct.sh"
 cluster_real || skip_all "this needs a store"
 

@@ -4,14 +4,10 @@
 # lane: long
 # timeout: 900
 # variant: tsan
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 export TSAN_OPTIONS="log_path=$T_DIR/tsan exitcode=0"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/direct.sh
 . "$T_TOP/selftests/lib/direct.sh"
 
 T_TLS=1 SERVER_SIZE=512M

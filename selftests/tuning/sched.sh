@@ -5,11 +5,8 @@
 # lane: vm
 # timeout: 900
 # net: host
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/vm.sh
 . "$T_TOP/selftests/lib/vm.sh"
 [ -e "$T_TOP/build/bpf/meta_sched.skel.h" ] || [ -e "${B:-build}/bpf/meta_sched.skel.h" ] ||
 	skip_all "built without BPF programs: clang or bpftool are missing"

@@ -3,14 +3,10 @@
 # lane: long
 # parallel: yes
 # timeout: 900
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/kept.sh
 . "$T_TOP/selftests/lib/kept.sh"
 UPGRADE_FROM=0.1b
-# shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 upgrade_begin
 

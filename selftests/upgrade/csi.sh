@@ -4,16 +4,11 @@
 # upgrade: 0.4,0.5
 # timeout: 900
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/csi.sh
 . "$T_TOP/selftests/lib/csi.sh"
-# shellcheck source=selftests/csi/calls.sh
 . "$T_TOP/selftests/csi/calls.sh"
 : "${UPGRADE_FROM:=0.3}"
-# shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 upgrade_begin
 [ "$T_ISOLATED" = net ] || skip_all "no namespaces"

@@ -6,14 +6,10 @@
 # upgrade: 0.3,0.4,0.5
 # timeout: 1800
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/mirror.sh
 . "$T_TOP/selftests/lib/mirror.sh"
-# shellcheck source=selftests/upgrade/volumes.sh
 . "$T_TOP/selftests/upgrade/volumes.sh"
 : "${UPGRADE_FROM:=0.2}"
-# shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 upgrade_begin
 how=${UPGRADE_HOW-stop} current_bin=$T_BIN

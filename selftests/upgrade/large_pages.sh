@@ -3,12 +3,9 @@
 # start. This server opens the same state, has every file, and survives the load. The page size is faked.
 # lane: long
 # timeout: 1200
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 UPGRADE_FROM=0.2
-# shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 printf '%s\n' "$(pkg-config --modversion lmdb)" 0.9.29 | sort -CV || skip_all "the system's LMDB does not have the fault"
 upgrade_begin

@@ -13,9 +13,7 @@
 #                               are coherent with each other
 #   is_previous                 whether the release may run beside this one
 #   compatible COMMAND...       runs COMMAND with the released programs if so, else with the current ones
-# shellcheck source=scripts/release.sh
 . "$T_TOP/scripts/release.sh"
-# shellcheck source=selftests/lib/failures/load.sh
 . "$T_TOP/selftests/lib/failures/load.sh"
 declare -gA release_levels=([0.1a]=1 [0.1b]=1 [0.2]=2 [0.3]=3 [0.4]=4 [0.5]=5)
 release_name=${UPGRADE_FROM:-0.1a} release_name=${release_name/previous/$PREVIOUS_RELEASE}

@@ -5,13 +5,9 @@
 # upgrade: 0.1b,0.2,0.3,0.4,0.5
 # timeout: 1800
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
-# shellcheck source=selftests/lib/mistakes.sh
 . "$T_TOP/selftests/lib/mistakes.sh"
 upgrade_begin
 LEASE_MS=4000

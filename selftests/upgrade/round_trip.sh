@@ -5,26 +5,16 @@
 # lane: long
 # timeout: 1800
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/mirror.sh
 . "$T_TOP/selftests/lib/mirror.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/health.sh
 . "$T_TOP/selftests/lib/health.sh"
-# shellcheck source=selftests/lib/nodes.sh
 . "$T_TOP/selftests/lib/nodes.sh"
-# shellcheck source=selftests/lib/shards.sh
 . "$T_TOP/selftests/lib/shards.sh"
-# shellcheck source=selftests/lib/s3.sh
 . "$T_TOP/selftests/lib/s3.sh"
-# shellcheck source=selftests/lib/tier.sh
 . "$T_TOP/selftests/lib/tier.sh"
-# shellcheck source=selftests/upgrade/volumes.sh
 . "$T_TOP/selftests/upgrade/volumes.sh"
 UPGRADE_FROM=previous
-# shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
 upgrade_begin
 SERVER_LINES='checkpoint_bytes = 1M' LOAD_OPS=40 SITE_HOST[b]=127.0.0.1:9531

@@ -1,6 +1,5 @@
 # volumes.sh: volumes with a snapshot, a clone, trash and quotas, as a release leaves them in a/vSHARD.
 # shellcheck shell=bash
-# shellcheck source=selftests/lib/kept.sh
 . "$T_TOP/selftests/lib/kept.sh"
 
 store() { dd if=/dev/urandom of="$1" bs=1M count="$2" conv=fsync status=none 2>&1; } # FILE MIB

@@ -2,11 +2,8 @@
 # Trash, quotas, rollback and clones in combination with open files, hard links and nested volumes.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/volume_commands.sh
 . "$T_TOP/selftests/lib/volume_commands.sh"
 
 T_MOUNT_OPTS=writeback_delay=3600

@@ -4,11 +4,8 @@
 # lane: long
 # parallel: idle
 # timeout: 900
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/kept.sh
 . "$T_TOP/selftests/lib/kept.sh"
 
 rewrite() { "$T_PROGS/rewrite" "$T_DIR/$1" "$T_DIR/$2" 8 "$3" "$4"; } # FILE COPY MIB SEED

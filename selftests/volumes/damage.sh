@@ -4,17 +4,11 @@
 # lane: long
 # parallel: yes
 # timeout: 300
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/s3.sh
 . "$T_TOP/selftests/lib/s3.sh"
-# shellcheck source=selftests/lib/tier.sh
 . "$T_TOP/selftests/lib/tier.sh"
-# shellcheck source=selftests/lib/recover.sh
 . "$T_TOP/selftests/lib/recover.sh"
-# shellcheck source=selftests/lib/kept.sh
 . "$T_TOP/selftests/lib/kept.sh"
 
 lost_in_health() { [ "$(cluster_status 'sorted(f["path"] for f in s["health"]["files"])')" = "$1" ]; }

@@ -2,11 +2,8 @@
 # On a mount of a snapshot, a warm epoch needs nothing from the client.
 # lane: gate
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/snapshot_mount.sh
 . "$T_TOP/selftests/lib/snapshot_mount.sh"
 
 cluster_real || skip_all "this needs a real server"

@@ -2,9 +2,7 @@
 # Quotas are exact for strict, nowsync and cto mounts at once, also across a crash of the server.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 cluster_real || skip_all "this needs a real server"

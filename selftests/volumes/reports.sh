@@ -4,13 +4,9 @@
 # lane: long
 # parallel: yes
 # timeout: 300
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/kept.sh
 . "$T_TOP/selftests/lib/kept.sh"
-# shellcheck source=selftests/lib/page.sh
 . "$T_TOP/selftests/lib/page.sh"
 
 metrics() { curl -sf http://127.0.0.1:9520/metrics; }

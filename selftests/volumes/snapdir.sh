@@ -2,9 +2,7 @@
 # Snapshots through `.snap`: exact contents, dirty data of every kind of mount, and permissions.
 # lane: gate
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 cluster_real || skip_all "this needs a real server"

@@ -5,11 +5,8 @@
 # timeout: 900
 # parallel: yes
 # net: host
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/vm.sh
 . "$T_TOP/selftests/lib/vm.sh"
 vm_need 6.16
 vm_tap_steady --kernel 6.16 --timeout 600 --disk "$T_DIR/scratch,size=4G,cache=unsafe" -- "$T_TOP/selftests/volumes/guest/snapshot_reclaim.sh"

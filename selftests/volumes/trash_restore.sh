@@ -2,11 +2,8 @@
 # A restore from the trash gives the tree as it was removed, or fails and says what is missing.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/volume_commands.sh
 . "$T_TOP/selftests/lib/volume_commands.sh"
 
 commands_begin

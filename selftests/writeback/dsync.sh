@@ -5,9 +5,7 @@
 # timeout: 120
 # parallel: idle
 # tiers: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_real || skip_all "there is no client to kill"
 

@@ -4,11 +4,8 @@
 # lane: gate
 # parallel: yes
 # timeout: 200
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/writeback/lib.sh
 . "$T_TOP/selftests/writeback/lib.sh"
 
 cluster_real || skip_all "there is no client to evict"

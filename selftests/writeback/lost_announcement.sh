@@ -3,13 +3,9 @@
 # returns, the leader must not conclude that the client's process has ended.
 # lane: long
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/netns.sh
 . "$T_TOP/selftests/lib/netns.sh"
 cluster_real || skip_all "there is no client to evict"
 

@@ -4,13 +4,9 @@
 # lane: gate
 # parallel: idle
 # shellcheck disable=SC2016 # the jobs expand their own variables
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/shard_client.sh
 . "$T_TOP/selftests/lib/shard_client.sh"
-# shellcheck source=selftests/lib/library.sh
 . "$T_TOP/selftests/lib/library.sh"
 cluster_real || skip_all "this needs a real server"
 

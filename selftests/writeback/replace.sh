@@ -2,11 +2,8 @@
 # A rename over an existing file stores the new data first, so it survives a crash of the client.
 # lane: gate
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/library.sh
 . "$T_TOP/selftests/lib/library.sh"
 
 cluster_real || skip_all "this needs a real server"

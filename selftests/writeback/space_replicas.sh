@@ -3,13 +3,9 @@
 # mounts accepted before ENOSPC is stored.
 # lane: long
 # timeout: 400
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/writeback/lib.sh
 . "$T_TOP/selftests/writeback/lib.sh"
 
 servers_begin

@@ -2,9 +2,7 @@
 # With the server down, no way of ending a mount hides that dirty data was not stored.
 # lane: gate,long
 # parallel: idle
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 cluster_real || skip_all "there is no client process"

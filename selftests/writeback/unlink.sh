@@ -3,9 +3,7 @@
 # or to ask. Where another mount has it open, that one keeps all that was written.
 # lane: gate
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_real || skip_all "this counts requests of claudefs mount"
 

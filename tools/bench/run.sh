@@ -6,9 +6,7 @@ umask 022
 T_TOP=$(realpath "$(dirname "$0")/../..")
 T_BIN=$(realpath -m "${T_BIN:-$T_TOP/build/release/bin}")
 export T_TOP T_BIN T_PROGS=$T_BIN/../selftests/progs LC_ALL=C PATH=$PATH:/usr/sbin:/sbin
-# shellcheck source=selftests/lib/aws_env.sh
 . "$T_TOP/selftests/lib/aws_env.sh"
-# shellcheck source=tools/bench/harness/suite.sh
 . "$T_TOP/tools/bench/harness/suite.sh"
 
 list_benchmarks() {

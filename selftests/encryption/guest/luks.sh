@@ -1,11 +1,8 @@
 #!/bin/bash
 # luks.sh first|second: a service of the machine that vm/guest/systemd.sh sets up. /share has the
 # programs, the bucket, and the command blocks of the encryption guide. Prints TAP.
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/s3.sh
 . "$T_TOP/selftests/lib/s3.sh"
-# shellcheck source=selftests/encryption/lib.sh
 . "$T_TOP/selftests/encryption/lib.sh"
 
 stty -onlcr <&1

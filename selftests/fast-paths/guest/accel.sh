@@ -1,12 +1,9 @@
 #!/bin/bash
 # accel.sh TARBALL: runs in the guest; see ../accel.sh.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
 export T_DIR=/mnt/t UP=/mnt/t/up MNT=/mnt/t/fs BIN=$T_BIN
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/vm_bpf.sh
 . "$T_TOP/selftests/lib/vm_bpf.sh"
 build=${T_BIN%/release/bin}
 

@@ -2,15 +2,11 @@
 # bpf_edges.sh MODULE: runs in the guest: the bpf tier at its edges: maps that are full, directories that a full map forgot, epochs at
 # the end of their numbers, callers that fork, descriptors that a child of the daemon would inherit, the module loaded and
 # unloaded around daemons that are killed under load. Speaks TAP.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
 export T_DIR=/mnt/t T_ISOLATED=''
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/vm_bpf.sh
 . "$T_TOP/selftests/lib/vm_bpf.sh"
 module=$1
 PATH=$PATH:/usr/sbin:/sbin

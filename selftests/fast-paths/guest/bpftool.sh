@@ -1,15 +1,11 @@
 #!/bin/bash
 # bpftool.sh MODULE: runs in the guest: runs the commands of the guide's section "bpftool", and has
 # bpftool_check.py compare their output with the mounts. Speaks TAP.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse && guest_scratch scratch /mnt && cd /mnt || exit 1
 export T_DIR=/mnt T_ISOLATED='' PATH=$PATH:/usr/sbin:/sbin
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/vm_bpf.sh
 . "$T_TOP/selftests/lib/vm_bpf.sh"
 LEASE_MS=45000
 base=/sys/fs/bpf/claudefs

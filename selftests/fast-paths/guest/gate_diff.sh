@@ -1,12 +1,9 @@
 #!/bin/bash
 # gate_diff.sh MODULE SEED ROUNDS: runs in the guest; see ../gate_diff.sh.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse xfs && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
 export T_DIR=/mnt/t T_ISOLATED=''
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 module=$1 first_seed=$2 rounds=$3
 OPERATIONS=250

@@ -1,17 +1,12 @@
 #!/bin/bash
 # setup_failures.sh MODULES: runs in the guest, and speaks TAP. See ../module_failures.sh.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse && guest_scratch scratch /mnt && mkdir /mnt/t || exit 1
 insmod "$1/claudefs_fuse.ko" && insmod "$1/claudefs_gate.ko" || exit 1
 export T_DIR=/mnt/t T_ISOLATED=''
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/uring.sh
 . "$T_TOP/selftests/lib/uring.sh"
-# shellcheck source=selftests/lib/fast_paths/failures.sh
 . "$T_TOP/selftests/lib/fast_paths/failures.sh"
 
 has_no_scheduler() { [ "$(</sys/kernel/sched_ext/state)" = disabled ]; }

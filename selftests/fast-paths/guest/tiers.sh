@@ -1,7 +1,6 @@
 #!/bin/bash
 # tiers.sh MODULE: runs in the guest: selftests/run.sh with the cases that run in every tier, in each tier of $T_VM_TIERS. Each case
 # is one result of ours; speaks TAP. $T_SUITES and $T_LONG as in ../suites.sh.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse && guest_scratch scratch /mnt && mkdir /mnt/run && insmod "$1" && insmod "${1%/*}/claudefs_gate.ko" || exit 1
 # an emulated machine is some twenty times slower: the same checks, fewer repetitions

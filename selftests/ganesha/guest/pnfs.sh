@@ -3,15 +3,11 @@
 #   a   a native mount
 #   p   NFS 4.2 from the gateway mds, with layouts for the gateways ds1 and ds2; root is not squashed
 #   n   NFS 4.2 from the gateway plain, without layouts; root is squashed
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse nfsv4 nfs_layout_nfsv41_files && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
 export T_DIR=/mnt/t T_ISOLATED='' HOME=/mnt/t NFS_GRACE_S=60
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/ganesha.sh
 . "$T_TOP/selftests/lib/ganesha.sh"
 declare -A port=([mds]=20490 [ds1]=20491 [ds2]=20492 [plain]=20493)
 

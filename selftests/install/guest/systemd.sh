@@ -1,7 +1,6 @@
 #!/bin/bash
 # systemd.sh first|second: a service of the machine that vm/guest/systemd.sh sets up, with the released and
 # the current packages in /share. The machine reboots when it ends. Prints TAP.
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 stty -onlcr <&1
 

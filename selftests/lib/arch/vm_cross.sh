@@ -5,9 +5,7 @@
 #   vm_cross_tap [OPTION...] -- SCRIPT [ARGUMENT...]    vm_tap_steady on that machine, with its programs and a scratch disk
 #   vm_cross_cases ARCH              the mount, data and coherence cases, and the unit tests of formats and pages
 #   vm_cross_storage ARCH            NVMe passthrough, and an exchange of file systems with this machine
-# shellcheck source=selftests/vm/machine/arch.sh
 . "$T_TOP/selftests/vm/machine/arch.sh"
-# shellcheck source=selftests/lib/arch/page_size.sh
 . "$T_TOP/selftests/lib/arch/page_size.sh"
 
 vm_cross_need() {

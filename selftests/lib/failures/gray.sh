@@ -13,15 +13,10 @@
 #   gray_load                   starts verifying writers on two mounts
 #   gray_survives WHAT REGEX    results: health names the fault, writers go on, the cluster recovers
 #   gray_end                    results: nothing that was acknowledged is lost, and fsck is content
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/netns.sh
 . "$T_TOP/selftests/lib/netns.sh"
-# shellcheck source=selftests/lib/failures/slow_disk.sh
 . "$T_TOP/selftests/lib/failures/slow_disk.sh"
-# shellcheck source=selftests/lib/failures/load.sh
 . "$T_TOP/selftests/lib/failures/load.sh"
 
 # shellcheck disable=SC2034 # for the cases

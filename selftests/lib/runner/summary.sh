@@ -5,7 +5,6 @@ SKIP_REASONS_MAX=10
 
 summary_begin() {
 	[ "$quiet" ] || return 0
-	# shellcheck source=scripts/progress.sh
 	. scripts/progress.sh
 	progress_begin "running the test cases" ${#queue_commands[@]}
 }

@@ -1,7 +1,6 @@
 #!/bin/bash
 # automount.sh: a service of the machine that vm/guest/systemd.sh sets up, with the programs in /share.
 # It runs the README's single server under its unit, and automounts it. Prints TAP.
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 stty -onlcr <&1
 

@@ -1,15 +1,11 @@
 #!/bin/bash
 # ktls.sh: runs in the guest, with the tls module: the transport's unit tests, fio on three servers,
 # and the TLS integration case.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse tls && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
 export T_DIR=/mnt/t T_TLS=1 T_ISOLATED=net T_START_SECONDS=120
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
 
 counter() { awk -v name="$1" '$1 == name { print $2 }' /proc/net/tls_stat; }

@@ -1,16 +1,12 @@
 #!/bin/bash
 # ktls_rekey.sh: runs in a guest whose kTLS cannot replace a key. Keys wear out all the time (see
 # selftests/short_keys), which ends their connections. Applications must not notice.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse tls && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
 export T_DIR=/mnt/t T_TLS=1 T_ISOLATED=net T_START_SECONDS=120
 T_BIN=$T_BIN/../selftests/short_keys
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
 
 worn_out() { grep -q "cannot replace the $1 key" "${@:2}"; } # sending|receiving LOG...

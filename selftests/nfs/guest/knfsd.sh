@@ -4,11 +4,8 @@
 #   a   a native mount
 #   p   NFS 4.2 from gp, a persistent mount of that directory; root is not squashed
 #   n   NFS 4.2 from gn, an ordinary mount of the whole file system; root is squashed
-# shellcheck source=selftests/lib/knfsd_guest.sh
 . "$T_TOP/selftests/lib/knfsd_guest.sh"
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 mount_data() { CLUSTER_ADDR=$CLUSTER_ADDR:/data cluster_mount "$@"; }

@@ -1,15 +1,12 @@
 #!/bin/bash
 # nfs.sh DIR: runs in the guest, as docs/guide/nfs.md says: the kernel's NFS server exports the mount "a", and the kernel's NFS client mounts that
 # as "n". The mount "b" of the same file system sees what is done there, and the other way round. DIR: nfs-utils. Speaks TAP.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse nfsd nfsv4 && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
 export T_DIR=/mnt/t T_ISOLATED='' PATH=$PATH:$1/usr/sbin:$1/usr/bin
 utils=$1
 nfs() { LD_LIBRARY_PATH=$utils/usr/lib/x86_64-linux-gnu "$@"; }
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 a=$T_DIR/a b=$T_DIR/b n=$T_DIR/n
 

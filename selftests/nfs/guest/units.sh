@@ -1,7 +1,6 @@
 #!/bin/bash
 # units.sh first|second: a service of the machine that vm/guest/systemd.sh sets up, with the
 # packages in /share. /mnt/a is NFS from the kernel's server, and /mnt/b from Ganesha. Prints TAP.
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 stty -onlcr <&1
 T_POLL_SECONDS=1

@@ -1,13 +1,10 @@
 #!/bin/bash
 # nvme.sh: runs in the guest: the NVMe back end on drives with blocks of 512 and 4096 bytes, and one that fails in places.
 # Speaks TAP.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules nvme ext4 fuse && rm -rf /tmp/t && mkdir /tmp/t && cd /tmp/t || exit 1
 export T_DIR=/tmp/t T_ISOLATED='' T_START_SECONDS=120
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 small=$(guest_drive n512) large=$(guest_drive n4k) bad=$(guest_drive nbad) gen=$(guest_drive n4k char) || exit 1

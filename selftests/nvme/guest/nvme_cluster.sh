@@ -1,15 +1,11 @@
 #!/bin/bash
 # nvme_cluster.sh: runs in the guest: a server on two NVMe namespaces, real programs on its mount, kill -9, and drives that are
 # pulled while it serves, and put back. Speaks TAP.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules nvme fuse ext4 && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
 export T_DIR=/mnt/t T_ISOLATED='' T_START_SECONDS=120
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/direct.sh
 . "$T_TOP/selftests/lib/direct.sh"
 small=$(guest_drive n512) large=$(guest_drive n4k) || exit 1
 claudefs() { "$T_BIN/claudefs" "$@"; }

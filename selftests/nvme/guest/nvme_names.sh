@@ -1,10 +1,8 @@
 #!/bin/bash
 # The guest's part of nvme/names.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules nvme fuse ext4 && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
 export T_DIR=/mnt/t T_ISOLATED='' T_START_SECONDS=120
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 PATH=$T_BIN:$PATH
 common=nvme:eui.0000000000000001 uuid=$(</proc/sys/kernel/random/uuid)

@@ -1,10 +1,8 @@
 #!/bin/bash
 # nvme_store.sh: runs in the guest: the store's unit tests with an NVMe drive below. Speaks TAP.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules nvme && rm -rf /tmp/t && mkdir /tmp/t && cd /tmp/t || exit 1
 export T_DIR=/tmp/t T_ISOLATED=''
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 run() { # DRIVE TEST [VARIABLE=VALUE]...

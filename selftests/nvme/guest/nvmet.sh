@@ -1,15 +1,11 @@
 #!/bin/bash
 # nvmet.sh: runs in the guest: servers on drives over loop, TCP and RDMA, and what happens to such drives. The kernel's
 # multipath is on, as distributions have it: the node that is opened outlives its controller. Speaks TAP.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
-# shellcheck source=selftests/lib/nvmet_guest.sh
 . "$T_TOP/selftests/lib/nvmet_guest.sh"
 guest_modules fuse ext4 && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t && nvmet_start || exit 1
 export T_DIR=/mnt/t T_ISOLATED='' T_START_SECONDS=120
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 claudefs() { "$T_BIN/claudefs" "$@"; }
 declare -A number=([loop]=1 [tcp]=2 [rdma]=3) block=([loop]=4096 [tcp]=512 [rdma]=4096)

@@ -1,15 +1,11 @@
 #!/bin/bash
 # nvmet_errors.sh: runs in the guest: a server on a drive over TCP (loop and RDMA with T_LONG=1), some blocks of which cannot be read or written.
 # Speaks TAP.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
-# shellcheck source=selftests/lib/nvmet_guest.sh
 . "$T_TOP/selftests/lib/nvmet_guest.sh"
 guest_modules fuse ext4 dm-mod && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t && nvmet_start || exit 1
 export T_DIR=/mnt/t T_ISOLATED='' T_START_SECONDS=120
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 declare -A number=([loop]=1 [tcp]=2 [rdma]=3)
 sectors=$((256 * 2048))

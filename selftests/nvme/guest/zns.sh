@@ -1,13 +1,10 @@
 #!/bin/bash
 # zns.sh: runs in the guest, in two lives of it: a server on a zoned drive is filled, emptied and filled again, cleans under
 # load, and is cut off with the machine; then it is checked. Speaks TAP.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules nvme fuse ext4 && rm -rf /tmp/t && mkdir -p /tmp/t /mnt && cd /tmp/t || exit 1
 export T_DIR=/tmp/t T_ISOLATED='' T_START_SECONDS=120 T_TARGETS=nvme:serial.zns.1
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 guest_drive zns >/dev/null && guest_drive small >/dev/null || exit 1
 journal=/share/journal

@@ -2,9 +2,7 @@
 # zns_killed.sh drive: owns a zoned NVMe drive and lends it to the other machine, until that is done.
 # zns_killed.sh serve LIFE [last]: a server on it. What the lives 1 to LIFE - 1 got acknowledged must be there. Then a load, until
 #   somebody kills this machine; the last one ends by itself. Speaks TAP.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
-# shellcheck source=selftests/lib/nvmet_guest.sh
 . "$T_TOP/selftests/lib/nvmet_guest.sh"
 NVMET_ADDR[tcp]=10.78.0.1
 address() { # ADDRESS: of the only network card
@@ -21,9 +19,7 @@ fi
 life=$2
 rm -rf /tmp/t && mkdir -p /tmp/t/state && cd /tmp/t || exit 1
 export T_DIR=/tmp/t T_ISOLATED='' T_START_SECONDS=120 T_TIER=plain
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 name=nvme:nguid.00000000000000000000000000000001
 guest_modules fuse nvme-tcp && address 10.78.0.2 || exit 1

@@ -1,13 +1,10 @@
 #!/bin/bash
 # large_folios.sh: runs in the guest, for ../large_folios.sh. Each case is one result.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
 export T_DIR=/mnt/t T_ROOT=/mnt/run B=${T_BIN%/release/bin} T_SLOW=10 JOBS=1
 export T_ISOLATED=net T_RACE_ROUNDS=30 T_ROUNDS=8 T_OPS=100 T_SECONDS=1
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 cluster_start

@@ -2,15 +2,11 @@
 # large_pages.sh PAGE_BYTES: runs in the guest. Its NVMe drive "store" holds a file system that the
 # host has made, with a backup and checksums in /share. It restores and extends that, and leaves a
 # backup of a new file system on the drive "own". Speaks TAP.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules nvme fuse && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
 export T_DIR=/mnt/t T_ISOLATED='' T_START_SECONDS=120
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/arch/page_size.sh
 . "$T_TOP/selftests/lib/arch/page_size.sh"
 guest_drive own >/dev/null && guest_drive store >/dev/null && guest_drive spare >/dev/null || exit 1
 

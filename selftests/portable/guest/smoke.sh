@@ -1,13 +1,10 @@
 #!/bin/bash
 # smoke.sh [COHERENCE_CASE...]: runs in the guest: a server and two mounts on the kernel that is there, a choice of the coherence and POSIX
 # checks (those without thousands of operations), and an fsck of what they leave behind. Speaks TAP.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
 export T_DIR=/mnt/t T_ISOLATED=''
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 doctor=$("$T_BIN/claudefs" doctor 2>&1)
@@ -19,7 +16,6 @@ like "$doctor" "^kernel $(uname -r | sed 's/[.+]/\\&/g')" "claudefs doctor names
 cluster_start
 cluster_mount a
 cluster_mount b
-# shellcheck source=selftests/portable/guest/observe.sh
 . "$T_TOP/selftests/portable/guest/observe.sh"
 tap_from "$T_PROGS/coherence" --rounds 4 "$T_DIR/a" "$T_DIR/b" create rename_ replace listing times xattrs small_file mapped \
 	append truncates direct removed_elsewhere

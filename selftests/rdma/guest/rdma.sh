@@ -1,8 +1,6 @@
 #!/bin/bash
 # rdma.sh PART...: runs in the guest: servers and mounts over soft-RoCE. Speaks TAP.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
-# shellcheck source=selftests/lib/rdma_guest.sh
 . "$T_TOP/selftests/lib/rdma_guest.sh"
 guest_modules fuse && guest_scratch scratch /mnt && cd /mnt || exit 1
 case $1 in
@@ -10,13 +8,9 @@ cluster | fabric_*) rdma_start_pair ;;
 *) rdma_start ;;
 esac || exit 1
 export T_DIR=/mnt T_ISOLATED='' T_START_SECONDS=120
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/direct.sh
 . "$T_TOP/selftests/lib/direct.sh"
 CLUSTER_ADDR=$RDMA_HOST:9510 T_MOUNT_OPTS=${T_MOUNT_OPTS:+$T_MOUNT_OPTS,}nolocal_reads
 MIB=8

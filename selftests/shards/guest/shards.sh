@@ -1,14 +1,9 @@
 #!/bin/bash
 # shards.sh UTILS MODULES: runs in the guest. Speaks TAP.
-# shellcheck source=selftests/lib/knfsd_guest.sh
 . "$T_TOP/selftests/lib/knfsd_guest.sh"
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/vm_bpf.sh
 . "$T_TOP/selftests/lib/vm_bpf.sh"
-# shellcheck source=selftests/lib/shard_client.sh
 . "$T_TOP/selftests/lib/shard_client.sh"
 
 try "the modules load" insmod "$2/claudefs_fuse.ko" && insmod "$2/claudefs_gate.ko" || exit 1

@@ -3,7 +3,6 @@
 # lane: gate
 # needs: nothing
 # parallel: background
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 tap_seeds sim/clients

@@ -4,7 +4,6 @@
 # timeout: 900
 # needs: nothing
 # parallel: background
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 simulate() { TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" "$@"; }

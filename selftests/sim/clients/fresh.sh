@@ -5,7 +5,6 @@
 # timeout: 1500
 # needs: nothing
 # parallel: background
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 simulate() { TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" "$@"; }

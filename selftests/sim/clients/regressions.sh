@@ -5,7 +5,6 @@
 # needs: nothing
 # timeout: 900
 # parallel: background
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 simulate() { TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --only "$@"; }

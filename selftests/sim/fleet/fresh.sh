@@ -3,7 +3,6 @@
 # lane: long
 # timeout: 900
 # parallel: background
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 simulate() { tap_from "$T_PROGS/fleet" --start "$T_SEED" "$@"; }

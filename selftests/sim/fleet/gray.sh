@@ -4,7 +4,6 @@
 # needs: nothing
 # timeout: 900
 # parallel: background
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 simulate() { tap_from "$T_PROGS/fleet" --gray "$@"; }

@@ -4,7 +4,6 @@
 # lane: long
 # needs: nothing
 # parallel: background
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 tap_from "$T_PROGS/fleet" --restarts

@@ -3,7 +3,6 @@
 # lane: long
 # needs: nothing
 # parallel: background
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 tap_from "$T_PROGS/fleet" --start 13 --seeds 1

@@ -5,7 +5,6 @@
 # needs: nothing
 # timeout: 3600
 # parallel: background
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 search() { tap_from "$T_PROGS/fleet" --search "$@"; }

@@ -4,7 +4,6 @@
 # needs: nothing
 # timeout: 900
 # parallel: background
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 search() { tap_from "$T_PROGS/fleet" --search --basic --plain --start "$1"; } # SEED

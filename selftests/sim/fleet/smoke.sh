@@ -4,7 +4,6 @@
 # lane: gate,long
 # needs: nothing
 # parallel: background
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 if in_gate; then

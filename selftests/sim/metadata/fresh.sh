@@ -3,7 +3,6 @@
 # lane: long
 # timeout: 1500
 # parallel: background
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 simulate() { tap_from "$T_PROGS/sim" --start "$T_SEED" --seeds "$@"; }

@@ -3,7 +3,6 @@
 # lane: long
 # needs: nothing
 # parallel: background
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 # fsck must not take a torn, unacknowledged object in a zone for corruption.

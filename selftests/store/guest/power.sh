@@ -4,14 +4,11 @@
 #   acknowledged, until the power goes.
 # power.sh check PREFIX...: these drives after that: ext4 comes back, fsck finds nothing wrong with any store, and what the
 #   journals acknowledge is there. Speaks TAP.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse virtio_blk ext4 nvme || exit 1
 mkdir -p /tmp/power
 export T_DIR=/tmp/power T_ISOLATED=''
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 configure() { # NAME PORT TARGET STATE_DIR

@@ -1,6 +1,5 @@
 #!/bin/bash
 # Runs in the guest: brings the CXL memory online as node 1 and starts a server on it. Speaks TAP.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 cxl=/sys/bus/cxl/devices node=/sys/devices/system/node/node1 addr=127.0.0.1:9510 n=0 bad=0
 check() { # NAME COMMAND...

@@ -1,12 +1,9 @@
 #!/bin/bash
 # sched.sh: runs in the guest, on two CPUs, and speaks TAP. See ../sched.sh.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse && mount -t tmpfs tmpfs /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
 export T_DIR=/mnt/t T_ISOLATED='' PATH=$PATH:/usr/sbin:/sbin
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 SCX=/sys/kernel/sched_ext CGROUPS=/sys/fs/cgroup CPU1=/sys/devices/system/cpu/cpu1/online
 SECOND=("$T_BIN/claudefsd" --listen 127.0.0.1:9600 --state-dir "$T_DIR/state2" --target "$T_DIR/second.img")

@@ -1,11 +1,9 @@
 #!/bin/bash
 # cases.sh: runs in the guest: each case tagged "guest: yes" is one result. This kernel has every
 # feature, so a skip is a failure, and so is a probe that says no.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
 export T_DIR=/mnt/t T_ROOT=/mnt/run B=${T_BIN%/release/bin}
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 features=$("$T_PROGS/kernel_features")

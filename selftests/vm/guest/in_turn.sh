@@ -1,12 +1,10 @@
 #!/bin/bash
 # in_turn.sh STEP...: runs in the guest. A STEP is a case, such as posix/data, which runs in the short
 # form of the gate, or a unit test. It must not be skipped as a whole. Speaks TAP.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
 export T_DIR=/mnt/t T_ISOLATED='' T_LANE=gate T_START_SECONDS=120 PATH=$T_BIN:$PATH
 export PYTHONDONTWRITEBYTECODE=1
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 run_case() {

@@ -2,7 +2,6 @@
 # systemd.sh first|second TOOLS CHECKS: runs in the guest. It makes the drive "root" the root file
 # system, adds the unpacked packages in TOOLS, and hands the machine to systemd, which runs
 # selftests/CHECKS as a service.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 set -e
 boot=$1 tools=$2 checks=$3

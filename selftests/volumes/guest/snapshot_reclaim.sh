@@ -1,15 +1,11 @@
 #!/bin/bash
 # snapshot_reclaim.sh: runs in a guest whose kernel lacks the fix of the reclaim deadlock. A client with
 # another network namespace and boot ID stands for one on another machine. Speaks TAP.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse veth && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
 export T_DIR=/mnt/t T_ISOLATED='' T_START_SECONDS=120
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/snapshot_mount.sh
 . "$T_TOP/selftests/lib/snapshot_mount.sh"
 PF_MEMALLOC_NOIO=$((0x80000)) FILES=150
 

@@ -1,10 +1,8 @@
 #!/bin/bash
 # gray.sh: the write throughput of three servers while a part of one is slow or hung, to that while
 # the same server is stopped.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 T_PROGS=$T_BIN/../selftests/progs
-# shellcheck source=selftests/lib/failures/gray.sh
 . "$T_TOP/selftests/lib/failures/gray.sh"
 
 WINDOW=15

@@ -1,6 +1,5 @@
 #!/bin/bash
 # latency.sh: the p99 of creates on one server, idle and while another mount writes at full speed.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 
 measure() { # TEXT

@@ -1,6 +1,5 @@
 #!/bin/bash
 # messages.sh: the messages per operation, in the simulator.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 
 "$T_BIN/../selftests/progs/fleet" --report >&3 || exit 1

@@ -1,6 +1,5 @@
 #!/bin/bash
 # moved.sh: the bytes that all nodes backfill when a fourth and a fifth node join, to their shares.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 
 backfilled() {

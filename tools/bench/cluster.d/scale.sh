@@ -1,7 +1,6 @@
 #!/bin/bash
 # scale.sh: fills one server, the first and last tenth through a mount, and measures create and
 # lookup rates after each of these. Lookups come from a new mount, in random order.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 
 on_new_mount() { # LABEL DIRECTORY PHASES FILES [MOUNT-OPTION]

@@ -6,7 +6,6 @@
 # With --icount, QEMU runs one CPU at a time and switches at its next timer, up to 2 ms later. A
 # thread that is woken from another CPU waits for that under any scheduler. So a QEMU timer that
 # the guest does not see makes all CPUs run within INTERLEAVE_US (100); 0 leaves it out.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 : "${KERNEL:=7}" "${INTERLEAVE_US:=100}"
 

@@ -2,9 +2,7 @@
 # sched_guest.sh ROUNDS SECONDS: the part of ../sched.sh that runs in the VM. For each round and scheduler,
 # it leaves in /share the output of schedbench, and the server's pid followed by a scheduler trace.
 set -eu
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
-# shellcheck source=tools/bench/harness/common.sh
 . "$T_TOP/tools/bench/harness/common.sh"
 ADDRESS=127.0.0.1:9510 TRACING=/sys/kernel/tracing
 

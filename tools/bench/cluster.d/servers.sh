@@ -1,7 +1,6 @@
 #!/bin/bash
 # servers.sh: three servers with two replicas, or one with TLS, beside a plain one. All share this
 # machine, so the result is the cost of the additional work.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 
 mount_kind() { # one|three|tls

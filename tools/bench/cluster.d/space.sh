@@ -2,7 +2,6 @@
 # space.sh: one file is overwritten at random on three servers with two replicas. Reports the most
 # space that df showed as used,
 # and whether a file that fills 69 % of the cluster meets ENOSPC.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 
 df_mib() { df -m --output="$1" a | awk 'NR == 2 { print $1 }'; } # FIELD

@@ -2,9 +2,7 @@
 # stalls.sh: how long a writer stalls when one of three servers fails (two copies).
 # The writer loops over create, a 1 MiB write and fsync; a second mount is idle. Prints, for each
 # scenario that matches FAULTS, the median over ROUNDS of the longest iteration, and the target.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
-# shellcheck source=selftests/lib/netns.sh
 . "$T_TOP/selftests/lib/netns.sh"
 
 # Prints the longest iteration in milliseconds. Runs until 3 s after the file `faulted` appears, and then

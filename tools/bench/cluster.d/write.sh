@@ -1,7 +1,6 @@
 #!/bin/bash
 # write.sh: one sequential writer with a final fsync. Three servers with two replicas take turns with
 # CephFS on three OSDs. Then, on six nodes, 4+2 takes turns with three replicas.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 for file in processes cephfs; do
 	# shellcheck source=/dev/null

@@ -1,11 +1,8 @@
 #!/bin/bash
 # io.sh: fio in a pod, and on a mount of the host with the same options and certificate. The two take
 # turns at going first. Each reads a file that a third client has just written, so its cache is cold.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
-# shellcheck source=selftests/lib/csi.sh
 . "$T_TOP/selftests/lib/csi.sh"
-# shellcheck source=selftests/lib/kubernetes.sh
 . "$T_TOP/selftests/lib/kubernetes.sh"
 set -o pipefail
 

@@ -1,9 +1,7 @@
 #!/bin/bash
 # memory.sh: the proportional set size of the mounter and its clients, for each volume. It leaves out
 # the kernel's memory and the page cache.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
-# shellcheck source=selftests/lib/csi.sh
 . "$T_TOP/selftests/lib/csi.sh"
 
 family_memory() { # PID

@@ -1,9 +1,7 @@
 #!/bin/bash
 # publish.sh: the median of 21 calls of NodePublishVolume, each with a new mount group. curl times the
 # call, because grpcurl takes longer to start than the call takes.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
-# shellcheck source=selftests/lib/csi.sh
 . "$T_TOP/selftests/lib/csi.sh"
 
 publish_us() { # ID GROUP

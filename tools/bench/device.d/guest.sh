@@ -1,7 +1,6 @@
 #!/bin/bash
 # guest.sh rates ROUNDS | counts: the part of nvme.sh that runs in the test machine.
 set -euo pipefail
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules nvme
 block=$(guest_drive bench) char=$(guest_drive bench char)

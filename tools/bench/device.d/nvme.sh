@@ -1,7 +1,6 @@
 #!/bin/bash
 # nvme.sh: the back end takes turns with fio's io_uring_cmd engine, and with O_DIRECT on the block
 # device. In the second boot, the clock counts instructions.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 
 drive=(--append nvme_core.multipath=N --nvme "$T_DIR/bench,size=512M,lba=4096,atomic=128K")

@@ -1,7 +1,6 @@
 #!/bin/bash
 # drives.sh: the start of a full drive, and the CPU time of writing to a large one. The store is the
 # real one, and the drives are simulated: they keep no object data. It needs about 4 GiB of memory.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 
 big_drive=$T_BIN/../selftests/progs/big_drive

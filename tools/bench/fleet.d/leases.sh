@@ -1,7 +1,6 @@
 #!/bin/bash
 # leases.sh: CACHERS mounts read data sets that together have three times as many files as the
 # lease table has records, twice. A new mount arrives in between.
-# shellcheck source=tools/bench/fleet.d/lib.sh
 . "$T_TOP/tools/bench/fleet.d/lib.sh"
 
 FILES=1500 NEW_FILES=200

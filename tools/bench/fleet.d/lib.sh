@@ -1,7 +1,5 @@
 # lib.sh: what the parts of the benchmark `fleet` share.
 # shellcheck shell=bash
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
-# shellcheck source=selftests/lib/crowd.sh
 . "$T_TOP/selftests/lib/crowd.sh"
 set -o pipefail

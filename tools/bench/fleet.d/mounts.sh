@@ -1,6 +1,5 @@
 #!/bin/bash
 # mounts.sh: MOUNTS real mounts each make a burst of 64 parallel lookups and reads, and then idle.
-# shellcheck source=tools/bench/fleet.d/lib.sh
 . "$T_TOP/tools/bench/fleet.d/lib.sh"
 
 IDLE_SECONDS=15

@@ -2,7 +2,6 @@
 # neighbours.sh: a quiet client's latency beside one that floods the server with reads and creates,
 # and one that has left the network in the middle of its reads. Those two stand for other machines,
 # so they run at the lowest priority.
-# shellcheck source=tools/bench/fleet.d/lib.sh
 . "$T_TOP/tools/bench/fleet.d/lib.sh"
 
 PHASE_SECONDS=10

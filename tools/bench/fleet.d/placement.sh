@@ -2,7 +2,6 @@
 # placement.sh: balance and rebuild of 200 servers with 24 drives of 61 TB, 80 % full. It is
 # simulated: the planner and the placement are real, and a rebuild is a model of the real limits
 # (selftests/lib/programs/placement_model.c). A drive is assumed to write 3 GB/s and to read 6 GB/s.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 
 DRIVE_WRITES=3000000000

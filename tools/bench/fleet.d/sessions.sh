@@ -1,7 +1,6 @@
 #!/bin/bash
 # sessions.sh: SESSIONS idle TLS sessions with 100 leases each on three servers, and a failover
 # just after one more client has died.
-# shellcheck source=tools/bench/fleet.d/lib.sh
 . "$T_TOP/tools/bench/fleet.d/lib.sh"
 
 T_TLS=1 IDLE_SECONDS=20

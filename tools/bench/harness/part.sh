@@ -2,19 +2,12 @@
 # own, in the empty directory T_DIR, and starts servers and mounts as the tests do.
 # shellcheck shell=bash
 T_ISOLATED=${T_ISOLATED-net} T_LANE=long
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
-# shellcheck source=selftests/lib/health.sh
 . "$T_TOP/selftests/lib/health.sh"
-# shellcheck source=selftests/lib/nodes.sh
 . "$T_TOP/selftests/lib/nodes.sh"
-# shellcheck source=tools/bench/harness/common.sh
 . "$T_TOP/tools/bench/harness/common.sh"
-# shellcheck source=tools/bench/harness/results.sh
 . "$T_TOP/tools/bench/harness/results.sh"
 PATH=$T_BIN:$PATH
 cd "$T_DIR" || exit 1

@@ -2,9 +2,7 @@
 # A benchmark's own suite.sh declares its parts and sizes. It can replace prepare, which runs with
 # the host's network, as well as usage, parse_arguments, run_suite and save_results.
 # shellcheck shell=bash
-# shellcheck source=tools/bench/harness/common.sh
 . "$T_TOP/tools/bench/harness/common.sh"
-# shellcheck source=scripts/packages.sh
 . "$T_TOP/scripts/packages.sh"
 
 export bench QUICK=''

@@ -1,7 +1,6 @@
 #!/bin/bash
 # bpf.sh: the BPF fast path in the test VM. The files are made on the host, which is faster, in a
 # store that the VM gets as a disk.
-# shellcheck source=tools/bench/kernel.d/lib.sh
 . "$T_TOP/tools/bench/kernel.d/lib.sh"
 
 make_files() {

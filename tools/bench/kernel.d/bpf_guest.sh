@@ -2,7 +2,6 @@
 # bpf_guest.sh MODULE FILES: runs in the test machine for kernel.d/bpf.sh, and prints its rows: instructions (the clock counts them) and
 # requests, the fewer the better. The drive `files` has a store in which FILES names stand in one directory, ten in another.
 . "$T_TOP/selftests/lib/vm_guest.sh"
-# shellcheck source=tools/bench/harness/common.sh
 . "$T_TOP/tools/bench/harness/common.sh"
 files=$2
 guest_modules fuse virtio_blk ext4 && mkdir -p /mnt && mount -t ext4 "$(guest_drive files)" /mnt && cd /mnt && insmod "$1" || exit 1

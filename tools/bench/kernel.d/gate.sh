@@ -1,6 +1,5 @@
 #!/bin/bash
 # gate.sh: an ordinary file that passes through a gate, in the test VM.
-# shellcheck source=tools/bench/kernel.d/lib.sh
 . "$T_TOP/tools/bench/kernel.d/lib.sh"
 
 [ "$MODULES" ] || not_measured "${CLAUDEFS_NO_VM:-the module was not built}"

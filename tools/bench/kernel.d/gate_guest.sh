@@ -3,7 +3,6 @@
 # cache is on that ext4), and on one that does not; then their ratios to ext4. It has no journal: what is compared is the way there.
 # pass_min=0: of a file that is written in one stream and then read from the page cache too little is seen to take it otherwise.
 . "$T_TOP/selftests/lib/vm_guest.sh"
-# shellcheck source=tools/bench/harness/common.sh
 . "$T_TOP/tools/bench/harness/common.sh"
 guest_modules fuse && guest_scratch scratch /mnt && cd /mnt && insmod "$1" || exit 1
 shift

@@ -1,6 +1,5 @@
 # lib.sh: what the parts of the benchmark `kernel` share.
 # shellcheck shell=bash
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 
 not_measured() { # REASON

@@ -1,6 +1,5 @@
 #!/bin/bash
 # matrix.sh: the instructions of application patterns on each fast path, in the test VM.
-# shellcheck source=tools/bench/kernel.d/lib.sh
 . "$T_TOP/tools/bench/kernel.d/lib.sh"
 
 [ "$MODULES" ] || not_measured "${CLAUDEFS_NO_VM:-the modules were not built}"

@@ -1,6 +1,5 @@
 #!/bin/bash
 # open.sh: opens and closes a cached file. local_lock=all saves the FLUSH request.
-# shellcheck source=tools/bench/kernel.d/lib.sh
 . "$T_TOP/tools/bench/kernel.d/lib.sh"
 
 start_server

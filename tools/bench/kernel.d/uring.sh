@@ -1,7 +1,6 @@
 #!/bin/bash
 # uring.sh: requests that the client answers, through io_uring and through /dev/fuse. The rows for
 # libfuse use a null file system, and so show the kernel's share of the cost.
-# shellcheck source=tools/bench/kernel.d/lib.sh
 . "$T_TOP/tools/bench/kernel.d/lib.sh"
 
 [ -w "$URING_PARAM" ] || not_measured "the kernel has no FUSE over io_uring"

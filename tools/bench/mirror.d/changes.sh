@@ -1,7 +1,6 @@
 #!/bin/bash
 # changes.sh: a round with 100 changed files, among many and among few. rsync then updates the
 # former replica once.
-# shellcheck source=tools/bench/mirror.d/lib.sh
 . "$T_TOP/tools/bench/mirror.d/lib.sh"
 
 prepare() { # NAME FILES: NAME.chosen gets 100 paths, from up to 20 directories

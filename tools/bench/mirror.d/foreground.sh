@@ -1,7 +1,6 @@
 #!/bin/bash
 # foreground.sh: durable sequential writes to the primary, during a round and while that round is
 # paused. Both sites and the link share the CPUs and the disk of this machine.
-# shellcheck source=tools/bench/mirror.d/lib.sh
 . "$T_TOP/tools/bench/mirror.d/lib.sh"
 
 write() { write_copy data "a/v/$1"; }

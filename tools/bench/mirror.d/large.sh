@@ -1,6 +1,5 @@
 #!/bin/bash
 # large.sh: the first copy of large files, from `mirror add` on, beside iperf3 with as many bytes.
-# shellcheck source=tools/bench/mirror.d/lib.sh
 . "$T_TOP/tools/bench/mirror.d/lib.sh"
 
 sites_start "$MIB"

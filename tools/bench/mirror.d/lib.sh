@@ -1,8 +1,6 @@
 # lib.sh: what the parts of the benchmark `mirror` share. They mirror a/NAME to b/NAME.
 # shellcheck shell=bash
-# shellcheck source=tools/bench/volumes.d/lib.sh
 . "$T_TOP/tools/bench/volumes.d/lib.sh"
-# shellcheck source=selftests/lib/mirror.sh
 . "$T_TOP/selftests/lib/mirror.sh"
 
 # The mounts have nowsync, which favours rsync. The TCP windows are large enough for the link.

@@ -1,6 +1,5 @@
 #!/bin/bash
 # rename.sh: the IP traffic, in both directions, of the round after a tree is renamed.
-# shellcheck source=tools/bench/mirror.d/lib.sh
 . "$T_TOP/tools/bench/mirror.d/lib.sh"
 
 sites_start "$RENAME_MIB"

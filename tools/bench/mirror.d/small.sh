@@ -1,6 +1,5 @@
 #!/bin/bash
 # small.sh: the first copy of small files, from `mirror add` on, beside rsync. Each runs once.
-# shellcheck source=tools/bench/mirror.d/lib.sh
 . "$T_TOP/tools/bench/mirror.d/lib.sh"
 
 sites_start $((FILES / 32))

@@ -1,6 +1,5 @@
 #!/bin/bash
 # large.sh: fio on one large file. The label `direct` is O_DIRECT on the disk below the others.
-# shellcheck source=tools/bench/mount.d/lib.sh
 . "$T_TOP/tools/bench/mount.d/lib.sh"
 
 # Unaligned buffers would be copied more slowly on some CPUs, by any file system.

@@ -1,6 +1,5 @@
 # lib.sh: mounts ClaudeFS, a new ext4 on the same disk, and a null FUSE file system.
 # shellcheck shell=bash
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 
 # Sets the microseconds of a round trip on loopback, and of one with a journal write.

@@ -1,7 +1,6 @@
 #!/bin/bash
 # metadata.sh: operations on empty and small files. An operation's floor is its time on the null
 # file system, plus that of the request which it needs.
-# shellcheck source=tools/bench/mount.d/lib.sh
 . "$T_TOP/tools/bench/mount.d/lib.sh"
 
 phases=mkdir,create,stat,statneg,open,readdir,readdirplus,chmod,rename,renamex,unlink,rmdir

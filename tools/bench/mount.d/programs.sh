@@ -1,7 +1,6 @@
 #!/bin/bash
 # programs.sh: untar and git clone. The floor of an untar is its time on the null file system, plus
 # two durable requests for each file. git cannot run there, because it reads what it wrote.
-# shellcheck source=tools/bench/mount.d/lib.sh
 . "$T_TOP/tools/bench/mount.d/lib.sh"
 
 make_tree() {

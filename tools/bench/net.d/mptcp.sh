@@ -1,8 +1,6 @@
 #!/bin/bash
 # mptcp.sh: a sequential writer over two links of 200 Mbit/s takes turns with TCP over one of them.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
-# shellcheck source=selftests/cluster/two_links.sh
 . "$T_TOP/selftests/cluster/two_links.sh"
 
 write() { # MOUNT

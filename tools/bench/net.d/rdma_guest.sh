@@ -1,9 +1,7 @@
 #!/bin/bash
 # rdma_guest.sh MIB: runs in the guest; see rdma.sh.
 set -euo pipefail
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
-# shellcheck source=selftests/lib/rdma_guest.sh
 . "$T_TOP/selftests/lib/rdma_guest.sh"
 count=$1 depth=8 port=18515 target=0.85
 rdma_start

@@ -1,6 +1,5 @@
 #!/bin/bash
 # tcp.sh: 1 MiB messages over one loopback connection take turns with one iperf3 stream.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 
 stream_rate() {

@@ -1,6 +1,5 @@
 #!/bin/bash
 # tls.sh: a mount of a server with TLS takes turns with a mount of one without. Reads use a new mount.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 
 mount_kind() { # plain|tls

@@ -2,9 +2,7 @@
 # ganesha.sh: sequential I/O through the NFS-Ganesha gateway, beside a native mount and Ganesha
 # exporting ext4. Writes end with a commit, and reads start with empty caches. The client is the
 # kernel's (NFS 4.1), or stream.py if the kernel has none.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
-# shellcheck source=selftests/lib/ganesha.sh
 . "$T_TOP/selftests/lib/ganesha.sh"
 
 [ "$(findmnt -no FSTYPE -T .)" = ext4 ] || die "$T_DIR is not on ext4: use --dir"

@@ -1,6 +1,5 @@
 #!/bin/bash
 # knfsd.sh: the kernel's NFS server in the test VM, whose clock counts instructions.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 
 # With fast strings the clock would count every copied byte as an instruction.

@@ -1,9 +1,7 @@
 #!/bin/bash
 # knfsd_guest.sh UTILS ROUNDS MIB COPY_MIB: the part "knfsd" of the benchmark `nfs`, in the test VM.
 # Writes end with fsync. Reads start with empty page caches, in the NFS client and the gateway.
-# shellcheck source=selftests/lib/knfsd_guest.sh
 . "$T_TOP/selftests/lib/knfsd_guest.sh"
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 rounds=$2 mib=$3 copy_mib=$4 tap_done=1
 exec 3>&1

@@ -1,6 +1,5 @@
 #!/bin/bash
 # files.sh: ordinary files with cache=cto, on the cache's file system, and without passthrough.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 
 data_requests() {

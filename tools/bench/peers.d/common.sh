@@ -1,6 +1,5 @@
 # common.sh: workload sizes and helpers that suite.sh and measure.sh share.
 # shellcheck shell=bash
-# shellcheck source=tools/bench/harness/common.sh
 . "$T_TOP/tools/bench/harness/common.sh"
 
 # shellcheck disable=SC2034 # jobs.sh reads the sizes

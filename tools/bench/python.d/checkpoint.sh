@@ -1,6 +1,5 @@
 #!/bin/bash
 # checkpoint.sh: a distributed checkpoint. Each round saves to a new directory.
-# shellcheck source=tools/bench/python.d/lib.sh
 . "$T_TOP/tools/bench/python.d/lib.sh"
 
 cluster_start "$((MIB * (ROUNDS + 1) + 2048))M"

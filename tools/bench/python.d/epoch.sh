@@ -1,9 +1,7 @@
 #!/bin/bash
 # epoch.sh: a DataLoader epoch. Each round has new clients and an empty page cache.
-# shellcheck source=tools/bench/python.d/lib.sh
 . "$T_TOP/tools/bench/python.d/lib.sh"
 
-# shellcheck source=tools/bench/peers.d/moosefs.sh
 . "$T_TOP/tools/bench/peers.d/moosefs.sh"
 # What moosefs.sh expects. MooseFS refuses 127.0.0.1; the address exists only in this namespace.
 address=192.0.2.1 state=$T_DIR/moosefs-state mnt=$T_DIR/moosefs

@@ -1,8 +1,6 @@
 # lib.sh: what the parts of the benchmark `python` share.
 # shellcheck shell=bash
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
-# shellcheck source=selftests/lib/python.sh
 . "$T_TOP/selftests/lib/python.sh"
 
 python_use test

@@ -1,7 +1,6 @@
 #!/bin/bash
 # small_writes.sh: the CPU time of small writes, through the package and with open() on a mount. That
 # of the package includes its write-back, but that of the mount's daemon is not counted.
-# shellcheck source=tools/bench/python.d/lib.sh
 . "$T_TOP/tools/bench/python.d/lib.sh"
 
 cluster_start 4G

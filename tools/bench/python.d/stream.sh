@@ -1,6 +1,5 @@
 #!/bin/bash
 # stream.sh: a sequential read through fsspec, and in C with and without the client's cache.
-# shellcheck source=tools/bench/python.d/lib.sh
 . "$T_TOP/tools/bench/python.d/lib.sh"
 
 cluster_start "$((2 * MIB + 2048))M"

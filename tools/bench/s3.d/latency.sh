@@ -2,7 +2,6 @@
 # latency.sh: the p99 of durable creates, idle and during an upload. A store normally runs
 # elsewhere, so its daemons have the lowest CPU priority and keep their data in memory.
 STORE_IN_MEMORY=1
-# shellcheck source=tools/bench/s3.d/lib.sh
 . "$T_TOP/tools/bench/s3.d/lib.sh"
 
 for daemon in "$T_DIR"/s3/*.pid; do

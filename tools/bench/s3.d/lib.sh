@@ -1,8 +1,6 @@
 # lib.sh: starts radosgw for a part of the benchmark `s3`.
 # shellcheck shell=bash
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
-# shellcheck source=selftests/lib/tier.sh
 . "$T_TOP/selftests/lib/tier.sh"
 
 if [ "${STORE_IN_MEMORY-}" ]; then mkdir "$T_DIR/s3" && mount -t tmpfs tmpfs "$T_DIR/s3" || exit 1; fi

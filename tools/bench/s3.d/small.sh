@@ -1,6 +1,5 @@
 #!/bin/bash
 # small.sh: all PUTs for many small files in cache mode with default settings, up to a flush.
-# shellcheck source=tools/bench/s3.d/lib.sh
 . "$T_TOP/tools/bench/s3.d/lib.sh"
 
 cluster_start 8G

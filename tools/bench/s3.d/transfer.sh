@@ -1,7 +1,6 @@
 #!/bin/bash
 # transfer.sh: ClaudeFS and rclone take turns. Both read the data to upload from the disk. rclone
 # uploads it as objects of 64 MiB, and reads them back in the faster of two ways.
-# shellcheck source=tools/bench/s3.d/lib.sh
 . "$T_TOP/tools/bench/s3.d/lib.sh"
 
 rate() { # FILE COMMAND...: appends MiB/s

@@ -1,7 +1,6 @@
 #!/bin/bash
 # deletion.sh: the rate at which a backlog of dead objects is freed, and the p99 of another program's
 # creates meanwhile, beside earlier programs. The rounds alternate, each on a new server.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 
 GRACE_SECONDS=60 # for which the server keeps dead objects

@@ -1,7 +1,6 @@
 #!/bin/bash
 # files.sh: the memory that many files take, and the server's start with them. A process's own
 # memory is RssAnon. LMDB's pages belong to the page cache, and are shown separately.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 
 counter() { claudefs status --json "$CLUSTER_ADDR" | grep -oP "\"$1\": *\K\d+" | sed -n 1p; }

@@ -1,9 +1,7 @@
 #!/bin/bash
 # packing.sh: the metadata that COPIES of this repository take before and after packing, and a cold
 # tar of its small files, packed and inline. The rounds alternate, each on a new mount.
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
-# shellcheck source=selftests/packing/lib.sh
 . "$T_TOP/selftests/packing/lib.sh"
 
 used() { sleep 1 && cluster_status 's["shard"]["db_used_bytes"]'; }

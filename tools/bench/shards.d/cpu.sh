@@ -1,6 +1,5 @@
 #!/bin/bash
 # cpu.sh: the whole server's CPU time per create, with the same load on each shard.
-# shellcheck source=tools/bench/shards.d/lib.sh
 . "$T_TOP/tools/bench/shards.d/lib.sh"
 
 for ((round = 0; round < ROUNDS; round++)); do

@@ -1,6 +1,5 @@
 #!/bin/bash
 # idle.sh: what idle shards add to three servers, for all three members of a shard together.
-# shellcheck source=tools/bench/shards.d/lib.sh
 . "$T_TOP/tools/bench/shards.d/lib.sh"
 
 SHARDS=8 IDLE_SECONDS=10

@@ -1,8 +1,6 @@
 #!/bin/bash
 # limited.sh: creates when each metadata thread has a fifth of a core, so that two cores suffice.
-# shellcheck source=tools/bench/shards.d/lib.sh
 . "$T_TOP/tools/bench/shards.d/lib.sh"
-# shellcheck source=tools/bench/shards.d/cpu_limit.sh
 . "$T_TOP/tools/bench/shards.d/cpu_limit.sh"
 
 for ((round = 0; round < ROUNDS; round++)); do

@@ -1,6 +1,5 @@
 #!/bin/bash
 # simulated.sh: 64 shards and 1,000 clients in virtual time, and the state of 100,000 idle volumes.
-# shellcheck source=tools/bench/shards.d/lib.sh
 . "$T_TOP/tools/bench/shards.d/lib.sh"
 
 figure() { awk -F '[ =:]+' -v name="$1" '$1 == name { print $2 }' figures; }

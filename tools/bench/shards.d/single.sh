@@ -1,6 +1,5 @@
 #!/bin/bash
 # single.sh: one shard beside earlier programs. The rounds alternate, each on a new server.
-# shellcheck source=tools/bench/shards.d/lib.sh
 . "$T_TOP/tools/bench/shards.d/lib.sh"
 
 measure() { # LABEL

@@ -1,9 +1,7 @@
 #!/bin/bash
 # spread.sh: creates of one user's jobs in a spread tree under one quota, when each metadata thread
 # has a fifth of a core. The cluster places the jobs.
-# shellcheck source=tools/bench/shards.d/lib.sh
 . "$T_TOP/tools/bench/shards.d/lib.sh"
-# shellcheck source=tools/bench/shards.d/cpu_limit.sh
 . "$T_TOP/tools/bench/shards.d/cpu_limit.sh"
 
 JOBS=12

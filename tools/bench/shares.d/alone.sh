@@ -1,6 +1,5 @@
 #!/bin/bash
 # alone.sh: one user's storms beside earlier programs. The rounds alternate, each on a new server.
-# shellcheck source=tools/bench/shares.d/lib.sh
 . "$T_TOP/tools/bench/shares.d/lib.sh"
 
 measure() { # base|now

@@ -1,6 +1,5 @@
 # lib.sh: what the parts of the benchmark `shares` have in common.
 # shellcheck shell=bash
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
 set -o pipefail
 

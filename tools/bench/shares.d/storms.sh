@@ -1,6 +1,5 @@
 #!/bin/bash
 # storms.sh: the p99 of one user's stats and changes, on an idle leader and during another's storm.
-# shellcheck source=tools/bench/shares.d/lib.sh
 . "$T_TOP/tools/bench/shares.d/lib.sh"
 
 measure() { # idle|KIND

@@ -1,6 +1,5 @@
 #!/bin/bash
 # encryption.sh: the rates of uploads and cold reads, with and without a key file.
-# shellcheck source=tools/bench/tier.d/lib.sh
 . "$T_TOP/tools/bench/tier.d/lib.sh"
 
 mib=$(sized 512 32)

@@ -1,6 +1,5 @@
 #!/bin/bash
 # epoch.sh: the GETs that one reader causes for small evicted files, in the order of their writing.
-# shellcheck source=tools/bench/tier.d/lib.sh
 . "$T_TOP/tools/bench/tier.d/lib.sh"
 
 files=$(sized 10000 200)

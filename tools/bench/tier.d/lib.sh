@@ -1,10 +1,7 @@
 # lib.sh: starts the counting bucket for a part of the benchmark `tier`.
 # shellcheck shell=bash
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
-# shellcheck source=selftests/lib/s3.sh
 . "$T_TOP/selftests/lib/s3.sh"
-# shellcheck source=selftests/lib/tier.sh
 . "$T_TOP/selftests/lib/tier.sh"
 
 sized() { if [ "$QUICK" ]; then echo "$2"; else echo "$1"; fi; } # FULL QUICK

@@ -1,6 +1,5 @@
 #!/bin/bash
 # point.sh: what a recovery point uploads after the same number of changes, as the files grow tenfold.
-# shellcheck source=tools/bench/tier.d/lib.sh
 . "$T_TOP/tools/bench/tier.d/lib.sh"
 
 small=$(sized 100000 5000) large=$(sized 1000000 50000) changes=$(sized 1000 100)

@@ -1,6 +1,5 @@
 #!/bin/bash
 # random.sh: the bytes fetched for small random reads of a large evicted file.
-# shellcheck source=tools/bench/tier.d/lib.sh
 . "$T_TOP/tools/bench/tier.d/lib.sh"
 
 mib=$(sized 1024 64) reads=$(sized 1000 40)

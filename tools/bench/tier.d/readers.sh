@@ -1,6 +1,5 @@
 #!/bin/bash
 # readers.sh: many readers of evicted files, on three metadata servers and three storage nodes.
-# shellcheck source=tools/bench/tier.d/lib.sh
 . "$T_TOP/tools/bench/tier.d/lib.sh"
 
 readers=$(sized 256 24) bytes=$(($(sized 8 1) << 20))

@@ -1,6 +1,5 @@
 #!/bin/bash
 # upload.sh: the connections that a volume on an added shard uploads with, if each is slow.
-# shellcheck source=tools/bench/tier.d/lib.sh
 . "$T_TOP/tools/bench/tier.d/lib.sh"
 
 # The buffer has space for at least 16 blobs. In tiered mode nothing is uploaded before the flush.

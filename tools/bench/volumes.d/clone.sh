@@ -1,7 +1,6 @@
 #!/bin/bash
 # clone.sh: a clone of files of 8 KiB, beside cp -a on a nowsync mount until that is durable. Each runs
 # once, with empty caches.
-# shellcheck source=tools/bench/volumes.d/lib.sh
 . "$T_TOP/tools/bench/volumes.d/lib.sh"
 
 stored() { cluster_status 's["objects"]["received_bytes"]'; }

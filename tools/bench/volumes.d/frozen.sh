@@ -1,9 +1,7 @@
 #!/bin/bash
 # frozen.sh: a data set and a Python environment on a mount of their snapshot. Warm runs are compared
 # with the local file system, and cold ones with the same snapshot on a mount that has opens.
-# shellcheck source=tools/bench/volumes.d/lib.sh
 . "$T_TOP/tools/bench/volumes.d/lib.sh"
-# shellcheck source=selftests/lib/snapshot_mount.sh
 . "$T_TOP/selftests/lib/snapshot_mount.sh"
 unset PYTHONDONTWRITEBYTECODE PYTHONPYCACHEPREFIX
 workload=$T_TOP/tools/bench/volumes.d/frozen.py environment=${TORCH_ENV-$T_TOP/build/dl/python-test}

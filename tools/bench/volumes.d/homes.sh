@@ -1,7 +1,6 @@
 #!/bin/bash
 # homes.sh: a scheduled round, its expiry, listings and the server's memory, with HOMES homes of
 # HOME_SNAPSHOTS snapshots each on one shard, beside a tenth as many homes.
-# shellcheck source=tools/bench/volumes.d/lib.sh
 . "$T_TOP/tools/bench/volumes.d/lib.sh"
 
 declare -A result

@@ -1,8 +1,6 @@
 # lib.sh: what the parts of the benchmark `volumes` share.
 # shellcheck shell=bash
-# shellcheck source=tools/bench/harness/part.sh
 . "$T_TOP/tools/bench/harness/part.sh"
-# shellcheck source=selftests/lib/kept.sh
 . "$T_TOP/selftests/lib/kept.sh"
 set -o pipefail
 

@@ -1,7 +1,6 @@
 #!/bin/bash
 # pause.sh: the longest call during a snapshot of much dirty data: of the program that keeps
 # overwriting that data at full speed, and of one that writes small files on another mount.
-# shellcheck source=tools/bench/volumes.d/lib.sh
 . "$T_TOP/tools/bench/volumes.d/lib.sh"
 
 cluster_start "$((1024 + 6 * DIRTY_MIB))M"

@@ -1,7 +1,6 @@
 #!/bin/bash
 # quota.sh: creates at depth 10 under a quota, beside the latest release without one. The rounds
 # alternate, each on a new server.
-# shellcheck source=tools/bench/volumes.d/lib.sh
 . "$T_TOP/tools/bench/volumes.d/lib.sh"
 
 dir=a/1/2/3/4/5/6/7/8/9 # mdbench adds a level

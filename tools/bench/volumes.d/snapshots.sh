@@ -1,7 +1,6 @@
 #!/bin/bash
 # snapshots.sh: create, overwrite and cold read with many snapshots, beside none. Each round starts
 # from new files, which change between the snapshots, and equally often without them.
-# shellcheck source=tools/bench/volumes.d/lib.sh
 . "$T_TOP/tools/bench/volumes.d/lib.sh"
 
 measure() { # LABEL

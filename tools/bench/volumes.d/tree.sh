@@ -1,7 +1,6 @@
 #!/bin/bash
 # tree.sh: snapshot, du and rm -r of a large tree, beside a small one. The times of the two commands
 # include starting them. The large tree is removed only once.
-# shellcheck source=tools/bench/volumes.d/lib.sh
 . "$T_TOP/tools/bench/volumes.d/lib.sh"
 
 snapshot_us() { # DIR

@@ -1,7 +1,6 @@
 #!/bin/bash
 # view.sh: cold reads of a snapshot, beside the live tree. All inodes of the small files have changed
 # since the snapshot.
-# shellcheck source=tools/bench/volumes.d/lib.sh
 . "$T_TOP/tools/bench/volumes.d/lib.sh"
 
 cluster_start "$((4096 + MIB + FILES / 32))M"

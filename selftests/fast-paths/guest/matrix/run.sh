@@ -1,13 +1,10 @@
 #!/bin/bash
 # run.sh MODULES test|bench: runs in the guest. It measures every pattern on a new mount for each
 # column. T_COLUMNS="gate all" selects the columns beside the plain path.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
 export T_DIR=/mnt/t T_ISOLATED=''
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 modules=$1 purpose=$2
 METRICS_PORT=9600
