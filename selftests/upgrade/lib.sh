@@ -32,7 +32,7 @@ release_build() ( # against this build's libraries, so that nothing is downloade
 	[ -z "$release_prebuilt" ] || exit 0
 	ln -sfn "$T_TOP/build/deps" build/deps
 	env -u MAKEFLAGS -u MAKELEVEL make -s -o build/deps/deps.mk B=build VARIANT=release \
-		CFLAGS="$("$T_TOP/scripts/zero-init.sh")" LDFLAGS="$release_ldflags" \
+		CC="${GCC:-gcc}" CFLAGS=-fzero-init-padding-bits=all LDFLAGS="$release_ldflags" \
 		"${release_targets[@]/#/build/release/}"
 )
 
