@@ -14,11 +14,6 @@
 #define RETRY_MAX_MS 500u
 #define RETRY_PART 64u /* of the time for which it has had nothing */
 
-static bool enabled(struct cfs_client *c)
-{
-	return cfs_client_features(c) & CFS_FEAT_WRITEBACK;
-}
-
 /* Lock held. True if the session thread must be woken. */
 static bool request(struct cfs_grant *g)
 {
@@ -44,8 +39,6 @@ bool cfs_grant_take(struct cfs_client *c, uint64_t ino, uint64_t bytes)
 	bool taken, wake = false;
 
 	pthread_mutex_lock(&g->lock);
-	if (!enabled(c))
-		g->unused = bytes;
 	taken = take_locked(g, bytes);
 	if (g->unused < g->share / 2 && g->sent == g->answered)
 		wake = request(g);
@@ -80,7 +73,7 @@ int cfs_grant_wait(struct cfs_client *c, uint64_t ino, uint64_t bytes, uint64_t 
 	before = g->sent;
 	g->need += bytes;
 	while (!rc && !take_locked(g, bytes)) {
-		if (g->answered > before || !enabled(c)) {
+		if (g->answered > before) {
 			rc = g->verdict == CFS_GRANT_FULL  ? -ENOSPC :
 			     g->verdict == CFS_GRANT_LATER ? -EBUSY :
 							     -EAGAIN;
@@ -115,7 +108,7 @@ void cfs_grant_release(struct cfs_client *c, uint64_t ino, uint64_t bytes)
 	pthread_mutex_lock(&g->lock);
 	CFS_ASSERT(g->used >= bytes);
 	g->used -= bytes;
-	wake = !g->share && enabled(c) && request(g); /* space is scarce: others may be waiting */
+	wake = !g->share && request(g); /* space is scarce: others may be waiting */
 	pthread_mutex_unlock(&g->lock);
 	if (wake)
 		cfs_session_kick(m);

@@ -3,7 +3,7 @@
  * grant.h - space grants: bytes that the shard of @ino has promised to store for this client.
  *
  * Heartbeats carry the grant and refill it in the background, so a writer normally does not wait.
- * A server without CFS_FEAT_WRITEBACK promises nothing, and every request succeeds. Thread-safe.
+ * Thread-safe.
  */
 #ifndef CFS_CLIENT_GRANT_H
 #define CFS_CLIENT_GRANT_H

@@ -37,7 +37,7 @@ int cfs_call_outcome(struct cfs_client *c, struct cfs_call *call, uint64_t sessi
 	int rc = is_undone_by_eviction(call) ? CFS_E_UNAPPLIED : cfs_call_again(c, &ask);
 
 	call->rep_len = ask.rep_len;
-	if (rc == CFS_E_PROTO || rc == CFS_E_BADSESSION || rc == EIO)
+	if (rc == CFS_E_BADSESSION || rc == EIO)
 		rc = unanswered ? EIO : CFS_E_UNAPPLIED;
 	if (rc == EIO) {
 		cfs_warn("%s fails, and may have been applied before the eviction", name);

@@ -2,6 +2,8 @@
 /* persist.c - see persist.h. Records of one kind have one writer each, or a lock: slots.c's, fhtab.c's place, owners_lock. */
 #include "client/core/persist.h"
 
+#include <claudefs/st_ino.h>
+
 #include "base/hash.h"
 #include "client/core/client.h"
 #include "client/core/fhtab.h"
@@ -100,6 +102,8 @@ static int check(const struct cfs_pst_head *h, uint64_t bytes, char *why, size_t
 	} else if (h->slots_used > h->n_slots || h->fhs_top > h->n_fhs || h->init_in_len > CFS_PST_INIT_MAX ||
 		   h->init_out_len > CFS_PST_INIT_MAX || !memchr(h->cachedir, 0, sizeof(h->cachedir)) || !shards_valid(h, bytes)) {
 		snprintf(why, len, "its state makes no sense");
+	} else if (h->life && ((const uint8_t *)h)[CFS_PST_NUMBERING_OFF] == CFS_NUMBERING_OWN) {
+		snprintf(why, len, "a release before 0.5 has made this mount: unmount it, and mount again");
 	} else {
 		return 0;
 	}

@@ -103,7 +103,7 @@ void cfs_persist_drop_unclaimed(struct cfs_persist *p);
 
 /* INIT and its answer, when it was sent; later: is this the same answer? */
 void cfs_persist_init_done(struct cfs_persist *p, const void *in, size_t in_len, const void *out, size_t out_len);
-/* Where the mount's device number is saved. It is 0 if an earlier release has mounted. */
+/* Where the mount's device number is saved. */
 uint32_t *cfs_persist_connection(const struct cfs_persist *p);
 
 /* the session that was opened; 0 for the time in between. Slots are slots.c's */

@@ -148,11 +148,11 @@ struct cfs_pst_head {
 
 _Static_assert(sizeof(struct cfs_pst_head) == 160 + 2 * CFS_PST_INIT_MAX + PATH_MAX, "cfs_pst_head");
 
-/* cfs_client.nonce_tail lies in the padding behind the head. Releases without shards leave zeros there. */
+/* cfs_client.nonce_tail lies in the padding behind the head. */
 #define CFS_PST_NONCE_TAIL_OFF	sizeof(struct cfs_pst_head)
-/* One byte with the mount's enum cfs_numbering follows. Earlier releases leave CFS_NUMBERING_OWN. */
+/* One byte with the mount's enum cfs_numbering follows. */
 #define CFS_PST_NUMBERING_OFF	(CFS_PST_NONCE_TAIL_OFF + 4)
-/* The mount's device number (32 bits), which /dev/fuse tells only from Linux 6.16. Earlier releases leave 0. */
+/* The mount's device number (32 bits), which /dev/fuse tells only from Linux 6.16. */
 #define CFS_PST_CONNECTION_OFF	(CFS_PST_NUMBERING_OFF + 4)
 /* cfs_client.writer_dir (64 bits) */
 #define CFS_PST_WRITER_DIR_OFF	(CFS_PST_CONNECTION_OFF + 8)

@@ -130,10 +130,10 @@ int cfs_mds_locate(struct cfs_mds *m, uint32_t *cursor)
 	const uint32_t n_nodes = __atomic_load_n(&m->c->nodes.n, __ATOMIC_ACQUIRE);
 	int rc = -EAGAIN;
 
-	/* Other nodes may not have heard of a new shard. A release without shards refuses the opcode. */
+	/* Other nodes may not have heard of a new shard. */
 	if (cfs_mds_responsive(root))
 		rc = ask(m, __atomic_load_n(&root->leader, __ATOMIC_ACQUIRE));
-	if (rc == ENOENT || rc == CFS_E_PROTO)
+	if (rc == ENOENT)
 		return -ENOENT;
 	for (unsigned i = 0; rc && i < ASK_OTHERS; i++) {
 		rc = ask(m, *cursor % n_nodes);

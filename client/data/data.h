@@ -232,8 +232,6 @@ bool cfs_data_excl(struct cfs_client *c, uint64_t ino);
  * *attr, if given, gets the server's reply (attr->ino 0: nothing was asked), then overlaid with
  * what the holder knows better as by cfs_data_attr() */
 int cfs_data_setsize(struct cfs_data *d, uint64_t size, bool kill_priv, struct cfs_attr *attr);
-/* gives the lease of a closed file back now, as cfs_data_idle() would later; waits for a second at most */
-void cfs_data_return_lease(struct cfs_client *c, uint64_t ino);
 /* evicts the clean data of a file from the cache, unless I/O is using it */
 void cfs_data_uncache(struct cfs_client *c, uint64_t ino);
 /* the inode lost its last name and is not open here, or is gone: drop everything, flush nothing */

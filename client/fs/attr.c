@@ -422,8 +422,6 @@ int cfs_fs_set_immutable(struct cfs_op *op, uint64_t ino, bool immutable)
 	struct cfs_data *d;
 	int rc = 0;
 
-	if (!(cfs_client_features(op->c) & CFS_FEAT_IMMUTABLE))
-		return EOPNOTSUPP;
 	d = immutable && cfs_has_data(op->c) ? cfs_data_find(op->c, ino) : NULL;
 	if (d) { /* the recall does not scan all of a backing file */
 		rc = cfs_data_flush(d);
@@ -445,7 +443,5 @@ int cfs_fs_set_layout(struct cfs_op *op, uint64_t ino, uint32_t pool)
 		return EINVAL;
 	if (!pool_exists(op->c, (enum cfs_pool_id)pool))
 		return EOPNOTSUPP;
-	if (!(cfs_client_features(op->c) & CFS_FEAT_POOLS))
-		return 0; /* on such a server everything is replicated already */
 	return set_alone(op, ino, CFS_SA_LAYOUT, pool);
 }

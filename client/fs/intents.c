@@ -414,20 +414,16 @@ bool cfs_intents_drained(struct cfs_mds *m)
 	return pending_mds(x) != m || await(x, last, 0);
 }
 
-/* Older servers take only the directory, and send less. */
 static bool ask(struct cfs_client *c, struct cfs_delegate_req req, struct cfs_delegate_terms *ret)
 {
-	const struct iovec body = { &req, cfs_client_features(c) & CFS_FEAT_CREDITS ?
-						  sizeof(req) :
-						  sizeof(struct cfs_ino_req) };
+	const struct iovec body = { &req, sizeof(req) };
 	struct cfs_call call = { .opcode = CFS_OP_DELEGATE,
 				 .body = &body,
 				 .n_body = 1,
 				 .rep = ret,
 				 .rep_max = sizeof(*ret) };
 
-	*ret = (struct cfs_delegate_terms){ .policy = 0 };
-	return !cfs_call(c, &call) && call.rep_len >= sizeof(ret->head);
+	return !cfs_call(c, &call) && call.rep_len == sizeof(*ret);
 }
 
 static bool is_current(struct cfs_client *c, uint64_t dir, const struct cfs_delegate_terms *rep)

@@ -141,7 +141,7 @@ int cfs_fs_lookup(struct cfs_op *op, uint64_t parent, const char *name, enum cfs
 	}
 	cfs_prefetch_name_missed(c, parent);
 	body.name_len = cfs_cpu_to_le32((uint32_t)len);
-	body.flags = cfs_cpu_to_le32(cfs_snapdir_lookup_flags(c, name, len));
+	body.flags = cfs_cpu_to_le32(cfs_snapdir_lookup_flags(name, len));
 	r.more[0] = (struct iovec){ (void *)(uintptr_t)name, len };
 	for (unsigned tries = 0; tries < PIN_TRIES; tries++) {
 		rc = cfs_op_call_want(op, &r, sizeof(rep));
@@ -171,7 +171,7 @@ int cfs_fs_lookup(struct cfs_op *op, uint64_t parent, const char *name, enum cfs
 		cfs_op_drop_old_alias(c, parent, name, &rep.attr);
 	cfs_op_guard(op);
 	ttl = cfs_op_ttl(c, parent);
-	if (!rep.attr.ino && cfs_is_snapdir_name(name, len))	/* it appears when an upgrade is finalized */
+	if (!rep.attr.ino && cfs_is_snapdir_name(name, len))	/* it appears during a migration */
 		rep.valid = 0;
 	e->entry_timeout = cfs_op_keep_name(c, parent, name, len, cfs_attr_ino(&rep.attr), cfs_le32_to_cpu(rep.valid),
 					    r.break_gen, &ttl);

@@ -2,11 +2,9 @@
 /* snapdir.c - see snapdir.h. */
 #include "client/fs/snapdir.h"
 
-uint32_t cfs_snapdir_lookup_flags(struct cfs_client *c, const char *name, size_t len)
+uint32_t cfs_snapdir_lookup_flags(const char *name, size_t len)
 {
-	return cfs_is_snapdir_name(name, len) && cfs_client_features(c) & CFS_FEAT_VOLUMES ?
-		       CFS_LOOKUP_SNAPDIR :
-		       0;
+	return cfs_is_snapdir_name(name, len) ? CFS_LOOKUP_SNAPDIR : 0;
 }
 
 int cfs_snapdir_may_change(struct cfs_op *op, uint64_t dir)

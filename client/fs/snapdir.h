@@ -8,7 +8,7 @@
 #include <claudefs/wire_volume.h>
 
 /* CFS_LOOKUP_* for a lookup of this name. */
-uint32_t cfs_snapdir_lookup_flags(struct cfs_client *c, const char *name, size_t len);
+uint32_t cfs_snapdir_lookup_flags(const char *name, size_t len);
 
 /* 0, or the errno that refuses to add or remove an entry of @dir, which may be any directory. */
 int cfs_snapdir_may_change(struct cfs_op *op, uint64_t dir);

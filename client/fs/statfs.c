@@ -102,7 +102,7 @@ static struct statvfs to_statvfs(const struct cfs_statfs_rep *rep)
 int cfs_fs_statfs(struct cfs_op *op, uint64_t ino, struct statvfs *ret_stat)
 {
 	struct cfs_statfs_rep rep;
-	const int rc = current(op, cfs_client_features(op->c) & CFS_FEAT_VOLUMES ? ino : 0, &rep);
+	const int rc = current(op, ino, &rep);
 
 	if (rc)
 		return cfs_op_errno(rc);

@@ -49,8 +49,6 @@ int cfs_fs_volume(struct cfs_op *op, const struct cfs_volume_caller *caller,
 	};
 	int rc;
 
-	if (!(cfs_client_features(op->c) & CFS_FEAT_VOLUMES))
-		return EOPNOTSUPP;
 	if (req->source &&
 	    cfs_shard_of(cfs_le64_to_cpu(req->source)) != cfs_shard_of(cfs_le64_to_cpu(req->ino)))
 		return EXDEV;

@@ -49,7 +49,6 @@ struct cfs_kernel {
 	bool drain_stalled;
 
 	/* Negotiated by INIT. */
-	bool explicit_inval; /* an earlier release has negotiated FUSE_EXPLICIT_INVAL_DATA */
 	bool setxattr_ext; /* the kernel sends setxattr_flags */
 	uint64_t init_flags; /* FUSE_* for the reply that libfuse does not know */
 	bool agreed; /* the reply is on its way; of the thread that serves INIT */

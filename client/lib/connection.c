@@ -462,8 +462,7 @@ void claudefs_get_info(struct claudefs *fs, struct claudefs_info *ret_info)
 	*ret_info = (struct claudefs_info){ .loss_sequence = cfs_data_loss_seq(fs->c),
 					    .lease_ms = __atomic_load_n(&fs->c->lease_ms,
 									__ATOMIC_SEQ_CST) };
-	if (cfs_client_features(fs->c) & CFS_FEAT_WRITERS)
-		ret_info->features |= CLAUDEFS_FEATURE_SINGLE_WRITERS;
+	ret_info->features |= CLAUDEFS_FEATURE_SINGLE_WRITERS;
 	memcpy(ret_info->cluster_id, fs->c->cluster, sizeof(ret_info->cluster_id));
 }
 

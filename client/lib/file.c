@@ -191,17 +191,6 @@ int claudefs_create(struct claudefs *fs, const struct claudefs_caller *caller, u
 	return rc;
 }
 
-/* After a file that was open for writing is closed, with all its data stored. */
-static void leave_clean(struct claudefs *fs, uint64_t ino)
-{
-	if (fs->direct_reads)
-		cfs_data_uncache(fs->c, ino);
-	/* If the process died now, such a leader would make the file's readers wait a full lease. */
-	if (fs->short_lease && !(cfs_client_features(fs->c) & CFS_FEAT_IDLE) &&
-	    cfs_mds_responsive(cfs_mds_of(fs->c, ino)))
-		cfs_data_return_lease(fs->c, ino);
-}
-
 int claudefs_close(struct claudefs_file *file)
 {
 	struct cfs_lib_call call;
@@ -227,8 +216,8 @@ int claudefs_close(struct claudefs_file *file)
 		cfs_session_want_full_lease(call.fs->c);
 	else if (holds)
 		cfs_session_release(call.fs->c);
-	if (wrote && !dirty)
-		leave_clean(call.fs, ino);
+	if (wrote && !dirty && call.fs->direct_reads)
+		cfs_data_uncache(call.fs->c, ino);
 	cfs_lib_end(&call);
 	/* The errors of cfs_lib_begin() tell the application that the file is still open. */
 	return rc == -ENOMEM || rc == -EMFILE || rc == -EDEADLK ? -EIO : rc;

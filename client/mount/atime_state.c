@@ -12,17 +12,11 @@
 /* Why accesses are not recorded, or NULL. */
 static const char *obstacle(struct cfs_client *c)
 {
-	struct cfs_creds *creds = cfs_client_link(c)->creds;
-
-	if (cfs_atime_is_on(&c->mds[0]))
+	if (cfs_client_reports_atimes(c))
 		return NULL;
 	if (c->mount->shows_snapshot)
 		return "the mount shows a snapshot";
-	if (!cfs_client_reports_atimes(c))
-		return "it was mounted with noatime";
-	if (creds && cfs_creds_identity(creds).rights.read_only)
-		return "the certificate is read-only, and the cluster is not upgraded";
-	return "the cluster is below format level 4";
+	return "it was mounted with noatime";
 }
 
 void cfs_mount_atime_warn(struct cfs_client *c, const struct cfs_mount_opts *o)

@@ -49,27 +49,6 @@ int cfs_mount_connection(const char *path, uint32_t *ret_connection)
 	return 0;
 }
 
-int cfs_mount_connection_of(int fuse_fd, uint32_t *ret_connection)
-{
-	static const char key[] = "fuse_connection:";
-	char path[64], line[128];
-	int rc = -ENOENT;
-	FILE *info;
-
-	snprintf(path, sizeof(path), "/proc/self/fdinfo/%d", fuse_fd);
-	info = fopen(path, "re");
-	if (!info)
-		return -errno;
-	while (rc && fgets(line, sizeof(line), info)) {
-		if (strncmp(line, key, strlen(key)) != 0)
-			continue;
-		*ret_connection = (uint32_t)strtoul(line + strlen(key), NULL, 10);
-		rc = 0;
-	}
-	fclose(info);
-	return rc;
-}
-
 unsigned long cfs_mount_flags(const struct cfs_mount_opts *o)
 {
 	return MS_NOATIME | (o->ro ? MS_RDONLY : 0) | (o->nosuid ? MS_NOSUID : 0) |

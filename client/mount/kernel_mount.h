@@ -28,9 +28,6 @@ int cfs_mount_find(const char *dir, struct cfs_mount_entry *ret_entry);
 /* The device of any @path as the kernel encodes it, which is how FUSE names a connection. */
 int cfs_mount_connection(const char *path, uint32_t *ret_connection);
 
-/* The same for an open /dev/fuse, wherever its mount is now. -ENOENT before Linux 6.16. */
-int cfs_mount_connection_of(int fuse_fd, uint32_t *ret_connection);
-
 /* The MS_* flags that @o stands for. */
 unsigned long cfs_mount_flags(const struct cfs_mount_opts *o);
 

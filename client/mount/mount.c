@@ -65,7 +65,6 @@
 #include "client/mount/state.h"
 #include "client/mount/takeover.h"
 #include "client/mount/tiers.h"
-#include "client/mount/warmup.h"
 #include "client/mount/watch.h"
 #include "client/transport/state.h"
 #include "client/transport/transport.h"
@@ -113,7 +112,6 @@ struct mounted {
 	uint32_t connection;		/* cfs_mount_connection(); 0: not mounted */
 	struct cfs_unattached unattached;
 	struct cfs_drain drain;
-	struct cfs_warmup warmup;
 	int signal_fd;
 	char err[512];
 };
@@ -693,8 +691,6 @@ static int go_on(struct mounted *m)
 	/* not by the mount point, which may lead to another mount after a lazy unmount */
 	if (!rc)
 		m->connection = *cfs_persist_connection(m->persist);
-	if (!rc && !m->connection)	/* mounted by an earlier release, so this kernel can tell */
-		cfs_mount_connection_of(m->persist->fuse_fd, &m->connection);
 	m->c->fs->has_syncfs = m->connection >> CFS_MINOR_BITS != 0;	/* only fuseblk has a block device */
 	__atomic_store_n(&m->c->kernel->device, m->connection, __ATOMIC_RELEASE);
 	if (!rc)
@@ -810,7 +806,7 @@ static int set_up(struct mounted *m)
 			return fail(m, rc, "option 'metrics=%u': %s (on %s)", m->o->metrics_port,
 				    strerror(-rc), m->o->metrics_address);
 	}
-	rc = cfs_control_start(m->c, m->o, m->connection, &m->drain, &m->warmup, &m->c->mount->control);
+	rc = cfs_control_start(m->c, m->o, m->connection, &m->drain, &m->c->mount->control);
 	if (rc)
 		cfs_warn("no control socket: %s", strerror(-rc));
 	return 0;
@@ -959,7 +955,6 @@ static int tear_down(struct mounted *m)
 			__atomic_store_n(&c->stopping, true, __ATOMIC_SEQ_CST);
 		watched = !pthread_create(&watch, NULL, end_watch, c);
 		cfs_drain_join(&m->drain);
-		cfs_warmup_stop(&m->warmup);
 		cfs_tiers_stop(c);
 		cfs_transport_destroy(c->requests->transport);
 		c->requests->transport = NULL;

@@ -324,7 +324,6 @@ json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 		json_array_append_new(servers, json_string(c->nodes.addr[i]));
 	json_object_set_new(o, "mountpoint", path_json(mo->mountpoint));
 	put(o, "pid", (uint64_t)getpid());
-	json_object_set_new(o, "remount_needed", json_boolean(c->kernel->explicit_inval));
 	json_object_set_new(o, "cluster", cluster_id(c));
 	json_object_set_new(o, "servers", servers);
 	put_session(o, &c->mds[0]);

@@ -88,21 +88,6 @@ static void explain(const uint8_t *then, const uint8_t *now, char *why, size_t l
 		snprintf(why, len, "this program negotiates other limits with the kernel than the mount has");
 }
 
-/* A flag that an earlier release negotiated lasts as long as the mount. Returns whether it is set. */
-static bool keep_flag(const uint8_t *then, uint8_t *now, uint32_t flag)
-{
-	const size_t at = sizeof(struct fuse_out_header) + offsetof(struct fuse_init_out, flags);
-	uint32_t old_flags, flags;
-
-	memcpy(&old_flags, then + at, sizeof(old_flags));
-	if (!(old_flags & flag))
-		return false;
-	memcpy(&flags, now + at, sizeof(flags));
-	flags |= flag;
-	memcpy(now + at, &flags, sizeof(flags));
-	return true;
-}
-
 /* The budget of background requests depends on the release and on the daemon's resources. */
 static void keep_background(const uint8_t *then, uint8_t *now)
 {
@@ -131,10 +116,6 @@ int cfs_takeover_init(struct cfs_client *c, char *why, size_t len)
 	}
 	memcpy(in, h->init_in, h->init_in_len);
 	cfs_transport_serve(c, &ic.base, in, h->init_in_len);
-	c->kernel->explicit_inval = keep_flag(h->init_out, ic.out, FUSE_EXPLICIT_INVAL_DATA);
-	if (c->kernel->explicit_inval)
-		cfs_warn("an earlier release made this mount: remount it, or reads of files that other mounts resize can return zeros");
-	keep_flag(h->init_out, ic.out, FUSE_READDIRPLUS_AUTO);
 	keep_background(h->init_out, ic.out);
 	if (ic.len == h->init_out_len && !memcmp(ic.out, h->init_out, ic.len))
 		return 0;

@@ -438,8 +438,6 @@ static void uring_stat(struct cfs_client *c, cfs_tier_put_fn put, void *arg)
 
 	put(arg, "requests", __atomic_load_n(&r->served, __ATOMIC_RELAXED));
 	put(arg, "waits", __atomic_load_n(&r->waits, __ATOMIC_RELAXED));
-	put(arg, "zero_copy", 0);	/* keys of 0.2 */
-	put(arg, "zero_copy_bytes", 0);
 	pthread_mutex_lock(&r->lock);
 	put(arg, "queues", r->n_queues);
 	put(arg, "threads", r->n_threads);

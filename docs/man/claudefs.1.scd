@@ -520,7 +520,7 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 
 *claudefs fastpath* [--json] _MOUNTPOINT_ [_NAME_ on|off]
 	Shows the fast paths that a mount uses, or switches *passthrough* or *bpf* on or off on a
-	live mount. Changing *uring* needs a new mount. *tier* is an alias of this verb. Restricted
+	live mount. Changing *uring* needs a new mount. Restricted
 	to root and the mount's owner. See docs/guide/tuning.md.
 
 *claudefs upgrade* _MOUNTPOINT_

@@ -208,7 +208,7 @@ that it remembers in *state_dir*, when it knows of no others or they have moved.
 	must last this long before trash expires early. Default: 600.
 
 *erasure* = on | off
-	Allow erasure-coded layouts (docs/guide/erasure.md), which older clients cannot read. Default: off;
+	Allow erasure-coded layouts (docs/guide/erasure.md). Default: off;
 	*claudefs cluster init* turns it on.
 
 # [target.N]

@@ -52,7 +52,7 @@ docs/guide/tuning.md says which options suit which workload.
 	The mount fails, and names the other node, while another writer is mounted or has been silent
 	for less than seven lease times. A mount that has been replaced gets EROFS for every change,
 	and *deposed* in its status. With *writer_resume*, a mount presents the number of an earlier
-	one, and fails if that has been replaced. This needs format level 5.
+	one, and fails if that has been replaced.
 
 *own_root*
 	Gives the root directory of a new file system to the user who mounts, so that an ordinary

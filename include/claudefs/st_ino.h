@@ -5,8 +5,7 @@
  *
  * JavaScript holds integers exactly only below 2^53, and the numbers of shards 2 to 63 are larger.
  * So live inodes of shard S trade numbers with those of shard 1 in snapshot slot S. No other number
- * changes. So commands of earlier releases work as before on shard 0 and on the live files of shard 1.
- * They take the live files of other shards for a snapshot's, which nothing can change.
+ * changes.
  */
 #ifndef CLAUDEFS_ST_INO_H
 #define CLAUDEFS_ST_INO_H
@@ -16,7 +15,7 @@
 
 /* Stored in the state of a persistent mount. */
 enum cfs_numbering {
-	CFS_NUMBERING_OWN, /* an earlier release has made the mount */
+	CFS_NUMBERING_OWN, /* the library; a mount with it cannot be taken over */
 	CFS_NUMBERING_COMPACT,
 	CFS_NUMBERING_SNAPSHOT, /* the mount shows one snapshot: as the live inodes are numbered */
 };

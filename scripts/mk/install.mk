@@ -40,7 +40,6 @@ install: all				## into DESTDIR, below PREFIX=/usr/local
 	$(call put,$(SHAREDIR)/doc/claudefs/examples,docs/examples/purge-scratch,755)
 	$(call put,$(SHAREDIR)/doc/claudefs/docs,$(wildcard docs/README.md docs/*.png),644)
 	$(foreach d,guide reference internals,$(call put,$(SHAREDIR)/doc/claudefs/docs/$(d),$(wildcard docs/$(d)/*.md),644)$(newline))
-	scripts/moved_pages.sh $(DESTDIR)$(SHAREDIR)/doc/claudefs/docs
 	$(call put,$(FIREWALLDDIR),$(wildcard deploy/firewalld/*.xml),644)
 	install -D -m 644 deploy/systemd/modules-load.conf $(DESTDIR)$(MODULESLOADDIR)/claudefs.conf
 	install -D -m 755 deploy/systemd/claudefs-generator.sh $(DESTDIR)$(GENERATORDIR)/claudefs-generator

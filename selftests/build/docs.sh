@@ -37,12 +37,6 @@ is "$(printf '%s\n' docs/*/*.md | grep -vxFf <(grep -oP '\(\K[a-z0-9/-]+\.md' do
 is "$(cd selftests && printf '%s\n' */ | tr -d / | grep -vxE 'bench|build|fuzz|golden|lib|sim|system|unit|vm' |
 	grep -vxFf <(grep -ohP '\(\.\./\.\./selftests/\K[a-z0-9-]+(?=\))' ../docs/{guide,reference}/*.md))" "" \
 	"the manual links to each feature's tests"
-"$T_TOP/scripts/moved_pages.sh" "$T_DIR/installed"
-is "$(cd "$T_DIR/installed" && printf '%s\n' */*.md | grep -xFf <(cd "$T_TOP/docs" && ls -- */*.md))" "" \
-	"no page of an earlier release replaces a current one"
-mapfile -t moved < <(find "$T_DIR/installed" -name '*.md')
-cp -r docs/{guide,reference,internals} "$T_DIR/installed"
-try "the ${#moved[@]} pages that have moved link to their new places" "$check" "${moved[@]}"
 n_words=$(LC_ALL=C.UTF-8 wc -w <docs/reference/benchmarks.md)
 try "the benchmarks have fewer than 2,500 words: $n_words" test "$n_words" -lt 2500
 done_testing

@@ -8,7 +8,7 @@
 . "$T_TOP/selftests/lib/cluster.sh"
 
 json() { json_print d "$1"; }
-state() { claudefs tier --json "$T_DIR/a" | json "d['$1']['$2']"; }
+state() { claudefs fastpath --json "$T_DIR/a" | json "d['$1']['$2']"; }
 doctor() { claudefs doctor --json | json "[f for f in d['features'] if f['feature'] == 'tier $1'][0]['$2']"; }
 
 cluster_start
@@ -20,17 +20,15 @@ cluster_mount a uring=off,bpf=off,passthrough=off
 is "$(state plain state)" on "the plain tier is on"
 for tier in uring passthrough bpf; do
 	is "$(state $tier state) $(state $tier option)" "off by option off" "$tier=off is shown"
-	out=$(claudefs tier "$T_DIR/a" $tier on 2>&1)
-	is "$? $out" "1 claudefs tier: fast path $tier is off by option" "what is off by option cannot be switched on"
+	out=$(claudefs fastpath "$T_DIR/a" $tier on 2>&1)
+	is "$? $out" "1 claudefs fastpath: fast path $tier is off by option" "what is off by option cannot be switched on"
 done
-is "$(claudefs status --json "$T_DIR/a" | json "d['tiers']")" "$(claudefs tier --json "$T_DIR/a" | json d)" "status shows the same"
-out=$(claudefs tier "$T_DIR/a" plain off 2>&1)
-is "$? $out" "1 claudefs tier: fast path plain cannot be switched" "the plain tier has no switch"
-out=$(claudefs tier "$T_DIR/a" warp on 2>&1)
-is "$? $out" "1 claudefs tier: no fast path is called 'warp'" "an unknown tier"
-is "$(claudefs fastpath --json "$T_DIR/a")" "$(claudefs tier --json "$T_DIR/a")" "tier is an alias of fastpath"
-like "$(claudefs fastpath "$T_DIR/a" warp on 2>&1)" "^claudefs fastpath: .*'warp'" "errors name the verb as typed"
-fails "an unknown word" "^Usage: " claudefs tier "$T_DIR/a" uring maybe
+is "$(claudefs status --json "$T_DIR/a" | json "d['tiers']")" "$(claudefs fastpath --json "$T_DIR/a" | json d)" "status shows the same"
+out=$(claudefs fastpath "$T_DIR/a" plain off 2>&1)
+is "$? $out" "1 claudefs fastpath: fast path plain cannot be switched" "the plain tier has no switch"
+out=$(claudefs fastpath "$T_DIR/a" warp on 2>&1)
+is "$? $out" "1 claudefs fastpath: no fast path is called 'warp'" "an unknown tier"
+fails "an unknown word" "^Usage: " claudefs fastpath "$T_DIR/a" uring maybe
 cluster_umount a
 
 for tier in uring passthrough bpf; do

@@ -118,13 +118,13 @@ kill -CONT "$(cluster_pid a)"
 ask attrs ok "size, times and mode are those of any file"
 ask space ok "so are holes, space, truncation, locks and copies; and it never gets a name"
 
-claudefs tier "$T_DIR/a" passthrough off >/dev/null
+claudefs fastpath "$T_DIR/a" passthrough off >/dev/null
 files=$(tier files)
 is "$(tier state)" "switched off" "the tier is switched off"
 tap_from python3 "$T_DIR/scratch.py" "$T_DIR/a" "$T_PROGS/fsx" --seed 3 --ops 500
 is "$(tier files)" "$files" "a new scratch file is an ordinary one"
 ask io ok "the open one stays as it is"
-claudefs tier "$T_DIR/a" passthrough on >/dev/null
+claudefs fastpath "$T_DIR/a" passthrough on >/dev/null
 tap_from "$T_PROGS/fsx" --seed 4 --ops 1000 "$T_DIR/a/named"
 is "$(tier files)" "$files" "a file with a name never passes through"
 is "$(cached_files)" "$(find "$T_DIR/cache-a" -type f -name '????????????????' | wc -l)" "backing files have no names in the cache directory"

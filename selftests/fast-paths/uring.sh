@@ -13,8 +13,8 @@
 uring_need
 CPU=$(taskset -cp $$ | sed 's/.*: *//; s/[-,].*//')
 
-answers() { claudefs tier "$T_DIR/$1"; } # the control socket comes a moment after the mount
-tier() { wait_for 20 answers "$1"; claudefs tier --json "$T_DIR/$1" | json_print s "s['uring'].get('$2', '')"; }
+answers() { claudefs fastpath "$T_DIR/$1"; } # the control socket comes a moment after the mount
+tier() { wait_for 20 answers "$1"; claudefs fastpath --json "$T_DIR/$1" | json_print s "s['uring'].get('$2', '')"; }
 open_files() { # NAME: the connection of a mount has somebody who sleeps in it
 	exec {held}>"$T_DIR/$1/held"
 }
@@ -38,7 +38,7 @@ before=$(tier a requests)
 try "work on it" sh -c "cd '$T_DIR/a' && mkdir w && cp -r '$T_TOP/selftests/lib' w/ && diff -r '$T_TOP/selftests/lib' w/lib && rm -r w"
 [ $(($(tier a requests) - before)) -ge 50 ] && ok "its requests came by rings" || not_ok "its requests came by rings" "$(tier a requests)"
 is "$(tier a waits)" 0 "each was answered by the thread that received it"
-fails "the kernel has no way back" "until it is unmounted" claudefs tier "$T_DIR/a" uring off
+fails "the kernel has no way back" "until it is unmounted" claudefs fastpath "$T_DIR/a" uring off
 is "$(tier a state)" on "so it stays on"
 for prog in posix_names posix_locks; do tap_from "$T_PROGS/$prog" "$T_DIR/a"; done
 mkdir "$T_DIR/oracle"

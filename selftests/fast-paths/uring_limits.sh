@@ -18,7 +18,7 @@ ALONE=bpf=off,passthrough=off
 FIRST_QUEUE=3 # the rings before it are the probe's and the spare one
 
 uring() {
-	claudefs tier --json a | python3 -c "import json, sys; print(json.load(sys.stdin)['uring']['$1'])"
+	claudefs fastpath --json a | python3 -c "import json, sys; print(json.load(sys.stdin)['uring']['$1'])"
 }
 only_queues_are_bound() {
 	local bound

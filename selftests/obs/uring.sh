@@ -11,7 +11,7 @@
 uring_need
 
 json() { python3 -c "import json, sys; d = [json.loads(l) for l in sys.stdin]; print($1)"; }
-answers() { claudefs tier "$T_DIR/$1"; }
+answers() { claudefs fastpath "$T_DIR/$1"; }
 creates() { # NAME: makes 50 files while top looks on
 	rm -f "$T_DIR/top" # of before: the wait below must see what this one prints
 	claudefs top --json --interval 0.5 "$T_DIR/$1" >"$T_DIR/top" 2>&1 &
@@ -31,7 +31,7 @@ uring_with Y cluster_mount a
 uring_with Y cluster_mount b bpf=off
 wait_for 20 answers a
 wait_for 20 answers b
-is "$(claudefs tier --json "$T_DIR/a" | json "d[0]['uring']['state']")" on "requests come by io_uring"
+is "$(claudefs fastpath --json "$T_DIR/a" | json "d[0]['uring']['state']")" on "requests come by io_uring"
 if kernel_has fuse-tracepoints; then view=kernel; else view=client; fi
 is "$(creates a)" "$view 50" "50 creates are counted"
 is "$(creates b)" "client 50" "and by the client itself"

@@ -40,7 +40,7 @@ kill_loop() {
 	echo "$i"
 }
 tier_of() { # NAME KEY: of the persist tier
-	"$T_BIN/claudefs" tier --json "$T_DIR/$1" | json_print s "s['persist']['$2']"
+	"$T_BIN/claudefs" fastpath --json "$T_DIR/$1" | json_print s "s['persist']['$2']"
 }
 work_start() { # NAME
 	"$T_PROGS/once" run --dir "$T_DIR/$1/once" --procs 3 >"$T_DIR/once.out" 2>&1 &

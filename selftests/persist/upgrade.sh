@@ -67,6 +67,10 @@ alter 8		# version
 out=$(claudefs upgrade "$T_DIR/a" 2>&1)
 like "$?: $out" "^1: .*does not take over: its state has version [03], this program knows 1" "another version of the state is refused"
 alter 8
+alter 5284	# the numbering of inodes, which old releases leave 0
+out=$(claudefs upgrade "$T_DIR/a" 2>&1)
+like "$?: $out" "^1: .*does not take over: a release before 0.5 has made this mount" "so is an old release's mount"
+alter 5284
 is "$(daemon_pid a)" "$old" "the old process stays"
 try "and serves" sh -c "echo still >'$T_DIR/a/still' && grep -q still '$T_DIR/b/still'"
 try "until it is replaced after all" claudefs upgrade "$T_DIR/a"

@@ -83,8 +83,6 @@ static int call_and_report(const char *verb, struct cmd_servers servers,
 		cmd_fail_server(verb, server, rc);
 	else if (rc && *reply)
 		cmd_fail(CMD_FAIL, verb, "%s%s", refusal, reply);
-	else if (rc == CFS_E_PROTO && req->if_unknown)
-		cmd_fail(CMD_FAIL, verb, "%s%s", refusal, req->if_unknown);
 	else if (rc)
 		cmd_fail(CMD_FAIL, verb, "%s%s refuses the request; it may need an upgrade",
 			 refusal, *leader ? leader : server);
@@ -112,7 +110,6 @@ int cmd_admin_try(const char *verb, const char *server, const struct cfs_member_
 			       is_ignored, ret_reply);
 }
 
-/* An older server sends the whole array at once. */
 static int list_targets(const char *verb, const char *server, const char *refusal,
 			json_t **ret_rows)
 {
@@ -129,7 +126,7 @@ static int list_targets(const char *verb, const char *server, const char *refusa
 			json_decref(rows);
 			return CMD_FAIL;
 		}
-		some = json_is_array(page) ? page : json_object_get(page, "rows");
+		some = json_object_get(page, "rows");
 		more = !json_array_extend(rows, some) && json_array_size(some) &&
 		       json_is_true(json_object_get(page, "more"));
 		json_decref(page);

@@ -29,7 +29,6 @@ struct cmd_request {
 	enum cfs_opcode opcode;
 	const void *body;
 	size_t len;
-	const char *if_unknown; /* the message for a leader that is too old for it, or NULL */
 	const char *if_unanswered; /* the whole message if no result arrives, or NULL */
 };
 int cmd_leader_call(const char *verb, const char *server, const struct cmd_request *req,

@@ -14,10 +14,6 @@
 #define CMD_FAIL 1
 #define CMD_USAGE 2
 
-/* Ends the sentence that refuses such a feature. */
-#define CMD_NEEDS_LEVEL_5 \
-	"needs format level 5: upgrade all servers, then run claudefs cluster finalize"
-
 int cmd_format(int argc, char **argv);
 int cmd_mount(int argc, char **argv);
 int cmd_mount_helper(int argc, char **argv);	/* as mount.claudefs */

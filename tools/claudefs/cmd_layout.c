@@ -50,7 +50,6 @@ static int get(const char *path, bool json)
 	return CMD_OK;
 }
 
-/* An older mount does not know the number of servers. */
 static void warn_about_metadata(const char *path, enum cfs_pool_id pool)
 {
 	const uint32_t parity = cfs_pool_code(pool).parity;
@@ -84,7 +83,7 @@ static void warn_if_weaker(const struct cfs_ioc_layouts *layouts, enum cfs_pool_
 			cfs_pool_name(pool), cfs_pool_name(other), chosen->racks, rival->racks);
 }
 
-/* Compares with replicas and with the @previous layout. An older mount cannot tell. */
+/* Compares with replicas and with the @previous layout. */
 static void warn_about_data(const char *path, enum cfs_pool_id pool, uint32_t previous)
 {
 	struct cfs_ioc_layouts layouts;

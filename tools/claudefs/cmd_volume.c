@@ -134,8 +134,6 @@ static int refuse_make(const struct args *args, int err)
 		return args_fail(args->path, "there is no such shard: see claudefs shard ls");
 	case ESHUTDOWN:
 		return args_fail(args->path, "that shard is being drained: choose another one");
-	case EXDEV:
-		return args_needs_level_5(args->path, "--shard below a directory quota");
 	case ENAMETOOLONG:
 		return args_fail(
 			args->path,
@@ -209,8 +207,6 @@ static int set_auto(const struct args *args)
 	err = volume_open(args->path, &dir);
 	if (!err)
 		err = volume_control(dir, &request, NULL);
-	if (err == EINVAL && depth > 1)
-		return args_needs_level_5(args->path, "a depth above 1");
 	if (err)
 		return args_admin_status(args->path, err);
 	if (depth > 1)
@@ -239,8 +235,6 @@ static int set_nowsync(const struct args *args)
 	if (!(totals.flags & CFS_TOTALS_VOLUME))
 		return args_fail(path, "not a volume: see claudefs volume ls");
 	err = volume_control(dir, &request, NULL);
-	if (err == EINVAL)
-		return args_needs_level_5(path, "the nowsync setting");
 	if (err == EBUSY)
 		return args_fail(path, "a conversion is running there: try again later");
 	return err ? args_admin_status(path, err) :

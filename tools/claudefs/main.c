@@ -100,8 +100,6 @@ int main(int argc, char **argv)
 		printf("claudefs %s\n", CFS_VERSION);
 		return CMD_OK;
 	}
-	if (!strcmp(argv[1], "tier")) /* the released name of fastpath */
-		return cmd_tier(argc - 1, argv + 1);
 	for (size_t i = 0; i < CFS_ARRAY_SIZE(verbs); i++)
 		if (verbs[i].name && !strcmp(argv[1], verbs[i].name))
 			return verbs[i].run(argc - 1, argv + 1);

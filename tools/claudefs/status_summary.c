@@ -137,12 +137,8 @@ static void print_server_atimes(json_t *root)
 {
 	json_int_t since;
 
-	if (json_unpack(root, "{s:{s:I}}", "node", "atimes_since", &since))
-		return;
-	if (since)
+	if (!json_unpack(root, "{s:{s:I}}", "node", "atimes_since", &since) && since)
 		print_atimes_since(since);
-	else
-		puts("atime     accesses are not recorded below format level 4");
 }
 
 void status_print_server(const char *addr, json_t *root)

@@ -131,7 +131,7 @@ _claudefs()
 	rm:-*) _claudefs_words "$cur" '--recursive --force --json --help' ;;
 	trash:-*) _claudefs_words "$cur" '--keep --since --to --json --help' ;;
 	layout:-*) _claudefs_words "$cur" '--dry-run --json --help' ;;
-	fastpath:-* | tier:-* | info:-* | du:-* | clone:-*) _claudefs_words "$cur" '--json --help' ;;
+	fastpath:-* | info:-* | du:-* | clone:-*) _claudefs_words "$cur" '--json --help' ;;
 	upgrade:-* | sync:-*) _claudefs_words "$cur" '--help' ;;
 	warmup:-*) _claudefs_words "$cur" '--jobs --json --help' ;;
 	top:-*) _claudefs_words "$cur" '--cluster --once --interval --json --tls --config --help' ;;
@@ -139,7 +139,7 @@ _claudefs()
 	key:-*) _claudefs_words "$cur" '--config --help' ;;
 	meta:-*) _claudefs_words "$cur" '--config --tls --yes --finalize --no-s3 --json --null --help' ;;
 	fsck:-*) _claudefs_words "$cur" '--config --repair --accept-rollback --no-s3 --read-s3 --json --help' ;;
-	bench:* | status:* | mount:* | umount:* | sync:* | fastpath:* | tier:* | upgrade:* | top:* | cert:* | nfs:*) _claudefs_dirs "$cur" ;;
+	bench:* | status:* | mount:* | umount:* | sync:* | fastpath:* | upgrade:* | top:* | cert:* | nfs:*) _claudefs_dirs "$cur" ;;
 	volume:* | du:* | quota:*) _claudefs_dirs "$cur" ;;
 	snapshot:* | clone:* | rm:* | trash:* | mirror:*) _claudefs_files "$cur" ;;
 	info:* | warmup:* | key:* | meta:* | s3:* | layout:* | trace:* | cluster:* | format:* | device:*) _claudefs_files "$cur" ;;

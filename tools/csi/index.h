@@ -36,7 +36,7 @@ struct csi_record {
 	long long bytes;
 	long long created_s; /* while it is being created: of the last progress */
 	int read_only;
-	bool fenced; /* it was created for one node, at format level 5 */
+	bool fenced; /* it was created for one node, by release 0.5 or later */
 	char pem[CSI_PEM_BYTES]; /* a key and its certificate; empty without TLS */
 	long long issued_s, issuer; /* the latter is a hash of the CA's certificate */
 };

@@ -32,10 +32,8 @@ static const char *cluster_cause(int rc)
 		return "the ClaudeFS servers do not answer, or wait for a client: see claudefs health";
 	case EHOSTDOWN:
 		return "its metadata shard is down: see claudefs health";
-	case EOPNOTSUPP:
-		return "the cluster's format level has no volumes: run claudefs cluster finalize";
 	case EINPROGRESS:
-		return "the cluster is still counting its files after claudefs cluster finalize";
+		return "the cluster is still counting its files after an upgrade";
 	case EMLINK:
 		return "the cluster has too many volumes, snapshots or running clones";
 	case ENOSPC:

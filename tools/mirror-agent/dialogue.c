@@ -41,17 +41,9 @@ static int branch(struct cfs_end *end)
 
 	if (!is_top(&cfs_end_side(end, 0)->mirror))
 		return cfs_tunnel_reject(&end->tunnel, "state");
-	if (!(end->peer.mirror.agent & CFS_AGENT_TREES))
-		return cfs_tunnel_fail(
-			&end->tunnel,
-			"a directory of volumes needs a newer agent at the second site");
 	if (!end->own.mirror.side)
 		return 0;
 	rc = cfs_site_control(&end->site, CFS_MIRROR_BRANCH, (struct cfs_site_request){ 0 }, NULL);
-	if (rc == -EINVAL)
-		return cfs_tunnel_fail(&end->tunnel,
-				       "a directory of volumes needs format level 5: run claudefs "
-				       "cluster finalize at the second site");
 	return cfs_end_check(end, rc, "prepare the replica");
 }
 

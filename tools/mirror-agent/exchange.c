@@ -35,7 +35,7 @@ int cfs_exchange_hello(struct cfs_tunnel *tunnel, const struct cfs_mirror *own,
 	return 0;
 }
 
-/* By the agent's monotonic clock, because the lag of an unfinalized cluster is wall time. */
+/* By the agent's monotonic clock. */
 static bool is_due(const struct cfs_end *end)
 {
 	return !(end->record.mirror.orders & CFS_ORDER_MEMBER) &&
@@ -57,7 +57,7 @@ static int read_state(struct cfs_end *end, struct cfs_end_state *ret_state)
 		.config_hash = end->record.config_hash,
 		.held = cfs_agent_now_ms() < end->backoff.until_ms ? end->backoff.requests : 0,
 	};
-	m->agent = CFS_AGENT_REPAIRS | CFS_AGENT_MARKS | CFS_AGENT_LOSSES | CFS_AGENT_TREES;
+	m->agent = CFS_AGENT_FEATURES;
 	m->contact_ns = m->link_bytes = m->round_bytes = 0;
 	return 0;
 }
@@ -97,6 +97,10 @@ int cfs_exchange_states(struct cfs_end *end)
 	end->stepping = false;
 	if (!is_valid_peer(&end->peer.mirror, &end->own.mirror))
 		return cfs_tunnel_reject(&end->tunnel, "state");
+	if (~end->peer.mirror.agent & CFS_AGENT_FEATURES)
+		return cfs_tunnel_fail(
+			&end->tunnel,
+			"the other site's agent is older than release 0.5: upgrade it");
 	if (end->own.mirror.orders & CFS_ORDER_MEMBER) /* its lane has the settings */
 		return 0;
 	if (cfs_end_side(end, 0)->config_hash != end->config_hash &&

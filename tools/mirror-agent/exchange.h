@@ -7,8 +7,7 @@
 
 enum cfs_protocol {
 	CFS_PROTOCOL_DIALOGUE = 1, /* dialogue.h */
-	CFS_PROTOCOL_LANE =
-		0x10001, /* lane.h. Only side 0 names it, to an agent with CFS_AGENT_TREES */
+	CFS_PROTOCOL_LANE = 0x10001, /* lane.h. Only side 0 names it */
 };
 
 struct cfs_agent_hello {

@@ -49,8 +49,8 @@ static int check_settings(const struct receiver *r, const struct cfs_page *page)
 		    cfs_le32_to_cpu(in->settings) != r->settings)
 			return cfs_tunnel_fail(
 				&r->end->tunnel,
-				"it has layouts, pins or automatic volumes, which move only from format level 3 on; "
-				"cancel the move, and run claudefs cluster finalize");
+				"it has layouts, pins or automatic volumes, which a move from before the upgrade would lose; "
+				"cancel the move, and start it again");
 	}
 	return 0;
 }
@@ -161,8 +161,7 @@ static void keep_base(struct receiver *r)
 		cfs_tunnel_fail(&end->tunnel,
 				"the primary has unreadable data, and the replica cannot keep its "
 				"older files in a snapshot: %s",
-				rc == -EINVAL ? "run claudefs cluster finalize there" :
-						cfs_site_strerror(rc));
+				cfs_site_strerror(rc));
 	else
 		cfs_warn("mirror %016" PRIx64 ": the primary has unreadable data; the older files "
 			 "stay in .snap/" CFS_MIRROR_KEPT_PREFIX "* until you delete it",
@@ -227,8 +226,7 @@ int cfs_round_receive(struct cfs_end *end, bool resume)
 		r.stages.cursor = end->own.mirror.cursor;
 	else if (begin(end))
 		return -ECANCELED;
-	if (end->peer.mirror.agent & CFS_AGENT_MARKS &&
-	    cfs_tunnel_receive_words(&end->tunnel, CFS_TUNNEL_MARK, &mark, sizeof(mark)))
+	if (cfs_tunnel_receive_words(&end->tunnel, CFS_TUNNEL_MARK, &mark, sizeof(mark)))
 		return -ECANCELED;
 	cfs_stages_start(&r.stages);
 	if (cfs_stages_finish(&r.stages))

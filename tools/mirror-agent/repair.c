@@ -14,12 +14,7 @@ static size_t message_size(uint64_t n)
 	return offsetof(struct cfs_repair, ranges) + n * sizeof(struct cfs_mirror_range);
 }
 
-static bool peer_repairs(const struct cfs_end *end)
-{
-	return end->peer.mirror.agent & CFS_AGENT_REPAIRS;
-}
-
-/* An older leader answers EINVAL. A sync must not miss damage that was found just before it. */
+/* A sync must not miss damage that was found just before it. */
 static int find_lost(struct cfs_end *end, struct cfs_repair *repair)
 {
 	const struct cfs_mirror *own = &end->own.mirror, *peer = &end->peer.mirror;
@@ -31,7 +26,7 @@ static int find_lost(struct cfs_end *end, struct cfs_repair *repair)
 		const int rc = cfs_site_damage(&end->site, syncs ? CFS_DAMAGE_THOROUGH : 0, &rep);
 
 		if (rc)
-			return rc == -EINVAL ? 0 : cfs_end_check(end, rc, "list the damaged files");
+			return cfs_end_check(end, rc, "list the damaged files");
 		for (uint64_t i = 0; i < rep.n && repair->n < CFS_REPAIR_RANGES_MAX; i++)
 			repair->ranges[repair->n++] = rep.items[i].range;
 	} while (rep.ino && repair->n < CFS_REPAIR_RANGES_MAX &&
@@ -45,8 +40,6 @@ int cfs_repair_ask(struct cfs_end *end)
 	size_t size;
 	int rc;
 
-	if (!peer_repairs(end))
-		return 0;
 	repair = malloc(sizeof(*repair));
 	if (!repair)
 		return cfs_end_check(end, -ENOMEM, "list the damaged files");
@@ -83,8 +76,6 @@ int cfs_repair_receive(struct cfs_end *end, struct cfs_repair **ret_repair)
 	int rc;
 
 	*ret_repair = NULL;
-	if (!peer_repairs(end))
-		return 0;
 	repair = malloc(sizeof(*repair));
 	if (!repair)
 		return cfs_end_check(end, -ENOMEM, "repair the replica");
@@ -109,10 +100,7 @@ int cfs_repair_list(struct cfs_end *end, struct cfs_repair *repair, uint8_t *buf
 		rc = cfs_site_ranges(&end->site, &end->own.mirror, first, (unsigned)n, buf,
 				     ret_page);
 	while (cfs_end_awaits_check(end, &end->site, rc, &repeats));
-	if (rc == -EINVAL) /* an older leader */
-		rc = cfs_page_decode(ret_page, memset(buf, 0, sizeof(ret_page->span)),
-				     sizeof(ret_page->span));
-	else if (!rc)
+	if (!rc)
 		to = ret_page->span.to;
 	if (rc || to.ino > n || (to.ino < n && to.at > first[to.ino].len))
 		return cfs_end_check(end, rc ? rc : -EPROTO, "list the replica's lost data");

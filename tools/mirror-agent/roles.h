@@ -5,14 +5,11 @@
 
 #include <claudefs/wire_mirror.h>
 
-#define CFS_AGENT_REPAIRS 1u
-#define CFS_AGENT_MARKS 2u
-#define CFS_AGENT_LOSSES 4u /* it accepts CFS_PIECE_LOST */
-#define CFS_AGENT_TREES 8u
+#define CFS_AGENT_FEATURES 0xfu /* those of release 0.5, which every peer must have */
 
 /* What the agents exchange, as words. */
 struct cfs_end_state {
-	struct cfs_mirror mirror; /* its `agent` has the sender's features, CFS_AGENT_* */
+	struct cfs_mirror mirror; /* its `agent` has the sender's CFS_AGENT_FEATURES */
 	uint64_t due; /* a primary's interval has passed */
 	uint64_t caught_up; /* a primary's final round would be short */
 	uint64_t config_hash;

@@ -28,7 +28,6 @@ struct sender {
 	struct cfs_translation translation;
 	bool omits; /* the shard leaves out what has other IDs than these */
 	struct cfs_diff_ids ids;
-	bool warned; /* that the shard cannot list those files */
 	uint64_t until_ms; /* of its turn */
 	bool suspended; /* no further page is fetched */
 	_Atomic uint64_t failed_ms; /* when a read first failed, or 0 */
@@ -119,7 +118,7 @@ static int fetch_page(void *arg, struct cfs_page_job *job)
 /* A move discards its original, so it must copy everything. */
 static bool may_lose_data(const struct cfs_end *end)
 {
-	return end->peer.mirror.agent & CFS_AGENT_LOSSES && !end->config.local;
+	return !end->config.local;
 }
 
 /* After a failed read. It may pause. */
@@ -204,17 +203,12 @@ static void note_omissions(struct sender *s, const struct cfs_page *page)
 			items[n++] =
 				(struct cfs_inexact_item){ cfs_le64_to_cpu(rec->other), omissions };
 	}
-	if (!n || s->warned)
+	if (!n)
 		return;
 	request.name_len = n * sizeof(items[0]);
 	cfs_words_convert(items, items, request.name_len);
 	rc = cfs_site_control(&s->end->site, CFS_MIRROR_NOTE, request, NULL);
-	s->warned = rc == -EINVAL;
-	if (s->warned)
-		cfs_warn("mirror %016" PRIx64 ": files with unmapped IDs are not copied exactly; "
-			 "after claudefs cluster finalize, mirror status lists such files",
-			 s->end->site.id);
-	else if (rc)
+	if (rc)
 		cfs_end_refused(s->end, CFS_MIRROR_NOTE, rc, 0);
 }
 
@@ -234,20 +228,16 @@ static void send_page(void *arg, struct cfs_page_job *job)
 				      sizeof(uint64_t));
 }
 
-static int prepare_maps(struct sender *s)
+static void prepare_maps(struct sender *s)
 {
-	struct cfs_end *end = s->end;
-	int rc;
+	const struct cfs_end *end = s->end;
 
 	s->translation = (struct cfs_translation){ .uids = &end->config.uids,
 						   .gids = &end->config.gids,
 						   .from_side = (unsigned)s->mirror.side };
-	if (!end->config.uids.n && !end->config.gids.n)
-		return 0;
-	cfs_translate_ids(&s->translation, &s->ids);
-	rc = cfs_site_probe_omissions(&end->site);
-	s->omits = !rc;
-	return rc == -EINVAL ? 0 : cfs_end_check(end, rc, "list the changes");
+	s->omits = end->config.uids.n || end->config.gids.n;
+	if (s->omits)
+		cfs_translate_ids(&s->translation, &s->ids);
 }
 
 static int begin(struct sender *s)
@@ -307,13 +297,14 @@ int cfs_round_send(struct cfs_end *end, bool resume)
 			    .process = pack_page,
 			    .deliver = send_page },
 	};
-	int rc = prepare_maps(&s);
+	int rc = 0;
 
+	prepare_maps(&s);
 	if (resume)
 		s.stages.cursor = end->peer.mirror.cursor;
-	else if (!rc)
+	else
 		rc = begin(&s);
-	if (!rc && end->peer.mirror.agent & CFS_AGENT_MARKS)
+	if (!rc)
 		rc = send_mark(end);
 	if (!rc) {
 		s.until_ms = end_of_turn(&s.mirror, start_ms);

@@ -204,7 +204,7 @@ int cfs_site_round_is_marked(const struct cfs_site *site)
 			    &reply, sizeof(reply));
 
 	if (len < 0)
-		return len == -EINVAL ? 0 : len;
+		return len;
 	return (cfs_le64_to_cpu(reply.marks) & CFS_MIRROR_MARK_NEXT) != 0;
 }
 
@@ -219,15 +219,6 @@ int cfs_site_control(const struct cfs_site *site, enum cfs_mirror_verb verb,
 	if (ret_result)
 		cfs_words_convert(ret_result, &rep, sizeof(rep));
 	return len < 0 ? len : -(int)cfs_le64_to_cpu(rep.mirror.error);
-}
-
-int cfs_site_probe_omissions(const struct cfs_site *site)
-{
-	const struct cfs_site_request request = { .args.list.cursor = UINT64_MAX };
-	struct cfs_inexact_rep rep;
-	const int len = ask(site, CFS_QUERY_MIRROR_INEXACT, &request, &rep, sizeof(rep));
-
-	return cfs_min(len, 0);
 }
 
 int cfs_site_diff(const struct cfs_site *site, const struct cfs_mirror *mirror,

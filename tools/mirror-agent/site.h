@@ -62,15 +62,12 @@ bool cfs_site_is_agent(const struct cfs_site *site, const struct cfs_mirror *mir
 
 /* -ENOKEY: the end has been removed. */
 int cfs_site_read(const struct cfs_site *site, struct cfs_site_record *ret_record);
-/* -EINVAL: the leader is too old. */
 int cfs_site_status(const struct cfs_site *site, struct cfs_mirror_status *ret_status);
 /* Returns 1 if the round in progress may lack a client's data, 0 if not, or -errno. */
 int cfs_site_round_is_marked(const struct cfs_site *site);
 /* @ret_result may be NULL. A failure that concerns one inode is returned too, and sets it. */
 int cfs_site_control(const struct cfs_site *site, enum cfs_mirror_verb verb,
 		     struct cfs_site_request request, struct cfs_mirror_result *ret_result);
-/* -EINVAL: the leader is too old to omit unmapped IDs from a page. */
-int cfs_site_probe_omissions(const struct cfs_site *site);
 /*
  * Reads the page at @cursor into @buf, which has CFS_PAGE_BYTES_MAX bytes. @ids may be NULL.
  * -EINPROGRESS, also for ranges and members: see cfs_end_awaits_check().

@@ -27,8 +27,8 @@ enum cfs_tunnel_type {
 	CFS_TUNNEL_PARCEL,
 	CFS_TUNNEL_PARCEL_ZSTD,
 	CFS_TUNNEL_PROGRESS, /* cfs_round_progress */
-	CFS_TUNNEL_REPAIR, /* repair.h; only between agents with CFS_AGENT_REPAIRS */
-	CFS_TUNNEL_MARK, /* before the parcels, with CFS_AGENT_MARKS: 1 if the round is incomplete */
+	CFS_TUNNEL_REPAIR, /* repair.h */
+	CFS_TUNNEL_MARK, /* before the parcels: 1 if the round is incomplete */
 	/* The rest is for trees. */
 	CFS_TUNNEL_SUSPEND, /* instead of a parcel: the round's turn is over. One word, 0 */
 	CFS_TUNNEL_TASK, /* task.h */

@@ -57,6 +57,7 @@ struct cfs_session {
 	uint64_t nonce_sent_ns;	/* The first request with the nonce may have started the lease. */
 	/* the session thread's own */
 	struct cfs_rpc_conn *conn;
+	bool greeted;			/* its HELLO has succeeded */
 	bool pinged;			/* a heartbeat has been sent on it */
 	struct cfs_rpc_conn *parked;	/* an earlier one, which is open but unused; or NULL */
 	struct cfs_path_report paths;	/* of shard 0 */
@@ -66,10 +67,7 @@ struct cfs_session {
 	time_t cert_expires;		/* of the certificate that it was opened with */
 	uint32_t node;			/* whose it is */
 	bool short_lease;		/* it was opened with CFS_HELLO_SHORT_LEASE */
-	bool takes_reports;		/* its server has CFS_FEAT_IDLE */
-	bool takes_stalls;		/* ... CFS_FEAT_STALL */
 	bool reports_atimes;		/* it was opened with CFS_HELLO_ATIMES */
-	bool takes_resume;		/* its server has CFS_FEAT_RESUME */
 	bool silent;			/* the leader waits for cfs_session_resume() */
 	uint64_t chores_tag;		/* `tag` when the chores were submitted */
 	struct cfs_clean_files *clean;	/* atomic: from the chores, for the next heartbeat; or NULL */

@@ -97,6 +97,9 @@ int cfs_session_open_at(struct cfs_mds *m, uint32_t node)
 	cfs_reach_note(c, node, conn, rc);
 	if (!rc && cfs_client_is_superseded(m, &hello))
 		rc = CFS_E_NOTLEADER;
+	/* Only the leader's format level is certain. */
+	if (!rc && !m->shard && !(cfs_le64_to_cpu(hello.features) & CFS_FEAT_WRITERS))
+		rc = hello.leader_epoch ? -EPROTONOSUPPORT : CFS_E_NOTLEADER;
 	if (!rc)
 		rc = session_open_request(m, conn, &rep);
 	if (rc == CFS_E_NOTLEADER && !m->shard)
@@ -146,6 +149,8 @@ const char *cfs_session_why(int rc)
 		return "it is not the leader, and no leader was found: see claudefs health";
 	case CFS_E_GRACE:
 		return "it is starting up, or has too many connections";
+	case -EPROTONOSUPPORT:
+		return "the cluster is older than release 0.5, or not finalized: upgrade it, or run claudefs cluster finalize";
 	case EUSERS:
 		return "it has too many connections: see claudefs health";
 	default:
@@ -174,6 +179,10 @@ int cfs_session_open_first(struct cfs_client *c, char *err, size_t errlen)
 			if (cfs_interrupted(cfs_thread_self(c))) {
 				snprintf(err, errlen, "connecting was cancelled");
 				return -EINTR;
+			}
+			if (rc == -EPROTONOSUPPORT) {
+				snprintf(err, errlen, "cannot use %s: %s", c->nodes.addr[i], cfs_session_why(rc));
+				return rc;
 			}
 			if (rc == CFS_E_NOTLEADER || rc == CFS_E_GRACE)
 				soft = rc;

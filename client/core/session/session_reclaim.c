@@ -73,16 +73,14 @@ static void give_up_revoked(struct cfs_client *c, const struct cfs_lease_item *l
 static int reclaim_batch(struct cfs_session *s, const struct cfs_lease_item *v, uint32_t n, bool last)
 {
 	struct cfs_client *c = s->c;
-	bool grant = last && cfs_client_features(c) & CFS_FEAT_WRITEBACK;
 	cfs_le64 epoch = cfs_cpu_to_le64(__atomic_load_n(&s->m->leader_epoch, __ATOMIC_ACQUIRE));
-	const bool lapsed = s->takes_resume && epoch && !cfs_mds_live(s->m);
-	uint32_t flags = (last ? CFS_RECLAIM_LAST : 0) | (grant ? CFS_RECLAIM_GRANT : 0) |
-			 (lapsed ? CFS_RECLAIM_LAPSED : 0);
+	const bool lapsed = epoch && !cfs_mds_live(s->m);
+	uint32_t flags = (last ? CFS_RECLAIM_LAST | CFS_RECLAIM_GRANT : 0) | (lapsed ? CFS_RECLAIM_LAPSED : 0);
 	struct cfs_lease_list list = { .n = cfs_cpu_to_le32(n), .flags = cfs_cpu_to_le32(flags) };
-	cfs_le64 used = cfs_cpu_to_le64(grant ? cfs_grant_reset(&s->grant) : 0);
+	cfs_le64 used = cfs_cpu_to_le64(last ? cfs_grant_reset(&s->grant) : 0);
 	struct iovec body[] = { { &list, sizeof(list) },
 				{ (void *)(uintptr_t)v, n * sizeof(*v) },
-				{ &used, grant ? sizeof(used) : 0 },
+				{ &used, last ? sizeof(used) : 0 },
 				{ &epoch, lapsed ? sizeof(epoch) : 0 } };
 	struct cfs_lease_item *lost = NULL;
 	struct cfs_rpc_reply r;

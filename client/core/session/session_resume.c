@@ -27,7 +27,7 @@ static int send_step(struct cfs_session *s, enum cfs_resume_step step, uint64_t 
 
 void cfs_session_announce_close(struct cfs_session *s)
 {
-	if (s->takes_resume && !cfs_rpc_broken(s->conn))
+	if (s->greeted && !cfs_rpc_broken(s->conn))
 		send_step(s, CFS_RESUME_LATER, 0, ANNOUNCE_MS);
 }
 

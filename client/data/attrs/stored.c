@@ -180,8 +180,6 @@ bool cfs_attrs_is_unchanged(const struct cfs_data *d, const struct cfs_attr *att
 {
 	uint64_t change = cfs_le64_to_cpu(attr->change), steps;
 
-	if (!(cfs_client_features(d->g->c) & CFS_FEAT_WRITEBACK))
-		return change == cfs_stored(d)->change;
 	steps = cfs_data_version(change) - cfs_data_version(cfs_stored(d)->change);
 	/* Our last COMMIT may have been applied without a reply. Its ctime identifies it. */
 	return !steps || (steps == 1 && !cfs_time_cmp(&attr->ctime, &d->attrs.sent_ctime));
@@ -205,7 +203,7 @@ static uint64_t stamp(const struct cfs_data *d)
 
 bool cfs_attrs_key(const struct cfs_data *d, struct cfs_cache_key *ret_key)
 {
-	if (!d->g->p.cluster || !(cfs_client_features(d->g->c) & CFS_FEAT_WRITEBACK))
+	if (!d->g->p.cluster)
 		return false;
 	*ret_key = (struct cfs_cache_key){ .gen = cfs_stored(d)->gen,
 					   .version = cfs_data_version(cfs_stored(d)->change),

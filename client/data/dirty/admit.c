@@ -15,7 +15,7 @@ static int know_extents(struct cfs_data *d, uint64_t off, uint64_t end, struct c
 		off = known.end;
 	if (off >= cfs_align_up(end, cfs_alloc_unit(cfs_stored(d)->flags)) ||
 	    !cfs_stored(d)->alloc || cfs_stored(d)->is_inline || cfs_lease_is_recalled(d) ||
-	    !(cfs_client_features(d->g->c) & CFS_FEAT_WRITEBACK) || a->lookups++ >= LOOKUPS_MAX)
+	    a->lookups++ >= LOOKUPS_MAX)
 		return 0;
 	a->lookup_off = off;
 	return -ENODATA;
@@ -33,20 +33,19 @@ static uint64_t unused_reservation(const struct cfs_data *d, uint64_t off, uint6
 	return bytes;
 }
 
-/* Grants come with heartbeats, which an older leader does not answer while a recall is overdue. */
+/* Grants come with heartbeats, which the leader does not answer once a recall is long overdue. */
 static bool is_recalled(void *d)
 {
 	return cfs_lease_is_recalled(d);
 }
 
 /*
- * A recall may be waiting for the write's pages. write(2) still waits for the verdict if the leader
- * answers meanwhile: on a full cluster the recall could not store its bytes, and would discard them.
+ * A recall may be waiting for the write's pages. write(2) still waits for the verdict: on a full
+ * cluster the recall could not store its bytes, and would discard them.
  */
 static bool may_await_grant(const struct cfs_data *d, bool mapped)
 {
-	return !cfs_lease_is_recalled(d) ||
-	       (!mapped && cfs_client_features(d->g->c) & CFS_FEAT_RESUME);
+	return !cfs_lease_is_recalled(d) || !mapped;
 }
 
 /* One round trip to the leader, without the lock. */

@@ -135,7 +135,7 @@ static void queue(struct reader *r, struct object *obj, struct part *part, uint3
 	r->queued[i].obj = obj;
 	r->queued[i].part = part;
 	r->targets[i] = target;
-	r->calls[i] = cfs_range_read_call(r->g, &r->queued[i].read, range, target, part->bytes);
+	r->calls[i] = cfs_range_read_call(&r->queued[i].read, range, target, part->bytes);
 	r->calls[i].gives_way = r->reach == REACH_GOOD;
 	if (r->n_queued == BATCH_MAX)
 		send_queued(r);

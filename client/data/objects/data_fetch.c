@@ -6,7 +6,6 @@
  *
  * Only the wanted range crosses the network, straight into f->dst. A caller that wants to cache
  * the bytes, or more than those, sets f->blk_off and f->blk_len and finds that range in f->bounce.
- * A server without CFS_FEAT_EXACT_READ sends whole blocks, which also go to f->bounce.
  */
 #include "client/core/failover.h"
 #include "client/data/objects/local.h"
@@ -60,22 +59,6 @@ static bool is_coded(const struct cfs_data_fetch *f)
 	return cfs_pg_pool(cfs_oid_pg(&f->ext.oid)) != CFS_POOL_REPLICATED;
 }
 
-static int alloc_bounce(struct cfs_data_fetch *f)
-{
-	free(f->bounce);
-	f->bounce = malloc(f->blk_len);
-	return f->bounce ? 0 : (f->rc = -ENOMEM);
-}
-
-static int widen_to_blocks(struct cfs_data_fetch *f)
-{
-	uint64_t end = cfs_align_up((uint64_t)f->blk_off + f->blk_len, CFS_CRC_BLOCK);
-
-	f->blk_off = (uint32_t)cfs_align_down(f->blk_off, CFS_CRC_BLOCK);
-	f->blk_len = (uint32_t)cfs_min(end, f->ext.obj_len) - f->blk_off;
-	return alloc_bounce(f);
-}
-
 static int prepare(struct cfs_data_ctx *g, struct cfs_data_fetch *f, struct try *t)
 {
 	struct cfs_stored_range range;
@@ -92,12 +75,8 @@ static int prepare(struct cfs_data_ctx *g, struct cfs_data_fetch *f, struct try 
 	f->rc = -EIO;
 	f->bounce = NULL;
 	f->met_damage = f->met_io_error = f->bucket_failed = false;
-	if (cfs_range_is_partial(range_of(f)) && !(cfs_client_features(g->c) & CFS_FEAT_EXACT_READ)) {
-		if (widen_to_blocks(f))
-			return f->rc;
-	} else if (to_cache && alloc_bounce(f)) {
-		return f->rc;
-	}
+	if (to_cache && !(f->bounce = malloc(f->blk_len)))
+		return f->rc = -ENOMEM;
 	if (is_coded(f))
 		return 0;
 	range = range_of(f);
@@ -114,12 +93,6 @@ static void judge(struct cfs_data_ctx *g, uint64_t ino, struct cfs_data_fetch *f
 		  const struct cfs_call *call, int rc)
 {
 	rc = cfs_range_read_finish(g, ino, &t->read, call, rc);
-	if (rc == CFS_E_PROTO && cfs_range_is_partial(range_of(f))) {
-		/* The features are the leader's. During an upgrade, this server may be older. */
-		widen_to_blocks(f);
-		t->tried--;
-		return;
-	}
 	if (rc == -ETIME && call->gives_way) {
 		t->targets[t->n_targets++] = t->read.target;
 		t->gave_way = true;
@@ -151,7 +124,7 @@ static bool round_trip(struct cfs_data_ctx *g, uint64_t ino, struct cfs_data_fet
 		range = range_of(&f[i]);
 		range.pos = cfs_range_file_pos(g, ino, &f[i]);
 		range.unmasked = f[i].unmasked;
-		calls[m] = cfs_range_read_call(g, &t[i].read, range, targets[m], where(&f[i]));
+		calls[m] = cfs_range_read_call(&t[i].read, range, targets[m], where(&f[i]));
 		calls[m].gives_way = !t[i].gave_way && t[i].tried < t[i].n_targets;
 		which[m++] = (int)i;
 	}

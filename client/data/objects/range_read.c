@@ -50,11 +50,10 @@ static struct cfs_call make_call(struct cfs_range_read *rd, struct cfs_stored_ra
 	};
 }
 
-struct cfs_call cfs_range_read_call(const struct cfs_data_ctx *g, struct cfs_range_read *rd,
-				    struct cfs_stored_range range, uint32_t target, void *dst)
+struct cfs_call cfs_range_read_call(struct cfs_range_read *rd, struct cfs_stored_range range,
+				    uint32_t target, void *dst)
 {
-	return make_call(rd, range, target, dst,
-			 cfs_client_features(g->c) & CFS_FEAT_UNCHECKED_READ);
+	return make_call(rd, range, target, dst, true);
 }
 
 static bool is_unchecked(const struct cfs_range_read *rd)
@@ -111,8 +110,8 @@ int cfs_range_read_finish(struct cfs_data_ctx *g, uint64_t ino, struct cfs_range
 	const uint64_t seq = cfs_le64_to_cpu(rd->range.oid.seq);
 	const char *bad = rc ? NULL : check(rd, call);
 
-	/* The features are the leader's. During an upgrade, this server may not know the flag. */
-	if (is_unchecked(rd) && (bad || rc == CFS_E_PROTO)) {
+	/* The target's own check tells a corrupt copy from a fault of the network. */
+	if (is_unchecked(rd) && bad) {
 		struct cfs_call again =
 			make_call(rd, rd->range, rd->target, call->rep_payload, false);
 
@@ -127,8 +126,6 @@ int cfs_range_read_finish(struct cfs_data_ctx *g, uint64_t ino, struct cfs_range
 	}
 	if (!rc) {
 		count(g, rd);
-	} else if (rc == CFS_E_PROTO && cfs_range_is_partial(rd->range)) {
-		cfs_debug("target %u reads only whole blocks", rd->target);
 	} else if (rc != CFS_E_NOOBJECT && !cfs_given_up(rc)) {
 		if (rc < 0)
 			cfs_client_avoid_target(g->c, rd->target);

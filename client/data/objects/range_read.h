@@ -30,7 +30,7 @@ struct cfs_range_read {
 	} rep;
 };
 
-/* Whether it begins or ends inside a checksum block, which needs CFS_FEAT_EXACT_READ. */
+/* Whether it begins or ends inside a checksum block. */
 static inline bool cfs_range_is_partial(struct cfs_stored_range range)
 {
 	const uint32_t end = range.off + range.len;
@@ -49,8 +49,8 @@ struct cfs_file_pos cfs_range_file_pos(const struct cfs_data_ctx *g, uint64_t in
 unsigned cfs_data_sources(struct cfs_data_ctx *g, const struct cfs_stored_range *range,
 			  uint32_t *ret_targets);
 
-struct cfs_call cfs_range_read_call(const struct cfs_data_ctx *g, struct cfs_range_read *rd,
-				    struct cfs_stored_range range, uint32_t target, void *dst);
+struct cfs_call cfs_range_read_call(struct cfs_range_read *rd, struct cfs_stored_range range,
+				    uint32_t target, void *dst);
 
 /* Verifies and counts the reply to a call that succeeded. Makes no request. */
 bool cfs_range_read_accept(struct cfs_data_ctx *g, const struct cfs_range_read *rd,

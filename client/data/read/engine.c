@@ -80,9 +80,8 @@ static bool queue_range(struct cfs_engine *e, struct cfs_engine_read *read,
 		return true;
 	/* The ordinary path finds the place of a local object, for the next read. */
 	if (choose_target(e, range, coded, slot, &target) &&
-	    !cfs_local_applies(e->g, target, range) &&
-	    cfs_client_features(e->g->c) & CFS_FEAT_EXACT_READ) {
-		piece->call = cfs_range_read_call(e->g, &piece->remote, *range, target, dst);
+	    !cfs_local_applies(e->g, target, range)) {
+		piece->call = cfs_range_read_call(&piece->remote, *range, target, dst);
 		if (cfs_lane_queue(e, piece, target))
 			return true;
 	}

@@ -125,27 +125,6 @@ enum cfs_shed cfs_data_shed(struct cfs_client *c, uint64_t ino)
 	return done;
 }
 
-static void give_back_now(void *arg)
-{
-	struct cfs_data *d = *(struct cfs_data **)arg;
-
-	cfs_data_ref(d);
-	give_back(d->g, &d, 1, 0);
-}
-
-void cfs_data_return_lease(struct cfs_client *c, uint64_t ino)
-{
-	struct cfs_data *d = cfs_data_find(c, ino);
-
-	if (!d)
-		return;
-	cfs_data_detach(d, &(struct cfs_detach_work){ .fn = give_back_now,
-						      .arg = &d,
-						      .arg_bytes = sizeof(struct cfs_data *),
-						      .timeout_ms = CFS_SHORT_LEASE_MS });
-	cfs_data_put(d);
-}
-
 bool cfs_data_ask(struct cfs_data *d, struct cfs_attr *attr)
 {
 	cfs_data_lock(d);

@@ -118,7 +118,7 @@ static uint64_t *stage_after_ms(struct cfs_data *d, uint32_t len)
 
 static bool may_stage(struct cfs_data *d, uint32_t len)
 {
-	return len <= CFS_STAGE_LARGE_MAX && cfs_client_features(d->g->c) & CFS_FEAT_STAGE &&
+	return len <= CFS_STAGE_LARGE_MAX &&
 	       cfs_data_now_ms() >= __atomic_load_n(stage_after_ms(d, len), __ATOMIC_RELAXED);
 }
 
@@ -135,8 +135,6 @@ static int staged(struct cfs_data *d, const void *buf, uint32_t len, uint64_t of
 	};
 	cfs_data_commit_alone(d->g, ci);
 	ci->ext = NULL;
-	if (ci->rc == -EINVAL && len > CFS_STAGE_MAX)	/* perhaps an older format */
-		ci->rc = -EMSGSIZE;
 	if (ci->rc == -EMSGSIZE)
 		__atomic_store_n(stage_after_ms(d, len), cfs_data_now_ms() + UNSTAGED_MS, __ATOMIC_RELAXED);
 	return ci->rc;

@@ -183,8 +183,6 @@ static void describe(const struct cfs_data_job *j, struct cfs_data_commit *ci, u
 		.ext = j->ext, .n_ext = n_ext, .map_epoch = j->map_epoch, .write_serial = j->write_serial,
 	};
 	/* what lets the server keep the file's ctime, and accept the data on a full cluster */
-	if (!(cfs_client_features(d->g->c) & CFS_FEAT_WRITEBACK))
-		return;
 	CFS_DATA_LOCKED(d);
 	ci->flags |= CFS_CI_WRITEBACK | (cfs_dirty_is_covered(d) ? CFS_CI_COVERED : 0);
 	ci->writeback = cfs_attrs_send(d, j->own.ctime);

@@ -94,8 +94,7 @@ static void ask(struct cfs_data *d, struct cfs_stride range)
 						  .end = cfs_cpu_to_le64(range.end),
 						  .len = cfs_cpu_to_le64(range.len),
 						  .stride = cfs_cpu_to_le64(range.step) } };
-	const bool has_terms = cfs_client_features(d->g->c) & CFS_FEAT_RANGE_ALLOWANCES;
-	const struct iovec body = { &req, has_terms ? sizeof(req) : sizeof(req.range) };
+	const struct iovec body = { &req, sizeof(req) };
 	struct cfs_call call = { .opcode = CFS_OP_RANGE,
 				 .body = &body,
 				 .n_body = 1,
@@ -424,7 +423,7 @@ int cfs_ranges_write(struct cfs_data *d, const struct cfs_range_write *w, bool f
 	struct cfs_stride ahead;
 	bool leased;
 
-	if (!r && d->n_open && cfs_client_features(d->g->c) & CFS_FEAT_RANGES)
+	if (!r && d->n_open)
 		r = d->wb.ranges = calloc(1, sizeof(*r));
 	if (!r)
 		return CFS_RANGES_UNCOVERED;

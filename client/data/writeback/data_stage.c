@@ -12,8 +12,7 @@ struct staged_object {
 static bool fits(const struct cfs_data_job *j)
 {
 	return !j->inl && j->flight->n && j->flight->n <= EXTENTS_MAX &&
-	       !cfs_layout_exceeds_replicas(j->pool) && j->flight->bytes <= CFS_STAGE_MAX &&
-	       cfs_client_features(j->d->g->c) & CFS_FEAT_STAGE;
+	       !cfs_layout_exceeds_replicas(j->pool) && j->flight->bytes <= CFS_STAGE_MAX;
 }
 
 static int pack(struct cfs_data_job *j, struct staged_object *o)

@@ -63,11 +63,8 @@ int cfs_data_detach(struct cfs_data *d, const struct cfs_detach_work *work)
 		return 0;
 	}
 	CFS_DATA_LOCKED(d);
-	while (!task->done && !rc) {
+	while (!task->done && !rc)
 		rc = cfs_data_wait(d, &since_ms);
-		if (work->timeout_ms && cfs_data_now_ms() - since_ms >= work->timeout_ms)
-			rc = -ETIMEDOUT;
-	}
 	task->abandoned = !task->done;
 	if (task->abandoned)
 		return rc;

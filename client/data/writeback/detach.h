@@ -26,7 +26,6 @@ struct cfs_detach_work {
 	void (*fn)(void *arg);
 	void *arg; /* fn gets a copy, which is copied back if the caller is still waiting */
 	size_t arg_bytes;
-	uint32_t timeout_ms; /* of the wait. 0: none */
 };
 
 bool cfs_data_may_detach(const struct cfs_data *d);

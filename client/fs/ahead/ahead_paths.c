@@ -56,11 +56,10 @@ static bool advance(struct cfs_client *c, struct cursor *at)
 
 static void add_once(struct round *r, const struct cursor *at)
 {
-	const struct cfs_lookup_req req = {
-		.dir = cfs_cpu_to_le64(at->dir),
-		.flags = cfs_cpu_to_le32(cfs_snapdir_lookup_flags(r->c, at->next, at->len)),
-		.name_len = cfs_cpu_to_le32((uint32_t)at->len)
-	};
+	const struct cfs_lookup_req req = { .dir = cfs_cpu_to_le64(at->dir),
+					    .flags = cfs_cpu_to_le32(
+						    cfs_snapdir_lookup_flags(at->next, at->len)),
+					    .name_len = cfs_cpu_to_le32((uint32_t)at->len) };
 
 	for (unsigned i = 0; i < r->batch.n; i++)
 		if (r->reqs[i].dir == req.dir && r->reqs[i].name_len == req.name_len &&

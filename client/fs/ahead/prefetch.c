@@ -148,12 +148,9 @@ bool cfs_prefetch_small_dir(struct cfs_client *c, uint64_t dir)
 static void fetch_attrs(struct cfs_client *c, struct cfs_dir_page *page,
 			struct cfs_scan_progress *progress)
 {
-	uint32_t flags = CFS_READDIR_PLUS;
-	int rc;
+	const int rc =
+		cfs_page_fetch(c, page, CFS_READDIR_PLUS | CFS_READDIR_LEASES, PAGE_TIMEOUT_MS);
 
-	if (cfs_client_features(c) & CFS_FEAT_READDIR_LEASES)
-		flags |= CFS_READDIR_LEASES;
-	rc = cfs_page_fetch(c, page, flags, PAGE_TIMEOUT_MS);
 	progress->price = page->n_new < CFS_PREFETCH_ATTRS_MIN || page->eof ? ATTRS_IDLE_PRICE : 1;
 	/* The cache refuses entries while leases are being returned. Such a page is repeated. */
 	if (page->n_refused <= page->n_entries / 2) {

@@ -13,18 +13,12 @@
 #define SWEEP_S INT64_C(1200)
 _Static_assert((CFS_DCACHE_PARTS * SWEEP_S) < CFS_ATIME_STALE_S, "the cache expires within a day");
 
-bool cfs_atime_is_on(const struct cfs_mds *m)
-{
-	return cfs_client_reports_atimes(m->c) &&
-	       (cfs_mds_atimes_since_s(m) || cfs_client_features(m->c) & CFS_FEAT_ATIMES);
-}
-
 static bool needs_report(struct cfs_client *c, const struct cfs_attr *attr)
 {
 	const uint64_t ino = cfs_attr_ino(attr);
 	const struct cfs_mds *m = cfs_mds_of(c, ino);
 
-	return cfs_atime_is_on(m) && !cfs_mds_atime_is_recent(m, attr->atime) &&
+	return cfs_client_reports_atimes(c) && !cfs_mds_atime_is_recent(m, attr->atime) &&
 	       !cfs_ino_is_view(ino) && !(cfs_le32_to_cpu(attr->flags) & CFS_IF_REPLICA);
 }
 

@@ -8,8 +8,6 @@
 
 #include "client/fs/atime/queue.h"
 
-/* Whether the client's accesses to this shard are recorded. */
-bool cfs_atime_is_on(const struct cfs_mds *m);
 void cfs_atime_opened(struct cfs_client *c, const struct cfs_attr *attr, int flags);
 /* Withdraws the file from the BPF program if its next open must move the access time. */
 void cfs_atime_check_offer(struct cfs_client *c, const struct cfs_attr *attr);

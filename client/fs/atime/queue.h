@@ -3,8 +3,8 @@
  * queue.h - the accesses that wait to be reported, in one queue for each shard. Thread-safe. An
  * access stays queued until the leader has answered, so it outlasts failovers and evictions.
  *
- * A leader records by itself the opens that reach it, unless it runs release 0.4. The reports add
- * the opens that a lease has covered, and bring the new access times into the cache.
+ * A leader records by itself the opens that reach it. The reports add the opens that a lease has
+ * covered, and bring the new access times into the cache.
  */
 #ifndef CFS_CLIENT_FS_ATIME_QUEUE_H
 #define CFS_CLIENT_FS_ATIME_QUEUE_H

@@ -70,11 +70,6 @@ int cfs_mount_become_writer(struct cfs_client *c, const struct cfs_mount_opts *o
 			 "a single writer needs both options, 'writer' and 'writer_token'");
 		return -EINVAL;
 	}
-	if (!(cfs_client_features(c) & CFS_FEAT_WRITERS)) {
-		snprintf(err, errlen,
-			 "option 'writer' needs format level 5: see claudefs cluster finalize");
-		return -EOPNOTSUPP;
-	}
 	dir = cfs_mount_resolve(c, o->subdir, &attr);
 	if (!dir) {
 		snprintf(err, errlen, "cannot find the directory %s", o->subdir);

@@ -15,7 +15,6 @@
 #include "client/mount/mount.h"
 #include "client/mount/observe.h"
 #include "client/mount/report.h"
-#include "client/mount/warmup.h"
 
 #include <errno.h>
 #include <jansson.h>
@@ -39,7 +38,6 @@ struct cfs_control {
 	struct cfs_client *c;
 	const struct cfs_mount_opts *o;
 	struct cfs_drain *drain;
-	struct cfs_warmup *warmup;
 	struct cfs_public *public;
 	struct sockaddr_un sa;
 	char alias[160]; /* a hard link: CFS_CONTROL_ALIAS */
@@ -208,18 +206,6 @@ static json_t *do_wsync(const struct request *r)
 	return json_pack("{s:I}", "pending", (json_int_t)pending);
 }
 
-static json_t *do_warmup(const struct request *r)
-{
-	int rc;
-
-	if (!r->owner)
-		return error("only root and the mount's owner may warm it up");
-	rc = cfs_warmup_add(r->k->warmup, r->k->c, r->fd);
-	if (rc == -EBUSY)
-		return error("the mount already serves %u warmup jobs", CFS_WARMUP_CONNECTIONS);
-	return rc ? error("cannot start a warmup job: %s", strerror(-rc)) : NULL;
-}
-
 static const struct {
 	const char *name;
 	json_t *(*run)(const struct request *r); /* NULL: the connection is not ours any more */
@@ -227,8 +213,7 @@ static const struct {
 	      { "upgrade", do_upgrade }, { "top", do_top },
 	      { "trace", do_trace },	 { "unstored", do_unstored },
 	      { "drain", do_drain },	 { "await-exit", do_await_exit },
-	      { "warmup", do_warmup },	 { "uncache", do_uncache },
-	      { "wsync", do_wsync } };
+	      { "uncache", do_uncache }, { "wsync", do_wsync } };
 
 static json_t *obey(struct cfs_control *k, int fd, char *line)
 {
@@ -326,8 +311,7 @@ static void *control_main(void *arg)
 }
 
 int cfs_control_start(struct cfs_client *c, const struct cfs_mount_opts *o, uint32_t connection,
-		      struct cfs_drain *drain, struct cfs_warmup *warmup,
-		      struct cfs_control **ret_k)
+		      struct cfs_drain *drain, struct cfs_control **ret_k)
 {
 	struct cfs_control *k = calloc(1, sizeof(*k));
 	char dir[sizeof(k->sa.sun_path)];
@@ -339,7 +323,6 @@ int cfs_control_start(struct cfs_client *c, const struct cfs_mount_opts *o, uint
 	k->c = c;
 	k->o = o;
 	k->drain = drain;
-	k->warmup = warmup;
 	k->sa.sun_family = AF_UNIX;
 	k->fd = k->stop_fd = -1;
 	rc = cfs_mount_control_path(o->mountpoint, k->sa.sun_path, sizeof(k->sa.sun_path));

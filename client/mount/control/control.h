@@ -9,7 +9,6 @@
  *   unstored              the files that are dirty or lost (drain.h); this and the next two are for root and the mount's owner
  *   drain                 the same, after write-back has finished or stalled
  *   await-exit            the same, when the mount has ended
- *   warmup                the connection stays: ranges of files are fetched into the cache (warmup.h); for root and the owner
  *   uncache INODE         evicts a file's clean data from the cache; for root and the owner
  *   top                   the connection stays: a line with a sample of counters, and one more for each line that comes (observe.h)
  *   trace PID INODE       the connection stays: a line for each request as it ends; 0 is any
@@ -23,13 +22,11 @@ struct cfs_client;
 struct cfs_control;
 struct cfs_drain;
 struct cfs_mount_opts;
-struct cfs_warmup;
 struct json_t;
 
 /* 0 or -errno; a mount without it works as well */
 int cfs_control_start(struct cfs_client *c, const struct cfs_mount_opts *o, uint32_t connection,
-		      struct cfs_drain *drain, struct cfs_warmup *warmup,
-		      struct cfs_control **ret_k);
+		      struct cfs_drain *drain, struct cfs_control **ret_k);
 /* Sends a reply; gives up on a peer that does not read for two seconds */
 void cfs_control_send(int fd, const struct json_t *doc);
 /* removes the socket; NULL is fine */

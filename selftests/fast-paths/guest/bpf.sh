@@ -54,13 +54,13 @@ quiet a "an absent extended attribute" bash -c '! getfattr -n user.other a/d/f1'
 quiet a "absent where others are present" bash -c '! getfattr -n security.capability a/d/f2'
 is "$(getfattr --only-values -n user.x a/d/f2)" y "an extended attribute that is there is the daemon's to tell"
 is "$(stat -c '%s %a %h %u %g %b %Y %F' a/d/f{1..40} a/d/sub)" \
-	"$("$T_BIN/claudefs" tier a bpf off >/dev/null; cold; stat -c '%s %a %h %u %g %b %Y %F' a/d/f{1..40} a/d/sub)" \
+	"$("$T_BIN/claudefs" fastpath a bpf off >/dev/null; cold; stat -c '%s %a %h %u %g %b %Y %F' a/d/f{1..40} a/d/sub)" \
 	"what the program says is what the daemon says"
 cold
 before=$(asked a)
 stat a/d/f1 >/dev/null
 [ "$(asked a)" -gt "$before" ] && ok "the switch: off, and the daemon is asked" || not_ok "the switch: off, and the daemon is asked"
-try "and on again" "$T_BIN/claudefs" tier a bpf on
+try "and on again" "$T_BIN/claudefs" fastpath a bpf on
 # Longer than the lease, but shorter than the period at which cached access times expire.
 date -s '+5 minutes' >/dev/null
 quiet a "the clock set forward by five minutes" stat a/d/f{1..40}

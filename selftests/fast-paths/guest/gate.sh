@@ -212,7 +212,7 @@ os.unlink(f)
 assert m[100:107] == b"durable" and m[10:15] == b"still"
 END
 wait_for 20 eval '[ "$(field a gates)" = 0 ]' && ok "no gate is left" || not_ok "no gate is left" "$(state a)"
-"$T_BIN/claudefs" tier a passthrough off >/dev/null
+"$T_BIN/claudefs" fastpath a passthrough off >/dev/null
 before=$(field a gate_files)
 yes xyz | head -c 256K >a/g
 for _ in 1 2 3; do cat a/g >/dev/null; done

@@ -128,8 +128,7 @@ static enum outcome send_lists(struct publication *p, const char *address)
 		return down ? PENDING : REFUSED;
 	}
 	if (!len)
-		snprintf(p->reply, CFS_BODY_MAX,
-			 "it runs an older release: copy ca.crl to it, and reload it");
+		snprintf(p->reply, CFS_BODY_MAX, "it refuses the list: see its log");
 	return REFUSED;
 }
 

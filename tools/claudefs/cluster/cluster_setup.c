@@ -408,12 +408,6 @@ static int read_map(struct cmd_setup *s, const char *server, struct id_survey *i
 	return rc;
 }
 
-static bool is_unknown_request(int status)
-{
-	return status == CFS_E_PROTO;
-}
-
-/* A leader of an earlier release grants no ids, so there the first free one stands. */
 static int obtain_ids(struct cmd_setup *s)
 {
 	struct cfs_member_req req = { .member = cfs_cpu_to_le64((uint64_t)s->first_id + 1),
@@ -426,10 +420,8 @@ static int obtain_ids(struct cmd_setup *s)
 	if (cmd_exit_code(cfs_offline_new_uuid(cmd_console(VERB), nonce)))
 		return CMD_FAIL;
 	cmd_print_uuid(req.addr, nonce);
-	if (cmd_admin_try(VERB, s->servers, &req, is_unknown_request, &reply))
+	if (cmd_admin_call(VERB, s->servers, &req, "", &reply))
 		return CMD_FAIL;
-	if (!reply)
-		return CMD_OK;
 	if (json_unpack(reply, "{s:I}", "id", &first) || first < s->first_id ||
 	    first > UINT32_MAX - s->n_targets)
 		return cmd_fail_server(VERB, s->servers, -EPROTO);

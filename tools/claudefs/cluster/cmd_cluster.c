@@ -67,7 +67,6 @@ static int enable(struct cmd_cluster_args *args)
 		req.action = cfs_cpu_to_le32(CFS_MEMBER_ENABLE_ERASURE);
 	} else if (strcmp(args->operands[0], "encryption") == 0) {
 		req.action = cfs_cpu_to_le32(CFS_MEMBER_ENABLE_ENCRYPTION);
-		request.if_unknown = "it " CMD_NEEDS_LEVEL_5;
 	} else {
 		return cmd_fail(CMD_USAGE, VERB,
 				"the features to enable are erasure and encryption");
@@ -182,7 +181,7 @@ static const char usage[] =
 	"       claudefs cluster rejoin [--yes] [--force]\n"
 	"       claudefs cluster accept [--tls DIR] [--yes] [--force] [SERVER]\n"
 	"init sets up a cluster's first server, and join each further server or client.\n"
-	"enable allows erasure codes, which older clients cannot read, or requires LUKS2.\n"
+	"enable allows erasure codes, or requires LUKS2.\n"
 	"finalize ends an upgrade: newer formats are used, and there is no way back.\n"
 	"recover makes this stopped server the only voter, after a majority is lost.\n"
 	"rejoin lets a former voter return after that; accept allows deleting again.\n"

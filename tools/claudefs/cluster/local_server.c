@@ -101,11 +101,9 @@ static int take_reply(struct cmd_local_server *s, int status, const char *reply)
 		return cmd_fail(CMD_FAIL, VERB,
 				"%s has not finished starting, or opening a disk: see its log",
 				s->self);
-	if (status == CFS_E_PROTO || status == CFS_E_NOTLEADER)
-		return cmd_fail(CMD_FAIL, VERB, "%s runs an older release: upgrade it first",
-				s->self);
 	if (status)
-		return cmd_fail(CMD_FAIL, VERB, "%s: %s", s->self, reply);
+		return cmd_fail(CMD_FAIL, VERB, "%s: %s", s->self,
+				*reply ? reply : "it refuses the request; it may need an upgrade");
 	s->reload = json_loads(reply, 0, NULL);
 	if (!reads_our_file(s))
 		return cmd_fail(CMD_FAIL, VERB,

@@ -67,7 +67,7 @@ int cmd_check_change(const char *verb, const char *server, const struct cfs_memb
 	return CMD_OK;
 }
 
-/* An older leader refuses every preview, and the event history records only real refusals. */
+/* The event history records only real refusals. */
 static bool is_refusal(int status)
 {
 	return status != EAGAIN;

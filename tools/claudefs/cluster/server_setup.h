@@ -56,7 +56,7 @@ static inline uint32_t cmd_setup_target_id(const struct cmd_setup *s, unsigned i
  */
 int cmd_setup_server(struct cmd_setup *setup, char ret_address[CMD_ADDRESS_BYTES]);
 
-/* Takes what a server's status says about encryption. That of an earlier release says nothing. */
+/* Takes what a server's status says about encryption. */
 void cmd_setup_take_encryption(struct cmd_setup *s, const struct json_t *status);
 
 /* The first of the given options that the configuration @c does not have, or NULL. */

@@ -16,7 +16,7 @@ struct founding {
 	char members[CFS_NODE_MEMBERS_MAX][CMD_ADDRESS_BYTES];
 	char list[CFS_NODE_MEMBERS_MAX * CMD_ADDRESS_BYTES]; /* the same, for messages */
 	char source[CMD_ADDRESS_BYTES]; /* the member that has answered */
-	unsigned n_members; /* 0: the cluster has formed, or runs an earlier release */
+	unsigned n_members; /* 0: the cluster has formed */
 	uint32_t copies;
 	uint8_t cluster[16];
 	bool tls;

@@ -56,22 +56,20 @@ static int request_short(struct meta_download *d, uint64_t offset, uint8_t *ret_
 	return rc;
 }
 
-/* An older leader has no poll, but sends a plain image's last byte as often as it is asked. */
+/* The leader closes an image that nobody asks for. */
 static void *keep_open(void *arg)
 {
 	struct meta_download *d = arg;
-	const uint64_t offset =
-		d->verifies ? CFS_BACKUP_POLL : cfs_le64_to_cpu(d->source.head.bytes) - 1;
 	struct timespec due;
 	uint8_t ignored;
 
 	pthread_mutex_lock(&d->lock);
-	while (d->is_open && (d->verifies || !d->key[0])) {
+	while (d->is_open) {
 		clock_gettime(CLOCK_MONOTONIC, &due);
 		due.tv_sec += KEEP_ALIVE_S;
 		if (pthread_cond_clockwait(&d->ended, &d->lock, CLOCK_MONOTONIC, &due) &&
 		    d->is_open)
-			request_short(d, offset, &ignored);
+			request_short(d, CFS_BACKUP_POLL, &ignored);
 	}
 	pthread_mutex_unlock(&d->lock);
 	return NULL;
@@ -118,7 +116,7 @@ static int read_remote(struct cfs_backup_source *source, uint64_t offset, uint8_
 
 	pthread_mutex_lock(&d->lock);
 	rc = request(d, offset, buf, len);
-	if (!rc && d->verifies && offset + len == cfs_le64_to_cpu(source->head.bytes))
+	if (!rc && offset + len == cfs_le64_to_cpu(source->head.bytes))
 		rc = await_verdict(d);
 	if (rc)
 		report(d, "");
@@ -138,7 +136,6 @@ static void take_reply(struct meta_download *d, const json_t *reply)
 			 json_string_value(json_object_get(reply, "address")) ?: "");
 	d->token = (uint32_t)cfs_le64_to_cpu(field(reply, "token"));
 	d->generation = (uint32_t)cfs_le64_to_cpu(field(reply, "generation"));
-	d->verifies = json_object_get(reply, "generation");
 	d->retained = json_is_true(json_object_get(reply, "retained"));
 	sscanf(json_string_value(json_object_get(reply, "key")) ?: "", "%16[0-9a-f]", d->key);
 	d->source.head.bytes = field(reply, "bytes");
@@ -263,16 +260,10 @@ int meta_download_commit(struct meta_download *d)
 					    .action = cfs_cpu_to_le32(CFS_MEMBER_BACKUP_COMMIT),
 					    .value = cfs_cpu_to_le32(d->generation),
 					    .addr = { (char)shard_of(d) } };
-	int rc;
 
-	if (d->retained)
-		return cmd_admin_call(d->shards->verb, server_to_ask(d), &req, UNCOMMITTED, NULL);
-	if (d->verifies)
-		return CMD_OK;
-	pthread_mutex_lock(&d->lock);
-	rc = end_image(d, CFS_BACKUP_SAVED) ? report(d, UNCOMMITTED) : CMD_OK;
-	pthread_mutex_unlock(&d->lock);
-	return rc;
+	return d->retained ?
+		       cmd_admin_call(d->shards->verb, server_to_ask(d), &req, UNCOMMITTED, NULL) :
+		       CMD_OK;
 }
 
 void meta_download_close(struct meta_download *d)

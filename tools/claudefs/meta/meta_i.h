@@ -54,8 +54,7 @@ struct meta_download {
 	char key[CFS_KEY_ID_CHARS + 1]; /* the id of the one that encrypts the image, or empty */
 	uint32_t token, generation;
 	bool is_direct; /* The link leads to the node that has the image of an added shard. */
-	bool verifies; /* The leader's release verifies images, and commits backups by index. */
-	bool retained; /* It keeps the image's objects, and expects a commit. */
+	bool retained; /* The leader keeps the image's objects, and expects a commit. */
 
 	/* A thread keeps the image open, however long its reader stalls. */
 	pthread_t keeper;

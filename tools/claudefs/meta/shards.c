@@ -8,7 +8,6 @@
 
 #define THREADS_MAX CFS_SHARDS_MAX
 
-/* Older servers have no list, and their map has one shard. */
 int meta_find_shards(struct meta_shards *shards)
 {
 	const struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_SHARD_LIST) };

@@ -69,7 +69,7 @@ struct probing {
 	struct batch *batches; /* by the target's index */
 };
 
-/* False without an answer. Older servers refuse the request. */
+/* False without an answer. */
 static bool ask(struct meta_targets *t, uint32_t index, const struct batch *batch,
 		uint8_t ret_states[BATCH_OIDS])
 {
@@ -86,7 +86,7 @@ static bool ask(struct meta_targets *t, uint32_t index, const struct batch *batc
 		rc = cmd_link_call(&node->link, CFS_OP_OBJ_PROBE, batch,
 				   (uint32_t)(sizeof(batch->head) + count * sizeof(batch->oids[0])),
 				   ret_states, BATCH_OIDS, &len);
-	node->has_failed = rc < 0 || rc == CFS_E_PROTO;
+	node->has_failed = rc < 0;
 	pthread_mutex_unlock(&node->lock);
 	return !rc && len == count;
 }
@@ -198,19 +198,11 @@ static int list_pages(struct listing *l, uint32_t target, uint32_t flags)
 
 static int list_readable(struct listing *l, const struct cfs_map *map, uint32_t index)
 {
-	static atomic_bool warned;
 	int rc = cmd_link_open(&l->link, cfs_map_addr(map, index), CFS_ROLE_WORKER);
 
 	if (rc)
 		return rc;
 	rc = list_pages(l, map->targets[index].id, CFS_LIST_READABLE);
-	if (rc == CFS_E_PROTO) {
-		if (!atomic_exchange(&warned, true))
-			cmd_fail(CMD_OK, META_LOST,
-				 "older servers, such as %s, do not list their corrupt replicas",
-				 cfs_map_addr(map, index));
-		rc = list_pages(l, map->targets[index].id, 0);
-	}
 	cfs_rpc_close(l->link.conn);
 	return rc > 0 ? -EIO : rc;
 }

@@ -139,14 +139,6 @@ int end_add(struct end *end, uint64_t id, unsigned side, uint64_t seconds)
 	return err ? err : store_config(end, CFS_MIRROR_ADD, request);
 }
 
-/* Below format level 5, ADD would succeed without making a top. */
-int end_probe_trees(struct end *end)
-{
-	const int err = control(end, CFS_MIRROR_PASSED, (struct volume_request){ 0 });
-
-	return err == ENOKEY ? 0 : err;
-}
-
 int end_configure(struct end *end, uint64_t seconds)
 {
 	return store_config(end, CFS_MIRROR_CONFIGURE,

@@ -44,15 +44,13 @@ int end_open(struct end *end, const char *path);
 /* The same for a command that applies to a whole tree. EISNAM: it is a member. */
 int end_open_whole(struct end *end, const char *path);
 int end_query(struct end *end);
-/* After a query. What an older leader cannot tell is left 0. */
+/* After a query. */
 void end_query_status(struct end *end);
 
 /* Draws the id and the secret of a new mirror. */
 int end_draw_identity(uint64_t *ret_id, uint8_t ret_secret[CFS_MIRROR_SECRET_BYTES]);
 /* These two store end->config. The first asks for the CFS_ORDER_KINDS of end->state. */
 int end_add(struct end *end, uint64_t id, unsigned side, uint64_t seconds);
-/* For a directory that is no end, and without effect. EINVAL: the format level has no trees. */
-int end_probe_trees(struct end *end);
 int end_configure(struct end *end, uint64_t seconds);
 /* @set and @clear: enum cfs_mirror_order. */
 int end_order(struct end *end, uint64_t set, uint64_t clear);

@@ -105,7 +105,6 @@ static int find_damaged(const struct end *end, struct flaws *flaws)
 	return 0;
 }
 
-/* An older leader omits nothing. */
 static int find_inexact(const struct end *end, struct flaws *flaws)
 {
 	struct volume_request request = { .action = CFS_QUERY_MIRROR_INEXACT };
@@ -117,7 +116,7 @@ static int find_inexact(const struct end *end, struct flaws *flaws)
 		const int err = volume_call(end->dir, &request, &io);
 
 		if (err)
-			return err == EINVAL ? 0 : err;
+			return err;
 		cfs_words_convert(&rep, io.bytes, sizeof(rep));
 		for (uint64_t i = 0; i < rep.n && i < CFS_INEXACT_ITEMS_MAX; i++)
 			add_file(flaws, end, rep.items[i].ino, rep.items[i].omissions);
@@ -155,9 +154,9 @@ void mirror_report_flaws(struct end *end, enum flaw_output output, json_t *resul
 
 	if (end_is_top(end))
 		tree_each_member(end, search_end, &s);
-	if (err && (err != EINVAL || output == FLAWS_WARN))
+	if (err)
 		args_fail(end->path, "cannot look for damaged files: %s; see claudefs health",
-			  err == EINVAL ? "the servers are too old" : args_explain(err));
+			  args_explain(err));
 	conclude(&s.damaged, end->path);
 	conclude(&s.inexact, end->path);
 	json_object_set_new(result, "damaged_files", json_integer((json_int_t)s.damaged.count));

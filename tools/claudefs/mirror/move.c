@@ -239,9 +239,6 @@ static int add_ends(struct move *m)
 				 m->named.config.member ?
 					 "its mirror is in a round: try again later" :
 					 "a clone or removal is running in it: try again later");
-	if (err == EXDEV)
-		return args_fail(m->args->path,
-				 "it contains other volumes: run claudefs cluster finalize first");
 	if (err)
 		return end_fail(&m->named, err);
 	if (!add_spare(m))

@@ -93,7 +93,7 @@ static int copy_inherited_policy(const struct volume_totals *from, int to)
 	return volume_control(to, &request, NULL);
 }
 
-/* The copy may have inherited the setting. Below format level 5, neither volume has it. */
+/* The copy may have inherited the setting. */
 static int copy_nowsync(const struct volume_totals *from, int to)
 {
 	const struct volume_request request = {
@@ -123,22 +123,14 @@ static int copy_packed_dir(void *to, const struct volume_row *row)
 	return dir < 0 ? errno : set_packing(dir, true);
 }
 
-/* Either volume may have inherited the setting. Older leaders do not know the list. */
+/* Either volume may have inherited the setting. */
 static int copy_packing(const struct volume_totals *totals, int from, int to)
 {
 	int err = set_packing(to, totals->flags & CFS_TOTALS_PACKED);
 
 	if (!err || err == EALREADY)
 		err = each(from, CFS_QUERY_PACKED, copy_packed_dir, &to);
-	return err == EINVAL ? 0 : err;
-}
-
-/* Older leaders do not know the list of settings. */
-static int each_setting(int root, volume_row_fn *fn, void *arg)
-{
-	const int err = each(root, CFS_QUERY_SETTINGS, fn, arg);
-
-	return err == EINVAL ? 0 : err;
+	return err;
 }
 
 static int check_path(void *arg, const struct volume_row *row)
@@ -153,7 +145,7 @@ int move_check_settings(int root)
 
 	if (!err)
 		err = each(root, CFS_QUERY_SCHEDULES, check_path, NULL);
-	return err ? err : each_setting(root, check_path, NULL);
+	return err ? err : each(root, CFS_QUERY_SETTINGS, check_path, NULL);
 }
 
 int move_settings(int from, int to)
@@ -174,7 +166,7 @@ int move_settings(int from, int to)
 	for (size_t i = 0; !err && i < CFS_ARRAY_SIZE(kinds); i++)
 		err = each(from, kinds[i][0], copy_limit, &(struct transfer){ to, kinds[i][1] });
 	if (!err)
-		err = each_setting(from, copy_dir_settings, &to);
+		err = each(from, CFS_QUERY_SETTINGS, copy_dir_settings, &to);
 	if (!err)
 		err = copy_nowsync(&totals, to);
 	if (!err)

@@ -116,16 +116,6 @@ static int refuse_add(const struct end *end, int err)
 	}
 }
 
-/* A volume that would make volumes, but has none, can have an ordinary mirror at any level. */
-static int prepare_below_level_5(const struct end *end, const struct volume_totals *totals)
-{
-	if (totals->volumes || !(totals->flags & CFS_TOTALS_VOLUME))
-		return args_needs_level_5(end->path, "a directory of volumes");
-	args_needs_level_5(end->path,
-			   "warning: its subdirectories will be no volumes, because that");
-	return CMD_OK;
-}
-
 /* The directory's own files and attributes are mirrored too, so it must be a volume itself. */
 static int prepare_tree(struct end *end)
 {
@@ -141,9 +131,6 @@ static int prepare_tree(struct end *end)
 		err = volume_totals(end->dir, false, &totals);
 	if (err || !is_tree)
 		return end_fail(end, err);
-	err = end_probe_trees(end);
-	if (err)
-		return err == EINVAL ? prepare_below_level_5(end, &totals) : end_fail(end, err);
 	end->state.orders = CFS_ORDER_TOP;
 	return totals.flags & CFS_TOTALS_VOLUME ?
 		       CMD_OK :

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* cmd_tier.c - `claudefs fastpath`, alias `tier`: shows and switches a mount's fast paths. */
+/* cmd_tier.c - `claudefs fastpath`: shows and switches a mount's fast paths. */
 #include "tools/claudefs/cmd.h"
 #include "tools/claudefs/terminal.h"
 #include "tools/claudefs/options.h"
@@ -14,8 +14,7 @@ static const char usage[] =
 	"Usage: claudefs fastpath [--json] MOUNTPOINT [NAME on|off]\n"
 	"Shows a mount's fast paths, or switches NAME (passthrough or bpf) on the live\n"
 	"mount.\n"
-	"Changing uring needs a new mount. Exits 1 if the switch fails. Alias: claudefs\n"
-	"tier.\n";
+	"Changing uring needs a new mount. Exits 1 if the switch fails.\n";
 
 int cmd_tier(int argc, char **argv)
 {

@@ -49,13 +49,12 @@ static json_t *ask(const char *dir, const char *line, int *ret_rc)
 	return root;
 }
 
-static json_int_t pid_of(const char *dir, bool *ret_remount)
+static json_int_t pid_of(const char *dir)
 {
 	int rc;
 	json_t *root = ask(dir, "status", &rc);
 	json_int_t pid = json_integer_value(json_object_get(root, "pid"));
 
-	*ret_remount = json_is_true(json_object_get(root, "remount_needed"));
 	json_decref(root);
 	return pid;
 }
@@ -66,7 +65,6 @@ int cmd_upgrade(int argc, char **argv)
 	json_int_t old, new = 0;
 	const char *dir, *why;
 	json_t *root;
-	bool remount = false;
 	int rc;
 
 	dir = cmd_parse(argc, argv, &syntax).operands[0];
@@ -82,7 +80,7 @@ int cmd_upgrade(int argc, char **argv)
 	if (rc)
 		return rc;
 	for (unsigned i = 0; i < TRIES && (!new || new == old); i++) {
-		new = pid_of(dir, &remount);
+		new = pid_of(dir);
 		if (!new || new == old)
 			poll(NULL, 0, TRY_MS);
 	}
@@ -91,8 +89,5 @@ int cmd_upgrade(int argc, char **argv)
 				(long long)old);
 	cmd_print_text(dir);
 	printf(": process %lld took over from %lld\n", (long long)new, (long long)old);
-	if (remount)
-		cmd_fail(CMD_OK, "upgrade", "%s: an earlier release made this mount: remount it, "
-			 "or reads of files that other mounts resize can return zeros", dir);
 	return CMD_OK;
 }

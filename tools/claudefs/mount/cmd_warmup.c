@@ -1,15 +1,13 @@
 // SPDX-License-Identifier: MIT
 /*
  * cmd_warmup.c - `claudefs warmup PATH...`: lists the files, checks that they fit, and lets the
- * mount fetch them in parallel. Mounts of releases up to 0.3 lack CFS_IOC_WARM, and are asked over
- * their control sockets instead (client/mount/warmup.h).
+ * mount fetch them in parallel.
  */
 #include "base/escape.h"
 #include "tools/claudefs/cmd.h"
 #include "tools/claudefs/mount_file.h"
 #include "tools/claudefs/options.h"
 #include "tools/claudefs/terminal.h"
-#include "tools/claudefs/inode_number.h"
 #include "tools/claudefs/progress.h"
 
 #include "base/cond.h"
@@ -24,7 +22,6 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -42,7 +39,6 @@ struct file {
 };
 
 struct warmup {
-	const char *mount_path; /* the first argument */
 	dev_t device;
 	uint64_t limit_bytes, limit_files;
 	bool persistent, json, bar;
@@ -58,12 +54,6 @@ struct warmup {
 	uint64_t done_bytes, fetched_bytes;
 	size_t n_errors, n_failed_files;
 	json_t *errors;
-};
-
-struct worker {
-	struct warmup *w;
-	int fd; /* a control connection, or -1 for the ioctl */
-	pthread_t thread;
 };
 
 struct segment {
@@ -108,68 +98,6 @@ static int ask_limits(struct warmup *w, char *const *paths)
 	w->limit_files = warm.limit_files;
 	w->persistent = warm.persistent;
 	return rc;
-}
-
-/* ---- connections to an older mount ---- */
-/* A connection whose greeting has been read, or -1 after a message. */
-static int connect_mount(struct warmup *w)
-{
-	static const struct timeval no_timeout;
-	json_int_t bytes, files;
-	json_t *greeting;
-	int fd, persistent;
-	const int rc = cmd_call_mount(w->mount_path, VERB, &fd);
-
-	if (rc)
-		return cmd_fail(
-			-1, VERB, "%s: %s", w->mount_path,
-			rc == -ENOTCONN ?
-				"not on a ClaudeFS mount" :
-			rc == -EACCES ?
-				"only root and the mount's owner may warm up this older mount" :
-				strerror(-rc));
-	greeting = cmd_read_reply(fd);
-	if (json_unpack(greeting, "{s:I, s:I, s:b}", "limit_bytes", &bytes, "limit_files", &files,
-			"persistent", &persistent)) {
-		const char *why = json_string_value(json_object_get(greeting, "error"));
-
-		close(fd);
-		fd = cmd_fail(-1, VERB, "%s: %s", w->mount_path,
-			      why ? why : "the mount does not answer");
-	} else {
-		w->limit_bytes = (uint64_t)bytes;
-		w->limit_files = (uint64_t)files;
-		w->persistent = persistent;
-		setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &no_timeout, sizeof(no_timeout));
-	}
-	json_decref(greeting);
-	return fd;
-}
-
-/* 0 or an errno; EPIPE: the mount has ended. */
-static int request(int conn, uint64_t ino, const struct segment *s, uint64_t *ret_fetched)
-{
-	char line[128];
-	size_t len = (size_t)snprintf(line, sizeof(line), "%" PRIu64 " %" PRIu64 " %" PRIu64 "\n",
-				      ino, s->off, s->end);
-	json_int_t fetched = 0;
-	json_t *reply;
-	int err = EPIPE;
-
-	if (send(conn, line, len, MSG_NOSIGNAL) != (ssize_t)len)
-		return EPIPE;
-	for (len = 0; len < sizeof(line) && (!len || line[len - 1] != '}');) {
-		const ssize_t n = recv(conn, line + len, sizeof(line) - len, 0);
-
-		if (n <= 0)
-			return EPIPE;
-		len += (size_t)n;
-	}
-	reply = json_loadb(line, len, 0, NULL);
-	json_unpack(reply, "{s:i, s:I}", "errno", &err, "fetched_bytes", &fetched);
-	json_decref(reply);
-	*ret_fetched = (uint64_t)fetched;
-	return err;
 }
 
 /* ---- the list of files ---- */
@@ -251,21 +179,15 @@ static bool next_segment(struct warmup *w, struct segment *ret)
 	return true;
 }
 
-static int fetch(const struct worker *worker, const struct segment *s, uint64_t *ret_fetched)
+static int fetch(const struct segment *s, uint64_t *ret_fetched)
 {
 	const int fd = open(s->file->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 	struct cfs_ioc_warm warm = { .offset = s->off, .end = s->end };
-	struct stat st;
 	int err;
 
 	if (fd < 0)
 		return errno;
-	if (worker->fd < 0)
-		err = ioctl(fd, CFS_IOC_WARM, &warm) ? errno : 0;
-	else if (inode_stat(fd, "", &st, 0))
-		err = errno;
-	else
-		err = request(worker->fd, st.st_ino, s, &warm.fetched_bytes);
+	err = ioctl(fd, CFS_IOC_WARM, &warm) ? errno : 0;
 	*ret_fetched = warm.fetched_bytes;
 	close(fd);
 	return err;
@@ -278,7 +200,6 @@ static const char *explain(int err)
 		return "the cache or its disk is full";
 	case EBUSY:
 		return "another mount keeps changing it";
-	case EPIPE:
 	case ENOTCONN:
 		return "the mount has ended";
 	default:
@@ -288,8 +209,7 @@ static const char *explain(int err)
 
 static void *work(void *arg)
 {
-	const struct worker *worker = arg;
-	struct warmup *w = worker->w;
+	struct warmup *w = arg;
 	struct segment s;
 
 	pthread_mutex_lock(&w->lock);
@@ -298,7 +218,7 @@ static void *work(void *arg)
 		int err;
 
 		pthread_mutex_unlock(&w->lock);
-		err = fetch(worker, &s, &fetched);
+		err = fetch(&s, &fetched);
 		pthread_mutex_lock(&w->lock);
 		w->done_bytes += s.stored;
 		w->fetched_bytes += fetched;
@@ -314,13 +234,13 @@ static void *work(void *arg)
 	return NULL;
 }
 
-static int fetch_all(struct warmup *w, struct worker *workers, unsigned jobs, double start_s)
+static int fetch_all(struct warmup *w, unsigned jobs, double start_s)
 {
+	pthread_t threads[JOBS_MAX];
 	unsigned started = 0;
 
 	pthread_mutex_lock(&w->lock);
-	while (started < jobs &&
-	       !pthread_create(&workers[started].thread, NULL, work, &workers[started]))
+	while (started < jobs && !pthread_create(&threads[started], NULL, work, w))
 		w->running = ++started;
 	while (w->running) {
 		if (w->bar)
@@ -329,7 +249,7 @@ static int fetch_all(struct warmup *w, struct worker *workers, unsigned jobs, do
 	}
 	pthread_mutex_unlock(&w->lock);
 	for (unsigned i = 0; i < started; i++)
-		pthread_join(workers[i].thread, NULL);
+		pthread_join(threads[i], NULL);
 	if (w->bar)
 		progress_erase();
 	return started ? CMD_OK : cmd_fail(CMD_FAIL, VERB, "cannot start a thread");
@@ -368,35 +288,23 @@ static void print_result(const struct warmup *w, double seconds)
 static int run(struct warmup *w, char *const *paths, unsigned jobs)
 {
 	const double start_s = now_s();
-	struct worker workers[JOBS_MAX];
-	unsigned connected = 0;
-	int code = CMD_OK, rc;
+	int code, rc;
 	struct stat st;
 
 	if (stat(paths[0], &st))
 		return cmd_fail(CMD_FAIL, VERB, "%s: %s", paths[0], strerror(errno));
-	w->mount_path = paths[0];
 	w->device = st.st_dev;
 	rc = ask_limits(w, paths);
-	if (rc && rc != -ENOTTY && rc != -ENXIO)
-		return cmd_fail(CMD_FAIL, VERB, "%s: %s", paths[0], strerror(-rc));
-	for (unsigned i = 0; i < jobs; i++)
-		workers[i] = (struct worker){ .w = w, .fd = -1 };
-	while (rc && !code && connected < jobs) {
-		workers[connected].fd = connect_mount(w);
-		if (workers[connected].fd < 0)
-			code = CMD_FAIL;
-		else
-			connected++;
-	}
+	if (rc)
+		return cmd_fail(CMD_FAIL, VERB, "%s: %s", paths[0],
+				rc == -ENOTTY ? "not on a ClaudeFS mount" :
+				rc == -ENXIO  ? "not a regular file or directory" :
+						strerror(-rc));
+	code = list_files(w, paths);
 	if (!code)
-		code = list_files(w, paths);
-	if (!code)
-		code = fetch_all(w, workers, jobs, start_s);
+		code = fetch_all(w, jobs, start_s);
 	if (!code)
 		print_result(w, now_s() - start_s);
-	while (connected)
-		close(workers[--connected].fd);
 	return code || w->n_errors ? CMD_FAIL : CMD_OK;
 }
 

@@ -67,7 +67,7 @@ const char *cmd_nfs_examine(const char *dir, struct nfs_mount *ret_mount)
 		return "its ClaudeFS client does not answer";
 	text = json_string_value(json_object_get(status, "cluster"));
 	if (!text || cmd_parse_uuid(text, cluster))
-		why = "its ClaudeFS client is of an earlier release: mount it again";
+		why = "its ClaudeFS client names no cluster";
 	else
 		why = unsuitable_option(json_object_get(status, "options"));
 	if (!why)

@@ -58,20 +58,13 @@ int args_misuse(const char *format, ...)
 	return CMD_USAGE;
 }
 
-int args_needs_level_5(const char *path, const char *what)
-{
-	return args_fail(path, "%s " CMD_NEEDS_LEVEL_5, what);
-}
-
 const char *args_explain(int err)
 {
 	switch (err) {
 	case ENOTTY:
 		return "not on a ClaudeFS mount that supports this command; an older mount needs claudefs upgrade";
-	case EOPNOTSUPP:
-		return "the cluster's format is too old: upgrade all servers, then run claudefs cluster finalize";
 	case EINPROGRESS:
-		return "the cluster is still counting its files after claudefs cluster finalize: try again later";
+		return "the cluster is still counting its files after an upgrade: try again later";
 	case ESRCH:
 		return "the mount cannot identify this process: run the command in the mount's PID namespace, and not on an ID-mapped mount";
 	case E2BIG:

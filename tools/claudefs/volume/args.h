@@ -40,8 +40,6 @@ bool args_owner(const char *text, bool group, uint32_t *ret_id);
 
 /* Prints "claudefs VERB: PATH: " and the text, and returns CMD_FAIL. */
 int args_fail(const char *path, const char *format, ...) CFS_PRINTF(2, 3);
-/* args_fail() for a request that needs format level 5. @what is the subject of that sentence. */
-int args_needs_level_5(const char *path, const char *what);
 /* What an errno means for all requests. */
 const char *args_explain(int err);
 /* args_fail() with that text. Returns CMD_OK if it is 0. */

@@ -203,21 +203,12 @@ static int print_if_limited(void *arg, const struct volume_row *row)
 	return settings->default_bytes || settings->default_inodes ? print_row(arg, &shown) : 0;
 }
 
-/* An older server has no defaults. */
 static int print_default(struct listing *l, int dir)
 {
 	const struct volume_request request = { .action = CFS_QUERY_SETTINGS,
 						.args.settings.only_top = true };
-	const int err = volume_list(dir, &request, print_if_limited, l);
 
-	return err == EINVAL ? 0 : err;
-}
-
-static int list_defaults(struct listing *l, struct parts *parts)
-{
-	const int err = parts_list(parts, CFS_QUERY_SETTINGS, print_if_limited, l);
-
-	return err == EINVAL ? 0 : err;
+	return volume_list(dir, &request, print_if_limited, l);
 }
 
 static int get(const struct args *args)
@@ -259,7 +250,7 @@ static int list(const struct args *args)
 		err = parts_list(&parts, CFS_QUERY_LIMITS, print_row, &l);
 	l.kind = KIND_DEFAULT;
 	if (!err)
-		err = list_defaults(&l, &parts);
+		err = parts_list(&parts, CFS_QUERY_SETTINGS, print_if_limited, &l);
 	for (l.kind = KIND_USER; !err && l.kind <= KIND_GROUP; l.kind++)
 		err = volume_list(dir,
 				  &(const struct volume_request){ .action = kinds[l.kind].query },
@@ -316,14 +307,10 @@ static int set(const struct args *args)
 	err = volume_open(args->path, &dir);
 	if (!err)
 		err = volume_control(dir, &request, NULL);
-	if (err == EINVAL && l.kind == KIND_DEFAULT)
-		err = EOPNOTSUPP;
 	if (err == EINVAL && is_owner(l.kind))
 		return args_fail(
 			args->path,
 			"user and group limits apply to a volume: name its root, or run claudefs volume create");
-	if (err == EXDEV)
-		return args_needs_level_5(args->path, "a quota above volumes of other shards");
 	if (err == EMLINK)
 		return args_fail(args->path, "a volume has at most %u user and group limits",
 				 CFS_OWNER_LIMITS_MAX);

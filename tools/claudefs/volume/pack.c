@@ -43,8 +43,6 @@ static int end_nested(struct change *change)
 
 static int refuse(const char *path, int err)
 {
-	if (err == EINVAL)
-		return args_needs_level_5(path, "packing");
 	if (err == EALREADY)
 		return args_fail(path, "a directory above it is packed: use --off on that one");
 	return args_admin_status(path, err);

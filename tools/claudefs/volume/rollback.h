@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * rollback.h - makes an existing tree equal to its copy in a snapshot, with a walk and clones. This
- * is for what no server job can do: below format level 3, with --to, and around mount points.
+ * is for what no server job can do: with --to, and around mount points.
  */
 #ifndef CFS_TOOLS_VOLUME_ROLLBACK_H
 #define CFS_TOOLS_VOLUME_ROLLBACK_H

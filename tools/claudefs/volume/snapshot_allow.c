@@ -54,10 +54,7 @@ void snapdir_warn_of_volumes(const char *dir)
 			       "below gets its own, and cannot be removed while it has one");
 	if (totals.flags & CFS_TOTALS_COVERS)
 		return;
-	if (totals.flags & CFS_TOTALS_AUTO_VOLUMES)
-		args_fail(dir, "warning: its automatic volumes are not protected until you run "
-			       "claudefs cluster finalize");
-	else if (totals.volumes)
+	if (totals.volumes)
 		args_fail(dir,
 			  "warning: the %" PRIu64 " volumes below it need snapshots of their own",
 			  totals.volumes);
@@ -76,7 +73,7 @@ static int set_policy(struct change *change, const char *path)
 
 	if (!err)
 		err = volume_control(dir, &change->request, NULL);
-	change->code |= args_admin_status(path, err == EINVAL ? EOPNOTSUPP : err);
+	change->code |= args_admin_status(path, err);
 	return err;
 }
 

@@ -34,7 +34,7 @@ bool trash_scope_widen(struct trash_scope *scope);
 /* Lists the whole volume, with CFS_QUERY_TRASH or CFS_QUERY_TRASH_TREE. Returns 0 or an errno. */
 int trash_scope_list(const struct trash_scope *scope, enum cfs_volume_action action,
 		     volume_row_fn *fn, void *arg);
-/* The row of CFS_QUERY_TRASH_LOSS, without texts; zeros from an older server. 0 or an errno. */
+/* The row of CFS_QUERY_TRASH_LOSS, without texts. 0 or an errno. */
 int trash_scope_loss(const struct trash_scope *scope, uint64_t dir, struct volume_row *ret_row);
 /* With @path from report_row_path("", ...): its part below the scope's path, or NULL if not selected. */
 const char *trash_scope_match(const struct trash_scope *scope, const struct volume_row *row,

@@ -115,9 +115,7 @@ int trash_scope_loss(const struct trash_scope *scope, uint64_t dir, struct volum
 {
 	const struct volume_request request = { .action = CFS_QUERY_TRASH_LOSS,
 						.args.trash_loss.dir = dir };
-	int err;
 
 	*ret_row = (struct volume_row){ 0 };
-	err = volume_list(scope->top, &request, copy_row, ret_row);
-	return err == EINVAL ? 0 : err;
+	return volume_list(scope->top, &request, copy_row, ret_row);
 }

@@ -145,8 +145,6 @@ int trash_plan_make(const struct trash_scope *scope, struct trash_plan *ret_plan
 
 	*ret_plan = (struct trash_plan){ .scope = scope };
 	err = trash_scope_list(scope, CFS_QUERY_TRASH_TREE, collect, ret_plan);
-	if (err == EINVAL) /* an older server */
-		err = trash_scope_list(scope, CFS_QUERY_TRASH, collect, ret_plan);
 	if (err)
 		return err;
 	sort(&ret_plan->entries, by_path_latest_first);

@@ -128,11 +128,6 @@ static enum grpc_code make_volume(struct grpc_call *call, const char *id, uint32
 		return grpc_fail(call, GRPC_FAILED_PRECONDITION,
 				 "shard %u does not exist or is draining: see claudefs shard ls",
 				 shard);
-	if (rc == -EXDEV)
-		return grpc_fail(call, GRPC_FAILED_PRECONDITION,
-				 "another shard below the quota of %s needs format level 5: "
-				 "run claudefs cluster finalize",
-				 csi_config.root);
 	if (!rc || rc == -EEXIST)
 		rc = csi_find_in_volume(id, "", ret_ino);
 	return csi_status(call, rc, "creating the volume");
@@ -268,11 +263,10 @@ enum grpc_code csi_create_volume(struct grpc_call *call, const void *message)
 	CSI_HELD(held);
 	enum grpc_code code = parse(call, request, &job) ?: csi_store_open(call);
 
-	if (!code &&
-	    csi_allow_one_node(request->volume_capabilities, request->n_volume_capabilities))
-		code = csi_store_can_fence(call, &job.fenced);
 	if (code)
 		return code;
+	job.fenced =
+		csi_allow_one_node(request->volume_capabilities, request->n_volume_capabilities);
 	csi_make_id(CSI_VOLUME, request->name, id);
 	code = csi_hold(call, id, CLAUDEFS_LOCK_EXCLUSIVE, &held);
 	code = code ?: csi_reap(call, &held.record);

@@ -97,29 +97,6 @@ enum grpc_code csi_store_open(struct grpc_call *call)
 	return code;
 }
 
-/* The controller's own connection may be older than the finalization. */
-enum grpc_code csi_store_can_fence(struct grpc_call *call, bool *ret_can)
-{
-	static atomic_bool can;
-	const struct csi_path dir = csi_own_credentials();
-	struct claudefs_info info;
-	struct claudefs *fs;
-
-	if (!can) {
-		const enum grpc_code code = csi_fs_connect(call, csi_config.ca ? dir.text : NULL,
-							   CLAUDEFS_CONNECT_READ_ONLY, &fs);
-
-		if (code)
-			return code;
-		claudefs_get_info(fs, &info);
-		claudefs_disconnect(fs, NULL, 0);
-		if (info.features & CLAUDEFS_FEATURE_SINGLE_WRITERS)
-			can = true;
-	}
-	*ret_can = can;
-	return GRPC_OK;
-}
-
 void csi_make_id(enum csi_kind kind, const char *name, char ret_id[CSI_ID_MAX + 1])
 {
 	uint64_t digest[4];

@@ -17,8 +17,6 @@ enum csi_kind { CSI_VOLUME, CSI_SNAPSHOT };
 extern struct claudefs *csi_fs;
 /* Connects and creates the driver's directories, unless that is done. */
 enum grpc_code csi_store_open(struct grpc_call *call);
-/* Whether the cluster is at format level 5. */
-enum grpc_code csi_store_can_fence(struct grpc_call *call, bool *ret_can);
 
 void csi_make_id(enum csi_kind kind, const char *name, char ret_id[CSI_ID_MAX + 1]);
 /* NULL unless @id is of this kind and this store. */

@@ -22,7 +22,7 @@ struct csi_mount {
 	bool is_bound; /* the same client is mounted in another place too */
 };
 
-/* statfs(2) gives the usage only under a limit, and not with older servers. */
+/* statfs(2) gives the usage only under a limit. */
 struct csi_usage {
 	struct statfs fs;
 	uint64_t bytes, inodes;

@@ -10,6 +10,7 @@
 #include "ring/loop.h"
 #include "rpc/codec.h"
 
+#include <claudefs/wire_writer.h>
 #include <poll.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -63,6 +64,7 @@ static uint32_t answer(struct node *n, uint16_t opcode, void *body, uint32_t *re
 	if (opcode == CFS_OP_HELLO) {
 		REPLY(struct cfs_hello_rep, .version = cfs_cpu_to_le32(CFS_WIRE_VERSION),
 		      .lease_ms = cfs_cpu_to_le32(LEASE_MS),
+		      .features = cfs_cpu_to_le64(CFS_FEAT_WRITERS),
 		      .leader_epoch = cfs_cpu_to_le64(epoch));
 		return 0;
 	}

@@ -105,8 +105,6 @@ static struct fake {
 	unsigned writes_abandoned;	/* so many more end as if their node were silent */
 	unsigned write_fails_pct, refuse_pct, delay_us;
 	unsigned read_ms;		/* that each read of an object takes */
-	bool whole_blocks_only;		/* the targets lack CFS_FEAT_EXACT_READ */
-	bool exact_not_offered;		/* so does the leader */
 	bool reads_flaky;		/* target 0 sometimes does not answer */
 	void (*on_break)(struct cfs_client *c, uint64_t ino);	/* called after each, on the requester's thread; NULL: none */
 	void (*on_obj_write)(void);	/* called once, before an object is written; no lock is held */
@@ -420,7 +418,7 @@ static inline int fake_setattr(struct cfs_client *c, const struct cfs_setattr_re
 		memset(f->bytes + f->inline_len, 0, sizeof(f->bytes) - f->inline_len);
 		fake_overlay(f, r->size, INT64_MAX, NULL);
 		f->size = r->size;
-		f->change++;
+		f->change += 1ull << CFS_DATA_VERSION_SHIFT;
 	}
 	if (r->valid & CFS_SA_MTIME)
 		f->mtime = r->mtime;
@@ -487,7 +485,7 @@ static inline int fake_commit_one(struct cfs_client *c, const struct cfs_commit_
 	if (fake.commit_status && !fake.commits_good)
 		return fake.commit_status;
 	fake.commits_good -= fake.commits_good > 0;
-	f->change++;
+	f->change += 1ull << CFS_DATA_VERSION_SHIFT;
 	if (f->lease[c->id] != CFS_LEASE_EXCL && fake.may_through)
 		return fake_commit_through(c, it, inl, ext, ret_off);
 	if (f->lease[c->id] != CFS_LEASE_EXCL)
@@ -545,6 +543,8 @@ static inline int fake_commit(struct cfs_client *c, const unsigned char *p, size
 		memcpy(&it, p, sizeof(it));
 		inl = p + sizeof(it);
 		p = inl + it.inline_len + it.n_extents * sizeof(struct cfs_extent);
+		if (it.flags & CFS_CI_WRITEBACK)
+			p += sizeof(struct cfs_commit_writeback);
 		if (seen[it.ino])
 			FAKE_FATAL("inode %llu twice in a COMMIT", (unsigned long long)it.ino);
 		seen[it.ino] = true;
@@ -587,6 +587,14 @@ static inline int fake_open(struct cfs_client *c, const struct cfs_open_req *r, 
 	return 0;
 }
 
+static inline bool fake_is_staged(const unsigned char *commit)
+{
+	struct cfs_commit_item first;
+
+	memcpy(&first, commit + sizeof(struct cfs_commit_req), sizeof(first));
+	return first.flags & CFS_CI_STAGE;
+}
+
 int cfs_call(struct cfs_client *c, struct cfs_call *call)
 {
 	unsigned char *body;
@@ -602,6 +610,11 @@ int cfs_call(struct cfs_client *c, struct cfs_call *call)
 	for (unsigned i = 0; i < call->n_body; i++) {
 		memcpy(body + len, call->body[i].iov_base, call->body[i].iov_len);
 		len += call->body[i].iov_len;
+	}
+	/* This leader has no space for staged objects, and grants no range leases. */
+	if (call->opcode == CFS_OP_RANGE || (call->opcode == CFS_OP_COMMIT && fake_is_staged(body))) {
+		free(body);
+		return call->opcode == CFS_OP_RANGE ? EBUSY : EMSGSIZE;
 	}
 	fake_delay();
 	pthread_mutex_lock(&fake.lock);
@@ -702,19 +715,15 @@ static inline int fake_obj_read(uint32_t target, const struct cfs_obj_read_req *
 	struct fake_object *o = fake_find(&r->oid);
 	struct cfs_obj_read_rep rep;
 	unsigned char *out = call->rep;
-	bool exact = call->body[0].iov_len > sizeof(*r);
-	uint32_t unit = exact ? 1 : CFS_CRC_BLOCK, off = r->off / unit * unit, end, n = 0;
+	uint32_t off = r->off, end = off + r->len, n = 0;
 
 	fake.n_obj_read++;
-	if (exact && fake.whole_blocks_only)
-		return CFS_E_PROTO;
 	if (fake.target_down[target] || (fake.reads_flaky && target == 0 && fake_rand() % 2))
 		return -EIO;
 	if (!o || !o->on[target])
 		return CFS_E_NOOBJECT;
 	if (r->off + r->len > o->len)
 		return EINVAL;
-	end = (uint32_t)cfs_min(cfs_align_up((uint64_t)r->off + r->len, unit), o->len);
 	if (end - off > call->rep_payload_max)
 		FAKE_FATAL("no room for %u bytes", end - off);
 	memcpy(call->rep_payload, o->data + off, end - off);
@@ -891,8 +900,7 @@ void cfs_client_changed(struct cfs_client *c, uint64_t ino)
 uint64_t cfs_client_features(struct cfs_client *c)
 {
 	(void)c;
-	return CFS_FEAT_THROUGH | CFS_FEAT_RESUME |
-	       (fake.exact_not_offered ? 0 : CFS_FEAT_EXACT_READ);
+	return CFS_FEAT_THROUGH;
 }
 
 bool cfs_client_broken_since(struct cfs_client *c, uint64_t ino, uint64_t break_gen)

@@ -510,7 +510,7 @@ static void read_costs(struct cfs_data *d, const unsigned char *buf, uint64_t of
 	assert_int_equal(after.bytes_read_net - before.bytes_read_net, bytes);
 }
 
-/* Only the wanted bytes are fetched. Older servers send whole blocks, also behind a newer leader. */
+/* Only the wanted bytes are fetched. */
 static void test_exact_range(void **state)
 {
 	unsigned char *buf;
@@ -519,12 +519,6 @@ static void test_exact_range(void **state)
 	(void)state;
 	read_costs(d, buf, 65000, 1000, 1, 1000);
 	read_costs(d, buf, 65000, 300000, 1, 300000);
-	fake.whole_blocks_only = true;
-	read_costs(d, buf, 65000, 1000, 2, 2 * CFS_CRC_BLOCK);
-	read_costs(d, buf, 65000, 300000, 2, 6 * CFS_CRC_BLOCK);
-	fake.exact_not_offered = true;
-	read_costs(d, buf, 65000, 1000, 1, 2 * CFS_CRC_BLOCK);
-	read_costs(d, buf, 65000, 300000, 1, 6 * CFS_CRC_BLOCK);
 	cfs_data_put(d);
 	free(buf);
 }
@@ -1493,6 +1487,12 @@ static void test_evicted_in_flight(void **state)
 	cfs_data_put(d);
 }
 
+static void change_elsewhere(uint64_t ino)
+{
+	fake_file(ino)->change += 1ull << CFS_DATA_VERSION_SHIFT;
+	fake_file(ino)->mtime.sec++;
+}
+
 static void test_session_lost(void **state)
 {
 	struct cfs_data *d = fake_get(0, 1), *clean = fake_get(0, 2);
@@ -1506,7 +1506,7 @@ static void test_session_lost(void **state)
 	__atomic_store_n(&fake.clients[0].dead, true, __ATOMIC_RELAXED);
 	cfs_data_session_lost(&fake.clients[0], 0);
 	fake_file(1)->lease[0] = fake_file(2)->lease[0] = 0;
-	fake_file(1)->change++;		/* by another client */
+	change_elsewhere(1);
 	__atomic_store_n(&fake.clients[0].dead, false, __ATOMIC_RELAXED);
 	assert_int_equal(cfs_data_fsync(d), -EIO);	/* once */
 	assert_int_equal(cfs_data_fsync(d), 0);
@@ -1535,7 +1535,7 @@ static void test_lost_reports(void **state)
 	__atomic_store_n(&fake.clients[0].dead, true, __ATOMIC_RELAXED);
 	cfs_data_session_lost(&fake.clients[0], 0);
 	fake_file(1)->lease[0] = 0;
-	fake_file(1)->change++;
+	change_elsewhere(1);
 	__atomic_store_n(&fake.clients[0].dead, false, __ATOMIC_RELAXED);
 	for (int i = 0; i < 3; i++)	/* children that were forked with it exit */
 		assert_int_equal(cfs_data_error(d, first, true), -EIO);
@@ -1554,7 +1554,7 @@ static void test_lost_reports(void **state)
 	__atomic_store_n(&fake.clients[0].dead, true, __ATOMIC_RELAXED);
 	cfs_data_session_lost(&fake.clients[0], 0);
 	fake_file(2)->lease[0] = 0;
-	fake_file(2)->change++;
+	change_elsewhere(2);
 	__atomic_store_n(&fake.clients[0].dead, false, __ATOMIC_RELAXED);
 	cfs_data_put(d);
 	d = fake_get(0, 2);

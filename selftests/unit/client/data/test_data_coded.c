@@ -49,7 +49,7 @@ static void set_layout(enum cfs_pool_id pool)
 {
 	fake_recall(0, INO, CFS_LEASE_NONE);
 	fake_file(INO)->layout = pool;
-	fake_file(INO)->change++;
+	fake_file(INO)->change += 1ull << CFS_DATA_VERSION_SHIFT;
 }
 
 static void put(uint32_t off, uint32_t len)

@@ -198,7 +198,7 @@ static void apply_own_truncation(void)
 	pthread_mutex_lock(&fake.lock);
 	fake_overlay(fake_file(1), PART, INT64_MAX, NULL);
 	fake_file(1)->size = PART;
-	fake_file(1)->change++;
+	fake_file(1)->change += 1ull << CFS_DATA_VERSION_SHIFT;
 	fake_attr(1, &attr);
 	pthread_mutex_unlock(&fake.lock);
 	cfs_data_changed(a, PART, 0, &attr);

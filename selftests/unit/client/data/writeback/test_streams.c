@@ -127,7 +127,7 @@ static void senders_encode(void **state)
 	(void)state;
 	start(OBJECTS);
 	fake_file(INO)->layout = CFS_POOL_REPLICATED + 1;
-	fake_file(INO)->change++;
+	fake_file(INO)->change += 1ull << CFS_DATA_VERSION_SHIFT;
 	put_file();
 	assert_int_equal(cfs_data_flush(writer), 0);
 	assert_int_not_equal(cfs_pg_pool(cfs_oid_pg(&fake_file(INO)->ext[0].oid)),
