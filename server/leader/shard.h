@@ -108,7 +108,7 @@ bool cfs_shard_is_leader(struct cfs_shard *s);
 /* An earlier leader may have given wrong replies. The leader recalls all leases, once in its term. */
 void cfs_shard_suspect_leases(struct cfs_shard *s);
 bool cfs_shard_has_recalled_leases(const struct cfs_shard *s);
-/* On the leader: the elapsed time since the last applied entry; 0 below format level 3. */
+/* On the leader: the elapsed time since the last applied entry. */
 uint64_t cfs_shard_idle_ns(struct cfs_shard *s);
 uint64_t cfs_shard_leader_epoch(struct cfs_shard *s);	/* 0: it does not lead */
 
@@ -131,7 +131,7 @@ int cfs_shard_apply(struct cfs_shard *s, uint64_t index, const void *entry, size
  * the node; the shard keeps its own table of connections. Role: enum cfs_role.
  */
 void cfs_shard_conn_open(struct cfs_shard *s, struct cfs_conn *conn, uint64_t session, uint32_t role);
-/* the flags of its HELLO: its version (base/version.h), and CFS_HELLO_VOLUMES */
+/* the flags of its HELLO: its version (base/version.h), and CFS_HELLO_* */
 void cfs_shard_conn_hello(struct cfs_shard *s, struct cfs_conn *conn, uint32_t flags);
 /* Before the close, if the peer has closed or reset the connection. */
 void cfs_shard_conn_hung_up(struct cfs_shard *s, struct cfs_conn *conn);
@@ -186,13 +186,6 @@ struct json_t *cfs_shard_json(struct cfs_shard *s, uint64_t first_id, size_t max
 
 /* Whether it leads, and has loaded the sessions of the state. */
 bool cfs_shard_knows_sessions(const struct cfs_shard *s);
-/*
- * Whether a session may commit an object that it wrote before the object's group moved. Clients that report their
- * space grant write it again instead; any other is assumed not to.
- */
-bool cfs_shard_has_legacy_writer(const struct cfs_shard *s);
-/* Whether a session is not known to have CFS_HELLO_LARGE_MAP. */
-bool cfs_shard_has_small_map_client(const struct cfs_shard *s);
 /* NULL if there is no such session. */
 const char *cfs_shard_session_name(struct cfs_shard *s, uint64_t session);
 /* Stops renewing a session's leases, and closes it when they have expired. False: there is no such session. */

@@ -60,9 +60,6 @@ struct shard_conn {
 	uint64_t session;
 	uint32_t role;
 	uint16_t version;
-	bool knows_volumes;	   /* CFS_HELLO_VOLUMES */
-	bool follows_junctions;	   /* CFS_HELLO_SHARDS */
-	bool follows_large_map;	   /* CFS_HELLO_LARGE_MAP */
 	bool collects;		   /* CFS_HELLO_COLLECTS */
 	bool short_lease;	   /* CFS_HELLO_SHORT_LEASE */
 	bool busy;		   /* its last cfs_idle_req */
@@ -142,13 +139,9 @@ struct shard_sess {
 	struct shard_credits *credits;	/* admit/quota.c; NULL before the first */
 	uint64_t credits_trim_tag;	/* of the CB_ASK that ends them, or 0 */
 	int64_t credit_balance;		/* units granted, less the inodes that its intents made under limits */
-	bool knows_volumes;	/* as its connections say */
 	uint64_t lease_ns;	/* the longest that a heartbeat has asked for since it was idle; 0 before the first */
-	bool follows_junctions;	/* likewise */
-	bool follows_large_map;	/* likewise */
 	bool was_busy;		/* wire_idle.h: it may have open files that have no name */
 	bool reclaimed;
-	bool follows_moves;	/* see cfs_shard_has_legacy_writer() */
 	bool is_older;		/* than this leader's term */
 	bool leases_known;	/* it did not miss this leader's grace period */
 	bool marks_complete;	/* CFS_MARK_COMPLETE */

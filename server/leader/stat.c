@@ -119,7 +119,7 @@ static json_t *session_json(const struct cfs_shard *s, const struct shard_sess *
 		certificate = conn->conn->who ? conn->conn->who->name : "";
 		address = conn->conn->peer;
 		version = cfs_version_text(conn->version, version_text);
-		atime = atime_is_recorded(s, sess->cb ?: conn) ? "yes" : "no";
+		atime = (sess->cb ?: conn)->reports_atimes ? "yes" : "no";
 	}
 	for (const struct cfs_list *pos = sess->brks.next; pos != &sess->brks; pos = pos->next)
 		recalls++;

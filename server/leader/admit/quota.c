@@ -834,7 +834,7 @@ static uint32_t admit_commit(struct cfs_shard *s, struct shard_op *op)
 			status = admit(s, op, &d);
 		}
 	}
-	return status == EDQUOT && !op->sess->knows_volumes ? ENOSPC : status;
+	return status;
 }
 
 uint32_t quota_admit(struct cfs_shard *s, struct shard_op *op)

@@ -5,8 +5,8 @@
  * It is so at once if stored data has caused it. With any other cause, such as an outage, a move or
  * another program's files in the state directory, it must first have lasted for down_out_ms.
  *
- * Only time counts in which a leader has seen the shortage, and deleting would have helped. From
- * format level 4 on, the leader logs the sum, and the next one continues from there.
+ * Only time counts in which a leader has seen the shortage, and deleting would have helped. The
+ * leader logs the sum, and the next one continues from there.
  */
 #include "server/leader/admit/access.h"
 #include "server/meta/elapsed.h"
@@ -95,9 +95,8 @@ bool shortage_is_unlogged(const struct cfs_shard *s)
 	const struct cfs_shortage_ages *logged = &cfs_meta_clocks(s->p.meta)->shortage;
 	const struct shard_space *sp = &s->space;
 
-	return is_counting(s) && batch_level(s) >= CFS_LEVEL_4 &&
-	       (is_outdated(s, logged->data_ns, sp->data_short_ns) ||
-		is_outdated(s, logged->state_ns, sp->state_short_ns));
+	return is_counting(s) && (is_outdated(s, logged->data_ns, sp->data_short_ns) ||
+				  is_outdated(s, logged->state_ns, sp->state_short_ns));
 }
 
 static bool has_lasted(const struct cfs_shard *s, uint64_t age_ns)

@@ -193,7 +193,7 @@ void slices_receive(struct cfs_shard *s, const struct cfs_junction_msg *msg)
 	if (s->grace || msg->shard == s->p.shard || !msg->root || msg->root & CFS_INO_VIEW_MASK)
 		return;
 	if (msg->kind == CFS_JUNCTION_REPORT && home == s->p.shard &&
-	    batch_level(s) >= CFS_LEVEL_5 && take_words(msg, &report, sizeof(report)))
+	    take_words(msg, &report, sizeof(report)))
 		lender_receive(s, msg, &report);
 	else if (msg->kind == CFS_JUNCTION_GRANT && home == msg->shard &&
 		 take_words(msg, &grant, sizeof(grant)))

@@ -7,11 +7,6 @@
 #define SWEEP_PART 32u /* of all marks, likewise */
 #define ADOPTED_MAX 65536u /* leases that a tick examines, if no single session has more */
 
-static bool are_logged(const struct cfs_shard *s)
-{
-	return cfs_meta_level(s->p.meta) >= CFS_LEVEL_5;
-}
-
 /* ---- the table ---- */
 
 void marks_init(struct cfs_shard *s)
@@ -99,7 +94,7 @@ void marks_drop_session(struct cfs_shard *s, struct shard_sess *sess)
 
 bool marks_created(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino)
 {
-	return !are_logged(s) || mark_note(s, sess, ino, CFS_MARK_LEASE);
+	return mark_note(s, sess, ino, CFS_MARK_LEASE);
 }
 
 /* ---- records ---- */
@@ -195,8 +190,6 @@ enum verdict marks_await(struct cfs_shard *s, struct shard_op *op, uint64_t ino,
 {
 	struct shard_mark *m = mark_find(s, op->sess, ino);
 
-	if (!are_logged(s))
-		return VERDICT_NEXT;
 	if (!is_marked(m, kind)) {
 		/* A request marks only once, or two of them could clear each other for ever. */
 		const bool added = !op->mark_record && add_mark(s, op->sess, ino, kind);
@@ -308,7 +301,7 @@ void marks_sweep(struct cfs_shard *s)
 	uint64_t examined = 0;
 	struct cfs_list *pos;
 
-	if (!are_logged(s) || !clear_unused(s))
+	if (!clear_unused(s))
 		return;
 	cfs_list_for_each(pos, &s->sess_list) {
 		struct shard_sess *sess = cfs_list_entry(pos, struct shard_sess, link);

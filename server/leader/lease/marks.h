@@ -3,7 +3,7 @@
  * marks.h - the leader's copy of the dirty marks (docs/internals/silence.md).
  *
  * A session gets nothing under which it may keep dirty data until its mark is durable. A mark may
- * outlast its lease, and is then cleared in a batch. Below format level 5 there are no marks.
+ * outlast its lease, and is then cleared in a batch.
  */
 #ifndef CFS_SERVER_LEADER_LEASE_MARKS_H
 #define CFS_SERVER_LEADER_LEASE_MARKS_H

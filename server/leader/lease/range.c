@@ -265,9 +265,9 @@ uint32_t range_check(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino,
 	if (range->off >= range->end || range->end > CFS_FILE_SIZE_MAX || !range->len ||
 	    range->len > range->step || range->step > CFS_FILE_SIZE_MAX)
 		return CFS_E_PROTO;
-	/* An older leader would not take them back; nor would this one the COMMITs of a late session. */
-	if (batch_level(s) < CFS_LEVEL_3 || !sess->leases_known || !own || !own->open ||
-	    !writable || !accepts_data(s, ino, writable) || !has_only_writers(s, sess, ino) ||
+	/* This leader would not take the COMMITs of a late session. */
+	if (!sess->leases_known || !own || !own->open || !writable ||
+	    !accepts_data(s, ino, writable) || !has_only_writers(s, sess, ino) ||
 	    !has_capacity(s, sess, ino) || (f && (f->n_recalled || !avoid_others(f, sess, range))))
 		return EBUSY;
 	return 0;

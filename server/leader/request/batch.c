@@ -23,7 +23,7 @@ void cfs_shard_raise_level(struct cfs_shard *s, uint64_t level)
 		s->cluster_level = (enum cfs_level)level;
 }
 
-enum cfs_level batch_level(const struct cfs_shard *s)
+static enum cfs_level batch_level(const struct cfs_shard *s)
 {
 	return cfs_max(cfs_meta_level(s->p.meta), s->cluster_level);
 }
@@ -109,11 +109,9 @@ static void batch_reset(struct cfs_shard *s)
 /* Only an entry raises the level of an added shard's state. */
 static bool needs_empty_entry(const struct cfs_shard *s)
 {
-	const enum cfs_level level = cfs_meta_level(s->p.meta);
-
-	if (s->cluster_level > level && cfs_meta_shard_life(s->p.meta))
+	if (s->cluster_level > cfs_meta_level(s->p.meta) && cfs_meta_shard_life(s->p.meta))
 		return true;
-	return s->now_ns >= s->proposed_ns + IDLE_NS && level >= CFS_LEVEL_3;
+	return s->now_ns >= s->proposed_ns + IDLE_NS;
 }
 
 static bool worth_it(const struct cfs_shard *s)

@@ -262,9 +262,7 @@ bool commit_next(struct shard_commit *c);
 
 /* ---- batch.c ---- */
 
-/* The format level of the next entry. */
-enum cfs_level batch_level(const struct cfs_shard *s);
-/* The elapsed time (meta/elapsed.h), which no later entry is below. It is 0 below level 3. */
+/* The elapsed time (meta/elapsed.h), which no later entry is below. 0 in a state below level 3. */
 uint64_t batch_elapsed_ns(struct cfs_shard *s);
 /* Adds the request to the next entry, or lets it wait for a later one. */
 enum verdict batch_join(struct cfs_shard *s, struct shard_op *op);

@@ -9,24 +9,16 @@
 /* Reports on their way through the log, beyond which further ones wait at their clients. */
 #define LOGGING_BYTES_MAX (256 * CFS_KIB)
 #define OPENS_MAX 256u /* in one record */
-#define FIRST_NOATIME_VERSION 0x0004u /* an older client cannot ask for noatime */
 
 static int64_t wall_s(const struct cfs_shard *s)
 {
 	return (int64_t)(cfs_clock_real_ns(s->p.clock) / CFS_NSEC_PER_SEC);
 }
 
-bool atime_is_recorded(const struct cfs_shard *s, const struct shard_conn *c)
-{
-	return c->reports_atimes && cfs_meta_level(s->p.meta) >= CFS_LEVEL_4;
-}
-
 /* ---- opens ---- */
 
 bool atime_counts_open(const struct shard_conn *c, enum cfs_lease_mode want, uint32_t flags)
 {
-	if (c->version < FIRST_NOATIME_VERSION)
-		return want != CFS_LEASE_NONE;
 	return c->reports_atimes && want == CFS_LEASE_SHARED && !(flags & CFS_OPEN_NOATIME);
 }
 
@@ -55,7 +47,7 @@ enum verdict atime_await(struct cfs_shard *s, struct shard_op *op, const struct 
 	struct cfs_atime_item item;
 
 	if (!cfs_atime_is_stale(attr->atime, wall_s(s)) || cfs_ino_is_view(op->ino) ||
-	    cfs_meta_level(s->p.meta) < CFS_LEVEL_4 || !needs_record(s, op, &item))
+	    !needs_record(s, op, &item))
 		return VERDICT_NEXT;
 	if (!s->logs_opens) {
 		if (!log_opens(s, &item, 1))
@@ -116,8 +108,6 @@ static uint32_t refusal(const struct cfs_shard *s, uint32_t len)
 {
 	if (!cfs_atime_body_is_valid(len))
 		return CFS_E_PROTO;
-	if (cfs_meta_level(s->p.meta) < CFS_LEVEL_4)
-		return EOPNOTSUPP;
 	return s->atime_bytes >= LOGGING_BYTES_MAX ? CFS_E_GRACE : 0;
 }
 

@@ -76,8 +76,6 @@ static uint32_t check(struct cfs_shard *s, struct shard_sess *sess,
 	const uint64_t dir = cfs_le64_to_cpu(req->dir);
 	const struct cfs_lease *l = cfs_lease_get(&s->leases, &sess->leases, dir);
 	struct cfs_lease_obj *obj = cfs_lease_obj(&s->leases, dir);
-	const uint32_t unknown = (credits ? 0 : CFS_V_LIMITED) |
-				 (sess->knows_volumes ? 0 : CFS_V_LIMITED | CFS_V_TRASH);
 	struct cfs_attr attr;
 
 	if (cfs_meta_getattr(s->p.meta, dir, &attr) || !attr.nlink)
@@ -87,11 +85,10 @@ static uint32_t check(struct cfs_shard *s, struct shard_sess *sess,
 	if (cfs_le32_to_cpu(req->flags) & CFS_DELEGATE_IF_NOWSYNC &&
 	    !(cfs_le32_to_cpu(attr.flags) & CFS_IF_NOWSYNC))
 		return EBUSY;
-	/* Intents cannot be refused. An older client would discard data that the trash is to keep, and predict that rmdir succeeds. */
-	if (barrier_covers(s, dir, false) || cfs_meta_policy(s->p.meta, dir) & unknown ||
-	    cfs_ino_is_view(dir) || !cfs_meta_may_delegate(s->p.meta, dir) ||
-	    (cfs_le32_to_cpu(attr.flags) & (CFS_IF_VOLUME | CFS_IF_SNAPSHOTS) &&
-	     !sess->knows_volumes))
+	/* Intents cannot be refused, so under a quota they need credits. */
+	if (barrier_covers(s, dir, false) ||
+	    (!credits && cfs_meta_policy(s->p.meta, dir) & CFS_V_LIMITED) || cfs_ino_is_view(dir) ||
+	    !cfs_meta_may_delegate(s->p.meta, dir))
 		return EBUSY;
 	if (sess->suspects)
 		return EBUSY;
@@ -122,9 +119,6 @@ enum verdict delegate_try(struct cfs_shard *s, struct shard_op *op)
 	struct cfs_delegate_terms out = { .head.leader_epoch = cfs_cpu_to_le64(s->epoch) };
 	struct cfs_delegate_req req = { .slot = cfs_cpu_to_le32(CFS_CREDIT_NONE) };
 	const bool credits = op->len == sizeof(req);
-	const uint32_t len = credits		     ? sizeof(out) :
-			     op->conn->knows_volumes ? offsetof(struct cfs_delegate_terms, scope) :
-						       sizeof(out.head);
 	uint32_t status = CFS_E_PROTO, units = 0, policy = 0;
 	uint64_t dir = 0, scope = 0;
 
@@ -149,7 +143,7 @@ enum verdict delegate_try(struct cfs_shard *s, struct shard_op *op)
 	out.policy = cfs_cpu_to_le64(policy);
 	out.scope = cfs_cpu_to_le64(scope);
 	out.units = cfs_cpu_to_le32(units);
-	return request_answer(s, op, status, &out, status ? 0 : len);
+	return request_answer(s, op, status, &out, status ? 0 : sizeof(out));
 }
 
 /* ---- recalls ---- */
@@ -240,9 +234,8 @@ static bool is_delegated(const struct admission *a, uint64_t dir)
 		return true;
 	/* A client sends its intents to a new leader before it reclaims its leases. */
 	return a->s->grace && !a->sess->reclaimed && is_directory(a->s, dir) &&
-	       !cfs_ino_is_view(dir) &&
-	       (a->sess->knows_volumes || !(cfs_meta_policy(a->s->p.meta, dir) & CFS_V_LIMITED)) &&
-	       cfs_meta_may_delegate(a->s->p.meta, dir) && take_exclusive(a->s, a->sess, dir, true);
+	       !cfs_ino_is_view(dir) && cfs_meta_may_delegate(a->s->p.meta, dir) &&
+	       take_exclusive(a->s, a->sess, dir, true);
 }
 
 /* A subdirectory that is moved or removed has a delegation of its own. */

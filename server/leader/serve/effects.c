@@ -38,13 +38,6 @@ EFFECT(control_applied)
 	return 0;
 }
 
-EFFECT(rename_applied)
-{
-	if (!applied->status && s->peers)
-		audit_renamed(s, applied->body, applied->len);
-	return 0;
-}
-
 EFFECT(lock_applied)
 {
 	if (applied->status == EAGAIN)

@@ -24,9 +24,6 @@ void sess_bind(struct cfs_shard *s, struct shard_sess *sess, struct shard_conn *
 	c->session = sess->id;
 	cfs_list_add_tail(&sess->conns, &c->sess_link);
 	sess->n_conns++;
-	sess->knows_volumes |= c->knows_volumes;
-	sess->follows_junctions |= c->follows_junctions;
-	sess->follows_large_map |= c->follows_large_map;
 	sess->leases.collects |= c->collects;
 	if (c->role == CFS_ROLE_CALLBACK) {
 		sess->cb = c;
@@ -245,13 +242,12 @@ void sess_heartbeat(struct cfs_shard *s, struct shard_conn *c, const struct cfs_
 	if (cfs_le32_to_cpu(msg->hdr.status) == CFS_BEAT_GATEWAY)
 		gateway_supersede(s, c->sess);
 	if (grant) {
-		c->sess->follows_moves = true;
 		memcpy(&req, msg->body, sizeof(req));
 		rep.grant = space_grant(s, c->sess, &req);
 		rep.grant.sessions = cfs_cpu_to_le32((uint32_t)s->sessions.n);
 		len += sizeof(rep.grant);
 	}
-	if (grant && atime_is_recorded(s, c)) {
+	if (grant && c->reports_atimes) {
 		rep.atimes.now_s = cfs_cpu_to_le64(cfs_clock_real_ns(s->p.clock) / CFS_NSEC_PER_SEC);
 		rep.atimes.since_s = cfs_cpu_to_le64(cfs_meta_clocks(s->p.meta)->atimes_since_s);
 		len += sizeof(rep.atimes);

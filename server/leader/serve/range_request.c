@@ -19,8 +19,7 @@ static uint32_t find_allowance(struct cfs_shard *s, const struct shard_op *op, u
 	*ret_bytes = 0;
 	if (!(cfs_meta_policy(s->p.meta, ino) & CFS_V_LIMITED))
 		return 0;
-	/* A leader of an earlier release would not hold the allowance after a failover. */
-	if (op->len == sizeof(struct cfs_range_terms) && batch_level(s) >= CFS_LEVEL_5)
+	if (op->len == sizeof(struct cfs_range_terms))
 		*ret_bytes = quota_range_offer(s, op->sess, ino);
 	return *ret_bytes ? 0 : EBUSY;
 }

@@ -46,7 +46,6 @@ static uint32_t patch_lookup(struct cfs_shard *s, struct shard_sess *sess,
 		len = sizeof(*rep);
 	}
 	if (ino) {
-		junction_show_attr(sess, &rep->attr);
 		valid |= grant_attr(s, sess, &rep->attr, true, NULL);
 		rep->lease = cfs_cpu_to_le32(lease_held(s, sess, ino));
 		if (!(valid & CFS_V_ENTRY))
@@ -97,7 +96,7 @@ static void patch_readdir(struct cfs_shard *s, struct shard_sess *sess, const st
 			de->valid |= (uint8_t)grant_attr(
 				s, sess, attr,
 				leases && !(cfs_le32_to_cpu(attr->flags) & CFS_IF_JUNCTION), NULL);
-		junction_show_entry(s, sess, de, attr);
+		junction_show_entry(s, de, attr);
 		pos = (size_t)cfs_align_up(pos + name_len, 8);
 	}
 }
@@ -106,7 +105,6 @@ static void patch_getattr(struct cfs_shard *s, struct shard_sess *sess)
 {
 	struct cfs_attr_rep *rep = (void *)s->out;
 
-	junction_show_attr(sess, &rep->attr);
 	rep->valid = cfs_cpu_to_le32(grant_attr(s, sess, &rep->attr, true, NULL));
 	rep->lease = cfs_cpu_to_le32(lease_held(s, sess, cfs_le64_to_cpu(rep->attr.ino)));
 }

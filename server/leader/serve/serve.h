@@ -41,7 +41,7 @@ static inline bool is_background(const struct shard_op *op)
 
 /* ---- effects.c: what an applied record changes in the leader's memory ---- */
 
-effect_fn commit_applied, control_applied, rename_applied, lock_applied, peer_applied;
+effect_fn commit_applied, control_applied, lock_applied, peer_applied;
 effect_fn standing_record_applied, session_opened, session_closing, writer_applied;
 /* These run when the request has released its keys and its session. */
 effect_fn lock_finished, session_closed, first_entry_applied, dead_done_applied;
@@ -105,8 +105,6 @@ uint32_t delegate_admit(struct cfs_shard *s, const struct shard_op *op);
 void delegate_applied(struct cfs_shard *s, struct shard_op *op, uint32_t n_applied);
 /* For CFS_RECLAIM_RANGES. The session then holds the whole file, beside others that reclaim it. */
 bool range_reclaim(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino, bool trusted);
-/* Whether the client's reads from its cache are recorded too. */
-bool atime_is_recorded(const struct cfs_shard *s, const struct shard_conn *c);
 /* Whether an OPEN with these CFS_OPEN_ @flags is an access. */
 bool atime_counts_open(const struct shard_conn *c, enum cfs_lease_mode want, uint32_t flags);
 /* Lets such an OPEN wait until the file's access time is recent. */

@@ -12,7 +12,6 @@ static void log_standing(struct cfs_shard *s, struct shard_sess *sess, enum cfs_
 	struct shard_silence *silence = &sess->silence;
 
 	if (silence->next == silence->standing && standing != silence->standing &&
-	    batch_level(s) >= CFS_LEVEL_4 &&
 	    !record_log(s, CFS_LOG_STANDING, sess->id, &change, sizeof(change)))
 		silence->next = standing;
 }
@@ -156,7 +155,6 @@ int silence_load(struct cfs_shard *s, struct shard_sess *sess)
 		return rc;
 	age_ns = batch_elapsed_ns(s) - cfs_le64_to_cpu(rec.since_ns);
 	sess->silence.standing = sess->silence.next = cfs_le32_to_cpu(rec.standing);
-	sess->follows_moves = sess->follows_large_map = true;
 	if (silence_is_on(&sess->silence))
 		enter_silence(s, sess, age_ns);
 	else if (sess_is_keeper(sess))

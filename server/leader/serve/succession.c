@@ -18,7 +18,7 @@ void keeper_start(struct cfs_shard *s, struct shard_sess *sess, uint64_t age_ns)
 	sess->silence.standing = sess->silence.next = CFS_STANDING_KEEPER;
 	sess->deadline_ns =
 		cfs_max(sess->deadline_ns, s->now_ns + HOLD_NS - cfs_min(age_ns, HOLD_NS));
-	sess->follows_moves = sess->follows_large_map = sess->leases_known = true;
+	sess->leases_known = true;
 	sess_note_reclaimed(s, sess);
 }
 
@@ -44,7 +44,7 @@ bool proxy_locks_are_held(const struct cfs_shard *s, const struct shard_sess *se
 {
 	const uint64_t kept_ns = SILENCE_KEPT_LIVES * s->lease_ns;
 
-	if (batch_level(s) < CFS_LEVEL_5 || sess->evicting || sess->succeeded)
+	if (sess->evicting || sess->succeeded)
 		return false;
 	return sess->silence.standing != CFS_STANDING_SILENT ||
 	       s->now_ns + kept_ns < sess->silence.expiry_ns + HOLD_NS;
@@ -107,7 +107,7 @@ static void release_predecessors(struct cfs_shard *s, struct shard_sess *heir)
 void proxy_lock_requested(struct cfs_shard *s, struct shard_sess *sess,
 			  const struct cfs_lock_req *req)
 {
-	if (batch_level(s) < CFS_LEVEL_5 || !cfs_lock_takes_proxy(req))
+	if (!cfs_lock_takes_proxy(req))
 		return;
 	if (cfs_lock_is_reclaim(req))
 		end_predecessors(s, sess, *req);

@@ -36,20 +36,13 @@ void cfs_shard_conn_hello(struct cfs_shard *s, struct cfs_conn *conn, uint32_t f
 	if (!c)
 		return;
 	c->version = (uint16_t)(flags >> CFS_HELLO_VERSION_SHIFT);
-	c->knows_volumes = flags & CFS_HELLO_VOLUMES;
-	c->follows_junctions = flags & CFS_HELLO_SHARDS;
-	c->follows_large_map = flags & CFS_HELLO_LARGE_MAP;
 	c->collects = flags & CFS_HELLO_COLLECTS;
 	c->short_lease = flags & CFS_HELLO_SHORT_LEASE;
 	c->answers = flags & CFS_HELLO_ANSWERS;
 	c->resumes = flags & CFS_HELLO_RESUMES;
 	c->reports_atimes = flags & CFS_HELLO_ATIMES;
-	if (c->sess) {
-		c->sess->knows_volumes |= c->knows_volumes;
-		c->sess->follows_junctions |= c->follows_junctions;
-		c->sess->follows_large_map |= c->follows_large_map;
+	if (c->sess)
 		c->sess->leases.collects |= c->collects;
-	}
 }
 
 void sess_unbind(struct shard_conn *c)

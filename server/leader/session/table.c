@@ -107,23 +107,3 @@ bool cfs_shard_evict(struct cfs_shard *s, uint64_t session)
 		sess->evicting = true;
 	return sess;
 }
-
-bool cfs_shard_has_legacy_writer(const struct cfs_shard *s)
-{
-	const struct cfs_list *pos;
-
-	cfs_list_for_each(pos, &s->sess_list)
-		if (!cfs_list_entry(pos, struct shard_sess, link)->follows_moves)
-			return true;
-	return !s->ready;
-}
-
-bool cfs_shard_has_small_map_client(const struct cfs_shard *s)
-{
-	const struct cfs_list *pos;
-
-	cfs_list_for_each(pos, &s->sess_list)
-		if (!cfs_list_entry(pos, struct shard_sess, link)->follows_large_map)
-			return true;
-	return !s->ready;
-}

@@ -212,23 +212,6 @@ void audit_restart(struct cfs_shard *s)
 			restart(&s->peers->audits[side][shard]);
 }
 
-void audit_renamed(struct cfs_shard *s, const void *reply, uint32_t len)
-{
-	struct cfs_junction_end junction;
-	struct cfs_attr attr;
-	uint64_t root;
-
-	if (len < sizeof(attr) || cfs_meta_level(s->p.meta) >= CFS_LEVEL_5)
-		return;
-	memcpy(&attr, reply, sizeof(attr));
-	root = cfs_le64_to_cpu(attr.size);
-	if (!(cfs_le32_to_cpu(attr.flags) & CFS_IF_JUNCTION) ||
-	    cfs_meta_end(s->p.meta, CFS_SIDE_JUNCTION, cfs_shard_of(root), root, &junction))
-		return;
-	(void)match_anchor(s, &junction, &(struct cfs_audit_item){ .place = 0 });
-	restart(&s->peers->audits[CFS_SIDE_JUNCTION][cfs_shard_of(root)]);
-}
-
 static void end_round(const struct cfs_shard *s, struct shard_audit *audit)
 {
 	audit->tag = audit->due_ns = 0;

@@ -129,7 +129,7 @@ void cover_receive(struct cfs_shard *s, const struct cfs_junction_msg *msg)
 					     .cover.dropping =
 						     msg->request == CFS_JUNCTION_UNCOVER };
 
-	if (batch_level(s) < CFS_LEVEL_3 || !jobs_enter_covers(s))
+	if (!jobs_enter_covers(s))
 		return;
 	if (msg->kind != CFS_JUNCTION_COVERED)
 		answer(s, msg);

@@ -95,11 +95,11 @@ enum verdict cut_pass(struct cfs_shard *s, struct shard_op *op)
 	if (verdict)
 		return verdict;
 	cut_resume(b);
-	op->unstored |= barrier_missed_session(b->shard, b->top) || barrier_follows_eviction(b);
+	op->unstored |= barrier_missed_session(s, b->top) || barrier_follows_eviction(b);
 	if (!op->unstored)
 		return VERDICT_NEXT;
 	cfs_warn("inode %" PRIu64 ": its snapshot may lack writes of a stalled client", b->top);
-	if (batch_level(s) < CFS_LEVEL_3 || !request_add_holder(op, 0)) /* CFS_SNAP_INCOMPLETE */
+	if (!request_add_holder(op, 0)) /* CFS_SNAP_INCOMPLETE */
 		return VERDICT_NEXT;
 	return VERDICT_RETRY;
 }

@@ -49,8 +49,6 @@ void dead_sweep(struct cfs_shard *s)
 		grace_ns = 0;
 		every_ms = SHARD_DEAD_TIGHT_MS;
 	}
-	if (cfs_meta_level(s->p.meta) < CFS_LEVEL_3)
-		now_ns = cfs_clock_real_ns(s->p.clock);
 	before_ns = now_ns > grace_ns ? now_ns - grace_ns : 0;
 	before.sec = cfs_cpu_to_le64(before_ns / CFS_NSEC_PER_SEC);
 	before.nsec = cfs_cpu_to_le32((uint32_t)(before_ns % CFS_NSEC_PER_SEC));

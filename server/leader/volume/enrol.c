@@ -257,7 +257,7 @@ static void log_list(struct cfs_shard *s, const struct cfs_junction_msg *record)
 	struct shard_enrol *e = s->peers->enrol;
 	struct shard_op *op;
 
-	if (e->n_roots == RECORDS_MAX || batch_level(s) < CFS_LEVEL_5)
+	if (e->n_roots == RECORDS_MAX)
 		return;
 	op = record_new(s, CFS_LOG_ENROL, body, cfs_junction_encode(record, body));
 	if (!op)
@@ -459,8 +459,6 @@ void enrol_tick(struct cfs_shard *s)
 	struct shard_enrol *e = s->peers->enrol;
 
 	slices_tick(s);
-	if (cfs_meta_level(s->p.meta) < CFS_LEVEL_5)
-		return;
 	scan_step(s);
 	for (uint32_t shard = 0; e->unconfirmed.n && shard < CFS_SHARDS_MAX; shard++)
 		if (e->peers[shard].n_unconfirmed && s->now_ns >= e->peers[shard].due_ns)

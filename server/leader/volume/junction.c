@@ -47,7 +47,7 @@ static uint32_t start_create(struct cfs_shard *s, struct shard_op *op,
 
 	if (s->state_full)
 		return ENOSPC;
-	if (any && (op->stays_local || !op->sess->follows_junctions))
+	if (any && op->stays_local)
 		return 0;
 	if (!status)
 		status = choose_shard(s, plan);
@@ -101,16 +101,7 @@ enum verdict junction_intercept(struct cfs_shard *s, struct shard_op *op, struct
 	return request_verdict(op, status);
 }
 
-void junction_show_attr(const struct shard_sess *sess, struct cfs_attr *attr)
-{
-	if (sess->follows_junctions || !(cfs_le32_to_cpu(attr->flags) & CFS_IF_JUNCTION))
-		return;
-	attr->flags &= ~cfs_cpu_to_le32(CFS_IF_JUNCTION);
-	attr->size = 0;
-}
-
-void junction_show_entry(struct cfs_shard *s, const struct shard_sess *sess,
-			 struct cfs_dirent *entry, struct cfs_attr *attr)
+void junction_show_entry(struct cfs_shard *s, struct cfs_dirent *entry, struct cfs_attr *attr)
 {
 	struct cfs_attr own;
 
@@ -121,7 +112,6 @@ void junction_show_entry(struct cfs_shard *s, const struct shard_sess *sess,
 			return;
 		attr = &own;
 	}
-	junction_show_attr(sess, attr);
 	if (cfs_le32_to_cpu(attr->flags) & CFS_IF_JUNCTION)
 		entry->ino = attr->size;
 }

@@ -116,10 +116,8 @@ const uint8_t *intent_decision(const struct shard_op *op);
 
 /* Before a client's request takes its keys. It may have to wait for another shard. */
 enum verdict junction_intercept(struct cfs_shard *s, struct shard_op *op, struct cfs_footprint *fp);
-/* Adapt a reply to whether the session follows junctions. @attr of an entry may be NULL. */
-void junction_show_attr(const struct shard_sess *sess, struct cfs_attr *attr);
-void junction_show_entry(struct cfs_shard *s, const struct shard_sess *sess,
-			 struct cfs_dirent *entry, struct cfs_attr *attr);
+/* Gives the entry of a junction the inode number of its root. @attr may be NULL. */
+void junction_show_entry(struct cfs_shard *s, struct cfs_dirent *entry, struct cfs_attr *attr);
 
 /* ---- enrol.c, which also runs admit/slices.h ---- */
 
@@ -143,8 +141,6 @@ bool enrol_delays(struct cfs_shard *s, const struct shard_op *op, uint32_t statu
 
 void audit_tick(struct cfs_shard *s);
 void audit_restart(struct cfs_shard *s);
-/* Below level 5, with the reply to a RENAME of a junction: tells the child the new path. */
-void audit_renamed(struct cfs_shard *s, const void *reply, uint32_t len);
 void audit_answer(struct cfs_shard *s, const struct cfs_junction_msg *msg);
 void audit_verdicts(struct cfs_shard *s, const struct cfs_junction_msg *msg);
 /* Starts the record that attaches an adopted root. NULL if there is no place for it on this shard. */

@@ -63,7 +63,7 @@ void peer_op_done(struct cfs_shard *s, struct shard_op *op)
 		return;
 	if (msg.kind <= CFS_JUNCTION_RELEASE)
 		reply(s, &msg, op->status, op->peer_result);
-	if (msg.kind == CFS_JUNCTION_MOVE && cfs_meta_level(s->p.meta) >= CFS_LEVEL_5) {
+	if (msg.kind == CFS_JUNCTION_MOVE) {
 		sweep_answer(s, &msg);
 		return;
 	}

@@ -195,36 +195,6 @@ static void next_phase(struct cfs_shard *s, struct shard_trash *t)
 	}
 }
 
-/* Level 2 has no records by owner, and only the wall time. */
-static bool run_level_2(struct cfs_shard *s, struct lane *lane)
-{
-	const uint64_t now_ns = cfs_clock_real_ns(s->p.clock);
-	struct trash_choice *next = &s->trash.pass.next;
-	uint64_t oldest_ns, seconds;
-
-	for (unsigned left = JOBS_LOOKS_MAX; left; left--, lane->cursor++) {
-		if (!cfs_meta_next_trash(s->p.meta, &lane->cursor, &oldest_ns, &seconds)) {
-			if (next->found && may_expire_early(s)) {
-				cfs_shard_delete_soon(s);
-				jobs_step(s, CFS_STEP_EXPIRE, next->uid, UINT64_MAX);
-			}
-			lane->cursor = 0;
-			next->found = false;
-			return false;
-		}
-		if (is_overdue(s, lane->cursor, oldest_ns, seconds, now_ns)) {
-			jobs_step(s, CFS_STEP_EXPIRE, lane->cursor,
-				  now_ns - seconds * CFS_NSEC_PER_SEC);
-			break;
-		}
-		if (!next->found || oldest_ns < next->elapsed_ns)
-			*next = (struct trash_choice){ .found = true,
-						       .uid = lane->cursor,
-						       .elapsed_ns = oldest_ns };
-	}
-	return true;
-}
-
 bool trash_run(struct cfs_shard *s, struct lane *lane)
 {
 	struct shard_trash *t = &s->trash;
@@ -234,8 +204,6 @@ bool trash_run(struct cfs_shard *s, struct lane *lane)
 	t->epoch = s->epoch;
 	if (!cfs_meta_volumes(s->p.meta)->trash_entries)
 		return false;
-	if (cfs_meta_level(s->p.meta) < CFS_LEVEL_3)
-		return run_level_2(s, lane);
 	if (cfs_meta_trash_needs_upkeep(s->p.meta))
 		jobs_step(s, CFS_STEP_TRASH_UPKEEP, 0, 0);
 	if (t->pass.phase == TRASH_IDLE) {

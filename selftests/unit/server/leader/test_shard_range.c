@@ -390,7 +390,7 @@ static void cached_writes_keep_their_room(void **state)
 	is_renewed(t, STEP);
 	assert_false(is_renewed(t, 2ull * STEP));
 	client_answer(t->a, &recall, 0);
-	write_until(t, step, ENOSPC); /* as a client that does not know EDQUOT hears it */
+	write_until(t, step, EDQUOT);
 	assert_in_range(allocated(t), LIMIT - 2 * RECORD, LIMIT);
 }
 
@@ -449,7 +449,7 @@ static void expect_hold_until_wanted(struct shard_test *t)
 	run_without_a(t, 120);
 	assert_int_equal(write_until(t, step, CFS_E_GRACE), step);
 	run_without_a(t, 1);
-	assert_true(write_until(t, step, ENOSPC) > step);
+	assert_true(write_until(t, step, EDQUOT) > step);
 }
 
 static void an_ended_shortage_revokes_no_range_lease(void **state)

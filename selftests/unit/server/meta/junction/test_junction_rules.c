@@ -30,25 +30,23 @@ static struct fed_session *exchange(struct fed_session *c, uint64_t dir, const c
 	return c;
 }
 
-static void test_released_client(void **state)
+static void test_junction_itself(void **state)
 {
 	struct federation *f = *state;
-	struct fed_session *old = fed_session(&f->shards[0], 0, NULL);
+	struct fed_session *c = f->shards[0].admin;
 	const uint64_t dir = fed_auto_dir(f, CFS_INO_ROOT, "d"), root = fed_volume(f, dir, "v", 1);
-	const uint64_t junction = fed_result(fed_lookup(old, dir, "v"));
+	uint64_t junction;
 
-	assert_int_equal(old->reply.attr.size, 0);
-	assert_int_equal(first_listed(old, dir), junction);
-	assert_int_equal(first_listed(f->shards[0].admin, dir), root);
-	expect(fed_lookup(old, junction, "f"), EREMOTE);
-	expect(fed_inode_op(old, CFS_OP_READDIR, junction), EREMOTE);
-	expect(fed_make(old, junction, "f", S_IFREG), EREMOTE);
-	expect(fed_make(old, cfs_ino_in_slot(junction, CFS_SLOT_SNAPDIR), "s", S_IFDIR), EREMOTE);
-	expect(fed_inode_op(old, CFS_OP_DELEGATE, junction), EBUSY);
-	expect(fed_make(old, root, "f", S_IFREG), EXDEV);
-	f->next_place = 1;
-	assert_int_equal(cfs_shard_of(fed_result(fed_make(old, dir, "own", S_IFDIR))), 0);
-	assert_true(cfs_le32_to_cpu(old->reply.attr.flags) & CFS_IF_VOLUME);
+	expect(fed_lookup(c, dir, "v"), 0);
+	junction = cfs_le64_to_cpu(c->reply.attr.ino);
+	assert_int_equal(cfs_le64_to_cpu(c->reply.attr.size), root);
+	assert_int_equal(first_listed(c, dir), root);
+	expect(fed_lookup(c, junction, "f"), EREMOTE);
+	expect(fed_inode_op(c, CFS_OP_READDIR, junction), EREMOTE);
+	expect(fed_make(c, junction, "f", S_IFREG), EREMOTE);
+	expect(fed_make(c, cfs_ino_in_slot(junction, CFS_SLOT_SNAPDIR), "s", S_IFDIR), EREMOTE);
+	expect(fed_inode_op(c, CFS_OP_DELEGATE, junction), EBUSY);
+	expect(fed_make(c, root, "f", S_IFREG), EXDEV);
 	fed_verify(f);
 }
 
@@ -158,10 +156,8 @@ static void test_confinement(void **state)
 				fed_session(fed_at(f, dirs[k])->on, FED_CURRENT, &who[i]);
 			const char may = access[i][k];
 
-			expect(fed_inode_op(c, CFS_OP_GETATTR, dirs[k]), may == '-' ? ENOENT : 0);
-			expect(fed_make(c, dirs[k], name, S_IFREG), may == 'w' ? 0 :
-								    may == 'p' ? EACCES :
-										 ENOENT);
+			expect(fed_inode_op(c, CFS_OP_GETATTR, dirs[k]), may == '-' ? EACCES : 0);
+			expect(fed_make(c, dirs[k], name, S_IFREG), may == 'w' ? 0 : EACCES);
 		}
 	}
 }
@@ -330,7 +326,7 @@ static int tear_down(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(test_released_client, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(test_junction_itself, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(test_ancestors, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(test_quota_races_create, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(test_shard_down, set_up, tear_down),
