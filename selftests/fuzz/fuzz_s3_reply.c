@@ -48,7 +48,7 @@ static void try_deletion(const char *xml, size_t len)
 	struct cfs_s3_error error;
 
 	CFS_ASSERT(batch);
-	cfs_s3_batch_decode(batch, xml, len, &error);
+	(void)cfs_s3_batch_decode(batch, xml, len, &error);
 	CFS_ASSERT(batch->left + batch->gone[0] + batch->gone[1] + batch->gone[2] == 3);
 	cfs_s3_batch_free(batch);
 }

@@ -101,7 +101,8 @@ struct cfs_shard_view {
 
 size_t cfs_shard_report_encode(void *out, const struct cfs_shard_report *report);
 /* Return: 0 or -EPROTO. */
-int cfs_shard_report_decode(const void *body, size_t len, struct cfs_shard_report *ret);
+[[nodiscard]] int cfs_shard_report_decode(const void *body, size_t len,
+					  struct cfs_shard_report *ret);
 
 /* NULL if out of memory. */
 struct cfs_shard_view *cfs_shard_view_new(uint32_t n_targets);

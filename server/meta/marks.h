@@ -15,7 +15,7 @@
 #define CFS_LOG_MARKS 0x102fu /* body: up to CFS_MARK_CHANGES_MAX of cfs_mark_change */
 #define CFS_MARK_CHANGES_MAX 4096u
 
-enum cfs_mark_kind {
+enum cfs_mark_kind : uint32_t {
 	CFS_MARK_NONE, /* In a change, it deletes the mark. */
 	CFS_MARK_LEASE, /* an exclusive file lease, or a directory's delegation */
 	CFS_MARK_RANGES,

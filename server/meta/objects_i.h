@@ -20,7 +20,8 @@ static inline bool cfs_ms_objects_indexing(const struct cfs_tx *t)
  * objects.c. The entry of a dead object has len 0. The functions that change an entry do nothing
  * while the state has no table.
  */
-int cfs_ms_object_decode(const MDB_val *key, const MDB_val *v, struct cfs_tier_object *ret);
+[[nodiscard]] int cfs_ms_object_decode(const MDB_val *key, const MDB_val *v,
+				       struct cfs_tier_object *ret);
 int cfs_ms_object_get(struct cfs_tx *t, const struct cfs_oid *oid, struct cfs_tier_object *ret);
 int cfs_ms_object_set_live(struct cfs_tx *t, const struct cfs_oid *oid, uint32_t len);
 int cfs_ms_object_set_dead(struct cfs_tx *t, const struct cfs_oid *oid);

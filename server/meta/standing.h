@@ -17,7 +17,7 @@
 #define CFS_LOG_STANDING 0x102au /* body: cfs_standing_change */
 #define CFS_LOG_REVOKE 0x102bu /* body: cfs_lock_revocation */
 
-enum cfs_standing {
+enum cfs_standing : uint32_t {
 	CFS_STANDING_PLAIN, /* it is evicted when its lease has run out and somebody waits */
 	CFS_STANDING_RESUMABLE, /* it becomes silent instead */
 	CFS_STANDING_SILENT,

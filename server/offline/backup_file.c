@@ -390,8 +390,8 @@ int cfs_backup_open(struct cfs_backup_source *source, struct cfs_meta **ret_meta
 		return CFS_OFFLINE_FAILED;
 	if (mkdtemp(dir)) {
 		rc = open_extracted(source, &file, dir, ret_meta);
-		cfs_meta_discard(dir);
-		rmdir(dir);
+		if (cfs_meta_discard(dir) || rmdir(dir))
+			cfs_warn("%s has a copy of the metadata, and cannot be removed", dir);
 	} else {
 		rc = fail_file(source->console, dir);
 	}

@@ -9,9 +9,10 @@
 unsigned cfs_raft_log_voters(struct cfs_raft_log *l, uint64_t ret[CFS_RAFT_SERVERS_MAX]);
 
 /* Passes on the commands after the snapshot, committed or not. Return: the first error, or 0. */
-int cfs_raft_log_replay(const struct cfs_raft_log *l,
-			int (*apply)(void *arg, uint64_t index, const void *entry, size_t len),
-			void *arg);
+[[nodiscard]] int cfs_raft_log_replay(const struct cfs_raft_log *l,
+				      int (*apply)(void *arg, uint64_t index, const void *entry,
+						   size_t len),
+				      void *arg);
 
 struct cfs_raft_seed {
 	uint64_t index, term; /* both above those in the journal */
@@ -24,12 +25,12 @@ struct cfs_raft_seed {
  * Makes a checkpoint the snapshot, with this member as the only voter. It replaces the journal's
  * content in one write. Return: -errno; or 0, and then checkpointed() or failed() follows.
  */
-int cfs_raft_log_seed(struct cfs_raft_log *l, const struct cfs_raft_seed *seed);
+[[nodiscard]] int cfs_raft_log_seed(struct cfs_raft_log *l, const struct cfs_raft_seed *seed);
 
 /*
  * Makes the log empty, and returns likewise. It can then be filled only by a snapshot, which must
  * be beyond all entries that were ever appended to it.
  */
-int cfs_raft_log_discard(struct cfs_raft_log *l);
+[[nodiscard]] int cfs_raft_log_discard(struct cfs_raft_log *l);
 
 #endif

@@ -11,7 +11,7 @@
 #define CFS_MANIFEST_PARTS_MAX (1u << 20)
 #define CFS_MANIFEST_PART_BYTES_MAX (32u << 20)
 
-enum cfs_manifest_version {
+enum cfs_manifest_version : uint32_t {
 	CFS_MANIFEST_OF_FILE = 1, /* the image is an LMDB file, in parts of one size */
 	CFS_MANIFEST_OF_RECORDS, /* it is the first parts of a stream of records (db/export.h) */
 };

@@ -15,7 +15,7 @@ struct cfs_bitset {
 };
 
 /* For the numbers below @size. Return: 0 or -ENOMEM. */
-int cfs_bitset_init(struct cfs_bitset *set, uint32_t size);
+[[nodiscard]] int cfs_bitset_init(struct cfs_bitset *set, uint32_t size);
 void cfs_bitset_exit(struct cfs_bitset *set);
 void cfs_bitset_add(struct cfs_bitset *set, uint32_t number);
 void cfs_bitset_remove(struct cfs_bitset *set, uint32_t number);

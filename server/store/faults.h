@@ -12,8 +12,8 @@ struct cfs_store;
  * @ret_bad: for each block, whether it is unreadable; such a block is zeroed in @buf
  * Return: 0, or the error of the last unreadable block.
  */
-int cfs_read_blocks(struct cfs_dev *dev, uint64_t offset, void *buf, uint32_t blocks,
-		    bool *ret_bad);
+[[nodiscard]] int cfs_read_blocks(struct cfs_dev *dev, uint64_t offset, void *buf, uint32_t blocks,
+				  bool *ret_bad);
 
 /* Returns true if @buf is as it was written. It may correct @buf. */
 typedef bool cfs_verify_fn(void *buf, const void *arg);
@@ -24,14 +24,16 @@ typedef bool cfs_verify_fn(void *buf, const void *arg);
  * While @verify fails, the blocks are read twice more, and each bit takes the majority's value.
  * Return: 0; -EBADMSG if the mismatch lasts; -EIO if a read fails; or -ENOMEM.
  */
-int cfs_read_verify(struct cfs_dev *dev, uint64_t offset, void *buf, uint32_t blocks,
-		    cfs_verify_fn *verify, const void *arg);
+[[nodiscard]] int cfs_read_verify(struct cfs_dev *dev, uint64_t offset, void *buf, uint32_t blocks,
+				  cfs_verify_fn *verify, const void *arg);
 
 /* A blocking write, unless the store is read-only. Return: 0 or -errno. */
-int cfs_store_write_sync(struct cfs_store *st, uint64_t offset, const void *buf, uint32_t len);
+[[nodiscard]] int cfs_store_write_sync(struct cfs_store *st, uint64_t offset, const void *buf,
+				       uint32_t len);
 
 /* Writes @block to two places, one after the other. Return: 0 if either holds it, or -errno. */
-int cfs_store_write_copies(struct cfs_store *st, const uint64_t offsets[2], const void *block);
+[[nodiscard]] int cfs_store_write_copies(struct cfs_store *st, const uint64_t offsets[2],
+					 const void *block);
 
 /* The store changes nothing on its device from now on, because of @err. */
 void cfs_store_set_read_only(struct cfs_store *st, int err);
@@ -47,6 +49,6 @@ struct cfs_write_test {
  * The error that callers get for a device request, or 0. The kernel also reports a drive's failures
  * as EINVAL, EAGAIN or ETIME, for example, which have other meanings in store.h.
  */
-int cfs_store_io_error(const struct cfs_dev_req *req);
+[[nodiscard]] int cfs_store_io_error(const struct cfs_dev_req *req);
 
 #endif

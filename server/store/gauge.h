@@ -29,7 +29,8 @@ struct cfs_gauge {
 
 void cfs_gauge_init(struct cfs_gauge *g, struct cfs_clock *clock);
 /* As cfs_dev_submit(). Discards and reservations may take long, and are not timed. */
-int cfs_gauge_submit(struct cfs_gauge *g, struct cfs_dev *dev, struct cfs_dev_req *req);
+[[nodiscard]] int cfs_gauge_submit(struct cfs_gauge *g, struct cfs_dev *dev,
+				   struct cfs_dev_req *req);
 /* Counts @req as outstanding in between, for work that reaches the device in another way. */
 void cfs_gauge_begin(struct cfs_gauge *g, struct cfs_dev_req *req);
 void cfs_gauge_end(struct cfs_gauge *g, struct cfs_dev_req *req);

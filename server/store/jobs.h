@@ -40,8 +40,8 @@ void cfs_zone_jobs_init(struct cfs_store *st);
 void cfs_zone_jobs_exit(struct cfs_store *st);
 void cfs_zone_job_submit(struct cfs_store *st, struct cfs_zone_job *job);
 /* A work() function, or a part of one. Return: 0 or -errno. */
-int cfs_zone_job_write_super(struct cfs_zone_job *job);
+[[nodiscard]] int cfs_zone_job_write_super(struct cfs_zone_job *job);
 /* Writes the superblock at once, and so supersedes that of a job which has not written yet. */
-int cfs_zone_jobs_write_vote(struct cfs_store *st);
+[[nodiscard]] int cfs_zone_jobs_write_vote(struct cfs_store *st);
 
 #endif

@@ -21,19 +21,19 @@ bool cfs_journal_quiesce(struct cfs_journal *j);
  * One blocking step of erasing a journal that is not open, on a target without zones. The group is
  * listed until the last step, also after a crash. Return: 0, -EAGAIN to be called again, or -errno.
  */
-int cfs_journal_erase(struct cfs_store *store, uint32_t group);
+[[nodiscard]] int cfs_journal_erase(struct cfs_store *store, uint32_t group);
 
 /*
  * Opens what is left of a damaged journal, only for reading. It has the newest readable snapshot,
  * and the entries that follow both that and the index @known, up to the first one that is missing.
  * Blocking. Return: 0 or -errno.
  */
-int cfs_journal_open_damaged(struct cfs_store *store, uint32_t group, uint64_t known,
-			     struct cfs_journal **ret_j);
+[[nodiscard]] int cfs_journal_open_damaged(struct cfs_store *store, uint32_t group, uint64_t known,
+					   struct cfs_journal **ret_j);
 /*
  * Empties a journal that is not open, without reading it. Its vote and all objects stay. Blocking.
  * After a crash, the journal is refused or has its whole end. Return: 0 or -errno.
  */
-int cfs_journal_empty(struct cfs_store *store, uint32_t group);
+[[nodiscard]] int cfs_journal_empty(struct cfs_store *store, uint32_t group);
 
 #endif

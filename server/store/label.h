@@ -38,9 +38,10 @@ struct cfs_store_peek {
 };
 
 /* Reads what a closed target is, and writes nothing. Blocking. Return: as cfs_store_open(). */
-int cfs_store_peek(struct cfs_dev *dev, struct cfs_store_peek *ret, char *errbuf, size_t errlen);
+[[nodiscard]] int cfs_store_peek(struct cfs_dev *dev, struct cfs_store_peek *ret, char *errbuf,
+				 size_t errlen);
 /* The same by its name. A server may be using it. */
-int cfs_store_peek_at(const char *path, struct cfs_store_peek *ret);
+[[nodiscard]] int cfs_store_peek_at(const char *path, struct cfs_store_peek *ret);
 
 struct cfs_label cfs_store_label(const struct cfs_store *st);
 /* Takes effect with the next write of the superblock, at a clean close at the latest. */
@@ -56,10 +57,10 @@ uint64_t cfs_store_digest(const struct cfs_store *st);
 struct cfs_digest;
 struct cfs_map;
 /* As cfs_index_build_digests(). */
-int cfs_store_build_digests(struct cfs_store *st, const struct cfs_map *map);
+[[nodiscard]] int cfs_store_build_digests(struct cfs_store *st, const struct cfs_map *map);
 /* As cfs_digests_get(), once they are built. */
-int cfs_store_group_digest(const struct cfs_store *st, uint32_t pg, uint32_t slot,
-			   struct cfs_digest *ret);
+[[nodiscard]] int cfs_store_group_digest(const struct cfs_store *st, uint32_t pg, uint32_t slot,
+					 struct cfs_digest *ret);
 /* Whether opening found other objects than the clean close before it had left. */
 bool cfs_store_was_altered(const struct cfs_store *st);
 

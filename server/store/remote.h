@@ -50,10 +50,12 @@ struct cfs_remote_journal {
 void cfs_remote_journal_attach(struct cfs_remote_journal *j, uint64_t *ret_term,
 			       uint64_t *ret_vote);
 /* As in store.h. @cb runs on the store's thread while the caller waits. */
-int cfs_remote_journal_load(struct cfs_remote_journal *j,
-			    int (*cb)(void *arg, const struct cfs_journal_entry *e), void *arg);
-int cfs_remote_journal_set_vote(struct cfs_remote_journal *j, uint64_t term, uint64_t vote);
-int cfs_remote_journal_truncate(struct cfs_remote_journal *j, uint64_t index);
+[[nodiscard]] int cfs_remote_journal_load(struct cfs_remote_journal *j,
+					  int (*cb)(void *arg, const struct cfs_journal_entry *e),
+					  void *arg);
+[[nodiscard]] int cfs_remote_journal_set_vote(struct cfs_remote_journal *j, uint64_t term,
+					      uint64_t vote);
+[[nodiscard]] int cfs_remote_journal_truncate(struct cfs_remote_journal *j, uint64_t index);
 bool cfs_remote_journal_lost(struct cfs_remote_journal *j, uint64_t *ret_first, uint64_t *ret_last);
 void cfs_remote_journal_trim(struct cfs_remote_journal *j);
 void cfs_remote_journal_overdraw(struct cfs_remote_journal *j);
@@ -62,8 +64,8 @@ void cfs_remote_journal_again(struct cfs_remote_journal *j, struct cfs_journal_a
 void cfs_remote_journal_snapshot(struct cfs_remote_journal *j, struct cfs_journal_snapshot *s);
 /* These two never wait. */
 uint64_t cfs_remote_journal_bytes(const struct cfs_remote_journal *j);
-int cfs_remote_journal_last_snapshot(const struct cfs_remote_journal *j, uint64_t *ret_index,
-				     uint64_t *ret_term, const void **ret_manifest,
-				     uint32_t *ret_len);
+[[nodiscard]] int cfs_remote_journal_last_snapshot(const struct cfs_remote_journal *j,
+						   uint64_t *ret_index, uint64_t *ret_term,
+						   const void **ret_manifest, uint32_t *ret_len);
 
 #endif

@@ -83,7 +83,7 @@ static int newest_of(struct cfs_dev *dev, const struct cfs_zone *z, struct cfs_d
 	while (end) {
 		uint64_t from = end > WINDOW ? end - WINDOW : 0;
 
-		cfs_read_blocks(dev, z->start + from, buf, (uint32_t)((end - from) / BLK), bad);
+		(void)cfs_read_blocks(dev, z->start + from, buf, (uint32_t)((end - from) / BLK), bad); /* see `bad` */
 		for (uint64_t i = (end - from) / BLK; i--;) {
 			if (bad[i] && next_bad)
 				return -EBADMSG;

@@ -56,7 +56,7 @@ struct cfs_saved {
 /* ---- saved.c ---- */
 
 /* Return: 0 or -ENOMEM. */
-int cfs_saved_init(struct cfs_store *st, bool enabled);
+[[nodiscard]] int cfs_saved_init(struct cfs_store *st, bool enabled);
 void cfs_saved_stop(struct cfs_store *st);
 void cfs_saved_exit(struct cfs_store *st);
 void cfs_saved_kick(struct cfs_store *st);
@@ -69,7 +69,7 @@ void cfs_saved_allocated(struct cfs_store *st, uint32_t seg);
 bool cfs_saved_hold(struct cfs_store *st, struct cfs_dev_req *req);
 void cfs_saved_encode_anchor(struct cfs_store *st);
 /* Appends to `segs`. Return: 0 or -ENOMEM. */
-int cfs_saved_add_segment(struct cfs_saved *sv, uint32_t seg);
+[[nodiscard]] int cfs_saved_add_segment(struct cfs_saved *sv, uint32_t seg);
 
 /* ---- saved_load.c: blocking ---- */
 
@@ -83,8 +83,8 @@ typedef int cfs_sealed_fn(void *arg, const struct cfs_sealed *sealed);
 /* Right after the superblock: renews the anchor, if it was current. */
 void cfs_saved_open(struct cfs_store *st);
 /* Fills in the covered segments. Return: 0; -EBADMSG if the index is damaged; -errno. */
-int cfs_saved_load(struct cfs_store *st, cfs_sealed_fn *take, void *arg);
+[[nodiscard]] int cfs_saved_load(struct cfs_store *st, cfs_sealed_fn *take, void *arg);
 /* Once all headers are known: takes the log's segments out of the free ones. 0 or -EBADMSG. */
-int cfs_saved_claim(struct cfs_store *st);
+[[nodiscard]] int cfs_saved_claim(struct cfs_store *st);
 
 #endif

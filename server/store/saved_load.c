@@ -62,7 +62,7 @@ void cfs_saved_open(struct cfs_store *st)
 		return;
 	/* A copy that is not renewed has an old epoch, and so does no harm. */
 	cfs_saved_encode_anchor(st);
-	cfs_store_write_copies(st, offsets, sv->anchor);
+	(void)cfs_store_write_copies(st, offsets, sv->anchor);
 }
 
 /* ---- the log ---- */

@@ -29,7 +29,7 @@ struct cfs_store;
 struct cfs_seg;
 
 /* Return: 0 or -ENOMEM. */
-int cfs_seg_sets_init(struct cfs_store *st);
+[[nodiscard]] int cfs_seg_sets_init(struct cfs_store *st);
 void cfs_seg_sets_exit(struct cfs_store *st);
 /* To be called after every change of a segment's state, flags or dead space. */
 void cfs_seg_classify(struct cfs_store *st, uint32_t seg);

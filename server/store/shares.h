@@ -32,8 +32,8 @@ struct cfs_shares {
 void cfs_shares_init(struct cfs_shares *shares, uint32_t pool, uint32_t share_max);
 void cfs_shares_exit(struct cfs_shares *shares);
 /* Return: 0, and one buffer is charged to *@ret_share; -EAGAIN, and @request waits; -ENOMEM. */
-int cfs_shares_take(struct cfs_shares *shares, uint64_t client, struct cfs_list *request,
-		    struct cfs_share **ret_share);
+[[nodiscard]] int cfs_shares_take(struct cfs_shares *shares, uint64_t client,
+				  struct cfs_list *request, struct cfs_share **ret_share);
 /* Afterwards the caller repeats each request of cfs_shares_next(). */
 void cfs_shares_give(struct cfs_shares *shares, struct cfs_share *share);
 /* Bracket the drive's read into a buffer. After its end, the caller goes on as above. */

@@ -57,7 +57,7 @@ struct object_read {
 	struct cfs_file_pos pos;
 	struct cfs_blob_place place;
 };
-bool cfs_object_read_decode(struct cfs_cursor *c, struct object_read *ret_read);
+[[nodiscard]] bool cfs_object_read_decode(struct cfs_cursor *c, struct object_read *ret_read);
 /* serve_read.c: 0 if it has started, or the status to end with */
 uint32_t cfs_serve_read(struct object_op *op, struct cfs_cursor *c);
 /* serve_locate.c: the same */

@@ -41,12 +41,12 @@ static inline uint8_t *cfs_parcel_data(const struct cfs_page *page)
 }
 
 /* Checks the framing, and all that an agent interprets. The shard checks the rest. 0 or -EPROTO. */
-int cfs_page_decode(struct cfs_page *page, uint8_t *bytes, size_t len);
+[[nodiscard]] int cfs_page_decode(struct cfs_page *page, uint8_t *bytes, size_t len);
 
 /* Completes the parcel around @page and its data, without object names. Returns its length. */
 size_t cfs_parcel_seal(const struct cfs_page *page);
 /* Also erases any object name, so that a peer cannot refer to local data. 0 or -EPROTO. */
-int cfs_parcel_decode(struct cfs_page *page, uint8_t *parcel, size_t len);
+[[nodiscard]] int cfs_parcel_decode(struct cfs_page *page, uint8_t *parcel, size_t len);
 /* Whether @data has the hash that the sender of the parcel around @page computed. */
 bool cfs_parcel_matches(const struct cfs_page *page, const uint8_t *data);
 

@@ -8,6 +8,6 @@
 
 void cfs_hex_encode(const void *bytes, size_t len, char *ret_text);
 /* False unless @text is exactly @len bytes. */
-bool cfs_hex_decode(const char *text, size_t len, void *ret_bytes);
+[[nodiscard]] bool cfs_hex_decode(const char *text, size_t len, void *ret_bytes);
 
 #endif

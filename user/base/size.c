@@ -5,6 +5,7 @@
 #include "base/base.h"
 
 #include <errno.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -48,10 +49,9 @@ int cfs_size_parse(const char *text, uint64_t *ret_bytes)
 		return -EINVAL;
 
 	for (size_t i = 0; i < n_whole; i++)
-		if (__builtin_mul_overflow(bytes, 10, &bytes) ||
-		    __builtin_add_overflow(bytes, text[i] - '0', &bytes))
+		if (ckd_mul(&bytes, bytes, 10) || ckd_add(&bytes, bytes, text[i] - '0'))
 			return -ERANGE;
-	if (__builtin_mul_overflow(bytes, unit, &bytes))
+	if (ckd_mul(&bytes, bytes, unit))
 		return -ERANGE;
 	/* Starting at the last digit keeps this exact and below 10 units, which fit in 64 bits. */
 	while (n_fraction--)

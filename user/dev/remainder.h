@@ -10,8 +10,8 @@
 struct cfs_dev;
 
 /* Copies them to the same offset of the file @copy_fd. 0 or -errno. */
-int cfs_dev_remainder_copy(struct cfs_dev *dev, int copy_fd);
+[[nodiscard]] int cfs_dev_remainder_copy(struct cfs_dev *dev, int copy_fd);
 /* Overwrites them with zeros, durably. 0 or -errno. */
-int cfs_dev_remainder_erase(struct cfs_dev *dev);
+[[nodiscard]] int cfs_dev_remainder_erase(struct cfs_dev *dev);
 
 #endif

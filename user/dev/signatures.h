@@ -11,8 +11,8 @@
 struct cfs_dev;
 
 /* 1 with libblkid's name for the first signature; 0 if there is none; or -errno. */
-int cfs_signatures_find(struct cfs_dev *dev, char *ret_type, size_t size);
+[[nodiscard]] int cfs_signatures_find(struct cfs_dev *dev, char *ret_type, size_t size);
 /* Erases all of them. 0 or -errno. */
-int cfs_signatures_erase(struct cfs_dev *dev);
+[[nodiscard]] int cfs_signatures_erase(struct cfs_dev *dev);
 
 #endif

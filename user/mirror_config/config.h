@@ -24,7 +24,8 @@ struct cfs_mirror_config {
 };
 
 /* Returns 0 or -EINVAL. Unknown keys are ignored. */
-int cfs_mirror_config_decode(const void *json, size_t len, struct cfs_mirror_config *ret_config);
+[[nodiscard]] int cfs_mirror_config_decode(const void *json, size_t len,
+					   struct cfs_mirror_config *ret_config);
 /* The caller frees the text, which may exceed CFS_MIRROR_CONFIG_MAX. NULL: out of memory. */
 char *cfs_mirror_config_encode(const struct cfs_mirror_config *config);
 

@@ -116,7 +116,8 @@ uint32_t cfs_map_encode(const struct cfs_map *map, void *buf);
  * @ret_why: with -EPROTO, static text that names the bad field
  * Return: 0, -EPROTO or -ENOMEM.
  */
-int cfs_map_decode(const void *buf, size_t len, struct cfs_map **ret_map, const char **ret_why);
+[[nodiscard]] int cfs_map_decode(const void *buf, size_t len, struct cfs_map **ret_map,
+				 const char **ret_why);
 
 static inline uint32_t cfs_map_targets_max(const struct cfs_map *map)
 {

@@ -36,7 +36,7 @@ bool cfs_s3_batch_encode(struct cfs_s3_batch *batch);
  *
  * Return: NULL, or what is wrong with the document.
  */
-const char *cfs_s3_batch_decode(struct cfs_s3_batch *batch, const char *xml, size_t len,
-				struct cfs_s3_error *ret_error);
+[[nodiscard]] const char *cfs_s3_batch_decode(struct cfs_s3_batch *batch, const char *xml,
+					      size_t len, struct cfs_s3_error *ret_error);
 
 #endif

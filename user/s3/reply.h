@@ -15,7 +15,7 @@ struct cfs_s3_error {
 };
 
 /* False, with empty fields, unless @xml is a complete <Error> document with a code. */
-bool cfs_s3_decode_error(const char *xml, size_t len, struct cfs_s3_error *ret_error);
+[[nodiscard]] bool cfs_s3_decode_error(const char *xml, size_t len, struct cfs_s3_error *ret_error);
 
 /**
  * cfs_s3_decode_listing() - set the results of a LIST request from one ListObjectsV2 page.
@@ -24,14 +24,15 @@ bool cfs_s3_decode_error(const char *xml, size_t len, struct cfs_s3_error *ret_e
  *
  * Return: NULL, or what is wrong with the page.
  */
-const char *cfs_s3_decode_listing(const char *xml, size_t len, const char *prefix,
-				  struct cfs_bucket_req *req, char ret_token[CFS_S3_TOKEN_MAX]);
+[[nodiscard]] const char *cfs_s3_decode_listing(const char *xml, size_t len, const char *prefix,
+						struct cfs_bucket_req *req,
+						char ret_token[CFS_S3_TOKEN_MAX]);
 
 struct cfs_s3_range {
 	uint64_t offset, len, object_size;
 };
 
 /* Accepts "bytes FIRST-LAST/SIZE" for a range inside the object. */
-bool cfs_s3_decode_range(const char *text, struct cfs_s3_range *ret_range);
+[[nodiscard]] bool cfs_s3_decode_range(const char *text, struct cfs_s3_range *ret_range);
 
 #endif

@@ -3,6 +3,7 @@
 #include "s3/traffic.h"
 
 #include <jansson.h>
+#include <stdckdint.h>
 
 static json_t *usage_json(const uint64_t requests[CFS_BUCKET_VERBS], uint64_t sent_bytes,
 			  uint64_t received_bytes)
@@ -59,8 +60,7 @@ void cfs_s3_traffic_add(json_t *sum, const json_t *part)
 
 		if (json_is_object(value))
 			cfs_s3_traffic_add(value, other);
-		else if (!__builtin_add_overflow(json_integer_value(value),
-						 json_integer_value(other), &total))
+		else if (!ckd_add(&total, json_integer_value(value), json_integer_value(other)))
 			json_integer_set(value, total);
 	}
 }

@@ -4,6 +4,7 @@
 
 #include <fcntl.h>
 #include <limits.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,13 +30,15 @@ void cfs_pem_free(gnutls_datum_t *pem)
 
 int cfs_pem_append(gnutls_datum_t *pem, const gnutls_datum_t *more)
 {
-	uint8_t *grown = gnutls_realloc(pem->data, pem->size + more->size);
+	unsigned size;
+	uint8_t *grown =
+		ckd_add(&size, pem->size, more->size) ? nullptr : gnutls_realloc(pem->data, size);
 
 	if (!grown)
 		return -ENOMEM;
 	CFS_ASSERT(more->data);
 	memcpy(grown + pem->size, more->data, more->size);
-	*pem = (gnutls_datum_t){ grown, pem->size + more->size };
+	*pem = (gnutls_datum_t){ grown, size };
 	return 0;
 }
 

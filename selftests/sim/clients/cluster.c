@@ -218,7 +218,7 @@ static void crash(struct server *server, enum cfs_sim_crash how)
 		char path[64];
 
 		snprintf(path, sizeof(path), "%s/shard%u", server->name, shard);
-		cfs_meta_discard(path);
+		(void)cfs_meta_discard(path);
 	}
 }
 

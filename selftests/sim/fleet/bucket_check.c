@@ -132,7 +132,7 @@ static void read_point(struct point_needs *needs, uint64_t id)
 		fail("recovery point %" PRIx64 ": %s", id, why);
 	}
 	cfs_meta_close(image.meta);
-	cfs_meta_discard(dir);
+	(void)cfs_meta_discard(dir);
 	rmdir(dir);
 	world->bucket->points_checked++;
 }

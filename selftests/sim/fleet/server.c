@@ -183,7 +183,7 @@ static void discard_state(const struct server *s)
 	char shard[sizeof(s->dir) + 8];
 
 	snprintf(shard, sizeof(shard), "%s/shard0", s->dir);
-	cfs_meta_discard(shard);
+	(void)cfs_meta_discard(shard);
 	rmdir(shard);
 }
 
@@ -196,7 +196,7 @@ static void discard_added_shards(const struct server *s)
 	if (!s->dir[0] || glob(pattern, GLOB_ONLYDIR, NULL, &found))
 		return;
 	for (size_t i = 0; i < found.gl_pathc; i++)
-		cfs_meta_discard(found.gl_pathv[i]);
+		(void)cfs_meta_discard(found.gl_pathv[i]);
 	globfree(&found);
 }
 

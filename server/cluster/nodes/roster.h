@@ -132,7 +132,7 @@ static inline const char *cfs_report_device(const struct cfs_report *report, siz
 /* Return: the length. */
 uint32_t cfs_report_encode(const struct cfs_report *report, uint8_t out[sizeof(*report)]);
 /* Checks untrusted bytes. Return: 0 or -EPROTO. */
-int cfs_report_decode(const void *body, uint32_t len, struct cfs_report *ret);
+[[nodiscard]] int cfs_report_decode(const void *body, uint32_t len, struct cfs_report *ret);
 /* NULL if the report has no such target. */
 const struct cfs_target_report *cfs_report_target(const struct cfs_report *report, uint32_t id);
 /* Whether one of its targets is the very disk that @map has under that id. */

@@ -20,7 +20,7 @@ struct cfs_vitals_msg {
 /* Return: the length. */
 uint32_t cfs_vitals_encode(const struct cfs_vitals_msg *msg, uint8_t out[sizeof(*msg)]);
 /* Checks untrusted bytes. Return: 0 or -EPROTO. */
-int cfs_vitals_decode(const void *body, uint32_t len, struct cfs_vitals_msg *ret);
+[[nodiscard]] int cfs_vitals_decode(const void *body, uint32_t len, struct cfs_vitals_msg *ret);
 
 /* At least 1, and saturated. */
 static inline cfs_le32 cfs_vitals_us(uint64_t ns)

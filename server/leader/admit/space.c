@@ -15,6 +15,7 @@
 #include "server/meta/staged.h"
 
 #include <linux/falloc.h>
+#include <stdckdint.h>
 
 #define SHARE_MAX (128 * CFS_MIB) /* of one session's unused grant */
 #define SHARE_MIN (256ull << 10) /* below this, writers ask for each write */
@@ -310,10 +311,12 @@ static bool is_reserved(struct cfs_shard *s, const struct shard_commit *c)
 	for (uint32_t i = 0; i < cfs_le32_to_cpu(c->item.n_extents); i++) {
 		struct cfs_meta_usage use;
 		struct cfs_extent e;
+		uint64_t off;
 
 		cfs_copy_elem(&e, c->extents, i);
-		use = cfs_meta_usage(s->p.meta, ino, base + cfs_le64_to_cpu(e.file_off),
-				     cfs_le32_to_cpu(e.len));
+		if (ckd_add(&off, base, cfs_le64_to_cpu(e.file_off)))
+			return false;
+		use = cfs_meta_usage(s->p.meta, ino, off, cfs_le32_to_cpu(e.len));
 		if (use.reserved < cfs_le32_to_cpu(e.len))
 			return false;
 	}

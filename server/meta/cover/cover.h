@@ -47,7 +47,7 @@ struct cfs_missed {
 	uint64_t status;
 };
 
-enum cfs_cover_step_kind {
+enum cfs_cover_step_kind : uint64_t {
 	CFS_COVER_ACCEPT, /* another shard's; `value`: seconds; `root` bytes of name and a path follow */
 	CFS_COVER_ACCEPT_DROP,
 	CFS_COVER_VOLUME, /* takes or drops the snapshot of the volume `root` */

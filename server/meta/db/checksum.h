@@ -25,8 +25,8 @@ bool cfs_checksums_are_complete(const struct cfs_key *end);
 bool cfs_checksum_strip(const struct cfs_key *end, const MDB_val *key, MDB_val *value);
 
 /* Reads CHECKSUMS into @t and its database. */
-int cfs_checksums_load(struct cfs_tx *t);
+[[nodiscard]] int cfs_checksums_load(struct cfs_tx *t);
 /* Gives the next 1,024 records, or 256 KiB of them, their checksums. Returns 0 or -errno. */
-int cfs_checksums_extend(struct cfs_tx *t);
+[[nodiscard]] int cfs_checksums_extend(struct cfs_tx *t);
 
 #endif

@@ -11,9 +11,10 @@ struct cfs_copier;
 struct cfs_db;
 
 /* Starts to copy the last commit, which has @bytes of used pages. On the state's thread. */
-int cfs_copier_start(struct cfs_db *db, uint64_t bytes, struct cfs_copier **ret_copier);
+[[nodiscard]] int cfs_copier_start(struct cfs_db *db, uint64_t bytes,
+				   struct cfs_copier **ret_copier);
 /* The next @len bytes; blocking, on any thread. The last read fails unless the copy is valid. */
-int cfs_copier_read(struct cfs_copier *c, uint64_t off, uint8_t *buf, size_t len);
+[[nodiscard]] int cfs_copier_read(struct cfs_copier *c, uint64_t off, uint8_t *buf, size_t len);
 /* Makes the copy fail soon, which releases the map. Accepts NULL. */
 void cfs_copier_interrupt(const struct cfs_copier *c);
 /* On the state's thread, with no read in progress. Accepts NULL. */

@@ -67,25 +67,29 @@ struct cfs_tx {
 };
 
 /* what LMDB gives stays valid until the next write in the transaction. */
-int cfs_ms_db_err(int rc);
-int cfs_ms_db_get(struct cfs_tx *t, const struct cfs_key *k, MDB_val *ret_v);
-int cfs_ms_db_get_fixed(struct cfs_tx *t, const struct cfs_key *k, void *rec,
-			size_t len); /* exactly len bytes */
-int cfs_ms_db_put(struct cfs_tx *t, const struct cfs_key *k, const void *v, size_t len);
-int cfs_ms_db_del(struct cfs_tx *t, const struct cfs_key *k); /* must exist: else -EUCLEAN */
+[[nodiscard]] int cfs_ms_db_err(int rc);
+[[nodiscard]] int cfs_ms_db_get(struct cfs_tx *t, const struct cfs_key *k, MDB_val *ret_v);
+[[nodiscard]] int cfs_ms_db_get_fixed(struct cfs_tx *t, const struct cfs_key *k, void *rec,
+				      size_t len); /* exactly len bytes */
+[[nodiscard]] int cfs_ms_db_put(struct cfs_tx *t, const struct cfs_key *k, const void *v,
+				size_t len);
+[[nodiscard]] int cfs_ms_db_del(struct cfs_tx *t,
+				const struct cfs_key *k); /* must exist: else -EUCLEAN */
 /* the first key >= k that shares its first prefix_len bytes; then the following ones */
-int cfs_ms_db_seek(struct cfs_tx *t, const struct cfs_key *k, unsigned prefix_len, MDB_val *ret_k,
-		   MDB_val *ret_v);
-int cfs_ms_db_next(struct cfs_tx *t, const struct cfs_key *k, unsigned prefix_len, MDB_val *ret_k,
-		   MDB_val *ret_v);
+[[nodiscard]] int cfs_ms_db_seek(struct cfs_tx *t, const struct cfs_key *k, unsigned prefix_len,
+				 MDB_val *ret_k, MDB_val *ret_v);
+[[nodiscard]] int cfs_ms_db_next(struct cfs_tx *t, const struct cfs_key *k, unsigned prefix_len,
+				 MDB_val *ret_k, MDB_val *ret_v);
 /* these two never see a snapshot */
-int cfs_ms_live_get(struct cfs_tx *t, const struct cfs_key *k, MDB_val *ret_v);
-int cfs_ms_db_move(struct cfs_tx *t, MDB_cursor *cur, const struct cfs_key *k, unsigned prefix_len,
-		   MDB_val *ret_k, MDB_val *ret_v, MDB_cursor_op op);
+[[nodiscard]] int cfs_ms_live_get(struct cfs_tx *t, const struct cfs_key *k, MDB_val *ret_v);
+[[nodiscard]] int cfs_ms_db_move(struct cfs_tx *t, MDB_cursor *cur, const struct cfs_key *k,
+				 unsigned prefix_len, MDB_val *ret_k, MDB_val *ret_v,
+				 MDB_cursor_op op);
 /* the last live key <= k that shares its first prefix_len bytes */
-int cfs_ms_db_seek_le(struct cfs_tx *t, const struct cfs_key *k, unsigned prefix_len,
-		      MDB_val *ret_k, MDB_val *ret_v);
+[[nodiscard]] int cfs_ms_db_seek_le(struct cfs_tx *t, const struct cfs_key *k, unsigned prefix_len,
+				    MDB_val *ret_k, MDB_val *ret_v);
 /* Stores up to 2,048 records, from @first to before @end, in fewer pages. */
-int cfs_ms_db_tighten(struct cfs_tx *t, const struct cfs_key *first, const struct cfs_key *end);
+[[nodiscard]] int cfs_ms_db_tighten(struct cfs_tx *t, const struct cfs_key *first,
+				    const struct cfs_key *end);
 
 #endif

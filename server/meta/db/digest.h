@@ -29,9 +29,9 @@ bool cfs_digest_has_scanned(const struct cfs_digest_scan *scan, const MDB_val *k
  * Reads the next 256 KiB of records. Returns -EAGAIN if there may be more, 0 at the end, -EUCLEAN
  * if the tree is out of order, or another -errno.
  */
-int cfs_digest_scan_step(struct cfs_digest_scan *scan, MDB_txn *txn, MDB_dbi dbi);
+[[nodiscard]] int cfs_digest_scan_step(struct cfs_digest_scan *scan, MDB_txn *txn, MDB_dbi dbi);
 /* The same for about @bytes. It ends with the key @last, unless that is NULL. */
-int cfs_digest_scan_range(struct cfs_digest_scan *scan, MDB_txn *txn, MDB_dbi dbi,
-			  const MDB_val *last, size_t bytes);
+[[nodiscard]] int cfs_digest_scan_range(struct cfs_digest_scan *scan, MDB_txn *txn, MDB_dbi dbi,
+					const MDB_val *last, size_t bytes);
 
 #endif

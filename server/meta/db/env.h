@@ -41,44 +41,44 @@ struct cfs_db { /* NOLINT(clang-analyzer-optin.performance.Padding): one per sha
 };
 
 /* Creates the directory if it is absent. @errbuf gets a line if the errno alone would mislead. */
-int cfs_db_open(struct cfs_db *db, const char *path, uint64_t map_bytes, char *errbuf,
-		size_t errlen);
+[[nodiscard]] int cfs_db_open(struct cfs_db *db, const char *path, uint64_t map_bytes, char *errbuf,
+			      size_t errlen);
 /* The caller has accepted the content. From now on commits renew the proof, and closing can seal. */
 void cfs_db_trust(struct cfs_db *db);
 /* The state is damaged: the next start rebuilds it. */
 void cfs_db_distrust(struct cfs_db *db);
 void cfs_db_close(struct cfs_db *db, bool seal);
 
-int cfs_db_begin(struct cfs_db *db, struct cfs_tx *t);
+[[nodiscard]] int cfs_db_begin(struct cfs_db *db, struct cfs_tx *t);
 /* Reads the stored digest, if there is one. */
-int cfs_db_load_digest(struct cfs_db *db, struct cfs_tx *t);
+[[nodiscard]] int cfs_db_load_digest(struct cfs_db *db, struct cfs_tx *t);
 /* Stores it, if it is known. This must be the transaction's last write. */
-int cfs_db_store_digest(const struct cfs_db *db, struct cfs_tx *t);
+[[nodiscard]] int cfs_db_store_digest(const struct cfs_db *db, struct cfs_tx *t);
 /* Ends the transaction, also if it fails. */
-int cfs_db_commit(struct cfs_db *db, struct cfs_tx *t);
+[[nodiscard]] int cfs_db_commit(struct cfs_db *db, struct cfs_tx *t);
 void cfs_db_abort(struct cfs_tx *t);
 /* Makes db->rd show the last commit. */
-int cfs_db_read(struct cfs_db *db);
+[[nodiscard]] int cfs_db_read(struct cfs_db *db);
 /* Doubles the map after -CFS_EMAPFULL. No write transaction may be open. */
-int cfs_db_grow(struct cfs_db *db);
+[[nodiscard]] int cfs_db_grow(struct cfs_db *db);
 /* Writes a consistent copy of the file to @fd. */
-int cfs_db_copy(struct cfs_db *db, int fd);
+[[nodiscard]] int cfs_db_copy(struct cfs_db *db, int fd);
 /* Continues in @env, which has the same content. The caller closes the one that is returned. */
 MDB_env *cfs_db_exchange(struct cfs_db *db, MDB_env *env);
 
 /* ---- seal.c ---- */
 
 /* Gives the closed state at @path its checksum. */
-int cfs_db_seal(const char *path);
+[[nodiscard]] int cfs_db_seal(const char *path);
 /* Before it is opened. -EUCLEAN: it has changed since it was sealed. */
-int cfs_db_seal_check(const char *path);
-int cfs_db_seal_break(const char *path);
+[[nodiscard]] int cfs_db_seal_check(const char *path);
+[[nodiscard]] int cfs_db_seal_break(const char *path);
 
 /* ---- room.c, shrink.c ---- */
 
 /* Before LMDB opens its files in @path, or the lock file @file. */
-int cfs_db_room_prepare(const char *path);
-int cfs_db_room_for_lock(const char *file);
+[[nodiscard]] int cfs_db_room_prepare(const char *path);
+[[nodiscard]] int cfs_db_room_for_lock(const char *file);
 /* After a commit, which may have extended the file. */
 void cfs_db_room_committed(struct cfs_db *db);
 /* Whether space is reserved for a transaction with 8 MiB of new pages. */

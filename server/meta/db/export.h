@@ -32,24 +32,26 @@ struct cfs_export_status {
 };
 
 /* ../file.h has these three for a state. No write transaction may be open for the first two. */
-int cfs_export_open(struct cfs_db *db, struct cfs_export **ret_export);
+[[nodiscard]] int cfs_export_open(struct cfs_db *db, struct cfs_export **ret_export);
 /*
  * Appends changed keys until @records has @until_bytes, or none is pending. -EUCLEAN: the records
  * now make a whole state, but one that does not match the digest.
  */
-int cfs_export_changes(struct cfs_export *e, struct cfs_records *records, size_t until_bytes);
+[[nodiscard]] int cfs_export_changes(struct cfs_export *e, struct cfs_records *records,
+				     size_t until_bytes);
 void cfs_export_close(struct cfs_export *e);
 /* Before each write of a transaction that has `written`. */
 void cfs_export_note_write(struct cfs_tx *t, const struct cfs_key *key);
 
 /* Appends the next keys until @records has @until_bytes, or the scan is over. */
-int cfs_export_scan(struct cfs_export *e, struct cfs_records *records, size_t until_bytes);
+[[nodiscard]] int cfs_export_scan(struct cfs_export *e, struct cfs_records *records,
+				  size_t until_bytes);
 struct cfs_export_status cfs_export_status(const struct cfs_export *e);
 
 /* import.c makes a state in the empty directory @path. */
-int cfs_import_open(const char *path, struct cfs_import **ret_import);
+[[nodiscard]] int cfs_import_open(const char *path, struct cfs_import **ret_import);
 /* @bytes are untrusted: -EBADMSG unless they are whole records. */
-int cfs_import_apply(struct cfs_import *import, const uint8_t *bytes, size_t len);
+[[nodiscard]] int cfs_import_apply(struct cfs_import *import, const uint8_t *bytes, size_t len);
 /* Accepts NULL. */
 void cfs_import_close(struct cfs_import *import);
 

@@ -10,7 +10,7 @@
  * and from other nodes only when it is full. Pages that exist already stay where they are.
  * 0, or -errno with one line in @errbuf.
  */
-int cfs_meta_bind_node(int node, char *errbuf, size_t errlen);
+[[nodiscard]] int cfs_meta_bind_node(int node, char *errbuf, size_t errlen);
 
 #define CFS_META_PLACEMENT_SAMPLES 128U
 
@@ -21,6 +21,6 @@ struct cfs_meta_placement {
 };
 
 /* Samples evenly spaced pages of the state in @dir, without disk I/O. 0 or -errno. */
-int cfs_meta_placement(const char *dir, struct cfs_meta_placement *ret);
+[[nodiscard]] int cfs_meta_placement(const char *dir, struct cfs_meta_placement *ret);
 
 #endif

@@ -14,13 +14,13 @@
 #include <stdint.h>
 
 /* Removes the files of the closed state at @path, if there are any. The directory stays. */
-int cfs_meta_discard(const char *path);
+[[nodiscard]] int cfs_meta_discard(const char *path);
 /* NULL if the closed state at @path is absent or can be opened; otherwise why not, as static text. */
 const char *cfs_meta_doubt(const char *path);
 /* Whether that doubt comes from a power loss alone, and so is no sign of damage. */
 bool cfs_meta_doubt_is_power_loss(const char *doubt);
 /* Empties @path. The LMDB file is kept under another name, if there is space to rebuild beside it. */
-int cfs_meta_set_aside(const char *path);
+[[nodiscard]] int cfs_meta_set_aside(const char *path);
 /* The state has been rebuilt. */
 void cfs_meta_drop_set_aside(const char *path);
 

@@ -39,10 +39,10 @@ void cfs_ranges_begin_check(struct cfs_tx *t, struct cfs_ranges *ranges, uint64_
  * For a read that depends on all keys from @first to @last; NULL stands for no limit. Returns 0 or
  * the first failure of the check, and at once outside of one.
  */
-int cfs_ranges_check(struct cfs_tx *t, const MDB_val *first, const MDB_val *last);
+[[nodiscard]] int cfs_ranges_check(struct cfs_tx *t, const MDB_val *first, const MDB_val *last);
 /* Whether the check has read enough for one request. */
 bool cfs_ranges_is_spent(const struct cfs_tx *t);
 /* Returns 0; -EAGAIN while a range is being divided; -EUCLEAN for a wrong sum; or another -errno. */
-int cfs_ranges_end_check(struct cfs_tx *t);
+[[nodiscard]] int cfs_ranges_end_check(struct cfs_tx *t);
 
 #endif

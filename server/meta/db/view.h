@@ -29,14 +29,16 @@ struct cfs_view {
 #define CFS_OLD_SUFFIX_LEN 9u
 void cfs_ms_old_key(struct cfs_key *ret, const struct cfs_key *k, uint64_t epoch);
 /* Splits an OLD key. */
-int cfs_ms_old_decode(const MDB_val *key, struct cfs_key *ret_k, uint64_t *ret_epoch);
+[[nodiscard]] int cfs_ms_old_decode(const MDB_val *key, struct cfs_key *ret_k, uint64_t *ret_epoch);
 
 /* The first epoch in which the key was saved with a value. */
-int cfs_ms_first_saved(struct cfs_tx *t, const struct cfs_key *k, uint64_t *ret_epoch);
+[[nodiscard]] int cfs_ms_first_saved(struct cfs_tx *t, const struct cfs_key *k,
+				     uint64_t *ret_epoch);
 
-int cfs_ms_view_get(struct cfs_tx *t, const struct cfs_key *k, MDB_val *ret_v);
-int cfs_ms_view_seek(struct cfs_tx *t, const struct cfs_key *k, unsigned prefix_len, MDB_val *ret_k,
-		     MDB_val *ret_v);
-int cfs_ms_view_next(struct cfs_tx *t, unsigned prefix_len, MDB_val *ret_k, MDB_val *ret_v);
+[[nodiscard]] int cfs_ms_view_get(struct cfs_tx *t, const struct cfs_key *k, MDB_val *ret_v);
+[[nodiscard]] int cfs_ms_view_seek(struct cfs_tx *t, const struct cfs_key *k, unsigned prefix_len,
+				   MDB_val *ret_k, MDB_val *ret_v);
+[[nodiscard]] int cfs_ms_view_next(struct cfs_tx *t, unsigned prefix_len, MDB_val *ret_k,
+				   MDB_val *ret_v);
 
 #endif

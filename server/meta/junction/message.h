@@ -13,7 +13,7 @@
 #define CFS_LOG_JUNCTION 0x1014u /* the parent's own record */
 #define CFS_LOG_DECIDE 0x1015u /* a client's request that commits an intent; it uses the slot */
 
-enum cfs_junction_kind {
+enum cfs_junction_kind : uint32_t {
 	/* From the parent; logged as CFS_LOG_ANCHOR. */
 	CFS_JUNCTION_CREATE =
 		1, /* tail: cfs_root_seed; `value` bytes and `request` inodes limit it */
@@ -85,7 +85,7 @@ struct cfs_root_seed { /* followed by the path, the quotas as le64, and the defa
 };
 _Static_assert(sizeof(struct cfs_root_seed) == 32, "cfs_root_seed");
 
-enum cfs_audit_verdict { CFS_AUDIT_PENDING, CFS_AUDIT_PRESENT, CFS_AUDIT_MISSING };
+enum cfs_audit_verdict : uint64_t { CFS_AUDIT_PENDING, CFS_AUDIT_PRESENT, CFS_AUDIT_MISSING };
 
 struct cfs_audit_item {
 	cfs_le64 root;
@@ -98,6 +98,7 @@ _Static_assert(sizeof(struct cfs_audit_item) == 40, "cfs_audit_item");
 /* Return: the length, which is CFS_JUNCTION_HEAD_BYTES plus that of the tail. */
 uint32_t cfs_junction_encode(const struct cfs_junction_msg *msg, void *out);
 /* The tail is borrowed from @body. False if it is malformed. */
-bool cfs_junction_decode(const void *body, uint32_t len, struct cfs_junction_msg *ret);
+[[nodiscard]] bool cfs_junction_decode(const void *body, uint32_t len,
+				       struct cfs_junction_msg *ret);
 
 #endif

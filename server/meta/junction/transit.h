@@ -16,7 +16,7 @@
 
 #include "server/meta/junction/junction.h"
 
-enum cfs_transit_phase {
+enum cfs_transit_phase : uint32_t {
 	CFS_TRANSIT_NONE,
 	CFS_TRANSIT_ANNOUNCING, /* The anchors below are being told. */
 	CFS_TRANSIT_READY, /* They all know, at any depth. */

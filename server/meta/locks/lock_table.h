@@ -5,7 +5,7 @@
 
 #include "server/meta/meta_i.h"
 
-int cfs_ms_lock_decode(const MDB_val *k, const MDB_val *v, struct cfs_lock *ret);
+[[nodiscard]] int cfs_ms_lock_decode(const MDB_val *k, const MDB_val *v, struct cfs_lock *ret);
 int cfs_ms_lock_put(struct cfs_tx *t, uint64_t ino, uint8_t space, const struct cfs_lock *l);
 int cfs_ms_lock_del(struct cfs_tx *t, uint64_t ino, uint8_t space, const struct cfs_lock *l);
 /*

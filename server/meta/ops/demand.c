@@ -7,6 +7,7 @@
 
 #include <linux/falloc.h>
 #include <linux/fs.h>
+#include <stdckdint.h>
 
 #define EXTENT_BATCH 64u
 
@@ -93,11 +94,13 @@ static void add_range(struct cfs_tx *t, struct growth *g, uint64_t off, uint64_t
 	g->bytes += off < end ? end - off : 0;
 }
 
-static uint64_t inline_growth(const struct cfs_inode *in, uint64_t end)
+static uint64_t inline_growth(const struct cfs_inode *in, uint64_t off, uint64_t len)
 {
-	const uint64_t bytes =
-		cfs_align_up(cfs_min(end, (uint64_t)CFS_INLINE_MAX), cfs_alloc_unit(in->flags));
+	uint64_t end, bytes;
 
+	if (ckd_add(&end, off, len) || end > CFS_INLINE_MAX)
+		end = CFS_INLINE_MAX;
+	bytes = cfs_align_up(end, cfs_alloc_unit(in->flags));
 	return bytes > in->alloc ? bytes - in->alloc : 0;
 }
 
@@ -117,14 +120,16 @@ bool cfs_meta_commit_demand(struct cfs_meta *m, const struct cfs_commit_item *it
 	base = flags & CFS_CI_APPEND ? in.size : 0;
 	if (flags & CFS_CI_PATCH)
 		g.bytes = inline_growth(
-			&in, (flags & CFS_CI_APPEND ? base : cfs_le64_to_cpu(item->size)) + len);
+			&in, flags & CFS_CI_APPEND ? base : cfs_le64_to_cpu(item->size), len);
 	else if (flags & CFS_CI_INLINE)
-		g.bytes = inline_growth(&in, len);
+		g.bytes = inline_growth(&in, 0, len);
 	for (uint32_t i = 0; i < cfs_le32_to_cpu(item->n_extents); i++) {
 		struct cfs_extent e;
+		uint64_t off;
 
 		cfs_copy_elem(&e, extents, i);
-		add_range(t, &g, base + cfs_le64_to_cpu(e.file_off), cfs_le32_to_cpu(e.len));
+		if (!ckd_add(&off, base, cfs_le64_to_cpu(e.file_off)))
+			add_range(t, &g, off, cfs_le32_to_cpu(e.len));
 	}
 	*ret = demand_of(&in);
 	ret->bytes = g.bytes;
@@ -172,7 +177,7 @@ static void copy_demand(struct cfs_tx *t, const uint8_t *body, uint32_t len, str
 	(void)cfs_ms_ext_read(t, &src, from, end, e, CFS_META_COPY_EXT_MAX, &n);
 	cfs_ms_view_leave(t);
 	if (src.inline_len > from)
-		g.bytes = inline_growth(&dst, to + cfs_min(end, (uint64_t)src.inline_len) - from);
+		g.bytes = inline_growth(&dst, to, cfs_min(end, (uint64_t)src.inline_len) - from);
 	for (unsigned i = 0; i < n; i++) {
 		const uint64_t off = cfs_max(e[i].off, from);
 

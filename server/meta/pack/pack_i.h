@@ -24,7 +24,7 @@ static inline bool cfs_ms_is_pack(const struct cfs_tx *t, const struct cfs_oid *
 	return t->m->st.level >= CFS_LEVEL_5 && cfs_oid_is_pack(oid);
 }
 
-int cfs_ms_pack_decode(const MDB_val *v, struct cfs_pack_index *ret);
+[[nodiscard]] int cfs_ms_pack_decode(const MDB_val *v, struct cfs_pack_index *ret);
 int cfs_ms_pack_get(struct cfs_tx *t, uint64_t owner, uint64_t name, struct cfs_pack_index *ret);
 int cfs_ms_pack_put(struct cfs_tx *t, const struct cfs_oid *oid, const struct cfs_pack_index *pack);
 int cfs_ms_pack_member(struct cfs_tx *t, const struct cfs_oid *oid, uint32_t off,

@@ -26,7 +26,7 @@ _Static_assert(sizeof(struct cfs_rollback_record) == 32, "cfs_rollback_record");
 
 #define CFS_ROLLBACK_ACTIONS_MAX 128u /* of one round */
 
-enum cfs_rollback_phase {
+enum cfs_rollback_phase : uint32_t {
 	CFS_ROLLBACK_MARK,
 	CFS_ROLLBACK_WALK,
 	CFS_ROLLBACK_FINISH,
@@ -99,7 +99,7 @@ struct cfs_rollback_place {
 	uint64_t file;
 };
 
-enum cfs_rollback_verb {
+enum cfs_rollback_verb : uint32_t {
 	CFS_ROLLBACK_KEEP,
 	CFS_ROLLBACK_ENTER, /* only queues a directory */
 	CFS_ROLLBACK_REMOVE,

@@ -15,7 +15,7 @@
 
 #include "server/meta/meta.h"
 
-enum cfs_residence {
+enum cfs_residence : uint32_t {
 	CFS_UNTRACKED, /* on flash; the tier is off, or has not adopted the object yet */
 	CFS_LOCAL, /* only on flash */
 	CFS_CACHED, /* on flash and in a blob */
@@ -25,7 +25,7 @@ enum cfs_residence {
 };
 
 /* An object is in at most one. Each is ordered by ticket. */
-enum cfs_tier_queue {
+enum cfs_tier_queue : uint32_t {
 	CFS_QUEUE_NONE,
 	CFS_QUEUE_LOCAL,
 	CFS_QUEUE_LEAVING, /* LOCAL, and to be evicted as soon as it is uploaded */
@@ -35,7 +35,7 @@ enum cfs_tier_queue {
 	CFS_QUEUES
 };
 
-enum cfs_blob_list {
+enum cfs_blob_list : uint32_t {
 	CFS_BLOBS_FULL, /* not listed */
 	CFS_BLOBS_SPARSE, /* at most half is live */
 	CFS_BLOBS_DAMAGED, /* missing or corrupt, with live objects */
@@ -105,7 +105,7 @@ _Static_assert(sizeof(struct cfs_s3_state) == 352, "cfs_tier_state");
 
 /* ---- the body of CFS_LOG_TIER: a header and its items ---- */
 
-enum cfs_tier_action {
+enum cfs_tier_action : uint32_t {
 	CFS_TIER_LEAD = 1, /* starts a new epoch; the first one turns the tier on */
 	CFS_TIER_ADOPT, /* one step of the scan */
 	CFS_TIER_BLOB, /* `id`, size `value`; cfs_tier_placed[]. EPERM: not of this epoch, or known */

@@ -41,7 +41,7 @@ int cfs_ms_tier_hold(struct cfs_tx *t, const struct cfs_oid *oid, bool *ret_held
 int cfs_ms_tier_evicted(struct cfs_tx *t, const struct cfs_oid *oid);
 
 /* tier_blob.c */
-int cfs_ms_blob_decode(const MDB_val *key, const MDB_val *v, struct cfs_blob *ret);
+[[nodiscard]] int cfs_ms_blob_decode(const MDB_val *key, const MDB_val *v, struct cfs_blob *ret);
 int cfs_ms_blob_get(struct cfs_tx *t, uint64_t id, struct cfs_blob *ret);
 /* An empty blob, which objects then join. cfs_ms_blob_filled() must follow. */
 int cfs_ms_blob_create(struct cfs_tx *t, uint64_t id, uint32_t size);

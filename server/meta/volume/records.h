@@ -45,7 +45,12 @@
 #define CFS_IF_CONTAINER (1u << 30) /* a directory without a name that holds a job's tree */
 #define CFS_IF_PRIVATE (CFS_IF_TRASHED | CFS_IF_HIDDEN | CFS_IF_CONTAINER)
 
-enum cfs_count_phase { CFS_COUNT_ABSENT, CFS_COUNT_ENTRIES, CFS_COUNT_INODES, CFS_COUNT_READY };
+enum cfs_count_phase : uint32_t {
+	CFS_COUNT_ABSENT,
+	CFS_COUNT_ENTRIES,
+	CFS_COUNT_INODES,
+	CFS_COUNT_READY
+};
 
 struct cfs_volumes_state {
 	uint64_t phase; /* enum cfs_count_phase */
@@ -105,7 +110,7 @@ struct cfs_volume {
 };
 _Static_assert(sizeof(struct cfs_volume) == 72, "cfs_volume");
 
-enum cfs_limit_kind { CFS_LIMIT_DIR, CFS_LIMIT_USER, CFS_LIMIT_GROUP };
+enum cfs_limit_kind : uint32_t { CFS_LIMIT_DIR, CFS_LIMIT_USER, CFS_LIMIT_GROUP };
 
 struct cfs_usage {
 	uint64_t bytes, inodes;
@@ -125,10 +130,10 @@ struct cfs_schedule {
 };
 #define CFS_SCHEDULE_LEVEL_2_BYTES (2 * sizeof(uint64_t))
 
-enum cfs_schedule_author { CFS_AUTHOR_UNKNOWN, CFS_AUTHOR_USER, CFS_AUTHOR_ADMIN };
+enum cfs_schedule_author : uint32_t { CFS_AUTHOR_UNKNOWN, CFS_AUTHOR_USER, CFS_AUTHOR_ADMIN };
 
 /* What a user has of a shared table. The id is an epoch, a directory, a container or a root. */
-enum cfs_owned_kind {
+enum cfs_owned_kind : uint32_t {
 	CFS_OWNED_SNAPSHOT,
 	CFS_OWNED_SCHEDULED_DIR,
 	CFS_OWNED_JOB,

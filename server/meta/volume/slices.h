@@ -33,7 +33,7 @@ struct cfs_quota_list {
 };
 
 /* False unless the bytes are a list of directories. */
-bool cfs_quota_list_decode(const void *bytes, size_t len, struct cfs_quota_list *ret);
+[[nodiscard]] bool cfs_quota_list_decode(const void *bytes, size_t len, struct cfs_quota_list *ret);
 bool cfs_quota_list_has(const struct cfs_quota_list *list, cfs_le64 dir);
 
 /* A borrower's terms. The amount includes what is in use. */
@@ -67,7 +67,7 @@ struct cfs_loan {
 };
 _Static_assert(sizeof(struct cfs_loan) == 72, "cfs_loan");
 
-enum cfs_slice_step {
+enum cfs_slice_step : uint32_t {
 	/* on the home */
 	CFS_SLICE_LEND = 1, /* stores `loan` */
 	CFS_SLICE_SETTLE, /* deletes the loan */

@@ -22,7 +22,7 @@
 #define CFS_STEP_ITEMS 512u
 #define CFS_EXPIRE_BYTES (16u << 20) /* a step ends when it has dropped this much trash */
 
-enum cfs_step_kind {
+enum cfs_step_kind : uint64_t {
 	CFS_STEP_COUNT, /* the files of an upgraded cluster */
 	CFS_STEP_CONVERT,
 	CFS_STEP_CLONE, /* of the job `id` */

@@ -376,7 +376,7 @@ int cfs_ms_snapdir_footprint(struct cfs_tx *t, uint64_t dir, const char *name, u
 
 cfs_op_apply_fn cfs_ms_op_scheduled;
 cfs_op_footprint_fn cfs_ms_fp_scheduled;
-int cfs_ms_schedule_decode(const MDB_val *v, struct cfs_schedule *ret);
+[[nodiscard]] int cfs_ms_schedule_decode(const MDB_val *v, struct cfs_schedule *ret);
 int cfs_ms_schedules_drop(struct cfs_tx *t, uint64_t dir);
 
 /* ---- limits.c ---- */

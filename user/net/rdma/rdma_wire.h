@@ -25,10 +25,11 @@ struct cfs_rdma_frame {
 };
 
 /* Returns 0, or -EPROTO if the frame is malformed or not one that @sender may send. */
-int cfs_rdma_frame_decode(const uint8_t *data, size_t size, enum cfs_rdma_side sender,
-			  struct cfs_rdma_frame *ret_frame);
+[[nodiscard]] int cfs_rdma_frame_decode(const uint8_t *data, size_t size, enum cfs_rdma_side sender,
+					struct cfs_rdma_frame *ret_frame);
 /* Returns 0 or -EPROTO. */
-int cfs_rdma_offer_decode(const void *body, size_t size, struct cfs_rdma_offer *ret_offer);
+[[nodiscard]] int cfs_rdma_offer_decode(const void *body, size_t size,
+					struct cfs_rdma_offer *ret_offer);
 /* Compares in constant time. rdma_cm pads private data, so @data may be longer than a token. */
 bool cfs_rdma_token_matches(const struct cfs_rdma_token *token, const uint8_t *data, size_t size);
 

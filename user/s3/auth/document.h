@@ -14,8 +14,8 @@ enum cfs_aws_format {
 };
 
 /* Returns 0, or -EBADMSG with @why. Overwrites @keys in both cases. */
-int cfs_aws_decode_keys(enum cfs_aws_format format, const char *text, size_t len,
-			struct cfs_s3_keys *keys, char *why);
+[[nodiscard]] int cfs_aws_decode_keys(enum cfs_aws_format format, const char *text, size_t len,
+				      struct cfs_s3_keys *keys, char *why);
 
 /* The code of an XML or JSON error document, or "". Its message may quote a token. */
 void cfs_aws_decode_code(const char *text, size_t len, char ret_code[CFS_AWS_CODE_MAX]);

@@ -395,7 +395,7 @@ static void end(void)
 		if (s->node)
 			crash(s, CFS_SIM_KILL, false);
 		snprintf(shard, sizeof(shard), "%s/shard0", s->dir);
-		cfs_meta_discard(shard);
+		(void)cfs_meta_discard(shard);
 		cfs_meta_drop_set_aside(shard);
 		rmdir(shard);
 		snprintf(shard, sizeof(shard), "%s/" CFS_MARK_FILE, s->dir);
