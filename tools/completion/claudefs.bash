@@ -95,7 +95,7 @@ _claudefs()
 	esac
 	case $verb:$cur in
 	cluster:-*) _claudefs_words "$cur" '--listen --advertise --config --state-dir --size --rack --tls --no-tls --force --members --copies
-		--cluster --journal --storage --first-id --yes --finalize --no-s3 --shard --token --start --help' ;;
+		--cluster --journal --storage --first-id --yes --no-s3 --shard --token --start --help' ;;
 	format:-*) _claudefs_words "$cur" '--size --force --yes --cluster --target-id --json --help' ;;
 	device:-*)
 		if [ "${COMP_WORDS[2]-}" = bench ]; then
@@ -137,7 +137,7 @@ _claudefs()
 	top:-*) _claudefs_words "$cur" '--cluster --once --interval --json --tls --config --help' ;;
 	trace:-*) _claudefs_words "$cur" '--count --json --help' ;;
 	key:-*) _claudefs_words "$cur" '--config --help' ;;
-	meta:-*) _claudefs_words "$cur" '--config --tls --yes --finalize --no-s3 --json --null --help' ;;
+	meta:-*) _claudefs_words "$cur" '--config --tls --yes --no-s3 --json --null --help' ;;
 	fsck:-*) _claudefs_words "$cur" '--config --repair --accept-rollback --no-s3 --read-s3 --json --help' ;;
 	bench:* | status:* | mount:* | umount:* | sync:* | fastpath:* | upgrade:* | top:* | cert:* | nfs:*) _claudefs_dirs "$cur" ;;
 	volume:* | du:* | quota:*) _claudefs_dirs "$cur" ;;
