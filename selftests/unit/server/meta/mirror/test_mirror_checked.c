@@ -3,6 +3,7 @@
 /* A page is right or fails, wherever the primary's state has a wrong bit. */
 #include "selftests/unit/server/meta/mirror/mirror_test.h"
 
+#include "selftests/lib/c/lane.h"
 #include "server/meta/file.h"
 #include "server/meta/meta_i.h"
 #include "server/meta/scrub.h"
@@ -10,7 +11,8 @@
 #include <fcntl.h>
 #include <sys/mman.h>
 
-enum { FILES = 600, LARGE_FILES = 30000, BITS = 400 };
+/* One check divides 4 MiB. LARGE_LINKS make a state of 6 MiB, and LONG_NAMES one of 8 MiB. */
+enum { FILES = 600, LARGE_LINKS = 3000, TARGET_BYTES = 1900, LONG_NAMES = 12000 };
 
 static unsigned n_wakes;
 
@@ -26,6 +28,23 @@ static void add_files(struct site *x, uint64_t dir, unsigned first, unsigned cou
 	for (unsigned i = first; i < first + count; i++) {
 		snprintf(name, sizeof(name), "file-%u-", i);
 		state_file(&x->s, dir, name);
+	}
+}
+
+static void add_bulk(struct site *x, uint64_t dir, unsigned first)
+{
+	static char target[TARGET_BYTES];
+	char name[24];
+	uint64_t ino;
+
+	memset(target, 'x', sizeof(target) - 1);
+	for (unsigned i = first; i < first + LARGE_LINKS; i++) {
+		const struct mk link = {
+			.dir = dir, .name = name, .mode = S_IFLNK, .target = target
+		};
+
+		snprintf(name, sizeof(name), "link-%u", i);
+		assert_int_equal(state_mknode(&x->s, &link, &ino), 0);
 	}
 }
 
@@ -142,7 +161,7 @@ static void a_wrong_bit_never_changes_a_round(UNUSED void **state)
 	m = take_point(x);
 	right = list_round(x, &m);
 	assert_int_equal(right.status, 0);
-	for (unsigned i = 0; i < BITS; i++) {
+	for (unsigned i = 0; i < by_lane(60, 400); i++) {
 		const uint64_t random = cfs_hash_u64(i);
 		const int distance = -1 - (int)(random / 8 % (CFS_DENT_REC_LEN + 8));
 		const uint8_t bit = (uint8_t)(1u << random % 8);
@@ -182,16 +201,16 @@ static void a_large_state_is_divided_in_steps_beside_writes(UNUSED void **state)
 	unsigned pages = 0;
 
 	assert_int_equal(cfs_meta_group(a->s.m, true), 0);
-	add_files(a, ROOT, 0, LARGE_FILES);
+	add_bulk(a, ROOT, 0);
 	add_files(a, a->root, 0, FILES);
 	cfs_meta_set_scrubber(a->s.m, wake, NULL);
 	n_wakes = 0;
 	assert_int_equal(round_begin(a, b), 0);
 	m = site_end(a);
 	assert_int_equal(list_members(a), CFS_E_GRACE);
-	add_files(a, ROOT, 2 * LARGE_FILES, FILES);
+	add_files(a, ROOT, 0, FILES);
 	for (; round_step(a, b); pages++)
-		add_files(a, ROOT, LARGE_FILES + 500 * pages, 500);
+		add_files(a, ROOT, FILES + 500 * pages, 500);
 	assert_int_equal(list_round(a, &m).repeats, 0);
 	round_finish(a, b);
 	assert_int_equal(site_digest(b), site_digest(a));
@@ -208,8 +227,8 @@ static void no_page_comes_from_an_unfinished_division(UNUSED void **state)
 	struct listing listing;
 
 	assert_int_equal(cfs_meta_group(x->s.m, true), 0);
-	add_files(x, x->root, LARGE_FILES, 1);
-	add_files(x, ROOT, 0, LARGE_FILES);
+	add_files(x, x->root, 30000, 1);
+	add_bulk(x, ROOT, 0);
 	m = take_point(x);
 	toggle_near(x, "file-30000-", 0, 1);
 	listing = list_round(x, &m);
@@ -236,13 +255,13 @@ static void an_agent_that_polls_learns_why_it_waits(UNUSED void **state)
 	struct site *x = site_new(0);
 
 	assert_int_equal(cfs_meta_group(x->s.m, true), 0);
-	add_files(x, ROOT, 0, LARGE_FILES);
+	add_bulk(x, ROOT, 0);
 	assert_int_equal(poll_members(x), EINPROGRESS);
 	assert_int_equal(poll_members(x), 0);
 	discard(x);
 }
 
-/* The second batch of files makes some ranges too large for one request. */
+/* The second batch of links makes some ranges too large for one request. */
 static void passes_keep_a_mirrored_state_divided(UNUSED void **state)
 {
 	struct site *x = site_new(0);
@@ -252,7 +271,7 @@ static void passes_keep_a_mirrored_state_divided(UNUSED void **state)
 		struct cfs_mirror m;
 		struct listing listing;
 
-		add_files(x, x->root, batch * LARGE_FILES, LARGE_FILES);
+		add_bulk(x, x->root, batch * LARGE_LINKS);
 		m = take_point(x);
 		assert_int_equal(cfs_meta_verify(x->s.m), 0);
 		listing = list_round(x, &m);
@@ -315,10 +334,10 @@ static void the_last_page_is_listed_alike_again(UNUSED void **state)
 	struct cfs_mirror m;
 
 	assert_int_equal(cfs_meta_group(x->s.m, true), 0);
-	add_long_names(x, 0, LARGE_FILES);
+	add_long_names(x, 0, LONG_NAMES);
 	m = take_point(x);
 	MUST(x, CFS_MIRROR_ADVANCE, .args.mirror.point.serial = m.next.serial);
-	add_long_names(x, LARGE_FILES, FILES);
+	add_long_names(x, LONG_NAMES, FILES);
 	add_files(x, ROOT, 0, 4 * FILES);
 	m = take_point(x);
 	assert_int_equal(list_from(x, &m, list_round(x, &m).last).pages, 1);
