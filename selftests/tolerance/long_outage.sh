@@ -69,10 +69,11 @@ cluster_mount leaving umount_timeo=2
 servers_stop 4 5 6
 try "the targets are out" wait_for 60 node_is 6 out
 try "the cluster does not count as full" test "$(stat -f -c %a a)" -gt 0
+# This comes first, because an overwrite waits for the files that its job has closed.
+dd if=data of=a/replaced bs=1M conv=notrunc status=none
 for file in a/{moved/result,coded/new,log,volume/file} soft/soft leaving/other/left; do
 	cp data "$file"
 done
-dd if=data of=a/replaced bs=1M conv=notrunc status=none
 mapped a/stores data
 for i in $(seq $MANY); do head -c 70k data >"a/many/$i"; done
 start_jobs reading reading_coded reading_cto loading faulting syncing exceeding_dirty_limit \
