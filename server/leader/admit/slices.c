@@ -2,6 +2,7 @@
 /* slices.c - see slices.h. */
 #include "server/leader/admit/slices_i.h"
 
+#include "server/meta/scrub.h"
 #include "server/meta/shards.h"
 
 #define WAITERS_MAX 65536u /* A further request gets a slice, but no EDQUOT, until one has ended. */
@@ -173,7 +174,7 @@ void slices_send(struct cfs_shard *s, const struct cfs_junction_msg *msg, const 
 	head.floor = cfs_meta_applied(s->p.meta);
 	head.tail_len = 0;
 	cfs_words_convert(body + cfs_junction_encode(&head, body), words, size);
-	if (s->p.send)
+	if (s->p.send && !cfs_meta_is_damaged(s->p.meta)) /* as in peer_send() */
 		s->p.send(s->p.arg, (uint32_t)msg->shard, body, CFS_JUNCTION_HEAD_BYTES + size);
 }
 

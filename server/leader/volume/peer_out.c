@@ -2,6 +2,7 @@
 /* peer_out.c - sends messages to other shards, and starts the records of junctions; see junction.h. */
 #include "server/leader/volume/junction.h"
 
+#include "server/meta/scrub.h"
 #include "server/meta/shards.h"
 
 /* A volume of shard 0 that is attached under /lost+found has both ends there. */
@@ -19,6 +20,9 @@ void peer_send(struct cfs_shard *s, const struct cfs_junction_msg *msg)
 	struct cfs_junction_msg out = *msg;
 	uint32_t len;
 
+	/* The message may rest on a failed read, and the receiver would log what follows from it. */
+	if (cfs_meta_is_damaged(s->p.meta))
+		return;
 	out.shard = s->p.shard;
 	out.life = cfs_meta_shard_life(s->p.meta);
 	out.to_life = msg->life;

@@ -6,6 +6,7 @@
  * nothing behind: with each fault at each step, and with racing clients under random faults.
  */
 #include "selftests/lib/c/federation.h"
+#include "server/meta/scrub.h"
 
 #include <stdlib.h>
 
@@ -275,10 +276,33 @@ static void test_racing_clients(void **state)
 	}
 }
 
+/* An answer such as "no such volume" may rest on the failed read, and the receiver would log it. */
+static void test_damaged_leader_is_silent(void **state)
+{
+	struct federation *f = fed_new(2);
+	const uint64_t dir = fed_mkdir(f, CFS_INO_ROOT, "d");
+	uint64_t sent;
+
+	(void)state;
+	fed_result(fed_control(fed_at(f, dir), CFS_CONTROL_LIMIT_DIR, dir, "", 1000));
+	f->records = true;
+	fed_volume(f, dir, "v", 1);
+	fed_run_ms(f, OUTAGE_MS);
+	f->records = false;
+	for (unsigned i = 0; i < f->n_shards; i++)
+		cfs_meta_distrust(f->shards[i].meta);
+	fed_replay(f);
+	sent = f->sent;
+	fed_run_ms(f, OUTAGE_MS);
+	assert_int_equal(f->sent, sent);
+	fed_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = { cmocka_unit_test(test_every_step),
-					    cmocka_unit_test(test_racing_clients) };
+					    cmocka_unit_test(test_racing_clients),
+					    cmocka_unit_test(test_damaged_leader_is_silent) };
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
