@@ -23,7 +23,7 @@ int cfs_data_sync_all(struct cfs_client *c, uint32_t *seen);
  */
 int cfs_data_flush_range(struct cfs_data *d, uint64_t off, uint64_t len);
 
-/* The login session @login (core/login.h) has closed the file, which it could write. */
+/* The login session @login (fs/login.h) has closed the file, which it could write. */
 void cfs_data_note_closed(struct cfs_data *d, uint32_t login);
 /* A mapping can outlive its descriptor, so its pages count as written before that close. */
 void cfs_data_note_mapped_write(struct cfs_data *d);

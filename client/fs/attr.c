@@ -8,7 +8,7 @@
 #include "client/fs/ahead/prefetch.h"
 #include "client/fs/atime/queue.h"
 #include "client/fs/fs.h"
-#include "client/fs/lockstate.h"
+#include "client/fs/lock/lockstate.h"
 #include "client/fs/order.h"
 #include "client/fs/privs.h"
 #include "client/fs/removed.h"

@@ -12,7 +12,7 @@
 #include "client/fs/atime/atime.h"
 #include "client/fs/fs.h"
 #include "client/fs/intents.h"
-#include "client/fs/lockstate.h"
+#include "client/fs/lock/lockstate.h"
 #include "client/fs/order.h"
 #include "client/fs/orphans.h"
 #include "client/fs/privs.h"

@@ -4,7 +4,7 @@
 
 #include "client/core/client.h"
 #include "client/data/data.h"
-#include "client/fs/locallocks.h"
+#include "client/fs/lock/locallocks.h"
 #include "client/fs/parts.h"
 
 #define DATA_IDLE_MS	3600000u	/* who is in a lease's way has it recalled */

@@ -6,12 +6,15 @@
 #include "client/core/persist.h"
 #include "client/data/data.h"
 #include "client/fs/front.h"
-#include "client/fs/lockstate.h"
+#include "client/fs/lock/lockstate.h"
 #include "client/fs/parts.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+
+#define CLOSE_NS (200 * CFS_NSEC_PER_MSEC) /* a RELEASE that has not come by then will not: others have the file open, too */
 
 #define SHARDS	64u
 
@@ -325,4 +328,32 @@ bool cfs_inode_owner_of_fh(struct cfs_inode *i, const void *fh, uint64_t *ret_ow
 	}
 	pthread_mutex_unlock(&i->lock);
 	return have;
+}
+
+bool cfs_inode_await_release(struct cfs_inode *i, unsigned released, uint64_t until_ns)
+{
+	bool more, wait;
+
+	for (;; poll(NULL, 0, 1)) {
+		uint64_t now = cfs_boot_ns();
+
+		pthread_mutex_lock(&i->lock);
+		more = i->released != released;
+		wait = i->releasing || (i->closing && now < i->closed_ns + CLOSE_NS);
+		pthread_mutex_unlock(&i->lock);
+		if (now > until_ns)
+			return false;
+		if (more || !wait)
+			return more;
+	}
+}
+
+void cfs_inode_await_releases(struct cfs_client *c, uint64_t ino)
+{
+	struct cfs_inode *i = cfs_inode_find(c, ino);
+	uint64_t until_ns = cfs_boot_ns() + CLOSE_NS;
+
+	while (i && cfs_inode_await_release(i, __atomic_load_n(&i->released, __ATOMIC_ACQUIRE), until_ns))
+		;
+	cfs_inode_put(c, i);
 }

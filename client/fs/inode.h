@@ -74,6 +74,14 @@ void cfs_removed_add(struct cfs_client *c, const struct cfs_attr *attr);
 void cfs_removed_change(struct cfs_client *c, const struct cfs_attr *attr);
 bool cfs_removed_find(struct cfs_client *c, uint64_t ino, struct cfs_attr *ret_attr);
 
+/*
+ * A lock is in the way. It may be that of a file whose close(2) has returned, while its RELEASE is being served, or has not even come.
+ * True: one has ended since `released` was read, so that it is worth asking again.
+ */
+bool cfs_inode_await_release(struct cfs_inode *i, unsigned released, uint64_t until_ns);
+/* wait, for 200 ms at most, until open files that were just closed have released their locks on the inode */
+void cfs_inode_await_releases(struct cfs_client *c, uint64_t ino);
+
 /* every inode that is open */
 void cfs_inodes_walk(struct cfs_client *c, void (*fn)(void *arg, uint64_t ino), void *arg);
 

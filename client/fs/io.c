@@ -5,7 +5,7 @@
 #include "client/data/data_sync.h"
 #include "client/fs/fs.h"
 #include "client/fs/intents.h"
-#include "client/fs/lockstate.h"
+#include "client/fs/lock/lockstate.h"
 #include "client/fs/order.h"
 #include "client/fs/privs.h"
 

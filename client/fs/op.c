@@ -8,7 +8,7 @@
 #include "client/fs/atime/atime.h"
 #include "client/fs/busy_dirs.h"
 #include "client/fs/intents.h"
-#include "client/fs/lockstate.h"
+#include "client/fs/lock/lockstate.h"
 #include "client/fs/orphans.h"
 
 #include <claudefs/wire_listing.h>

@@ -2,7 +2,7 @@
 /* order.c - see order.h. */
 #include "client/fs/order.h"
 
-#include "client/core/login.h"
+#include "client/fs/login.h"
 #include "client/data/data_sync.h"
 
 #include <claudefs/wire_volume.h>

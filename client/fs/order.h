@@ -2,7 +2,7 @@
 /*
  * order.h - stores a job's new files before it destroys old data, so that a crash cannot take both.
  *
- * A job is a login session (core/login.h). The functions that return an errno may wait as fsync
+ * A job is a login session (fs/login.h). The functions that return an errno may wait as fsync
  * does, so they are called outside of guards, and before the operation has changed anything. While
  * no closed file is dirty, they cost one load.
  */

@@ -11,9 +11,9 @@
 #include "client/fs/breaks.h"
 #include "client/fs/giveback.h"
 #include "client/fs/intents.h"
-#include "client/fs/locallocks.h"
-#include "client/fs/locks.h"
-#include "client/fs/lockstate.h"
+#include "client/fs/lock/locallocks.h"
+#include "client/fs/lock/locks.h"
+#include "client/fs/lock/lockstate.h"
 #include "client/fs/op.h"
 #include "client/fs/orphans.h"
 

@@ -4,7 +4,7 @@
 
 #include "client/fs/fs.h"
 #include "client/fs/intents.h"
-#include "client/fs/lockstate.h"
+#include "client/fs/lock/lockstate.h"
 #include "client/fs/order.h"
 #include "client/fs/removals.h"
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* lock.c - byte-range locks and flock. A blocked caller sleeps until client/fs has a result. */
 #include "client/core/interrupt.h"
-#include "client/fs/locks.h"
+#include "client/fs/lock/locks.h"
 #include "client/lib/call.h"
 #include "client/lib/front.h"
 

@@ -7,7 +7,7 @@
 
 #include "client/core/jobs.h"
 #include "client/data/read/engine.h"
-#include "client/fs/lockstate.h"
+#include "client/fs/lock/lockstate.h"
 #include "client/lib/call.h"
 
 #include <stdlib.h>

@@ -8,7 +8,7 @@
 #include "client/core/usage/later.h"
 #include "client/data/read/engine.h"
 #include "client/fs/fs.h"
-#include "client/fs/lockstate.h"
+#include "client/fs/lock/lockstate.h"
 #include "client/fs/parts.h"
 #include "client/fuse/snapshot/frozen.h"
 #include "client/fuse/snapshot/node_handles.h"

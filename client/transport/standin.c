@@ -9,7 +9,7 @@
 #include "client/core/client.h"
 #include "client/core/interrupt.h"
 #include "client/core/persist.h"
-#include "client/fs/locks.h"
+#include "client/fs/lock/locks.h"
 #include "client/fs/parts.h"
 #include "client/fuse/caller/fate.h"
 #include "client/transport/state.h"

@@ -18,7 +18,7 @@
 #include "client/fs/parts.h"
 #include "client/fuse/ops/fuse_fh.h"
 #include "client/fuse/ops/fuse_sync.h"
-#include "client/fs/locks.h"
+#include "client/fs/lock/locks.h"
 #include "client/fuse/entries/replies.h"
 #include "client/fuse/kernel.h"
 #include "client/fuse/pages/write_order.h"

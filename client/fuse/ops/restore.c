@@ -2,7 +2,7 @@
 /* restore.c - the open files that a previous daemon of a persistent mount left behind. */
 #include "base/log.h"
 #include "client/core/persist.h"
-#include "client/fs/lockstate.h"
+#include "client/fs/lock/lockstate.h"
 #include "client/fuse/adapter.h"
 #include "client/fuse/ops/fuse_fh.h"
 #include "client/fuse/ops/offered.h"

@@ -8,7 +8,7 @@
 
 #include "client/core/interrupt.h"
 #include "client/data/data_coherence.h"
-#include "client/fs/locks.h"
+#include "client/fs/lock/locks.h"
 #include "client/fs/parts.h"
 #include "client/fs/volume.h"
 #include "selftests/sim/clients/damage.h"

@@ -34,7 +34,7 @@
 #include "base/hash.h"
 #include "base/rng.h"
 #include "client/cache/leasecheck.h"
-#include "client/fs/locktab.h"
+#include "client/fs/lock/locktab.h"
 #include "rpc/codec.h"
 #include "selftests/lib/c/shard_world.h"
 #include "selftests/sim/metadata/extras.h"

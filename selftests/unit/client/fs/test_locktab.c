@@ -15,7 +15,7 @@
 
 #include "base/base.h"
 #include "base/rng.h"
-#include "client/fs/locktab.h"
+#include "client/fs/lock/locktab.h"
 
 #define BYTES 24u
 #define OWNERS 3u

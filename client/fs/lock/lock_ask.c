@@ -9,11 +9,11 @@
  */
 #include "client/core/interrupt.h"
 #include "client/fs/op.h"
-#include "client/fs/locallocks.h"
-#include "client/fs/lockstate.h"
+#include "client/fs/lock/locallocks.h"
+#include "client/fs/lock/lockstate.h"
 
 #include "base/log.h"
-#include "client/fs/locks.h"
+#include "client/fs/lock/locks.h"
 
 #include <stdlib.h>
 

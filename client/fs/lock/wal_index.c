@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: MIT
 /* wal_index.c - see wal_index.h. */
-#include "client/fs/wal_index.h"
+#include "client/fs/lock/wal_index.h"
 
 #include "base/escape.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "client/cache/paths.h"
 #include "client/fs/listing.h"
-#include "client/fs/lockstate.h"
+#include "client/fs/lock/lockstate.h"
 #include "client/fs/op.h"
 
 #include <claudefs/wire_proxy.h>

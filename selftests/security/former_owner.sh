@@ -21,7 +21,7 @@ volume_on 1 a/d/volume
 CLUSTER_ADDR=$CLUSTER_ADDR:/d/mounted cluster_mount mounted
 mount --bind b/d/bound bound
 cleanup eval '! mountpoint -q bound || umount -l bound'
-tap_from python3 -IS "$T_TOP/selftests/coherence/former_owner.py" "$(by_lane 10 200)"
+tap_from python3 -IS "$T_TOP/selftests/security/former_owner.py" "$(by_lane 10 200)"
 umount bound
 cluster_end
 done_testing

@@ -3,7 +3,7 @@
  * locks.c - see locks.h. The list and the flags `cancel` and `dead` of waiters are under the lock; all else of a waiter
  * belongs to the lock thread once it is on the list.
  */
-#include "client/fs/locks.h"
+#include "client/fs/lock/locks.h"
 
 #include "base/hash.h"
 #include "base/log.h"
@@ -20,10 +20,10 @@
 #include "client/data/data_coherence.h"
 #include "client/fs/fs.h"
 #include "client/fs/inode.h"
-#include "client/fs/locallocks.h"
-#include "client/fs/lock_callers.h"
-#include "client/fs/lockqueue.h"
-#include "client/fs/lockstate.h"
+#include "client/fs/lock/locallocks.h"
+#include "client/fs/lock/lock_callers.h"
+#include "client/fs/lock/lockqueue.h"
+#include "client/fs/lock/lockstate.h"
 #include "client/fs/parts.h"
 
 #include <errno.h>

@@ -13,7 +13,7 @@
  * lease of the file for which he waits goes back first, also when he gets such a lock only later (told_add()). Circles among those who
  * wait here are found here.
  */
-#include "client/fs/locallocks.h"
+#include "client/fs/lock/locallocks.h"
 
 #include "base/backoff.h"
 #include "base/cond.h"
@@ -21,11 +21,11 @@
 #include "base/log.h"
 #include "client/core/client.h"
 #include "client/core/interrupt.h"
-#include "client/fs/lock_callers.h"
+#include "client/fs/lock/lock_callers.h"
 #include "client/fs/op.h"
-#include "client/fs/locks.h"
-#include "client/fs/lockstate.h"
-#include "client/fs/locktab.h"
+#include "client/fs/lock/locks.h"
+#include "client/fs/lock/lockstate.h"
+#include "client/fs/lock/locktab.h"
 
 #include <claudefs/wire_proxy.h>
 #include <errno.h>
@@ -883,7 +883,7 @@ void cfs_locallocks_recall(struct cfs_client *c, uint64_t ino)
 	struct cfs_locallocks *l = c->fs->locallocks;
 	struct cfs_lockfile *f;
 
-	cfs_locks_await_releases(c, ino);
+	cfs_inode_await_releases(c, ino);
 	pthread_mutex_lock(&l->lock);
 	f = file_find(l, ino);
 	if (f) {

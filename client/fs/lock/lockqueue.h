@@ -9,7 +9,7 @@
 #ifndef CFS_CLIENT_LOCKQUEUE_H
 #define CFS_CLIENT_LOCKQUEUE_H
 
-#include "client/fs/locks.h"
+#include "client/fs/lock/locks.h"
 
 #define CFS_LOCK_WINDOW_MAX 56u
 #define CFS_LOCK_TURN_MS 100u

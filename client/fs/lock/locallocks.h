@@ -12,7 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "client/fs/locks.h"
+#include "client/fs/lock/locks.h"
 
 struct cfs_call;
 struct cfs_client;

@@ -7,24 +7,20 @@
 #include "client/core/interrupt.h"
 #include "client/data/data_coherence.h"
 #include "client/fs/fs.h"
-#include "client/fs/locallocks.h"
-#include "client/fs/locks.h"
-#include "client/fs/lockstate.h"
-#include "client/fs/wal_index.h"
+#include "client/fs/lock/locallocks.h"
+#include "client/fs/lock/locks.h"
+#include "client/fs/lock/lockstate.h"
+#include "client/fs/lock/wal_index.h"
 
 #include <claudefs/wire_proxy.h>
 #include <claudefs/wire_volume.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <sys/file.h>
 
 #define OFF_MAX INT64_MAX
 #define RELEASE_NS \
 	(1000 *    \
 	 CFS_NSEC_PER_MSEC) /* after that, a caller waits only for the RELEASEs that have begun */
-#define CLOSE_NS \
-	(200 *   \
-	 CFS_NSEC_PER_MSEC) /* a RELEASE that has not come by then will not: others have the file open, too */
 #define RELEASE_POLL_MS 10u
 
 static struct cfs_lock_req lock_body(uint64_t ino, uint64_t owner, uint8_t space, uint8_t kind)
@@ -46,28 +42,6 @@ static void set_range(struct cfs_lock_req *body, const struct flock *fl)
 static uint8_t kind_of(int type)
 {
 	return type == F_RDLCK ? CFS_LOCK_READ : type == F_WRLCK ? CFS_LOCK_WRITE : CFS_LOCK_UNLOCK;
-}
-
-/*
- * A lock is in the way. It may be that of a file whose close(2) has returned, while its RELEASE is being served, or has not even come.
- * True: one has ended since `released` was read, so that it is worth asking again.
- */
-static bool await_release(struct cfs_inode *i, unsigned released, uint64_t until_ns)
-{
-	bool more, wait;
-
-	for (;; poll(NULL, 0, 1)) {
-		uint64_t now = cfs_boot_ns();
-
-		pthread_mutex_lock(&i->lock);
-		more = i->released != released;
-		wait = i->releasing || (i->closing && now < i->closed_ns + CLOSE_NS);
-		pthread_mutex_unlock(&i->lock);
-		if (now > until_ns)
-			return false;
-		if (more || !wait)
-			return more;
-	}
 }
 
 static bool is_releasing(struct cfs_inode *i, uint64_t last_serial)
@@ -103,7 +77,7 @@ static bool tries_again(struct cfs_op *op, struct cfs_inode *i, struct attempt *
 
 	if (a->is_last)
 		return false;
-	a->is_last = !await_release(i, before, a->until_ns);
+	a->is_last = !cfs_inode_await_release(i, before, a->until_ns);
 	pthread_mutex_lock(&i->lock);
 	last_serial = i->n_releases;
 	pthread_mutex_unlock(&i->lock);
@@ -116,16 +90,6 @@ static bool tries_again(struct cfs_op *op, struct cfs_inode *i, struct attempt *
 	}
 	a->released = __atomic_load_n(&i->released, __ATOMIC_ACQUIRE);
 	return a->released != before;
-}
-
-void cfs_locks_await_releases(struct cfs_client *c, uint64_t ino)
-{
-	struct cfs_inode *i = cfs_inode_find(c, ino);
-	uint64_t until_ns = cfs_boot_ns() + CLOSE_NS;
-
-	while (i && await_release(i, __atomic_load_n(&i->released, __ATOMIC_ACQUIRE), until_ns))
-		;
-	cfs_inode_put(c, i);
 }
 
 /* Returns 0, or EAGAIN if the grant has to be given back. */

@@ -6,7 +6,7 @@
 #ifndef CFS_CLIENT_FS_LOCK_CALLERS_H
 #define CFS_CLIENT_FS_LOCK_CALLERS_H
 
-#include "client/fs/locks.h"
+#include "client/fs/lock/locks.h"
 
 struct cfs_lock_caller {
 	uint64_t unique, cancel_ns;

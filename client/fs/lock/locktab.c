@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* locktab.c - see locktab.h. In no order: few files have more than a handful, and those with many go to the server */
-#include "client/fs/locktab.h"
+#include "client/fs/lock/locktab.h"
 
 #include "base/base.h"
 

@@ -88,7 +88,4 @@ void cfs_lock_debt_settle(struct cfs_client *c, void *debt);
 void cfs_locks_wait(struct cfs_client *c, struct cfs_request *req, uint64_t fh_id,
 		    const struct cfs_lock_req *body, struct cfs_lockfile *f);
 
-/* lock.c: wait, for 200 ms at most, until open files that were just closed have released their locks on the inode */
-void cfs_locks_await_releases(struct cfs_client *c, uint64_t ino);
-
 #endif

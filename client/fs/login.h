@@ -6,8 +6,8 @@
  * those whose session began outside it, and kernel threads. No known session has such a member, so
  * this can only merge jobs, and never splits one.
  */
-#ifndef CFS_CLIENT_CORE_LOGIN_H
-#define CFS_CLIENT_CORE_LOGIN_H
+#ifndef CFS_CLIENT_FS_LOGIN_H
+#define CFS_CLIENT_FS_LOGIN_H
 
 #include <stdint.h>
 #include <unistd.h>

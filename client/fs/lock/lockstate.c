@@ -3,17 +3,16 @@
  * lockstate.c - see lockstate.h. A record carries the generation of its session, so the loss of a
  * session revokes all its locks at once, including a grant that has yet to be recorded.
  */
-#include "client/fs/lockstate.h"
+#include "client/fs/lock/lockstate.h"
 
 #include "base/hash.h"
 #include "base/htable.h"
 #include "base/log.h"
 #include "base/proc.h"
 #include "client/cache/paths.h"
-#include "client/core/login.h"
+#include "client/fs/login.h"
 #include "client/core/persist.h"
 #include "client/data/rangeset.h"
-#include "client/fs/locks.h"
 #include "client/fs/op.h"
 #include "client/fs/parts.h"
 
@@ -435,7 +434,7 @@ void cfs_lockstate_await_release(struct cfs_client *c, uint64_t ino)
 			locked[n++] = h->ino;
 	pthread_mutex_unlock(&s->lock);
 	while (n)
-		cfs_locks_await_releases(c, locked[--n]);
+		cfs_inode_await_releases(c, locked[--n]);
 }
 
 /* A kernel thread, which has no address space, serves the many clients of a gateway. */

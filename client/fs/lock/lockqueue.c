@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: MIT
 /* lockqueue.c - see lockqueue.h. */
-#include "client/fs/lockqueue.h"
+#include "client/fs/lock/lockqueue.h"
 
 #include "client/core/client.h"
-#include "client/fs/lockstate.h"
+#include "client/fs/lock/lockstate.h"
 
 static bool holds_locks(struct cfs_client *c, const struct cfs_lock_waiter *w)
 {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* lock_callers.c - see lock_callers.h. */
-#include "client/fs/lock_callers.h"
+#include "client/fs/lock/lock_callers.h"
 
 #include <stdlib.h>
 
