@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 die() { echo "python-env: $*" >&2 && exit 1; }
 
-packages=(python=3.12 'fsspec>=2025.3' pytest mypy=2.3 pip setuptools wheel)
+packages=(python=3.12 'fsspec>=2025.3' pytest mypy=1.20 pip setuptools wheel)
 case ${1-} in
 build) timeout_s=300 packages=(python=3.12 pip setuptools wheel) ;;
 gate) timeout_s=300 ;;
