@@ -4,7 +4,6 @@
 # lane: gate
 # needs: nothing
 # parallel: yes
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 check=$T_TOP/scripts/check_docs.py

@@ -6,9 +6,7 @@
 # lane: gate
 # parallel: yes
 # timeout: 180
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
 cluster_real || skip_all "another file system"

@@ -4,11 +4,8 @@
 # one CPU, and nobody else is kept waiting. Unmount, SIGTERM with open files, kill -9 and an abort by the kernel end as they should.
 # lane: gate
 # timeout: 300
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/uring.sh
 . "$T_TOP/selftests/lib/uring.sh"
 uring_need
 CPU=$(taskset -cp $$ | sed 's/.*: *//; s/[-,].*//')

@@ -4,13 +4,9 @@
 # Killed callers do not hold each other up during an outage.
 # lane: ci
 # timeout: 300
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/uring.sh
 . "$T_TOP/selftests/lib/uring.sh"
-# shellcheck source=selftests/lib/fast_paths/failures.sh
 . "$T_TOP/selftests/lib/fast_paths/failures.sh"
 uring_need
 CPU=$(taskset -cp $$ | sed 's/.*: *//; s/[-,].*//')

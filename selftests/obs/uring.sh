@@ -2,11 +2,8 @@
 # Requests that come by io_uring are counted and traced like others, in the kernel's view and in the client's own.
 # lane: long
 # timeout: 120
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/uring.sh
 . "$T_TOP/selftests/lib/uring.sh"
 uring_need
 

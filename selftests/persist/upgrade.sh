@@ -4,11 +4,8 @@
 # lane: gate
 # parallel: yes
 # timeout: 300
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/persist/lib.sh
 . "$T_TOP/selftests/persist/lib.sh"
 cluster_real || skip_all "there is no client to replace"
 kernel_need fuse-resend

@@ -1,15 +1,11 @@
 #!/bin/bash
 # bpf.sh MODULE: runs in the guest: the bpf tier. Requests are counted where the daemon takes them (`claudefs status`);
 # the kernel's own caches are emptied before, so that what is answered is answered by the program. Speaks TAP.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
 export T_DIR=/mnt/t T_ISOLATED=''
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/vm_bpf.sh
 . "$T_TOP/selftests/lib/vm_bpf.sh"
 module=$1
 LEASE_MS=45000	# a busy machine must get its questions in while a stopped daemon's lease lasts

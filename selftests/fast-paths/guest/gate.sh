@@ -1,15 +1,11 @@
 #!/bin/bash
 # gate.sh MODULE: runs in the guest: ordinary files that are passed through. Requests are counted where the client takes them
 # (`claudefs status`). Speaks TAP.
-# shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
 export T_DIR=/mnt/t T_ISOLATED=''
-# shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-# shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
-# shellcheck source=selftests/lib/vm_bpf.sh
 . "$T_TOP/selftests/lib/vm_bpf.sh"
 module=$1
 LEASE_MS=10000 T_START_SECONDS=${T_START_SECONDS:-90}
