@@ -29,7 +29,10 @@ replace() { servers_stop "$1" && "${@:2}" server_start "$1"; } # SERVER [release
 SERVER_SIZE=256M SERVER_LINES='lease_ms = 3000'
 released nodes_three 'copies = 2'
 released nodes_add_storage 4
+try "the release adds a shard" released cfs shard add "$NODES_ADDR"
 released cluster_mount old
+try "and a volume on it" wait_for 60 released cfs volume create --shard 1 old/sharded
+head -c 300000 /dev/urandom >old/sharded/file
 install -d -o 1001 old/home
 head -c 300000 /dev/urandom >old/home/file
 try "the release schedules snapshots" released cfs snapshot schedule old/home --every 1d --keep 3

@@ -237,7 +237,7 @@ static int add_storage_node(const struct admin *a, const struct cfs_roster_entry
 	return rc ? REFUSE(a, -rc, "%s", strerror(-rc)) : propose(a);
 }
 
-/* A server of an earlier release sends no report until it is added, so the wait is bounded. */
+/* The new server may not be running yet, so the wait for its report is bounded. */
 static bool awaits_report(const struct admin *a)
 {
 	const uint64_t now_ns = cfs_clock_boot_ns(a->node->host->p.clock);

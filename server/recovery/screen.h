@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * screen.h - SHARD_SCREEN: a shard's leader checks its own objects of a group, from format level 5
- * on. Like SHARD_OBJECTS it lists a batch, but it probes the group's targets itself, and only counts
+ * screen.h - SHARD_SCREEN: a shard's leader checks its own objects of a group.
+ * Like SHARD_OBJECTS it lists a batch, but it probes the group's targets itself, and only counts
  * the objects that are good on all of them. That spreads the scans over the shards.
  */
 #ifndef CFS_SERVER_RECOVERY_SCREEN_H
