@@ -1576,9 +1576,10 @@ static void test_deleted(void **state)
 	must_write(d, "temporary", 9, 0);
 	cfs_data_forget(d);
 	cfs_data_put(d);
-	/* not told: found out, without an error for anybody */
+	/* its removal here is still unanswered: found out, without an error for anybody */
 	cfs_log_set_level(CFS_LOG_ERR);
 	must_write(e, "temporary", 9, 0);
+	cfs_data_expect_removal(e, true);
 	fake_file(2)->gone = true;
 	assert_int_equal(cfs_data_fsync(e), 0);
 	cfs_log_set_level(CFS_LOG_INFO);
