@@ -39,6 +39,7 @@ try "the release schedules snapshots" released cfs snapshot schedule old/home --
 nodes_sums old >sums
 cluster_umount old
 fails "ok-to-stop refuses a rolling upgrade" "needs format level 5" node ok-to-stop 4
+fails "finalize does not advise one" "needs format level 5" cfs cluster finalize "$NODES_ADDR"
 
 servers_stop 1 2 3
 for i in 1 2 3; do server_start $i; done

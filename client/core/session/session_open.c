@@ -150,7 +150,7 @@ const char *cfs_session_why(int rc)
 	case CFS_E_GRACE:
 		return "it is starting up, or has too many connections";
 	case -EPROTONOSUPPORT:
-		return "the cluster is older than release 0.5, or not finalized: upgrade it, or run claudefs cluster finalize";
+		return "the cluster is older than release 0.5, or not finalized: upgrade it, or finalize it with release 0.5";
 	case EUSERS:
 		return "it has too many connections: see claudefs health";
 	default:

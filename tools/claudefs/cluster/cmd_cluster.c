@@ -4,6 +4,7 @@
 
 #include "base/version.h"
 #include "tools/claudefs/admin_call.h"
+#include "tools/claudefs/cluster/upgrade_check.h"
 #include "tools/claudefs/options.h"
 #include "cluster_verbs.h"
 #include "tools/claudefs/cert/join_token.h"
@@ -124,7 +125,8 @@ static int finalize(struct cmd_cluster_args *args)
 	const char *server =
 		cmd_find_cluster(VERB, &args->access, args->n_operands ? args->operands[0] : NULL);
 
-	if (!server || check_voters(server) ||
+	/* check_voters() advises a rolling upgrade, which not every cluster can have. */
+	if (!server || cmd_check_upgrade(VERB, server, "not finalized: ") || check_voters(server) ||
 	    cmd_leader_call(VERB, server, &request, "not finalized: ", NULL))
 		return CMD_FAIL;
 	puts("the cluster uses the current formats; older servers can no longer join it");
