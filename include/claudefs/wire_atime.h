@@ -8,7 +8,7 @@
 
 #define CFS_FEAT_ATIMES (1ull << 26) /* the server would record this client's accesses */
 #define CFS_HELLO_ATIMES (1u << 15) /* the client reports them, and accepts cfs_atime_clock */
-#define CFS_OPEN_NOATIME 16u /* this OPEN is no access; servers of release 0.4 count none */
+#define CFS_OPEN_NOATIME 16u /* this OPEN is no access */
 
 /*
  * The body is an array of cfs_atime_item, as the client knew the files. It takes no slot. An empty

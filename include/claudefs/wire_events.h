@@ -5,7 +5,7 @@
  * Every node sends the events that it has to every metadata server, which keeps the union. The
  * history does not use Raft, so it also records and answers without a quorum. Events are ordered by
  * a logical clock: `order` is above that of every event that the origin knew of, whatever its wall
- * clock shows. An earlier release answers both requests with CFS_E_PROTO.
+ * clock shows.
  */
 #ifndef CLAUDEFS_WIRE_EVENTS_H
 #define CLAUDEFS_WIRE_EVENTS_H

@@ -101,12 +101,12 @@ enum cfs_list_filter {
 	CFS_LIST_FILTERS
 };
 #define CFS_LIST_FILTER_SHIFT 24
-/* In `max`, with any map: omit replicas that are known to be corrupt. Release 0.3 refuses it. */
+/* In `max`, with any map: omit replicas that are known to be corrupt. */
 #define CFS_LIST_READABLE (1u << 31)
 
 /*
  * In `n` of OBJ_DELETE: the session has committed these objects without storing them, so the leader
- * should count their groups. Release 0.3 refuses it.
+ * should count their groups.
  */
 #define CFS_DELETE_COMMITTED (1u << 31)
 

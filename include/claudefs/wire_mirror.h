@@ -116,7 +116,7 @@ struct cfs_mirror_rep {
 	uint64_t error_len, config_len;
 };
 
-/* CFS_QUERY_MIRROR_STATUS replies with this, as words. Older leaders answer EINVAL. */
+/* CFS_QUERY_MIRROR_STATUS replies with this, as words. */
 struct cfs_mirror_status {
 	uint64_t data_ns; /* when the state that a replica shows was taken; 0: it has none */
 	uint64_t held_bytes; /* by the end's own snapshots */
@@ -164,8 +164,7 @@ enum cfs_omission {
 
 /*
  * CFS_QUERY_MIRROR_INEXACT lists the files whose latest transfer, in either direction, has omitted
- * something. It takes `list.cursor`, and replies with this, as words, without its unused items. The
- * list is empty below format level 5. Older leaders answer EINVAL.
+ * something. It takes `list.cursor`, and replies with this, as words, without its unused items.
  */
 #define CFS_INEXACT_ITEMS_MAX 256u
 struct cfs_inexact_rep {
@@ -186,7 +185,7 @@ struct cfs_inexact_rep {
 
 /*
  * CFS_QUERY_MIRROR_WRITER replies with the le64 session and the name of a client that may have
- * unstored writes in the volume and no lease for them, or with nothing. Older leaders answer EINVAL.
+ * unstored writes in the volume and no lease for them, or with nothing.
  */
 
 /*
@@ -198,8 +197,8 @@ struct cfs_inexact_rep {
 /* ---- changes: CFS_CONTROL_MIRROR with these verbs. EINVAL: not in this role or state ---- */
 
 /*
- * The field `move` of a move's ADD of side 0, and of the FREEZE of a move or a planned promotion;
- * older leaders ignore it. ETXTBSY: a passthrough writer has a file open. ENOLCK: a client has lost
+ * The field `move` of a move's ADD of side 0, and of the FREEZE of a move or a planned promotion.
+ * ETXTBSY: a passthrough writer has a file open. ENOLCK: a client has lost
  * its lease before it stored its writes.
  */
 #define CFS_MIRROR_LOSSLESS 1u

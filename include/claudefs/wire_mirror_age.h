@@ -3,8 +3,7 @@
  * wire_mirror_age.h - the age of a mirror's unfinished round.
  *
  * With this flag in `flags`, the reply to CFS_QUERY_MIRROR_STATUS has a further le64: the elapsed
- * nanoseconds from the round's start to the last log entry. It is 0 without a round, and below format
- * level 3. Older leaders ignore the flag.
+ * nanoseconds from the round's start to the last log entry. It is 0 without a round.
  */
 #ifndef CLAUDEFS_WIRE_MIRROR_AGE_H
 #define CLAUDEFS_WIRE_MIRROR_AGE_H

@@ -19,7 +19,7 @@
 
 /*
  * In `flags` of CFS_QUERY_MIRROR_STATUS, with the two of wire_mirror_age.h: this follows the marks, as
- * words. Older leaders ignore the flag.
+ * words.
  */
 #define CFS_MIRROR_STATUS_TREE 4u
 struct cfs_tree_status {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * wire_names.h - a node's host name. Every node sends it to every metadata server when it starts,
- * and again every ten seconds. The reply has no body. An earlier release answers CFS_E_PROTO.
+ * and again every ten seconds. The reply has no body.
  */
 #ifndef CLAUDEFS_WIRE_NAMES_H
 #define CLAUDEFS_WIRE_NAMES_H

@@ -6,7 +6,7 @@
  *
  *   CFS_E_UNAPPLIED  The mutation was not applied, and never will be.
  *   EIO              The outcome is unknown: the eviction was below format level 3 or too long ago,
- *                    or the session ended in another way. Older servers answer CFS_E_PROTO.
+ *                    or the session ended in another way.
  *   anything else    The mutation's own status, with its reply. That grants no lease.
  */
 #ifndef CLAUDEFS_WIRE_OUTCOME_H

@@ -5,7 +5,6 @@
  * A preview is refused as the change would be. Otherwise its reply is JSON text:
  *   {"before": FORECAST, "after": FORECAST, "warnings": [TEXT]}
  * A FORECAST has `capacity_bytes`, `full_percent`, and `tolerance` as in the health report.
- * A server of an earlier release answers CFS_E_PROTO.
  */
 #ifndef CLAUDEFS_WIRE_PREVIEW_H
 #define CLAUDEFS_WIRE_PREVIEW_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * wire_proxy.h - locks that a gateway holds for its own clients (docs/internals/silence.md).
- * Below format level 5 they are ordinary locks.
+ * In log entries below format level 5 they are ordinary locks.
  */
 #ifndef CLAUDEFS_WIRE_PROXY_H
 #define CLAUDEFS_WIRE_PROXY_H
@@ -21,7 +21,7 @@
  */
 #define CFS_LF_RECLAIM 8u
 
-/* The `status` in the header of a gateway's HEARTBEAT. Servers up to 0.4 ignore it. */
+/* The `status` in the header of a gateway's HEARTBEAT. */
 #define CFS_BEAT_GATEWAY 1u
 
 static inline bool cfs_pid_is_proxy(uint32_t pid)

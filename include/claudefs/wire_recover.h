@@ -60,11 +60,7 @@ enum cfs_recover_action {
 /* Follows one of those addresses in messages. */
 #define CFS_OUTSIDER_TEXT "has data of this file system, but is not a member"
 
-/*
- * Offsets of CFS_MEMBER_BACKUP_READ that end a backup. The first is for releases that lack
- * BACKUP_COMMIT: the backup replaces the previous one, without an acknowledgement.
- */
-#define CFS_BACKUP_SAVED UINT64_MAX
+/* This offset of CFS_MEMBER_BACKUP_READ ends a backup. */
 #define CFS_BACKUP_DISCARDED (UINT64_MAX - 1)
 /*
  * This offset keeps the image open, if BACKUP_OPEN has returned a "generation". The reply is one
@@ -73,7 +69,6 @@ enum cfs_recover_action {
 #define CFS_BACKUP_POLL (UINT64_MAX - 2)
 /*
  * In addr[1] of BACKUP_READ for an added shard: this node has the image, whichever leads by now.
- * Earlier releases ignore it, and ask the leader.
  */
 #define CFS_BACKUP_IS_HERE 1
 

@@ -3,7 +3,7 @@
 #ifndef CLAUDEFS_WIRE_RESIDENCE_H
 #define CLAUDEFS_WIRE_RESIDENCE_H
 
-/* A flag in cfs_extents_req.pad. Releases up to 0.3 ignore it, and set none of the flags below. */
+/* A flag in cfs_extents_req.pad. */
 #define CFS_EXTENTS_RESIDENCE 1u
 
 /* Flags of each cfs_extent in the reply that has an object. They are never stored. */

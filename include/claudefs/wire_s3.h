@@ -11,7 +11,7 @@
 #define CFS_OBJ_READ_BLOB 16u /* read it from its blob */
 #define CFS_OBJ_READ_LEADER 32u /* with BLOB: the receiver should lead, and does not pass it on */
 #define CFS_OBJ_READ_HOT 64u /* with BLOB: it is being read again, and worth promoting */
-/* A receiver without a bucket refuses these two with EOPNOTSUPP, an earlier release with CFS_E_PROTO. */
+/* A receiver without a bucket refuses these two with EOPNOTSUPP. */
 #define CFS_OBJ_READ_SPREAD 256u /* with BLOB, to a storage node */
 #define CFS_OBJ_READ_PLACED 512u /* with BLOB: a struct cfs_blob_place comes last; not passed on */
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * wire_setup.h - what a node's configuration asks of the cluster map, as flags of struct
- * cfs_node_report. A server of an earlier release neither sets nor reads them.
+ * cfs_node_report.
  */
 #ifndef CLAUDEFS_WIRE_SETUP_H
 #define CLAUDEFS_WIRE_SETUP_H

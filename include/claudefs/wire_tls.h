@@ -7,7 +7,7 @@ enum cfs_tls_opcode {
 	/*
 	 * ADMIN or PEER. Body: revocation lists in PEM. The reply to a peer has the node's own lists.
 	 * That to an admin has status 0 once they are in force and stored, or else a line of text.
-	 * Without a body an admin gets the node's lists too, or CFS_E_PROTO up to release 0.3.
+	 * Without a body an admin gets the node's lists too.
 	 */
 	CFS_OP_REVOCATIONS = 118,
 	/* The only message of a peer without a certificate, instead of HELLO: user/tls/token.h. */

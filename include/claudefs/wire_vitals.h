@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * wire_vitals.h - measurements of drives, links and clocks. Nothing here is stored. A server of an
- * earlier release answers these requests with CFS_E_PROTO, and is then not measured.
+ * wire_vitals.h - measurements of drives, links and clocks. Nothing here is stored.
  */
 #ifndef CLAUDEFS_WIRE_VITALS_H
 #define CLAUDEFS_WIRE_VITALS_H

@@ -317,7 +317,7 @@ _Static_assert(sizeof(struct cfs_volume_req) == 88, "cfs_volume_req");
 #define CFS_TOTALS_SPREAD (1u << 23) /* it makes volumes as part of a spread tree */
 #define CFS_DEPTH_SHIFT 24 /* of the depth, in these flags and in those of a volume's row */
 
-/* 0 if the directory makes no volumes. Leaders of release 0.4 and earlier report 0. */
+/* 0 if the directory makes no volumes. */
 static inline uint32_t cfs_reported_depth(uint64_t flags)
 {
 	return flags >> CFS_DEPTH_SHIFT & CFS_AUTO_DEPTH_MAX;

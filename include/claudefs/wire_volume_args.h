@@ -187,7 +187,7 @@ struct cfs_mirror_damage_args {
 /* CFS_QUERY_MIRROR_RANGES */
 struct cfs_mirror_ranges_args {
 	uint64_t pad0[4];
-	uint64_t takes_inline; /* older leaders ignore it */
+	uint64_t takes_inline;
 	uint64_t base_serial;
 };
 
