@@ -70,6 +70,8 @@ job_fn set_up_locks, job_transaction;
 /* job_handover.c */
 job_fn job_handover;
 void handover_see_commit(uint64_t ino);
+/* An entry was applied unchecked, so it may have stored any file. */
+void handover_miss_entry(void);
 /* job_moves.c */
 job_fn job_move;
 /* job_names.c */

@@ -43,6 +43,8 @@ WRAP(int, cfs_shard_apply, struct cfs_shard *member, uint64_t index, const void 
 	if (is_first && !wrong_state_is(member->p.meta)) {
 		once_check_entry(member->p.meta, entry, size);
 		check_tight_quota();
+	} else if (is_first) {
+		handover_miss_entry();
 	}
 	return err;
 }

@@ -103,3 +103,9 @@ void handover_see_commit(uint64_t ino)
 		    !cfs_meta_getattr(shards_newest_state(cfs_shard_of(ino)), ino, &attr))
 			h->is_stored |= attr.nlink != 0;
 }
+
+void handover_miss_entry(void)
+{
+	for (struct handover *h = handovers; h < handovers + n_seats; h++)
+		h->is_stored = true;
+}
