@@ -47,7 +47,7 @@ survey() { # FILE
 	{
 		json_keys server status "127.0.0.1:951$leader"
 		json_keys mount status "$T_DIR/a"
-		json_keys tier tier "$T_DIR/a"
+		json_keys fastpath fastpath "$T_DIR/a"
 		health_metrics "$leader" | grep '^# TYPE'
 	} | sort -u >"$1"
 	cluster_umount a
@@ -57,9 +57,9 @@ survey() { # FILE
 
 released survey old
 survey new
-for key in '^server.shard.inodes$' '^mount\.' '^tier' '^# TYPE claudefs_server_serving'; do
+for key in '^server.shard.inodes$' '^mount\.' '^fastpath' '^# TYPE claudefs_server_serving'; do
 	try "the release has $key" grep -q "$key" old
 done
-is "$(comm -23 old new)" "" "nothing is missing in this build"
+is "$(comm -23 old new)" mount.remount_needed "only the key that the changelog names is missing in this build"
 cluster_end
 done_testing
