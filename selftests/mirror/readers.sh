@@ -78,7 +78,7 @@ done
 try "a replica can be cloned" claudefs clone b/v b/copy
 mirror_same a/v b/copy "... to a writable copy"
 try "it is promoted, and a later store to a mapping fails" python3 -c '
-import mmap, subprocess
+import mmap, os, subprocess
 with open("a/v/file2", "r+b") as f, mmap.mmap(f.fileno(), 0) as mapping:
     mapping[0] = 100
     subprocess.run(["claudefs", "mirror", "promote", "b/v"], check=True)
@@ -86,9 +86,8 @@ with open("a/v/file2", "r+b") as f, mmap.mmap(f.fileno(), 0) as mapping:
     try:
         mapping.flush()
     except OSError:
-        pass
-    else:
-        raise SystemExit("it was stored")'
+        os._exit(0)  # The close would report the loss again.
+    raise SystemExit("it was stored")'
 is "$(head -c 1 b/v/file2)" d "the earlier one has arrived"
 try "the refused one does not stay in the page cache" wait_for 5 cmp {a,b}/v/file2
 for name in "${readers[@]}"; do try "$name: it can be written at once" sh -c "echo x >>$name/v/file1"; done

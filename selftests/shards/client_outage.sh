@@ -42,7 +42,8 @@ outage() { # SHARD SERVER...
 	try "shard $down: its lease ends" wait_for 60 is_down "$down"
 	try "shard $down: another one takes a large file" bounded dd if=data of="$here/large$down" bs=1M conv=fsync
 	try "shard $down: ... which a second mount reads" bounded cmp data "$there/large$down"
-	bounded tee "$here/small" <<<"text $down" >/dev/null
+	# As another job: this one has closed a dirty file on that shard, so its overwrites wait.
+	bounded setsid -w tee "$here/small" <<<"text $down" >/dev/null
 	is "$(bounded cat "$there/small")" "text $down" "shard $down: recalls are answered"
 	is "$(bounded flock "$here/small" flock -n -E 7 "$there/small" true || echo $?)" 7 "shard $down: locks exclude"
 	is "$(mount_value a 's[2]["session"], s[2]["caching"], m["data"]["dirty_bytes"] > 8 << 20')" "$session True True" \

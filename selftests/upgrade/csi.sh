@@ -10,9 +10,9 @@
 . "$T_TOP/selftests/csi/calls.sh"
 : "${UPGRADE_FROM:=0.3}"
 . "$T_TOP/selftests/upgrade/lib.sh"
-upgrade_begin
 [ "$T_ISOLATED" = net ] || skip_all "no namespaces"
-[ -x "$release_bin/claudefs-csi" ] || skip_all "the release's driver is not built"
+[ -z "$release_prebuilt" ] || [ -x "$release_bin/claudefs-csi" ] || skip_all "the release's driver is not built"
+upgrade_begin
 
 start_driver() { for name in controller node mounter; do csi_start $name; done; }
 stop_driver() { for name in controller node mounter; do csi_stop $name && rm $name.pid; done; }
