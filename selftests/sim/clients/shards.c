@@ -162,7 +162,7 @@ WRAP(bool, commit_is_stale, struct cfs_shard *leader, const struct shard_op *op)
 	const bool stale = __real_commit_is_stale(leader, op);
 
 	if (stale)
-		reach(op->sess->leases_known ? SAW_REVOKED_WRITE_BACK : SAW_STALE_WRITE_BACK);
+		reach(SAW_REVOKED_WRITE_BACK);
 	if (stale && is_outdated(leader, op))
 		reach(SAW_OUTDATED_WRITE_BACK);
 	return stale;

@@ -58,7 +58,6 @@ const char *const state_names[STATES] = {
 	[SAW_REFUSED_UNAPPLIED] = "refused mutations repeated after an eviction",
 	[SAW_LEASE_LOST_DIRTY] = "leases lost with dirty data",
 	[SAW_LEASE_LOST_IN_FLIGHT] = "leases lost during a write-back",
-	[SAW_STALE_WRITE_BACK] = "write-backs refused after a change of the leader",
 	[SAW_REVOKED_WRITE_BACK] = "write-backs refused after a revocation",
 	[SAW_RETAINED_DATA] = "mounts that used retained data",
 	[SAW_WRONG_MESSAGE] = "wrong bits in headers and bodies",
