@@ -39,8 +39,9 @@ build_fuse3() {
 		ninja -C b && meson install -C b --no-rebuild && keep_licenses fuse3 LICENSE LGPL2.txt
 }
 
+# libbpf only loads programs and wraps system calls, so it is optimized for the time of its build.
 build_libbpf() { # without its -Werror, which newer compilers and C libraries trip
-	CFLAGS="-g1 -O2 -std=gnu89 -fPIC ${CPPFLAGS-} $hardening" make -C src -j"$(nproc)" CC="$CC" AR="$AR" \
+	CFLAGS="-g1 -Og -std=gnu89 -fPIC ${CPPFLAGS-} $hardening" make -C src -j"$(nproc)" CC="$CC" AR="$AR" \
 		BUILD_STATIC_ONLY=1 PREFIX="$prefix" LIBDIR="$prefix/lib" install install_uapi_headers &&
 		keep_licenses libbpf LICENSE*
 }

@@ -101,6 +101,8 @@ $(O)/obj/%.o: %.c $(DEPS)/stamp-libs scripts/mk/build.mk
 	$(call say,CC,$<)
 	$(Q)mkdir -p $(@D) && $(CC) $(CPPFLAGS_ALL) $(CFLAGS_ALL) $(USE_PRECOMPILED) -MMD -MP -c $< -o $@
 $(DEPS)/stamp-libs: ;
+# That recipe runs a thousand times, and sh starts faster than bash.
+$(O)/obj/%.o: private SHELL := /bin/sh
 # The long functions of unit tests compile a third faster this way.
 $(B)/asan/obj/selftests/unit/%: private FLAGS_asan += -O0
 # The command waits for servers and disks. The client and the server's code that it links keep -O2.

@@ -10,19 +10,26 @@ SRC_own_macros := $(shell awk '/^.include/ {nextfile} /^.(define|undef) / {print
 SRC_clashing += $(SRC_own_macros)
 $(call obj,$(SRC_clashing)): scripts/mk/precompiled.mk
 
-# $(call precompile,DIRECTORY,SOURCES): the header gets the flags of the objects in that directory.
+# $(call precompile,DIRECTORY,SOURCES[,HEADERS]): the header gets the flags of the objects in that
+# directory, and also includes HEADERS, which most of these sources read.
 define precompile
-$(O)/obj/$(1)/precompiled.h.gch: scripts/mk/precompiled.h $(DEPS)/stamp-libs scripts/mk/build.mk
-	$$(call say,CC,$$<)
-	$$(Q)mkdir -p $$(@D) && cp $$< $$(@D) && $$(CC) $$(CPPFLAGS_ALL) $$(CFLAGS_ALL) -MMD -MP -x c-header $$< -o $$@
+$(O)/obj/$(1)/precompiled.h.gch: scripts/mk/precompiled.h $(DEPS)/stamp-libs scripts/mk/build.mk scripts/mk/precompiled.mk
+	$$(call say,CC,$$(@:.gch=))
+	$$(Q)mkdir -p $$(@D) && printf '#include "%s"\n' $$< $(3) >$$(@:.gch=) && \
+		$$(CC) $$(CPPFLAGS_ALL) $$(CFLAGS_ALL) -MMD -MP -x c-header -c $$(@:.gch=) -o $$@
 -include $(O)/obj/$(1)/precompiled.h.d
 $(call obj,$(filter-out $(SRC_clashing),$(2))): $(O)/obj/$(1)/precompiled.h.gch
 $(call obj,$(filter-out $(SRC_clashing),$(2))): private USE_PRECOMPILED := -include $(O)/obj/$(1)/precompiled.h
 endef
 
 ifeq ($(COMPILER),gcc)
-$(eval $(call precompile,user,$(SRC_user) $(SRC_server) $(SRC_client) $(SRC_lib) $(SRC_sim) $(SRC_fleet) \
-	$(SRC_clientsim) $(SRC_test)))
-$(eval $(call precompile,tools,$(SRC_cli)))
+SRC_meta := $(filter server/meta/%,$(SRC_server))
+SRC_leader := $(filter server/leader/%,$(SRC_server))
+$(eval $(call precompile,user,$(SRC_user) $(SRC_sim) $(SRC_fleet) $(SRC_clientsim) $(SRC_test)))
+$(eval $(call precompile,server,$(filter-out $(SRC_meta) $(SRC_leader),$(SRC_server)),server/cluster/cluster.h))
+$(eval $(call precompile,server/meta,$(SRC_meta),server/meta/volume/volume_i.h))
+$(eval $(call precompile,server/leader,$(SRC_leader),server/leader/admit/admit.h))
+$(eval $(call precompile,client,$(SRC_client) $(SRC_lib),client/core/client.h client/data/data.h client/fs/op.h))
+$(eval $(call precompile,tools,$(SRC_cli),tools/claudefs/cmd.h))
 $(eval $(call precompile,selftests/unit,$(SRC_unit)))
 endif
