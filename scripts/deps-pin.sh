@@ -6,7 +6,13 @@ PIN_BUNDLE=${PIN_BUNDLE:-vendor} # where `make dist` puts the archives
 pin_sources() { awk '/^[a-z]/ {print $1}' "$PINS"; }
 pin_field() { awk -v source="$2" -v n="$1" '$1 == source {print $n}' "$PINS"; } # NUMBER SOURCE
 pin_tested() { pin_field 2 "$1"; }
-pin_archive() { echo "${1}_$(pin_tested "$1").orig.tar.gz"; } # Debian's name for it
+pin_path() { # SOURCE: the archive's place below Debian's pool/main
+	local path initial=${1:0:1}
+	path=$(pin_field 7 "$1")
+	[[ $1 != lib* ]] || initial=${1:0:4}
+	echo "${path:-$initial/$1/${1}_$(pin_tested "$1").orig.tar.gz}"
+}
+pin_archive() { basename "$(pin_path "$1")"; }
 
 # pin_allows SOURCE VERSION: is the version within the limits? A Debian epoch or revision is ignored.
 pin_allows() {
@@ -61,14 +67,13 @@ pin_download() { # URL FILE
 # pin_fetch SOURCE CACHE: prints the path of the verified archive. It comes from the bundle, the
 # directory CACHE, the machine's mirror or the library's authors, in this order.
 pin_fetch() {
-	local name file url mirror initial=${1:0:1} urls=()
+	local name file url mirror urls=()
 	name=$(pin_archive "$1")
 	for file in "$PIN_BUNDLE/$name" "$2/$name"; do
 		if pin_matches "$1" "$file"; then realpath "$file" && return; fi
 		[ ! -e "$file" ] || say "ignoring $file: wrong checksum" >&2
 	done
-	[[ $1 != lib* ]] || initial=${1:0:4}
-	for mirror in $(pin_mirrors); do urls+=("${mirror%/}/pool/main/$initial/$1/$name"); done
+	for mirror in $(pin_mirrors); do urls+=("${mirror%/}/pool/main/$(pin_path "$1")"); done
 	mkdir -p "$2"
 	file=$(realpath "$2")/$name
 	for url in "${urls[@]}" "$(pin_field 6 "$1")"; do

@@ -6,13 +6,13 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 die() { echo "python-env: $*" >&2 && exit 1; }
 
-packages=(python=3.12 'fsspec>=2025.3' pytest mypy=1.20 pip setuptools wheel)
+packages=('fsspec>=2025.3' pytest mypy pip setuptools wheel)
 case ${1-} in
 build) timeout_s=300 packages=(python=3.12 pip setuptools wheel) ;;
-gate) timeout_s=300 ;;
+gate) timeout_s=300 packages+=(python=3.11 'mypy>=2.3') ;; # the oldest Python that the package supports
 test)
 	timeout_s=1800
-	packages+=('pytorch-cpu>=2.9' pyarrow pandas datasets safetensors h5py universal_pathlib python-libarchive-c distributed)
+	packages+=(python=3.12 'pytorch-cpu>=2.9' pyarrow pandas datasets safetensors h5py universal_pathlib python-libarchive-c distributed)
 	;;
 *) die "usage: scripts/python-env.sh build|gate|test" ;;
 esac

@@ -65,7 +65,10 @@ DEPS_PATCHES=$T_DIR/patches fails "one that does not apply fails the build" "FAI
 rm upstream.tar.gz && cp good.tar.gz $pool/$archive
 install_version 0.9.29 "$T_DIR/$lib/mdb.c"
 is "$(chosen)" "lmdb 0.9.31 pinned" "the mirror's archive is built if the installed library is too old"
-mv $pool/$archive vendor
+mkdir -p mirror/pool/main/o/other && mv $pool/$archive mirror/pool/main/o/other/other_1.tar.gz
+is "$(sed 's|$| o/other/other_1.tar.gz|' "$PINS" >other.pins && PINS=$T_DIR/other.pins chosen)" "lmdb 0.9.31 pinned" \
+	"a pin can name the archive of another source package"
+cp good.tar.gz vendor/$archive
 install_version 0.9.33
 is "$(chosen)" "lmdb 0.9.31 pinned" "the bundled one is built if the installed library does not link"
 install_version 0.9.33 "$T_DIR/$lib/mdb.c"
