@@ -154,6 +154,20 @@ void cfs_paths_remove(struct cfs_paths *paths, uint64_t ino)
 	pthread_mutex_unlock(&s->lock);
 }
 
+bool cfs_paths_may_contain(struct cfs_paths *paths, uint64_t top, uint64_t dir)
+{
+	struct cfs_path_entry entry;
+
+	for (unsigned depth = 0; top && dir != top && depth < DEPTH_MAX; depth++) {
+		if (dir == CFS_INO_ROOT)
+			return false;
+		if (!cfs_paths_get(paths, dir, &entry))
+			break;
+		dir = entry.parent;
+	}
+	return true;
+}
+
 void cfs_paths_written(struct cfs_paths *paths, uint64_t ino)
 {
 	for (unsigned depth = 0; ino != CFS_INO_ROOT && depth < DEPTH_MAX; depth++) {

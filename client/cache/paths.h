@@ -32,6 +32,9 @@ void cfs_paths_put(struct cfs_paths *paths, uint64_t parent, const char *name, s
 bool cfs_paths_get(struct cfs_paths *paths, uint64_t ino, struct cfs_path_entry *ret_entry);
 void cfs_paths_remove(struct cfs_paths *paths, uint64_t ino);
 
+/* False only if @dir is known to be neither @top nor below it. Either may be 0 for "unknown". */
+bool cfs_paths_may_contain(struct cfs_paths *paths, uint64_t top, uint64_t dir);
+
 /* Move @ino and its ancestors to the front of the list of written files. */
 void cfs_paths_written(struct cfs_paths *paths, uint64_t ino);
 

@@ -244,7 +244,7 @@ static int open_data(struct cfs_op *op, struct cfs_fh *fh, const struct cfs_open
 	int rc = cfs_data_open(fh->i->data, open->flags);
 	const uint32_t loss_mark = cfs_data_loss_mark(fh->i->data);
 
-	cfs_lockstate_await_release(c, fh->i->ino);
+	cfs_lockstate_await_release(c);
 	if (rc || !(open->flags & O_TRUNC))
 		return rc;
 	rc = -cfs_order_overwrite(op, fh->i->data, fh->i->ino, 0);

@@ -88,7 +88,7 @@ void cfs_op_end(struct cfs_op *op)
 
 int cfs_op_use(struct cfs_op *op, struct cfs_fh *fh)
 {
-	cfs_lockstate_await_release(op->c, fh->i->ino);
+	cfs_lockstate_await_release(op->c);
 	if (cfs_unlikely(cfs_lockstate_revoked(op->c, fh)))
 		return EIO;
 	if (fh->opener.account)
@@ -208,7 +208,7 @@ int cfs_op_mutate(struct cfs_op *op, struct cfs_op_req *r, size_t want, const ui
 	int rc;
 
 	r->mutating = true;
-	cfs_lockstate_await_release(op->c, busy[0]);
+	cfs_lockstate_await_release(op->c);
 	if (cfs_lockstate_forbids(op->c, r->opcode, r->fixed))
 		return EIO;
 	if (cfs_async_call(op, r))

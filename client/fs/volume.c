@@ -59,7 +59,7 @@ int cfs_fs_volume(struct cfs_op *op, const struct cfs_volume_caller *caller,
 	rc = destroys_data(req) ? cfs_order_destruction(op) : 0;
 	if (rc)
 		return rc;
-	cfs_lockstate_await_release(op->c, cfs_le64_to_cpu(req->ino));
+	cfs_lockstate_await_release(op->c);
 	for (uint32_t i = 0; i < caller->n_groups; i++)
 		groups[i] = cfs_cpu_to_le32(caller->groups[i]);
 	body.uid = cfs_cpu_to_le32(caller->uid);

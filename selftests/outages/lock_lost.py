@@ -28,9 +28,11 @@ files = {}
 
 
 def path(name, mount=HERE):
-    if name in ("posix", "ofd", "journal", "neighbour"):
+    if name in ("posix", "ofd", "journal", "neighbour") or name.startswith("tables/"):
         return f"{mount}/{HERE}/fcntl/{name}"
-    return f"{mount}/{HERE}/{'flock/' * (name in ('flock', 'waited', 'count', *WRITES))}{name}"
+    if name in ("flock", "waited", "count", "out/a/part", *WRITES):
+        return f"{mount}/{HERE}/flock/{name}"
+    return f"{mount}/{HERE}/{name}"
 
 
 def in_other_job(function, *args):
@@ -74,10 +76,12 @@ def daemon():
     raise ProcessLookupError("the holder has no daemon")
 
 
-for directory in "fcntl", "flock":
+for directory in "fcntl/tables", "flock/out/a":
     os.makedirs(f"{HERE}/{HERE}/{directory}")
 prepare("never locked")
 prepare("neighbour")
+prepare("tables/open")
+os.close(prepare("out/a/part"))
 os.close(prepare("count"))
 for kind in KINDS:
     lock(kind, prepare(kind))
@@ -124,7 +128,11 @@ check(outcome(create, path("journal")), "EIO", f"{HERE}: it creates no file besi
 check(outcome(write, files["neighbour"]), "EIO", f"{HERE}: nor does it write an open one there")
 check([reap(spawn(rewrite, "count")), reap(spawn(rewrite, "flock")), reap(spawn(os.unlink, path("count")))],
       ["EIO"] * 3, f"{HERE}: an exclusive flock fences its directory for the holder's children")
-check(in_other_job(rewrite, "count"), "ok", f"{HERE}: but not for the user's other jobs")
+check([outcome(write, files["tables/open"]), outcome(os.mkdir, path("tables/new")),
+       reap(spawn(rewrite, "out/a/part")), reap(spawn(os.unlink, path("out/a/part")))],
+      ["EIO"] * 4, f"{HERE}: the fences include subdirectories")
+check([in_other_job(rewrite, "count"), in_other_job(rewrite, "out/a/part")], ["ok"] * 2,
+      f"{HERE}: but not for the user's other jobs")
 for kind in KINDS:
     check([outcome(lock, kind, files[kind], SHARED), outcome(OPERATIONS["read"], files[kind]),
            outcome(lock, kind, files[kind])], ["ok", "EIO", "EIO"],

@@ -1,5 +1,6 @@
 #!/bin/bash
 # An eviction by one shard leaves the locks, leases and dirty data on the other untouched.
+# The fence of a lost lock crosses shards.
 # lane: long
 # timeout: 600
 # parallel: yes
@@ -41,5 +42,16 @@ evict() { # SHARD OTHER
 evict 1 0
 evict 0 1
 is "$(mount_value a 'm["sessions_lost"]')" 2 "no other session was lost"
+
+exec {lost}>a/lock
+flock "$lost"
+echo dirty >&"$lost"
+read -r _ < <(PYTHONPATH=$T_TOP/selftests/lib python3 -B "$T_TOP/selftests/shards/hang_up.py" "$client")
+echo taken >b/lock
+kill -CONT "$client"
+try "shard 0 has evicted the mount again" wait_for 60 mount_shows a 'm["sessions_lost"]' 3
+fails "the fence of its lock reaches a volume below it, on the other shard" "Input/output error" touch a/v1/below
+exec {lost}>&-
+try "until the lock is closed" touch a/v1/below
 cluster_end
 done_testing

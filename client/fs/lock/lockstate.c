@@ -51,6 +51,7 @@ struct census {
 struct cfs_lockstate {
 	pthread_mutex_t lock;
 	struct census shards[CFS_SHARDS_MAX];
+	uint64_t used_shards; /* atomic: a bit for each shard that has ever had a holder */
 	struct cfs_htable by_ino;
 	uint32_t by_owner[OWNER_COUNTERS]; /* atomic: number of holders */
 };
@@ -61,12 +62,15 @@ static uint32_t *owner_counter(struct cfs_lockstate *s, uint64_t owner)
 }
 
 /* The state is read first: a new session raises the generation before it becomes live. */
-static bool is_current(struct cfs_client *c, uint64_t ino, uint64_t session_gen)
+static bool is_live_session(const struct cfs_mds *m, uint64_t session_gen)
 {
-	const struct cfs_mds *m = cfs_mds_of(c, ino);
-
 	return cfs_mds_state(m) == CFS_SESS_LIVE &&
 	       session_gen == __atomic_load_n(&m->session_gen, __ATOMIC_ACQUIRE);
+}
+
+static bool is_current(struct cfs_client *c, uint64_t ino, uint64_t session_gen)
+{
+	return is_live_session(cfs_mds_of(c, ino), session_gen);
 }
 
 static void account(struct cfs_lockstate *s, const struct holder *h, int delta)
@@ -81,6 +85,7 @@ static void account(struct cfs_lockstate *s, const struct holder *h, int delta)
 	if (h->session_gen == census->newest_gen)
 		census->n_newest += delta;
 	census->n_holders += delta;
+	__atomic_or_fetch(&s->used_shards, 1ull << cfs_shard_of(h->ino), __ATOMIC_RELEASE);
 	if (census->n_holders)
 		common = census->n_newest == census->n_holders ? census->newest_gen : GEN_REVOKED;
 	__atomic_store_n(&census->common_gen, common, __ATOMIC_RELEASE);
@@ -326,13 +331,21 @@ bool cfs_lockstate_may_hold(struct cfs_client *c, uint64_t owner)
 
 /* ---- fencing ---- */
 
-/* All that I/O pays while no lock is revoked. */
-static bool none_revoked(struct cfs_client *c, uint64_t ino)
+/* All that I/O pays while no lock is revoked. A fence can reach into other shards. */
+static bool none_revoked(struct cfs_client *c)
 {
-	uint64_t gen = __atomic_load_n(
-		&cfs_inodes_lockstate(c)->shards[cfs_shard_of(ino)].common_gen, __ATOMIC_ACQUIRE);
+	const struct cfs_lockstate *s = cfs_inodes_lockstate(c);
 
-	return gen == GEN_NO_HOLDERS || is_current(c, ino, gen);
+	for (uint64_t left = __atomic_load_n(&s->used_shards, __ATOMIC_ACQUIRE); left;
+	     left &= left - 1) {
+		const int shard = __builtin_ctzll(left);
+		const uint64_t gen =
+			__atomic_load_n(&s->shards[shard].common_gen, __ATOMIC_ACQUIRE);
+
+		if (gen != GEN_NO_HOLDERS && !is_live_session(&c->mds[shard], gen))
+			return false;
+	}
+	return true;
 }
 
 /* Buffered reads and writes name a thread but no lock owner. Signal 0 only tests the ids. */
@@ -390,7 +403,7 @@ static bool find_revoked(struct cfs_client *c, uint64_t ino, uint64_t fh_id)
 
 bool cfs_lockstate_revoked(struct cfs_client *c, const struct cfs_fh *fh)
 {
-	return !none_revoked(c, fh->i->ino) && find_revoked(c, fh->i->ino, fh->id);
+	return !none_revoked(c) && find_revoked(c, fh->i->ino, fh->id);
 }
 
 static bool is_downgrade(const struct holder *h, const struct cfs_lock_req *lock)
@@ -408,7 +421,7 @@ enum cfs_lock_verdict cfs_lockstate_judge(struct cfs_client *c, uint64_t fh_id,
 	enum cfs_lock_verdict verdict = CFS_LOCK_PROCEEDS;
 	const struct holder *h;
 
-	if (lock->kind == CFS_LOCK_UNLOCK || none_revoked(c, ino))
+	if (lock->kind == CFS_LOCK_UNLOCK || none_revoked(c))
 		return verdict;
 	pthread_mutex_lock(&s->lock);
 	h = find_holder(s, fh_id, lock);
@@ -418,14 +431,14 @@ enum cfs_lock_verdict cfs_lockstate_judge(struct cfs_client *c, uint64_t fh_id,
 	return verdict;
 }
 
-void cfs_lockstate_await_release(struct cfs_client *c, uint64_t ino)
+void cfs_lockstate_await_release(struct cfs_client *c)
 {
 	struct cfs_lockstate *s = cfs_inodes_lockstate(c);
 	uint64_t locked[AWAITED_MAX];
 	const struct holder *h;
 	unsigned n = 0;
 
-	if (cfs_likely(none_revoked(c, ino)))
+	if (cfs_likely(none_revoked(c)))
 		return;
 	pthread_mutex_lock(&s->lock);
 	cfs_htable_for_each(h, &s->by_ino, node)
@@ -445,22 +458,23 @@ static bool is_user_process(pid_t tid)
 	return cfs_proc_status((uint32_t)tid, "VmSize:", size, sizeof(size));
 }
 
-/* True if the caller has lost a write lock on a file in @dir other than @except. */
+/* True if the caller has lost a write lock on a file other than @except, in @dir or above it. */
 static bool is_barred_from(struct cfs_client *c, uint64_t dir, uint64_t except)
 {
 	struct cfs_lockstate *s = cfs_inodes_lockstate(c);
 	const struct cfs_thread *t;
 	const struct holder *h;
 
-	if (!dir || none_revoked(c, dir))
+	if (none_revoked(c))
 		return false;
 	t = cfs_thread_self(c);
 	if (!t->serves)
 		return false;
 	pthread_mutex_lock(&s->lock);
 	cfs_htable_for_each(h, &s->by_ino, node)
-		if (h->dir == dir && h->write_ranges.n && h->ino != except &&
-		    !is_current(c, h->ino, h->session_gen) && covers_caller(h, t))
+		if (h->write_ranges.n && h->ino != except &&
+		    !is_current(c, h->ino, h->session_gen) && covers_caller(h, t) &&
+		    cfs_paths_may_contain(cfs_dcache_paths(c->dcache), h->dir, dir))
 			break;
 	pthread_mutex_unlock(&s->lock);
 	return h && (!t->pid || is_user_process((pid_t)t->pid));
@@ -470,7 +484,7 @@ static bool is_beside_lost_lock(struct cfs_client *c, uint64_t ino)
 {
 	const struct cfs_thread *t = cfs_thread_self(c);
 
-	return !none_revoked(c, ino) &&
+	return !none_revoked(c) &&
 	       is_barred_from(c, directory_of(c, ino, t->n_fhs ? t->fhs[t->n_fhs - 1] : NULL), ino);
 }
 
@@ -481,7 +495,7 @@ bool cfs_lockstate_fenced(struct cfs_client *c, uint64_t ino)
 	for (unsigned i = 0; i < t->n_fhs; i++)
 		if (cfs_lockstate_revoked(c, t->fhs[i]))
 			return true;
-	if (!t->n_fhs && !none_revoked(c, ino) && find_revoked(c, ino, 0))
+	if (!t->n_fhs && !none_revoked(c) && find_revoked(c, ino, 0))
 		return true;
 	return is_beside_lost_lock(c, ino);
 }

@@ -6,11 +6,11 @@
  * fails with EIO until the application has released all its locks on the file or closed it. This
  * applies to the open file that took the lock, to the whole process for an fcntl(2) lock, and to
  * the login session for an exclusive flock(2) lock. After the loss of a write lock, these cannot
- * change that file's directory or the other files in it either, because the lock may protect them.
+ * change anything in that file's directory or below it either, because the lock may protect it.
  *
- * Thread-safe. Only the leaf mutex of persist.h is taken under this one, so callers may hold any
- * other lock. There is at most one record per open file and lock owner, and no more ranges than were
- * granted.
+ * Thread-safe. Only the leaf mutexes of persist.h and paths.h are taken under this one, so callers
+ * may hold any other lock. There is at most one record per open file and lock owner, and no more
+ * ranges than were granted.
  */
 #ifndef CFS_CLIENT_LOCKSTATE_H
 #define CFS_CLIENT_LOCKSTATE_H
@@ -67,9 +67,9 @@ enum cfs_lock_verdict cfs_lockstate_judge(struct cfs_client *c, uint64_t fh_id,
 					  const struct cfs_lock_req *lock);
 /*
  * close(2) returns before the RELEASE that ends a fence. This waits for one that may be on its way,
- * before the caller uses the shard of @ino. No lock may be held.
+ * before the caller uses a file. No lock may be held.
  */
-void cfs_lockstate_await_release(struct cfs_client *c, uint64_t ino);
+void cfs_lockstate_await_release(struct cfs_client *c);
 /* cfs_upward_ops.fenced */
 bool cfs_lockstate_fenced(struct cfs_client *c, uint64_t ino);
 /* cfs_upward_ops.forbids */
