@@ -55,7 +55,7 @@ int cfs_fs_admit_write(struct cfs_op *op, struct cfs_fh *fh, struct cfs_io *io)
 	if (err || io->how & CFS_DATA_MAPPED)
 		return err;
 	if (!(fh->flags & O_APPEND))
-		err = cfs_order_overwrite(op, fh->i->data, fh->i->ino, io->off);
+		err = cfs_order_write(op, fh->i, io);
 	if (err)
 		return err;
 	/* Nobody caches the attributes of a file that is written through. */

@@ -13,23 +13,35 @@ void cfs_order_closed(const struct cfs_op *op, const struct cfs_fh *fh)
 		cfs_data_note_closed(fh->i->data, cfs_login_of(op->tid));
 }
 
-static int store_others(const struct cfs_op *op, uint64_t victim)
+static int store_others(const struct cfs_op *op, uint64_t victim,
+			const struct cfs_waiting_write *write)
 {
 	const struct cfs_closed_set files = { .login = cfs_login_of(op->tid), .except = victim };
 
-	return cfs_op_errno(cfs_data_store_closed(op->c, files));
+	return cfs_op_errno(cfs_data_store_closed(op->c, files, write));
 }
 
 int cfs_order_destruction(const struct cfs_op *op)
 {
-	return cfs_data_any_closed(op->c) ? store_others(op, 0) : 0;
+	return cfs_data_any_closed(op->c) ? store_others(op, 0, NULL) : 0;
+}
+
+static bool must_order(const struct cfs_op *op, struct cfs_data *d, uint64_t off)
+{
+	return cfs_data_any_closed(op->c) && !cfs_data_pass(d) && cfs_data_may_have_stored(d, off);
 }
 
 int cfs_order_overwrite(const struct cfs_op *op, struct cfs_data *d, uint64_t ino, uint64_t off)
 {
-	if (!cfs_data_any_closed(op->c) || cfs_data_pass(d) || !cfs_data_may_have_stored(d, off))
-		return 0;
-	return store_others(op, ino);
+	return must_order(op, d, off) ? store_others(op, ino, NULL) : 0;
+}
+
+int cfs_order_write(const struct cfs_op *op, const struct cfs_inode *inode, const struct cfs_io *io)
+{
+	const struct cfs_waiting_write write = { inode->data, io->off, io->off + io->size,
+						 io->how };
+
+	return must_order(op, inode->data, io->off) ? store_others(op, inode->ino, &write) : 0;
 }
 
 /* A symlink counts, because it may be all that names the last complete checkpoint. */
@@ -76,16 +88,16 @@ int cfs_order_removal(struct cfs_op *op, uint64_t dir, const char *name, size_t 
 		return 0;
 	/* The entry is a snapshot, or others may have replaced it unnoticed. */
 	if (cfs_ino_is_view(dir) || !cfs_client_live(c, dir))
-		return store_others(op, 0);
+		return store_others(op, 0, NULL);
 	if (cfs_dcache_name(c->dcache, dir, name, len, 0, &victim) == CFS_DC_ABSENT &&
 	    cfs_op_ttl(c, dir).until_ns)
 		return 0;
 	if (!victim)
 		victim = cfs_hint_get(c, dir, name, len);
 	if (victim)
-		return may_hold_data(c, victim) ? store_others(op, victim) : 0;
+		return may_hold_data(c, victim) ? store_others(op, victim, NULL) : 0;
 	rc = look_up(op, dir, name, len);
 	if (cfs_given_up(rc))
 		return cfs_op_errno(rc);
-	return rc == ENOENT ? 0 : store_others(op, 0);
+	return rc == ENOENT ? 0 : store_others(op, 0, NULL);
 }

@@ -9,7 +9,7 @@
 #ifndef CFS_CLIENT_ORDER_H
 #define CFS_CLIENT_ORDER_H
 
-#include "client/fs/op.h"
+#include "client/fs/fs.h"
 
 /* The caller closes a descriptor of @fh, through which it may have written. */
 void cfs_order_closed(const struct cfs_op *op, const struct cfs_fh *fh);
@@ -18,6 +18,9 @@ void cfs_order_closed(const struct cfs_op *op, const struct cfs_fh *fh);
 int cfs_order_destruction(const struct cfs_op *op);
 /* Before the file's bytes from @off on are cut off or replaced. */
 int cfs_order_overwrite(const struct cfs_op *op, struct cfs_data *d, uint64_t ino, uint64_t off);
+/* The same for a write, which may keep a page of the kernel locked. */
+int cfs_order_write(const struct cfs_op *op, const struct cfs_inode *inode,
+		    const struct cfs_io *io);
 /* Before the entry @name of @dir is removed or replaced, if there is one. */
 int cfs_order_removal(struct cfs_op *op, uint64_t dir, const char *name, size_t len);
 

@@ -197,15 +197,19 @@ static bool next_due(const struct cfs_data *d, struct cfs_range *range)
  * A write without the exclusive lease holds page locks and waits for the leader, perhaps for this
  * very recall. Its locked pages are *suspect*, and are dropped once it has been answered.
  */
-static bool sweep_range(struct cfs_data *d, struct cfs_range range, bool *exact)
+static bool sweep_beside_write(struct cfs_data *d, struct cfs_range range, bool *exact)
 {
-	cfs_lease_step(d, *exact && d->pages.blocked.n ? CFS_LE_HOLD : CFS_LE_DROP);
-	if (!d->pages.blocked.n)
-		return inval_wait(d, range.off, range.end);
 	d->pages.suspect = true;
 	if (d->pages.mapping_blocked || !*exact)
 		cfs_pages_outlive(d);
 	return inval_beside_write(d, range.off, range.end, exact);
+}
+
+static bool sweep_range(struct cfs_data *d, struct cfs_range range, bool *exact)
+{
+	cfs_lease_step(d, *exact && d->pages.blocked.n ? CFS_LE_HOLD : CFS_LE_DROP);
+	return d->pages.blocked.n ? sweep_beside_write(d, range, exact) :
+				    inval_wait(d, range.off, range.end);
 }
 
 enum round_end {
@@ -282,26 +286,42 @@ enum cfs_sweep cfs_pages_sweep_shared(struct cfs_data *d, bool may_decline)
 }
 
 /* Once the lease is lost, requests wait for the end of the recall with their pages locked. */
-static uint32_t until_lost(const struct cfs_data *d, const void *unused)
+static bool is_exclusive(const struct cfs_data *d)
 {
-	(void)unused;
-	return cfs_lease_mode(d) == CFS_LEASE_EXCL ? CFS_DATA_FOR_EVER : 0;
+	return cfs_lease_mode(d) == CFS_LEASE_EXCL;
 }
 
-static void drop_exclusive(struct cfs_data *d, struct cfs_range range)
+static uint32_t until_hindered(const struct cfs_data *d, const void *)
 {
+	return is_exclusive(d) && !d->pages.aside ? CFS_DATA_FOR_EVER : 0;
+}
+
+/* False: a write has begun to stand aside, or the lease was lost. */
+static bool drop_exclusive(struct cfs_data *d, struct cfs_range range)
+{
+	const uint32_t blocked_seq = d->pages.blocked_seq;
+	bool done;
+
 	set_sweep(d, range.off, range.end);
-	if ((!d->n_open && !cfs_pages_recall_holds_reads(d)) ||
-	    (!drop_around_reads(d, range.off, range.end, until_lost, NULL) && until_lost(d, NULL)))
+	done = (d->n_open || cfs_pages_recall_holds_reads(d)) &&
+	       drop_around_reads(d, range.off, range.end, until_hindered, NULL);
+	if (!done && is_exclusive(d) && d->pages.blocked_seq == blocked_seq) {
 		cfs_pages_drop_now(d, range.off, range.end);
+		done = true;
+	}
 	set_sweep(d, 0, 0);
+	return done;
 }
 
 void cfs_pages_sweep_exclusive(struct cfs_data *d)
 {
+	bool exact = true;
+
 	cfs_lease_step(d, CFS_LE_DROP);
-	for (struct cfs_range range = { 0 }; until_lost(d, NULL) && next_due(d, &range);)
-		drop_exclusive(d, range);
+	for (struct cfs_range range = { 0 }; is_exclusive(d) && next_due(d, &range);)
+		for (bool done = false; !done && is_exclusive(d);)
+			done = d->pages.aside ? sweep_beside_write(d, range, &exact) :
+						drop_exclusive(d, range);
 }
 
 /* ---- requests that meet the recall ---- */

@@ -159,15 +159,20 @@ static int store_closed(struct cfs_data *d, uint64_t last_close)
 	return 0;
 }
 
-int cfs_data_store_closed(struct cfs_client *c, struct cfs_closed_set files)
+int cfs_data_store_closed(struct cfs_client *c, struct cfs_closed_set files,
+			  const struct cfs_waiting_write *write)
 {
 	struct cfs_closed_search search = { .wanted = files };
 	struct cfs_data *found[CFS_DATA_FLUSH_MANY];
 	struct batch b = { .files = found };
+	bool stands_aside = false;
 	int rc = 0;
 
 	while (!rc && (b.n = cfs_dirty_find_closed(cfs_data_ctx_of(c), &search, found,
 						   CFS_ARRAY_SIZE(found)))) {
+		if (write && !stands_aside)
+			stands_aside =
+				cfs_pages_stand_aside(write->d, write->off, write->end, write->how);
 		/* A caller of the library could not cancel the batch. */
 		if (b.n > 1 && !cfs_data_may_detach(found[0]) &&
 		    cfs_call_steadily(c, flush_batch, &b))
@@ -178,6 +183,8 @@ int cfs_data_store_closed(struct cfs_client *c, struct cfs_closed_set files)
 			cfs_data_put(found[i]);
 		}
 	}
+	if (stands_aside)
+		cfs_pages_stand_aside_end(write->d);
 	return rc;
 }
 

@@ -45,4 +45,6 @@ TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --seed 48000180 --without packing --
 TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --seed 48000310 --without packing --without wrong-states
 # A session that is late for a new leader keeps no outdated entries, pages or write-backs.
 simulate --seeds 300 --with outages --with failovers --with files --with lost-replies
+# A write that waits for its job's stranded file does not hold up the recall of both.
+TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --seed 9300799
 done_testing

@@ -44,7 +44,7 @@ static int teardown(void **state)
 
 static int store(uint32_t login, uint64_t except)
 {
-	return cfs_data_store_closed(fake.clients, (struct cfs_closed_set){ login, except });
+	return cfs_data_store_closed(fake.clients, (struct cfs_closed_set){ login, except }, NULL);
 }
 
 static void only_the_other_files_of_the_job_are_stored(void **state)
