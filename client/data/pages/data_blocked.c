@@ -108,6 +108,9 @@ static uint32_t time_left(const struct cfs_data *d, const void *arg)
 	if (d->pages.mapping_blocked || cfs_lease_losses(d) != attempt->lost_seq ||
 	    reads_seq(d) != attempt->reads_seq)
 		return 0;
+	/* Pages that stayed would be outdated for as long as that write waits, which has no limit. */
+	if (d->pages.aside && !d->g->p.large_folios)
+		return CFS_DATA_FOR_EVER;
 	return cfs_data_ms_until(attempt->until_ms);
 }
 

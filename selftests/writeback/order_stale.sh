@@ -1,0 +1,56 @@
+#!/bin/bash
+# A write waits for its job's other files, and a slow read holds up the file's recall. The recall
+# must still drop the write's page, or its mount would miss another mount's change to that page.
+# lane: long
+# parallel: idle
+. "$T_TOP/selftests/lib/tap.sh"
+. "$T_TOP/selftests/lib/cluster.sh"
+. "$T_TOP/selftests/lib/servers.sh"
+. "$T_TOP/selftests/lib/health.sh"
+. "$T_TOP/selftests/lib/nodes.sh"
+
+SERVER_SIZE=256M SERVER_LINES="lease_ms = 20000" CLUSTER_ADDR=$NODES_ADDR
+servers_begin
+server_make 1 ""
+try "the metadata server starts" wait_for 30 servers_led
+nodes_add_storage 2
+try "it holds no file data" target drain 1
+try "the cluster settles" wait_for 60 nodes_settled
+cluster_mount a writeback_delay=3600
+cluster_mount b
+
+PYTHONPATH=$T_TOP/selftests/lib tap_from python3 -B - "$(cluster_pid server2)" <<'END'
+import os, signal, sys
+from concurrent.futures import ThreadPoolExecutor, wait
+from locking import check, create, done
+
+STORAGE, PAGE = int(sys.argv[1]), 14 << 20
+there = create("b/file")
+os.write(there, b"o" * (16 << 20))
+os.fsync(there)
+here = create("a/file")
+os.posix_fadvise(here, 0, 0, os.POSIX_FADV_RANDOM)
+os.pread(here, 4096, PAGE)
+with open("a/copy", "wb") as copy:
+    copy.write(os.urandom(1 << 20))
+
+with ThreadPoolExecutor(3) as threads:
+    os.kill(STORAGE, signal.SIGSTOP)
+    try:
+        write = threads.submit(os.pwrite, here, b"A", PAGE)
+        check(wait([write], 1).not_done, {write}, "a write waits for storage")
+        read = threads.submit(os.pread, here, 1, 1 << 20)
+        check(wait([read], 0.2).not_done, {read}, "and so does a read")
+        change = threads.submit(os.pwrite, there, b"B", PAGE + 20)
+        wait([change], 3)
+    finally:
+        os.kill(STORAGE, signal.SIGCONT)
+    check(change.result(), 1, "another mount changes the write's page")
+    check(os.pread(here, 1, PAGE + 20), b"B", "the first mount sees that change")
+check({os.pread(fd, 21, PAGE) for fd in (here, there)}, {b"A" + b"o" * 19 + b"B"}, "both mounts agree")
+done()
+END
+cluster_umount a
+cluster_umount b
+servers_stop
+done_testing
