@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #define SHARDS 32u
 #define DEPTH_MAX 256u /* outdated records can form a cycle */
@@ -24,6 +25,7 @@ struct record {
 	uint64_t parent;
 	uint32_t mode, uid, gid;
 	enum lru lru;
+	bool has_other_names;
 	char name[];
 };
 
@@ -121,6 +123,7 @@ void cfs_paths_put(struct cfs_paths *paths, uint64_t parent, const char *name, s
 		r->mode = cfs_le32_to_cpu(attr->mode);
 		r->uid = cfs_le32_to_cpu(attr->uid);
 		r->gid = cfs_le32_to_cpu(attr->gid);
+		r->has_other_names = !S_ISDIR(r->mode) && cfs_le32_to_cpu(attr->nlink) > 1;
 		memcpy(r->name, name, len);
 		r->name[len] = '\0';
 		insert(s, r, lru);
@@ -140,6 +143,7 @@ bool cfs_paths_get(struct cfs_paths *paths, uint64_t ino, struct cfs_path_entry 
 		ret_entry->mode = r->mode;
 		ret_entry->uid = r->uid;
 		ret_entry->gid = r->gid;
+		ret_entry->has_other_names = r->has_other_names;
 		memcpy(ret_entry->name, r->name, strlen(r->name) + 1);
 	}
 	pthread_mutex_unlock(&s->lock);
@@ -154,18 +158,25 @@ void cfs_paths_remove(struct cfs_paths *paths, uint64_t ino)
 	pthread_mutex_unlock(&s->lock);
 }
 
-bool cfs_paths_may_contain(struct cfs_paths *paths, uint64_t top, uint64_t dir)
+bool cfs_paths_may_lead_to(struct cfs_paths *paths, uint64_t parent, const char *name, size_t len,
+			   uint64_t dir)
 {
 	struct cfs_path_entry entry;
 
-	for (unsigned depth = 0; top && dir != top && depth < DEPTH_MAX; depth++) {
-		if (dir == CFS_INO_ROOT)
-			return false;
-		if (!cfs_paths_get(paths, dir, &entry))
-			break;
+	for (unsigned depth = 0; dir != CFS_INO_ROOT; depth++) {
+		if (depth == DEPTH_MAX || !cfs_paths_get(paths, dir, &entry))
+			return true;
+		if (entry.parent == parent &&
+		    (!len || (strlen(entry.name) == len && !memcmp(entry.name, name, len))))
+			return true;
 		dir = entry.parent;
 	}
-	return true;
+	return false;
+}
+
+bool cfs_paths_may_contain(struct cfs_paths *paths, uint64_t top, uint64_t dir)
+{
+	return !top || dir == top || cfs_paths_may_lead_to(paths, top, "", 0, dir);
 }
 
 void cfs_paths_written(struct cfs_paths *paths, uint64_t ino)

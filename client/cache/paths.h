@@ -19,6 +19,7 @@ struct cfs_paths;
 struct cfs_path_entry {
 	uint64_t parent;
 	uint32_t mode, uid, gid;
+	bool has_other_names;
 	char name[CFS_NAME_MAX + 1];
 };
 
@@ -34,6 +35,9 @@ void cfs_paths_remove(struct cfs_paths *paths, uint64_t ino);
 
 /* False only if @dir is known to be neither @top nor below it. Either may be 0 for "unknown". */
 bool cfs_paths_may_contain(struct cfs_paths *paths, uint64_t top, uint64_t dir);
+/* The same for the entry @name of @parent in place of @top. With @len 0, for all its entries. */
+bool cfs_paths_may_lead_to(struct cfs_paths *paths, uint64_t parent, const char *name, size_t len,
+			   uint64_t dir);
 
 /* Move @ino and its ancestors to the front of the list of written files. */
 void cfs_paths_written(struct cfs_paths *paths, uint64_t ino);

@@ -59,8 +59,9 @@ struct cfs_upward_ops {
 	bool (*fenced)(struct cfs_client *c, uint64_t ino);
 	/* The same for an fcntl(2) lock of the calling process on any file. It scans all locks. */
 	bool (*lost_locks)(struct cfs_client *c);
-	/* The same for a mutation with this fixed part, if a revoked lock may protect what it changes. */
-	bool (*forbids)(struct cfs_client *c, uint16_t opcode, const void *fixed);
+	/* The same for a mutation, if a revoked lock may protect what it changes. @names follow @fixed. */
+	bool (*forbids)(struct cfs_client *c, uint16_t opcode, const void *fixed,
+			const struct iovec *names);
 
 	/* A silent session resumes (wire_silence.h). These may wait, but not for a server. */
 	void (*locks_revoked)(struct cfs_client *c, const uint64_t *inos, unsigned n);

@@ -65,6 +65,7 @@ static int fh_new(struct cfs_op *op, const struct cfs_attr *attr, int flags, str
 		return ENOMEM;
 	fh->flags = flags;
 	fh->opener = cfs_payer_current();
+	fh->opener_tid = op->tid;
 	fh->parent = cfs_le64_to_cpu(attr->parent);
 	fh->i = cfs_inode_get(op->c, cfs_attr_ino(attr));
 	if (!fh->i) {

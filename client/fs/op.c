@@ -209,7 +209,7 @@ int cfs_op_mutate(struct cfs_op *op, struct cfs_op_req *r, size_t want, const ui
 
 	r->mutating = true;
 	cfs_lockstate_await_release(op->c);
-	if (cfs_lockstate_forbids(op->c, r->opcode, r->fixed))
+	if (cfs_lockstate_forbids(op->c, r->opcode, r->fixed, r->more))
 		return EIO;
 	if (cfs_async_call(op, r))
 		return 0;

@@ -35,6 +35,7 @@ struct cfs_fh {
 	bool flocked; /* atomic: it may hold a flock(2) lock */
 	bool closing; /* counted in cfs_inode.closing, under its lock */
 	struct cfs_payer opener;
+	uint32_t opener_tid; /* answers for the stores through its mappings; 0 if unknown */
 	struct cfs_dirbuf *dir; /* of directories */
 };
 

@@ -1,4 +1,5 @@
 """lock_lost.py MOUNT OTHER_MOUNT DAEMON_PID: see lock_lost.sh."""
+import mmap
 import os
 import signal
 import subprocess
@@ -43,6 +44,12 @@ def rewrite(name):
     write(create(path(name)))
 
 
+def store_mapped(name):
+    mapping = mmap.mmap(create(path(name)), 0)
+    mapping[0] = 1
+    mapping.flush()
+
+
 def prepare(name):
     files[name] = fd = create(path(name))
     os.write(fd, b"old")
@@ -82,6 +89,9 @@ prepare("never locked")
 prepare("neighbour")
 prepare("tables/open")
 os.close(prepare("out/a/part"))
+os.close(prepare("tables/mapped"))
+prepare("tables/linked")
+os.link(path("tables/linked"), path("second link"))
 os.close(prepare("count"))
 for kind in KINDS:
     lock(kind, prepare(kind))
@@ -131,6 +141,12 @@ check([reap(spawn(rewrite, "count")), reap(spawn(rewrite, "flock")), reap(spawn(
 check([outcome(write, files["tables/open"]), outcome(os.mkdir, path("tables/new")),
        reap(spawn(rewrite, "out/a/part")), reap(spawn(os.unlink, path("out/a/part")))],
       ["EIO"] * 4, f"{HERE}: the fences include subdirectories")
+check([outcome(store_mapped, "tables/mapped"), outcome(write, files["tables/linked"])], ["EIO"] * 2,
+      f"{HERE}: and mappings, and files that also have a name elsewhere")
+TOP = f"{HERE}/{HERE}"
+check([outcome(os.rename, f"{TOP}/flock", f"{TOP}/moved"), outcome(os.rename, TOP, f"{TOP}.moved"),
+       outcome(os.chmod, f"{TOP}/flock", 0o700), outcome(os.rename, path("resumed"), path("renamed"))],
+      ["EIO", "EIO", "EIO", "ok"], f"{HERE}: and the lock's directory, but not its neighbours")
 check([in_other_job(rewrite, "count"), in_other_job(rewrite, "out/a/part")], ["ok"] * 2,
       f"{HERE}: but not for the user's other jobs")
 for kind in KINDS:

@@ -195,13 +195,15 @@ static void holder_revoke(struct cfs_client *c, struct holder *h)
 	save(c, h->ino, h->fh_id);
 }
 
-/* 0 if it is unknown. @fh may be NULL. */
+/* 0 if it is unknown, as with several links. @fh may be NULL. */
 static uint64_t directory_of(struct cfs_client *c, uint64_t ino, const struct cfs_fh *fh)
 {
 	struct cfs_path_entry entry;
 
+	if (ino == CFS_INO_ROOT)
+		return ino;
 	if (cfs_paths_get(cfs_dcache_paths(c->dcache), ino, &entry))
-		return entry.parent;
+		return entry.has_other_names ? 0 : entry.parent;
 	return fh && fh->i->ino == ino ? fh->parent : 0;
 }
 
@@ -354,6 +356,19 @@ static bool is_thread_of(pid_t tid, pid_t pid)
 	return tid > 0 && pid > 0 && (!tgkill(pid, tid, 0) || errno == EPERM);
 }
 
+static const struct cfs_fh *latest_file(const struct cfs_thread *t)
+{
+	return t->n_fhs ? t->fhs[t->n_fhs - 1] : NULL;
+}
+
+/* The write-back of a mapping has no caller, so it counts as a call of the file's opener. */
+static uint32_t caller_of(const struct cfs_thread *t)
+{
+	if (!t->writes_pages)
+		return t->pid;
+	return latest_file(t) ? latest_file(t)->opener_tid : 0;
+}
+
 /*
  * Whether the lock fences this thread's caller beyond the open file that took it. The holder of an
  * flock(2) lock often leaves the work to its children. Callers outside the PID namespace cannot be
@@ -361,11 +376,13 @@ static bool is_thread_of(pid_t tid, pid_t pid)
  */
 static bool covers_caller(const struct holder *h, const struct cfs_thread *t)
 {
-	if (t->writes_pages)
+	const uint32_t tid = caller_of(t);
+
+	if (t->writes_pages && !tid)
 		return false;
 	if (h->space == CFS_LOCK_FLOCK)
-		return h->write_ranges.n && h->login == cfs_login_of(t->pid);
-	return h->pid ? is_thread_of((pid_t)t->pid, h->pid) : h->write_ranges.n && !t->pid;
+		return h->write_ranges.n && h->login == cfs_login_of(tid);
+	return h->pid ? is_thread_of((pid_t)tid, h->pid) : h->write_ranges.n && !tid;
 }
 
 static bool find_revoked(struct cfs_client *c, uint64_t ino, uint64_t fh_id)
@@ -458,8 +475,34 @@ static bool is_user_process(pid_t tid)
 	return cfs_proc_status((uint32_t)tid, "VmSize:", size, sizeof(size));
 }
 
-/* True if the caller has lost a write lock on a file other than @except, in @dir or above it. */
-static bool is_barred_from(struct cfs_client *c, uint64_t dir, uint64_t except)
+/* What a request changes. */
+struct change {
+	uint64_t dir; /* 0 if it is unknown */
+	uint64_t ino; /* if not 0: this inode, which is in @dir */
+	const struct iovec
+		*tree; /* if set: all below this entry of @dir, or below any if it is empty */
+};
+
+static bool reaches(struct cfs_paths *paths, const struct change *change, uint64_t top)
+{
+	const struct iovec *tree = change->tree;
+
+	return top == change->ino || cfs_paths_may_contain(paths, top, change->dir) ||
+	       (tree &&
+		cfs_paths_may_lead_to(paths, change->dir, tree->iov_base, tree->iov_len, top));
+}
+
+/* The locked file may have been moved since. */
+static bool protects(struct cfs_client *c, const struct holder *h, const struct change *change)
+{
+	struct cfs_paths *paths = cfs_dcache_paths(c->dcache);
+	const uint64_t present = directory_of(c, h->ino, NULL);
+
+	return reaches(paths, change, h->dir) || (present && reaches(paths, change, present));
+}
+
+/* True if the caller has lost a write lock on another file, in the directory of @change or above. */
+static bool is_barred(struct cfs_client *c, struct change change)
 {
 	struct cfs_lockstate *s = cfs_inodes_lockstate(c);
 	const struct cfs_thread *t;
@@ -472,20 +515,25 @@ static bool is_barred_from(struct cfs_client *c, uint64_t dir, uint64_t except)
 		return false;
 	pthread_mutex_lock(&s->lock);
 	cfs_htable_for_each(h, &s->by_ino, node)
-		if (h->write_ranges.n && h->ino != except &&
+		if (h->write_ranges.n && h->ino != change.ino &&
 		    !is_current(c, h->ino, h->session_gen) && covers_caller(h, t) &&
-		    cfs_paths_may_contain(cfs_dcache_paths(c->dcache), h->dir, dir))
+		    protects(c, h, &change))
 			break;
 	pthread_mutex_unlock(&s->lock);
-	return h && (!t->pid || is_user_process((pid_t)t->pid));
+	return h && (!caller_of(t) || is_user_process((pid_t)caller_of(t)));
+}
+
+static bool is_barred_from(struct cfs_client *c, uint64_t dir, const struct iovec *tree)
+{
+	return is_barred(c, (struct change){ .dir = dir, .tree = tree });
 }
 
 static bool is_beside_lost_lock(struct cfs_client *c, uint64_t ino)
 {
-	const struct cfs_thread *t = cfs_thread_self(c);
-
 	return !none_revoked(c) &&
-	       is_barred_from(c, directory_of(c, ino, t->n_fhs ? t->fhs[t->n_fhs - 1] : NULL), ino);
+	       is_barred(c, (struct change){
+				    .dir = directory_of(c, ino, latest_file(cfs_thread_self(c))),
+				    .ino = ino });
 }
 
 bool cfs_lockstate_fenced(struct cfs_client *c, uint64_t ino)
@@ -502,20 +550,21 @@ bool cfs_lockstate_fenced(struct cfs_client *c, uint64_t ino)
 
 #define FIELD(type, member) cfs_get_le64((const char *)fixed + offsetof(struct type, member))
 
-bool cfs_lockstate_forbids(struct cfs_client *c, uint16_t opcode, const void *fixed)
+bool cfs_lockstate_forbids(struct cfs_client *c, uint16_t opcode, const void *fixed,
+			   const struct iovec *names)
 {
 	switch (opcode) {
 	case CFS_OP_MKNODE:
-		return is_barred_from(c, FIELD(cfs_mknode_req, dir), 0);
+		return is_barred_from(c, FIELD(cfs_mknode_req, dir), NULL);
 	case CFS_OP_LINK:
-		return is_barred_from(c, FIELD(cfs_link_req, dir), 0);
+		return is_barred_from(c, FIELD(cfs_link_req, dir), NULL);
 	case CFS_OP_UNLINK:
-		return is_barred_from(c, FIELD(cfs_unlink_req, dir), 0);
+		return is_barred_from(c, FIELD(cfs_unlink_req, dir), NULL);
 	case CFS_OP_RENAME:
-		return is_barred_from(c, FIELD(cfs_rename_req, old_dir), 0) ||
-		       is_barred_from(c, FIELD(cfs_rename_req, new_dir), 0);
+		return is_barred_from(c, FIELD(cfs_rename_req, old_dir), &names[0]) ||
+		       is_barred_from(c, FIELD(cfs_rename_req, new_dir), &names[1]);
 	case CFS_OP_CONTROL:
-		return is_barred_from(c, FIELD(cfs_volume_req, ino), 0);
+		return is_barred_from(c, FIELD(cfs_volume_req, ino), &(struct iovec){});
 	case CFS_OP_SETATTR:
 	case CFS_OP_SETXATTR:
 		return is_beside_lost_lock(c, cfs_get_le64(fixed));

@@ -18,6 +18,7 @@
 #include <claudefs/wire.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/uio.h>
 
 struct cfs_client;
 struct cfs_fh;
@@ -73,7 +74,8 @@ void cfs_lockstate_await_release(struct cfs_client *c);
 /* cfs_upward_ops.fenced */
 bool cfs_lockstate_fenced(struct cfs_client *c, uint64_t ino);
 /* cfs_upward_ops.forbids */
-bool cfs_lockstate_forbids(struct cfs_client *c, uint16_t opcode, const void *fixed);
+bool cfs_lockstate_forbids(struct cfs_client *c, uint16_t opcode, const void *fixed,
+			   const struct iovec *names);
 /* cfs_upward_ops.lost_locks */
 bool cfs_lockstate_any_revoked(struct cfs_client *c);
 
