@@ -23,8 +23,11 @@ wrap() { # NAME COMMAND...: binutils are not installed, so they must be told whe
 	mv "$out/bin/$1.$$" "$out/bin/$1"
 }
 mkdir -p "$out/bin"
+options=()
+# With the other type of long double, clang 22 crashes in libbpf. ClaudeFS does not use that type.
+[ "$arch" != ppc64el ] || options=(-mabi=ieeelongdouble -Wno-unsupported-abi)
 wrap cc "$(command -v ccache || echo env)" "${CLANG:-clang-22}" --target="$arch_triplet" -Qunused-arguments \
-	--gcc-install-dir="$tools/lib/gcc-cross/$arch_triplet/12" -B"$tools/$arch_triplet/bin" -L"$tools/$arch_triplet/lib"
+	--gcc-install-dir="$tools/lib/gcc-cross/$arch_triplet/12" -B"$tools/$arch_triplet/bin" -L"$tools/$arch_triplet/lib" "${options[@]}"
 wrap ar "$tools/bin/$arch_triplet-ar"
 
 export PKG_CONFIG_LIBDIR=$root/usr/lib/$arch_triplet/pkgconfig:$root/usr/share/pkgconfig PKG_CONFIG_PATH=
