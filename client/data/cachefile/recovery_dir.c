@@ -122,7 +122,6 @@ static int open_entry(int cachedir, const char *name, int fds[FILE_COUNT])
 
 	if (dir < 0)
 		return -errno;
-	fds[FILE_PATH] = -1;
 	fds[FILE_RANGES] = openat(dir, names[FILE_RANGES], O_WRONLY | O_APPEND | O_CLOEXEC);
 	fds[FILE_DATA] = openat(dir, names[FILE_DATA], O_WRONLY | O_CLOEXEC);
 	return fds[FILE_RANGES] < 0 || fds[FILE_DATA] < 0 ? close_entry(dir, fds, -ENOENT) : dir;
@@ -132,7 +131,7 @@ int cfs_recovery_add(int cachedir, uint64_t ino, struct cfs_range range, const v
 		     const char *path, char name[CFS_RECOVERY_NAME_MAX])
 {
 	const size_t len = range.end - range.off;
-	int fds[FILE_COUNT], rc = 0;
+	int fds[FILE_COUNT] = { -1, -1, -1 }, rc = 0;
 	int dir = open_entry(cachedir, name, fds);
 	ssize_t n;
 
