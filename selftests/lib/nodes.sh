@@ -34,6 +34,14 @@ nodes_separate() { # CLUSTER-LINES STORAGE-NODE...: three metadata servers that 
 	for i in 1 2 3; do try "target $i is drained" target drain $i; done
 	try "the cluster settles" wait_for 120 nodes_settled
 }
+nodes_pair() { # one metadata server, and storage node 2 with all file data
+	servers_begin
+	server_make 1 ""
+	try "the metadata server starts" wait_for 30 servers_led
+	nodes_add_storage 2
+	try "it holds no file data" target drain 1
+	try "the cluster settles" wait_for 60 nodes_settled
+}
 nodes_settled() { # healthy, and nothing moves, twice in a row
 	local _
 	for _ in 1 2; do

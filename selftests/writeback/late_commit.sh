@@ -13,12 +13,7 @@
 commit_is_queued() { ss -Htn 'sport = :9511' | awk '$2 == 184 { found = 1 } END { exit !found }'; }
 
 SERVER_SIZE=256M SERVER_LINES="lease_ms = 20000" CLUSTER_ADDR=$NODES_ADDR
-servers_begin
-server_make 1 ""
-try "the metadata server starts" wait_for 30 servers_led
-nodes_add_storage 2
-try "it holds no file data" target drain 1
-try "the cluster settles" wait_for 60 nodes_settled
+nodes_pair
 cluster_mount a writeback_delay=3600
 head -c 1M /dev/urandom >data
 cp data a/result

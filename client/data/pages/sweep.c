@@ -285,12 +285,12 @@ enum cfs_sweep cfs_pages_sweep_shared(struct cfs_data *d, bool may_decline)
 	return CFS_SWEEP_DONE;
 }
 
-/* Once the lease is lost, requests wait for the end of the recall with their pages locked. */
 static bool is_exclusive(const struct cfs_data *d)
 {
 	return cfs_lease_mode(d) == CFS_LEASE_EXCL;
 }
 
+/* Once the lease is lost, requests wait for the end of the recall with their pages locked. */
 static uint32_t until_hindered(const struct cfs_data *d, const void *)
 {
 	return is_exclusive(d) && !d->pages.aside ? CFS_DATA_FOR_EVER : 0;
