@@ -46,10 +46,11 @@ is "$(mount_value a 'm["sessions_lost"]')" 2 "no other session was lost"
 exec {lost}>a/lock
 flock "$lost"
 echo dirty >&"$lost"
+session=$(mount_value a "s[0]['session']")
 read -r _ < <(PYTHONPATH=$T_TOP/selftests/lib python3 -B "$T_TOP/selftests/shards/hang_up.py" "$client")
 echo taken >b/lock
 kill -CONT "$client"
-try "shard 0 has evicted the mount again" wait_for 60 mount_shows a 'm["sessions_lost"]' 3
+try "shard 0 has evicted the mount again" wait_for 60 mount_shows a "s[0]['session'] > $session" True
 fails "the fence of its lock reaches a volume below it, on the other shard" "Input/output error" touch a/v1/below
 exec {lost}>&-
 try "until the lock is closed" touch a/v1/below
