@@ -27,7 +27,7 @@ open(f"{lease}.ready", "w").close()
 open(f"{lease}.go").read()
 os.pwrite(fd, b"A", 0)
 END
-is_writing() { grep -qs '^[0-9]* 0x3 0x[0-9a-f]* 0x1 0x0 ' "/proc/$1/syscall"; } # PID: in the last pwrite(2)
+is_writing() { grep -qs '^[0-9]* 0x[0-9a-f]* 0x[0-9a-f]* 0x1 0x0 ' "/proc/$1/syscall"; } # PID: in the last pwrite(2)
 declare -A jobs
 for lease in shared exclusive; do
 	printf 123 | dd of="b/$lease" conv=fsync status=none

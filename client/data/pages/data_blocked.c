@@ -43,25 +43,6 @@ void cfs_pages_blocked_end(struct cfs_data *d)
 	cfs_pages_drop_later(d, 0, UINT64_MAX);
 }
 
-bool cfs_pages_stand_aside(struct cfs_data *d, uint64_t off, uint64_t end, unsigned how)
-{
-	CFS_DATA_LOCKED(d);
-	if (!cfs_pages_write_may_block(d, off, end, how))
-		return false;
-	cfs_pages_write_begin(d, off, end, how);
-	cfs_pages_blocked_begin(d, off, end, false);
-	d->pages.aside = true; /* The kernel allows one write(2) at a time. */
-	return true;
-}
-
-void cfs_pages_stand_aside_end(struct cfs_data *d)
-{
-	CFS_DATA_LOCKED(d);
-	d->pages.aside = false;
-	cfs_pages_write_end(d, 0, 0, false);
-	cfs_pages_blocked_end(d);
-}
-
 bool cfs_pages_drop_held(struct cfs_data *d, uint64_t off, cfs_data_patience *patience,
 			 const void *arg)
 {

@@ -103,13 +103,6 @@ int cfs_parked_await_as_write(struct cfs_data *d, struct cfs_range range, unsign
 /* A write that holds locks of these pages waits for the exclusive lease: recalls skip them. */
 void cfs_pages_blocked_begin(struct cfs_data *d, uint64_t off, uint64_t end, bool mapped);
 void cfs_pages_blocked_end(struct cfs_data *d);
-/*
- * A write(2) waits for other files, which may wait for the answer to this file's recall. So even the
- * recall of the exclusive lease skips its page. False if it holds none; otherwise the second call
- * must follow. Both take d->lock.
- */
-bool cfs_pages_stand_aside(struct cfs_data *d, uint64_t off, uint64_t end, unsigned how);
-void cfs_pages_stand_aside_end(struct cfs_data *d);
 /* The pages of READs that may be waiting for the recall. Under an inherited lease, all READs do. */
 const struct cfs_rangeset *cfs_pages_waiting_reads(const struct cfs_data *d);
 /*
@@ -125,6 +118,13 @@ bool cfs_pages_drop_held(struct cfs_data *d, uint64_t off, cfs_data_patience *pa
 void cfs_pages_drop_around_reads(struct cfs_data *d, uint64_t off, uint64_t end);
 
 /* ---- data_order.c: reads and writes that meet in one page ---- */
+/*
+ * A write(2) waits for other files, which may wait for the answer to this file's recall. So even the
+ * recall of the exclusive lease skips its page. False if it holds none; otherwise the second call
+ * must follow. Both take d->lock.
+ */
+bool cfs_pages_stand_aside(struct cfs_data *d, uint64_t off, uint64_t end, unsigned how);
+void cfs_pages_stand_aside_end(struct cfs_data *d);
 /* Waits for parked writes, and for a recall that READs have prolonged. Returns 0 or -EINTR. */
 int cfs_pages_admit_read(struct cfs_data *d, uint64_t off, uint64_t end);
 /* For a read that will start again: waits up to 2 s while a recall goes around its pages. */
