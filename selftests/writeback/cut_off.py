@@ -90,7 +90,7 @@ with contextlib.suppress(TimeoutError):
     wait_for(lambda: not is_cached(mapping) and not is_cached(far_page))
 check(is_cached(mapping), False, "its pages go while the client is still cut off")
 check((waiting.done(), is_cached(far_page)), (False, False), "also those behind a waiting read")
-snapshotting = spawn(os.mkdir, f"{HERE}/tree/.snap/s")
+snapshotting = spawn(lambda: (os.setsid(), os.mkdir(f"{HERE}/tree/.snap/s")))  # a job that lost no lock
 reading = concurrent.futures.ThreadPoolExecutor().submit(os.pread, cached, 3, 0)
 guarded = lock("flock", create(f"{THERE}/dirty"))
 os.close(lock("flock", create(f"{THERE}/flocked")))
