@@ -93,7 +93,7 @@ fuzz:						## every fuzz target, FUZZ_SECONDS=60 each
 
 clean:						## what was compiled; keeps build/deps and the data in build/up
 	case $$(readlink $(B)/test-run) in /var/tmp/claudefs-test.*) rm -rf "$$(readlink $(B)/test-run)" ;; esac
-	rm -rf $(addprefix $(B)/,release* asan* tsan* fuzz* bpf dist man proto claudefs-csi.tar deb portable rpm wheel test-run*)
+	rm -rf $(addprefix $(B)/,release* asan* tsan* fuzz* coverage bpf dist man proto claudefs-csi.tar deb portable rpm wheel test-run*)
 
 distclean: clean				## clean, and the libraries of `make deps`
 	rm -rf build/deps build/dl build/kmod build/debian13 $(B)/newest-glibc

@@ -1,7 +1,6 @@
 # test.mk: the test lanes and the linters; see docs/internals/testing.md.
 .PHONY: test test-repeat test-ci test-vm test-long test-portable test-tiers tests-build
 .PHONY: gate-programs lane-programs threaded-units objects check-clang lint lint-changed
-.PHONY: choose-seeds
 
 TEST_VARIANTS := release asan fuzz tsan
 GATE_OPTIONS := --lane gate $(if $(V),,--quiet)
@@ -44,14 +43,6 @@ test-portable:					## other C libraries, the offline build and the packages; nee
 
 test-tiers:					## the POSIX, model, coherence, kill and crash suites in every tier, at full length
 	@T_LONG=1 $(MAKE) --no-print-directory test T='@|^fast-paths/'
-
-# A search that has a file `candidates` runs the seeds in `gate.seeds` in the gate.
-SEARCH ?= $(patsubst selftests/%/candidates,%,$(shell find selftests -name candidates | sort))
-search_programs = $(sort $(shell awk '$$1 == "run" { print $$2 }' $(SEARCH:%=selftests/%/candidates) </dev/null))
-choose-seeds:					## choose the gate's seeds again: SEARCH=sim/fleet/search for one search, CPU_SECONDS=120 for each
-	+@$(MAKE) --no-print-directory VARIANT=release $(addprefix $(B)/release/selftests/,$(search_programs))
-	@$(foreach s,$(SEARCH),selftests/choose_seeds.py selftests/$(s) --programs $(B)/release/selftests \
-		$(if $(CPU_SECONDS),--seconds $(CPU_SECONDS)) &&) true
 
 build_gate := VARIANT=release CC=$(GCC) gate-programs
 build_ci := $(build_gate)

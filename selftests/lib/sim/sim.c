@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/test_assert.h"
 #include "selftests/lib/sim/sim_i.h"
 
 #define POOL_BYTES	(1ull << 30)
@@ -415,6 +416,7 @@ int cfs_sim_create(uint64_t seed, const struct cfs_sim_params *params, struct cf
 	default_u64(&sim->p.disk_max_ns, 200000);
 	default_u64(&sim->p.dead_ns, 30 * CFS_NSEC_PER_SEC);
 	default_u32(&sim->p.skew_ppm, 100);
+	cfs_test_asserts = true;
 	cfs_rng_seed(&sim->rng, seed);
 	cfs_list_init(&sim->lives);
 	*ret_sim = sim;

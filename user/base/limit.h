@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * limit.h - bounds, batch sizes and step sizes that the simulators may shrink.
+ *
+ * A limit is a static variable that only a simulator writes, before it starts a seed. The
+ * simulators therefore run the objects that are released.
+ */
+#ifndef CFS_BASE_LIMIT_H
+#define CFS_BASE_LIMIT_H
+
+#include <stdint.h>
+
+struct cfs_limit {
+	const char *name;
+	void *value;
+	uint64_t full;
+	uint32_t least;
+	uint32_t value_bytes;
+};
+
+/*
+ * CFS_LIMIT() - declares @name at file scope, with the value and the type of @full.
+ *
+ * The code must be correct, though slower, with every value from @least to @full, whatever values
+ * the other limits have. An array takes its size from the constant NAME_FULL. A number that a
+ * stored format, a log entry's result or a peer depends on is not a limit.
+ */
+#define CFS_LIMIT(name, full, least)                                                       \
+	static_assert((least) <= (full) && (sizeof(full) == 4 || sizeof(full) == 8));      \
+	[[maybe_unused]] constexpr typeof(full) name##_FULL = (full);                      \
+	static typeof(full)(name) = (full);                                                \
+	[[gnu::used, gnu::section("cfs_limits"), gnu::aligned(8)]]                         \
+	static struct cfs_limit name##_limit = { __FILE_NAME__ ":" #name, &(name), (full), \
+						 (least), sizeof(name) }
+
+#endif
