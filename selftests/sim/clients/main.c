@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "selftests/lib/sim/small_limits.h"
 #include "selftests/sim/clients/world.h"
 
 #define SEED_CPU_S 120u /* a seed that takes longer is in an endless loop */
@@ -127,6 +128,23 @@ static int remove_entry(const char *path, const struct stat *stat, int type, str
 	return remove(path);
 }
 
+/* The parent prints these, because a signal may have ended the seed. */
+static void print_settings(void)
+{
+	world.features = world.results->features;
+	printf("# features:");
+	for (enum feature feature = 0; feature < FEATURES; feature++)
+		if (uses(feature))
+			printf(" %s", feature_name(feature));
+	putchar('\n');
+	if (uses(USE_SMALL_LIMITS)) {
+		cfs_limits_shrink(world.seed);
+		cfs_limits_print();
+		cfs_limits_restore();
+	}
+	world.features = 0;
+}
+
 static bool run_seed(void)
 {
 	char dir[PATH_MAX];
@@ -149,6 +167,8 @@ static bool run_seed(void)
 	nftw(dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
 	if (WIFSIGNALED(status))
 		printf("# FAILED: %s\n", strsignal(WTERMSIG(status)));
+	if (status)
+		print_settings();
 	return !status;
 }
 

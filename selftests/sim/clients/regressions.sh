@@ -38,13 +38,13 @@ simulate --seeds 10 --with wrong-bits --with names --with files
 # A reply does not replace the cached attributes of a later change.
 simulate --seeds 120 --with temporary --with attributes --with stalls
 # The outcome of a chmod from before an eviction does not bring back an old mtime.
-TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --seed 20185012 --without packing --without wrong-states
+TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --seed 20185012 --without packing --without wrong-states --without small-limits
 # An evicted mount does not take another's COMMIT for its own, although both clocks are behind.
-TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --seed 48000180 --without packing --without wrong-states
+TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --seed 48000180 --without packing --without wrong-states --without small-limits
 # A recall gives no data up for a short error that follows a long wait for targets.
-TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --seed 48000310 --without packing --without wrong-states
+TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --seed 48000310 --without packing --without wrong-states --without small-limits
 # A session that is late for a new leader keeps no outdated entries, pages or write-backs.
 simulate --seeds 300 --with outages --with failovers --with files --with lost-replies
 # A write that waits for its job's stranded file does not hold up the recall of both.
-TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --seed 9300799
+TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --seed 9300799 --without small-limits
 done_testing

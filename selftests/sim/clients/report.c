@@ -64,11 +64,6 @@ void fail(const char *format, ...)
 	for (unsigned i = n_notes - cfs_min(n_notes, NOTES_MAX);
 	     !world.options.trace && i < n_notes; i++)
 		puts(notes[i % NOTES_MAX]);
-	printf("# features:");
-	for (enum feature feature = 0; feature < FEATURES; feature++)
-		if (uses(feature))
-			printf(" %s", feature_name(feature));
-	putchar('\n');
 	_exit(EXIT_FAILURE);
 }
 

@@ -3,6 +3,7 @@
 #include "selftests/sim/clients/world.h"
 
 #include "base/hash.h"
+#include "selftests/lib/sim/small_limits.h"
 #include "selftests/sim/clients/cluster.h"
 #include "selftests/sim/clients/faults.h"
 #include "selftests/sim/clients/programs.h"
@@ -73,6 +74,7 @@ static const struct {
 	[USE_SLICES] = { "slices", 10 },
 	[USE_PACKING] = { "packing", 20 },
 	[USE_WRONG_STATES] = { "wrong-states", 20 },
+	[USE_SMALL_LIMITS] = { "small-limits", 100 },
 };
 
 const char *feature_name(enum feature feature)
@@ -178,6 +180,9 @@ void world_run(void)
 {
 	CFS_ASSERT(!cfs_sim_create(world.seed, NULL, &world.sim));
 	choose_features();
+	world.results->features = world.features;
+	if (uses(USE_SMALL_LIMITS))
+		cfs_limits_shrink(world.seed);
 	tasks_init();
 	cluster_start();
 	n_seats = 2 + pick(SEATS_MAX - 1);

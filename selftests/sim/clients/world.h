@@ -85,6 +85,7 @@ enum feature {
 	USE_SLICES, /* Two shards share the tight quota, and some others. */
 	USE_PACKING, /* Small files are packed a moment after each change. */
 	USE_WRONG_STATES, /* At format level 6: a record of a member's state gets a wrong bit. */
+	USE_SMALL_LIMITS, /* See small_limits.h. */
 	FEATURES,
 };
 
@@ -96,6 +97,7 @@ struct options {
 /* In memory that the parent process shares. */
 struct results {
 	uint64_t hash; /* of all events of the latest seed */
+	uint64_t features; /* of that seed */
 	uint64_t virtual_ns;
 	uint64_t reached[STATES];
 };
