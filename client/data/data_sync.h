@@ -35,20 +35,24 @@ struct cfs_closed_set {
 	uint64_t except; /* an inode, or 0 */
 };
 
-/* A write that is not applied yet. The kernel may keep one of its pages locked. */
-struct cfs_waiting_write {
+/*
+ * A write or a truncation that is not applied yet. The kernel may keep a page of the write locked,
+ * and writes no page back during the truncation.
+ */
+struct cfs_waiting_change {
 	struct cfs_data *d;
-	uint64_t off, end;
+	bool truncates;
+	uint64_t off, end; /* of a write */
 	unsigned how;
 };
 
 /**
  * cfs_data_store_closed() - store the files that a login session has closed; waits as fsync does.
- * @write: waits for this call, so recalls go around it meanwhile. It may be NULL.
+ * @change: waits for this call, so recalls go around it meanwhile. It may be NULL.
  * Return: 0, also if the cluster refuses a file or its data was lost; otherwise -errno.
  */
 int cfs_data_store_closed(struct cfs_client *c, struct cfs_closed_set files,
-			  const struct cfs_waiting_write *write);
+			  const struct cfs_waiting_change *change);
 
 /* Whether the cluster may have bytes of the file from @off on. True if no lease says. */
 bool cfs_data_may_have_stored(struct cfs_data *d, uint64_t off);

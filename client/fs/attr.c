@@ -203,7 +203,7 @@ static int set_size(struct cfs_op *op, uint64_t ino, const struct cfs_setattr *s
 		attr.ino = 0;
 	}
 	cfs_lockstate_await_release(c);
-	rc = cfs_order_overwrite(op, d ? d : fh->i->data, ino, set->size);
+	rc = cfs_order_truncation(op, d ? d : fh->i->data, ino, set->size);
 	if (!rc)
 		rc = resize_data(op, d ? d : fh->i->data, set, &attr);
 	if (d)

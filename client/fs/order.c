@@ -14,11 +14,11 @@ void cfs_order_closed(const struct cfs_op *op, const struct cfs_fh *fh)
 }
 
 static int store_others(const struct cfs_op *op, uint64_t victim,
-			const struct cfs_waiting_write *write)
+			const struct cfs_waiting_change *change)
 {
 	const struct cfs_closed_set files = { .login = cfs_login_of(op->tid), .except = victim };
 
-	return cfs_op_errno(cfs_data_store_closed(op->c, files, write));
+	return cfs_op_errno(cfs_data_store_closed(op->c, files, change));
 }
 
 int cfs_order_destruction(const struct cfs_op *op)
@@ -36,10 +36,18 @@ int cfs_order_overwrite(const struct cfs_op *op, struct cfs_data *d, uint64_t in
 	return must_order(op, d, off) ? store_others(op, ino, NULL) : 0;
 }
 
+int cfs_order_truncation(const struct cfs_op *op, struct cfs_data *d, uint64_t ino, uint64_t size)
+{
+	const struct cfs_waiting_change truncation = { .d = d, .truncates = true };
+
+	return must_order(op, d, size) ? store_others(op, ino, &truncation) : 0;
+}
+
 int cfs_order_write(const struct cfs_op *op, const struct cfs_inode *inode, const struct cfs_io *io)
 {
-	const struct cfs_waiting_write write = { inode->data, io->off, io->off + io->size,
-						 io->how };
+	const struct cfs_waiting_change write = {
+		.d = inode->data, .off = io->off, .end = io->off + io->size, .how = io->how
+	};
 
 	return must_order(op, inode->data, io->off) ? store_others(op, inode->ino, &write) : 0;
 }

@@ -18,6 +18,8 @@ void cfs_order_closed(const struct cfs_op *op, const struct cfs_fh *fh);
 int cfs_order_destruction(const struct cfs_op *op);
 /* Before the file's bytes from @off on are cut off or replaced. */
 int cfs_order_overwrite(const struct cfs_op *op, struct cfs_data *d, uint64_t ino, uint64_t off);
+/* The same for a SETATTR of the size, during which the kernel writes no page back. */
+int cfs_order_truncation(const struct cfs_op *op, struct cfs_data *d, uint64_t ino, uint64_t size);
 /* The same for a write, which may keep a page of the kernel locked. */
 int cfs_order_write(const struct cfs_op *op, const struct cfs_inode *inode,
 		    const struct cfs_io *io);

@@ -26,6 +26,7 @@
 # T_SHARD=1: the first mount adds a shard with the volume /sharded, and all mounts and gateways show that directory.
 # KEEP_CACHE=1: a mount finds the cache files of the previous one. Otherwise it reads from the server.
 # MOUNT_NETNS=PID: the client runs in the network namespace of that process.
+# MOUNT_DENY=CALL: that system call fails in the client (programs/deny.c).
 # LEASE_MS: how long the server's leases last, if not as usual.
 # Process ids are in $T_DIR/NAME.pid, logs in $T_DIR/{claudefsd,client-NAME}.log.
 
@@ -172,7 +173,8 @@ cluster_mount_here() {
 	[ "${KEEP_CACHE-}" ] || find "$T_DIR/cache-$name" -maxdepth 1 -type f -delete
 	opts="$(cluster_tier_opts)$(cluster_read_opts)cachedir=$T_DIR/cache-$name,cachesize=1G${T_TLS:+,tls=$T_DIR/tls/client}${2:+,$2}${T_MOUNT_OPTS:+,$T_MOUNT_OPTS}"
 	start=$(stat -c %s "$log" 2>/dev/null || echo 0)
-	${MOUNT_NETNS:+nsenter -n -t "$MOUNT_NETNS"} "$T_BIN/claudefs" mount -f -o "$opts" "$CLUSTER_ADDR${T_SHARD:+:/sharded}" "$dir" >>"$log" 2>&1 </dev/null &
+	${MOUNT_NETNS:+nsenter -n -t "$MOUNT_NETNS"} ${MOUNT_DENY:+"$T_PROGS/deny" "$MOUNT_DENY" 1} \
+		"$T_BIN/claudefs" mount -f -o "$opts" "$CLUSTER_ADDR${T_SHARD:+:/sharded}" "$dir" >>"$log" 2>&1 </dev/null &
 	pid=$!
 	echo "$pid" >"$T_DIR/$name.pid"
 	cluster_mounts+=("$name")

@@ -11,22 +11,24 @@
 
 SERVER_SIZE=256M SERVER_LINES="lease_ms = 20000" CLUSTER_ADDR=$NODES_ADDR
 nodes_pair
-cluster_mount a writeback_delay=3600
+cluster_mount small writeback_delay=3600
+MOUNT_DENY=fsopen cluster_mount large writeback_delay=3600,debug
+try "a mount that cannot try them assumes large folios" grep -q 'large folios are assumed' client-large.log
 cluster_mount b
 
-PYTHONPATH=$T_TOP/selftests/lib tap_from python3 -B - "$(cluster_pid server2)" <<'END'
+cat >race.py <<'END'
 import os, signal, sys
 from concurrent.futures import ThreadPoolExecutor, wait
 from locking import check, create, done
 
-STORAGE, PAGE = int(sys.argv[1]), 14 << 20
-there = create("b/file")
+STORAGE, MOUNT, PAGE = int(sys.argv[1]), sys.argv[2], 14 << 20
+there = create(f"b/{MOUNT}")
 os.write(there, b"o" * (16 << 20))
 os.fsync(there)
-here = create("a/file")
+here = create(f"{MOUNT}/{MOUNT}")
 os.posix_fadvise(here, 0, 0, os.POSIX_FADV_RANDOM)
 os.pread(here, 4096, PAGE)
-with open("a/copy", "wb") as copy:
+with open(f"{MOUNT}/{MOUNT}.copy", "wb") as copy:
     copy.write(os.urandom(1 << 20))
 
 with ThreadPoolExecutor(3) as threads:
@@ -45,7 +47,10 @@ with ThreadPoolExecutor(3) as threads:
 check({os.pread(fd, 21, PAGE) for fd in (here, there)}, {b"A" + b"o" * 19 + b"B"}, "both mounts agree")
 done()
 END
-cluster_umount a
+for mount in small large; do
+	PYTHONPATH=$T_TOP/selftests/lib tap_from python3 -B race.py "$(cluster_pid server2)" $mount
+	cluster_umount $mount
+done
 cluster_umount b
 servers_stop
 done_testing

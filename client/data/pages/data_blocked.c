@@ -10,6 +10,7 @@
 
 #define THROUGH_MS 1000u /* for the pages of a write-through: longer only if the kernel is stuck */
 #define STUCK_MS 3u /* the same if a READ that waits for the write may hold one */
+#define BESIDE_MS 2000u /* for the pages of a blocked write, and those beside them */
 #define HELD_MS 2u /* a page that no READ has, and that is locked for longer, is the write's */
 
 void cfs_pages_blocked_begin(struct cfs_data *d, uint64_t off, uint64_t end, bool mapped)
@@ -66,7 +67,7 @@ bool cfs_pages_drop_held(struct cfs_data *d, uint64_t off, cfs_data_patience *pa
 }
 
 struct attempt {
-	uint64_t until_ms;
+	uint64_t *until_ms; /* time_left() may postpone it */
 	uint32_t lost_seq, reads_seq;
 };
 
@@ -82,6 +83,16 @@ static uint32_t reads_seq(const struct cfs_data *d)
 						     d->pages.waiting_reads_seq;
 }
 
+/* Whether a READ holds pages that the recall does not go around. */
+static bool read_may_hold_drop(const struct cfs_data *d)
+{
+	for (struct cfs_range read = { 0 };
+	     cfs_rangeset_next(&d->pages.locked_reads, read.end, &read);)
+		if (!cfs_rangeset_covers(cfs_pages_waiting_reads(d), read.off, read.end))
+			return true;
+	return false;
+}
+
 static uint32_t time_left(const struct cfs_data *d, const void *arg)
 {
 	const struct attempt *attempt = arg;
@@ -92,7 +103,10 @@ static uint32_t time_left(const struct cfs_data *d, const void *arg)
 	/* Pages that stayed would be outdated for as long as that write waits, which has no limit. */
 	if (d->pages.aside && !d->g->p.large_folios)
 		return CFS_DATA_FOR_EVER;
-	return cfs_data_ms_until(attempt->until_ms);
+	/* The drop may be waiting for the write's large folio, but only if no READ explains it. */
+	if (d->pages.aside && read_may_hold_drop(d))
+		*attempt->until_ms = cfs_data_now_ms() + BESIDE_MS;
+	return cfs_data_ms_until(*attempt->until_ms);
 }
 
 /* Returns the offset to continue from. */
@@ -116,17 +130,22 @@ static uint64_t drop_next(struct cfs_data *d, uint64_t off, uint64_t end,
 	return d->pages.held_end == held_end ? held_end : off; /* otherwise the lock was a READ's */
 }
 
-bool cfs_pages_drop_beside_write(struct cfs_data *d, uint64_t off, uint64_t end, uint64_t until_ms)
+bool cfs_pages_drop_beside_write(struct cfs_data *d, uint64_t off, uint64_t end)
 {
-	struct attempt attempt = { .until_ms = until_ms, .lost_seq = cfs_lease_losses(d) };
+	uint64_t until_ms = cfs_data_now_ms() + BESIDE_MS;
+	struct attempt attempt = { .until_ms = &until_ms, .lost_seq = cfs_lease_losses(d) };
 
 	while (off < end) {
 		attempt.reads_seq = reads_seq(d);
 		if (!time_left(d, &attempt))
-			return false;
+			break;
 		off = drop_next(d, off, end, &attempt);
 	}
-	return true;
+	if (off < end && !cfs_data_ms_until(until_ms))
+		cfs_warn("inode %" PRIu64
+			 ": a recall is slow, so the pages of a waiting write stay until it ends",
+			 d->ino);
+	return off >= end;
 }
 
 static uint32_t while_unopposed(const struct cfs_data *d, const void *start_ms)

@@ -13,6 +13,7 @@
  * Stores through mappings are no part of this: their pages cannot be dropped before the WRITE is answered.
  * All under d->lock, which the waiting drops.
  */
+#include "client/data/data_sync.h"
 #include "client/data/pages/pages.h"
 
 #define OVERTAKE_MS 1000u /* a read waits for a write that stands before it */
@@ -256,20 +257,34 @@ void cfs_pages_write_end(struct cfs_data *d, uint64_t off, uint64_t end, bool ap
 		drop(d, first, last, true);
 }
 
-bool cfs_pages_stand_aside(struct cfs_data *d, uint64_t off, uint64_t end, unsigned how)
+/* The kernel allows one write(2) or truncation at a time. */
+bool cfs_pages_stand_aside(const struct cfs_waiting_change *change)
 {
+	struct cfs_data *d = change->d;
+
 	CFS_DATA_LOCKED(d);
-	if (!cfs_pages_write_may_block(d, off, end, how))
+	if (change->truncates) {
+		d->pages.truncation_aside = true;
+		cfs_data_wake(d);
+		return true;
+	}
+	if (!cfs_pages_write_may_block(d, change->off, change->end, change->how))
 		return false;
-	cfs_pages_write_begin(d, off, end, how);
-	cfs_pages_blocked_begin(d, off, end, false);
-	d->pages.aside = true; /* The kernel allows one write(2) at a time. */
+	cfs_pages_write_begin(d, change->off, change->end, change->how);
+	cfs_pages_blocked_begin(d, change->off, change->end, false);
+	d->pages.aside = true;
 	return true;
 }
 
-void cfs_pages_stand_aside_end(struct cfs_data *d)
+void cfs_pages_stand_aside_end(const struct cfs_waiting_change *change)
 {
+	struct cfs_data *d = change->d;
+
 	CFS_DATA_LOCKED(d);
+	if (change->truncates) {
+		d->pages.truncation_aside = false;
+		return;
+	}
 	d->pages.aside = false;
 	cfs_pages_write_end(d, 0, 0, false);
 	cfs_pages_blocked_end(d);

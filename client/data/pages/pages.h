@@ -106,10 +106,10 @@ void cfs_pages_blocked_end(struct cfs_data *d);
 /* The pages of READs that may be waiting for the recall. Under an inherited lease, all READs do. */
 const struct cfs_rangeset *cfs_pages_waiting_reads(const struct cfs_data *d);
 /*
- * Drops every readable page of [off, end) beside a blocked write. False if that takes until
- * @until_ms, a mapping's write is blocked, or the lease is lost.
+ * Drops every readable page of [off, end) beside a blocked write. False if that takes too
+ * long, a mapping's write is blocked, or the lease is lost.
  */
-bool cfs_pages_drop_beside_write(struct cfs_data *d, uint64_t off, uint64_t end, uint64_t until_ms);
+bool cfs_pages_drop_beside_write(struct cfs_data *d, uint64_t off, uint64_t end);
 /* Drops the page at @off, unless the latest write holds it locked. False: @patience ended first. */
 bool cfs_pages_drop_held(struct cfs_data *d, uint64_t off, cfs_data_patience *patience,
 			 const void *arg);
@@ -118,13 +118,14 @@ bool cfs_pages_drop_held(struct cfs_data *d, uint64_t off, cfs_data_patience *pa
 void cfs_pages_drop_around_reads(struct cfs_data *d, uint64_t off, uint64_t end);
 
 /* ---- data_order.c: reads and writes that meet in one page ---- */
+struct cfs_waiting_change;
 /*
- * A write(2) waits for other files, which may wait for the answer to this file's recall. So even the
- * recall of the exclusive lease skips its page. False if it holds none; otherwise the second call
- * must follow. Both take d->lock.
+ * A change waits for other files, which may wait for the answer to this file's recall. So even the
+ * recall of the exclusive lease does not wait for its pages. False if it holds none; otherwise the
+ * second call must follow. Both take d->lock.
  */
-bool cfs_pages_stand_aside(struct cfs_data *d, uint64_t off, uint64_t end, unsigned how);
-void cfs_pages_stand_aside_end(struct cfs_data *d);
+bool cfs_pages_stand_aside(const struct cfs_waiting_change *change);
+void cfs_pages_stand_aside_end(const struct cfs_waiting_change *change);
 /* Waits for parked writes, and for a recall that READs have prolonged. Returns 0 or -EINTR. */
 int cfs_pages_admit_read(struct cfs_data *d, uint64_t off, uint64_t end);
 /* For a read that will start again: waits up to 2 s while a recall goes around its pages. */
@@ -200,8 +201,11 @@ enum cfs_sweep {
 enum cfs_sweep cfs_pages_sweep_shared(struct cfs_data *d, bool may_decline);
 /* Whether a recall is dropping pages that a mapping may have dirtied. */
 bool cfs_pages_sweep_needs_writes(const struct cfs_data *d);
-/* One round under the exclusive lease. Mapped pages come back as WRITEs. */
-void cfs_pages_sweep_exclusive(struct cfs_data *d);
+/*
+ * One round under the exclusive lease. Mapped pages come back as WRITEs. False: a truncation holds
+ * those back while it waits for other files, so pages may remain.
+ */
+bool cfs_pages_sweep_exclusive(struct cfs_data *d);
 /* drop_ahead.c: such a WRITE of a persistent mount has arrived. */
 void cfs_pages_drop_ahead(struct cfs_data *d, uint64_t write_end);
 /* Limits the next round to the pages that requests have brought back. False: there are none. */

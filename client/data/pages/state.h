@@ -39,6 +39,7 @@ struct cfs_data_pages {
 	bool suspect; /* pages outlive the lease until the blocked writes have ended */
 	bool mapping_blocked; /* one of those writes comes from a mapping */
 	bool aside; /* one of them waits for other files: see cfs_pages_stand_aside() */
+	bool truncation_aside; /* a truncation does so, while the kernel holds WRITEs back */
 	bool outlived; /* a recall has left pages behind, and no later drop of all has ended */
 	bool overtaken; /* a read timed out waiting for a write, and no write has ended since */
 	struct cfs_folios *folios; /* folios.c; NULL unless it is tracked */

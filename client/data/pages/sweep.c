@@ -12,7 +12,6 @@
 #include <unistd.h>
 
 #define BLOCKED_WAIT_MS 1000u /* for pages beside those of a blocked write */
-#define BESIDE_WAIT_MS 2000u /* for those and its own */
 #define ROUNDS_MAX 32u /* around blocked writes */
 #define STALLS_MAX 2u /* such rounds in a row without progress */
 #define ARRIVAL_US 200u /* from a drop to the READ that it causes */
@@ -45,10 +44,15 @@ bool cfs_pages_sweep_needs_writes(const struct cfs_data *d)
 	return d->pages.sweep.off < d->pages.sweep.end && may_be_dirty(d);
 }
 
+static bool truncation_stands_aside(const struct cfs_data *d)
+{
+	return d->pages.truncation_aside && may_be_dirty(d);
+}
+
 /* The kernel holds WRITEs back until the truncation ends, which may wait for another such mount. */
 static bool truncation_holds_writes(const struct cfs_data *d)
 {
-	return cfs_attrs_is_truncating(d) && may_be_dirty(d);
+	return (cfs_attrs_is_truncating(d) && may_be_dirty(d)) || truncation_stands_aside(d);
 }
 
 /* The pages between two waiting READs. */
@@ -140,16 +144,9 @@ static bool inval_around_writes(struct cfs_data *d, uint64_t off, uint64_t end)
 static bool inval_beside_write(struct cfs_data *d, uint64_t off, uint64_t end, bool *exact)
 {
 	if (*exact) {
-		const uint64_t until_ms = cfs_data_now_ms() + BESIDE_WAIT_MS;
-
 		set_sweep(d, off, end);
-		*exact = cfs_pages_drop_beside_write(d, off, end, until_ms);
+		*exact = cfs_pages_drop_beside_write(d, off, end);
 		set_sweep(d, 0, 0);
-		if (!*exact && cfs_data_now_ms() >= until_ms)
-			cfs_warn(
-				"inode %" PRIu64
-				": a recall is slow, so the pages of a waiting write stay until it ends",
-				d->ino);
 		return *exact;
 	}
 	return inval_around_writes(d, off, end);
@@ -293,10 +290,12 @@ static bool is_exclusive(const struct cfs_data *d)
 /* Once the lease is lost, requests wait for the end of the recall with their pages locked. */
 static uint32_t until_hindered(const struct cfs_data *d, const void *)
 {
-	return is_exclusive(d) && !d->pages.aside ? CFS_DATA_FOR_EVER : 0;
+	const bool hindered = !is_exclusive(d) || d->pages.aside || truncation_stands_aside(d);
+
+	return hindered ? 0 : CFS_DATA_FOR_EVER;
 }
 
-/* False: a write has begun to stand aside, or the lease was lost. */
+/* False: a write or a truncation has begun to stand aside, or the lease was lost. */
 static bool drop_exclusive(struct cfs_data *d, struct cfs_range range)
 {
 	const uint32_t blocked_seq = d->pages.blocked_seq;
@@ -305,7 +304,8 @@ static bool drop_exclusive(struct cfs_data *d, struct cfs_range range)
 	set_sweep(d, range.off, range.end);
 	done = (d->n_open || cfs_pages_recall_holds_reads(d)) &&
 	       drop_around_reads(d, range.off, range.end, until_hindered, NULL);
-	if (!done && is_exclusive(d) && d->pages.blocked_seq == blocked_seq) {
+	if (!done && is_exclusive(d) && d->pages.blocked_seq == blocked_seq &&
+	    !truncation_stands_aside(d)) {
 		cfs_pages_drop_now(d, range.off, range.end);
 		done = true;
 	}
@@ -313,15 +313,20 @@ static bool drop_exclusive(struct cfs_data *d, struct cfs_range range)
 	return done;
 }
 
-void cfs_pages_sweep_exclusive(struct cfs_data *d)
+bool cfs_pages_sweep_exclusive(struct cfs_data *d)
 {
 	bool exact = true;
 
 	cfs_lease_step(d, CFS_LE_DROP);
-	for (struct cfs_range range = { 0 }; is_exclusive(d) && next_due(d, &range);)
-		for (bool done = false; !done && is_exclusive(d);)
+	for (struct cfs_range range = { 0 }; is_exclusive(d) && next_due(d, &range);) {
+		for (bool done = false; !done && is_exclusive(d);) {
+			if (truncation_stands_aside(d))
+				return false;
 			done = d->pages.aside ? sweep_beside_write(d, range, &exact) :
 						drop_exclusive(d, range);
+		}
+	}
+	return true;
 }
 
 /* ---- requests that meet the recall ---- */

@@ -61,6 +61,7 @@ static enum outcome save(struct cfs_data *d, enum cfs_lease_mode to, bool draine
 	bool sweep = to == CFS_LEASE_NONE || (d->n_open && !drained);
 	struct retry retry = { { .tried_ms = cfs_data_now_ms() }, RETRY_MIN_MS };
 	uint32_t writes = 0;
+	bool swept = true;
 
 	for (uint32_t round = 0;; round = cfs_pages_next_round(d)) {
 		int rc;
@@ -68,7 +69,7 @@ static enum outcome save(struct cfs_data *d, enum cfs_lease_mode to, bool draine
 		if (round < WRITE_ROUNDS)
 			writes = cfs_data_page_events(d).writes;
 		if (sweep)
-			cfs_pages_sweep_exclusive(d);
+			swept = cfs_pages_sweep_exclusive(d);
 		sweep = false;
 		cfs_pages_await_append(d);
 		if (to == CFS_LEASE_NONE || round >= SAVE_ROUNDS)
@@ -82,7 +83,8 @@ static enum outcome save(struct cfs_data *d, enum cfs_lease_mode to, bool draine
 			if (rc && !await_retry(d, to, rc, &retry))
 				return LOST;
 		} else if (!cfs_pages_append_pending(d)) {
-			if (round >= WRITE_ROUNDS && cfs_data_page_events(d).writes != writes)
+			if (!swept ||
+			    (round >= WRITE_ROUNDS && cfs_data_page_events(d).writes != writes))
 				return READY_TO_SHARE;
 			sweep = to == CFS_LEASE_NONE && cfs_pages_take_served(d);
 			if (!sweep)

@@ -160,7 +160,7 @@ static int store_closed(struct cfs_data *d, uint64_t last_close)
 }
 
 int cfs_data_store_closed(struct cfs_client *c, struct cfs_closed_set files,
-			  const struct cfs_waiting_write *write)
+			  const struct cfs_waiting_change *change)
 {
 	struct cfs_closed_search search = { .wanted = files };
 	struct cfs_data *found[CFS_DATA_FLUSH_MANY];
@@ -170,9 +170,8 @@ int cfs_data_store_closed(struct cfs_client *c, struct cfs_closed_set files,
 
 	while (!rc && (b.n = cfs_dirty_find_closed(cfs_data_ctx_of(c), &search, found,
 						   CFS_ARRAY_SIZE(found)))) {
-		if (write && !stands_aside)
-			stands_aside =
-				cfs_pages_stand_aside(write->d, write->off, write->end, write->how);
+		if (change && !stands_aside)
+			stands_aside = cfs_pages_stand_aside(change);
 		/* A caller of the library could not cancel the batch. */
 		if (b.n > 1 && !cfs_data_may_detach(found[0]) &&
 		    cfs_call_steadily(c, flush_batch, &b))
@@ -184,7 +183,7 @@ int cfs_data_store_closed(struct cfs_client *c, struct cfs_closed_set files,
 		}
 	}
 	if (stands_aside)
-		cfs_pages_stand_aside_end(write->d);
+		cfs_pages_stand_aside_end(change);
 	return rc;
 }
 

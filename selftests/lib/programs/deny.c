@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 /*
- * deny io_uring|mount ERRNO COMMAND...: runs the command under a seccomp filter that fails the call
- * with that number, as a sysctl, a container or a security module would.
+ * deny io_uring|mount|fsopen ERRNO COMMAND...: runs the command under a seccomp filter that fails
+ * the call with that number, as a sysctl, a container or a security module would.
  */
 #include <linux/filter.h>
 #include <linux/seccomp.h>
@@ -26,14 +26,23 @@ static int deny(unsigned call, unsigned error)
 	return prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program);
 }
 
+/* Returns 0 for an unknown name. */
+static unsigned call_named(const char *name)
+{
+	if (!strcmp(name, "io_uring"))
+		return SYS_io_uring_setup;
+	if (!strcmp(name, "mount"))
+		return SYS_mount;
+	return strcmp(name, "fsopen") ? 0 : SYS_fsopen;
+}
+
 int main(int argc, char **argv)
 {
-	if (argc < 4 || (strcmp(argv[1], "io_uring") && strcmp(argv[1], "mount"))) {
-		fputs("usage: deny io_uring|mount ERRNO COMMAND...\n", stderr);
+	if (argc < 4 || !call_named(argv[1])) {
+		fputs("usage: deny io_uring|mount|fsopen ERRNO COMMAND...\n", stderr);
 		return 125;
 	}
-	if (!deny(strcmp(argv[1], "mount") ? SYS_io_uring_setup : SYS_mount,
-		  (unsigned)strtoul(argv[2], NULL, 10)))
+	if (!deny(call_named(argv[1]), (unsigned)strtoul(argv[2], NULL, 10)))
 		execvp(argv[3], argv + 3);
 	perror("deny");
 	return 125;
