@@ -16,7 +16,7 @@ choose-seeds: search-programs			## choose the gate's seeds again, with the same 
 	@printf 'selftests/%s\n' $(SEARCH) | xargs -n 1 -P "$$(nproc)" selftests/choose_seeds.py $(search_options)
 
 # The searches' children end with _exit(), which would write no counters.
-COVERAGE_BUILD = B=$(B)/coverage VARIANT=release CFLAGS='--coverage -fprofile-update=single' CPPFLAGS=-D_exit=exit
+COVERAGE_BUILD = B=$(B)/coverage VARIANT=release CFLAGS='--coverage -fprofile-update=single -Wno-maybe-uninitialized' CPPFLAGS=-D_exit=exit
 coverage:					## the lines that the searches reach in ten CPU-minutes, for each folder
 	+@$(MAKE) --no-print-directory $(COVERAGE_BUILD) search-programs
 	@find $(B)/coverage -name '*.gcda' -delete
