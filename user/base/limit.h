@@ -10,7 +10,7 @@
 
 #include <stdint.h>
 
-struct cfs_limit {
+struct cfs_limit_info {
 	const char *name;
 	void *value;
 	uint64_t full;
@@ -25,12 +25,12 @@ struct cfs_limit {
  * the other limits have. An array takes its size from the constant NAME_FULL. A number that a
  * stored format, a log entry's result or a peer depends on is not a limit.
  */
-#define CFS_LIMIT(name, full, least)                                                       \
-	static_assert((least) <= (full) && (sizeof(full) == 4 || sizeof(full) == 8));      \
-	[[maybe_unused]] constexpr typeof(full) name##_FULL = (full);                      \
-	static typeof(full)(name) = (full);                                                \
-	[[gnu::used, gnu::section("cfs_limits"), gnu::aligned(8)]]                         \
-	static struct cfs_limit name##_limit = { __FILE_NAME__ ":" #name, &(name), (full), \
-						 (least), sizeof(name) }
+#define CFS_LIMIT(name, full, least)                                                            \
+	static_assert((least) <= (full) && (sizeof(full) == 4 || sizeof(full) == 8));           \
+	[[maybe_unused]] constexpr typeof(full) name##_FULL = (full);                           \
+	static typeof(full)(name) = (full);                                                     \
+	[[gnu::used, gnu::section("cfs_limits"), gnu::aligned(8)]]                              \
+	static struct cfs_limit_info name##_limit = { __FILE_NAME__ ":" #name, &(name), (full), \
+						      (least), sizeof(name) }
 
 #endif

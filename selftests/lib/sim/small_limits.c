@@ -13,16 +13,16 @@
 #include "base/rng.h"
 
 /* The linker provides both, if the program has a limit. */
-[[gnu::weak]] extern struct cfs_limit first_limit[] __asm__("__start_cfs_limits");
-[[gnu::weak]] extern struct cfs_limit limits_end[] __asm__("__stop_cfs_limits");
+[[gnu::weak]] extern struct cfs_limit_info first_limit[] __asm__("__start_cfs_limits");
+[[gnu::weak]] extern struct cfs_limit_info limits_end[] __asm__("__stop_cfs_limits");
 
-static uint64_t get(const struct cfs_limit *limit)
+static uint64_t get(const struct cfs_limit_info *limit)
 {
 	return limit->value_bytes == sizeof(uint32_t) ? *(const uint32_t *)limit->value :
 							*(const uint64_t *)limit->value;
 }
 
-static void set(const struct cfs_limit *limit, uint64_t value)
+static void set(const struct cfs_limit_info *limit, uint64_t value)
 {
 	if (limit->value_bytes == sizeof(uint32_t))
 		*(uint32_t *)limit->value = (uint32_t)value;
@@ -32,7 +32,7 @@ static void set(const struct cfs_limit *limit, uint64_t value)
 
 void cfs_limits_restore(void)
 {
-	for (const struct cfs_limit *limit = first_limit; limit < limits_end; limit++)
+	for (const struct cfs_limit_info *limit = first_limit; limit < limits_end; limit++)
 		set(limit, limit->full);
 }
 
@@ -40,7 +40,7 @@ void cfs_limit_set(const char *name, uint64_t value)
 {
 	bool found = false;
 
-	for (const struct cfs_limit *limit = first_limit; limit < limits_end; limit++) {
+	for (const struct cfs_limit_info *limit = first_limit; limit < limits_end; limit++) {
 		if (strcmp(limit->name, name) != 0 || value < limit->least || value > limit->full)
 			continue;
 		set(limit, value);
@@ -67,7 +67,7 @@ static void set_listed(const char *list)
 }
 
 /* Each further doubling of the least value is half as likely, because the worlds are small. */
-static uint64_t small_value(const struct cfs_limit *limit, struct cfs_rng *rng)
+static uint64_t small_value(const struct cfs_limit_info *limit, struct cfs_rng *rng)
 {
 	uint64_t value = limit->least;
 
@@ -87,7 +87,7 @@ void cfs_limits_shrink(uint64_t seed)
 		set_listed(list);
 		return;
 	}
-	for (const struct cfs_limit *limit = first_limit; limit < limits_end; limit++) {
+	for (const struct cfs_limit_info *limit = first_limit; limit < limits_end; limit++) {
 		struct cfs_rng rng;
 
 		cfs_rng_seed(&rng, cfs_hash64(limit->name, strlen(limit->name), seed));
@@ -96,9 +96,9 @@ void cfs_limits_shrink(uint64_t seed)
 	}
 }
 
-static bool is_first_of_its_name(const struct cfs_limit *limit)
+static bool is_first_of_its_name(const struct cfs_limit_info *limit)
 {
-	for (const struct cfs_limit *other = first_limit; other < limit; other++)
+	for (const struct cfs_limit_info *other = first_limit; other < limit; other++)
 		if (!strcmp(other->name, limit->name))
 			return false;
 	return true;
@@ -109,7 +109,7 @@ void cfs_limits_print(void)
 	const char *separator = "";
 
 	fputs("# SIM_LIMITS='", stdout);
-	for (const struct cfs_limit *limit = first_limit; limit < limits_end; limit++) {
+	for (const struct cfs_limit_info *limit = first_limit; limit < limits_end; limit++) {
 		if (get(limit) == limit->full || !is_first_of_its_name(limit))
 			continue;
 		printf("%s%s=%" PRIu64, separator, limit->name, get(limit));
