@@ -4,7 +4,7 @@ $(SIM): LDFLAGS_ALL += -Wl,--wrap=cfs_meta_apply,--wrap=cfs_meta_open
 $(SIM): LDFLAGS_ALL += -Wl,--wrap=cfs_copy_read
 
 # Both simulators check Raft's promises (selftests/lib/c/raft_check.h).
-RAFT_CHECK_WRAPS := cfs_raft_log_create cfs_raft_encode raft_step \
+RAFT_CHECK_WRAPS := cfs_raft_log_create cfs_raft_log_destroy cfs_raft_encode raft_step \
 	$(addprefix cfs_remote_journal_,append snapshot truncate set_vote)
 $(SIM) $(FLEET): private LDFLAGS_ALL += $(addprefix -Xlinker --wrap=,$(RAFT_CHECK_WRAPS))
 # No simulator depends on the machine's free space (selftests/lib/c/state_space.c).

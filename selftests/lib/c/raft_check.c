@@ -4,13 +4,17 @@
 
 #include "selftests/lib/c/raft_disk.h"
 #include "selftests/lib/c/states.h"
+#include "selftests/lib/sim/sim.h"
 #include "server/raft/raft_log_i.h"
 
+#include <errno.h>
 #include <string.h>
 
 #define GROUPS_MAX 8U
 #define MEMBERS_MAX 256U
 #define NO_TRUNCATION UINT64_MAX
+/* Of the election timeout: more than a lease, less than a follower waits, whatever clocks drift. */
+#define PROMISE_PERCENT 80U
 
 #define MEMBER_FORMAT "member %" PRIu64 " of shard %" PRIu32
 #define MEMBER_ARGS(m) (m)->id, (m)->group
@@ -22,6 +26,9 @@ enum rare_state {
 	RARE_TRUNCATION,
 	RARE_REPLACED_WHILE_WRITING,
 	RARE_SNAPSHOT_INSTALLED,
+	RARE_SNAPSHOT_REPLACES_TAIL,
+	RARE_WRITE_REFUSED,
+	RARE_ASKED_AFTER_RESTART,
 	RARE_RESTART_DURING_WRITE,
 	RARE_RESTART_AFTER_VOTE,
 	RARE_STALE_CANDIDATE,
@@ -40,6 +47,9 @@ static const char *const rare_names[RARE_STATES] = {
 	[RARE_TRUNCATION] = "raft: stored entries are replaced",
 	[RARE_REPLACED_WHILE_WRITING] = "raft: entries are replaced during their write",
 	[RARE_SNAPSHOT_INSTALLED] = "raft: a snapshot beyond the log",
+	[RARE_SNAPSHOT_REPLACES_TAIL] = "raft: a snapshot replaces a longer log",
+	[RARE_WRITE_REFUSED] = "raft: a full journal refuses entries",
+	[RARE_ASKED_AFTER_RESTART] = "raft: a member restarts, and is asked to break its promise",
 	[RARE_RESTART_DURING_WRITE] = "raft: a crash during a journal write",
 	[RARE_RESTART_AFTER_VOTE] = "raft: a crash between a vote and its term's entries",
 	[RARE_STALE_CANDIDATE] = "raft: a candidate that lacks committed entries",
@@ -54,17 +64,24 @@ struct vote {
 	uint64_t term, candidate;
 };
 
+/* A member that has heard a leader helps to elect no other for a time, even if it restarts. */
+struct promise {
+	uint64_t term, until_ns;
+	bool predates_start;
+};
+
 /* It outlives the member's restarts and its disk. */
 struct member {
 	uint32_t group;
 	uint64_t id;
-	const struct cfs_raft_log *log; /* of its latest start; valid only inside its calls */
+	const struct cfs_raft_log *log; /* NULL while it is stopped */
 	struct cfs_raft_disk disk, lost_disk;
 	uint64_t truncation; /* it becomes durable with the next write */
 	bool writing;
 	bool is_replaced; /* its disk, since its last start */
 	struct vote stored_vote, last_vote;
 	struct cfs_log_position candidate_log; /* of the request that it is answering */
+	struct promise promise;
 	uint64_t acknowledged;
 	uint64_t owed; /* it has lost committed entries up to here; 0 once it has caught up */
 	void (*appended)(struct cfs_journal_append *a, int err);
@@ -74,6 +91,7 @@ struct member {
 struct group {
 	struct cfs_log_position commit;
 	uint64_t commit_term; /* of the leader that has committed it */
+	uint64_t given_term; /* the last one whose leader has asked another member to stand */
 };
 
 static struct {
@@ -135,6 +153,16 @@ static struct cfs_log_position position_in(const struct cfs_raft_log *log, uint6
 	const struct cfs_elog_entry *entry = cfs_elog_get(&log->elog, index);
 
 	return (struct cfs_log_position){ index, entry ? entry->term : 0 };
+}
+
+static struct cfs_log_position log_of(const struct raft_request_vote *request)
+{
+	return (struct cfs_log_position){ request->last_log_index, request->last_log_term };
+}
+
+static uint64_t now_of(const struct member *m)
+{
+	return cfs_sim_now_by(m->log->clock);
 }
 
 static bool is_behind(struct cfs_log_position a, struct cfs_log_position b)
@@ -218,6 +246,61 @@ static void note_start(const struct cfs_raft_log *log)
 	m->truncation = NO_TRUNCATION;
 	m->writing = false;
 	m->acknowledged = 0;
+	m->promise.predates_start = true;
+}
+
+/* ---- leases ---- */
+
+static bool is_bound(const struct member *m, uint64_t now_ns)
+{
+	return now_ns < m->promise.until_ns &&
+	       m->promise.term > checker.groups[m->group].given_term;
+}
+
+static void note_received(struct member *m, const struct raft_message *message)
+{
+	const uint64_t promise_ns = m->log->election_ms * CFS_NSEC_PER_MSEC * PROMISE_PERCENT / 100;
+
+	if (message->type == RAFT_REQUEST_VOTE)
+		m->candidate_log = log_of(&message->request_vote);
+	else if (message->type == RAFT_APPEND_ENTRIES &&
+		 message->append_entries.term >= m->log->term)
+		m->promise = (struct promise){ .term = message->append_entries.term,
+					       .until_ns = now_of(m) + promise_ns };
+}
+
+static bool has_lease(const struct member *m)
+{
+	return m->log && cfs_raft_log_lease((struct cfs_raft_log *)m->log);
+}
+
+static void check_lease(const struct member *leader)
+{
+	const struct raft_configuration *conf = &leader->log->raft.configuration;
+	unsigned voters = 0, bound = 0;
+
+	if (!has_lease(leader))
+		return;
+	for (const struct raft_server *s = conf->servers; s < conf->servers + conf->n; s++) {
+		const struct member *m = find_member(leader->group, s->id);
+
+		voters += s->role == RAFT_VOTER;
+		bound += s->role == RAFT_VOTER && m && (m == leader || is_bound(m, now_of(leader)));
+	}
+	if (bound <= voters / 2)
+		checker.observer.fail(MEMBER_FORMAT
+				      " has a lease, but only %u of %u voters are bound",
+				      MEMBER_ARGS(leader), bound, voters);
+}
+
+static void check_no_other_lease(const struct member *elected)
+{
+	for (const struct member *m = checker.members; m < checker.members + checker.n_members; m++)
+		if (m->group == elected->group && m != elected && has_lease(m) &&
+		    m->log->term < elected->log->raft.current_term)
+			checker.observer.fail(MEMBER_FORMAT
+					      " is elected during the lease of %" PRIu64,
+					      MEMBER_ARGS(elected), m->id);
 }
 
 /* ---- journal writes ---- */
@@ -227,6 +310,19 @@ static void apply_truncation(struct member *m)
 	if (m->truncation != NO_TRUNCATION)
 		cfs_raft_disk_truncate(&m->disk, m->truncation);
 	m->truncation = NO_TRUNCATION;
+}
+
+/* An entry that outlives its place in the log would return at the next start. */
+static void check_tail(const struct member *m)
+{
+	const struct cfs_log_position last = cfs_raft_disk_last(&m->disk);
+	const bool has_next_job = m->log->jobs.next->next != &m->log->jobs;
+
+	if (m->log->started && !has_next_job && !cfs_raft_dead(m->log) &&
+	    last.index != last_stored(m).index)
+		checker.observer.fail(MEMBER_FORMAT " keeps the replaced entry %" PRIu64
+						    " in its journal",
+				      MEMBER_ARGS(m), last.index);
 }
 
 static void on_appended(struct cfs_journal_append *a, int err)
@@ -243,7 +339,9 @@ static void on_appended(struct cfs_journal_append *a, int err)
 			cfs_raft_disk_append(&m->disk,
 					     (struct cfs_log_position){ e->index, e->term });
 		m->writing = false;
+		check_tail(m);
 	}
+	checker.reached[RARE_WRITE_REFUSED] += err == -ENOSPC;
 	a->user = NULL;
 	a->done = m->appended;
 	a->done(a, err);
@@ -256,9 +354,12 @@ static void on_snapshotted(struct cfs_journal_snapshot *s, int err)
 	if (!err) {
 		checker.reached[RARE_SNAPSHOT_INSTALLED] +=
 			s->index > cfs_raft_disk_last(&m->disk).index;
+		checker.reached[RARE_SNAPSHOT_REPLACES_TAIL] +=
+			m->log->installing && s->index < cfs_raft_disk_last(&m->disk).index;
 		apply_truncation(m);
 		cfs_raft_disk_snapshot(&m->disk, (struct cfs_log_position){ s->index, s->term });
 		m->writing = false;
+		check_tail(m);
 	}
 	s->user = NULL;
 	s->done = m->snapshotted;
@@ -287,6 +388,8 @@ static const char *objection_to(const struct member *m, struct vote vote,
 {
 	if (m->owed)
 		return "it has lost its disk, and has not caught up";
+	if (vote.term > m->promise.term && is_bound(m, now_of(m)))
+		return "a leader may count on it for a lease";
 	if (vote.term < m->last_vote.term)
 		return "it has voted in a later term";
 	if (vote.term == m->last_vote.term && vote.candidate != m->last_vote.candidate)
@@ -310,17 +413,14 @@ static void check_vote(struct member *m, struct vote vote, struct cfs_log_positi
 	announce(m, CFS_PROMISE_VOTE);
 }
 
-static struct cfs_log_position log_of(const struct raft_request_vote *request)
-{
-	return (struct cfs_log_position){ request->last_log_index, request->last_log_term };
-}
-
 static void check_candidacy(struct member *m, uint64_t to, const struct raft_request_vote *request)
 {
 	const struct member *voter = find_member(m->group, to);
 
 	checker.reached[RARE_STALE_CANDIDATE] +=
 		is_behind(log_of(request), checker.groups[m->group].commit);
+	checker.reached[RARE_ASKED_AFTER_RESTART] +=
+		voter && voter->promise.predates_start && is_bound(voter, now_of(m));
 	if (voter && voter->owed)
 		checker.reached[cfs_raft_disk_last(&voter->disk).index ?
 					RARE_ELECTION_DURING_CATCH_UP :
@@ -340,6 +440,9 @@ static void check_message(struct member *m, const struct raft_message *message)
 		check_vote(m, (struct vote){ vote->term, message->server_id }, m->candidate_log);
 	else if (message->type == RAFT_APPEND_ENTRIES_RESULT && !result->rejected)
 		check_acknowledgement(m, result->last_log_index);
+	else if (message->type == RAFT_TIMEOUT_NOW)
+		checker.groups[m->group].given_term = cfs_max(checker.groups[m->group].given_term,
+							      (uint64_t)message->timeout_now.term);
 }
 
 /* ---- leaders ---- */
@@ -384,7 +487,8 @@ static void check_commit(const struct member *m)
 		checker.observer.fail(MEMBER_FORMAT " commits entry %" PRIu64
 						    ", which is in the journals of %u of %u voters",
 				      MEMBER_ARGS(m), entry.index, holders, voters);
-	*group = (struct group){ .commit = entry, .commit_term = raft->current_term };
+	group->commit = entry;
+	group->commit_term = raft->current_term;
 	if (raft->configuration_uncommitted_index <= entry.index)
 		release_removed(m);
 	checker.reached[RARE_COMMIT_WITHOUT_LEADER] += !has_stored(m, entry);
@@ -408,6 +512,7 @@ static void check_election(const struct member *m)
 	    term != group->commit.term)
 		checker.observer.fail(MEMBER_FORMAT " is elected without committed entry %" PRIu64,
 				      MEMBER_ARGS(m), group->commit.index);
+	check_no_other_lease(m);
 	checker.reached[RARE_LEADER_WITH_UNCOMMITTED] +=
 		group->commit.index && cfs_raft_log_last(m->log) > group->commit.index;
 }
@@ -432,6 +537,15 @@ WRAP(int, cfs_raft_log_create, const struct cfs_raft_params *params, struct cfs_
 	if (!rc && checker.observer.fail)
 		note_start(*ret_log);
 	return rc;
+}
+
+WRAP(void, cfs_raft_log_destroy, struct cfs_raft_log *log)
+{
+	struct member *m = log ? member_with(log) : NULL;
+
+	if (m)
+		m->log = NULL;
+	__real_cfs_raft_log_destroy(log);
 }
 
 WRAP(void, cfs_remote_journal_append, struct cfs_remote_journal *j, struct cfs_journal_append *a)
@@ -499,8 +613,10 @@ WRAP(int, raft_step, struct raft *raft, struct raft_event *event, struct raft_up
 	const bool has_led = raft_state(raft) == RAFT_LEADER;
 	int rc;
 
-	if (m && event->type == RAFT_RECEIVE && event->receive.message->type == RAFT_REQUEST_VOTE)
-		m->candidate_log = log_of(&event->receive.message->request_vote);
+	if (m && has_led)
+		check_lease(m);
+	if (m && event->type == RAFT_RECEIVE)
+		note_received(m, event->receive.message);
 	rc = __real_raft_step(raft, event, update);
 	/* Its own copy need not be durable yet: a quorum without it has those entries again. */
 	if (m && raft->commit_index >= m->owed)

@@ -3,8 +3,9 @@
  * raft_check.h - checks Raft's promises in a simulated cluster, at the moment when they are made.
  *
  * The checker keeps a copy of what each member's journal has confirmed as durable, and compares
- * acknowledgements, commits, votes, elections and restarts with it. It only observes, so it changes
- * no event of a seed. It needs the linker options RAFT_CHECK_WRAPS of scripts/mk/sim.mk.
+ * acknowledgements, commits, votes, elections and restarts with it. It also checks the promises on
+ * which a leader's lease rests. It only observes, so it changes no event of a seed. It needs the
+ * linker options RAFT_CHECK_WRAPS of scripts/mk/sim.mk.
  *
  * A journal may be replaced by an empty one, but not by an older copy or by a clone.
  */

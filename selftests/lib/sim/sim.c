@@ -141,6 +141,11 @@ static uint64_t sim_boot_ns(struct cfs_clock *clock)
 	return l->boot_base + (uint64_t)(t * (1000000 + l->ppm) / 1000000);
 }
 
+uint64_t cfs_sim_now_by(const struct cfs_clock *clock)
+{
+	return cfs_container_of(clock, const struct sim_life, clock)->sim->now;
+}
+
 /* the first virtual time at which the node's boot clock shows `boot_ns` or more */
 static uint64_t virtual_time(const struct sim_life *l, uint64_t boot_ns)
 {

@@ -77,6 +77,8 @@ struct cfs_clock *cfs_sim_node_clock(struct cfs_sim_node *node);
 struct cfs_net *cfs_sim_node_net(struct cfs_sim_node *node);
 const char *cfs_sim_node_name(const struct cfs_sim_node *node);
 bool cfs_sim_node_alive(const struct cfs_sim_node *node);
+/* The virtual time, from the clock of any node in any of its lives. */
+uint64_t cfs_sim_now_by(const struct cfs_clock *clock);
 /* of its wall clock */
 void cfs_sim_node_step_clock(struct cfs_sim_node *node, int64_t by_ns);
 
