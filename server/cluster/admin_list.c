@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* admin_list.c - the lists of `claudefs node ls` and `claudefs target ls`. */
 #include "base/escape.h"
+#include "base/limit.h"
 #include "base/version.h"
 #include "server/cluster/map/maintenance.h"
 #include "server/cluster/nodes/members_i.h"
@@ -12,7 +13,7 @@
 #include <stdlib.h>
 
 /* Of a target, or summed over a node. */
-#define PAGE_ROWS 100u /* each of about 1 KiB at most, with an escaped device name */
+CFS_LIMIT(PAGE_ROWS, 100u, 1); /* each of about 1 KiB at most, with an escaped device name */
 
 struct usage {
 	uint32_t groups, moving;

@@ -2,6 +2,7 @@
 /* backup.c - see backup.h. */
 #include "server/member/backup.h"
 
+#include "base/limit.h"
 #include "server/meta/history.h"
 #include "server/meta/file.h"
 #include "server/meta/retention.h"
@@ -14,7 +15,7 @@
 #include <string.h>
 
 #define IDLE_NS (15 * CFS_NSEC_PER_SEC)
-#define CHECK_STEPS 16u /* of 256 KiB, in one job of a helper thread */
+CFS_LIMIT(CHECK_STEPS, 16u, 1); /* of 256 KiB, in one job of a helper thread */
 #define TEXT_ENDED "the server has ended the backup"
 #define TEXT_DAMAGED "its metadata is damaged: repeat the command when it has recovered"
 

@@ -2,15 +2,17 @@
 /* checkpoint.c - manifests, pacing, and the start and end of a take or restore. See checkpoint.h. */
 #include "server/raft/checkpoint_i.h"
 
+#include "base/limit.h"
+
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <unistd.h>
 
-#define LEAST_LOG_BYTES	(16 * CFS_MIB)
+CFS_LIMIT(LEAST_LOG_BYTES, 16 * CFS_MIB, 16 * CFS_KIB);
 #define LEAST_LOG_ENTRIES	(1ull << 18)
 #define SMALL_ENTRY_BYTES	128u
-#define LEAST_JOURNAL_BYTES	(128 * CFS_MIB)
+CFS_LIMIT(LEAST_JOURNAL_BYTES, 128 * CFS_MIB, 256 * CFS_KIB);
 
 _Static_assert(CKPT_WINDOW * CFS_CKPT_CHUNK_MAX <= CFS_OBJECT_MAX, "a window must fit the buffer");
 

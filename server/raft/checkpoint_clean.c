@@ -2,6 +2,9 @@
 /* checkpoint_clean.c - tracks the checkpoint to keep, and deletes this shard's other objects. */
 #include "server/raft/checkpoint_i.h"
 
+#include "base/limit.h"
+
+CFS_LIMIT(BATCH, CKPT_CLEAN_BATCH, 4);
 #define PAUSE_NS (20 * CFS_NSEC_PER_MSEC)
 #define RETRY_NS (5 * CFS_NSEC_PER_SEC)
 
@@ -62,13 +65,13 @@ static int candidates(struct cfs_ckpt *ck)
 	struct ckpt_cleaner *c = &ck->clean;
 	int n = 0;
 
-	while (c->next < cfs_ckpt_objects(&c->old.m) && n < (int)CKPT_CLEAN_BATCH)
+	while (c->next < cfs_ckpt_objects(&c->old.m) && n < (int)BATCH)
 		c->oids[n++] = ckpt_oid(cfs_ckpt_seq(&c->old, c->next++));
 	if (c->next >= cfs_ckpt_objects(&c->old.m))
 		cfs_ckpt_forget(&c->old);
 	if (n || !c->scanning)
 		return n;
-	n = cfs_store_list(ck->p.store, &c->cursor, c->oids, c->lens, CKPT_CLEAN_BATCH);
+	n = cfs_store_list(ck->p.store, &c->cursor, c->oids, c->lens, BATCH);
 	c->scanning = n > 0;
 	return n;
 }

@@ -7,10 +7,12 @@
  * before a restart.
  */
 #include "base/crc32c.h"
+#include "base/limit.h"
 #include "server/raft/checkpoint_i.h"
 
 #include <unistd.h>
 
+CFS_LIMIT(WINDOW, CKPT_WINDOW, 1);
 #define GENERATIONS ((1ULL << CFS_OID_PG_SHIFT) / CFS_CKPT_OBJECTS_MAX)
 
 static void next_window(struct cfs_ckpt *ck);
@@ -149,7 +151,7 @@ static void verify_steps(void *arg)
 	struct cfs_ckpt *ck = arg;
 
 	ck->err = -EAGAIN;
-	for (unsigned i = 0; ck->err == -EAGAIN && i < CKPT_WINDOW; i++)
+	for (unsigned i = 0; ck->err == -EAGAIN && i < WINDOW; i++)
 		ck->err = cfs_meta_image_verify(ck->image);
 }
 
@@ -176,7 +178,7 @@ static void next_window(struct cfs_ckpt *ck)
 			cfs_ckpt_finish(ck, ck->spoiled ? -EBADMSG : 0);
 		return;
 	}
-	for (ck->n_slots = 0; ck->n_slots < CKPT_WINDOW && ck->position < end; ck->n_slots++) {
+	for (ck->n_slots = 0; ck->n_slots < WINDOW && ck->position < end; ck->n_slots++) {
 		ck->slots[ck->n_slots].ck = ck;
 		ck->slots[ck->n_slots].position = ck->position++;
 	}

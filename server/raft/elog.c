@@ -7,6 +7,9 @@
 #include <string.h>
 
 #include "base/base.h"
+#include "base/limit.h"
+
+CFS_LIMIT(FIRST_RING_SHIFT, 8u, 0);
 
 struct cfs_ebuf *cfs_ebuf_new(const void *data, size_t len)
 {
@@ -52,7 +55,7 @@ static struct cfs_elog_entry *at(const struct cfs_elog *l, uint64_t i)
 int cfs_elog_append(struct cfs_elog *l, uint64_t term, uint32_t type, struct cfs_ebuf *buf)
 {
 	if (l->n == l->cap) {
-		uint64_t cap = l->cap ? l->cap * 2 : 256;
+		uint64_t cap = l->cap ? l->cap * 2 : 1u << FIRST_RING_SHIFT;
 		struct cfs_elog_entry *ring = calloc(cap, sizeof(*ring));
 
 		if (!ring)

@@ -11,14 +11,17 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/limit.h"
 #include "base/log.h"
 #include "base/manager.h"
+#include "base/test_assert.h"
 
+CFS_LIMIT(PROPOSALS_MAX, CFS_RAFT_PROPOSALS_MAX, 2);
 #define APPLY_RETRY_NS	(200 * CFS_NSEC_PER_MSEC)
 #define APPLY_WARN_NS	(10 * CFS_NSEC_PER_SEC)
 /* A backlog is applied in slices, between which the thread does its other work. */
 #define SLICE_NS	(20 * CFS_NSEC_PER_MSEC)
-#define SLICE_ENTRIES	256u
+CFS_LIMIT(SLICE_ENTRIES, 256u, 1);
 #define SLICE_PAUSE_NS	(CFS_NSEC_PER_MSEC / 10)
 #define FIRST_PROGRESS_NS CFS_NSEC_PER_SEC
 #define PROGRESS_NS	(5 * CFS_NSEC_PER_SEC)
@@ -168,6 +171,7 @@ static int commit_one(struct cfs_raft_log *l, uint64_t index)
 	int rc = 0;
 
 	CFS_ASSERT(e && e->buf);
+	CFS_TEST_ASSERT(index <= raft_commit_index(&l->raft) && index <= l->applied + 1);
 	if (e->type == RAFT_CHANGE) {
 		rc = cfs_raft_commit_change(l, index, e);
 	} else if (e->type == RAFT_COMMAND && index > l->applied) {
@@ -330,6 +334,14 @@ static void commit(struct cfs_raft_log *l)
 
 static int next_barrier(struct cfs_raft_log *l);
 
+/* The snapshot and the entries in memory leave no gap, and cover the state. */
+static bool log_covers_state(const struct cfs_raft_log *l)
+{
+	return l->elog.first <= l->snap_index + 1 && l->snap_index <= l->committed &&
+	       l->committed <= l->applied && l->command <= l->applied &&
+	       l->applied <= cfs_elog_last(&l->elog);
+}
+
 /*
  * Feed one event to libraft and do what it says. Term and vote become durable first, whatever else
  * happens: nothing may be sent that speaks of a vote we could forget. 0; -EBADMSG: the event was
@@ -373,6 +385,8 @@ int cfs_raft_step(struct cfs_raft_log *l, struct raft_event *ev)
 	if (up.flags & (RAFT_UPDATE_MESSAGES))
 		cfs_raft_send(l, up.messages.batch, up.messages.n);
 	arm_timer(l);
+	CFS_TEST_ASSERT(l->installing || log_covers_state(l));
+	CFS_TEST_ASSERT(l->installing || l->raft.last_stored <= cfs_elog_last(&l->elog));
 	commit(l);
 	/* A successor behind a slow link would never catch up with a stream of barriers. */
 	if (!cfs_list_empty(&l->reads_next) && !l->barrier && !cfs_raft_resign_if_due(l) &&
@@ -416,7 +430,7 @@ int cfs_raft_log_propose(struct cfs_raft_log *l, const void *entry, size_t len, 
 		return -ENOTCONN;
 	if (len == 0 || len > CFS_LOG_ENTRY_MAX)
 		return -EMSGSIZE;
-	if (raft_transferee(&l->raft) || cfs_elog_last(&l->elog) - l->committed >= CFS_RAFT_PROPOSALS_MAX ||
+	if (raft_transferee(&l->raft) || cfs_elog_last(&l->elog) - l->committed >= PROPOSALS_MAX ||
 	    cfs_raft_resign_if_due(l))
 		return -EBUSY;
 	rc = cfs_raft_submit(l, RAFT_COMMAND, entry, len);
@@ -469,6 +483,7 @@ bool cfs_raft_log_lease(struct cfs_raft_log *l)
 
 bool cfs_raft_log_read(struct cfs_raft_log *l, struct cfs_raft_read *r)
 {
+	CFS_TEST_ASSERT(!l->announced || (l->leader && l->applied >= l->lead_index));
 	if (cfs_raft_log_lease(l))
 		return true;
 	cfs_list_add_tail(&l->reads_next, &r->link);

@@ -3,6 +3,7 @@
 #include "server/raft/raft_log_i.h"
 #include "server/raft/raft_salvage.h"
 
+#include "base/limit.h"
 #include "base/log.h"
 
 #include <errno.h>
@@ -10,6 +11,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+CFS_LIMIT(TRAILING_ENTRIES, 4096u, 1);
 
 /* ---- term and vote --------------------------------------------------------------------------- */
 
@@ -118,7 +121,7 @@ int cfs_raft_log_create(const struct cfs_raft_params *p, struct cfs_raft_log **r
 	l->election_ms = p->election_ms ? p->election_ms : 1000;
 	l->checkpoint_bytes = p->checkpoint_bytes ? p->checkpoint_bytes : 256 * CFS_MIB;
 	l->checkpoint_entries = p->checkpoint_entries ? p->checkpoint_entries : 1u << 18;
-	l->trailing = p->trailing ? p->trailing : 4096;
+	l->trailing = p->trailing ? p->trailing : TRAILING_ENTRIES;
 	l->checkpoint_journal = UINT64_MAX;
 	l->timer.fn = on_timeout;
 	cfs_list_init(&l->reads);

@@ -3,11 +3,13 @@
 #include "server/recovery/recovery_i.h"
 
 #include "base/errname.h"
+#include "base/limit.h"
 #include "base/log.h"
 
 #include <errno.h>
 #include <inttypes.h>
 
+CFS_LIMIT(PULLS, AUDIT_PULLS, 1);
 #define PULL_TRIES_MAX 100u /* while the target is throttled or lacks the map */
 
 bool cfs_audit_is_current(const struct audit *a)
@@ -209,7 +211,7 @@ static void step(struct cfs_task *task)
 	const bool ok = !a->failed && cfs_audit_is_current(a);
 	bool active = false;
 
-	for (struct pull *p = a->pulls; p < a->pulls + AUDIT_PULLS; p++) {
+	for (struct pull *p = a->pulls; p < a->pulls + PULLS; p++) {
 		if (p->state == PULL_IDLE && ok && a->repair)
 			next_gap(a, p);
 		if (p->state == PULL_WAITING && !(ok && a->repair))

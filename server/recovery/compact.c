@@ -52,6 +52,7 @@
 
 #include "base/errname.h"
 #include "base/hash.h"
+#include "base/limit.h"
 #include "server/leader/trash.h"
 #include "server/meta/level.h"
 #include "server/meta/pack/pack.h"
@@ -64,11 +65,11 @@
 #include "server/store/codec.h"
 #include "server/target/copies.h"
 
-#define TABLE_MIN	1024u			/* places: a power of two; half of them are used */
-#define TABLE_MAX	262144u
-#define SCAN_EXTENTS	256u			/* of one step */
-#define LOOKED_MAX	64u
-#define WAITING_MAX	1024u
+CFS_LIMIT(TABLE_MIN_SHIFT, 10u, 1); /* of its places; half of them are used */
+CFS_LIMIT(TABLE_MAX, 262144u, 2);
+CFS_LIMIT(SCAN_EXTENTS, 256u, 1); /* of one step */
+CFS_LIMIT(LOOKED_MAX, 64u, 1);
+CFS_LIMIT(WAITING_MAX, 1024u, 1);
 #define START_NS	CFS_NSEC_PER_SEC	/* to the first look */
 #define EVERY_NS	CFS_NSEC_PER_SEC	/* between rounds */
 #define HURRY_NS	(CFS_NSEC_PER_SEC / 5)	/* the same when there is little room, or the last one moved data */
@@ -79,7 +80,7 @@
 #define ALIVE_NS	CFS_NSEC_PER_SEC	/* waiting for the log: do we still lead? */
 #define GAIN_MIN	(64 * CFS_KIB)		/* of a part of a file */
 #define SHARES		8u
-#define SPAN_MAX	(1u << 20)		/* bytes that are read at once */
+CFS_LIMIT(SPAN_MAX, 1u << 20, 4096); /* bytes that are read at once */
 #define SMALL		(64 * CFS_KIB)		/* shorter pieces, on average, are worth joining */
 
 struct object {
@@ -104,8 +105,8 @@ struct piece {
 struct work {
 	struct piece pieces[CFS_RELOCATE_MAX];
 	uint16_t order[CFS_RELOCATE_MAX];	/* by the old objects */
-	struct cfs_extent ext[SCAN_EXTENTS];
-	struct cfs_map_cursor after[SCAN_EXTENTS];
+	struct cfs_extent ext[SCAN_EXTENTS_FULL];
+	struct cfs_map_cursor after[SCAN_EXTENTS_FULL];
 	struct {
 		struct cfs_relocate hdr;
 		struct cfs_relocate_piece pieces[CFS_RELOCATE_MAX];
@@ -125,8 +126,8 @@ struct cfs_compact {
 	uint64_t epoch;				/* of the leader that this work is for */
 	uint64_t owner, seq;			/* of the objects we write; owner 0: none yet */
 	uint64_t next_ino;
-	struct cfs_worn looked[LOOKED_MAX];
-	struct cfs_worn waiting[WAITING_MAX];	/* until they are at rest */
+	struct cfs_worn looked[LOOKED_MAX_FULL];
+	struct cfs_worn waiting[WAITING_MAX_FULL];	/* until they are at rest */
 	unsigned n_looked, n_waiting;
 	bool short_of_room, failed, moved;	/* in this round */
 	bool stuck;				/* the last one could not do what there was to do */
@@ -245,7 +246,7 @@ static int file_begin(struct cfs_compact *c)
 		return -ENOMEM;
 	c->again = false;
 	c->layout = layout_of_file(c);
-	c->places = TABLE_MIN;
+	c->places = 1u << TABLE_MIN_SHIFT;
 	c->parts = 1;
 	c->part = 0;
 	return scan_begin(c);
@@ -335,7 +336,7 @@ static void continue_survey(struct cfs_compact *c)
 /* the next file that is due, or the end of the round */
 static void next_file(struct cfs_compact *c)
 {
-	struct cfs_worn w[LOOKED_MAX];
+	struct cfs_worn w[LOOKED_MAX_FULL];
 	int n = c->r->host->p.no_compact ? 0 : cfs_meta_worn(c->r->meta, c->next_ino, w, LOOKED_MAX);
 
 	if (n < 0)
@@ -1132,7 +1133,7 @@ static void step(struct cfs_task *t)
 bool cfs_compact_making_room(struct cfs_compact *c)
 {
 	const struct cfs_replica *r = c->r;
-	struct cfs_worn w[LOOKED_MAX];
+	struct cfs_worn w[LOOKED_MAX_FULL];
 	int due = 0, n;
 
 	if (cfs_retainer_frees_space(&c->retainer))

@@ -2,19 +2,21 @@
 /* damaged.c - see damaged.h. */
 #include "server/recovery/damaged.h"
 
+#include "base/limit.h"
+
 #include <stdlib.h>
 #include <string.h>
 
-#define LIST_MIN 64u
-#define LIST_MAX 16384u
-#define TOTAL_MAX (1u << 20)
+CFS_LIMIT(LIST_MIN, 64u, 1);
+CFS_LIMIT(LIST_MAX, 16384u, 1);
+CFS_LIMIT(TOTAL_MAX, 1u << 20, 1);
 
 static bool grow(struct damaged *list, uint64_t elsewhere)
 {
 	const uint32_t capacity = list->capacity ? 2 * list->capacity : LIST_MIN;
 	struct damaged_object *objects;
 
-	if (capacity > (elsewhere < TOTAL_MAX ? LIST_MAX : LIST_MIN))
+	if (list->capacity && capacity > (elsewhere < TOTAL_MAX ? LIST_MAX : LIST_MIN))
 		return false;
 	objects = reallocarray(list->objects, capacity, sizeof(*objects));
 	if (!objects)

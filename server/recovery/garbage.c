@@ -12,10 +12,11 @@
 #include "server/recovery/recovery_i.h"
 
 #include "base/hash.h"
+#include "base/limit.h"
 #include "server/meta/generation.h"
 
 #define CYCLE_NS (5 * DAY_NS)
-#define TARGETS_PER_LANE 128u
+CFS_LIMIT(TARGETS_PER_LANE, 128u, 1);
 #define HURRIED_SWEEPS 3u /* of each lane; they gain the time of one and a half */
 /* These count from the start of the last sweep, so a large cluster does not pause at all. */
 #define PASS_PAUSE_MAX_NS (3600 * CFS_NSEC_PER_SEC)

@@ -2,6 +2,7 @@
 /* owners.c - see owners.h. */
 #include "server/recovery/owners.h"
 
+#include "base/limit.h"
 #include "placement/map.h"
 #include "server/meta/generation.h"
 #include "server/meta/retention.h"
@@ -12,7 +13,7 @@
 #include <errno.h>
 
 /* The table is ordered by named group, so a part of one is filtered out of this many at a time. */
-#define SPLIT_ENTRIES_MAX 16384u
+CFS_LIMIT(SPLIT_ENTRIES_MAX, 16384u, 1);
 
 static size_t objects_bytes(uint32_t count)
 {
@@ -27,12 +28,12 @@ int cfs_owner_objects(struct cfs_meta *meta, const struct cfs_objects_req *req,
 	struct cfs_object objects[CFS_OWNER_BATCH];
 	bool end = false;
 	const uint32_t pg = cfs_le32_to_cpu(req->pg);
-	const uint32_t most = pg > UINT16_MAX ? SPLIT_ENTRIES_MAX : CFS_OWNER_BATCH;
+	const uint32_t most = pg > UINT16_MAX ? SPLIT_ENTRIES_MAX : CFS_OWNER_STEP;
 	uint32_t n = 0;
 
 	ret->cursor = req->cursor;
-	for (uint32_t seen = 0; !end && seen < most && n < CFS_OWNER_BATCH * 7 / 8;) {
-		const uint32_t space = CFS_OWNER_BATCH - n;
+	for (uint32_t seen = 0; !end && seen < most && n < CFS_OWNER_STEP * 7 / 8;) {
+		const uint32_t space = CFS_OWNER_STEP - n;
 		const int count = cfs_meta_objects_after(meta, (uint16_t)pg, &ret->cursor, objects,
 							 space, &end);
 

@@ -7,11 +7,13 @@
 #define CFS_SERVER_RECOVERY_OWNERS_H
 
 #include "server/meta/objects.h"
+#include "base/limit.h"
 #include "server/member/directory.h"
 
 struct cfs_s3_tier;
 
 #define CFS_OWNER_BATCH 256u
+CFS_LIMIT(CFS_OWNER_STEP, CFS_OWNER_BATCH, 2); /* objects that a shard lists at a time */
 
 /* SHARD_OBJECTS, as cfs_meta_objects_after() */
 struct cfs_objects_req {

@@ -9,6 +9,7 @@
 #include "server/recovery/packer.h"
 
 #include "base/errname.h"
+#include "base/limit.h"
 #include "server/leader/trash.h"
 #include "server/meta/generation.h"
 #include "server/meta/level.h"
@@ -29,11 +30,11 @@
 #define PASS_PAUSE_MIN_NS (200 * CFS_NSEC_PER_MSEC)
 #define PASS_PAUSE_MAX_NS (60 * CFS_NSEC_PER_SEC)
 #define ENTRY_PAUSE_NS 100000u /* after a walk, for each entry: about 1 % of the thread's time */
-#define STEP_ENTRIES 256u
+CFS_LIMIT(STEP_ENTRIES, 256u, 1);
 #define DUE_ENTRIES 32u /* what examining one PACK_DUE key counts as */
-#define SEEN_MAX 64u
-#define BLOCK_SLOTS 4096u
-#define TIGHTEN_FILES_MIN 64u /* that a walk must have packed of a block of inodes */
+CFS_LIMIT(SEEN_MAX, 64u, 1);
+CFS_LIMIT(BLOCK_SLOTS, 4096u, 1);
+CFS_LIMIT(TIGHTEN_FILES_MIN, 64u, 1); /* that a walk must have packed of a block of inodes */
 #define TIGHTEN_PAUSE_NS (20 * CFS_NSEC_PER_MSEC)
 
 enum pass_kind { PASS_COMPACT, PASS_WALK, PASS_KINDS };
@@ -48,12 +49,12 @@ struct pass {
 
 	struct cfs_pack_walk walk;
 	struct cfs_pack_due due;
-	struct cfs_pack_due seen[SEEN_MAX];
+	struct cfs_pack_due seen[SEEN_MAX_FULL];
 	unsigned n_seen;
 
 	struct block {
 		uint64_t number, files; /* that have been packed */
-	} blocks[BLOCK_SLOTS];
+	} blocks[BLOCK_SLOTS_FULL];
 	unsigned n_tightened;
 
 	/* What has been found, and is not in a pack yet. */

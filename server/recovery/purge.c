@@ -8,6 +8,7 @@
  */
 #include "server/recovery/purge.h"
 
+#include "base/limit.h"
 #include "server/meta/objects.h"
 #include "server/meta/scrub.h"
 #include "server/meta/staged.h"
@@ -17,7 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ROUNDS_MAX	4u
+CFS_LIMIT(ROUNDS_MAX, 4u, 1);
 
 struct round {
 	struct cfs_purge *purge;

@@ -10,10 +10,14 @@
  */
 #include "server/recovery/recovery_i.h"
 
-#define REFRESH_SCANS 2u
-#define COUNTS_MAX 32u /* they share one budget, so more would only delay the first result */
-#define ROUTINE_SCANS 16u
-#define ROUTINE_SEARCH 4096u /* groups looked at in one step */
+#include "base/limit.h"
+
+CFS_LIMIT(URGENT_MAX, SHORTLIST_MAX, 1);
+CFS_LIMIT(REFRESH_SCANS, 2u, 1);
+/* they share one budget, so more would only delay the first result */
+CFS_LIMIT(COUNTS_MAX, 32u, 1);
+CFS_LIMIT(ROUTINE_SCANS, 16u, 1);
+CFS_LIMIT(ROUTINE_SEARCH, 4096u, 1); /* groups looked at in one step */
 
 enum rank {
 	RANK_COUNT,
@@ -73,7 +77,7 @@ static void offer(struct shortlist *list, uint32_t pg, unsigned rank, unsigned d
 		list->down = down;
 		list->count = 0;
 	}
-	if (rank == list->rank && down == list->down && list->count < SHORTLIST_MAX)
+	if (rank == list->rank && down == list->down && list->count < URGENT_MAX)
 		list->pgs[list->count++] = pg;
 }
 

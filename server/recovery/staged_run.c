@@ -3,11 +3,14 @@
 #include "server/recovery/staged_run.h"
 
 #include "base/base.h"
+#include "base/limit.h"
 #include "placement/map.h"
 #include "server/meta/repack.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+CFS_LIMIT(RECORDS_MAX, CFS_RUN_RECORDS_MAX, CFS_RUN_RECORDS_MIN);
 
 static int by_position(const void *lhs, const void *rhs)
 {
@@ -31,7 +34,7 @@ uint32_t cfs_staged_run_length(const struct cfs_staged_hint *hints, uint32_t cou
 	uint64_t end = hints->off + hints->len;
 	uint32_t n = 1;
 
-	for (; n < cfs_min(count, CFS_RUN_RECORDS_MAX); n++) {
+	for (; n < cfs_min(count, RECORDS_MAX); n++) {
 		if (hints[n].ino != hints->ino || hints[n].off > end)
 			break;
 		end = cfs_max(end, hints[n].off + hints[n].len);

@@ -8,7 +8,9 @@
  */
 #include "server/recovery/recovery_i.h"
 
+#include "base/limit.h"
 #include "base/log.h"
+#include "base/test_assert.h"
 #include "rpc/codec.h"
 #include "server/meta/generation.h"
 
@@ -17,7 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PAGE CFS_OWNER_BATCH
+CFS_LIMIT(PAGE, CFS_OWNER_BATCH, 4);
 #define TRIES_MAX 50u /* for one page */
 #define CURSOR_END 0x1p63 /* a cursor is a hash below this, so it shows the progress */
 
@@ -35,12 +37,12 @@ struct sweep {
 	struct cfs_obj_list_req list;
 	struct {
 		struct cfs_obj_delete_req head;
-		struct cfs_oid oids[PAGE];
+		struct cfs_oid oids[PAGE_FULL];
 	} doomed;
 	unsigned n_garbage; /* of those */
-	struct cfs_obj_list_entry pending[PAGE];
+	struct cfs_obj_list_entry pending[PAGE_FULL];
 	unsigned n_pending;
-	struct cfs_obj_list_entry page[PAGE];
+	struct cfs_obj_list_entry page[PAGE_FULL];
 	struct cfs_inquiry inquiry; /* about those */
 };
 
@@ -235,10 +237,23 @@ static void deleted(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
 	next_pending(s);
 }
 
+static bool is_placed_and_live(const struct sweep *s, const struct cfs_oid *stored)
+{
+	const struct cfs_recovery *r = recovery_of(s);
+	const struct cfs_oid oid = cfs_oid_object(stored);
+	struct cfs_placement group;
+
+	return !cfs_oid_shard(&oid) &&
+	       cfs_map_locate(r->map, cfs_map_group(r->map, &oid), &group) &&
+	       is_holder(&group, s->targets[s->at], stored) &&
+	       cfs_meta_object_state(r->meta, &oid) == CFS_OBJECT_LIVE;
+}
+
 static void doom(struct sweep *s, const struct cfs_oid *stored)
 {
 	const uint32_t n = cfs_le32_to_cpu(s->doomed.head.n);
 
+	CFS_TEST_ASSERT(!is_placed_and_live(s, stored));
 	s->doomed.oids[n] = *stored;
 	s->doomed.head.n = cfs_cpu_to_le32(n + 1);
 }

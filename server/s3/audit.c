@@ -7,6 +7,7 @@
  */
 #include "server/s3/tier_i.h"
 
+#include "base/limit.h"
 #include "server/meta/level.h"
 
 #include <stdio.h>
@@ -20,7 +21,7 @@
 #define CHECK_BLOBS_MAX (16 * CFS_BUCKET_LIST_MAX)
 #define CHECK_NS (20 * TIER_SECOND)
 #define CHECK_PAGES_MIN 2u
-#define QUARANTINE_MAX 4096u /* further unknown blobs wait for the next pass */
+CFS_LIMIT(QUARANTINE_MAX, 4096u, 1); /* further unknown blobs wait for the next pass */
 #define RETRY_NS (2 * TIER_SECOND)
 
 struct auditor {
@@ -43,7 +44,7 @@ struct auditor {
 		uint64_t archived;
 	} pass;
 	struct {
-		uint64_t ids[QUARANTINE_MAX], since_ns; /* 0: it is being filled */
+		uint64_t ids[QUARANTINE_MAX_FULL], since_ns; /* 0: it is being filled */
 		unsigned count;
 	} quarantine;
 	/* the page that is being compared */

@@ -15,12 +15,13 @@
  */
 #include "server/s3/tier_i.h"
 
+#include "base/limit.h"
 #include "server/s3/token.h"
 
 #include <stdio.h>
 
-#define PAGE 32u
-#define STALE_MAX 16u /* the next comparison finds the rest */
+CFS_LIMIT(PAGE, 32u, 1);
+CFS_LIMIT(STALE_MAX, 16u, 1); /* the next comparison finds the rest */
 #define RETRY_NS TIER_SECOND
 #define FENCED_RETRY_NS (5 * TIER_SECOND)
 #define EPOCH_LEAP_MAX 65536u /* that a take-over makes, with one log record each */
@@ -38,7 +39,7 @@ enum fence_phase {
 struct comparison {
 	unsigned count, at;
 	bool more;
-	struct cfs_bucket_entry page[PAGE];
+	struct cfs_bucket_entry page[PAGE_FULL];
 	bool point_absent, blob_absent; /* of the token at `at` */
 	enum cfs_s3_kind kind; /* being probed or scanned */
 	bool saw_own, saw_past, saw_conflict;
@@ -57,7 +58,7 @@ struct fence {
 	bool writes_next, deleted_last;
 	struct cfs_s3_token storing, stored; /* stored.writer 0: none is in the bucket */
 	uint64_t witness, witness_record;
-	char stale[STALE_MAX][CFS_BUCKET_KEY_MAX];
+	char stale[STALE_MAX_FULL][CFS_BUCKET_KEY_MAX];
 	unsigned n_stale;
 	char body[CFS_S3_OWNER_BYTES + 1];
 };

@@ -2,9 +2,10 @@
 /* reap.c - the leader of shard 0 deletes the keys of shards that have been removed. */
 #include "server/s3/tier_i.h"
 
+#include "base/limit.h"
 #include "server/meta/generation.h"
 
-#define PAGE CFS_TIER_STEP
+CFS_LIMIT(PAGE, CFS_TIER_STEP, 1);
 #define PASS_EVERY_NS (3600 * TIER_SECOND) /* unless a shard comes or goes */
 #define RETRY_NS (5 * TIER_SECOND)
 
@@ -16,7 +17,7 @@ struct reaper {
 	bool passing, more;
 	uint64_t digest, next_ns;
 	unsigned count;
-	struct cfs_bucket_entry page[PAGE];
+	struct cfs_bucket_entry page[PAGE_FULL];
 	char after[CFS_BUCKET_KEY_MAX];
 };
 

@@ -8,12 +8,13 @@
  */
 #include "server/s3/upload.h"
 
+#include "base/limit.h"
 #include "server/meta/staged.h"
 #include "server/s3/budget.h"
 #include "server/s3/pack.h"
 #include "server/s3/tier_i.h"
 
-#define BATCH 128u
+CFS_LIMIT(BATCH, 128u, 1);
 #define RETRY_NS TIER_SECOND
 #define ABANDON_PAUSE_NS (5 * TIER_SECOND) /* in which a smaller blob or another shard has a turn */
 #define REPACK_PAUSE_NS TIER_SECOND
@@ -137,7 +138,7 @@ static uint64_t ticket_limit(const struct cfs_s3_tier *t, enum cfs_tier_queue qu
 static uint64_t plan_queue(struct slot *s, enum cfs_tier_queue queue)
 {
 	const struct cfs_s3_tier *t = s->uploader->job.tier;
-	struct cfs_tier_queued batch[BATCH];
+	struct cfs_tier_queued batch[BATCH_FULL];
 	uint64_t from = 0;
 	int got;
 
@@ -207,7 +208,7 @@ static bool new_data_is_due(const struct uploader *u, const struct load *load)
 /* False: not all of its objects fit. */
 static bool plan_blob(struct slot *s, uint64_t id)
 {
-	struct cfs_tier_object batch[BATCH];
+	struct cfs_tier_object batch[BATCH_FULL];
 	uint32_t from = 0;
 	int got;
 
@@ -225,7 +226,7 @@ static bool plan_blob(struct slot *s, uint64_t id)
 static void plan_list(struct slot *s, enum cfs_blob_list list, uint64_t *next)
 {
 	const struct cfs_s3_tier *t = s->uploader->job.tier;
-	struct cfs_blob blobs[BATCH];
+	struct cfs_blob blobs[BATCH_FULL];
 	const int got = cfs_meta_blobs_in(t->meta, list, *next, blobs, BATCH);
 
 	for (int i = 0; i < got; i++) {
@@ -240,7 +241,7 @@ static void plan_list(struct slot *s, enum cfs_blob_list list, uint64_t *next)
 			return;
 		}
 	}
-	*next = got == BATCH ? blobs[got - 1].id + 1 : 0;
+	*next = got == (int)BATCH ? blobs[got - 1].id + 1 : 0;
 }
 
 static bool salvage_is_due(struct uploader *u)

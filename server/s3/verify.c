@@ -8,12 +8,13 @@
  */
 #include "server/s3/tier_i.h"
 
+#include "base/limit.h"
 #include "server/s3/blob.h"
 
-#define LANES 8u
+CFS_LIMIT(LANES, 8u, 1);
 #define CHECKS_MAX (4 * CFS_TIER_STEP) /* further blobs are pending until one is forgotten */
 #define EXPIRY_NS TIER_SECOND /* of a verdict whose caller has stopped asking */
-#define LOST_MAX (16 * CFS_TIER_STEP) /* recovery finds the others again */
+CFS_LIMIT(LOST_MAX, 16 * CFS_TIER_STEP, 1); /* recovery finds the others again */
 
 struct check {
 	uint64_t id, wanted_ns;
@@ -30,9 +31,9 @@ struct lane {
 
 struct verifier {
 	struct tier_job job;
-	struct lane lanes[LANES];
+	struct lane lanes[LANES_FULL];
 	struct check checks[CHECKS_MAX];
-	struct cfs_oid lost[LOST_MAX];
+	struct cfs_oid lost[LOST_MAX_FULL];
 	unsigned n_checks, n_lost, n_losing; /* the first n_losing are being verified */
 };
 

@@ -12,13 +12,15 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/limit.h"
 #include "base/log.h"
 #include "server/store/store_i.h"
 
 #define LOOK_NS		CFS_NSEC_PER_SEC
 #define PAUSE_NS	(100 * CFS_NSEC_PER_MSEC)
 #define WARN_NS		(60 * CFS_NSEC_PER_SEC)
-#define PROBES_MAX	4096u		/* free segments that a start asks about; the lowest are backed first */
+/* free segments that a start asks about; the lowest are backed first */
+CFS_LIMIT(PROBES_MAX, 4096u, 1);
 #define LEAVE_BYTES	(64 * CFS_MIB)	/* below, when room is taken for users */
 
 static void look(struct cfs_store *st);

@@ -8,6 +8,8 @@
 #include <string.h>
 
 #include "base/crc32c.h"
+#include "base/limit.h"
+#include "base/test_assert.h"
 #include "server/store/store_i.h"
 
 struct dpriv {
@@ -19,8 +21,7 @@ struct dpriv {
 } __attribute__((may_alias));
 _Static_assert(sizeof(struct dpriv) <= sizeof(((struct cfs_store_delete *)0)->priv), "dpriv");
 
-#define TOMBS_MAX \
-	((uint32_t)((CFS_TOMB_BYTES - sizeof(struct cfs_disk_rec)) / sizeof(struct cfs_disk_ent)))
+CFS_LIMIT(TOMBS_MAX, CFS_TOMBS_MAX, 2);
 
 static struct cfs_store_delete *d_of(struct dpriv *p)
 {
@@ -80,6 +81,7 @@ static void landed(struct cfs_batch *b, int err)
 	for (uint32_t i = 0; i < t->n && !err; i++) {
 		struct cfs_loc loc;
 
+		CFS_TEST_ASSERT(!cfs_index_get(st->index, &ents[i].oid, &loc) || cfs_loc_is(&loc, &ents[i]));
 		cfs_oseg_add_ent(b->os, &ents[i]);
 		cfs_tomb_add(st, b->os->seg, &ents[i]);
 		/* the same object may have been named twice */

@@ -6,6 +6,7 @@
  */
 #include "server/store/store_i.h"
 
+#include "base/limit.h"
 #include "placement/map.h"
 
 #include <stdlib.h>
@@ -13,10 +14,10 @@
 
 #define WAYS 4u
 #define SETS_MIN 64u
-#define SETS_MAX (1u << 18) /* 4 GiB of headers, which cover 4 TiB of large objects */
+CFS_LIMIT(SETS_MAX, 1u << 18, 1); /* 4 GiB of headers, which cover 4 TiB of large objects */
 #define CHECKS 3u /* for each insertion: about a third of the entries can be of deleted objects */
-#define IDLE_TRIMS 240u /* without a lookup, after which the cache is freed */
-#define FREED_PER_TRIM 4096u
+CFS_LIMIT(IDLE_TRIMS, 240u, 1); /* without a lookup, after which the cache is freed */
+CFS_LIMIT(FREED_PER_TRIM, 4096u, 1);
 
 struct entry {
 	struct cfs_list link;

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/limit.h"
 
 #define SUB_BITS 10
 #define SUBS (1u << SUB_BITS)
@@ -20,8 +21,8 @@
 #define LOAD_MAX 82u /* percent */
 #define LOAD_NEW 70u
 #define LOAD_MIN 60u
-#define DIGEST_BATCH 256u
-#define DIGEST_STEP_BATCHES 32u
+CFS_LIMIT(DIGEST_BATCH, 256u, 2);
+CFS_LIMIT(DIGEST_STEP_BATCHES, 32u, 1);
 #define MALLOC_COST 16u /* bytes malloc adds to a block */
 
 struct entry {
@@ -299,8 +300,8 @@ int cfs_index_build_digests(struct cfs_index *ix, const struct cfs_map *map)
 	if (!ix->digests)
 		return -ENOMEM;
 	for (unsigned i = 0; i < DIGEST_STEP_BATCHES && ix->digested != UINT64_MAX; i++) {
-		struct cfs_oid oids[DIGEST_BATCH];
-		uint32_t lens[DIGEST_BATCH];
+		struct cfs_oid oids[DIGEST_BATCH_FULL];
+		uint32_t lens[DIGEST_BATCH_FULL];
 		const int count = cfs_index_list(ix, &ix->digested, oids, lens, DIGEST_BATCH);
 
 		for (int k = 0; k < count; k++)

@@ -4,12 +4,15 @@
  * journal_i.h for the state; jwrite.c writes, jload.c reads.
  */
 #include "server/store/journal_i.h"
+#include "base/limit.h"
 #include "server/store/journals.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+CFS_LIMIT(RECORDS_IN_FLIGHT, CFS_JFLIGHT, 1);
 
 
 _Static_assert(sizeof(struct cfs_jreq) <= sizeof(((struct cfs_journal_append *)0)->priv),
@@ -183,7 +186,7 @@ int cfs_journal_open(struct cfs_store *st, uint32_t group, struct cfs_journal **
 	cfs_list_init(&j->queue);
 	cfs_list_init(&j->flight);
 	cfs_list_init(&j->rec_free);
-	for (uint32_t i = 0; i < CFS_JFLIGHT; i++)
+	for (uint32_t i = 0; i < RECORDS_IN_FLIGHT; i++)
 		cfs_list_add_tail(&j->rec_free, &j->rec[i].node);
 	j->rec_max = cfs_journal_rec_max(st);
 	j->ring_size = 2 * (j->rec_max + CFS_DISK_SEG_HDR_BLOCKS * BLK);

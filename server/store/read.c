@@ -19,11 +19,14 @@
 #include <string.h>
 
 #include "base/crc32c.h"
+#include "base/limit.h"
 #include "base/log.h"
 #include "base/pages.h"
 #include "net/rdma/rdma_mem.h"
 #include "server/store/shared_blocks.h"
 #include "server/store/store_i.h"
+
+CFS_LIMIT(REPORTS_MAX, CFS_ROT_MAX, 1);
 
 struct cfs_rbuf {
 	struct cfs_list node;
@@ -152,7 +155,7 @@ static void tell_rot(struct cfs_defer *d)
 
 void cfs_rot_tell(struct cfs_store *st, const struct cfs_oid *oid)
 {
-	if (!st->damaged || st->n_rot == CFS_ROT_MAX)
+	if (!st->damaged || st->n_rot == REPORTS_MAX)
 		return;
 	st->rot[st->n_rot++] = *oid;
 	if (st->n_rot > 1)

@@ -15,9 +15,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/limit.h"
 #include "base/log.h"
 #include "dev/batch.h"
 #include "server/store/store_i.h"
+
+CFS_LIMIT(HEADER_BATCH, CFS_SCAN_BATCH, 1);
 
 struct tomb {
 	struct cfs_disk_ent ent;
@@ -299,7 +302,7 @@ static void take_header(struct cfs_store *st, uint32_t i, uint8_t *buf, int rc)
 
 static int read_headers(struct cfs_store *st)
 {
-	const uint32_t bytes = CFS_DISK_SEG_HDR_BLOCKS * BLK, batch = cfs_min(st->n_segs, CFS_SCAN_BATCH);
+	const uint32_t bytes = CFS_DISK_SEG_HDR_BLOCKS * BLK, batch = cfs_min(st->n_segs, HEADER_BATCH);
 	struct cfs_dev_read *reads = calloc(batch, sizeof(*reads));
 	uint8_t *buf = cfs_aligned_raw((size_t)batch * bytes);
 	int rc = reads && buf ? 0 : -ENOMEM;

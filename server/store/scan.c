@@ -8,9 +8,11 @@
 #include <string.h>
 
 #include "base/crc32c.h"
+#include "base/limit.h"
 #include "server/store/store_i.h"
 
-#define WINDOW (1u << 20) /* bytes read ahead, at least */
+CFS_LIMIT(READ_AHEAD_BLOCKS, (1u << 20) / BLK, 1);
+#define WINDOW (1u << 20) /* bytes examined at a time */
 
 int cfs_scan_init(struct cfs_scan *sc, struct cfs_dev *dev)
 {
@@ -37,7 +39,7 @@ void cfs_scan_segment(struct cfs_scan *sc, const struct cfs_store *st, uint32_t 
 
 const void *cfs_scan_get(struct cfs_scan *sc, uint32_t block, uint32_t blocks)
 {
-	uint32_t n = cfs_max(blocks, WINDOW / BLK);
+	uint32_t n = cfs_max(blocks, READ_AHEAD_BLOCKS);
 
 	CFS_ASSERT(block + blocks <= sc->seg_blocks);
 	if (blocks > CFS_SCAN_BYTES / BLK) {

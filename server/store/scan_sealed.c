@@ -4,10 +4,13 @@
  * footers, then each summary's first block, then the summaries that are longer. Blocking.
  */
 #include "dev/batch.h"
+#include "base/limit.h"
 #include "server/store/store_i.h"
 
 #include <errno.h>
 #include <stdlib.h>
+
+CFS_LIMIT(BATCH, CFS_SCAN_BATCH, 1);
 
 struct extent {
 	uint32_t seg, block, blocks;
@@ -25,7 +28,7 @@ struct batch {
 
 static uint32_t buffer_blocks(const struct cfs_store *st)
 {
-	return cfs_min(2 * CFS_SCAN_BATCH, 8 * st->n_segs);
+	return cfs_min(2 * BATCH, 8 * st->n_segs);
 }
 
 /* Returns 1 if it has set *@e to what must be read next, 0 if nothing must, or -errno. */
@@ -107,7 +110,7 @@ int cfs_scan_sealed(struct cfs_store *st, cfs_sealed_fn *take, void *arg)
 		b->buffer = buffer;
 	}
 	for (uint32_t seg = 0; seg < st->n_segs && !rc;) {
-		for (b->count = 0; seg < st->n_segs && b->count < CFS_SCAN_BATCH; seg++)
+		for (b->count = 0; seg < st->n_segs && b->count < BATCH; seg++)
 			if (st->segs[seg].state == CFS_SS_OPEN)
 				b->extents[b->count++] =
 					(struct extent){ seg, st->seg_blocks - 1, 1 };

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "base/test_assert.h"
 #include "server/store/store_i.h"
 
 /* ---- deferred calls, device requests ---------------------------------------------------- */
@@ -562,6 +563,8 @@ static bool seg_type_is_free(enum cfs_seg_type type)
 void cfs_seg_hdr_write(struct cfs_store *st, struct cfs_seg_io *io, uint32_t seg,
 		       enum cfs_seg_type type, void (*done)(struct cfs_seg_io *io, int err))
 {
+	CFS_TEST_ASSERT(!st->segs[seg].objects && !st->segs[seg].readers);
+	CFS_TEST_ASSERT(!(st->segs[seg].flags & CFS_SF_UNREAD));
 	io->st = st;
 	io->seg = seg;
 	io->done = done;

@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "base/htable.h"
+#include "base/limit.h"
 #include "base/list.h"
 
 #include <claudefs/disk.h>
@@ -12,9 +13,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define RECENT_READS 2048u /* of 1 MiB each: a second reader may be about 2 GiB behind */
-#define CLIENT_SLOTS 1024u /* after a collision, a block may be read twice */
-#define TRIM_OBJECTS 64u
+CFS_LIMIT(RECENT_READS, 2048u, 1); /* of 1 MiB each: a second reader may be about 2 GiB behind */
+CFS_LIMIT(CLIENT_SLOTS, 1024u, 1); /* after a collision, a block may be read twice */
+CFS_LIMIT(TRIM_OBJECTS, 64u, 1);
 
 _Static_assert(CFS_OBJECT_CRCS <= 64, "a mask has a bit for each block");
 
@@ -32,10 +33,10 @@ struct cfs_shared_object {
 struct history {
 	struct recent_read {
 		uint64_t range, client, until_ns;
-	} reads[RECENT_READS];
+	} reads[RECENT_READS_FULL];
 	struct sharer {
 		uint64_t client, until_ns;
-	} sharers[CLIENT_SLOTS];
+	} sharers[CLIENT_SLOTS_FULL];
 };
 
 struct cfs_shared_blocks {

@@ -8,9 +8,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/limit.h"
 #include "base/log.h"
 #include "server/store/journal_i.h"
 
+CFS_LIMIT(SAVED_SEGMENTS_MIN, CFS_SAVED_SEGMENTS_MIN, 16);
 #define FLUSH_TRIES 3u /* at a start */
 
 static void open_flushed(struct cfs_dev_req *req)
@@ -124,7 +126,7 @@ static int store_setup(struct cfs_store *st, const struct cfs_store_params *p)
 	if (!rc)
 		rc = cfs_seg_sets_init(st);
 	if (!rc)
-		rc = cfs_saved_init(st, !st->zoned && (p->save_index || st->n_segs >= CFS_SAVED_SEGMENTS_MIN));
+		rc = cfs_saved_init(st, !st->zoned && (p->save_index || st->n_segs >= SAVED_SEGMENTS_MIN));
 	if (!rc && st->zoned)
 		rc = cfs_zones_init(st);
 	if (!rc)
@@ -228,7 +230,7 @@ static int load(const struct cfs_store_params *p, bool use_index, struct cfs_sto
 	rc = store_setup(st, p);
 	if (rc)
 		goto out;
-	st->fresh = p->fresh || st->n_segs >= CFS_SAVED_SEGMENTS_MIN;
+	st->fresh = p->fresh || st->n_segs >= SAVED_SEGMENTS_MIN;
 	st->was_clean = cfs_le32_to_cpu(st->sb.state) & CFS_SUPER_CLEAN;
 	rc = begin_epoch(st);
 	if (rc)

@@ -38,9 +38,10 @@
 #define CFS_OSEGS		8u		/* open and sealing data segments */
 /* (header, data) pairs of one device write: 62 of 64 iovecs */
 #define CFS_BATCH_OBJECTS	31u
-#define CFS_BATCH_BYTES		(8u << 20)	/* gathered into one device write */
 #define CFS_WBATCHES		4u		/* object writes in flight on the device */
 #define CFS_TOMB_BYTES		(256u << 10)	/* one tombstone record */
+#define CFS_TOMBS_MAX \
+	((uint32_t)((CFS_TOMB_BYTES - sizeof(struct cfs_disk_rec)) / sizeof(struct cfs_disk_ent)))
 #define CFS_COPY_ITEMS		64u		/* records the cleaner moves at a time */
 #define CFS_COPY_BYTES		(CFS_OBJECT_MAX + (64u << 10))
 #define CFS_POOL_MAX		4u		/* journal segments kept for reuse */

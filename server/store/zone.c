@@ -11,10 +11,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/limit.h"
 #include "base/log.h"
 #include "server/store/store_i.h"
 
-#define REPORT_ZONES 256u /* asked for at a time */
+CFS_LIMIT(REPORT_ZONES, 256u, 1); /* asked for at a time */
 #define FINISH_AGAIN 4u /* zones at each watch */
 #define WATCH_NS (5 * CFS_NSEC_PER_SEC)
 

@@ -2,9 +2,11 @@
 /* list_filter.c - lists only the objects that a sweep needs, which are about 1 % of a large drive's. */
 #include "server/target/service_i.h"
 
+#include "base/limit.h"
+
 #include <errno.h>
 
-#define ENTRIES_MAX 8192u /* looked at for one request */
+CFS_LIMIT(ENTRIES_MAX, 8192u, 1); /* looked at for one request */
 
 static bool passes(const struct cfs_request *r, const struct cfs_map *map,
 		   const struct cfs_oid *stored)

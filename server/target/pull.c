@@ -8,6 +8,7 @@
 #include "server/target/fetch.h"
 #include "server/target/service_i.h"
 
+#include "base/limit.h"
 #include "base/log.h"
 #include "rpc/codec.h"
 
@@ -15,7 +16,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define PULLS_MAX 24u /* of a reactor; each holds up to one object and one fragment */
+CFS_LIMIT(PULLS_MAX, 24u, 1); /* of a reactor; each holds up to one object and one fragment */
 #define SCRUB_PAUSE_NS (2 * CFS_NSEC_PER_SEC) /* after each request of a rebuild */
 
 struct pull {

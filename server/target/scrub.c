@@ -12,11 +12,12 @@
 #include "server/target/service_i.h"
 
 #include "base/hash.h"
+#include "base/limit.h"
 
 #include <errno.h>
 #include <inttypes.h>
 
-#define BATCH 256u
+CFS_LIMIT(BATCH, 256u, 2);
 #define IDLE_NS (60 * CFS_NSEC_PER_SEC)
 #define WATCH_NS CFS_NSEC_PER_SEC
 #define PAUSE_MIN_NS CFS_NSEC_PER_MSEC
@@ -31,8 +32,8 @@ struct cfs_scrub {
 	bool requesting, verifying;
 	uint64_t cursor, batch_bytes;
 	uint64_t due_ns; /* when the next object should be read */
-	struct cfs_oid oids[BATCH];
-	uint32_t lens[BATCH], count, at;
+	struct cfs_oid oids[BATCH_FULL];
+	uint32_t lens[BATCH_FULL], count, at;
 };
 
 static uint64_t period_ns(const struct cfs_scrub *s)

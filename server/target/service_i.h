@@ -20,6 +20,7 @@
 #define CFS_SERVER_TARGET_SERVICE_I_H
 
 #include "server/reactor/opstat.h"
+#include "base/limit.h"
 #include "server/target/heat.h"
 #include "server/target/oid_set.h"
 #include "server/target/request.h"
@@ -27,8 +28,8 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#define CFS_CORRUPT_MAX (1u << 20) /* that a target lists, in 24 MiB */
-#define CFS_CORRUPT_FEW 1024u /* up to here, the leader hears of each one at once */
+CFS_LIMIT(CFS_CORRUPT_MAX, 1u << 20, 4); /* that a target lists, in 24 MiB */
+CFS_LIMIT(CFS_CORRUPT_FEW, 1024u, 1); /* up to here, the leader hears of each one at once */
 
 /* Only its own thread writes to it. */
 struct cfs_reactor {

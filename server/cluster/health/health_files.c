@@ -5,11 +5,13 @@
  */
 #include "server/cluster/health/health_i.h"
 
+#include "base/limit.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
-#define BATCH 256u
+CFS_LIMIT(BATCH, 256u, 4);
 #define INODES_PER_LOOKUP 4u /* so a step reads at most 4 * BATCH inodes */
 #define NAME_STEPS_MAX 1024u /* for one path; then the file is listed by its inode number */
 
@@ -83,7 +85,7 @@ static bool is_damaged(const struct cfs_damage_source *source, const struct cfs_
 /* Return: 0, -ENOENT after the last file, or another -errno. */
 static int walk_extents(const struct health_scans *h, struct health_search *s)
 {
-	struct cfs_extent extents[BATCH];
+	struct cfs_extent extents[BATCH_FULL];
 	unsigned budget = BATCH;
 
 	while (budget) {
@@ -177,8 +179,9 @@ static void step(struct cfs_task *task)
 static uint64_t blob_damage_version(struct cfs_meta *meta)
 {
 	uint64_t version = cfs_meta_tier(meta)->blobs[CFS_BLOBS_DAMAGED];
-	struct cfs_blob blobs[BATCH];
-	const int got = version ? cfs_meta_blobs_in(meta, CFS_BLOBS_DAMAGED, 0, blobs, BATCH) : 0;
+	struct cfs_blob blobs[BATCH_FULL];
+	const int got =
+		version ? cfs_meta_blobs_in(meta, CFS_BLOBS_DAMAGED, 0, blobs, BATCH_FULL) : 0;
 
 	for (int i = 0; i < got; i++)
 		version = cfs_hash_u64(cfs_hash_u64(version ^ blobs[i].id) ^ blobs[i].live);

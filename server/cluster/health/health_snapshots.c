@@ -6,6 +6,7 @@
  * a warning, because that user can make it fail.
  */
 #include "base/errname.h"
+#include "base/limit.h"
 #include "server/cluster/health/health_i.h"
 #include "server/meta/elapsed.h"
 #include "server/meta/cover/cover.h"
@@ -15,7 +16,7 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#define RECORDS_PER_TICK 2048u
+CFS_LIMIT(RECORDS_PER_TICK, 2048u, 2);
 #define LATE_NS (30 * CFS_NSEC_PER_SEC) /* exceeds a failover and an eviction */
 #define FAILING_NS (2 * CFS_NSEC_PER_SEC) /* suffices if the cause is known */
 #define COVER_LATE_NS (60 * CFS_NSEC_PER_SEC)

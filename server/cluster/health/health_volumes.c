@@ -5,13 +5,15 @@
  */
 #include "server/cluster/health/health_i.h"
 
+#include "base/limit.h"
+
 #include <errno.h>
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <string.h>
 
-#define BATCH 256u
+CFS_LIMIT(BATCH, 256u, 1);
 #define RECORDS_PER_TICK 4096u /* a scan of more records is repeated less often */
 #define NEARLY_FULL 0.9
 #define PERCENT 100

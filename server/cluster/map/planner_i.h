@@ -7,10 +7,11 @@
 #define CFS_SERVER_CLUSTER_PLANNER_I_H
 
 #include "base/base.h"
+#include "base/limit.h"
 #include "placement/racks.h"
 #include "server/cluster/map/planner.h"
 
-#define BALANCE_MOVES_MAX 256u /* outstanding; leaves most of the table to rebuilds */
+CFS_LIMIT(BALANCE_MOVES_MAX, 256u, 8); /* outstanding; leaves most of the table to rebuilds */
 #define BALANCE_SLACK (1 + 1.0 / 64) /* a smaller imbalance is not worth a move */
 #define LARGE_STEP_MOVES 2048u /* of each kind; keeps a step's delta within a message */
 #define NONE UINT32_MAX

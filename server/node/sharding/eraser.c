@@ -2,6 +2,7 @@
 /* eraser.c - see eraser.h. */
 #include "server/node/sharding/eraser.h"
 
+#include "base/limit.h"
 #include "server/node/sharding/runner.h"
 #include "server/store/journals.h"
 #include "server/store/remote.h"
@@ -14,7 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define BATCH 1024u
+CFS_LIMIT(BATCH, 1024u, 4);
 #define LOOK_EVERY_NS (2 * CFS_NSEC_PER_SEC)
 #define RETRY_NS (60 * CFS_NSEC_PER_SEC)
 #define STEP_NS CFS_NSEC_PER_MSEC
@@ -38,8 +39,8 @@ struct cfs_eraser {
 	int rc;
 	uint64_t cursor;
 	struct cfs_store_delete deletion;
-	struct cfs_oid oids[BATCH];
-	uint32_t lens[BATCH];
+	struct cfs_oid oids[BATCH_FULL];
+	uint32_t lens[BATCH_FULL];
 };
 
 static void finish(struct cfs_eraser *e, int rc)

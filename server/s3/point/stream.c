@@ -5,12 +5,14 @@
  */
 #include "server/s3/point/image.h"
 
+#include "base/limit.h"
 #include "server/meta/scrub.h"
 
-#define SCAN_STEP_BYTES (64u << 10) /* its pages may have to be read from disk */
-#define CHANGES_STEP_BYTES (1u << 20) /* more than a busy shard changes between two steps */
-#define PENDING_BYTES (1u << 20) /* of keys, beyond which they do not wait for a point */
-#define SHORT_PARTS_MAX 1024u /* each point ends with one */
+CFS_LIMIT(SCAN_STEP_BYTES, 64u << 10, 1024); /* its pages may have to be read from disk */
+/* more than a busy shard changes between two steps */
+CFS_LIMIT(CHANGES_STEP_BYTES, 1u << 20, 1024);
+CFS_LIMIT(PENDING_BYTES, 1u << 20, 256); /* of keys, beyond which they do not wait for a point */
+CFS_LIMIT(SHORT_PARTS_MAX, 1024u, 1); /* each point ends with one */
 #define AGE_MAX_NS (86400 * TIER_SECOND)
 
 /* A restore reads at most twice the metadata, and an undetected fault in a part lasts a day. */

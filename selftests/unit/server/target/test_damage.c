@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#define MANY (UINT64_C(3) * CFS_CORRUPT_FEW)
+#define MANY (UINT64_C(3) * CFS_CORRUPT_FEW_FULL)
 
 static uint64_t now_s;
 static struct cfs_local_target target;
