@@ -11,6 +11,7 @@
 
 #define BURST_OPS 7u
 #define HEADER_BYTES 128u /* about so much of a record's first block is in use */
+#define ZONE_BYTES ((uint64_t)FAULT_ZONE_BLOCKS * CFS_DISK_BLOCK)
 #define SECONDS_NS (5 * CFS_NSEC_PER_SEC)
 
 bool fault_is_active(const struct fault *f)
@@ -38,6 +39,12 @@ bool fault_touches(const struct fault *f, uint64_t offset, uint64_t len)
 	return !bad_bytes || (len && offset < f->offset + bad_bytes && f->offset < offset + len);
 }
 
+void fault_renew(const struct fault *f)
+{
+	if (f->shape->zone && f->begun)
+		cfs_crashdev_zone_fail(f->cd, (uint32_t)(f->offset / ZONE_BYTES), f->shape->zone);
+}
+
 static void begin(struct fault *f, const struct cfs_crashdev_op *op)
 {
 	const uint64_t last = op->len ? (op->len - 1) / CFS_DISK_BLOCK : 0;
@@ -46,6 +53,10 @@ static void begin(struct fault *f, const struct cfs_crashdev_op *op)
 	f->begun = true;
 	f->begun_ns = cfs_clock_boot_ns(f->clock);
 	f->offset = (op->offset / CFS_DISK_BLOCK + blocks[f->place]) * CFS_DISK_BLOCK;
+	if (!f->shape->zone)
+		return;
+	f->offset -= f->offset % ZONE_BYTES;
+	f->failed++;
 }
 
 static void trace(const struct fault *f, const struct cfs_crashdev_op *op, bool fails)
@@ -84,6 +95,8 @@ static bool applies_to(const struct fault_shape *shape, const struct cfs_crashde
 {
 	if (reads)
 		return shape->reads && (!shape->silent || op->len);
+	if (op->op == CFS_DEV_RESERVE && shape->blocks) /* it touches no block of the file */
+		return false;
 	return shape->changes && (!shape->only_overtaken || op->overtaken);
 }
 
@@ -95,6 +108,7 @@ struct cfs_crashdev_verdict fault_judge(void *arg, const struct cfs_crashdev_op 
 
 	if (f->ops == f->first_op)
 		begin(f, op);
+	fault_renew(f);
 	fails = applies_to(f->shape, op, reads) && fault_touches(f, op->offset, op->len);
 	if (f->trace)
 		trace(f, op, fails);

@@ -5,6 +5,8 @@
 
 #include "selftests/lib/c/crashdev.h"
 
+#define FAULT_ZONE_BLOCKS 272u
+
 enum fault_span {
 	SPAN_ONCE,
 	SPAN_BURST, /* a few operations */
@@ -21,6 +23,7 @@ struct fault_shape {
 	bool applied; /* a failed change takes effect */
 	bool silent; /* a read does not fail, but has a wrong bit */
 	uint32_t blocks; /* the size of the bad range, or 0 for the whole drive */
+	enum cfs_zone_state zone; /* unless 0, the range is a zone that takes this state */
 };
 
 /* Where a bad range begins, within the operation. */
@@ -53,6 +56,7 @@ struct fault {
 	bool trace;
 	uint64_t (*hits)[ACTIVITIES]; /* by harm */
 
+	struct cfs_crashdev *cd;
 	struct cfs_clock *clock;
 	enum activity activity;
 	uint32_t ops, failed, failed_reads, blocking; /* counts of operations */
@@ -61,6 +65,8 @@ struct fault {
 };
 
 cfs_crashdev_judge_fn fault_judge;
+/* Sets the state of a failed zone, which the image of a power cut may lack. */
+void fault_renew(const struct fault *f);
 bool fault_is_active(const struct fault *f);
 /* True if an active fault covers a part of that range. */
 bool fault_touches(const struct fault *f, uint64_t offset, uint64_t len);

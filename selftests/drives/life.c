@@ -3,20 +3,24 @@
 #include "selftests/drives/life.h"
 
 #include "base/hash.h"
+#include "selftests/lib/c/store_recount.h"
 #include "server/store/label.h"
 
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #define SEGMENTS 28u
 #define SEGMENT_BYTES (1u << 20)
 #define HANG_NS (600 * CFS_NSEC_PER_SEC)
 #define WRITES_AT_CUT 3u
+#define ROOM_BELOW_BYTES (256 * CFS_MIB)
+#define ATOMIC_BYTES (16u << 10)
 #define TURNS_MAX 1000000u
-#define RECOVERY_S 90u /* after a fault, for all space to return */
+#define RECOVERY_NS (90 * CFS_NSEC_PER_SEC) /* after a fault, for all space to return */
 
 static struct drive {
 	struct cfs_crashdev *cd;
@@ -42,6 +46,16 @@ void life_request_ended(struct life *l, int err)
 	l->err = err;
 }
 
+bool life_turn(struct life *l)
+{
+	const bool goes_on = cfs_crashdev_turn(l->cd);
+
+	/* A victim that cannot be freed keeps old copies, which no tombstone names. */
+	l->orphans |= l->st && l->st->cleaner.rot;
+	l->was_suspect |= l->st && l->st->suspect;
+	return goes_on;
+}
+
 /* Until at most so many requests are pending. */
 static void wait_until(struct life *l, uint32_t pending)
 {
@@ -49,7 +63,7 @@ static void wait_until(struct life *l, uint32_t pending)
 	const uint32_t blocking = l->fault.blocking;
 
 	for (uint32_t turns = 0; l->pending > pending; turns++)
-		if (!cfs_crashdev_turn(l->cd) || turns == TURNS_MAX ||
+		if (!life_turn(l) || turns == TURNS_MAX ||
 		    cfs_clock_boot_ns(l->fault.clock) > limit_ns)
 			life_fail("a request never ends");
 	if (l->fault.blocking != blocking)
@@ -62,6 +76,12 @@ int life_wait(struct life *l)
 	return l->err;
 }
 
+void life_check_error(const struct life *l, int err, const char *request)
+{
+	if (err && !l->fault.failed && !(l->was_short && err == -ENOSPC))
+		life_fail("%s fails on a working drive: %s", request, strerror(-err));
+}
+
 struct alarm {
 	struct cfs_timer timer;
 	struct life *life;
@@ -72,20 +92,19 @@ static void wake(struct cfs_timer *timer)
 	life_request_ended(cfs_container_of(timer, struct alarm, timer)->life, 0);
 }
 
-static void idle(struct life *l, uint32_t seconds)
+void life_idle(struct life *l, uint64_t ns)
 {
 	struct alarm alarm = { .timer.fn = wake, .life = l };
 
 	l->fault.activity = ACTIVITY_IDLE;
 	l->pending++;
-	cfs_timer_set(l->fault.clock, &alarm.timer,
-		      cfs_clock_boot_ns(l->fault.clock) + seconds * CFS_NSEC_PER_SEC);
+	cfs_timer_set(l->fault.clock, &alarm.timer, cfs_clock_boot_ns(l->fault.clock) + ns);
 	life_wait(l);
 }
 
 static void create_drive(struct drive *d, enum drive_kind kind)
 {
-	static const struct cfs_zone_geometry zones = { .zone_bytes = SEGMENT_BYTES + 16 * BLK,
+	static const struct cfs_zone_geometry zones = { .zone_bytes = FAULT_ZONE_BLOCKS * BLK,
 							.zone_capacity = SEGMENT_BYTES,
 							.n_zones = CFS_DISK_ROOT_ZONES + SEGMENTS,
 							.max_active = 7 };
@@ -101,6 +120,19 @@ static void create_drive(struct drive *d, enum drive_kind kind)
 	cfs_image_init(&d->cut, dev->info.size_bytes);
 }
 
+/* In some seeds the drive is a sparse file, or has atomic writes. */
+static void choose_abilities(struct life *l)
+{
+	struct cfs_dev_info *info = &cfs_crashdev_dev(l->cd)->info;
+
+	if (l->kind != DRIVE_ZONED && !life_pick(l, 3)) {
+		l->sparse = cfs_sparse_create(info->size_bytes, ROOM_BELOW_BYTES);
+		cfs_crashdev_sparse(l->cd, l->sparse);
+	}
+	if (!life_pick(l, 3))
+		info->atomic_unit = ATOMIC_BYTES;
+}
+
 static void prepare(struct life *l)
 {
 	static _Alignas(BLK) uint64_t pattern[LIFE_PATTERN_BYTES / sizeof(uint64_t)];
@@ -112,11 +144,12 @@ static void prepare(struct life *l)
 			pattern[i] = cfs_hash_u64(i + 1);
 	}
 	l->pattern = (const uint8_t *)pattern;
-	l->cd = d->cd;
+	l->cd = l->fault.cd = d->cd;
 	l->fault.clock = cfs_crashdev_clock(l->cd);
 	l->fault.hits = l->reached->hits;
-	l->kept_index = 1;
+	l->kept_index = l->entry_term = 1;
 	cfs_rng_seed(&l->rng, l->seed * DRIVE_KINDS + l->kind);
+	choose_abilities(l);
 	cfs_crashdev_start(l->cd, &d->blank, &d->blank);
 	cfs_crashdev_reseed(l->cd, l->seed);
 	cfs_crashdev_judge(l->cd, fault_judge, &l->fault);
@@ -150,6 +183,11 @@ static void write_label(struct life *l)
 	life_wait(l);
 }
 
+static bool has_offline_zone(const struct life *l)
+{
+	return l->fault.begun && l->fault.shape->zone == CFS_ZONE_OFFLINE;
+}
+
 /* Only a drive with more than one unreadable block may be refused. */
 static void open_store(struct life *l)
 {
@@ -174,12 +212,20 @@ static void open_store(struct life *l)
 	if (!rc)
 		rc = cfs_store_open(&p, &l->st, why, sizeof(why));
 	drives[l->kind].ops.flags = CFS_DEV_OPS_THREADS;
-	misread = l->fault.failed_reads != before.failed_reads;
+	misread = l->fault.failed_reads != before.failed_reads || has_offline_zone(l);
 	if (rc == -EMEDIUMTYPE || (rc && (!misread || l->fault.shape->blocks == 1)))
 		life_fail("the start is refused: %s", why);
-	l->start_failed_io = l->fault.failed != before.failed;
-	l->unread = !rc && misread && l->st->suspect;
+	l->start_failed_io = l->fault.failed != before.failed || has_offline_zone(l);
+	l->unread = !rc && misread && (l->st->suspect || (has_offline_zone(l) && l->was_suspect));
 	l->orphans |= l->unread;
+}
+
+static void recount(const struct life *l)
+{
+	const char *wrong = cfs_store_recount(l->st);
+
+	if (wrong)
+		life_fail("the store's count of %s is wrong", wrong);
 }
 
 static bool start(struct life *l)
@@ -190,7 +236,7 @@ static bool start(struct life *l)
 	l->fault.ended |= l->fault.begun && l->fault.shape->span == SPAN_START;
 	if (!l->st) {
 		l->reached->states[RARE_START_REFUSED]++;
-		idle(l, RECOVERY_S);
+		life_idle(l, RECOVERY_NS);
 		return false;
 	}
 	l->reached->states[RARE_INDEX_LOADED] += l->st->saved.log.chunks != 0;
@@ -198,6 +244,7 @@ static bool start(struct life *l)
 	l->reached->states[RARE_UNREAD] += l->unread;
 	if (l->st->failed && (!l->start_failed_io || l->fault.shape->blocks == 1))
 		life_fail("a writable drive is opened read-only");
+	recount(l);
 	objects_verify(l);
 	return true;
 }
@@ -217,10 +264,10 @@ static void verify_recovery(struct life *l)
 
 	if (!l->fault.failed || l->unread || !l->st->settled)
 		return;
-	idle(l, RECOVERY_S);
+	life_idle(l, RECOVERY_NS);
 	if (fault_is_active(&l->fault) && bad_blocks != 1)
 		return;
-	idle(l, RECOVERY_S);
+	life_idle(l, RECOVERY_NS);
 	for (uint32_t seg = 0; seg < l->st->n_segs; seg++)
 		lost += is_out_of_use(&l->st->segs[seg]);
 	if (lost > bad_blocks)
@@ -233,42 +280,48 @@ static void verify_recovery(struct life *l)
 	life_fail("the store takes no more writes");
 }
 
-static uint32_t pick(struct life *l, uint32_t n)
-{
-	return (uint32_t)cfs_rng_below(&l->rng, n);
-}
-
 static void work(struct life *l)
 {
 	const uint32_t first = l->n_objects;
-	const uint32_t behind = pick(l, 4), trailing = pick(l, 2) ? 0 : pick(l, 4);
+	const uint32_t behind = life_pick(l, 4), trailing = life_pick(l, 2) ? 0 : life_pick(l, 4);
 
 	write_label(l);
-	log_append(l, 3 + pick(l, 4));
+	log_append(l, 3 + life_pick(l, 4));
 	for (uint32_t count = 2; count <= 5; count++) {
 		objects_create(l, count);
 		objects_duplicate(l, count);
 		life_wait(l);
+		events_run(l);
 	}
 	l->reached->states[RARE_SEGMENT_FAILED] += l->st->n_spoilt != 0;
 	objects_delete(l, first, 3);
 	log_snapshot(l, behind, trailing);
+	events_run(l);
+	events_end_shortage(l);
 	log_append(l, 2);
-	idle(l, 6);
+	life_idle(l, 6 * CFS_NSEC_PER_SEC);
+	l->was_short = false;
+	log_repair(l);
 	objects_replace(l, l->n_objects - 1);
 	objects_create(l, 2);
 	life_wait(l);
 	l->reached->states[RARE_MOVED] += l->st->bytes_moved != 0;
 	verify_recovery(l);
+	recount(l);
 }
 
 /* The power fails during some writes, or as soon as one of them is acknowledged. */
 static void crash(struct life *l)
 {
 	const uint64_t luck = cfs_hash_u64(l->seed << 8 | l->n_objects);
-	const uint32_t unacknowledged = pick(l, 2) ? WRITES_AT_CUT : pick(l, WRITES_AT_CUT);
+	const uint32_t unacknowledged =
+		life_pick(l, 2) ? WRITES_AT_CUT : life_pick(l, WRITES_AT_CUT);
 	struct cfs_image *cut = &drives[l->kind].cut;
 
+	if (life_pick(l, 2))
+		log_truncate(l);
+	if (life_pick(l, 2))
+		log_submit(l);
 	objects_create(l, WRITES_AT_CUT);
 	for (uint64_t turns = luck % 3; turns; turns--)
 		cfs_crashdev_turn(l->cd);
@@ -282,6 +335,7 @@ static void crash(struct life *l)
 	l->st = NULL;
 	l->pending = 0;
 	cfs_crashdev_start(l->cd, cut, cut);
+	fault_renew(&l->fault);
 }
 
 static void stopped(void *arg)
@@ -310,14 +364,38 @@ static void verify_space(struct life *l)
 	for (uint32_t tries = 0; tries <= allowed; tries++)
 		objects_delete(l, 0, 0);
 	log_append(l, 1);
-	log_snapshot(l, 0, 0);
-	idle(l, RECOVERY_S);
+	if (l->highest_index > l->last_index)
+		log_install(l, l->highest_index);
+	else
+		log_snapshot(l, 0, 0);
+	life_idle(l, RECOVERY_NS);
 	for (const struct cfs_seg *s = l->st->segs; s < l->st->segs + l->st->n_segs; s++)
 		occupied += is_out_of_use(s) || (s->state == CFS_SS_SEALED && !s->tombs);
 	if (occupied > allowed)
 		life_fail("%u segments are not freed", occupied);
 	if (l->journal && l->st->n_journal > 1)
 		life_fail("the journal keeps %u segments", l->st->n_journal);
+}
+
+static void report(void *arg, const struct cfs_store_finding *finding)
+{
+	(void)arg;
+	if (finding->error)
+		life_fail("the check of the drive finds: %s", finding->text);
+}
+
+/* Power cuts and errors in reading damage nothing. */
+static void check_drive(struct life *l)
+{
+	struct cfs_store_checked checked;
+	char why[256];
+
+	if (fault_is_active(&l->fault) || l->fault.failed != l->fault.failed_reads)
+		return;
+	cfs_crashdev_judge(l->cd, NULL, NULL);
+	if (cfs_store_check(cfs_crashdev_dev(l->cd), report, NULL, &checked, why, sizeof(why)))
+		life_fail("the drive cannot be checked: %s", why);
+	cfs_crashdev_judge(l->cd, fault_judge, &l->fault);
 }
 
 uint32_t life_run(struct life *l)
@@ -335,10 +413,13 @@ uint32_t life_run(struct life *l)
 	}
 	ops = l->fault.ops;
 	l->fault.ended |= l->fault.shape->span != SPAN_EVER;
+	check_drive(l);
 	if (!start(l))
 		life_fail("the last start is refused");
 	if (!l->st->failed)
 		verify_space(l);
 	stop(l);
+	if (l->sparse)
+		cfs_sparse_destroy(l->sparse);
 	return ops;
 }

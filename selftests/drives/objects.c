@@ -50,12 +50,21 @@ static void written(struct cfs_store_write *w, int err)
 
 	if (!err)
 		acknowledge(l, o);
+	if (err != -ETIME)
+		life_check_error(l, err, "a write");
 	/* Without an open segment, a write fails before it reaches the device. */
 	l->reached->states[RARE_DUPLICATE_FAILED] +=
 		err && w == &o->duplicate && !l->st->failed && !l->st->n_spoilt;
 	l->reached->states[RARE_WRITE_DURING_FAILED_FLUSH] +=
 		!fault_is_active(&l->fault) && write_outlasts_failed_flush(l->st);
 	life_request_ended(l, err);
+}
+
+static void compute_crcs(const uint8_t *data, uint32_t len, uint32_t *ret)
+{
+	for (uint32_t at = 0; at < len; at += CFS_CRC_BLOCK)
+		ret[at / CFS_CRC_BLOCK] =
+			cfs_crc32c(0, data + at, cfs_min(len - at, CFS_CRC_BLOCK));
 }
 
 static void put(struct life *l, uint32_t number)
@@ -73,9 +82,7 @@ static void put(struct life *l, uint32_t number)
 					     .crcs = o->crcs,
 					     .done = written,
 					     .user = l };
-	for (uint32_t at = 0; at < len; at += CFS_CRC_BLOCK)
-		o->crcs[at / CFS_CRC_BLOCK] =
-			cfs_crc32c(0, data + at, cfs_min(len - at, CFS_CRC_BLOCK));
+	compute_crcs(data, len, o->crcs);
 	l->fault.activity = ACTIVITY_WRITE;
 	l->pending++;
 	cfs_store_write(l->st, &o->write);
@@ -97,27 +104,33 @@ void objects_duplicate(struct life *l, uint32_t count)
 	}
 }
 
+struct deletion {
+	struct cfs_store_delete request;
+	int err;
+};
+
 static void deleted(struct cfs_store_delete *d, int err)
 {
+	cfs_container_of(d, struct deletion, request)->err = err;
+	life_check_error(d->user, err, "a deletion");
 	life_request_ended(d->user, err);
 }
 
 static int delete_oids(struct life *l, const struct cfs_oid *oids, uint32_t count)
 {
-	struct cfs_store_delete d = { .oids = oids, .n = count, .done = deleted, .user = l };
-	int err;
+	struct deletion d = { .request = { .oids = oids, .n = count, .done = deleted, .user = l } };
 
 	l->fault.activity = ACTIVITY_DELETE;
 	l->pending++;
-	cfs_store_delete(l->st, &d);
-	err = life_wait(l);
+	cfs_store_delete(l->st, &d.request);
+	life_wait(l);
 	for (uint32_t i = 0; i < count; i++) {
 		struct object *o = &l->objects[cfs_le64_to_cpu(oids[i].seq)];
 
 		if (o->state == OBJECT_STORED)
-			o->state = err ? OBJECT_UNCERTAIN : OBJECT_ABSENT;
+			o->state = d.err ? OBJECT_UNCERTAIN : OBJECT_ABSENT;
 	}
-	return err;
+	return d.err;
 }
 
 void objects_delete(struct life *l, uint32_t first, uint32_t keep_every)
@@ -130,6 +143,93 @@ void objects_delete(struct life *l, uint32_t first, uint32_t keep_every)
 			oids[count++] = l->objects[i].write.oid;
 	if (count)
 		delete_oids(l, oids, count);
+}
+
+void objects_delete_some(struct life *l)
+{
+	struct cfs_oid oids[LIFE_OBJECTS];
+	uint32_t count = 0;
+
+	for (const struct object *o = l->objects; o < l->objects + l->n_objects; o++)
+		if (o->state == OBJECT_STORED && !life_pick(l, 3))
+			oids[count++] = o->write.oid;
+	if (count)
+		delete_oids(l, oids, count);
+}
+
+/* NULL unless the chosen one is stored. */
+static struct object *any_stored(struct life *l)
+{
+	struct object *o = &l->objects[life_pick(l, l->n_objects)];
+
+	return o->state == OBJECT_STORED ? o : NULL;
+}
+
+static void written_again(struct cfs_store_write *w, int err)
+{
+	life_request_ended(w->user, err);
+}
+
+void objects_write_again(struct life *l)
+{
+	const struct object *o = any_stored(l);
+	const bool differs = life_pick(l, 2);
+	uint32_t crcs[CFS_OBJECT_CRCS];
+	struct cfs_store_write w;
+	int err;
+
+	if (!o || !cfs_store_has(l->st, &o->write.oid))
+		return;
+	w = (struct cfs_store_write){ .oid = o->write.oid,
+				      .data = (const uint8_t *)o->write.data + (differs ? BLK : 0),
+				      .len = o->write.len,
+				      .n_crcs = o->write.n_crcs,
+				      .crcs = crcs,
+				      .done = written_again,
+				      .user = l };
+	compute_crcs(w.data, w.len, crcs);
+	l->fault.activity = ACTIVITY_WRITE;
+	l->pending++;
+	cfs_store_write(l->st, &w);
+	err = life_wait(l);
+	if (memcmp(w.data, o->write.data, w.len) == 0)
+		life_check_error(l, err, "a repeated write");
+	else if (!err)
+		life_fail("object %td is acknowledged with other content", o - l->objects);
+}
+
+static void part_was_read(struct cfs_store_read *r, int err)
+{
+	struct life *l = r->user;
+	const struct object *o = cfs_container_of(r, struct object, read);
+	const uint8_t *content = o->write.data;
+
+	if (!err && (r->ret_off > r->off || r->ret_off + r->ret_len < r->off + r->len ||
+		     r->ret_off + r->ret_len > o->write.len ||
+		     memcmp(r->data, content + r->ret_off, r->ret_len) != 0))
+		life_fail("a part of object %td has wrong bytes", o - l->objects);
+	if (cfs_store_has(l->st, &r->oid))
+		life_check_error(l, err, "a read");
+	cfs_store_read_release(l->st, r);
+	life_request_ended(l, err);
+}
+
+void objects_read_some(struct life *l)
+{
+	for (struct object *o = l->objects; o < l->objects + l->n_objects; o++) {
+		if (o->state != OBJECT_STORED || life_pick(l, 3))
+			continue;
+		o->read = (struct cfs_store_read){ .oid = o->write.oid,
+						   .done = part_was_read,
+						   .user = l };
+		o->read.off = life_pick(l, o->write.len);
+		o->read.len = 1 + life_pick(l, o->write.len - o->read.off);
+		o->read.client = life_pick(l, 3);
+		o->read.narrow = life_pick(l, 2);
+		l->fault.activity = ACTIVITY_READ;
+		l->pending++;
+		cfs_store_read(l->st, &o->read);
+	}
 }
 
 void objects_replace(struct life *l, uint32_t number)

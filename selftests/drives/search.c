@@ -8,7 +8,9 @@
  */
 #include "base/hash.h"
 #include "base/log.h"
+#include "base/test_assert.h"
 #include "selftests/drives/life.h"
+#include "selftests/lib/sim/small_limits.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -48,6 +50,9 @@ static const struct fault_shape shapes[] = {
 	{ "seconds of misreads", SPAN_SECONDS, .reads = true, .silent = true },
 	{ "a briefly wrong bit", SPAN_START, .reads = true, .silent = true, .blocks = 1 },
 	{ "a wrong bit", SPAN_EVER, .reads = true, .silent = true, .blocks = 1 },
+	{ "a read-only zone", SPAN_EVER, .blocks = FAULT_ZONE_BLOCKS, .zone = CFS_ZONE_READONLY },
+	{ "an offline zone", SPAN_EVER, .reads = true, .changes = true, .blocks = FAULT_ZONE_BLOCKS,
+	  .zone = CFS_ZONE_OFFLINE },
 };
 
 static const char *const kind_names[DRIVE_KINDS] = { "plain", "indexed", "zoned" };
@@ -63,6 +68,11 @@ struct search {
 #define DENSE_SAMPLE 20U /* with at least one case in so many, rare states are required */
 #define CASES_PER_OP (DRIVE_KINDS * CFS_ARRAY_SIZE(shapes) * CFS_ARRAY_SIZE(errors))
 
+static const struct fault_shape *shape_of(uint64_t number)
+{
+	return &shapes[number / CFS_ARRAY_SIZE(errors) % CFS_ARRAY_SIZE(shapes)];
+}
+
 /*
  * A single failure has a variant for each error, and a bad range one for each place. The seed
  * chooses the errors of the longer faults. Returns false if there is no such case.
@@ -70,20 +80,20 @@ struct search {
 static bool decode(struct search *s, uint64_t number, struct life *l)
 {
 	const size_t n_errors = CFS_ARRAY_SIZE(errors);
-	const struct fault_shape *shape = &shapes[number / n_errors % CFS_ARRAY_SIZE(shapes)];
+	const struct fault_shape *shape = shape_of(number);
 	const enum drive_kind kind = number / n_errors / CFS_ARRAY_SIZE(shapes) % DRIVE_KINDS;
 	const uint64_t variant = number % n_errors, op = number / CASES_PER_OP;
 	const uint64_t variants = shape == shapes ? n_errors : shape->blocks ? PLACES : 1;
 	const size_t choices = n_errors - (shape->span == SPAN_EVER || shape->applied);
 	const uint64_t error = shape == shapes ? variant : cfs_hash_u64(number + s->seed) % choices;
 
-	if (variant >= variants || op >= s->ops[kind])
+	if (variant >= variants || op >= s->ops[kind] || (shape->zone && kind != DRIVE_ZONED))
 		return false;
 	*l = (struct life){ .kind = kind, .seed = s->seed, .reached = &s->reached };
 	l->fault = (struct fault){ .shape = shape,
 				   .first_op = (uint32_t)op,
 				   .place = variant % PLACES,
-				   .err = -errors[error],
+				   .err = shape->zone ? -ENXIO : -errors[error],
 				   .luck = cfs_hash_u64(number) + s->seed };
 	return true;
 }
@@ -101,9 +111,10 @@ static void count_operations(struct search *s)
 }
 
 /* A sample takes fewer of the single failures, whose variants differ only in the error. */
-static bool is_sampled(const struct search *s, const struct life *l)
+static bool is_sampled(const struct search *s)
 {
-	const uint64_t every = s->every > 1 && l->fault.shape == shapes ? 8 * s->every : s->every;
+	const bool single = shape_of(s->next) == shapes;
+	const uint64_t every = s->every > 1 && single ? 8 * s->every : s->every;
 
 	return cfs_hash_u64(cfs_hash_u64(s->seed) + s->next) % every == 0;
 }
@@ -119,7 +130,7 @@ static bool run_cases(struct search *s)
 	if (child)
 		return waitpid(child, &status, 0) == child && !status;
 	for (; s->next < s->end; s->next++) {
-		if (!decode(s, s->next, &l) || !is_sampled(s, &l))
+		if (!is_sampled(s) || !decode(s, s->next, &l))
 			continue;
 		s->runs++;
 		life_run(&l);
@@ -178,6 +189,9 @@ int main(int argc, char **argv)
 	cfs_log_init("search", replay ? NULL : "/dev/null", CFS_LOG_INFO);
 	s->seed = strtoull(argv[1], NULL, 10);
 	s->every = strtoull(argv[2], NULL, 10);
+	cfs_test_asserts = true;
+	cfs_limits_shrink(s->seed);
+	cfs_limits_print();
 	count_operations(s);
 	if (!replay)
 		return s->every ? run_search(s) : usage();
