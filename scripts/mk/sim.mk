@@ -12,10 +12,13 @@ $(SIM) $(FLEET) $(CLIENTSIM): private LDFLAGS_ALL += -Xlinker --undefined=__wrap
 	-Xlinker --wrap=cfs_fs_free_bytes
 
 # The fleet simulator notices when a corrupt replica is written anew (selftests/sim/fleet/truth.c),
-# and when a request reaches the shard (collision.c). It fills state directories (search/outages.c),
-# follows compaction (search/compaction.c), and chooses keys and nonces (bucket_crypt.c).
+# and when a request reaches the shard (collision.c). It fills state directories and journals
+# (search/outages.c), follows compaction (search/compaction.c), checks verdicts and deletions
+# (search/replicas.c), and chooses keys and nonces (bucket_crypt.c).
 $(FLEET): $(call obj,$(SRC_fleet)) $(LIB_test) $(LIB_server) $(LIB_user)
 	$(call say,LD,$@)
 	$(call link,-Xlinker --wrap=cfs_store_write -Xlinker --wrap=cfs_shard_msg \
 		-Xlinker --wrap=cfs_meta_room -Xlinker --wrap=fallocate64 -Xlinker --wrap=statvfs64 \
-		-Xlinker --wrap=cfs_shard_propose -Xlinker --wrap=gnutls_rnd)
+		-Xlinker --wrap=cfs_shard_propose -Xlinker --wrap=gnutls_rnd \
+		-Xlinker --wrap=cfs_journal_append -Xlinker --wrap=cfs_recovery_verdict \
+		-Xlinker --wrap=cfs_store_delete)

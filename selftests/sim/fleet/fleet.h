@@ -81,6 +81,7 @@ struct object {
 	enum object_state state;
 	uint32_t unsent; /* while it is written: a bit for each slot that is still to come */
 	bool in_file; /* by the leader's extents, at the end */
+	uint64_t live_ns; /* since when the search has known it as live */
 	uint64_t lacking_ns; /* since when it lacks a replica; 0: it has all */
 	uint64_t blob; /* these two: as the leader last had it */
 	bool evicted;
@@ -335,6 +336,8 @@ void admin_run(struct command command);
 void watch_start(void);
 /* Before a fault, so that two shortages with a repair in between do not count as one. */
 void watch_now(void);
+/* Recounts what each running store has. */
+void watch_stores(void);
 bool says_healthy(const struct server *s);
 /* Whether a warning of the leader's health report contains @text. */
 bool warns_of(const char *text);

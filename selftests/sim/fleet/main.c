@@ -7,6 +7,8 @@
 #include "operator.h"
 #include "restart.h"
 
+#include "selftests/lib/sim/small_limits.h"
+
 #include <getopt.h>
 
 static const char usage[] =
@@ -22,7 +24,8 @@ static const char usage[] =
 	"  --split      split the placement groups meanwhile\n"
 	"  --search     the operations search, on 1 to 24 nodes; from 1000 seeds, it must reach\n"
 	"               every rare state\n"
-	"  --basic      search without staging, slow links, repeated questions and lost journals\n"
+	"  --basic      search with the full limits, and without the newer features\n"
+	"  --small      shrink the limits of the product, as the search does\n"
 	"  --plain      never encrypt the bucket, as half of the seeds do\n"
 	"  --replay     run each seed twice, and compare the events\n"
 	"  --trace      print every event, and the servers' logs\n"
@@ -35,7 +38,7 @@ static const char usage[] =
 struct options {
 	uint64_t start, seeds, nodes;
 	bool s3, mistakes, fill, split, gray, search, replay, directed, scrub, costs, report;
-	bool restarts;
+	bool restarts, small;
 };
 
 static unsigned tests, failures;
@@ -60,6 +63,8 @@ static void run_seed(uint64_t seed, const struct options *o)
 	char text[384];
 	uint64_t hash;
 
+	if (o->small || (o->search && !search_stays_basic))
+		cfs_limits_shrink(seed);
 	storm(seed, (unsigned)o->nodes);
 	hash = cfs_sim_trace(world->sim);
 	snprintf(text, sizeof(text),
@@ -75,13 +80,16 @@ static void run_seed(uint64_t seed, const struct options *o)
 		 o->gray     ? gray_summary() :
 			       "");
 	if (world->failed)
-		printf("# to replay: fleet --trace --start %" PRIu64 " --nodes %u%s%s%s%s\n", seed,
-		       world->shape.nodes, o->s3 ? " --s3" : "", o->mistakes ? " --operator" : "",
+		cfs_limits_print();
+	if (world->failed)
+		printf("# to replay: fleet --trace --start %" PRIu64 " --nodes %u%s%s%s%s%s\n",
+		       seed, world->shape.nodes, o->s3 ? " --s3" : "",
+		       o->mistakes ? " --operator" : "",
 		       o->search ? " --search" :
 		       o->gray	 ? " --gray" :
 		       o->split	 ? " --split" :
 				   "",
-		       search_stays_basic ? " --basic" : "");
+		       search_stays_basic ? " --basic" : "", o->small ? " --small" : "");
 	result(world_end(), text);
 	if (!o->replay)
 		return;
@@ -90,16 +98,21 @@ static void run_seed(uint64_t seed, const struct options *o)
 	world_end();
 }
 
-static void run_fill(uint64_t seed)
+static void run_fill(uint64_t seed, const struct options *o)
 {
 	char text[80];
 
+	if (o->small)
+		cfs_limits_shrink(seed);
 	scenario_fill(seed);
 	snprintf(text, sizeof(text),
 		 "seed %" PRIu64 ": filled and emptied, with %" PRIu64 " faults", seed,
 		 world->counts.faults);
-	if (world->failed)
-		printf("# to replay: fleet --trace --fill --start %" PRIu64 "\n", seed);
+	if (world->failed) {
+		cfs_limits_print();
+		printf("# to replay: fleet --trace --fill --start %" PRIu64 "%s\n", seed,
+		       o->small ? " --small" : "");
+	}
 	result(world_end(), text);
 }
 
@@ -180,6 +193,7 @@ static bool parse_options(int argc, char **argv, struct options *o)
 						 { "search", no_argument, NULL, 'O' },
 						 { "plain", no_argument, NULL, 'P' },
 						 { "basic", no_argument, NULL, 'B' },
+						 { "small", no_argument, NULL, 'm' },
 						 { "replay", no_argument, NULL, 'p' },
 						 { "trace", no_argument, NULL, 't' },
 						 { "directed", no_argument, NULL, 'd' },
@@ -206,6 +220,7 @@ static bool parse_options(int argc, char **argv, struct options *o)
 		o->split |= c == 'S';
 		o->gray |= c == 'g';
 		o->search |= c == 'O';
+		o->small |= c == 'm';
 		o->replay |= c == 'p';
 		o->directed |= c == 'd';
 		o->scrub |= c == 'u';
@@ -241,8 +256,9 @@ int main(int argc, char **argv)
 		if (!o.fill)
 			run_seed(o.start + i, &o);
 		if (o.fill || (o.mistakes && (o.start + i) % 4 == 0))
-			run_fill(o.start + i);
+			run_fill(o.start + i, &o);
 	}
+	cfs_limits_restore();
 	if (o.s3 && !o.mistakes && o.seeds >= 60) {
 		const char *missed = bucket_storm_missed_step();
 

@@ -197,6 +197,7 @@ void settle(bool no_leaks)
 	    !run_until(is_redundant, SETTLE_LIMIT_NS) ||
 	    (no_leaks && !run_until(is_exact, SETTLE_LIMIT_NS)))
 		fail("the cluster does not settle: %s", obstacle);
+	watch_stores();
 }
 
 struct stored_read {

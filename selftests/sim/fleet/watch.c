@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* watch.c - at all times, acknowledged data exists and the health report does not overstate. */
 #include "bucket.h"
+#include "selftests/lib/c/store_recount.h"
 #include "server/meta/objects.h"
 #include "server/recovery/owners.h"
 
@@ -95,6 +96,17 @@ void watch_now(void)
 		if (overdue && says_healthy(s))
 			fail("node %u reports healthy, but " OID_FORMAT " lacks a replica",
 			     s->index, OID_ARGS(overdue->oid));
+	}
+}
+
+void watch_stores(void)
+{
+	for (uint32_t i = 0; world->map && i < world->map->n_targets; i++) {
+		const uint32_t target = world->map->targets[i].id;
+		const char *wrong = store_of(target) ? cfs_store_recount(store_of(target)) : NULL;
+
+		if (wrong)
+			fail("target %u has a wrong count of %s", target, wrong);
 	}
 }
 

@@ -46,6 +46,10 @@ static const struct {
 	[WITH_DAMAGED_STATES] = { "damaged-states", 25 },
 	[WITH_TWO_JOURNALS] = { "two-journals", 70 },
 	[WITH_LOST_DRIVES] = { "lost-drives", 20 },
+	[WITH_MISSED_WRITES] = { "missed-writes", 30 },
+	[WITH_CHECKPOINTS] = { "checkpoints", 35 },
+	[WITH_FULL_JOURNALS] = { "full-journals", 25 },
+	[WITH_BROKEN_LINKS] = { "broken-links", 25 },
 };
 
 #define WEIGHT_MAX 8U
@@ -92,6 +96,11 @@ static const struct event interludes[] = {
 	{ event_damaged_state, WITH_DAMAGED_STATES, 2 },
 	{ event_two_journals, WITH_TWO_JOURNALS, 3 },
 	{ event_lost_drive, WITH_LOST_DRIVES, 3 },
+	{ event_missed_writes, WITH_MISSED_WRITES, 2 },
+	{ event_checkpoint, WITH_CHECKPOINTS, 4 },
+	{ event_long_tail, WITH_CHECKPOINTS, 2 },
+	{ event_full_journal, WITH_FULL_JOURNALS, 3 },
+	{ event_broken_link, WITH_BROKEN_LINKS, 3 },
 };
 
 static unsigned below(struct cfs_rng *rng, unsigned n)

@@ -90,9 +90,11 @@ void files_set_state(struct user_file *f, enum file_state state)
 
 	f->state = state;
 	reach_if(state == FILE_GONE && f->snapshots, RARE_ONLY_IN_SNAPSHOT);
-	for (uint32_t i = 0; i < f->n_objects; i++)
+	for (uint32_t i = 0; i < f->n_objects; i++) {
 		f->objects[i]->state =
 			kept && !f->objects[i]->relocated ? OBJECT_LIVE : OBJECT_DEAD;
+		f->objects[i]->live_ns = now();
+	}
 }
 
 static uint32_t create(struct volume *v, struct user_file **ret)
@@ -291,11 +293,12 @@ static bool is_stable(void)
 static uint32_t store(struct user_file *f, uint32_t n_objects)
 {
 	const uint64_t end_ns = now() + RETRY_NS;
+	const uint32_t len = search.burst.object_bytes ?: OBJECT_BYTES_MAX;
 	const bool promised = f->granted_bytes && is_stable();
 
 	while (f->n_objects < n_objects) {
-		const uint32_t status = io_write(client_of(f->volume), f->pool, OBJECT_BYTES_MAX,
-						 &f->objects[f->n_objects]);
+		const uint32_t status =
+			io_write(client_of(f->volume), f->pool, len, &f->objects[f->n_objects]);
 
 		if (!status) {
 			f->n_objects++;

@@ -39,7 +39,8 @@ bool io_take_grant(struct client *c, uint64_t bytes)
 /* The first writable group that is not avoided, or else the one that has failed longest ago. */
 static bool choose_group(const struct cfs_map *map, enum cfs_pool_id pool, uint32_t *ret_pg)
 {
-	const uint32_t n_pgs = map->pools[pool].n_pgs, first = pick(CFS_MAP_PGS_MAX);
+	const uint32_t first = search.burst.object_bytes ? search.burst.row : pick(CFS_MAP_PGS_MAX);
+	const uint32_t n_pgs = map->pools[pool].n_pgs;
 	uint64_t best_ns = UINT64_MAX;
 
 	for (uint32_t i = 0; i < n_pgs && best_ns > now(); i++) {

@@ -6,6 +6,7 @@
 #include "search.h"
 
 #include "server/recovery/owners.h"
+#include "server/store/journal_i.h"
 
 #include <fcntl.h>
 #include <sys/statvfs.h>
@@ -17,6 +18,8 @@
 static struct {
 	struct node_faults {
 		uint64_t drive_ns[DISKS_MAX], absent_drive_ns, full_state_ns, slow_link_ns;
+		uint64_t full_journal_ns, broken_link_ns;
+		const struct server *link_peer;
 	} nodes[SERVERS_MAX];
 	uint64_t bucket_ns;
 } ends;
@@ -28,6 +31,22 @@ int __real_fallocate64(int fd, int mode, off_t offset, off_t len);
 int __wrap_fallocate64(int fd, int mode, off_t offset, off_t len);
 int __real_statvfs64(const char *path, struct statvfs *ret_fs);
 int __wrap_statvfs64(const char *path, struct statvfs *ret_fs);
+void __real_cfs_journal_append(struct cfs_journal *j, struct cfs_journal_append *a);
+void __wrap_cfs_journal_append(struct cfs_journal *j, struct cfs_journal_append *a);
+
+/* A real journal is full only at the end of a segment, and few seeds write so much. */
+void __wrap_cfs_journal_append(struct cfs_journal *j, struct cfs_journal_append *a)
+{
+	const struct server *s = server_of(cfs_le32_to_cpu(j->st->sb.target_id));
+	struct cfs_jreq *request = (struct cfs_jreq *)(void *)a->priv;
+
+	if (!world->shape.search || !ends.nodes[s->index].full_journal_ns) {
+		__real_cfs_journal_append(j, a);
+		return;
+	}
+	*request = (struct cfs_jreq){ .j = j, .kind = CFS_JK_APPEND };
+	cfs_jreq_finish_later(request, -ENOSPC);
+}
 
 bool __wrap_cfs_meta_room(struct cfs_meta *meta)
 {
@@ -98,6 +117,10 @@ static void end_node_faults(struct server *s, uint64_t by_ns)
 	struct node_faults *faults = &ends.nodes[s->index];
 
 	has_ended(&faults->full_state_ns, by_ns);
+	has_ended(&faults->full_journal_ns, by_ns);
+	if (has_ended(&faults->broken_link_ns, by_ns) && !s->isolated &&
+	    !faults->link_peer->isolated)
+		cfs_sim_net_partition(s->machine, faults->link_peer->machine, false);
 	if (has_ended(&faults->slow_link_ns, by_ns)) {
 		cfs_sim_net_lag(s->machine, 0);
 		cfs_sim_net_port(s->machine, &(struct cfs_sim_port){ 0 });
@@ -173,7 +196,7 @@ void outage_of_drive(uint32_t target, uint64_t for_ns)
 	s->n_wired = DISKS_MAX;
 }
 
-static void isolate(struct server *s, uint64_t for_ns)
+void outage_of_links(struct server *s, uint64_t for_ns)
 {
 	s->back_ns = cfs_max(s->back_ns, begin_fault(for_ns));
 	s->isolated = true;
@@ -207,7 +230,7 @@ void event_outage(void)
 	for_each_server(other)
 	{
 		if (other == s || (whole_rack && share_rack(s, other)))
-			(cut ? isolate : outage_of_node)(other, ms * MS);
+			(cut ? outage_of_links : outage_of_node)(other, ms * MS);
 	}
 }
 
@@ -257,6 +280,40 @@ void event_slow_link(void)
 	}
 }
 
+void event_full_journal(void)
+{
+	const struct server *s = !pick(3) && leader() ? leader() : any_server();
+	const uint32_t ms = any_duration_ms();
+
+	note("the journals of node %u are full for %u ms", s->index, ms);
+	ends.nodes[s->index].full_journal_ns = begin_fault(ms * MS);
+}
+
+/* Two members lose each other, and others may restart meanwhile. */
+void event_broken_link(void)
+{
+	const struct server *a = &world->servers[pick(world->shape.metadata)];
+	const struct server *b = pick(4) && leader() ? leader() : any_server();
+	struct node_faults *faults = &ends.nodes[a->index];
+	const uint32_t ms = 1500 + pick(3000);
+
+	if (a == b || faults->broken_link_ns)
+		return;
+	note("the link between nodes %u and %u is broken for %u ms", a->index, b->index, ms);
+	faults->broken_link_ns = begin_fault(ms * MS);
+	faults->link_peer = b;
+	cfs_sim_net_partition(a->machine, b->machine, true);
+	for (unsigned left = pick(4); left; left--) {
+		struct server *s = &world->servers[pick(world->shape.metadata)];
+
+		run_for((500 + pick(1000)) * MS);
+		if (s == a || s == b)
+			continue;
+		note("node %u restarts", s->index);
+		outage_of_node(s, 0);
+	}
+}
+
 /* A leader is cut off, takes one more request, and meets its successor while it still writes it. */
 void event_deposed_leader(void)
 {
@@ -267,7 +324,7 @@ void event_deposed_leader(void)
 	if (!s || world->shape.metadata == 1)
 		return;
 	note("the leader, node %u, is cut off for %u ms, and its drives hang", s->index, cut_ms);
-	isolate(s, cut_ms * MS);
+	outage_of_links(s, cut_ms * MS);
 	cfs_sim_net_partition(s->machine, client_of(f->volume)->machine, false);
 	run_for((500 + pick(500)) * MS);
 	for (unsigned disk = 0; disk < s->n_disks && s->serving; disk++) {

@@ -59,6 +59,8 @@ static const char *const rare_names[RARE_STATES] = {
 	[RARE_DAMAGED_STATE_OF_ADDED_SHARD] = "a damaged state on the leader of an added shard",
 	[RARE_COMMIT_AFTER_LOSS] = "a refused commit of an object whose drive was lost",
 	[RARE_UNCHECKED_COMMIT_AFTER_LOSS] = "such a commit by a client of 0.5",
+	[RARE_MANY_MISSED_WRITES] = "a target that misses more writes than a digest decodes",
+	[RARE_STRAY_DELETED] = "the deletion of a live object's stray replica",
 };
 
 static unsigned seeds_reaching[RARE_STATES];

@@ -308,6 +308,7 @@ void rest_and_verify(void)
 	if (!rest())
 		return;
 	check_references();
+	watch_stores();
 	promises_check_spread();
 	memset(awaited_index, 0, sizeof(awaited_index));
 	if (world->bucket && world->bucket->policy.mode == CFS_S3_CACHE &&

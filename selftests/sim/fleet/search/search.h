@@ -19,6 +19,8 @@
  *   election.c   a leader that fails after another server has lost its journal
  *   blobs.c      blobs that are corrupt in the bucket while their files are evicted
  *   state_damage.c a wrong bit in a leader's metadata
+ *   lagging.c    targets and members that fall behind, and catch up
+ *   replicas.c   checks each verdict on a group, and each deletion of a live object
  *   rest.c       what must hold once the faults have ended
  *
  * An event runs the simulation until its requests are answered. Commands and faults go on in the
@@ -76,6 +78,10 @@ enum feature {
 	WITH_DAMAGED_STATES,
 	WITH_TWO_JOURNALS,
 	WITH_LOST_DRIVES,
+	WITH_MISSED_WRITES,
+	WITH_CHECKPOINTS,
+	WITH_FULL_JOURNALS,
+	WITH_BROKEN_LINKS,
 	FEATURES
 };
 
@@ -130,6 +136,8 @@ enum rare_state {
 	RARE_DAMAGED_STATE_OF_ADDED_SHARD,
 	RARE_COMMIT_AFTER_LOSS,
 	RARE_UNCHECKED_COMMIT_AFTER_LOSS,
+	RARE_MANY_MISSED_WRITES,
+	RARE_STRAY_DELETED,
 	RARE_STATES
 };
 
@@ -177,6 +185,9 @@ struct search {
 	bool pinned; /* some file may have to stay on flash */
 	uint64_t faulty_until_ns; /* the end of the last outage or shortage */
 	uint64_t misread_until_ns; /* the end of the last misread that passes */
+	struct burst {
+		uint32_t row, object_bytes; /* 0 bytes: there is none */
+	} burst; /* small objects go to one group */
 	uint64_t commanded_ns; /* the last change of the placement by the administrator */
 };
 
@@ -299,6 +310,7 @@ void outages_begin(void);
 void outages_end(void);
 void outage_of_node(struct server *s, uint64_t for_ns);
 void outage_of_drive(uint32_t target, uint64_t for_ns);
+void outage_of_links(struct server *s, uint64_t for_ns);
 /* A node without a rack is a rack of its own. */
 bool share_rack(const struct server *a, const struct server *b);
 void event_outage(void);
@@ -306,6 +318,13 @@ void event_shortage(void);
 void event_slow_link(void);
 void event_deposed_leader(void);
 void event_shard_outage(void);
+void event_full_journal(void);
+void event_broken_link(void);
+
+/* lagging.c */
+void event_missed_writes(void);
+void event_checkpoint(void);
+void event_long_tail(void);
 
 /* A set of drives: for each of a node's places, a bit for each node. */
 struct drives {
