@@ -16,7 +16,7 @@
 #include "server/meta/generation.h"
 
 #define CYCLE_NS (5 * DAY_NS)
-CFS_LIMIT(TARGETS_PER_LANE, 128u, 1);
+CFS_LIMIT(TARGETS_PER_LANE, 128u, 2); /* there are never more lanes than targets */
 #define HURRIED_SWEEPS 3u /* of each lane; they gain the time of one and a half */
 /* These count from the start of the last sweep, so a large cluster does not pause at all. */
 #define PASS_PAUSE_MAX_NS (3600 * CFS_NSEC_PER_SEC)
