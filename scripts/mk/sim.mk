@@ -2,6 +2,8 @@
 $(SIM): LDFLAGS_ALL += -Wl,--wrap=cfs_meta_apply,--wrap=cfs_meta_open
 # It also delays compaction (selftests/sim/metadata/extras.c).
 $(SIM): LDFLAGS_ALL += -Wl,--wrap=cfs_copy_read
+# Its log is discarded, so it reports failed assertions itself (selftests/sim/metadata/world.c).
+$(SIM): LDFLAGS_ALL += -Wl,--wrap=cfs_assert_fail
 
 # Both simulators check Raft's promises (selftests/lib/c/raft_check.h).
 RAFT_CHECK_WRAPS := cfs_raft_log_create cfs_raft_log_destroy cfs_raft_encode raft_step \

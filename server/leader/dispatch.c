@@ -4,6 +4,8 @@
 
 #include <claudefs/wire_owner.h>
 
+#include "base/test_assert.h"
+
 static bool is_lock_cancel(const struct cfs_msg *msg)
 {
 	return cfs_le16_to_cpu(msg->hdr.opcode) == CFS_OP_LOCK &&
@@ -128,6 +130,8 @@ static void route_request(struct cfs_shard *s, struct shard_conn *c, struct cfs_
 	const struct route *route = route_of(opcode);
 	const uint32_t denial = access_admit(s, c, msg);
 
+	/* An answered cancellation leaves no such waiter, so it must see all that have arrived. */
+	CFS_TEST_ASSERT(!is_lock_cancel(msg) || !fair_holds_back(c->sess, CFS_OP_LOCK));
 	if (is_lock_cancel(msg))
 		lock_cancel(s, c, msg);
 	else if (cfs_op_mutates(opcode))

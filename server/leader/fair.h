@@ -39,6 +39,8 @@ bool fair_serve_next(struct cfs_shard *s, serve_fn *serve);
 void fair_kick(struct cfs_shard *s);
 /* Its messages are lost, as are those that it has not delivered. */
 void fair_drop_conn(struct cfs_shard *s, struct shard_conn *c);
+/* Whether a message of the session with this opcode is queued. */
+bool fair_holds_back(const struct shard_sess *sess, uint16_t opcode);
 /* Answers all queued messages with CFS_E_NOTLEADER. */
 void fair_stop(struct cfs_shard *s);
 

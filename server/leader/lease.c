@@ -7,6 +7,12 @@
 
 #include <claudefs/wire_volume.h>
 
+#include "base/limit.h"
+
+CFS_LIMIT(CONTEND_PASSES, CFS_CONTEND_PASSES, 1);
+CFS_LIMIT(STORM_BREAKS, CFS_STORM_BREAKS, 1);
+CFS_LIMIT(SCAN_MISSES, CFS_SCAN_MISSES, 1);
+CFS_LIMIT(SCAN_RECALLS, CFS_SCAN_RECALLS, 1);
 #define FIRST_BUCKETS 1024u
 #define COUNT_BITS (64u / CFS_DIR_COUNTED_PARTS) /* of a field of n_cached; sessions need 17 */
 
@@ -290,7 +296,7 @@ void cfs_lease_note_break(struct cfs_leases *t, struct cfs_lease_obj *obj, unsig
 		obj->changing = 0;
 	}
 	obj->changing |= parts;
-	if (++obj->breaks > CFS_STORM_BREAKS) {
+	if (++obj->breaks > STORM_BREAKS) {
 		obj->stormy = obj->changing;
 		obj->storm_ns = now_ns + CFS_STORM_QUIET_NS;
 		obj->breaks = 0;
@@ -334,9 +340,9 @@ void cfs_lease_note_miss(const struct cfs_lease_obj *dir, struct cfs_lease_owner
 		o->scan_ns = now_ns;
 		o->misses = o->recalls_left = 0;
 	}
-	if (++o->misses == CFS_SCAN_MISSES) {
+	if (++o->misses == SCAN_MISSES) {
 		o->misses = 0;
-		o->recalls_left = CFS_SCAN_RECALLS;
+		o->recalls_left = SCAN_RECALLS;
 	}
 }
 
@@ -367,8 +373,8 @@ void cfs_lease_note_writer(struct cfs_leases *t, struct cfs_lease_obj *obj, uint
 		obj->pass_ms = now_ms;
 		obj->passes = 0;
 	}
-	obj->passes += (uint8_t)(1 + cfs_min(waits, (uint64_t)CFS_CONTEND_PASSES));
-	if (obj->passes > CFS_CONTEND_PASSES) {
+	obj->passes += (uint8_t)(1 + cfs_min(waits, (uint64_t)CONTEND_PASSES));
+	if (obj->passes > CONTEND_PASSES) {
 		obj->through = false; /* attributes were granted since it was, if ever */
 		set_contended(obj, now_ns);
 		obj->passes = 0;

@@ -6,6 +6,7 @@
 #ifndef CFS_SERVER_SHARD_SHARD_I_H
 #define CFS_SERVER_SHARD_SHARD_I_H
 
+#include "base/limit.h"
 #include "base/log.h"
 #include "rpc/codec.h"
 #include "server/leader/budget.h"
@@ -19,11 +20,8 @@
 #include "tls/rights.h"
 
 /* bounds */
-#define SHARD_OPS_MAX	     65536u	    /* requests in progress */
-#define SHARD_OP_BYTES_MAX   (256u << 20)   /* bodies that they keep */
-#define SHARD_BRKS_MAX	     (256u << 10)   /* recalls not answered: about 100 MiB */
+CFS_LIMIT(SHARD_OPS_MAX, 65536u, 8); /* requests in progress */
 #define SHARD_INFLIGHT_MAX   4u		    /* entries proposed and not applied */
-#define SHARD_PIPELINE_MIN   16u	    /* requests that make an entry worth proposing behind another one */
 #define SHARD_DEAD_BATCH     1024u	    /* dead objects of one round */
 #define SHARD_DEAD_EVERY_MS  2000u
 #define SHARD_PURGE_EVERY_MS 25u	    /* steps of CFS_LOG_PURGE */
@@ -47,7 +45,6 @@
 #define SILENCE_KEPT_LIVES 92u /* 15 minutes by default, and time to reconnect */
 
 #define SILENCE_VOLUMES_MAX 8u /* beyond so many, the snapshots of all volumes are marked */
-#define SILENCE_FILES_NAMED 32u /* in events, for one silence or eviction */
 
 struct shard_conn {
 	struct cfs_hnode node;

@@ -2,7 +2,9 @@
 /* alloc.c - the space that files account for: blocks (st_blocks) and reservations. See meta_i.h. */
 #include "server/meta/meta_i.h"
 
-#define USAGE_BATCH 64u
+#include "base/limit.h"
+
+CFS_LIMIT(USAGE_BATCH, 64u, 1);
 
 static int any_extent(struct cfs_tx *t, const struct cfs_inode *in, uint64_t off, uint64_t end,
 		      bool *ret_any)
@@ -91,7 +93,7 @@ uint64_t cfs_meta_reserved(const struct cfs_meta *m)
 struct cfs_meta_usage cfs_meta_usage(struct cfs_meta *m, uint64_t ino, uint64_t off, uint64_t len)
 {
 	struct cfs_meta_usage use = { 0 };
-	struct cfs_ext e[USAGE_BATCH];
+	struct cfs_ext e[USAGE_BATCH_FULL];
 	uint64_t end = off + len;
 	struct cfs_inode in;
 	struct cfs_tx *t;

@@ -16,6 +16,9 @@
 #include "server/meta/volume/volume_i.h"
 
 #include "base/hash.h"
+#include "base/limit.h"
+
+CFS_LIMIT(REFS_MAX, CFS_REFS_MAX, 1); /* The objects that a request brings may exceed it. */
 
 void cfs_ms_ref_reset(struct cfs_meta *m)
 {
@@ -160,8 +163,8 @@ int cfs_ms_ref_note(struct cfs_tx *t, const struct cfs_oid *oid, int delta, bool
 {
 	struct cfs_refs *r = &t->m->refs;
 	/* an extent that is preserved is first dropped and then noted again: its object must not die in between */
-	const bool stays = r->n == CFS_REFS_MAX && cfs_ms_volumes(t)->snapshots && *place_of(r, oid);
-	int rc = r->n == CFS_REFS_MAX && !stays ? make_room(t) : 0;
+	const bool stays = r->n >= (unsigned)REFS_MAX && cfs_ms_volumes(t)->snapshots && *place_of(r, oid);
+	int rc = r->n >= (unsigned)REFS_MAX && !stays ? make_room(t) : 0;
 
 	_Static_assert(CFS_BODY_MAX / sizeof(struct cfs_extent) < CFS_REFS_MAX, "a request can bring more objects than fit");
 	if (!rc)

@@ -2,6 +2,7 @@
 /* generation.c - see generation.h. */
 #include "server/meta/generation.h"
 
+#include "base/limit.h"
 #include "placement/map_delta.h"
 #include "server/meta/retention.h"
 #include "server/meta/rewrite_i.h"
@@ -10,7 +11,7 @@
 
 #define INO_SCALE \
 	16u /* inode numbers advance less than other counters, because they have fewer bits */
-#define INODE_BATCH 4096u
+CFS_LIMIT(INODE_BATCH, 4096u, 1);
 
 static int find_hold(struct cfs_tx *t, struct cfs_key *k)
 {

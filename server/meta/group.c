@@ -14,12 +14,16 @@
 
 #include <stdlib.h>
 
+#include "base/limit.h"
+
+CFS_LIMIT(ENTRIES_MAX, 4096u, 2);
+CFS_LIMIT(TOLD_WRITES, 896u, 16);
 #define GROUP_BYTES	(1u << 20)	/* of entries in one transaction */
 
 static const struct bounds {
 	uint32_t bytes, entries;
 	uint32_t writes;	/* records changed: at most two new pages each, 8 MiB if somebody was told */
-} wide = { GROUP_BYTES, 4096, 32768 }, told = { 512u << 10, 256, 896 };
+} wide = { GROUP_BYTES, ENTRIES_MAX_FULL, 32768 }, told = { 512u << 10, 256, TOLD_WRITES_FULL };
 
 struct kept {			/* followed by the entry, padded to 8 bytes */
 	uint64_t index, len;
@@ -83,7 +87,7 @@ static bool fits(const struct cfs_group *g, size_t len, bool tells)
 {
 	const struct bounds *b = g->told || tells ? &told : &wide;
 
-	return g->n < b->entries && g->len + kept_bytes(len) <= b->bytes && g->tx.writes < b->writes;
+	return g->n < cfs_min(b->entries, ENTRIES_MAX) && g->len + kept_bytes(len) <= b->bytes && g->tx.writes < b->writes;
 }
 
 int cfs_ms_group_open(struct cfs_meta *m, size_t len, bool tells)
@@ -145,7 +149,7 @@ int cfs_ms_group_add(struct cfs_meta *m, const struct cfs_applier *applier, uint
 		g->tx.cur = NULL;
 	else
 		rc = applier->run_entry(&g->tx, index, entry, len);
-	if (!rc && (!g->told || g->tx.writes < told.writes)) {
+	if (!rc && (!g->told || g->tx.writes < TOLD_WRITES)) {
 		memcpy(g->log + g->len, &k, sizeof(k));
 		memcpy(g->log + g->len + sizeof(k), entry, len);
 		g->len += kept_bytes(len);

@@ -10,6 +10,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/limit.h"
+
+CFS_LIMIT(ENTRY_EXTENTS, CFS_META_PURGE_MAX, 4);
+
 static void state_decode(struct cfs_state *s, const struct cfs_state_rec *r)
 {
 	s->level = CFS_LEVEL_1 + cfs_max(cfs_le32_to_cpu(r->version), CFS_STATE_VERSION_LEVEL_1) -
@@ -144,7 +148,7 @@ int cfs_meta_open(const struct cfs_meta_params *p, struct cfs_meta **ret_meta, c
 	memcpy(&seed, p->cluster, sizeof(seed));
 	m->name_seed = le64toh(seed);
 	m->shard = p->shard;
-	m->entry_extents = p->entry_extents ? p->entry_extents : CFS_META_PURGE_MAX;
+	m->entry_extents = p->entry_extents ? p->entry_extents : ENTRY_EXTENTS;
 	rc = cfs_db_open(&m->db, p->path, p->map_bytes, errbuf, errlen);
 	if (rc)
 		goto out;

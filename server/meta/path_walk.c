@@ -2,8 +2,11 @@
 /* path_walk.c - see path_walk.h. */
 #include "server/meta/path_walk.h"
 
+#include "base/limit.h"
 #include "server/meta/volume/kept.h"
 #include "server/meta/volume/volume_i.h"
+
+CFS_LIMIT(STEP_ENTRIES, CFS_PATH_WALK_ENTRIES, 1);
 
 static const char ellipsis[3] = { '.', '.', '.' };
 
@@ -31,7 +34,7 @@ static int find_entry(struct cfs_tx *t, struct cfs_path_walk *walk, uint64_t par
 		rc = cfs_ms_dent_decode(&key, &value, ret_entry);
 		if (rc || ret_entry->d.ino == walk->ino)
 			break;
-		if (seen == CFS_PATH_WALK_ENTRIES) {
+		if (seen == STEP_ENTRIES) {
 			walk->dir = ret_entry->dir;
 			walk->cookie = ret_entry->d.cookie;
 			return -EAGAIN;

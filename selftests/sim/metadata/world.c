@@ -12,6 +12,8 @@
 
 #include <unistd.h>
 
+#include "selftests/lib/sim/small_limits.h"
+
 #define DISK_BYTES	(128u << 20)
 #define SEGMENT_BYTES	(1u << 20)
 
@@ -47,6 +49,16 @@ void fail(const char *fmt, ...)
 	vprintf(fmt, ap);
 	va_end(ap);
 	putchar('\n');
+}
+
+void __wrap_cfs_assert_fail(const char *expr, const char *file, int line, const char *func);
+void __wrap_cfs_assert_fail(const char *expr, const char *file, int line, const char *func)
+{
+	if (W)
+		fail("assertion failed: %s (%s:%d %s)", expr, file, line, func);
+	cfs_limits_print();
+	fflush(stdout);
+	abort();
 }
 
 void trace(const char *fmt, ...)
@@ -1012,6 +1024,10 @@ bool world_run(uint64_t seed, const struct options *o, struct stats *sum, uint64
 	uint64_t until;
 	bool ok;
 
+	if (o->basic)
+		cfs_limits_restore();
+	else
+		cfs_limits_shrink(seed);
 	begin(seed, o);
 	/* several servers need seconds to find each other: in most seeds the weather waits until there is something to disturb */
 	if (W->n_servers > 1 && pick(4)) {
@@ -1029,6 +1045,8 @@ bool world_run(uint64_t seed, const struct options *o, struct stats *sum, uint64
 	if (!W->failed)
 		finish();
 	ok = !W->failed;
+	if (!ok)
+		cfs_limits_print();
 	reach_report();
 	*sum = W->st;
 	*ret_trace = cfs_sim_trace(W->sim);

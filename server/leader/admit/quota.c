@@ -18,15 +18,17 @@
  * If a quota spans shards, this shard's room ends with its part (slices.h). A request that lacks room
  * is repeated until that part has grown, or until the other shards are known to need the rest.
  */
+#include "base/limit.h"
+#include "base/test_assert.h"
 #include "server/leader/admit/access.h"
 #include "server/leader/admit/slices.h"
 
-#define EXTRA_MIN (64 * CFS_KIB) /* an allowance doubles with the file, between these two */
+CFS_LIMIT(EXTRA_MIN, 64 * CFS_KIB, 1); /* an allowance doubles with the file, between these two */
 #define EXTRA_MAX (64 * CFS_MIB)
 #define EXTRA_DIVISOR 16u /* and takes at most this part of the room */
 #define RANGE_MIN (16 * CFS_KIB) /* the least allowance of range leases */
 #define RANGE_DIVISOR 4u /* which takes at most this part of the room */
-#define TRIMS_MAX 256u /* sent for one attempt */
+CFS_LIMIT(TRIMS_MAX, 256u, 1); /* sent for one attempt */
 #define SHORTAGE_NS (2 * CFS_NSEC_PER_SEC) /* without an attempt, a session's shortage is over */
 #define SHORTAGE_SLOTS 256u /* Limits that share one only write through for each other. */
 #define OVERDRAFT_MAX (2 * (int64_t)CFS_RESERVE_INODES) /* twice what a new leader can inherit */
@@ -370,6 +372,21 @@ static bool exceeds(uint64_t limit, uint64_t used, uint64_t more, bool verify)
 	return limit && (verify ? used > limit : more > minus(limit, used));
 }
 
+/* Whether usage and holds fit under the loaded limits, as they must after each new promise. */
+static bool promises_fit(const struct shard_quota *q, enum cfs_measure measure)
+{
+	for (const struct cfs_limit *limit = q->limits; limit < q->limits + q->n_limits; limit++) {
+		const struct pool *pool = pool_find(q, limit);
+		const struct cfs_usage *u = &limit->usage;
+
+		if (pool && (measure == CFS_MEASURE_BYTES ?
+				     exceeds(u->limit_bytes, u->bytes, pool->bytes, false) :
+				     exceeds(u->limit_inodes, u->inodes, pool->inodes, false)))
+			return false;
+	}
+	return true;
+}
+
 /* The same when other shards may have the room. With all that they can spare, it is a local matter. */
 static uint32_t slice_shortage(struct cfs_shard *s, struct shard_sess *sess, uint64_t wait_key,
 			       const struct cfs_limit *limit, const struct cfs_demand *d,
@@ -547,6 +564,7 @@ uint32_t quota_credit(struct cfs_shard *s, struct shard_sess *sess,
 	*ret_units = hold ? (uint32_t)units : 0;
 	if (!hold)
 		return 0;
+	CFS_TEST_ASSERT(promises_fit(q, CFS_MEASURE_BYTES) && promises_fit(q, CFS_MEASURE_INODES));
 	hold->creditor = sess;
 	for (struct share *share = hold->shares; share < hold->shares + hold->n_shares; share++) {
 		cfs_list_del(&share->link);
@@ -595,7 +613,10 @@ static uint32_t grant(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino
 	extra = cfs_min(cfs_min(cfs_max(need, EXTRA_MIN), EXTRA_MAX), room / EXTRA_DIVISOR);
 	extra = changing ? 0 : cfs_align_down(extra, CFS_ALLOC_BLOCK);
 	*ret_ceiling = need + extra;
-	return allowance_raise(s, sess, ino, *ret_ceiling, !extra) ? 0 : EAGAIN;
+	if (!allowance_raise(s, sess, ino, *ret_ceiling, !extra))
+		return EAGAIN;
+	CFS_TEST_ASSERT(!d.bytes || promises_fit(s->quota, CFS_MEASURE_BYTES));
+	return 0;
 }
 
 void quota_request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
@@ -738,6 +759,7 @@ bool quota_range_hold(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino
 		return false;
 	hold_free(s->quota, *slot);
 	*slot = hold;
+	CFS_TEST_ASSERT(promises_fit(s->quota, CFS_MEASURE_BYTES));
 	return true;
 }
 

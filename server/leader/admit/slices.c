@@ -2,10 +2,12 @@
 /* slices.c - see slices.h. */
 #include "server/leader/admit/slices_i.h"
 
+#include "base/limit.h"
 #include "server/meta/scrub.h"
 #include "server/meta/shards.h"
 
-#define WAITERS_MAX 65536u /* A further request gets a slice, but no EDQUOT, until one has ended. */
+CFS_LIMIT(WAITERS_MAX, 65536u,
+	  2); /* A further request gets a slice, but no EDQUOT, until one has ended. */
 #define WAITER_LIFE_NS (2 * CFS_NSEC_PER_SEC) /* after its last attempt */
 #define VIEW_DUE_NS CFS_NSEC_PER_SEC
 #define VIEW_STALE_NS (2 * CFS_NSEC_PER_SEC)

@@ -5,11 +5,13 @@
 
 #include "server/leader/admit/slices.h"
 
+#include "base/limit.h"
+
 #define SLICE_RESEND_NS (40 * CFS_NSEC_PER_MSEC) /* less than a client's pause between attempts */
 #define SLICE_ROUND_NS \
 	CFS_NSEC_PER_SEC /* An unfinished question is then replaced by a newer one. */
 #define SLICE_RETRY_TICKS 4u /* between messages that no request waits for */
-#define SLICE_TURNS_MAX 256u /* lenders, and borrowers, that one tick serves */
+CFS_LIMIT(SLICE_TURNS_MAX, 256u, 1); /* lenders, and borrowers, that one tick serves */
 
 /* Reset with each leadership. There is a lender or a borrower for each SPAN record. */
 struct shard_slices {

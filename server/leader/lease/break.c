@@ -6,12 +6,15 @@
  * waits for it (which may go away first). It is sent on the session's CALLBACK connection, and
  * again on the next one if that breaks, with the same tag.
  */
+#include "base/limit.h"
 #include "server/leader/lease/crowd.h"
 #include "server/leader/lease/range.h"
 
+CFS_LIMIT(RECALLS_MAX, 256u << 10, 32); /* recalls not answered: about 100 MiB */
+
 static struct shard_brk *brk_new(struct cfs_shard *s, struct shard_op *op, struct shard_sess *to)
 {
-	struct shard_brk *b = s->brks.n < SHARD_BRKS_MAX ? calloc(1, sizeof(*b)) : NULL;
+	struct shard_brk *b = s->brks.n < RECALLS_MAX ? calloc(1, sizeof(*b)) : NULL;
 
 	if (!b)
 		return NULL;
@@ -437,7 +440,7 @@ void break_idle_holders(struct cfs_shard *s, const struct shard_sess *sess, stru
 
 		if (l->owner == &sess->leases || !l->mode || l->breaking || !(l->lacks & CFS_DIR_ATTR))
 			continue;
-		b = s->brks.n < SHARD_BRKS_MAX / 2 ? brk_new(s, NULL, cfs_container_of(l->owner, struct shard_sess, leases)) : NULL;
+		b = s->brks.n < RECALLS_MAX / 2 ? brk_new(s, NULL, cfs_container_of(l->owner, struct shard_sess, leases)) : NULL;
 		if (!b)
 			return;
 		cfs_lease_break_begin(l, CFS_LEASE_NONE);
@@ -449,7 +452,7 @@ void break_idle_holders(struct cfs_shard *s, const struct shard_sess *sess, stru
 int break_shed(struct cfs_shard *s, struct shard_sess *to, struct cfs_lease *const *leases, unsigned n,
 	       uint32_t flags)
 {
-	struct shard_brk *b = s->brks.n < SHARD_BRKS_MAX / 2 ? brk_new(s, NULL, to) : NULL;
+	struct shard_brk *b = s->brks.n < RECALLS_MAX / 2 ? brk_new(s, NULL, to) : NULL;
 
 	if (!b)
 		return -ENOMEM;

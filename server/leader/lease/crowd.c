@@ -2,8 +2,10 @@
 /* crowd.c - see crowd.h. */
 #include "server/leader/lease/crowd.h"
 
-#define CROWD_MIN 4u /* holders; fewer are recalled by each change */
-#define LEADERS_TRIED 8u /* of the requests that have taken the directory's key last */
+#include "base/limit.h"
+
+CFS_LIMIT(CROWD_MIN, 4u, 1); /* holders; fewer are recalled by each change */
+CFS_LIMIT(LEADERS_TRIED, 8u, 1); /* of the requests that have taken the directory's key last */
 
 /* What the request changes of the directory in @fb. */
 static unsigned parts_of(const struct shard_op *op, const struct cfs_fp_break *fb,
@@ -58,7 +60,7 @@ void crowd_unshare(struct cfs_shard *s, struct shard_brk *b)
 /* A request whose shared recalls a change of @parts would all repeat, or NULL. */
 static struct shard_op *find_leader(struct cfs_shard *s, uint64_t dir, unsigned parts)
 {
-	struct shard_op *holders[LEADERS_TRIED];
+	struct shard_op *holders[LEADERS_TRIED_FULL];
 	const unsigned n = keys_last_holders(s, dir, holders, LEADERS_TRIED);
 
 	for (unsigned i = 0; i < n; i++) {

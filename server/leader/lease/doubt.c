@@ -2,6 +2,10 @@
 /* doubt.c - what recalls and snapshots do about silent sessions (docs/internals/silence.md). */
 #include "server/leader/lease/scope.h"
 
+#include "base/limit.h"
+
+CFS_LIMIT(VOLUMES_NOTED, SILENCE_VOLUMES_MAX, 1);
+
 void revoke_schedule(struct cfs_shard *s, struct shard_sess *sess)
 {
 	if (sess->silence.standing == CFS_STANDING_SILENT &&
@@ -28,7 +32,7 @@ void revoke_note_doubt(struct cfs_shard *s, struct shard_sess *sess, uint64_t in
 		return;
 	if (!silence->n_volumes)
 		cfs_list_add_tail(&s->doubted, &silence->doubt_link);
-	if (volume && silence->n_volumes < SILENCE_VOLUMES_MAX)
+	if (volume && silence->n_volumes < VOLUMES_NOTED)
 		silence->volumes[silence->n_volumes++] = volume;
 	else
 		silence->n_volumes = SILENCE_VOLUMES_MAX + 1;

@@ -37,6 +37,9 @@ bool marks_created(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino);
 /* The last step before a grant. Nobody else may hold anything that conflicts with it. */
 enum verdict marks_await(struct cfs_shard *s, struct shard_op *op, uint64_t ino,
 			 enum cfs_mark_kind kind);
+/* For assertions: whether the applied state has this mark, or is damaged. */
+bool mark_is_applied(struct cfs_shard *s, const struct shard_sess *sess, uint64_t ino,
+		     enum cfs_mark_kind kind);
 /*
  * Precedes the end of a lease of which its holder is not told. A later leader would otherwise
  * confirm that lease. False without memory; the lease must then stay.

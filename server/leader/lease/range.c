@@ -4,6 +4,13 @@
 
 #include <sys/stat.h>
 
+#include "base/limit.h"
+#include "base/test_assert.h"
+
+CFS_LIMIT(FILES_MAX, 256u, 1); /* each snapshot looks at all of them */
+CFS_LIMIT(RANGES_OF_FILE_MAX, 16384u,
+	  1); /* each grant and each uncached write looks at all of them */
+
 struct range_file {
 	struct cfs_hnode node;
 	struct cfs_list link; /* in cfs_shard.range_list */
@@ -234,7 +241,7 @@ static bool has_capacity(const struct cfs_shard *s, const struct shard_sess *ses
 	const struct range_holder *h = holder_find(sess, ino);
 
 	return s->n_ranges < SHARD_RANGES_MAX && (!h || h->n_ranges < CFS_RANGES_MAX) &&
-	       (f ? f->n_ranges < SHARD_RANGES_OF_FILE : s->range_files.n < SHARD_RANGE_FILES_MAX);
+	       (f ? f->n_ranges < RANGES_OF_FILE_MAX : s->range_files.n < FILES_MAX);
 }
 
 /* Ends a dense range before the first byte of another session. False if nothing is left of it. */
@@ -273,11 +280,27 @@ uint32_t range_check(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino,
 	return 0;
 }
 
+static bool meets_others(const struct range_file *f, const struct shard_sess *sess,
+			 const struct cfs_stride *range)
+{
+	const struct cfs_list *pos;
+
+	cfs_list_for_each(pos, &f->holders) {
+		const struct range_holder *h = cfs_list_entry(pos, struct range_holder, file_link);
+
+		for (uint32_t i = 0; h->sess != sess && i < h->n_ranges; i++)
+			if (cfs_strides_meet(range, &h->ranges[i]))
+				return true;
+	}
+	return false;
+}
+
 bool range_grant(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino,
 		 const struct cfs_stride *range)
 {
 	if (!add_range(s, sess, ino, range))
 		return false;
+	CFS_TEST_ASSERT(!meets_others(file_find(s, ino), sess, range));
 	cfs_lease_lower(&s->leases, cfs_lease_get(&s->leases, &sess->leases, ino), CFS_LEASE_NONE,
 			true);
 	return true;

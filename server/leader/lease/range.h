@@ -11,8 +11,6 @@
 #include "base/stride.h"
 #include "server/leader/lease/scope.h"
 
-#define SHARD_RANGE_FILES_MAX 256u /* each snapshot looks at all of them */
-#define SHARD_RANGES_OF_FILE 16384u /* each grant and each uncached write looks at all of them */
 #define SHARD_RANGES_MAX (256u << 10) /* about 32 MiB */
 
 struct range_quota_ops {

@@ -9,13 +9,21 @@
  */
 #include "server/leader/lease/range.h"
 
+#include "base/limit.h"
+
+CFS_LIMIT(SHARED_MAX, CFS_LEASES_MAX, 16); /* of the table's records */
 #define SHED_MAX (8 * CFS_BREAK_MAX) /* of one session at a time */
-#define LOOKS_MAX 1024u /* leases that one round examines */
-#define PASSES_MAX 8u /* over the sessions; each raises the estimate of the share */
+CFS_LIMIT(LOOKS_MAX, 1024u, 1); /* leases that one round examines */
+CFS_LIMIT(PASSES_MAX, 8u, 1); /* over the sessions; each raises the estimate of the share */
+
+static uint64_t capacity(const struct cfs_shard *s)
+{
+	return cfs_min(s->leases.max, (uint64_t)SHARED_MAX);
+}
 
 static uint64_t goal(const struct cfs_shard *s)
 {
-	return s->leases.max - s->leases.max / 4;
+	return capacity(s) - capacity(s) / 4;
 }
 
 static uint64_t fair_share(const struct cfs_shard *s)
@@ -104,19 +112,19 @@ void share_answered(struct cfs_shard *s, struct shard_sess *sess, uint64_t freed
 
 static bool must_yield(struct cfs_shard *s, const struct shard_sess *sess)
 {
-	return s->leases.leases.n >= s->leases.max - s->leases.max / 8 &&
+	return s->leases.leases.n >= capacity(s) - capacity(s) / 8 &&
 	       is_over_share(s, sess->leases.n + 1);
 }
 
 bool share_is_exhausted(struct cfs_shard *s, const struct shard_sess *sess)
 {
-	return s->leases.leases.n >= s->leases.max - s->leases.max / 16 || must_yield(s, sess);
+	return s->leases.leases.n >= capacity(s) - capacity(s) / 16 || must_yield(s, sess);
 }
 
 /* If a lease time has freed nothing, the files are open, and waiting does not help. */
 bool share_delays_open(struct cfs_shard *s, struct shard_sess *sess)
 {
-	if (s->leases.leases.n < s->leases.max && !must_yield(s, sess)) {
+	if (s->leases.leases.n < capacity(s) && !must_yield(s, sess)) {
 		sess->delayed_ns = 0;
 		return false;
 	}

@@ -3,16 +3,21 @@
  * batch.c - log entries: requests that are ready are collected into one while others are on their way.
  *
  * When nothing is on its way, what is there goes at once, one request or many. Behind another entry it
- * pays to wait for company, but not for ever: SHARD_PIPELINE_MIN requests go without waiting for
+ * pays to wait for company, but not for ever: PIPELINE_MIN requests go without waiting for
  * the one before, so that a slow journal never idles while a fast one gets large batches. Entries are known
  * by their time stamps, which grow strictly from entry to entry of a leader.
  */
+#include "base/limit.h"
 #include "server/meta/elapsed.h"
 #include "server/meta/history.h"
 #include "server/meta/junction/message.h"
 #include "server/meta/scrub.h"
 #include "server/meta/shards.h"
 #include "server/leader/request/request.h"
+
+CFS_LIMIT(INFLIGHT_MAX, SHARD_INFLIGHT_MAX, 1);
+CFS_LIMIT(RECORDS_MAX, CFS_LOG_BATCH_MAX, 1); /* of one entry */
+CFS_LIMIT(PIPELINE_MIN, 16u, 1); /* requests that make an entry worth proposing behind another one */
 
 /* An idle leader logs an empty entry this often, so a restart loses no more elapsed time. */
 #define IDLE_NS (60 * CFS_NSEC_PER_SEC)
@@ -70,7 +75,7 @@ static bool batch_add(struct cfs_shard *s, struct shard_op *op)
 	uint8_t *p = s->batch_buf + s->batch_len;
 
 	CFS_ASSERT(sizeof(struct cfs_log_hdr) + padded <= CFS_LOG_ENTRY_MAX);
-	if (s->batch.n == CFS_LOG_BATCH_MAX || s->batch_len + padded > CFS_LOG_ENTRY_MAX)
+	if (s->batch.n == RECORDS_MAX || s->batch_len + padded > CFS_LOG_ENTRY_MAX)
 		return false;
 	memcpy(p, &rec, sizeof(rec));
 	p += sizeof(rec);
@@ -121,9 +126,9 @@ static bool worth_it(const struct cfs_shard *s)
 		return false;
 	if (!s->batch.n)
 		return s->ready && !s->n_inflight && needs_empty_entry(s);
-	if (s->n_inflight == SHARD_INFLIGHT_MAX)
+	if (s->n_inflight == INFLIGHT_MAX)
 		return false;
-	return !s->n_inflight || s->batch.n >= SHARD_PIPELINE_MIN || !cfs_list_empty(&s->ready_q);
+	return !s->n_inflight || s->batch.n >= PIPELINE_MIN || !cfs_list_empty(&s->ready_q);
 }
 
 static int propose(struct cfs_shard *s)

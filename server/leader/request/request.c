@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: MIT
 /* request.c - creates requests, answers them, and owns their reason to wait; see request.h. */
+#include "base/limit.h"
 #include "server/leader/request/request.h"
 #include "server/meta/scrub.h"
+
+CFS_LIMIT(BODY_BYTES_MAX, 256u << 20, 4 * CFS_BODY_MAX); /* bodies that they keep */
 
 void shard_reply_hdr(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg_hdr *req,
 		     uint32_t status, const void *body, uint32_t len)
@@ -33,7 +36,7 @@ static bool exceeds_bounds(const struct cfs_shard *s, const struct shard_conn *c
 {
 	const struct shard_sess *sess = c->sess;
 
-	return s->op_pool.used >= SHARD_OPS_MAX || s->op_bytes + len > SHARD_OP_BYTES_MAX ||
+	return s->op_pool.used >= SHARD_OPS_MAX || s->op_bytes + len > BODY_BYTES_MAX ||
 	       (sess && sess->n_ops >= sess->n_slots + CFS_CREDITS_DEFAULT * sess->n_conns);
 }
 

@@ -3,12 +3,13 @@
  * atime.c - logs the accesses that move an access time, without keys or recalls: those of OPENs,
  * before they get the file's content, and those that clients report for cached files.
  */
+#include "base/limit.h"
 #include "server/leader/serve/serve.h"
 #include "server/meta/atime.h"
 
 /* Reports on their way through the log, beyond which further ones wait at their clients. */
-#define LOGGING_BYTES_MAX (256 * CFS_KIB)
-#define OPENS_MAX 256u /* in one record */
+CFS_LIMIT(LOGGING_BYTES_MAX, 256 * CFS_KIB, 1);
+CFS_LIMIT(OPENS_MAX, 256u, 1); /* in one record */
 
 static int64_t wall_s(const struct cfs_shard *s)
 {
@@ -60,8 +61,8 @@ enum verdict atime_await(struct cfs_shard *s, struct shard_op *op, const struct 
 /* One record is on its way at a time. The OPENs that have arrived meanwhile share the next one. */
 int atime_record_applied(struct cfs_shard *s, struct shard_op *op, const struct applied *applied)
 {
-	struct cfs_atime_item items[OPENS_MAX];
-	struct shard_op *opens[OPENS_MAX];
+	struct cfs_atime_item items[OPENS_MAX_FULL];
+	struct shard_op *opens[OPENS_MAX_FULL];
 	struct cfs_list *pos, *next;
 	unsigned n = 0;
 

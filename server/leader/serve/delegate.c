@@ -12,7 +12,10 @@
 
 #include <sys/stat.h>
 
-enum { SCAN_MAX = 65536 }; /* entries that a grant examines */
+#include "base/limit.h"
+#include "base/test_assert.h"
+
+CFS_LIMIT(SCAN_MAX, 65536u, 1); /* entries that a grant examines */
 
 struct scan {
 	struct cfs_shard *s;
@@ -134,6 +137,7 @@ enum verdict delegate_try(struct cfs_shard *s, struct shard_op *op)
 
 		if (verdict)
 			return verdict;
+		CFS_TEST_ASSERT(mark_is_applied(s, op->sess, dir, CFS_MARK_LEASE));
 		status = take_exclusive(s, op->sess, dir, true) ? 0 : EBUSY;
 	}
 	if (!status)

@@ -17,6 +17,8 @@
 #include <claudefs/wire_stall.h>
 #include <sys/stat.h>
 
+#include "base/test_assert.h"
+
 void sess_bind(struct cfs_shard *s, struct shard_sess *sess, struct shard_conn *c)
 {
 	CFS_ASSERT(!c->sess);
@@ -260,6 +262,7 @@ void sess_fence(struct cfs_shard *s, struct shard_sess *sess, const char *why)
 	const struct cfs_fence_terms terms = { .keeps_locks = cfs_cpu_to_le32(1) };
 	const bool keeps = proxy_locks_are_held(s, sess);
 
+	CFS_TEST_ASSERT(s->now_ns >= sess->deadline_ns);
 	if (record_log(s, CFS_LOG_FENCE, sess->id, &terms, keeps ? sizeof(terms) : 0))
 		return; /* no memory: the next sweep tries again */
 	sess->fencing = true;

@@ -4,6 +4,8 @@
 
 #include <sys/stat.h>
 
+#include "base/test_assert.h"
+
 static bool may_write(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino,
 		      struct cfs_attr *ret_attr)
 {
@@ -49,6 +51,7 @@ enum verdict range_try(struct cfs_shard *s, struct shard_op *op)
 
 		if (verdict)
 			return verdict;
+		CFS_TEST_ASSERT(mark_is_applied(s, op->sess, ino, CFS_MARK_RANGES));
 		if (!range_grant(s, op->sess, ino, &range) ||
 		    (allowance && !quota_range_hold(s, op->sess, ino, allowance)))
 			status = EBUSY;

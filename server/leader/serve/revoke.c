@@ -6,12 +6,23 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define PATH_STEPS_MAX 32u
+#include "base/limit.h"
+#include "base/test_assert.h"
+
+CFS_LIMIT(FILES_NAMED, 32u, 1); /* in events, for one silence or eviction */
+CFS_LIMIT(PATH_STEPS_MAX, 32u, 1);
 
 static bool may_be_dirty(struct cfs_shard *s, const struct shard_sess *sess, uint64_t ino)
 {
 	return lease_may_be_dirty(cfs_lease_get(&s->leases, &sess->leases, ino)) ||
 	       range_is_held_by(sess, ino);
+}
+
+/* Dirty data and locks outlast a silent session's lease, unless it is a gateway with a successor. */
+static bool has_had_its_time(const struct cfs_shard *s, const struct shard_sess *sess)
+{
+	return sess->superseded ||
+	       s->now_ns >= sess->deadline_ns + SILENCE_DIRTY_LIVES * s->lease_ns;
 }
 
 /* ---- events ---- */
@@ -35,7 +46,7 @@ static void report_file(struct cfs_shard *s, const struct shard_sess *sess, uint
 static bool report_dirty(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino)
 {
 	sess->silence.n_given_up++;
-	if (sess->silence.n_given_up <= SILENCE_FILES_NAMED)
+	if (sess->silence.n_given_up <= FILES_NAMED)
 		report_file(s, sess, ino);
 	return true;
 }
@@ -44,9 +55,9 @@ void revoke_report_rest(struct cfs_shard *s, struct shard_sess *sess)
 {
 	char text[96];
 
-	if (sess->silence.n_given_up > SILENCE_FILES_NAMED && s->p.evicted) {
+	if (sess->silence.n_given_up > FILES_NAMED && s->p.evicted) {
 		snprintf(text, sizeof(text), "may have unstored changes of %" PRIu64 " more files",
-			 sess->silence.n_given_up - SILENCE_FILES_NAMED);
+			 sess->silence.n_given_up - FILES_NAMED);
 		s->p.evicted(s->p.arg, sess->id, sess->name, text);
 	}
 	sess->silence.n_given_up = 0;
@@ -73,6 +84,8 @@ static bool revoke_lease(struct cfs_shard *s, struct shard_sess *sess, uint64_t 
 {
 	struct cfs_lease *l = cfs_lease_get(&s->leases, &sess->leases, ino);
 
+	CFS_TEST_ASSERT(sess->silence.standing == CFS_STANDING_SILENT && !sess->n_ops);
+	CFS_TEST_ASSERT(!may_be_dirty(s, sess, ino) || has_had_its_time(s, sess));
 	if (!marks_withdraw(s, sess, ino))
 		return false;
 	sess->silence.resuming = NULL;
@@ -171,6 +184,7 @@ static bool revoke_locks_of(struct cfs_shard *s, struct shard_sess *sess, uint64
 	const struct cfs_lock_revocation revocation = { .session = cfs_cpu_to_le64(sess->id),
 							.ino = cfs_cpu_to_le64(ino) };
 
+	CFS_TEST_ASSERT(has_had_its_time(s, sess));
 	if (!revoke_lease(s, sess, ino) ||
 	    record_log(s, CFS_LOG_REVOKE, sess->id, &revocation, sizeof(revocation)))
 		return false;

@@ -4,6 +4,8 @@
 
 #include <inttypes.h>
 
+#include "base/test_assert.h"
+
 /* Without memory nothing changes, and the next sweep or heartbeat tries again. */
 static void log_standing(struct cfs_shard *s, struct shard_sess *sess, enum cfs_standing standing)
 {
@@ -97,6 +99,7 @@ void silence_heartbeat(struct cfs_shard *s, struct shard_conn *c, const struct c
 
 void silence_begin(struct cfs_shard *s, struct shard_sess *sess)
 {
+	CFS_TEST_ASSERT(s->now_ns >= sess->deadline_ns || !sess->reclaimed);
 	if (!silence_is_on(&sess->silence))
 		log_standing(s, sess, CFS_STANDING_SILENT);
 }

@@ -16,11 +16,14 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define ITEMS_MAX 256u /* of one message. A tick starts no further one after so many */
+#include "base/limit.h"
+
+CFS_LIMIT(ITEMS_MAX, 256u, 1); /* of one message. A tick starts no further one after so many */
 #define RETRY_TICKS 4u /* before a message or a pass is repeated */
 #define LOST_FOUND "lost+found"
 
-static size_t take_items(const struct cfs_junction_msg *msg, struct cfs_audit_item items[ITEMS_MAX])
+static size_t take_items(const struct cfs_junction_msg *msg,
+			 struct cfs_audit_item items[ITEMS_MAX_FULL])
 {
 	const size_t n = cfs_min(msg->tail_len / sizeof(items[0]), (size_t)ITEMS_MAX);
 
@@ -171,7 +174,7 @@ static enum cfs_audit_verdict verify_anchor(struct cfs_shard *s, const struct cf
 
 void audit_answer(struct cfs_shard *s, const struct cfs_junction_msg *msg)
 {
-	struct cfs_audit_item items[ITEMS_MAX];
+	struct cfs_audit_item items[ITEMS_MAX_FULL];
 	const size_t n = take_items(msg, items);
 	const struct cfs_junction_msg answer = { .kind = CFS_JUNCTION_VERDICTS,
 						 .shard = msg->shard,
@@ -248,7 +251,7 @@ void audit_verdicts(struct cfs_shard *s, const struct cfs_junction_msg *msg)
 	const enum cfs_junction_side side =
 		msg->request == CFS_JUNCTION_AUDIT_ANCHORS ? CFS_SIDE_ANCHOR : CFS_SIDE_JUNCTION;
 	struct shard_audit *audit = &s->peers->audits[side][msg->shard];
-	struct cfs_audit_item items[ITEMS_MAX];
+	struct cfs_audit_item items[ITEMS_MAX_FULL];
 	const size_t n = take_items(msg, items);
 
 	if (!audit->tag || audit->tag != msg->id)
@@ -306,7 +309,7 @@ static void probe(struct cfs_shard *s, enum cfs_junction_side side, uint32_t sha
 static unsigned run_round(struct cfs_shard *s, enum cfs_junction_side side, uint32_t shard)
 {
 	struct shard_audit *audit = &s->peers->audits[side][shard];
-	struct cfs_audit_item items[ITEMS_MAX];
+	struct cfs_audit_item items[ITEMS_MAX_FULL];
 	struct cfs_junction_msg msg = { .shard = shard, .tail = (const uint8_t *)items };
 	struct cfs_junction_end end;
 	unsigned seen, n = 0;

@@ -14,14 +14,15 @@
  * tree are therefore refused, and if one is already on its way to the log, it covers the whole volume.
  * A cut admits them until its first lap ends, which may take long, and then starts again.
  */
+#include "base/limit.h"
 #include "server/leader/volume/junction.h"
 #include "server/meta/cover/cover.h"
 #include "server/meta/rollback/rollback.h"
 
-#define ROUND_SCAN 1024u
-#define ROUND_SKIPS 16384u /* leases that are known to be in another volume */
-#define ROUND_RECALLS 128u
-#define LAPS_MAX 4u /* before the last one */
+CFS_LIMIT(ROUND_SCAN, 1024u, 1);
+CFS_LIMIT(ROUND_SKIPS, 16384u, 1); /* leases that are known to be in another volume */
+CFS_LIMIT(ROUND_RECALLS, 128u, 1);
+CFS_LIMIT(LAPS_MAX, 4u, 1); /* before the last one */
 #define COVER_LEASES 3u /* lease times from the request for a cover to its last cut */
 #define SHORT_LAP_NS (50 * CFS_NSEC_PER_MSEC) /* has left little to catch up with */
 
@@ -317,7 +318,7 @@ static int run_round(struct cfs_shard *s, struct shard_op *op)
 static int recall_outdated(struct cfs_shard *s, struct shard_op *op)
 {
 	struct shard_barrier *b = op->barrier;
-	struct cfs_fp_break items[ROUND_RECALLS];
+	struct cfs_fp_break items[ROUND_RECALLS_FULL];
 	const int n = cfs_meta_outdated(s->p.meta, b->top, &b->next_ino, items, ROUND_RECALLS);
 	int rc = cfs_min(n, 0);
 

@@ -5,11 +5,12 @@
  * It passes over the volumes of one cover at a time, until a pass finds nothing left. The origin's
  * leader repeats its request to each other shard once a tick, until that has finished.
  */
+#include "base/limit.h"
 #include "server/leader/volume/jobs_i.h"
 #include "server/meta/shards.h"
 
 #define REPLY_DELAY_MAX_NS (60 * CFS_NSEC_PER_SEC) /* of the mkdir; the cover goes on */
-#define VOLUMES_MAX 512u /* that one round examines */
+CFS_LIMIT(VOLUMES_MAX, 512u, 1); /* that one round examines */
 
 static void submit_step(struct cfs_shard *s, enum cfs_cover_step_kind kind,
 			const struct cfs_cover_state *c, uint64_t root, uint64_t value)

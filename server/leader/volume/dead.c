@@ -2,10 +2,12 @@
 /* dead.c - has the targets delete dead objects, in rounds (docs/internals/deletion.md). */
 #include "server/leader/volume/volume.h"
 
+#include "base/limit.h"
 #include "server/meta/generation.h"
 #include "server/meta/scrub.h"
 
-#define KEYS_PER_RECORD 256u
+CFS_LIMIT(ROUND_OBJECTS, SHARD_DEAD_BATCH, 1);
+CFS_LIMIT(KEYS_PER_RECORD, 256u, 1);
 #define SHORT_RETRY_MS 5000u
 /* A round delays the clients' requests by about 5 ms. */
 #define BACKLOG_PAUSE_NS (32 * CFS_NSEC_PER_MSEC)
@@ -56,13 +58,13 @@ void dead_sweep(struct cfs_shard *s)
 		s->dead_from = s->dead_again_ns = 0;
 	n = cfs_meta_holds_deletion(s->p.meta) ?
 		    0 :
-		    cfs_meta_dead(s->p.meta, s->dead_from, &before, s->dead, SHARD_DEAD_BATCH);
+		    cfs_meta_dead(s->p.meta, s->dead_from, &before, s->dead, ROUND_OBJECTS);
 	if (n > 0 && !cfs_meta_confirms_death(s->p.meta, s->dead[n - 1].key)) {
 		every_ms = SHARD_DEAD_TIGHT_MS;
 		while (n > 0 && !cfs_meta_confirms_death(s->p.meta, s->dead[n - 1].key))
 			n--;
 	}
-	s->dead_full = n == SHARD_DEAD_BATCH;
+	s->dead_full = n == (int)ROUND_OBJECTS;
 	if (n > 0)
 		s->dead_from = s->dead[n - 1].key + 1;
 	/* Objects on a target that was down are found again then. Deleting twice does no harm. */
@@ -77,7 +79,7 @@ void dead_sweep(struct cfs_shard *s)
 
 void dead_deleted(struct cfs_shard *s, const uint64_t *keys, unsigned n)
 {
-	cfs_le64 body[KEYS_PER_RECORD];
+	cfs_le64 body[KEYS_PER_RECORD_FULL];
 
 	if (!n)
 		end_round(s);

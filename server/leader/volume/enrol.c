@@ -12,14 +12,15 @@
  * Both copies of a moving volume have junctions, and quotas of their own. The volumes behind them join
  * the new quotas one by one, so they leave the old ones only when the move has ended.
  */
+#include "base/limit.h"
 #include "server/leader/admit/slices.h"
 #include "server/leader/volume/junction.h"
 
-#define SCAN_MAX 2048u /* junctions in one step */
-#define ITEMS_MAX 256u /* of one message */
+CFS_LIMIT(SCAN_MAX, 2048u, 1); /* junctions in one step */
+CFS_LIMIT(ITEMS_MAX, 256u, 1); /* of one message */
 #define ITEM_WORDS_MAX (2 + CFS_QUOTAS_MAX)
 #define MESSAGE_WORDS_MAX 4096u
-#define RECORDS_MAX 256u /* in progress; each may have a barrier */
+CFS_LIMIT(RECORDS_MAX, 256u, 1); /* in progress; each may have a barrier */
 #define RETRY_TICKS 4u
 #define ALL_SHARDS UINT64_MAX
 
@@ -50,7 +51,7 @@ struct scan {
 struct shard_enrol {
 	struct cfs_htable unconfirmed;
 	struct scan scan, next_scan;
-	uint64_t roots[RECORDS_MAX]; /* with a record in progress */
+	uint64_t roots[RECORDS_MAX_FULL]; /* with a record in progress */
 	unsigned n_roots;
 	struct enrol_peer peers[CFS_SHARDS_MAX];
 };
@@ -328,7 +329,7 @@ static bool take_item(struct cfs_cursor *cur, struct item *ret)
 static void answer_lists(struct cfs_shard *s, const struct cfs_junction_msg *msg)
 {
 	struct enrol_peer *peer = &s->peers->enrol->peers[msg->shard];
-	cfs_le64 verdicts[ITEMS_MAX][2];
+	cfs_le64 verdicts[ITEMS_MAX_FULL][2];
 	struct cfs_cursor cur;
 	struct item item;
 	uint32_t n = 0;

@@ -7,6 +7,9 @@
  */
 #include "server/leader/volume/junction.h"
 
+#include "base/limit.h"
+
+CFS_LIMIT(INTENTS_MAX, JUNCTION_INTENTS_MAX, 1);
 #define OVERDUE_TICKS 4u /* between messages to a shard that seems to be down */
 
 static struct shard_intent *intent_of(const struct cfs_list *link)
@@ -107,7 +110,7 @@ static uint32_t admit(const struct cfs_shard *s, uint64_t shard, uint64_t subjec
 		const struct shard_intent *other = intent_of(pos);
 
 		open += other->msg.shard == shard;
-		if (other->subject == subject || open == JUNCTION_INTENTS_MAX)
+		if (other->subject == subject || open == INTENTS_MAX)
 			return s->now_ns < other->deadline_ns || other->phase != INTENT_CONCLUDING ?
 				       CFS_E_GRACE :
 				       EHOSTDOWN;

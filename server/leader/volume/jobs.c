@@ -16,7 +16,9 @@
 
 #include <inttypes.h>
 
-#define UNLINKS_MAX 128u /* of one round */
+#include "base/limit.h"
+
+CFS_LIMIT(UNLINKS_MAX, 128u, 1); /* of one round */
 #define CLONE_IDLE_NS (60 * CFS_NSEC_PER_SEC)
 #define PACE_NS (2 * CFS_NSEC_PER_MSEC)
 #define ACTIVE_NS (250 * CFS_NSEC_PER_MSEC) /* after a client's request */

@@ -3,11 +3,12 @@
 #ifndef CFS_SERVER_LEADER_VOLUME_JOBS_I_H
 #define CFS_SERVER_LEADER_VOLUME_JOBS_I_H
 
+#include "base/limit.h"
 #include "server/leader/volume/junction.h"
 #include "server/meta/junction/message.h"
 #include "server/meta/cover/cover.h"
 
-#define JOBS_LOOKS_MAX 64u /* jobs, schedules or volumes that one round examines */
+CFS_LIMIT(JOBS_LOOKS_MAX, 64u, 1); /* jobs, schedules or volumes that one round examines */
 #define JOBS_CUTS_MAX 16u /* snapshots that a lane takes or deletes at a time */
 
 struct lane {

@@ -2,8 +2,11 @@
 /* peer_out.c - sends messages to other shards, and starts the records of junctions; see junction.h. */
 #include "server/leader/volume/junction.h"
 
+#include "base/limit.h"
 #include "server/meta/scrub.h"
 #include "server/meta/shards.h"
+
+CFS_LIMIT(RECORDS_MAX, JUNCTION_RECORDS_MAX, 1);
 
 /* A volume of shard 0 that is attached under /lost+found has both ends there. */
 static void send_to_self(struct shard_peers *peers, const void *body, uint32_t len)
@@ -67,7 +70,7 @@ static bool is_in_progress(const struct cfs_shard *s, const struct cfs_junction_
 /* During the grace period, not every lease that must be recalled is known. A new root has none. */
 void peer_try_log(struct cfs_shard *s, const struct cfs_junction_msg *msg)
 {
-	if ((!s->grace || msg->kind == CFS_JUNCTION_CREATE) &&
-	    s->peers->n_records < JUNCTION_RECORDS_MAX && !is_in_progress(s, msg))
+	if ((!s->grace || msg->kind == CFS_JUNCTION_CREATE) && s->peers->n_records < RECORDS_MAX &&
+	    !is_in_progress(s, msg))
 		(void)peer_log(s, msg);
 }

@@ -8,11 +8,12 @@
  */
 #include "server/leader/volume/junction.h"
 
+#include "base/limit.h"
 #include "mirror_config/config.h"
 
-#define ENTRIES_PER_TICK 16384u /* that all sweeps read */
-#define ENTRIES_AT_ONCE 1024u /* that a new sweep reads without waiting for a tick */
-#define MOVES_PER_TICK 256u /* of one sweep; each confirmation lets another one follow */
+CFS_LIMIT(ENTRIES_PER_TICK, 16384u, 4); /* that all sweeps read */
+CFS_LIMIT(ENTRIES_AT_ONCE, 1024u, 1); /* that a new sweep reads without waiting for a tick */
+CFS_LIMIT(MOVES_PER_TICK, 256u, 1); /* of one sweep; each confirmation lets another one follow */
 
 struct sweep {
 	struct cfs_hnode node;

@@ -8,6 +8,7 @@
  */
 #include "server/meta/check/damaged_files.h"
 
+#include "base/limit.h"
 #include "server/meta/check/check_i.h"
 #include "server/meta/volume/kept.h"
 #include "server/meta/volume/volume_i.h"
@@ -16,7 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define EXTENT_BATCH 64u
+CFS_LIMIT(EXTENT_BATCH, 64u, 1);
 #define NOTE_BYTES 32u /* for cfs_meta_kept_note() */
 
 struct item {
@@ -188,7 +189,7 @@ static int enter(struct walk *w, const struct tree *tree)
 /* Adds the inode to the tree's files. ENOENT: it is absent or intact there. */
 static int examine(struct walk *w, struct tree *tree, uint64_t ino, struct cfs_inode *ret)
 {
-	struct cfs_ext extents[EXTENT_BATCH];
+	struct cfs_ext extents[EXTENT_BATCH_FULL];
 	struct item file = { .id = ino };
 	unsigned n = EXTENT_BATCH;
 	uint64_t off = 0;

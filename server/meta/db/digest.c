@@ -3,9 +3,10 @@
 #include "server/meta/db/digest.h"
 
 #include "base/hash.h"
+#include "base/limit.h"
 #include "server/meta/db/db.h"
 
-#define STEP_BYTES (256u << 10)
+CFS_LIMIT(STEP_BYTES, 256u << 10, 1024);
 #define RECORD_OVERHEAD_BYTES 10u
 #define PAGE_BYTES_MIN 4096u
 

@@ -2,14 +2,15 @@
 /* ranges.c - see ranges.h. */
 #include "server/meta/db/ranges.h"
 
+#include "base/limit.h"
 #include "server/meta/db/db.h"
 #include "server/meta/db/digest.h"
 
 #include <stdlib.h>
 
-#define RANGE_BYTES (16 * CFS_KIB) /* one is divided when it has grown to twice that */
-#define READS_ENOUGH 256u /* in one check, like the next */
-#define PIECES_MAX 256u
+CFS_LIMIT(RANGE_BYTES, 16 * CFS_KIB, 256); /* one is divided when it has grown to twice that */
+CFS_LIMIT(READS_ENOUGH, 256u, 1); /* in one check, like the next */
+CFS_LIMIT(PIECES_MAX, 256u, 1);
 #define RANGES_MIN 64u
 
 struct cfs_range_sum {

@@ -9,14 +9,16 @@
 
 #include <stdlib.h>
 
+#include "base/limit.h"
+
 #define BYTES_MAX (256u << 10)
-#define RECORDS_MAX 2048u
+CFS_LIMIT(RECORDS_MAX, 2048u, 1);
 
 struct run {
 	unsigned count;
 	struct record {
 		MDB_val key, value;
-	} records[RECORDS_MAX];
+	} records[RECORDS_MAX_FULL];
 	size_t len;
 	uint8_t bytes[BYTES_MAX];
 };

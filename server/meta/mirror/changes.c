@@ -9,7 +9,9 @@
 
 #include <stdlib.h>
 
-#define GROWTH 64u /* of the array of epochs */
+#include "base/limit.h"
+
+CFS_LIMIT(GROWTH, 64u, 1); /* of the array of epochs */
 
 static const struct cfs_change the_end = { UINT64_MAX, UINT64_MAX };
 

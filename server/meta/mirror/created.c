@@ -10,10 +10,12 @@
 
 #include <stdlib.h>
 
+#include "base/limit.h"
+
 #define CACHED_LISTS 32u
 #define LIST_NUMBERS_MAX (1u << 22) /* a volume with more has much of the shard to itself */
 #define CACHED_NUMBERS_MAX (1u << 24) /* 128 MiB */
-#define NUMBERS_MIN 256u
+CFS_LIMIT(NUMBERS_MIN, 256u, 1);
 
 enum stage {
 	STAGE_JOBS,

@@ -2,10 +2,11 @@
 /* damage.c - lists the ranges that a replica has lost, and finds their data on the primary. */
 #include "server/meta/mirror/damage.h"
 
+#include "base/limit.h"
 #include "server/meta/mirror/mirror_i.h"
 
 #define SCAN_KEYS 2048 /* that one request examines */
-#define EXTENT_BATCH 64u
+CFS_LIMIT(EXTENT_BATCH, 64u, 1);
 
 void cfs_meta_set_damage(struct cfs_meta *m, const struct cfs_damage_source *source)
 {
@@ -77,7 +78,7 @@ static bool is_damaged(const struct scan *s, const struct cfs_ext *e)
 static int scan_file(struct scan *s, const struct cfs_inode *in)
 {
 	struct cfs_damage_rep *rep = &s->rep;
-	struct cfs_ext e[EXTENT_BATCH];
+	struct cfs_ext e[EXTENT_BATCH_FULL];
 	unsigned n = 0;
 	uint64_t id;
 	int rc = cfs_ms_id_of(s->t, s->end, in->ino, &id);
@@ -215,7 +216,7 @@ static int add_extents(struct supply *s, const struct cfs_mirror_range *range,
 		       const struct cfs_inode *in)
 {
 	const uint64_t end = cfs_min(range->off + range->len, in->size);
-	struct cfs_ext e[EXTENT_BATCH];
+	struct cfs_ext e[EXTENT_BATCH_FULL];
 	unsigned n = EXTENT_BATCH;
 	int rc = 0;
 

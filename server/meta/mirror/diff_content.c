@@ -2,7 +2,9 @@
 /* diff_content.c - the attributes, xattrs and ranges in which one inode differs. */
 #include "server/meta/mirror/diff_i.h"
 
-#define WINDOW_EXTENTS 256u
+#include "base/limit.h"
+
+CFS_LIMIT(WINDOW_EXTENTS, 256u, 1);
 
 /*
  * The cursor's `at` counts xattrs, or is an offset. The last two parts follow inline data, so that no
@@ -134,7 +136,7 @@ static uint64_t end_of(const struct cfs_ext *e)
  * where they are complete.
  */
 static int read_window(struct cfs_diff *d, struct cfs_diff_side *side,
-		       struct cfs_ext ret[WINDOW_EXTENTS + 1], uint64_t *end)
+		       struct cfs_ext ret[WINDOW_EXTENTS_FULL + 1], uint64_t *end)
 {
 	const unsigned max = cfs_min(WINDOW_EXTENTS, cfs_ms_step_items(d->t));
 	unsigned n = 0, written = 0;
@@ -218,7 +220,7 @@ static int compare_range(struct cfs_diff *d, const struct cfs_ext *old, const st
  * Whatever the peer has of a small file is replaced: its old data is taken to agree with nothing.
  * The peer may pack at any format level of this end.
  */
-static int read_old_window(struct cfs_diff *d, struct cfs_ext ret[WINDOW_EXTENTS + 1],
+static int read_old_window(struct cfs_diff *d, struct cfs_ext ret[WINDOW_EXTENTS_FULL + 1],
 			   uint64_t *end)
 {
 	if (!d->for_peer || !cfs_diff_has_pack_size(&d->from.in))
@@ -230,7 +232,7 @@ static int read_old_window(struct cfs_diff *d, struct cfs_ext ret[WINDOW_EXTENTS
 
 static int compare_windows(struct cfs_diff *d)
 {
-	struct cfs_ext olds[WINDOW_EXTENTS + 1], news[WINDOW_EXTENTS + 1];
+	struct cfs_ext olds[WINDOW_EXTENTS_FULL + 1], news[WINDOW_EXTENTS_FULL + 1];
 	const struct cfs_ext *old = olds, *new = news;
 	uint64_t end = d->to.in.size;
 	int rc = read_window(d, &d->to, news, &end);

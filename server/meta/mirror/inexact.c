@@ -2,7 +2,9 @@
 /* inexact.c - each end's list of the files whose latest transfer has omitted something. */
 #include "server/meta/mirror/mirror_i.h"
 
-#define SCAN_KEYS 1024u /* that one request examines */
+#include "base/limit.h"
+
+CFS_LIMIT(SCAN_KEYS, 1024u, 1); /* that one request examines */
 
 int cfs_ms_inexact_get(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t ino,
 		       uint64_t *ret_omissions)

@@ -10,9 +10,11 @@
 
 #include <stdlib.h>
 
+#include "base/limit.h"
+
 #define SETTINGS (CFS_IF_INHERITED | CFS_IF_AUTOMATIC)
 #define PIN_EXTENTS_MAX 65536u /* of a file whose pin changes during the move; 256 GiB if whole */
-#define EXTENT_BATCH 64u
+CFS_LIMIT(EXTENT_BATCH, 64u, 1);
 
 /* ---- sending ---- */
 
@@ -115,7 +117,7 @@ int cfs_ms_complete_page(struct cfs_tx *t, const struct cfs_meta_end *end, uint6
 
 static int pin_extents(struct cfs_tx *t, const struct cfs_inode *in)
 {
-	struct cfs_ext e[EXTENT_BATCH];
+	struct cfs_ext e[EXTENT_BATCH_FULL];
 	unsigned n = EXTENT_BATCH;
 	uint64_t off = 0;
 	int rc = 0;

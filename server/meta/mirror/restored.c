@@ -11,7 +11,9 @@
 
 #include <stdlib.h>
 
-#define ANCHOR_BATCH 1024u
+#include "base/limit.h"
+
+CFS_LIMIT(ANCHOR_BATCH, 1024u, 1);
 
 static bool is_move_name(const struct cfs_tail *path)
 {

@@ -14,6 +14,10 @@
 
 #include <stdlib.h>
 
+#include "base/limit.h"
+
+CFS_LIMIT(ENTRY_ORPHANS, CFS_META_PURGE_MAX, 1); /* that one entry frees */
+
 struct rec {
 	uint16_t opcode, n_holders;
 	uint32_t body_len, slot;
@@ -239,7 +243,7 @@ static int run_entry(struct cfs_tx *t, uint64_t index, const uint8_t *entry, siz
 		m->st.level++;
 	t->version = version >= CFS_LOG_VERSION_LEVEL_1 ? cfs_level_log_version(m->st.level) : version;
 	t->may_free = version == 1 ? UINT32_MAX : m->entry_extents;
-	t->may_drop = version == 1 ? UINT32_MAX : CFS_META_PURGE_MAX;
+	t->may_drop = version == 1 ? UINT32_MAX : ENTRY_ORPHANS;
 	cfs_ms_clocks_advance(t, &hdr);
 	cfs_ms_objects_begin(t);
 	rc = date_root(t);

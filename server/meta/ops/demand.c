@@ -9,7 +9,9 @@
 #include <linux/fs.h>
 #include <stdckdint.h>
 
-#define EXTENT_BATCH 64u
+#include "base/limit.h"
+
+CFS_LIMIT(EXTENT_BATCH, 64u, 1);
 
 static struct cfs_demand demand_of(const struct cfs_inode *in)
 {
@@ -71,7 +73,7 @@ struct growth {
 static void add_range(struct cfs_tx *t, struct growth *g, uint64_t off, uint64_t len)
 {
 	const uint64_t unit = cfs_alloc_unit(g->in->flags);
-	struct cfs_ext e[EXTENT_BATCH];
+	struct cfs_ext e[EXTENT_BATCH_FULL];
 	uint64_t end;
 	unsigned n;
 

@@ -6,12 +6,13 @@
  * the file, so their saved inodes are converted too. The earlier snapshots keep their data, and get
  * a record that hides the new extent.
  */
+#include "base/limit.h"
 #include "base/hash.h"
 #include "server/meta/pack/pack_i.h"
 #include "server/meta/repack.h"
 #include "server/meta/tier/tier_i.h"
 
-#define SAVED_INODES_MAX 256u /* that one conversion changes */
+CFS_LIMIT(SAVED_INODES_MAX, 256u, 1); /* that one conversion changes */
 #define INODE_BYTES_MAX                                                 \
 	(sizeof(struct cfs_inode_rec) + sizeof(struct cfs_inode_home) + \
 	 sizeof(struct cfs_inode_extra))

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: MIT
 /* read.c - finds what the leader should put into new packs; see pack.h. */
+#include "base/limit.h"
 #include "server/meta/pack/pack_i.h"
 #include "server/meta/repack.h"
 #include "server/meta/tier/tier_i.h"
 
-#define EXTENT_BATCH 8u
+CFS_LIMIT(EXTENT_BATCH, 8u, 1);
 #define MAP_RECORDS_MAX 4096u /* that are examined of one map */
 
 int cfs_meta_pack_member(struct cfs_meta *m, const struct cfs_oid *oid, uint32_t off,
@@ -173,8 +174,8 @@ static void add_move(struct moves *moves, uint64_t map, const struct cfs_extent 
 struct references {
 	uint64_t map;
 	unsigned examined, count, next;
-	struct cfs_extent extents[EXTENT_BATCH];
-	struct cfs_map_cursor after[EXTENT_BATCH];
+	struct cfs_extent extents[EXTENT_BATCH_FULL];
+	struct cfs_map_cursor after[EXTENT_BATCH_FULL];
 };
 
 static int next_reference(struct cfs_meta *m, struct references *r, const struct cfs_extent **ret)

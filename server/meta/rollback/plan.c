@@ -9,7 +9,11 @@
 
 #include <stdlib.h>
 
-#define KEYS_PER_ITEM 8u /* a step may read so many times the items of other background steps */
+#include "base/limit.h"
+
+CFS_LIMIT(ACTIONS_MAX, CFS_ROLLBACK_ACTIONS_MAX, 2);
+CFS_LIMIT(KEYS_PER_ITEM, 8u,
+	  1); /* a step may read so many times the items of other background steps */
 #define PASSES_MAX 8u
 #define TRIES_MAX 64u
 
@@ -435,7 +439,7 @@ static int plan(struct planner *p)
 
 	/* One turn can plan two actions. */
 	while (!rc && job->phase < CFS_ROLLBACK_CLEAN && p->r.work < budget &&
-	       p->actions + 2 <= CFS_ROLLBACK_ACTIONS_MAX) {
+	       p->actions + 2 <= ACTIONS_MAX) {
 		p->r.work += KEYS_PER_ITEM;
 		rc = job->phase == CFS_ROLLBACK_MARK ? mark_next(p) :
 		     job->phase == CFS_ROLLBACK_WALK ? walk_next(p) :

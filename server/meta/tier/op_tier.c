@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: MIT
 /* op_tier.c - applies CFS_LOG_TIER records; see enum cfs_tier_action. */
+#include "base/limit.h"
 #include "crypt/envelope.h"
 #include "server/meta/level.h"
 #include "server/meta/tier/tier_i.h"
 #include "server/meta/volume/records.h"
 
-#define EXTENT_BATCH 64u
+CFS_LIMIT(EXTENT_BATCH, 64u, 1);
 
 struct record {
 	uint64_t id, value, time_ms, age_ms;
@@ -285,7 +286,7 @@ static int promoted(struct cfs_tx *t, const struct record *r)
 static int pin_extents(struct cfs_tx *t, const struct cfs_inode *in, uint64_t off, uint32_t *left)
 {
 	const bool pinned = in->flags & CFS_IF_PINNED;
-	struct cfs_ext extents[EXTENT_BATCH];
+	struct cfs_ext extents[EXTENT_BATCH_FULL];
 	unsigned n = EXTENT_BATCH;
 	int rc = 0;
 

@@ -4,14 +4,16 @@
 
 #include <stdlib.h>
 
-#define BATCH 256u
-#define STEP_BATCHES 64u
+#include "base/limit.h"
+
+CFS_LIMIT(BATCH, 256u, 1);
+CFS_LIMIT(STEP_BATCHES, 64u, 1);
 
 /* A failed read may forget all tallies, so they are looked up again after each. */
 static int count_batch(struct cfs_meta *m, uint32_t name)
 {
 	struct cfs_oid cursor = m->tallies[name]->cursor;
-	struct cfs_object objects[BATCH];
+	struct cfs_object objects[BATCH_FULL];
 	bool end;
 	const int count = cfs_meta_objects_after(m, name, &cursor, objects, BATCH, &end);
 	struct cfs_tally *tally = m->tallies ? m->tallies[name] : NULL;

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: MIT
 /* tier_read.c - the queries of tier.h. */
+#include "base/limit.h"
 #include "server/meta/tier/tier_i.h"
 #include "server/meta/volume/volume_i.h"
 
-#define EXTENT_BATCH 16u
+CFS_LIMIT(EXTENT_BATCH, 16u, 1);
 
 const struct cfs_s3_state *cfs_meta_tier(const struct cfs_meta *m)
 {
@@ -183,7 +184,7 @@ static int describe(struct cfs_tx *t, const struct cfs_ext *e, struct cfs_tier_e
 static int list_extents(struct cfs_tx *t, const struct cfs_inode *in, uint64_t off,
 			struct cfs_tier_extent *ret, unsigned max)
 {
-	struct cfs_ext batch[EXTENT_BATCH];
+	struct cfs_ext batch[EXTENT_BATCH_FULL];
 	unsigned n = 0, got = EXTENT_BATCH;
 	int rc = 0;
 

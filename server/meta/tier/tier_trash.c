@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: MIT
 /* tier_trash.c - finds the pins of deleted files; see cfs_meta_trash_pins(). */
+#include "base/limit.h"
 #include "server/meta/tier/tier_i.h"
 #include "server/meta/volume/trash_i.h"
 
-#define EXTENT_BATCH 64u
+CFS_LIMIT(EXTENT_BATCH, 64u, 1);
 
 /* Advances @off as a CFS_TIER_UNPIN record will. *left stays above 0 only at the file's end. */
 static int pass_extents(struct cfs_tx *t, const struct cfs_inode *in, uint64_t *off, uint32_t *left)
 {
-	struct cfs_ext extents[EXTENT_BATCH];
+	struct cfs_ext extents[EXTENT_BATCH_FULL];
 	unsigned n = EXTENT_BATCH;
 	int rc = 0;
 

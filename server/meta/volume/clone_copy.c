@@ -10,7 +10,9 @@
 
 #include <unistd.h>
 
-#define EXTENT_BATCH 64u
+#include "base/limit.h"
+
+CFS_LIMIT(EXTENT_BATCH, 64u, 1);
 #define COPIED_FLAGS (CFS_IF_BLOCKS | CFS_IF_LAYOUT_MASK)
 
 struct step {
@@ -110,7 +112,7 @@ static int copy_inline(struct step *s, const struct cfs_inode *from, struct cfs_
 /* From job.offset on. Leaves job.to set if some are left. */
 static int copy_extents(struct step *s, const struct cfs_inode *from, struct cfs_inode *to)
 {
-	struct cfs_ext e[EXTENT_BATCH];
+	struct cfs_ext e[EXTENT_BATCH_FULL];
 	bool more = from->n_extents;
 	int rc = 0;
 

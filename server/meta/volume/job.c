@@ -11,7 +11,9 @@
 
 #include <unistd.h>
 
-#define SEARCH_DIRS 64u /* that one search for removable entries enters or leaves */
+#include "base/limit.h"
+
+CFS_LIMIT(SEARCH_DIRS, 64u, 1); /* that one search for removable entries enters or leaves */
 
 int cfs_ms_job_begin(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inode *ret_container)
 {

@@ -2,9 +2,10 @@
 /* kept_path.c - names the files of the trash and of snapshots for people; see kept.h. */
 #include "server/meta/volume/kept.h"
 
+#include "base/limit.h"
 #include "server/meta/volume/volume_i.h"
 
-#define SEARCH_ENTRIES 1024u /* that one call reads */
+CFS_LIMIT(SEARCH_ENTRIES, 1024u, 1); /* that one call reads */
 
 static const char ellipsis[] = "...", in_trash[] = " (in the trash)";
 

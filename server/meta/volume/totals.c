@@ -6,9 +6,11 @@
  * passes through here, and charges the difference. An inode without a name keeps its home, so an open
  * file still counts against its quota. An inode with volume 0 has not been counted yet.
  */
+#include "base/limit.h"
 #include "base/hash.h"
 #include "server/meta/volume/slices_i.h"
 
+CFS_LIMIT(PENDING_MAX, CFS_PENDING_MAX, 1);
 #define XATTR_KEY_BYTES 32u
 #define LINK_BYTES 320u /* an entry with the longest name, and its LINK record */
 
@@ -166,7 +168,7 @@ int cfs_ms_totals_add(struct cfs_tx *t, uint64_t dir, const struct cfs_totals *m
 	if (!dir || is_zero(more))
 		return 0;
 	if (!change) {
-		const int rc = p->n_dirs == CFS_PENDING_MAX ? cfs_ms_totals_flush(t) : 0;
+		const int rc = p->n_dirs == PENDING_MAX ? cfs_ms_totals_flush(t) : 0;
 
 		if (rc)
 			return rc;
@@ -188,7 +190,7 @@ static int owner_add(struct cfs_tx *t, const struct cfs_inode *in, enum cfs_limi
 	       (change->volume != in->volume || change->kind != kind || change->id != id))
 		change++;
 	if (change == p->owners + p->n_owners) {
-		const int rc = p->n_owners == CFS_PENDING_MAX ? cfs_ms_totals_flush(t) : 0;
+		const int rc = p->n_owners == PENDING_MAX ? cfs_ms_totals_flush(t) : 0;
 
 		if (rc)
 			return rc;

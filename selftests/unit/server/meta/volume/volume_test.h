@@ -90,17 +90,27 @@ static inline void volume_note_removable(void *arg, uint64_t dir, const char *na
 	memcpy(body->name, name, len);
 }
 
+static inline bool volume_find_removable(struct state *s, uint64_t job, struct volume_unlink *ret)
+{
+	uint64_t dir = 0;
+	int count;
+
+	do
+		count = cfs_meta_removable(s->m, job, &dir, 1, volume_note_removable, ret);
+	while (!count);
+	return count > 0;
+}
+
 /* False if the job waits for its client. */
 static inline bool volume_advance_job(struct state *s, uint64_t id, uint64_t state)
 {
 	struct volume_unlink body;
-	uint64_t dir = 0;
 
 	if (state == CFS_CLONE_COPYING)
 		volume_step(s, CFS_STEP_CLONE, id);
 	else if (state != CFS_JOB_REMOVING)
 		return false;
-	else if (cfs_meta_removable(s->m, id, &dir, 1, volume_note_removable, &body) < 1)
+	else if (!volume_find_removable(s, id, &body))
 		volume_step(s, CFS_STEP_END, id);
 	else
 		assert_int_equal(state_apply(s, CFS_LOG_UNLINK, 0, CFS_SLOT_NONE, 0, &body,
