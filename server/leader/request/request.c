@@ -32,11 +32,14 @@ void shard_reply_hdr(struct cfs_shard *s, struct shard_conn *c, const struct cfs
 
 /* ---- creation ---- */
 
+/* The requests in progress may all wait for a recalled session, so that may exceed the bounds. */
 static bool exceeds_bounds(const struct cfs_shard *s, const struct shard_conn *c, uint32_t len)
 {
 	const struct shard_sess *sess = c->sess;
+	const uint64_t factor = sess && !cfs_list_empty(&sess->brks) ? 2 : 1;
 
-	return s->op_pool.used >= SHARD_OPS_MAX || s->op_bytes + len > BODY_BYTES_MAX ||
+	return s->op_pool.used >= factor * SHARD_OPS_MAX ||
+	       s->op_bytes + len > factor * BODY_BYTES_MAX ||
 	       (sess && sess->n_ops >= sess->n_slots + CFS_CREDITS_DEFAULT * sess->n_conns);
 }
 

@@ -52,10 +52,10 @@ static void want_no_lease(struct shard_op *op)
 	op->inl[offsetof(struct cfs_lock_req, flags)] &= (uint8_t)~CFS_LF_LEASE;
 }
 
-/* to the end of the queue of its inode */
+/* To the end of its inode's queue. Waiters leave half of the requests to those who hold the locks. */
 static enum verdict queue_up(struct cfs_shard *s, struct shard_op *op)
 {
-	if (inoq_join(&s->lockqs, op, op->ino))
+	if (s->st.lock_waiters >= SHARD_OPS_MAX / 2 || inoq_join(&s->lockqs, op, op->ino))
 		return VERDICT_RETRY;
 	s->st.lock_waiters++;
 	return request_park(s, op, WAIT_LOCK, NULL);

@@ -283,11 +283,10 @@ static int run_round(struct cfs_shard *s, struct shard_op *op)
 {
 	struct shard_barrier *b = op->barrier;
 	const uint64_t volume = sole_volume(b);
-	unsigned recalls = 0, skips = ROUND_SKIPS;
+	unsigned scanned = 0, recalls = 0, skips = ROUND_SKIPS;
 	int rc = 0;
 
-	for (unsigned i = 0;
-	     !rc && b->pass < PASS_READY && i < ROUND_SCAN && recalls < ROUND_RECALLS; i++) {
+	while (!rc && b->pass < PASS_READY && scanned < ROUND_SCAN && recalls < ROUND_RECALLS) {
 		struct cfs_lease_obj *obj;
 		struct cfs_list *next;
 
@@ -308,8 +307,9 @@ static int run_round(struct cfs_shard *s, struct shard_op *op)
 		cfs_list_add_head(next, &b->cursor.kind_link);
 		if (volume)
 			note_volume(s, obj);
+		/* If markers counted, barriers could spend all their rounds on passing each other. */
 		if (obj->ino)
-			rc = recall(s, op, i, obj, &recalls);
+			rc = recall(s, op, scanned++, obj, &recalls);
 	}
 	break_send_built(s, op);
 	return rc;
