@@ -24,3 +24,10 @@ $(FLEET): $(call obj,$(SRC_fleet)) $(LIB_test) $(LIB_server) $(LIB_user)
 		-Xlinker --wrap=cfs_shard_propose -Xlinker --wrap=gnutls_rnd \
 		-Xlinker --wrap=cfs_journal_append -Xlinker --wrap=cfs_recovery_verdict \
 		-Xlinker --wrap=cfs_store_delete)
+
+# The leaders of all simulators, and of the unit tests in the metadata search, are checked after each
+# event (selftests/lib/c/leader_check.c).
+LEADER_SEARCHES := $(addprefix $(O)/selftests/unit/server/,leader/test_shard_random \
+	$(addprefix meta/junction/test_,junction_faults junction_spread junction_transit slice_search))
+$(SIM) $(FLEET) $(CLIENTSIM) $(LEADER_SEARCHES): private LDFLAGS_ALL += \
+	$(foreach hook,batch_kick batch_join,-Xlinker --undefined=__wrap_$(hook) -Xlinker --wrap=$(hook))

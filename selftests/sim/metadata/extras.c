@@ -3,6 +3,7 @@
 #include "sim_i.h"
 
 #include "server/target/copies.h"
+#include "server/meta/scrub.h"
 
 #define AIM_OBJECT_WRITE CFS_PROMISES /* the one kind of acknowledgement that is not Raft's */
 #define AIMS (AIM_OBJECT_WRITE + 1)
@@ -12,7 +13,7 @@
 static const unsigned percent_of_seeds[EXTRAS] = {
 	[EXTRA_EXTENTS] = 40,	 [EXTRA_SLOW_LINKS] = 30, [EXTRA_SLOW_DISKS] = 30,
 	[EXTRA_AIMED_CUTS] = 40, [EXTRA_LOST_DISK] = 30,  [EXTRA_COMPACTION] = 25,
-	[EXTRA_SPREAD] = 35,
+	[EXTRA_PASSES] = 50,	 [EXTRA_SUSPICION] = 20,  [EXTRA_SPREAD] = 35,
 };
 
 static void after(uint64_t max_ms, void (*fn)(void *arg), void *arg)
@@ -171,6 +172,25 @@ static void lose_disk(struct server *s)
 		server_lose_disk(s);
 }
 
+/* ---- doubts about the state ---- */
+
+static struct cfs_replica *replica_of(const struct server *s)
+{
+	return s->node && s->started && cfs_sim_node_alive(s->sn) ? s->node->root : nullptr;
+}
+
+static void request_passes(void *arg)
+{
+	const struct cfs_replica *replica = replica_of(arg);
+
+	if (!is_stormy())
+		return;
+	if (replica && replica->meta)
+		cfs_meta_suspect(replica->meta);
+	if (pick(8))
+		after(100, request_passes, arg);
+}
+
 /* ---- the course ---- */
 
 static void disturb(void *arg)
@@ -191,6 +211,10 @@ static void disturb(void *arg)
 		W->extras.aims |= 1U << pick(AIMS);
 	else if (extra == EXTRA_LOST_DISK)
 		lose_disk(s);
+	else if (extra == EXTRA_PASSES)
+		request_passes(s);
+	else if (extra == EXTRA_SUSPICION && replica_of(s) && replica_of(s)->shard)
+		cfs_shard_suspect_leases(replica_of(s)->shard);
 }
 
 void extras_choose(bool basic)

@@ -18,6 +18,8 @@ enum extra {
 	EXTRA_AIMED_CUTS, /* the power fails right after an acknowledgement */
 	EXTRA_LOST_DISK, /* the leader fails while a server catches up from an empty disk */
 	EXTRA_COMPACTION, /* few files are overwritten all the time, and compaction is delayed */
+	EXTRA_PASSES, /* members compare their states with their digests while those change */
+	EXTRA_SUSPICION, /* a leader recalls every lease, as after a damaged state */
 	EXTRA_SPREAD, /* with --volumes, automatic volumes have a depth */
 	EXTRAS
 };

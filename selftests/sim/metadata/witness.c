@@ -25,6 +25,7 @@ int __wrap_cfs_meta_apply(struct cfs_meta *m, uint64_t index, const void *entry,
 int __real_cfs_meta_open(const struct cfs_meta_params *p, struct cfs_meta **ret_meta, char *errbuf, size_t errlen);
 int __wrap_cfs_meta_open(const struct cfs_meta_params *p, struct cfs_meta **ret_meta, char *errbuf, size_t errlen);
 
+#define FSCK_EVERY	128u		/* entries; a removal would hide most damage from the last check */
 #define TOUCHED_MAX	(3 * PENDING_MAX)	/* inodes that one record changes */
 
 /* ---- histories ------------------------------------------------------------------------------------------- */
@@ -1084,7 +1085,7 @@ static void new_entry(struct cfs_meta *m, uint64_t index, const uint8_t *entry, 
 		}
 	}
 	staged_compare(m);
-	if (W->extents_rearranged && !W->failed)
+	if ((W->extents_rearranged || (!W->volumes.on && index % FSCK_EVERY == 0)) && !W->failed)
 		extents_check(m, index);
 	W->extents_rearranged = false;
 	if (W->volumes.on && !W->failed)

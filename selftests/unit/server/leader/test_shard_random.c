@@ -4,7 +4,7 @@
  * Proves the one rule of docs/internals/lease-protocol.md against random clients: after every message and every log entry, whatever any
  * client may still believe (names, attributes, leases, data) is what the applied state says. The clients keep what V bits allow,
  * with break_gen as the page wants it; they answer recalls late, flush first, lose connections, fall silent, and the leader
- * changes. At the end of each seed nothing is left waiting. A seed that fails is printed, and is the argument to repeat it.
+ * changes. At the end of each seed nothing is left waiting. A seed that fails is printed, and --seed repeats it.
  */
 #include "selftests/lib/c/lane.h"
 #include <setjmp.h>
@@ -24,6 +24,7 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "rpc/codec.h"
+#include "selftests/lib/c/search_seed.h"
 
 #define CLIENTS	  4u
 #define DIRS	  3u   /* the root and two below it */
@@ -940,10 +941,10 @@ int main(int argc, char **argv)
 	const struct CMUnitTest tests[] = { cmocka_unit_test(test_random) };
 
 	seed_to = by_lane(4, 30);
-	if (argc > 1)
-		seed_from = seed_to = strtoull(argv[1], NULL, 0);
-	if (argc > 2)
-		seed_to = strtoull(argv[2], NULL, 0);
 	cfs_log_set_level(CFS_LOG_ERR);
+	search_select(argc, argv, "test_random");
+	if (search_seed)
+		seed_from = seed_to = search_seed;
+	cfs_limit_set("shard_i.h:SHARD_OPS_MAX", 65536); /* client_new() does not repeat its request */
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

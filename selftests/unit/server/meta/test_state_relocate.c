@@ -13,6 +13,7 @@
 
 #include "base/rng.h"
 #include "server/meta/meta_i.h"
+#include "selftests/lib/c/search_seed.h"
 
 #define ROOT CFS_INO_ROOT
 #define SIZE 6000u
@@ -219,7 +220,7 @@ static void test_random(void **arg)
 	static struct move m;
 
 	(void)arg;
-	for (uint64_t seed = 1; seed <= 30; seed++) {
+	for_each_seed(seed, 1, 30) {
 		unsigned moved = 0;
 		struct state s;
 
@@ -242,7 +243,9 @@ static void test_random(void **arg)
 			if (i % 20 == 0)
 				state_check(&s);
 		}
-		assert_true(moved > 50);
+		assert_true(search_seed || moved > 50);
+		while (cfs_meta_purge_pending(s.m))
+			assert_int_equal(own(&s, CFS_LOG_PURGE, NULL, 0), 0);
 		for (unsigned i = 0; i < n_objects; i++)
 			assert_int_equal(is_dead(&s, &objects[i].oid),
 					 !is_used(&s, &objects[i].oid));
@@ -465,7 +468,7 @@ static void test_retention(void **arg)
 	state_stop(&s);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_random),
@@ -475,5 +478,6 @@ int main(void)
 		cmocka_unit_test(test_retention),
 	};
 
+	search_select(argc, argv, "test_random");
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

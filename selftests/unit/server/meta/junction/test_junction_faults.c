@@ -10,6 +10,8 @@
 
 #include <stdlib.h>
 
+#include "selftests/lib/c/search_seed.h"
+
 #define DIR_MODE (S_IFDIR | 0755)
 #define FILE_MODE (S_IFREG | 0644)
 #define OUTAGE_MS (3ull * FED_LEASE_MS)
@@ -270,7 +272,7 @@ static void test_racing_clients(void **state)
 	const uint64_t first = text ? strtoull(text, NULL, 10) : 1;
 
 	(void)state;
-	for (uint64_t seed = first; seed < first + (is_long_run() ? 300 : 3); seed++) {
+	for_each_seed(seed, first, is_long_run() ? 300 : 3) {
 		print_message("# seed %llu\n", (unsigned long long)seed);
 		run_seed(seed);
 	}
@@ -298,11 +300,12 @@ static void test_damaged_leader_is_silent(void **state)
 	fed_free(f);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = { cmocka_unit_test(test_every_step),
 					    cmocka_unit_test(test_racing_clients),
 					    cmocka_unit_test(test_damaged_leader_is_silent) };
 
+	search_select(argc, argv, "test_racing_clients");
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,6 +11,8 @@
 
 #include <stdlib.h>
 
+#include "selftests/lib/c/search_seed.h"
+
 enum { SHARDS = 3, DEPTH = 3, FAN_OUT = 2, FILES = 3, NODES_MAX = 64, CLIENTS = 4, ROUNDS = 60 };
 enum { TRASH_SECONDS = 3600, MOVE_TICKS = 1000 };
 
@@ -318,7 +320,7 @@ static void test_racing_clients(void **state)
 	struct tree tree;
 
 	(void)state;
-	for (uint64_t seed = first; seed < first + seeds; seed++) {
+	for_each_seed(seed, first, seeds) {
 		print_message("# seed %llu\n", (unsigned long long)seed);
 		plant(&tree, seed % SHARDS);
 		tree.f->random = seed << 32;
@@ -329,7 +331,7 @@ static void test_racing_clients(void **state)
 		}
 		uproot(&tree);
 	}
-	assert_true(reached.nested_junctions > 0);
+	assert_true(search_seed || reached.nested_junctions > 0);
 }
 
 /* The whole tree is on one shard, so each volume's entries move through all those above it. */
@@ -350,11 +352,12 @@ static void test_removed_hosts(void **state)
 	}
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = { cmocka_unit_test(test_every_step),
 					    cmocka_unit_test(test_racing_clients),
 					    cmocka_unit_test(test_removed_hosts) };
 
+	search_select(argc, argv, "test_racing_clients");
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

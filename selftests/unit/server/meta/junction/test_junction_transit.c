@@ -15,6 +15,8 @@
 #include <linux/fs.h>
 #include <stdlib.h>
 
+#include "selftests/lib/c/search_seed.h"
+
 #define expect(request, status) assert_int_equal(fed_wait(request), status)
 #define SHARDS 4u
 #define DIR_MODE (S_IFDIR | 0777)
@@ -537,19 +539,19 @@ static void test_racing_renames(void **state)
 	const char *text = getenv("T_SEED");
 	const uint64_t first = text ? strtoull(text, NULL, 10) : 1;
 	/* This seed ends one record of a directory, and begins the next, in the same entry. */
-	unsigned renamed = run_seed(1281);
+	unsigned renamed = search_seed ? 0 : run_seed(1281);
 
 	(void)state;
-	for (uint64_t seed = first; seed < first + (is_long_run() ? 500 : 4); seed++) {
+	for_each_seed(seed, first, is_long_run() ? 500 : 4) {
 		print_message("# seed %llu\n", (unsigned long long)seed);
 		renamed += run_seed(seed);
 	}
-	assert_true(renamed > 4);
+	assert_true(search_seed || renamed > 4);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
-int main(void)
+int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(test_renames),
@@ -565,5 +567,6 @@ int main(void)
 		cmocka_unit_test(test_racing_renames),
 	};
 
+	search_select(argc, argv, "test_racing_renames");
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

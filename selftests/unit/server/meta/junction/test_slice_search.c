@@ -12,6 +12,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "selftests/lib/c/search_seed.h"
+
 #define BLOCK 4096ull
 #define MANY 1000u
 
@@ -303,19 +305,19 @@ static void test_racing_clients(void **state)
 	const uint64_t seeds = number_from("SEEDS", is_long_run() ? 2000 : 50);
 
 	(void)state;
-	for (uint64_t seed = first; seed < first + seeds; seed++) {
+	for_each_seed(seed, first, seeds) {
 		print_message("# seed %" PRIu64 "\n", seed);
 		run_seed(seed);
 	}
 	print_message("# %" PRIu64 " refusals, %" PRIu64 " overdrafts, %" PRIu64
 		      " restores, %" PRIu64 " late volumes\n",
 		      reached.refusals, reached.overdrafts, reached.restores, reached.late_volumes);
-	if (seeds >= 50)
+	if (!search_seed && seeds >= 50)
 		assert_true(reached.refusals && reached.overdrafts && reached.restores &&
 			    reached.late_volumes);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = { cmocka_unit_test(test_racing_clients),
 					    cmocka_unit_test(test_nested_slices),
@@ -324,5 +326,6 @@ int main(void)
 
 	if (getenv("SEEDS"))
 		cmocka_set_test_filter("test_racing_clients");
+	search_select(argc, argv, "test_racing_clients");
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -9,6 +9,8 @@
 
 #include <linux/falloc.h>
 
+#include "selftests/lib/c/search_seed.h"
+
 enum { FILES = 5, SNAPSHOTS = 4, FILE_BYTES = 6000, ARENA_BYTES = 64 << 20 };
 
 struct content {
@@ -652,7 +654,7 @@ static int setup_small_steps(void **state)
 static void any_history_keeps_its_data(UNUSED void **state)
 {
 	mirror();
-	for (unsigned step = 0; step < 3000; step++) {
+	for (unsigned step = 0; step < (search_seed ? 600 : 3000); step++) {
 		take_a_step();
 		expect_all();
 		if (step % 16 == 0)
@@ -677,6 +679,7 @@ int main(int argc, char **argv)
 						teardown),
 	};
 
-	seed = argc > 1 ? strtoull(argv[1], NULL, 10) << 32 : 0;
+	search_select(argc, argv, "any_history_keeps_its_data");
+	seed = search_seed << 32;
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

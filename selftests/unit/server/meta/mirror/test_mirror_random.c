@@ -5,6 +5,8 @@
 
 #include <linux/falloc.h>
 
+#include "selftests/lib/c/search_seed.h"
+
 static uint64_t seed;
 
 static uint32_t pick(uint32_t bound)
@@ -293,7 +295,7 @@ static void the_replica_always_shows_a_state_of_the_primary(UNUSED void **state)
 {
 	const char *runs = getenv("MIRROR_RUNS");
 
-	for (uint64_t run = runs ? strtoull(runs, NULL, 10) : 6; run; run--) {
+	for_each_seed(run, 1, runs ? strtoull(runs, NULL, 10) : 6) {
 		print_message("run %u\n", (unsigned)run);
 		seed = run << 32;
 		state_entry_extents = run % 3 ? 3 : 0;
@@ -301,10 +303,11 @@ static void the_replica_always_shows_a_state_of_the_primary(UNUSED void **state)
 	}
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = { cmocka_unit_test(
 		the_replica_always_shows_a_state_of_the_primary) };
 
+	search_select(argc, argv, "the_replica_always_shows_a_state_of_the_primary");
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

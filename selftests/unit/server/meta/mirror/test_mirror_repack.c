@@ -3,6 +3,7 @@
 /* test_mirror_repack.c - compaction in place changes no file, snapshot or difference. */
 #include "selftests/unit/server/meta/mirror/mirror_test.h"
 #include "server/meta/repack.h"
+#include "selftests/lib/c/search_seed.h"
 
 enum { BLOCK = 4096, BLOCKS = 64, RECORDS_MAX = 4096 };
 
@@ -185,7 +186,7 @@ static void level_2_has_none_of_it(UNUSED void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
-int main(void)
+int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(rounds_send_only_what_was_written),
@@ -194,5 +195,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(level_2_has_none_of_it, setup_level_2, teardown),
 	};
 
+	search_select(argc, argv, "rounds_send_only_what_was_written");
+	seed = search_seed << 32;
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

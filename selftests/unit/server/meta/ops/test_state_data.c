@@ -14,6 +14,8 @@
 
 #include <linux/falloc.h>
 
+#include "selftests/lib/c/search_seed.h"
+
 #define ROOT CFS_INO_ROOT
 
 static uint64_t size_of(struct state *s, uint64_t ino)
@@ -712,7 +714,7 @@ static void model_step(struct state *s, struct model *md, struct cfs_rng *r, uin
 static void test_model(void **arg)
 {
 	(void)arg;
-	for (uint64_t seed = 1; seed <= 3; seed++) {
+	for_each_seed(seed, 1, 3) {
 		static struct model md;
 		struct state s;
 		struct cfs_rng r;
@@ -721,7 +723,7 @@ static void test_model(void **arg)
 		print_message("seed %lu\n", (unsigned long)seed);
 		cfs_rng_seed(&r, seed);
 		memset(&md, 0, sizeof(md));
-		state_entry_extents = (uint32_t[]){ 0, 0, 1, 3 }[seed];
+		state_entry_extents = (uint32_t[]){ 3, 0, 1 }[seed % 3];
 		state_start(&s);
 		state_entry_extents = 0;
 		for (unsigned f = 0; f < FILES; f++)
@@ -736,7 +738,7 @@ static void test_model(void **arg)
 		for (unsigned f = 0; f < FILES; f++)
 			assert_int_equal(
 				state_remove(&s, ROOT, (char[]){ (char)('a' + f), 0 }, false), 0);
-		assert_int_equal(s.put_off > 0, seed > 1);
+		assert_true(search_seed || (s.put_off > 0) == (seed > 1));
 		while (cfs_meta_purge_pending(s.m))
 			assert_int_equal(state_apply(&s, CFS_LOG_PURGE, 0, CFS_SLOT_NONE, 0, NULL, 0), 0);
 		assert_int_equal(state_stat(&s).extents, 0);
@@ -890,7 +892,7 @@ static int in_blocks(void **arg)
 
 #define byte_test(fn) cmocka_unit_test_setup_teardown(fn, in_bytes, in_blocks)
 
-int main(void)
+int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_garbage),
@@ -902,5 +904,6 @@ int main(void)
 		cmocka_unit_test(test_zero_inline), cmocka_unit_test(test_refs_full),
 	};
 
+	search_select(argc, argv, "test_model");
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

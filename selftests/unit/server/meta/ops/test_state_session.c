@@ -11,6 +11,7 @@
 #include "selftests/unit/server/meta/state_test.h"
 
 #include "base/rng.h"
+#include "selftests/lib/c/search_seed.h"
 
 #define ROOT CFS_INO_ROOT
 
@@ -337,8 +338,7 @@ static void test_lock_model(void **arg)
 	uint64_t f;
 
 	(void)arg;
-	print_message("seed 11\n");
-	cfs_rng_seed(&r, 11);
+	cfs_rng_seed(&r, search_seed ?: 11);
 	state_start(&s);
 	f = state_file(&s, ROOT, "f");
 	for (unsigned step = 0; step < 3000; step++) {
@@ -401,7 +401,7 @@ static void test_many_held(void **arg)
 	state_stop(&s);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_many_held),
@@ -410,5 +410,6 @@ int main(void)
 		cmocka_unit_test(test_lock_model), cmocka_unit_test(test_large_map),
 	};
 
+	search_select(argc, argv, "test_lock_model");
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,6 +10,8 @@
 
 #include <linux/fs.h>
 
+#include "selftests/lib/c/search_seed.h"
+
 static const char *const names[] = { "a", "b", "c", "d", "e" };
 enum { NAMES = CFS_ARRAY_SIZE(names), FILES_MAX = 1024 };
 
@@ -225,15 +227,16 @@ static void test_random(void **state)
 	const char *count = getenv("ROLLBACK_SEEDS");
 
 	(void)state;
-	for (uint64_t n = count ? strtoull(count, NULL, 10) : by_lane(10, 30); n; n--)
+	for_each_seed(n, 1, count ? strtoull(count, NULL, 10) : by_lane(10, 30))
 		run_seed(n);
-	for (size_t i = 0; i < CFS_ARRAY_SIZE(rare); i++)
+	for (size_t i = 0; !search_seed && i < CFS_ARRAY_SIZE(rare); i++)
 		run_seed(rare[i]);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = { cmocka_unit_test(test_random) };
 
+	search_select(argc, argv, "test_random");
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

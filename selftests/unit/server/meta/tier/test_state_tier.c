@@ -10,6 +10,8 @@
 
 #include <linux/falloc.h>
 
+#include "selftests/lib/c/search_seed.h"
+
 #define FILES 6u
 #define OBJECT_BYTES 8192u
 
@@ -271,7 +273,7 @@ static void test_random(void **unused)
 	state_entry_extents = 3;
 	begin(unused);
 	tier = cfs_meta_tier(s.m);
-	cfs_rng_seed(&rng, 1);
+	cfs_rng_seed(&rng, search_seed ?: 1);
 	for (unsigned i = 0; i < FILES; i++)
 		files[i] = state_file(&s, CFS_INO_ROOT, (char[]){ (char)('a' + i), 0 });
 	plain(CFS_TIER_LEAD, 0);
@@ -284,7 +286,7 @@ static void test_random(void **unused)
 		if (step % 10 == 0)
 			state_check(&s);
 	}
-	assert_true(tier->residences[CFS_EVICTED].objects);
+	assert_true(search_seed || tier->residences[CFS_EVICTED].objects);
 	for (unsigned i = 0; i < FILES; i++)
 		assert_int_equal(state_truncate(&s, files[i], 0), 0);
 	while (cfs_meta_purge_pending(s.m))
@@ -318,7 +320,7 @@ static void test_golden(void **unused)
 	assert_int_equal(digest, 0xe62b93c5458d59a2);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(test_flash_copies_outlive_the_upload, begin, end),
@@ -328,5 +330,6 @@ int main(void)
 		cmocka_unit_test_setup_teardown(test_golden, begin_at_level_1, end),
 	};
 
+	search_select(argc, argv, "test_random");
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
