@@ -9,8 +9,13 @@
 
 #include "base/base.h"
 #include "base/hash.h"
+#include "base/limit.h"
 
-#define SLOT(g) ((g) & (CFS_BREAKS_KEPT - 1))
+CFS_LIMIT(KEPT_SHIFT, 10u, 2);
+static_assert(1u << KEPT_SHIFT_FULL == CFS_BREAKS_KEPT);
+
+#define KEPT (1u << KEPT_SHIFT)
+#define SLOT(g) ((g) & (KEPT - 1))
 #define KERNEL_LATE_NS CFS_NSEC_PER_SEC
 
 uint32_t cfs_breaks_name_hash(const char *name, size_t len)
@@ -70,13 +75,13 @@ static bool touched(const struct cfs_breaks *b, uint64_t since, const struct que
 
 	if (cfs_likely(gen == since))
 		return false;
-	if (since > gen || gen - since >= CFS_BREAKS_KEPT)
+	if (since > gen || gen - since >= KEPT)
 		return true;
 	for (uint64_t g = since + 1; g <= gen; g++)
 		if (note_touches(&b->notes[SLOT(g)], q))
 			return true;
 	/* the noter may be writing note gen + 1 just now, so one place less is trusted */
-	return cfs_breaks_gen(b) - since >= CFS_BREAKS_KEPT - 1;
+	return cfs_breaks_gen(b) - since >= KEPT - 1;
 }
 
 bool cfs_breaks_name(const struct cfs_breaks *b, uint64_t since, uint64_t dir, const char *name, size_t len)

@@ -5,6 +5,7 @@
 #include "base/base.h"
 #include "base/hash.h"
 #include "base/htable.h"
+#include "base/limit.h"
 #include "base/list.h"
 
 #include <errno.h>
@@ -13,6 +14,7 @@
 #include <string.h>
 
 #define SHARDS 16u
+CFS_LIMIT(BYTES_MIN, CFS_MEMO_BYTES_MIN, 16384);
 #define BYTES_PER_BUCKET 256u
 #define MALLOC_OVERHEAD 16u
 
@@ -76,7 +78,7 @@ static void evict(struct memo_shard *shard, struct item *item)
 
 int cfs_memo_create(size_t max_bytes, struct cfs_memo **ret_memo)
 {
-	const size_t shard_bytes = cfs_max(max_bytes, CFS_MEMO_BYTES_MIN) / SHARDS;
+	const size_t shard_bytes = cfs_max(max_bytes, BYTES_MIN) / SHARDS;
 	struct cfs_memo *memo = calloc(1, sizeof(*memo));
 	const size_t max_buckets = shard_bytes / BYTES_PER_BUCKET;
 

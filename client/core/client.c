@@ -5,6 +5,7 @@
 
 #include "base/cond.h"
 #include "base/hash.h"
+#include "base/limit.h"
 #include "base/log.h"
 #include "client/core/usage/accounts.h"
 
@@ -187,6 +188,7 @@ uint64_t cfs_client_heard_ns(struct cfs_client *c)
 }
 
 /* A counter holds the running mutations in its low half, and the completed ones in its high half. */
+CFS_LIMIT(HINTS_USED, CFS_HINTS, 1);
 #define BUSY_COMPLETED (1u << 16)
 
 static uint32_t *busy_counter(struct cfs_client *c, uint64_t dir)
@@ -252,17 +254,17 @@ void cfs_hint_put(struct cfs_client *c, uint64_t dir, const char *name, size_t l
 {
 	uint64_t key = hint_key(dir, name, len);
 
-	__atomic_store_n(&c->hints[key % CFS_HINTS].ino, ino, __ATOMIC_RELAXED);
-	__atomic_store_n(&c->hints[key % CFS_HINTS].key, key, __ATOMIC_RELAXED);
+	__atomic_store_n(&c->hints[key % HINTS_USED].ino, ino, __ATOMIC_RELAXED);
+	__atomic_store_n(&c->hints[key % HINTS_USED].key, key, __ATOMIC_RELAXED);
 }
 
 uint64_t cfs_hint_get(struct cfs_client *c, uint64_t dir, const char *name, size_t len)
 {
 	uint64_t key = hint_key(dir, name, len);
 
-	if (__atomic_load_n(&c->hints[key % CFS_HINTS].key, __ATOMIC_RELAXED) != key)
+	if (__atomic_load_n(&c->hints[key % HINTS_USED].key, __ATOMIC_RELAXED) != key)
 		return 0;
-	return __atomic_load_n(&c->hints[key % CFS_HINTS].ino, __ATOMIC_RELAXED);
+	return __atomic_load_n(&c->hints[key % HINTS_USED].ino, __ATOMIC_RELAXED);
 }
 
 static uint32_t *victim_counter(struct cfs_client *c, uint64_t ino)

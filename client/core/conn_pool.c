@@ -8,6 +8,7 @@
 #include <sys/resource.h>
 
 #include "base/cond.h"
+#include "base/limit.h"
 #include "client/core/client.h"
 #include "client/core/mux.h"
 #include "client/core/spawn.h"
@@ -18,8 +19,7 @@
 #define LAST_IDLE_NS (10 * CFS_NSEC_PER_SEC)
 #define TLS_IDLE_FACTOR 30u
 #define SWEEP_MS 1000u
-
-/* A connection that a thread is opening. */
+CFS_LIMIT(META_CONNS, 3u, 1); /* A connection that a thread is opening. */
 struct opening {
 	struct cfs_list link;
 	struct cfs_node_conn nc; /* only what cfs_node_conn_serves() reads */
@@ -251,8 +251,7 @@ static struct choice choose(const struct cfs_conn_pool *pool, const struct cfs_c
 static bool wants_spare(const struct cfs_client *c, const struct cfs_conn_key *key,
 			const struct choice *choice)
 {
-	const unsigned limit =
-		key->kind == CFS_CONN_DATA ? c->sizing.data_conns : CFS_POOL_META_CONNS;
+	const unsigned limit = key->kind == CFS_CONN_DATA ? c->sizing.data_conns : META_CONNS;
 
 	return choice->best->users && !choice->opening && choice->count < limit &&
 	       cfs_boot_ns() >= c->nodes.pools[key->node].no_spare_until_ns;

@@ -3,7 +3,7 @@
  * conn_pool.h - the connections that a client's threads share (mux.h).
  *
  * A request takes an idle connection of its kind. If there is none, the pool opens a spare one, up to
- * CFS_POOL_META_CONNS or cfs_sizing.data_conns for each node, and after that shares the least loaded.
+ * three, or cfs_sizing.data_conns, for each node, and after that shares the least loaded.
  * Only when all their credits are in use does it go beyond, by one connection for each 64 requests, so
  * that requests which wait at the server never hold up others.
  *
@@ -17,8 +17,6 @@
 #include <pthread.h>
 
 #include "client/core/conns.h"
-
-#define CFS_POOL_META_CONNS 3u
 
 struct cfs_mux;
 

@@ -10,6 +10,7 @@
 #include "client/core/jobs.h"
 
 #include "base/cond.h"
+#include "base/limit.h"
 #include "base/list.h"
 #include "client/core/spawn.h"
 #include "client/core/thread.h"
@@ -21,7 +22,7 @@
 #include <stdlib.h>
 
 #define JOB_THREADS_MAX	32u
-#define JOBS_QUEUED_MAX	4096u
+CFS_LIMIT(JOBS_QUEUED_MAX, 4096u, 4);
 #define IDLE_MS		10000u		/* before a thread releases its buffers */
 
 struct job {

@@ -16,13 +16,14 @@
 #include <sys/eventfd.h>
 #include <sys/ioctl.h>
 
+#include "base/limit.h"
 #include "base/log.h"
 #include "client/core/client.h"
 #include "client/core/interrupt.h"
 #include "net/direct.h"
 
-#define SEND_MAX 64u /* requests at a time */
-#define RECEIVE_MAX 16u /* messages in a row; a large payload counts for all of them */
+CFS_LIMIT(SEND_MAX, 64u, 1); /* requests at a time */
+CFS_LIMIT(RECEIVE_MAX, 16u, 1); /* messages in a row; a large payload counts for all of them */
 #define WAKE_COUNT (1ull << 32) /* added to an eventfd; an interrupt adds 1 */
 /* For one message. The lower bound keeps a caller in a hurry from breaking another's message. */
 #define MESSAGE_MIN_NS CFS_NSEC_PER_SEC
@@ -298,7 +299,7 @@ static int receive_one(struct cfs_mux *m, uint64_t deadline_ns)
 	m->readable = !rc && expects_input(m);
 	if (rc)
 		return rc == -EAGAIN ? 0 : rc;
-	return reply.payload_len >= CFS_CONN_DATA_MIN_BYTES ? RECEIVE_MAX : 1;
+	return reply.payload_len >= CFS_CONN_DATA_MIN_BYTES ? (int)RECEIVE_MAX : 1;
 }
 
 /* The descriptors change when the connection moves to RDMA. */
@@ -321,7 +322,7 @@ static void drive(struct cfs_mux *m, struct cfs_mux_waiter *w)
 	m->busy = true;
 	cfs_rpc_watch(m->nc.conn, w->how->watch);
 	while (rc >= 0 && !m->aborting) {
-		struct cfs_transfer *transfers[SEND_MAX];
+		struct cfs_transfer *transfers[SEND_MAX_FULL];
 		const unsigned n = take_sendable(m, w, transfers);
 		uint64_t now_ns;
 

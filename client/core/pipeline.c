@@ -2,6 +2,7 @@
 /* pipeline.c - see pipeline.h. */
 #include "client/core/pipeline.h"
 
+#include "base/limit.h"
 #include "client/core/client.h"
 #include "net/direct.h"
 #include "net/header.h"
@@ -9,7 +10,7 @@
 #include <errno.h>
 #include <string.h>
 
-#define SEND_MAX 64u /* transfers at a time */
+CFS_LIMIT(SEND_MAX, 64u, 1); /* transfers at a time */
 
 struct batch {
 	size_t len;
@@ -126,7 +127,7 @@ int cfs_transfers_send(struct cfs_rpc_conn *conn, struct cfs_transfer *const *tr
 
 int cfs_pipeline_send(struct cfs_node_conn *nc, uint64_t deadline_ns)
 {
-	struct cfs_transfer *transfers[SEND_MAX];
+	struct cfs_transfer *transfers[SEND_MAX_FULL];
 	unsigned n = 0;
 
 	while (n < SEND_MAX && !cfs_list_empty(&nc->queued) && nc->n_sent < nc->credits) {

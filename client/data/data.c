@@ -9,12 +9,14 @@
 #include "client/data/read/read.h"
 
 #define WHOLE_SHARE 64u	/* beyond this part of p.inodes, files without references are packed */
-#define WHOLE_MAX   4096u	/* and beyond so many */
+CFS_LIMIT(WHOLE_MAX, 4096u, 1); /* and beyond so many */
+CFS_LIMIT(SHARDS_USED, CFS_DATA_SHARDS, 1);
+CFS_LIMIT(WALK_MAX, 65536u, 16); /* inodes in one step of a walk */
 
 /* ---- the table ------------------------------------------------------------------- */
 static struct cfs_data_shard *shard_of(struct cfs_data_ctx *g, uint64_t ino)
 {
-	return &g->shards[cfs_htable_shard(ino, CFS_DATA_SHARDS)];
+	return &g->shards[cfs_htable_shard(ino, SHARDS_USED)];
 }
 
 static struct cfs_data *data_new(struct cfs_data_ctx *g, uint64_t ino)
@@ -184,6 +186,7 @@ static unsigned walk_shard(struct cfs_data_walk *w, struct cfs_data **ret, unsig
 		while (n < max && (node = cfs_hcursor_take(&at, offsetof(struct cfs_data_node, link))))
 			if (!is_skipped(w, node))
 				ret[n++] = hold(w->g, s, node);
+		CFS_TEST_ASSERT(!at.next || before);
 		if (at.next && before) {
 			while (n > before)
 				ret[--n]->refs--;
@@ -198,7 +201,7 @@ unsigned cfs_data_walk(struct cfs_data_walk *w, struct cfs_data **ret, unsigned 
 	const unsigned end = w->end_shard ? w->end_shard : CFS_DATA_SHARDS;
 	unsigned n = 0;
 
-	for (; w->g && w->shard < end && !(n = walk_shard(w, ret, max)); w->shard++)
+	for (; w->g && w->shard < end && !(n = walk_shard(w, ret, cfs_min(max, WALK_MAX))); w->shard++)
 		w->bucket = 0;
 	return n;
 }

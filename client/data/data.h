@@ -92,7 +92,6 @@ struct cfs_data_params {
 	const struct cfs_data_backing_ops *backing;	/* or NULL */
 	bool large_folios;		/* the kernel may write back pages that no program has changed: pages/folios.c */
 	bool cto;			/* cache=cto: close-to-open consistency is enough */
-	bool checked;			/* assert the inode's invariants at each unlock, as sanitizer builds always do */
 	bool sync;			/* every write is synchronous */
 	/* cfs_file_crcs(), if objects may be sent from the cache file: no TLS, and SIGPIPE and SIGBUS are ours. Or NULL */
 	int (*file_crcs)(const struct cfs_file_range *range, cfs_le32 *ret_crcs);

@@ -74,7 +74,7 @@ uint32_t cfs_data_ms_until(uint64_t deadline_ms)
 
 static void before_unlock(const struct cfs_data *d)
 {
-	if (d->g->check)
+	if (cfs_unlikely(cfs_test_asserts))
 		d->g->check(d);
 }
 

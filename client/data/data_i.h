@@ -16,8 +16,10 @@
 #include "base/boottime.h"
 #include "base/cond.h"
 #include "base/htable.h"
+#include "base/limit.h"
 #include "base/list.h"
 #include "base/log.h"
+#include "base/test_assert.h"
 #include "client/core/persist_ops.h"
 #include "client/core/rpc.h"
 #include "client/core/usage/payer.h"
@@ -28,6 +30,7 @@
 #include "client/data/data_coherence.h"
 #include "client/data/dirty/state.h"
 #include "client/data/lease/state.h"
+#include "client/data/object_size.h"
 #include "client/data/pages/state.h"
 #include "client/data/passthrough/state.h"
 #include "client/data/read/state.h"
@@ -65,7 +68,7 @@ struct cfs_data_ctx {
 	struct cfs_sizing sizing;
 	char cachedir[PATH_MAX]; /* for messages */
 	uint64_t page_bytes; /* of the kernel */
-	void (*check)(const struct cfs_data *d); /* cfs_data_check() in test builds; or NULL */
+	void (*check)(const struct cfs_data *d); /* cfs_data_check(), which is in a higher layer */
 	struct cfs_cachestore store;
 	struct cfs_local *local; /* objects/local.h */
 	struct cfs_read_pool *read_pool; /* read/read_pool.h */

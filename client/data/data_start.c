@@ -9,6 +9,10 @@
 #include <time.h>
 #include <unistd.h>
 
+/* Dirty data cannot be evicted, so it must fit beside clean data, and hold a few objects. */
+CFS_LIMIT(CACHE_BYTES_MIN, 32 * CFS_MIB, 128 * CFS_KIB);
+CFS_LIMIT(DIRTY_BYTES_MIN, 8 * CFS_MIB, 32 * CFS_KIB);
+
 static struct cfs_data_ctx *ctx_new(struct cfs_client *c, const struct cfs_data_params *p)
 {
 	struct cfs_data_ctx *g = calloc(1, sizeof(*g));
@@ -17,18 +21,14 @@ static struct cfs_data_ctx *ctx_new(struct cfs_client *c, const struct cfs_data_
 		return NULL;
 	g->c = c;
 	g->p = *p;
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-	g->p.checked = true;
-#endif
-	g->check = g->p.checked ? cfs_data_check : NULL;
+	g->check = cfs_data_check;
 	if (!g->p.inodes)
 		g->p.inodes = CFS_DATA_INODES_DEFAULT;
 	snprintf(g->cachedir, sizeof(g->cachedir), "%s", p->cachedir);
 	g->p.cachedir = NULL;
 	g->page_bytes = (uint64_t)sysconf(_SC_PAGESIZE);
-	/* what is dirty cannot be evicted: it must fit beside something clean, and hold a few objects */
-	g->p.cache_bytes = cfs_max(p->cache_bytes, 32 * CFS_MIB);
-	g->p.dirty_bytes = cfs_max(p->dirty_bytes, 8 * CFS_MIB);
+	g->p.cache_bytes = cfs_max(p->cache_bytes, CACHE_BYTES_MIN);
+	g->p.dirty_bytes = cfs_max(p->dirty_bytes, DIRTY_BYTES_MIN);
 	g->p.dirty_bytes = cfs_min(g->p.dirty_bytes, g->p.cache_bytes / 2);
 	g->p.flush_ms = p->flush_ms ? p->flush_ms : 5000;
 	for (unsigned i = 0; i < CFS_DATA_SHARDS; i++)
@@ -79,6 +79,7 @@ static void close_and_free(struct cfs_data_ctx *g)
 	__atomic_store_n(cfs_client_data(g->c), NULL, __ATOMIC_RELEASE);
 	cfs_data_for_each((struct cfs_data_walk){ .g = g, .only_cached = true }, let_go, NULL);
 	cfs_data_destroy_all(g);
+	CFS_TEST_ASSERT(!cfs_dirty_total(g) && !cfs_dirty_any_stranded(g) && !cfs_data_inodes(g));
 	cfs_content_close(g);
 	ctx_free(g);
 }

@@ -5,12 +5,15 @@
 #include "base/base.h"
 #include "base/boottime.h"
 #include "base/hash.h"
+#include "base/limit.h"
 
 #include <string.h>
 
+CFS_LIMIT(SETS_USED, (uint32_t)CFS_DELEGATION_SETS, 1);
+
 static size_t set_of(uint64_t dir)
 {
-	return cfs_hash_u64(dir) % CFS_DELEGATION_SETS;
+	return cfs_hash_u64(dir) % SETS_USED;
 }
 
 /* The place of @dir in @set, or else that of the oldest entry. */

@@ -5,6 +5,7 @@
  * Listings stream: an open directory keeps one page (listing.h) and where in it the kernel is. "." and ".." are ours, with
  * cookies 1 and 2. What an entry of that page allows to keep is checked when it is handed out: it may be a while later.
  */
+#include "base/limit.h"
 #include "client/core/persist.h"
 #include "client/fs/ahead/prefetch.h"
 #include "client/fs/fs.h"
@@ -16,7 +17,7 @@
 
 #include <stdlib.h>
 
-#define SPECULATE_MAX	16384u	/* entries of a listing that get attributes although none has been examined: 20 MiB in the kernel */
+CFS_LIMIT(SPECULATE_MAX, 16384u, 1); /* entries of a listing that get attributes although none has been examined: 20 MiB in the kernel */
 
 struct cfs_dirbuf {
 	pthread_mutex_t lock;		/* readers of one open directory take turns */

@@ -2,24 +2,25 @@
 /* giveback.c - see giveback.h */
 #include "client/fs/giveback.h"
 
+#include "base/limit.h"
 #include "client/core/client.h"
 #include "client/data/data.h"
 #include "client/fs/lock/locallocks.h"
 #include "client/fs/parts.h"
 
-#define DATA_IDLE_MS	3600000u	/* who is in a lease's way has it recalled */
-#define RETURN_MAX	1024u		/* leases returned at a time, of those that nothing stands under any more, */
-#define RETURN_ROUNDS	256u		/* so often after one heartbeat */
-#define CLAIM_ROUNDS	8u		/* of files: so many at most wait for it in memory */
+CFS_LIMIT(DATA_IDLE_MS, 3600000u, 2000); /* who is in a lease's way has it recalled */
+CFS_LIMIT(RETURN_MAX, 1024u, 1); /* leases returned at a time, of those that nothing stands under any more, */
+CFS_LIMIT(RETURN_ROUNDS, 256u, 2); /* so often after one heartbeat */
+CFS_LIMIT(CLAIM_ROUNDS, 8u, 1); /* of files: so many at most wait for it in memory */
 
 /* leases on directories of which nothing is kept any more */
 static void return_dirs(struct cfs_mds *m)
 {
 	struct {
 		struct cfs_lease_list list;
-		struct cfs_lease_item items[RETURN_MAX];
+		struct cfs_lease_item items[RETURN_MAX_FULL];
 	} req = { 0 };
-	uint64_t dirs[RETURN_MAX];
+	uint64_t dirs[RETURN_MAX_FULL];
 	struct iovec body = { &req, 0 };
 	struct cfs_call call = { .opcode = CFS_OP_LEASE_RETURN, .body = &body, .n_body = 1, .timeout_ms = 10000 };
 	const uint64_t now_ns = cfs_boot_ns();
@@ -44,7 +45,7 @@ static void return_dirs(struct cfs_mds *m)
 static void return_files(struct cfs_mds *m)
 {
 	struct cfs_client *c = m->c;
-	uint64_t inos[RETURN_MAX];
+	uint64_t inos[RETURN_MAX_FULL];
 	unsigned n = RETURN_MAX;
 
 	for (unsigned i = 0; i < RETURN_ROUNDS && n; i++) {

@@ -2,11 +2,14 @@
 /* listing.c - see listing.h. */
 #include "client/fs/listing.h"
 
+#include "base/limit.h"
 #include "base/log.h"
 #include "client/cache/memo.h"
 #include "client/core/stall.h"
 #include "client/fs/atime/atime.h"
 #include "client/fs/junction.h"
+
+CFS_LIMIT(FETCH_BYTES, CFS_PAGE_BYTES, 512); /* It holds any entry. */
 
 _Static_assert(CFS_PAGE_BYTES <= CFS_BODY_MAX, "a page fits the thread's buffer");
 
@@ -146,7 +149,7 @@ static int call_ahead(struct cfs_client *c, struct cfs_call *call, uint32_t time
 int cfs_page_fetch(struct cfs_client *c, struct cfs_dir_page *page, uint32_t flags,
 		   uint32_t timeout_ms)
 {
-	const uint32_t max_bytes = page->max_bytes ? page->max_bytes : CFS_PAGE_BYTES;
+	const uint32_t max_bytes = cfs_min(page->max_bytes ?: CFS_PAGE_BYTES, FETCH_BYTES);
 	struct cfs_readdir_req req = { .dir = cfs_cpu_to_le64(page->dir),
 				       .cookie = cfs_cpu_to_le64(page->start),
 				       .max_bytes = cfs_cpu_to_le32(max_bytes),

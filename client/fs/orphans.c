@@ -12,6 +12,7 @@
 #include "base/backoff.h"
 #include "client/fs/orphans.h"
 
+#include "base/limit.h"
 #include "base/log.h"
 #include "client/data/data.h"
 #include "client/fs/op.h"
@@ -25,7 +26,7 @@
 #define LOOK_MIN_MS	5
 #define LOOK_MAX_MS	500
 #define HELD_MAX	4096u
-#define BACKLOG_MAX	1024u
+CFS_LIMIT(BACKLOG_MAX, 1024u, 1);
 #define THROTTLE_MS	10
 
 struct watched {

@@ -6,7 +6,7 @@
 #include "client/data/acquire/acquire.h"
 
 /* Further files are not reported. Their exclusive leases end after a minute. */
-#define CLOSED_MAX 65536u
+CFS_LIMIT(CLOSED_MAX, 65536u, 1);
 #define UNUSED_MS 1000u /* a file that is in use may well be written again */
 
 static bool may_become_clean(const struct cfs_data *d)

@@ -503,7 +503,7 @@ void cfs_cachefile_keep_in_memory(struct cfs_cachestore *s, struct cfs_cachefile
 {
 	cfs_cachefile_overtake_fill(s, cf);
 	if (!cf->on_disk && off <= cf->mem_cap && end > cfs_max(cf->mem_cap, CFS_CACHE_MEM_MAX) && end < CFS_CACHE_NEW_MAX)
-		mem_grow(s, cf, (uint32_t)cfs_align_up(end, CFS_CACHE_MEM_MAX / 2));
+		mem_grow(s, cf, (uint32_t)cfs_align_up(end, CFS_CACHE_MEM_MAX_FULL / 2));
 }
 
 int cfs_cachefile_force_memory(struct cfs_cachestore *s, struct cfs_cachefile *cf, uint32_t bytes)
@@ -540,7 +540,7 @@ static int spill(struct cfs_cachestore *s, struct cfs_cachefile *cf)
 /* a reference to the slab that ends at pos and has space; or NULL */
 static struct cfs_cache_slab *slab_before(struct cfs_cachestore *s, const struct cfs_cachefile *cf, uint64_t pos)
 {
-	struct cfs_cache_slab *slab = pos % CFS_OBJECT_MAX ? cfs_cachefile_slab(s, cf, pos - 1, pos) : NULL;
+	struct cfs_cache_slab *slab = pos % cfs_object_bytes() ? cfs_cachefile_slab(s, cf, pos - 1, pos) : NULL;
 
 	if (slab && cfs_slab_range(slab).end == pos)
 		return slab;
@@ -553,7 +553,7 @@ unsigned cfs_cachefile_slabs_needed(struct cfs_cachestore *s, const struct cfs_c
 	struct cfs_cache_slab *slab = slab_before(s, cf, off);
 
 	cfs_slab_put(slab);
-	return (unsigned)((off + len - 1) / CFS_OBJECT_MAX - off / CFS_OBJECT_MAX) + !slab;
+	return (unsigned)((off + len - 1) / cfs_object_bytes() - off / cfs_object_bytes()) + !slab;
 }
 
 /* slabs lie over a file */
@@ -589,7 +589,7 @@ bool cfs_cachefile_draft(struct cfs_cachestore *s, struct cfs_cachefile *cf, str
 	if (!ready_for_slabs(s, cf, len, off))
 		return false;
 	draft->off = off;
-	draft->len = (uint32_t)cfs_min(len, CFS_OBJECT_MAX - off % CFS_OBJECT_MAX);
+	draft->len = (uint32_t)cfs_min(len, cfs_object_rest(off));
 	cfs_slab_draft_begin(draft, slab_before(s, cf, off));
 	return true;
 }
@@ -618,7 +618,7 @@ uint64_t cfs_cachefile_append(struct cfs_cachestore *s, struct cfs_cachefile *cf
 		return 0;
 	while (done < len) {
 		const uint64_t pos = off + done;
-		const uint32_t part = (uint32_t)cfs_min(len - done, CFS_OBJECT_MAX - pos % CFS_OBJECT_MAX);
+		const uint32_t part = (uint32_t)cfs_min(len - done, cfs_object_rest(pos));
 
 		slab = slab_before(s, cf, pos);
 		if (!slab && (slab = cfs_slabs_take(s->slabs, cf, pos)))

@@ -12,13 +12,14 @@
 #ifndef CFS_CLIENT_CACHEFILE_H
 #define CFS_CLIENT_CACHEFILE_H
 
+#include "base/limit.h"
 #include "base/list.h"
 #include "client/data/cachefile/slabs.h"
 
 #include <pthread.h>
 
-#define CFS_CACHE_MEM_MAX	65536u	/* bytes of one file in memory; beyond, it gets a file */
-#define CFS_CACHE_NEW_MAX	(1u << 20)	/* the same for one that a program writes from its start */
+CFS_LIMIT(CFS_CACHE_MEM_MAX, 65536u, 4096); /* bytes of one file in memory; beyond, it gets a file */
+CFS_LIMIT(CFS_CACHE_NEW_MAX, 1u << 20, 4096); /* the same for one that a program writes from its start */
 /*
  * Host file systems end at 16 TiB or so, our files do not: bytes from CFS_CACHE_FAR on are kept in slots behind it, one for each
  * CFS_CACHE_FAR_CHUNK of the file that has any. More than CFS_CACHE_FAR_SLOTS of them: -EFBIG.

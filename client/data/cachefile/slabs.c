@@ -63,7 +63,7 @@ struct cfs_slabs *cfs_slabs_new(uint64_t max_bytes, unsigned limit)
 
 	if (getrlimit(RLIMIT_FSIZE, &size))
 		return NULL;
-	n = (unsigned)cfs_min(cfs_min(max_bytes, (uint64_t)size.rlim_cur) / CFS_OBJECT_MAX,
+	n = (unsigned)cfs_min(cfs_min(max_bytes, (uint64_t)size.rlim_cur) / cfs_object_bytes(),
 			      (uint64_t)CFS_SLABS_MAX);
 	if (n < SLABS_MIN)
 		return NULL;
@@ -124,12 +124,12 @@ static bool populate(const struct cfs_cache_slab *slab)
 {
 	uint8_t *memory = slab->pool->memory + place_of(slab);
 
-	for (size_t at = 0; at < CFS_OBJECT_MAX; at += HUGE_PAGE)
+	for (size_t at = 0; at < cfs_object_bytes(); at += HUGE_PAGE)
 		madvise(memory + at, 1, MADV_POPULATE_WRITE);
-	madvise(memory, CFS_OBJECT_MAX, MADV_COLLAPSE);
-	if (fallocate(slab->pool->fd, 0, (off_t)place_of(slab), CFS_OBJECT_MAX))
+	madvise(memory, cfs_object_bytes(), MADV_COLLAPSE);
+	if (fallocate(slab->pool->fd, 0, (off_t)place_of(slab), cfs_object_bytes()))
 		return false;
-	madvise(memory, CFS_OBJECT_MAX, MADV_POPULATE_WRITE);
+	madvise(memory, cfs_object_bytes(), MADV_POPULATE_WRITE);
 	return true;
 }
 
@@ -311,7 +311,7 @@ static void copy_to_tail(const struct cfs_cache_slab *slab, const void *bytes, u
 	uint8_t *memory = slab->pool->memory + place_of(slab);
 	const uint32_t first = slab->len, end = first + len;
 
-	CFS_ASSERT(len <= CFS_OBJECT_MAX - first);
+	CFS_ASSERT(len <= cfs_object_bytes() - first);
 	for (uint32_t at = first, part; at < end; at += part) {
 		uint32_t *crc = &crcs[at / CFS_CRC_BLOCK];
 

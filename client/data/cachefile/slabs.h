@@ -9,6 +9,7 @@
 #ifndef CFS_CLIENT_DATA_CACHEFILE_SLABS_H
 #define CFS_CLIENT_DATA_CACHEFILE_SLABS_H
 
+#include "client/data/object_size.h"
 #include "client/data/rangeset.h"
 #include "net/direct.h"
 

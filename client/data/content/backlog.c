@@ -6,7 +6,7 @@
 #include "client/core/jobs.h"
 #include "client/data/content/content.h"
 
-#define PIECES_MAX 4096u /* of one inode; a read searches them */
+CFS_LIMIT(PIECES_MAX, 4096u, 1); /* of one inode; a read searches them */
 #define WAIT_MS 1000u
 
 struct piece {

@@ -10,7 +10,7 @@
 #include "client/data/content/medium.h"
 #include "client/data/dirty/dirty.h"
 
-#define CFS_DATA_VALID_RANGES 16384u /* of one inode; beyond that, clean ones are dropped */
+CFS_LIMIT(CFS_DATA_VALID_RANGES, 16384u, 2); /* of one inode; beyond that, clean ones are dropped */
 
 /* Functions need d->lock unless noted. */
 

@@ -11,6 +11,7 @@
 
 #define PASS_MS 5000u /* between two passes over all inodes; also how long a file must be idle */
 #define UNMOUNT_MS 5000u /* for recording at unmount; the remaining files are deleted */
+CFS_LIMIT(MEMORY_BYTES_MIN, 16 * CFS_MIB, 16 * CFS_KIB);
 
 static bool out_of_time(const struct cfs_data_ctx *g)
 {
@@ -209,7 +210,7 @@ static uint32_t save_pass(void *g)
 
 int cfs_content_start(struct cfs_data_ctx *g, const char *dir)
 {
-	const uint64_t memory_bytes = cfs_max(g->p.cache_bytes / 8, 16 * CFS_MIB);
+	const uint64_t memory_bytes = cfs_max(g->p.cache_bytes / 8, MEMORY_BYTES_MIN);
 	int rc;
 
 	g->content.history =

@@ -11,7 +11,7 @@
 /* A write that is filling its draft. There is at most one for each future object. */
 struct cfs_draft_copier {
 	struct cfs_draft_copier *next;
-	uint64_t object; /* its offset in the file, divided by CFS_OBJECT_MAX */
+	uint64_t object; /* its offset in the file */
 };
 
 /* The run of consecutive writes, including this one. */
@@ -40,7 +40,7 @@ static bool is_stream(const struct cfs_data_ctx *g, struct cfs_write_run run)
 static bool meets_copier(const struct cfs_data *d, uint64_t off)
 {
 	for (const struct cfs_draft_copier *other = d->content.copiers; other; other = other->next)
-		if (other->object == off / CFS_OBJECT_MAX)
+		if (other->object == cfs_object_start(off))
 			return true;
 	return false;
 }
@@ -49,7 +49,7 @@ static bool meets_copier(const struct cfs_data *d, uint64_t off)
 static bool make_draft(struct cfs_data *d, const char *bytes, uint64_t size, uint64_t off,
 		       struct cfs_slab_draft *draft)
 {
-	struct cfs_draft_copier self = { d->content.copiers, off / CFS_OBJECT_MAX };
+	struct cfs_draft_copier self = { d->content.copiers, cfs_object_start(off) };
 	struct cfs_draft_copier **link = &d->content.copiers;
 	struct cfs_cachestore *s = &d->g->store;
 

@@ -2,7 +2,7 @@
 /* upload.c - lends dirty bytes to write-back, and drops those that need not stay afterwards. */
 #include "client/data/content/content.h"
 
-#define KEEP_MAX CFS_MIB
+CFS_LIMIT(KEEP_MAX, CFS_MIB, 1024);
 
 int cfs_content_read_flight(struct cfs_data *d, void *buf, uint32_t len, uint64_t off)
 {
@@ -70,9 +70,9 @@ void cfs_content_settle_slabs(struct cfs_data *d)
 			continue;
 		}
 		/* The start of its run goes too, before the kernel has written that to the disk. */
-		if (r.off % CFS_OBJECT_MAX <= d->g->sizing.bulk_bytes &&
-		    is_clean(d, cfs_align_down(r.off, CFS_OBJECT_MAX), r.off))
-			r.off = cfs_align_down(r.off, CFS_OBJECT_MAX);
+		if (r.off % cfs_object_bytes() <= d->g->sizing.bulk_bytes &&
+		    is_clean(d, cfs_object_start(r.off), r.off))
+			r.off = cfs_object_start(r.off);
 		cfs_content_old_del(d, r.off, r.end);
 		cfs_content_punch_clean(d, r.off, r.end);
 	}

@@ -3,7 +3,7 @@
 #include "client/core/grant.h"
 #include "client/data/dirty/dirty_i.h"
 
-#define LOOKUPS_MAX 8u /* extent requests for one write; st_blocks is an estimate beyond */
+CFS_LIMIT(LOOKUPS_MAX, 8u, 1); /* extent requests for one write; st_blocks is an estimate beyond */
 
 /* 0 if the extents around [off, end) are known; otherwise -ENODATA. */
 static int know_extents(struct cfs_data *d, uint64_t off, uint64_t end, struct cfs_admission *a)

@@ -10,10 +10,11 @@
 #include "client/data/attrs/attrs.h"
 #include "client/data/data_sync.h"
 
-#define CFS_DATA_DIRTY_RANGES 4096u /* of one inode; beyond that, its writer flushes */
+CFS_LIMIT(CFS_DATA_DIRTY_RANGES, 4096u, 2); /* of one inode; beyond that, its writer flushes */
 #define CFS_DATA_FLUSH_MANY 256u
-#define CFS_DATA_STREAM_MIN (16ull << 20)
-#define CFS_DATA_PACED_BYTES (4ull << 20) /* of a file: what a snapshot's pause has to flush */
+CFS_LIMIT(CFS_DATA_STREAM_MIN, 16ull << 20, 4096);
+CFS_LIMIT(CFS_DATA_PACED_BYTES, 4ull << 20,
+	  1024); /* of a file: what a snapshot's pause has to flush */
 
 /* ---- ranges.c ---- */
 

@@ -6,7 +6,8 @@
 #include "client/core/spawn.h"
 #include "client/data/dirty/dirty_i.h"
 
-#define SCAN_MAX 1024u /* entries that a flusher looks at for one batch */
+CFS_LIMIT(SCAN_MAX, 1024u, 2); /* entries that a flusher looks at for one batch */
+CFS_LIMIT(BATCH_MAX, CFS_DATA_FLUSH_MANY, 1);
 #define SLEEP_MAX_MS 1000u
 #define BUSY_MS 50u /* being recalled or truncated: that will flush it, or soon be over */
 #define AFTER_CLOSE_MS 1000u /* long enough to collect a batch, and to spare temporary files */
@@ -63,7 +64,7 @@ static unsigned collect(struct cfs_dirty_queue *q, struct cfs_data **ret_files)
 		struct cfs_data *d = cfs_list_entry(pos, struct cfs_data, dirty.queue.link);
 		const bool backing_off = d->dirty.queue.place == CFS_BACKING_OFF;
 
-		if (n == CFS_DATA_FLUSH_MANY || seen++ == SCAN_MAX)
+		if (n == BATCH_MAX || seen++ == SCAN_MAX)
 			break;
 		if (d->dirty.queue.due_ms > (backing_off ? now : due)) {
 			next = cfs_min(next, d->dirty.queue.due_ms);
@@ -74,7 +75,7 @@ static unsigned collect(struct cfs_dirty_queue *q, struct cfs_data **ret_files)
 			due = cfs_max(due, now + q->g->p.flush_ms / 2);
 		ret_files[n++] = dequeue(d);
 	}
-	q->kick = q->kick && n == CFS_DATA_FLUSH_MANY; /* there may be more */
+	q->kick = q->kick && n == BATCH_MAX; /* there may be more */
 	if (!n)
 		cfs_cond_wait_ms(&q->flush_cond, &q->g->dirty.lock, next - now);
 	return n;
@@ -169,7 +170,7 @@ bool cfs_dirty_is_stream(const struct cfs_data *d)
 {
 	return cfs_dirty_ranges(d)->bytes >=
 		       cfs_min(CFS_DATA_STREAM_MIN, d->g->p.dirty_bytes / 2) &&
-	       cfs_dirty_ranges(d)->bytes / cfs_dirty_ranges(d)->n >= CFS_OBJECT_MAX;
+	       cfs_dirty_ranges(d)->bytes / cfs_dirty_ranges(d)->n >= cfs_object_bytes();
 }
 
 void cfs_dirty_due_now(struct cfs_data *d)

@@ -31,6 +31,7 @@ static void wake_writers(struct cfs_data_ctx *g)
 
 void cfs_dirty_add(struct cfs_data *d, uint64_t off, uint64_t end)
 {
+	CFS_TEST_ASSERT(cfs_lease_mode(d) == CFS_LEASE_EXCL);
 	cfs_dirty_charge(d, cfs_rangeset_add(&d->dirty.ranges, off, end));
 }
 

@@ -3,13 +3,15 @@
 #include "client/data/extents/extcache.h"
 
 #include "base/hash.h"
+#include "base/limit.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define LEAF_MAX	256u	/* extents: 12 KiB */
-#define KNOWN_MAX	65536u	/* ranges */
+CFS_LIMIT(LEAF_MAX, 256u, 2); /* extents: 12 KiB */
+CFS_LIMIT(KNOWN_MAX, 65536u, 2); /* ranges */
+CFS_LIMIT(OWN_MAX, CFS_EXTCACHE_MAX, 8);	/* extents that need no budget */
 
 struct cfs_ext_leaf {
 	uint32_t n, cap;
@@ -30,7 +32,7 @@ void cfs_extcache_set_budget(uint64_t bytes)
 
 static void set_cap(struct cfs_extcache *x, uint32_t cap)
 {
-	const uint64_t before = cfs_max(x->cap, CFS_EXTCACHE_MAX), after = cfs_max(cap, CFS_EXTCACHE_MAX);
+	const uint64_t before = cfs_max(x->cap, OWN_MAX), after = cfs_max(cap, OWN_MAX);
 
 	if (after != before)
 		__atomic_add_fetch(&budget_used, after - before, __ATOMIC_RELAXED);
@@ -239,7 +241,7 @@ static void make_room(struct cfs_extcache *x, uint32_t n, uint64_t seed)
 
 	if (x->known.n > KNOWN_MAX)
 		cfs_extcache_clear(x);
-	while (x->n_leaves && x->cap + more > CFS_EXTCACHE_MAX &&
+	while (x->n_leaves && x->cap + more > OWN_MAX &&
 	       __atomic_load_n(&budget_used, __ATOMIC_RELAXED) + more > __atomic_load_n(&budget, __ATOMIC_RELAXED)) {
 		const uint32_t i = (uint32_t)(cfs_hash_u64(seed++) % x->n_leaves);
 		const struct cfs_ext_leaf *leaf = leaf_at(x, i);

@@ -9,6 +9,12 @@
 #include "client/data/data_i.h"
 
 #define CFS_OBJECT_CALLS_MAX CFS_EC_WIDTH_MAX
+CFS_LIMIT(CFS_OBJECT_CODED_BYTES, CFS_EC_MIN_BYTES, 1024);
+
+static inline enum cfs_pool_id cfs_data_object_pool(enum cfs_pool_id layout, uint64_t len)
+{
+	return len >= CFS_OBJECT_CODED_BYTES ? layout : cfs_object_pool(layout, len);
+}
 _Static_assert(CFS_DATA_REPLICAS_MAX <= CFS_OBJECT_CALLS_MAX, "a call for each replica");
 
 struct cfs_object_source {

@@ -2,7 +2,7 @@
 /* fill.c - fetches a range into the cache, for a gate, a backing file or a warm-up. */
 #include "client/data/read/plan.h"
 
-#define STEP_BYTES CFS_MIB
+CFS_LIMIT(STEP_BYTES, CFS_MIB, 4096);
 #define HOLE_MIN CFS_CRC_BLOCK /* smaller holes are filled with zeros */
 
 /* A tracked file is merged in whole blocks. */

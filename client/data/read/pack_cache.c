@@ -5,7 +5,7 @@
 #include "client/core/jobs.h"
 #include "client/data/read/read.h"
 
-#define SLOTS 256u /* 16 MiB */
+CFS_LIMIT(SLOTS, 256u, 1); /* 16 MiB */
 #define THREADS_MAX 8u
 #define UNUSED_MS 30000u
 #define SHARED_WAIT_MS 1000u /* for another file's fetch, which no recall of this file ends */
@@ -33,7 +33,7 @@ struct cfs_pack_cache {
 	pthread_mutex_t lock;
 	pthread_cond_t fetched;
 	struct cfs_jobs *jobs;
-	struct slot slots[SLOTS];
+	struct slot slots[SLOTS_FULL];
 };
 
 static bool is_cacheable(const struct cfs_ext *ext)

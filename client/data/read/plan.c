@@ -3,6 +3,7 @@
 #include "client/data/read/plan.h"
 
 #define PACKED_EXTENTS 3u /* more in one read make it worth fetching their blocks */
+CFS_LIMIT(PIECES_MAX, CFS_DATA_FETCH_MAX, 1);
 
 struct cfs_read_view cfs_plan_view(const struct cfs_data *d, bool with_cache)
 {
@@ -86,7 +87,7 @@ int cfs_plan_make(struct cfs_data *d, struct cfs_read_view view, const struct cf
 
 	p->n_fetches = p->n_cached = 0;
 	p->end = at->pos;
-	while (!rc && p->end < at->end && cfs_max(p->n_fetches, p->n_cached) < CFS_DATA_FETCH_MAX) {
+	while (!rc && p->end < at->end && cfs_max(p->n_fetches, p->n_cached) < PIECES_MAX) {
 		const uint64_t pos = p->end;
 		const struct cfs_read_segment s = cfs_plan_segment(view, pos, at->end);
 		struct cfs_data_fetch *f = &p->fetches[p->n_fetches];

@@ -15,6 +15,7 @@
 #define UNREAD_MS 30000u /* then the batches of a stream that has stopped are freed */
 #define UNREAD_SHORT_MS 1000u /* the same while memory is short */
 #define SPARE_MS 3000u /* then a free buffer is unmapped */
+CFS_LIMIT(PIECES_MAX, CFS_DATA_FETCH_MAX, 1); /* of a batch */
 
 enum state { STATE_QUEUED, STATE_FETCHING, STATE_DONE };
 
@@ -65,7 +66,7 @@ bool cfs_read_batch_add(struct cfs_read_batch *batch, const struct cfs_ext *ext,
 		obj_off = cfs_min(obj_off, last->obj_off);
 	}
 	if (others + padded(end - obj_off) > CFS_READ_BATCH_BYTES ||
-	    (!joins && batch->n == CFS_DATA_FETCH_MAX))
+	    (!joins && batch->n == PIECES_MAX))
 		return false;
 	batch->n += !joins;
 	batch->pieces[batch->n - 1] =

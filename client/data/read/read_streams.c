@@ -2,17 +2,21 @@
 /* read_streams.c - see read_streams.h. */
 #include "client/data/read/read_streams.h"
 
+#include "base/limit.h"
+
 #include <stdlib.h>
 
-/* A run from the start of a file is probably a read of all of it, and gains speed faster. */
-#define HEAD_RUN_BYTES (192u << 10)
+CFS_LIMIT(
+	BLOCK_SHIFT, 16u,
+	12); /* A run from the start of a file is probably a read of all of it, and gains speed faster. */
+#define HEAD_RUN_BYTES (3u << BLOCK_SHIFT)
 #define HEAD_RAMP 4u
 /* Elsewhere, one long read(2) or the faults of one mapped sample must not start a stream. */
-#define RUN_BYTES (512u << 10)
+#define RUN_BYTES (8u << BLOCK_SHIFT)
 #define RUN_READS 4u
-#define RAMP_UNIT (256u << 10)
+#define RAMP_UNIT (4u << BLOCK_SHIFT)
 /* Until then, a scan in small reads gets the rest of a block. */
-#define BLOCK_BYTES (64u << 10)
+#define BLOCK_BYTES (1u << BLOCK_SHIFT)
 #define SCAN_READS 3u
 #define KERNEL_FIRST_BYTES (16u << 10) /* its first window, for a small read at offset 0 */
 #define REORDER_READS 8u /* by which concurrent reads may overtake each other */

@@ -8,6 +8,7 @@
 
 #define WHOLE_STREAM CFS_STREAMS_MAX
 #define SKIMMED_MAX 2u /* then small files are fetched as they are read, until one is read fully */
+CFS_LIMIT(BATCH_BYTES, CFS_READ_BATCH_BYTES, 8192);
 
 struct cfs_readahead_state {
 	struct cfs_streams streams;
@@ -39,7 +40,7 @@ static bool add_range(struct cfs_data *d, struct cfs_read_batch *batch, struct c
 			return false;
 		if (s.source != CFS_FROM_OBJECT || cfs_plan_prefers_block(&s.ext))
 			continue;
-		s.end = cfs_min(s.end, pos + CFS_READ_BATCH_BYTES);
+		s.end = cfs_min(s.end, pos + BATCH_BYTES);
 		while (!cfs_read_batch_add(batch, &s.ext,
 					   s.ext.obj_off + (uint32_t)(pos - s.ext.off),
 					   (uint32_t)(s.end - pos)))
@@ -65,7 +66,7 @@ static void issue_sequential(struct cfs_data *d, struct cfs_stream *s, struct cf
 			     uint64_t from, uint64_t to)
 {
 	for (; from < to; s->issued = from = batch->position) {
-		batch->position = cfs_min(to, cfs_align_up(from + 1, CFS_READ_BATCH_BYTES));
+		batch->position = cfs_min(to, from - from % BATCH_BYTES + BATCH_BYTES);
 		if (!add_unread(d, batch, (struct cfs_range){ from, batch->position }) ||
 		    !submit(d, batch))
 			return;
@@ -101,7 +102,7 @@ static void release_passed(struct cfs_data *d, struct cfs_stream *s, unsigned sl
 
 static bool is_small(const struct cfs_data *d)
 {
-	return cfs_stored(d)->size <= CFS_READ_BATCH_BYTES;
+	return cfs_stored(d)->size <= BATCH_BYTES;
 }
 
 /* A program that has the file open for writing reads pages of it, as a database does. */

@@ -5,7 +5,7 @@
 #include "client/data/read/plan.h"
 #include "client/data/read/read_pool.h"
 
-#define NEAR 512u /* extents before and after one that may share its blocks */
+CFS_LIMIT(NEAR, 512u, 1); /* extents before and after one that may share its blocks */
 #define MAP_UNIT ((uint64_t)CFS_DATA_EXTENTS_ASK * CFS_OBJECT_MAX) /* what one reply can cover */
 
 /* Caches what extent @e shows of the blocks of @f. False: the cache has no space for it. */
@@ -221,6 +221,7 @@ int cfs_read_step(struct cfs_data *d, struct cfs_read_cursor *at)
 	struct cfs_read_plan plan;
 	int rc;
 
+	CFS_TEST_ASSERT(cfs_lease_mode(d) != CFS_LEASE_NONE);
 	at->in_scan = cfs_readahead_in_scan(d);
 	rc = cfs_plan_make(d, cfs_plan_view(d, true), at, &plan);
 	if (rc || plan.end == at->pos)

@@ -5,13 +5,13 @@
 #include "client/data/recall/recall.h"
 #include "client/data/writeback/detach.h"
 
-#define EXCL_IDLE_MS 60000u
+CFS_LIMIT(EXCL_IDLE_MS, 60000u, 1000);
 #define ASKED_IDLE_MS 1000u
-#define SCAN_ASKS 4u /* questions about idle files that suggest a scan */
+CFS_LIMIT(SCAN_ASKS, 4u, 1); /* questions about idle files that suggest a scan */
 #define CROWDED_IDLE_MS 1000u /* files that are used again at once stay, however many there are */
 #define UNCROWD_MS 300u /* between two passes over all files */
-#define SAMPLE 1024u /* files whose age stands for that of all */
-#define IDLE_LOOKS 65536u /* files that one heartbeat looks at */
+CFS_LIMIT(SAMPLE, 1024u, 1); /* files whose age stands for that of all */
+CFS_LIMIT(IDLE_LOOKS, 65536u, 8); /* files that one heartbeat looks at */
 
 static bool is_in_use(const struct cfs_data *d)
 {
@@ -207,7 +207,7 @@ static int youngest_last(const void *a, const void *b)
 }
 
 struct sample {
-	uint32_t n, age_ms[SAMPLE];
+	uint32_t n, age_ms[SAMPLE_FULL];
 };
 
 static bool add_age(struct cfs_data *d, void *arg)

@@ -5,8 +5,9 @@
  */
 #include "client/data/recall/recall.h"
 
-#define SAVE_ROUNDS 4u /* of a reader's recall, in which writes are let past all the time */
-#define WRITE_ROUNDS 8u /* of a writer's recall, after which write(2) has to wait for its end */
+CFS_LIMIT(SAVE_ROUNDS, 4u, 1); /* of a reader's recall, in which writes are let past all the time */
+CFS_LIMIT(WRITE_ROUNDS, 8u,
+	  1); /* of a writer's recall, after which write(2) has to wait for its end */
 #define RETRY_MIN_MS 50u
 #define RETRY_MAX_MS 1000u
 #define TRUNCATION_WAIT_MS 100u
@@ -227,6 +228,7 @@ static uint8_t break_lease(struct cfs_client *c, uint64_t ino, enum cfs_lease_mo
 	cfs_recall_begin(d);
 	answer = lower_recalled(d, to, cause) ? 0 : CFS_BRKR_DECLINED;
 	cfs_recall_end(d);
+	CFS_TEST_ASSERT(cause == DECLINABLE || cfs_lease_mode(d) <= to);
 	answer |= d->n_open ? CFS_BRKR_OPEN : 0;
 	cfs_data_unlock_put(&d);
 	return answer;

@@ -17,7 +17,7 @@
 #include "client/data/write/write_i.h"
 #include "client/data/writeback/job_i.h"
 
-#define ROUNDS_MAX	16u	/* READs that took a lease while the pages went */
+CFS_LIMIT(ROUNDS_MAX, 16u, 1); /* READs that took a lease while the pages went */
 #define UNSTAGED_MS	250u	/* after the leader has refused to stage a write */
 #define PATCH_MAX	1024u	/* longer first writes are likely to be followed by others */
 

@@ -11,7 +11,8 @@
 #include "client/data/writeback/job_i.h"
 #include "client/data/writeback/senders.h"
 
-#define COMMITS_MAX 4u
+CFS_LIMIT(COMMITS_MAX, 4u, 1);
+CFS_LIMIT(ITEMS_MAX, CFS_COMMIT_MAX, 1);
 
 static uint32_t item_len(const struct cfs_data_commit *ci)
 {
@@ -142,7 +143,7 @@ static unsigned take(struct cfs_commit_queue *q, struct cfs_data_commit **v, uin
 	uint32_t len = sizeof(struct cfs_commit_req);
 	unsigned n = 0;
 
-	while (!cfs_list_empty(&q->commit_list) && n < CFS_COMMIT_MAX) {
+	while (!cfs_list_empty(&q->commit_list) && n < ITEMS_MAX) {
 		struct cfs_data_commit *ci = cfs_list_first(&q->commit_list, struct cfs_data_commit, link);
 
 		if (len + item_len(ci) > CFS_BODY_MAX || (n && ci->session != v[0]->session))
@@ -185,7 +186,7 @@ static void turn(struct cfs_commit_queue *q)
 /* commit_lock held */
 static void queue(struct cfs_commit_queue *q, struct cfs_data_commit *ci)
 {
-	CFS_ASSERT(ci->n_ext <= CFS_DATA_COMMIT_EXTENTS && ci->inline_len <= CFS_INLINE_MAX);
+	CFS_ASSERT(ci->n_ext <= CFS_DATA_COMMIT_EXTENTS_FULL && ci->inline_len <= CFS_INLINE_MAX);
 	CFS_ASSERT(cfs_shard_of(ci->ino) == q->mds);
 	ci->done = false;
 	cfs_list_add_tail(&q->commit_list, &ci->link);
@@ -225,7 +226,7 @@ static uint32_t send_begun(void *arg)
 
 void cfs_data_commit_alone(struct cfs_data_ctx *g, struct cfs_data_commit *ci)
 {
-	CFS_ASSERT(ci->n_ext <= CFS_DATA_COMMIT_EXTENTS && ci->inline_len <= CFS_STAGE_LARGE_MAX);
+	CFS_ASSERT(ci->n_ext <= CFS_DATA_COMMIT_EXTENTS_FULL && ci->inline_len <= CFS_STAGE_LARGE_MAX);
 	send_request(g, &ci, 1, (uint32_t)sizeof(struct cfs_commit_req) + item_len(ci));
 	if (!ci->rc && ci->flags & CFS_CI_STAGE)
 		stat_add(g, bytes_written_net, ci->inline_len);

@@ -5,7 +5,7 @@
  * A round is what is committed together: objects of one or several inodes. Each is sent when the next one is begun, so
  * that bytes are read and checksummed here while the targets write those before; when no buffer is free, the oldest one is used again as soon
  * as its objects have been written. An object belongs to one inode. Long
- * ranges are cut where the file's offset is a multiple of CFS_OBJECT_MAX, so that rewriting replaces whole
+ * ranges are cut where the file's offset is a multiple of the object size, so that rewriting replaces whole
  * objects; short scattered ranges of a file are packed together, an extent each. An object that cannot be written to
  * all its targets is written again under another name to another placement group; the rest of it is garbage, which servers find.
  * A long piece is sent straight from the cache file. If that fails, as when it is overwritten on the way, it is read into its buffer.
@@ -25,14 +25,14 @@
 
 #include <unistd.h>
 
-#define OBJECTS_MAX	64u		/* in a round */
+CFS_LIMIT(OBJECTS_MAX, 64u, 2); /* in a round */
 #define BUFS_MAX	CFS_WRITE_WINDOW_MAX
 #define CALLS_MAX	CFS_FLIGHT_MAX
-#define PIECES_MAX	CFS_DATA_COMMIT_EXTENTS
+CFS_LIMIT(PIECES_MAX, 4096u, 2);
 #define ATTEMPTS_MAX	8u		/* placement groups tried for an object */
 #define ABANDONS_MAX	32u		/* ... while this client itself gives up on their targets */
 #define CODED_ATTEMPTS	6u		/* of those; then it is replicated, which needs fewer targets */
-#define SMALL_PIECE	(1u << 20)	/* packed together */
+CFS_LIMIT(SMALL_PIECE, 1u << 20, 1024); /* packed together */
 #define TRIM_MS		10000u
 #define BUFFER_SLICE_MS	500u		/* between looks at softerr's timeout */
 #define ALIGN		4096u
@@ -75,7 +75,7 @@ struct cfs_data_objects {
 	unsigned char *bufs[BUFS_MAX];	/* buffer number n is the (n % BUFS_MAX)th */
 	uint32_t first_buf, end_buf;
 	uint32_t used;		/* bytes of the last buffer */
-	struct object objects[OBJECTS_MAX];
+	struct object objects[OBJECTS_MAX_FULL];
 	unsigned n_objects, n_ready;	/* n_ready: checksummed, and sent if there was room in the flight */
 	unsigned n_written;	/* the first ones, of which the buffer has been used again */
 	unsigned n_settled;	/* and of those, the first whose extents their job has */
@@ -83,7 +83,7 @@ struct cfs_data_objects {
 	struct cfs_call calls[CALLS_MAX];
 	int rc[CALLS_MAX];
 	unsigned n_calls;
-	struct piece pieces[PIECES_MAX];
+	struct piece pieces[PIECES_MAX_FULL];
 	uint32_t n_pieces;
 };
 
@@ -218,7 +218,7 @@ static bool leave_in_slab(struct object *obj, struct cfs_cache_slab *slab, uint3
 	}
 	obj->slab = slab;
 	obj->file = cfs_slab_export(slab, off, len, obj->write.crcs);
-	if (cfs_object_pool(obj->layout, len) != CFS_POOL_REPLICATED)
+	if (cfs_data_object_pool(obj->layout, len) != CFS_POOL_REPLICATED)
 		memcpy(obj->data, cfs_slab_bytes(slab, off), len);
 	return true;
 }
@@ -229,7 +229,7 @@ static bool leave_in_file(struct object *obj, uint32_t len, uint64_t off)
 	struct cfs_data *d = obj->job->d;
 	struct cfs_cache_slab *slab = cfs_content_slab(d, off, off + len);
 	struct cfs_file_range file = { .fd = -1, .len = len, .off = off };
-	bool coded = cfs_object_pool(obj->layout, len) != CFS_POOL_REPLICATED;
+	bool coded = cfs_data_object_pool(obj->layout, len) != CFS_POOL_REPLICATED;
 
 	if (slab)
 		return leave_in_slab(obj, slab, len, off);
@@ -261,7 +261,7 @@ static struct cfs_object_source source_of(const struct object *obj, unsigned att
 {
 	return (struct cfs_object_source){
 		.ino = obj->ino, .data = obj->data, .len = obj->len, .file = obj->file, .scratch = obj->scratch,
-		.pool = attempt < CODED_ATTEMPTS ? cfs_object_pool(obj->layout, obj->len) : CFS_POOL_REPLICATED,
+		.pool = attempt < CODED_ATTEMPTS ? cfs_data_object_pool(obj->layout, obj->len) : CFS_POOL_REPLICATED,
 	};
 }
 
@@ -403,7 +403,7 @@ static bool recycle(struct cfs_data_objects *o)
 		if (bad || !obj->write.n_calls || !cfs_object_write_reached_all(o->g->c, &obj->write))
 			return false;	/* the end of the round sees to it, and needs its bytes */
 		mark_written(o->g, obj);
-		if (obj->len == CFS_OBJECT_MAX) {
+		if (obj->len == cfs_object_bytes()) {
 			const unsigned window = cfs_write_window_adapt(&o->g->wb.write_window, cfs_boot_ns() - obj->sent_ns);
 
 			/* Slabs hold what is in flight, what waits for its COMMIT, and what is being written. */
@@ -457,9 +457,9 @@ static unsigned char *room(struct cfs_data_objects *o, uint32_t len)
 	uint32_t at = (uint32_t)cfs_align_up(o->used, ALIGN);
 
 	/* a short object's scratch area is longer than its share of the buffer's */
-	if (last && last->len < 32 * CFS_OBJECT_SCRATCH_EXTRA && cfs_object_pool(last->layout, last->len) != CFS_POOL_REPLICATED)
+	if (last && last->len < 32 * CFS_OBJECT_SCRATCH_EXTRA && cfs_data_object_pool(last->layout, last->len) != CFS_POOL_REPLICATED)
 		at += CFS_OBJECT_SCRATCH_EXTRA;
-	if (o->first_buf == o->end_buf || at + len > CFS_OBJECT_MAX) {
+	if (o->first_buf == o->end_buf || at + len > cfs_object_bytes()) {
 		if (!add_buffer(o))
 			return NULL;
 		at = 0;
@@ -476,11 +476,11 @@ static struct object *object_for(struct cfs_data_objects *o, struct cfs_data_job
 
 	if (o->n_pieces == PIECES_MAX)
 		return NULL;
-	if (last && last->job == j && !last->file.len && len < SMALL_PIECE && last->len + len <= CFS_OBJECT_MAX &&
-	    o->used + len <= CFS_OBJECT_MAX)
+	if (last && last->job == j && !last->file.len && len < SMALL_PIECE && last->len + len <= cfs_object_bytes() &&
+	    o->used + len <= cfs_object_bytes())
 		return last;
 	/* a long round ends rather than go on with objects that are not sent at once */
-	if (o->n_objects == OBJECTS_MAX || ((o->n_settled || cfs_object_pool(j->pool, len) != CFS_POOL_REPLICATED) &&
+	if (o->n_objects == OBJECTS_MAX || ((o->n_settled || cfs_data_object_pool(j->pool, len) != CFS_POOL_REPLICATED) &&
 					    o->n_calls + 2 * cfs_object_calls_max(j->pool) > CALLS_MAX))
 		return NULL;
 	send_ready(o, true);
@@ -508,7 +508,7 @@ bool cfs_data_objects_add(struct cfs_data_objects *o, struct cfs_data_job *j, bo
 
 	while (!j->rc && cfs_rangeset_next(j->flight, j->pos, &r)) {
 		uint64_t off = cfs_max(r.off, j->pos);
-		uint32_t len = (uint32_t)cfs_min(r.end - off, CFS_OBJECT_MAX - off % CFS_OBJECT_MAX);
+		uint32_t len = (uint32_t)cfs_min(r.end - off, cfs_object_rest(off));
 		struct object *obj;
 
 		if (cfs_data_job_full(j))
@@ -642,7 +642,7 @@ uint32_t cfs_data_objects_ready(struct cfs_data_objects *o, struct cfs_data_job 
 int cfs_data_object_put(struct cfs_data_ctx *g, uint64_t ino, enum cfs_pool_id layout, const void *buf, uint32_t len,
 			struct cfs_extent *ret_ext, uint64_t *ret_map_epoch)
 {
-	bool coded = cfs_object_pool(layout, len) != CFS_POOL_REPLICATED;
+	bool coded = cfs_data_object_pool(layout, len) != CFS_POOL_REPLICATED;
 	int err = cfs_target_check_writable(g->c);
 	struct object *obj;
 

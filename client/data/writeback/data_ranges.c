@@ -9,19 +9,21 @@
 #include "client/data/writeback/job_i.h"
 #include "client/data/writeback/write_streams.h"
 
-#define EXTENTS_MAX 1024u
-#define STAGED_EXTENTS_MAX 16u
-#define WRITE_BEHIND_BYTES (CFS_OBJECT_MAX / 2) /* a flusher starts, while writers fill the rest */
+CFS_LIMIT(EXTENTS_MAX, 1024u, 1);
+CFS_LIMIT(STAGED_EXTENTS_MAX, 16u, 1);
+CFS_LIMIT(WRITE_BEHIND_BYTES, CFS_OBJECT_MAX / 2,
+	  1024); /* a flusher starts, while writers fill the rest */
 #define ASK_PAUSE_MIN_MS 2u /* after a refusal or a recall; doubled each time */
 #define ASK_PAUSE_MAX_MS 1000u
-#define WORTHWHILE_WRITES 32u /* under one lease: the pause starts anew */
+CFS_LIMIT(WORTHWHILE_WRITES, 32u, 1); /* under one lease: the pause starts anew */
 #define RETRY_MS 1000u
 
 struct batch {
 	uint64_t granted_bytes; /* of the space grant */
 	uint32_t n_extents;
 	bool kill_priv;
-	struct cfs_extent extents[EXTENTS_MAX]; /* their objects are filled in for each attempt */
+	struct cfs_extent
+		extents[EXTENTS_MAX_FULL]; /* their objects are filled in for each attempt */
 	unsigned char bytes[CFS_OBJECT_MAX]; /* cfs_dirty_batched(d) are in use */
 };
 
@@ -399,6 +401,8 @@ static void add_to_batch(struct cfs_data *d, const struct cfs_range_write *w)
 	struct cfs_extent *last =
 		b->n_extents > d->wb.ranges->flushing ? &b->extents[b->n_extents - 1] : NULL;
 
+	CFS_TEST_ASSERT(cfs_lease_mode(d) == CFS_LEASE_NONE &&
+			!overlaps_batch(b, w->off, w->off + w->len));
 	if (!last || cfs_le64_to_cpu(last->file_off) + cfs_le32_to_cpu(last->len) != w->off) {
 		last = &b->extents[b->n_extents++];
 		*last = (struct cfs_extent){ .file_off = cfs_cpu_to_le64(w->off),

@@ -2,10 +2,10 @@
 /* data_stage.c - a small write-back in one round trip. */
 #include "client/data/writeback/job_i.h"
 
-#define EXTENTS_MAX 16u
+CFS_LIMIT(EXTENTS_MAX, 16u, 1);
 
 struct staged_object {
-	struct cfs_extent ext[EXTENTS_MAX];
+	struct cfs_extent ext[EXTENTS_MAX_FULL];
 	unsigned char data[CFS_STAGE_MAX];
 };
 

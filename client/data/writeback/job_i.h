@@ -41,9 +41,9 @@ static inline uint64_t cfs_data_older_epoch(uint64_t a, uint64_t b)
 {
 	return a && b ? cfs_min(a, b) : a | b;
 }
-#define CFS_DATA_COMMIT_EXTENTS 4096u
-#define CFS_DATA_COMMIT_BYTES \
-	(64ull << 20) /* at most in objects of a file that are not committed */
+CFS_LIMIT(CFS_DATA_COMMIT_EXTENTS, 4096u, 1);
+CFS_LIMIT(CFS_DATA_COMMIT_BYTES, 64ull << 20,
+	  1024); /* at most in objects of a file that are not committed */
 /* all of one metadata shard */
 void cfs_data_commit(struct cfs_data_ctx *g, struct cfs_data_commit **v, unsigned n);
 /*

@@ -3,15 +3,15 @@
 #include "client/data/writeback/write_window.h"
 
 #include "base/base.h"
-
-#include <claudefs/wire.h>
+#include "client/data/object_size.h"
 
 #define GROW_BELOW 3u /* round trips for one object; more means that it has waited in a queue */
 #define SHRINK_ABOVE 4u
 
 void cfs_write_window_init(struct cfs_write_window *w, uint64_t max_bytes)
 {
-	const uint64_t fit = cfs_min(max_bytes / CFS_OBJECT_MAX, (uint64_t)CFS_WRITE_WINDOW_MAX);
+	const uint64_t fit =
+		cfs_min(max_bytes / cfs_object_bytes(), (uint64_t)CFS_WRITE_WINDOW_MAX);
 
 	*w = (struct cfs_write_window){ .objects = CFS_WRITE_WINDOW_MIN,
 					.max = cfs_max((unsigned)fit, CFS_WRITE_WINDOW_MIN) };

@@ -6,9 +6,11 @@
 #ifndef CFS_CLIENT_DATA_WRITEBACK_WRITE_WINDOW_H
 #define CFS_CLIENT_DATA_WRITEBACK_WRITE_WINDOW_H
 
+#include "base/limit.h"
+
 #include <stdint.h>
 
-#define CFS_WRITE_WINDOW_MIN 8u /* objects of 4 MiB */
+CFS_LIMIT(CFS_WRITE_WINDOW_MIN, 8u, 2); /* objects of 4 MiB */
 #define CFS_WRITE_WINDOW_MAX 64u
 
 struct cfs_write_window {

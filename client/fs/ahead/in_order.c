@@ -5,17 +5,18 @@
  * of them is the marker, whose open starts the next step. A scan ends unless that open comes in
  * its turn, so a shuffled order fetches next to nothing.
  */
+#include "base/limit.h"
 #include "client/core/batch.h"
 #include "client/data/data_warm.h"
 #include "client/fs/ahead/prefetch.h"
 #include "client/fs/ahead/scans_i.h"
 
 #define STEP_FILES_MIN 2u
-#define STEP_FILES_MAX 32u /* two steps are under way: 64 files for each round trip */
+CFS_LIMIT(STEP_FILES_MAX, 32u, 2); /* two steps are under way: 64 files for each round trip */
 #define GROWTH 4u
 #define STEP_PAGES_MAX 2u
 
-_Static_assert(STEP_FILES_MAX < CFS_BATCH_MAX, "the first step also leases the marker");
+static_assert(STEP_FILES_MAX_FULL < CFS_BATCH_MAX, "the first step also leases the marker");
 
 struct step {
 	struct cfs_scan_progress *progress;

@@ -2,6 +2,7 @@
 /* prefetch.c - the policies: which events pay for a step of scans_i.h, and what it fetches. */
 #include "client/fs/ahead/prefetch.h"
 
+#include "base/limit.h"
 #include "client/core/batch.h"
 #include "client/data/data_warm.h"
 #include "client/fs/ahead/scans_i.h"
@@ -14,9 +15,7 @@
 
 #define FIRST_PRICE 3u
 #define PAGE_TIMEOUT_MS 10000u
-#define SMALL_ENTRIES_MAX 256u
-
-/*
+CFS_LIMIT(SMALL_ENTRIES_MAX, 256u, 4); /*
  * WHOLE fetches all entries, so that BPF can answer for names that were never looked up. Under the
  * same lease, it fetches them again only when the misses have cost about as much.
  */
@@ -206,14 +205,14 @@ void cfs_prefetch_attr_missed(struct cfs_client *c, uint64_t dir)
  * In a small directory, such as a Python package, it begins sooner and also fetches their data. The
  * mount pays for that from a budget, which only the use of such data restores.
  */
-#define FILES_PRICE 8u
+CFS_LIMIT(FILES_PRICE, 8u, 1);
 #define FILES_SMALL_ENTRIES 128u
 #define FILES_SMALL_PRICE 2u
 #define FILES_DATA_MAX (128u << 10) /* Of a larger file, a program may want only the header. */
 #define FILES_BUDGET_BYTES (8 * (int64_t)CFS_MIB)
 #define FILES_REFUND 2 /* times the size of a prefetched file that is opened */
 #define FILES_GRANT_DIVISOR 16 /* of the size of any other, so that prefetching can begin again */
-#define FILES_ENTRIES 256u
+CFS_LIMIT(FILES_ENTRIES, 256u, 4);
 #define FILES_REST_NS (60 * CFS_NSEC_PER_SEC) /* after the end of a directory, or a failure */
 #define ENTRY_MIN_BYTES (sizeof(struct cfs_dirent) + sizeof(struct cfs_attr) + 8)
 
@@ -221,7 +220,7 @@ struct small_files {
 	struct cfs_dir_page page;
 	uint64_t intents_mark;
 	unsigned n;
-	uint64_t inos[FILES_ENTRIES];
+	uint64_t inos[FILES_ENTRIES_FULL];
 };
 
 static void cache_small_file(struct cfs_client *c, struct cfs_dir_page *page, const char *name,

@@ -6,10 +6,11 @@
 #ifndef CFS_CLIENT_PREFETCH_H
 #define CFS_CLIENT_PREFETCH_H
 
+#include "base/limit.h"
 #include "client/core/client.h"
 
 /* Fewer entries without attributes are not worth a scan. */
-#define CFS_PREFETCH_ATTRS_MIN 8u
+CFS_LIMIT(CFS_PREFETCH_ATTRS_MIN, 8u, 1);
 
 struct cfs_prefetch;
 

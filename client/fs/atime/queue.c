@@ -3,6 +3,7 @@
 #include "client/fs/atime/queue.h"
 
 #include "base/htable.h"
+#include "base/limit.h"
 #include "base/log.h"
 #include "client/fs/parts.h"
 
@@ -13,7 +14,7 @@
 #define QUEUED_MAX 262144u /* 22 MiB */
 #define TIMEOUT_MS 5000u
 /* So many batches go at once between two heartbeats. Each further one collects for a while. */
-#define PROMPT_BATCHES 8u
+CFS_LIMIT(PROMPT_BATCHES, 8u, 1);
 #define COLLECT_NS (50 * CFS_NSEC_PER_MSEC)
 
 struct access {

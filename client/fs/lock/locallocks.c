@@ -18,6 +18,7 @@
 #include "base/backoff.h"
 #include "base/cond.h"
 #include "base/htable.h"
+#include "base/limit.h"
 #include "base/log.h"
 #include "client/core/client.h"
 #include "client/core/interrupt.h"
@@ -31,10 +32,10 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#define FILES_MAX 65536u /* more are the server's */
+CFS_LIMIT(FILES_MAX, 65536u, 1); /* more are the server's */
 #define IDLE_MS \
 	5000u /* without a lock, then the lease goes back: when we die others wait for its end */
-#define IDLE_BATCH (CFS_LOCK_TELL_MAX / 2) /* files; each needs a RETURN, and its locks */
+CFS_LIMIT(IDLE_BATCH, CFS_LOCK_TELL_MAX / 2, 1); /* files; each needs a RETURN, and its locks */
 #define QUIET_MIN_MS 1000u /* after a recall or refusal no lease is asked for, doubled each time */
 #define QUIET_MAX_MS 16000u
 #define LOOK_MS 20u /* how often a waiting thread looks whether it may give up */
@@ -923,7 +924,7 @@ static void returned_idle(struct cfs_locallocks *l, struct cfs_lockfile *f, int 
 /* leases that nobody needed for a while, as many as go into one request; false: there are no more */
 static bool return_idle(struct cfs_locallocks *l, uint32_t shard, uint64_t now_ns)
 {
-	struct cfs_lockfile *f, *files[IDLE_BATCH];
+	struct cfs_lockfile *f, *files[IDLE_BATCH_FULL];
 	struct cfs_lock_req items[CFS_LOCK_TELL_MAX];
 	unsigned n = 0, n_items = 0;
 	bool more = false;

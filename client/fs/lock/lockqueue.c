@@ -2,8 +2,12 @@
 /* lockqueue.c - see lockqueue.h. */
 #include "client/fs/lock/lockqueue.h"
 
+#include "base/limit.h"
 #include "client/core/client.h"
 #include "client/fs/lock/lockstate.h"
+
+CFS_LIMIT(WINDOW_MAX, CFS_LOCK_WINDOW_MAX,
+	  4); /* Three quarters of it bound a detectable deadlock. */
 
 static bool holds_locks(struct cfs_client *c, const struct cfs_lock_waiter *w)
 {
@@ -53,7 +57,7 @@ static void end_turns(struct cfs_client *c, const struct cfs_lock_window *window
 void cfs_lockqueue_schedule(struct cfs_client *c, struct cfs_list *waiters, unsigned credits,
 			    struct cfs_lock_window *ret_window)
 {
-	unsigned size = cfs_min(cfs_max(credits / 8 * 7, 1u), CFS_LOCK_WINDOW_MAX), n_starved = 0;
+	unsigned size = cfs_min(cfs_max(credits / 8 * 7, 1u), WINDOW_MAX), n_starved = 0;
 	uint64_t now_ns = cfs_boot_ns();
 	struct cfs_list *pos;
 

@@ -3,9 +3,13 @@
 #include "client/fs/lock/locktab.h"
 
 #include "base/base.h"
+#include "base/limit.h"
+#include "base/test_assert.h"
 
 #include <errno.h>
 #include <stdlib.h>
+
+CFS_LIMIT(LOCKS_MAX, CFS_LOCKTAB_MAX, 4);
 
 void cfs_locktab_free(struct cfs_locktab *t)
 {
@@ -62,7 +66,7 @@ int cfs_locktab_room(struct cfs_locktab *t)
 
 	if (t->n + 2 <= t->cap)
 		return 0;
-	if (t->n + 2 > CFS_LOCKTAB_MAX)
+	if (t->n + 2 > LOCKS_MAX)
 		return -ENOSPC;
 	v = realloc(t->v, cap * sizeof(*t->v));
 	if (!v)
@@ -70,6 +74,22 @@ int cfs_locktab_room(struct cfs_locktab *t)
 	t->v = v;
 	t->cap = cap;
 	return 0;
+}
+
+/* Whether the owner of @want has exactly that in its range. */
+static bool shows(const struct cfs_locktab *t, const struct cfs_held_lock *want)
+{
+	unsigned n = 0;
+
+	for (const struct cfs_held_lock *l = t->v; l < t->v + t->n; l++) {
+		if (l->owner != want->owner || l->space != want->space || l->start > want->end ||
+		    l->end < want->start)
+			continue;
+		if (l->kind != want->kind || l->start > want->start || l->end < want->end)
+			return false;
+		n++;
+	}
+	return n == (want->kind != CFS_LOCK_UNLOCK);
 }
 
 int cfs_locktab_set(struct cfs_locktab *t, const struct cfs_held_lock *want)
@@ -106,5 +126,6 @@ int cfs_locktab_set(struct cfs_locktab *t, const struct cfs_held_lock *want)
 	}
 	if (lock.kind != CFS_LOCK_UNLOCK)
 		t->v[t->n++] = lock;
+	CFS_TEST_ASSERT(t->n <= t->cap && shows(t, want));
 	return 0;
 }

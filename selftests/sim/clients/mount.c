@@ -37,7 +37,6 @@ static void start_data(struct cfs_client *client)
 		.inval_pages = kernel_inval_pages,
 		.is_blocked = kernel_is_blocked,
 		.changing = changing,
-		.checked = true,
 		.path = cfs_client_path,
 		.dirtied = cfs_client_path_written,
 		.arg = client,
