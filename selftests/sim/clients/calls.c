@@ -8,6 +8,9 @@
 
 #include "client/core/interrupt.h"
 #include "client/data/data_coherence.h"
+#include "client/fs/ahead/ahead.h"
+#include "client/fs/ioctl/file_info.h"
+#include "client/fs/ioctl/file_warm.h"
 #include "client/fs/lock/locks.h"
 #include "client/fs/parts.h"
 #include "client/fs/volume.h"
@@ -50,6 +53,8 @@ static int end(struct process *p, int err)
 			task_wait(p, NEVER);
 		err = p->lock_result;
 	}
+	/* As after a fatal signal, the call may still take effect, and the program ends. */
+	p->dying |= err == ETIMEDOUT && p->mount->timeout_ms;
 	p->request = 0;
 	trace("%s returns %d", p->call, err);
 	cfs_sim_trace_add(world.sim, (uint64_t)err);
@@ -104,17 +109,23 @@ static int end_change(struct process *p, uint64_t ino, int err)
 int sys_lookup(struct process *p, uint64_t dir, const char *name, uint64_t *ret_ino)
 {
 	struct dentry *dentry = kernel_dentry(dir, name);
+	const bool revalidates = uses(USE_RARE_CALLS) && one_in(8); /* as after ESTALE */
 	struct cfs_entry entry;
+	struct cfs_op *op;
 	int err;
 
-	if (now() < dentry->until_ns) {
+	if (now() < dentry->until_ns && !revalidates) {
 		reach(SAW_CACHED_ENTRY);
 		*ret_ino = dentry->ino;
 		return 0;
 	}
 	pthread_rwlock_rdlock(&kernel_inode(dir)->lock);
-	err = cfs_fs_lookup(begin(p, "lookup", dir), dir, name, CFS_LOOKUP_STORED, &entry);
-	if (!err) {
+	op = begin(p, "lookup", dir);
+	op->retry = revalidates;
+	err = cfs_fs_lookup(op, dir, name, CFS_LOOKUP_STORED, &entry);
+	if (!err && name[0] == '.' && name[1] == '.') { /* It has no dentry. */
+		*ret_ino = cfs_attr_ino(&entry.attr);
+	} else if (!err) {
 		kernel_keep_entry(dentry, &entry, p->asked_ns);
 		*ret_ino = dentry->ino;
 	}
@@ -123,38 +134,94 @@ int sys_lookup(struct process *p, uint64_t dir, const char *name, uint64_t *ret_
 	return err;
 }
 
+/* One READDIR request. */
+struct reading {
+	struct cfs_listing listing;
+	const struct process *process;
+	struct listed *listed;
+	uint64_t dir, cookie;
+	unsigned max;
+};
+
 static bool entry_fits(const struct cfs_listing *listing, const char *name)
 {
+	const struct reading *r = cfs_container_of(listing, struct reading, listing);
+
 	(void)name;
-	return listing->n_added < LISTED_MAX;
+	return listing->n_added < r->max;
 }
 
 static void add_entry(struct cfs_listing *listing, const struct cfs_listed *item)
 {
-	cfs_container_of(listing, struct listed, listing)->inos[listing->n_added] = item->ino;
+	struct reading *r = cfs_container_of(listing, struct reading, listing);
+	struct listed_entry *entry = &r->listed->entries[r->listed->n++];
+
+	*entry = (struct listed_entry){ .ino = item->ino, .mode = item->mode };
+	snprintf(entry->name, sizeof(entry->name), "%s", item->name);
+	r->cookie = item->cookie;
+	if (item->entry)
+		kernel_keep_entry(kernel_dentry(r->dir, item->name), item->entry,
+				  r->process->asked_ns);
+}
+
+static int read_entries(struct process *p, struct cfs_fh *fh, struct reading *r)
+{
+	const bool varies = uses(USE_RARE_CALLS);
+	int err;
+
+	r->listing = (struct cfs_listing){ .plus = !varies || !one_in(3),
+					   .speculative = varies && one_in(2),
+					   .fits = entry_fits,
+					   .add = add_entry };
+	r->max = LISTED_MAX - r->listed->n;
+	if (varies)
+		r->max = 1 + pick(cfs_min(r->max, 2u << pick(5)));
+	pthread_rwlock_rdlock(&kernel_inode(r->dir)->lock);
+	err = end(p, cfs_fs_readdir(begin(p, "readdir", r->dir), fh, r->cookie, &r->listing));
+	pthread_rwlock_unlock(&kernel_inode(r->dir)->lock);
+	return err;
 }
 
 int sys_list(struct process *p, uint64_t dir, struct listed *ret_listed)
+{
+	struct reading r = { .process = p, .listed = ret_listed, .dir = dir };
+	struct cfs_fh *fh;
+	int err = end(p, cfs_fs_opendir(begin(p, "opendir", dir), dir, O_RDONLY, &fh));
+
+	if (err)
+		return err;
+	ret_listed->n = 0;
+	do
+		err = read_entries(p, fh, &r);
+	while (!err && r.listing.n_added && ret_listed->n < LISTED_MAX);
+	cfs_fh_put(p->mount->client, fh);
+	return err;
+}
+
+int sys_sync_dir(struct process *p, uint64_t dir)
 {
 	struct cfs_fh *fh;
 	int err = end(p, cfs_fs_opendir(begin(p, "opendir", dir), dir, O_RDONLY, &fh));
 
 	if (err)
 		return err;
-	ret_listed->listing =
-		(struct cfs_listing){ .plus = true, .fits = entry_fits, .add = add_entry };
-	pthread_rwlock_rdlock(&kernel_inode(dir)->lock);
-	err = end(p, cfs_fs_readdir(begin(p, "readdir", dir), fh, 0, &ret_listed->listing));
-	pthread_rwlock_unlock(&kernel_inode(dir)->lock);
+	err = end(p, cfs_fs_fsync(begin(p, "fsync", dir), fh));
 	cfs_fh_put(p->mount->client, fh);
 	return err;
 }
 
-int sys_mkdir(struct process *p, uint64_t dir, const char *name, uint64_t *ret_ino)
+void sys_look_ahead(struct process *p, uint64_t dir, const char *path)
 {
-	struct cfs_mk mk = { .dir = dir, .name = name, .mode = S_IFDIR | 0755 };
+	cfs_ahead_paths(begin(p, "look-ahead", dir)->c, CFS_INO_ROOT, dir, &path, 1);
+	end(p, 0);
+}
+
+int sys_make(struct process *p, struct cfs_mk mk, uint64_t *ret_ino)
+{
+	const uint64_t dir = mk.dir;
+	const char *name = mk.name;
 	struct cfs_entry entry;
-	const int err = cfs_fs_make(begin_change(p, "mkdir", dir), &mk, &entry);
+	const int err = cfs_fs_make(begin_change(p, "make", dir), &mk, &entry);
 
 	kernel_dentry(dir, name)->until_ns = 0;
 	if (!err) {
@@ -162,6 +229,12 @@ int sys_mkdir(struct process *p, uint64_t dir, const char *name, uint64_t *ret_i
 		*ret_ino = cfs_attr_ino(&entry.attr);
 	}
 	return end_change(p, dir, err);
+}
+
+int sys_mkdir(struct process *p, uint64_t dir, const char *name, uint64_t *ret_ino)
+{
+	return sys_make(p, (struct cfs_mk){ .dir = dir, .name = name, .mode = S_IFDIR | 0755 },
+			ret_ino);
 }
 
 int sys_remove(struct process *p, uint64_t dir, const char *name, bool is_dir)
@@ -187,13 +260,73 @@ int sys_link(struct process *p, uint64_t ino, uint64_t dir, const char *name)
 	return end_change(p, dir, err);
 }
 
-int sys_rename(struct process *p, uint64_t dir, const char *from, const char *to)
+/* As in Linux, a dentry moves with its timeout, unless the client has expired the new name. */
+static void move_dentry(struct dentry *to, const struct dentry *from, unsigned n_expiries)
 {
-	const int err = cfs_fs_rename(begin_change(p, "rename", dir), dir, from, dir, to, 0);
+	to->ino = from->ino;
+	to->until_ns = to->n_expiries == n_expiries ? from->until_ns : 0;
+}
 
-	kernel_dentry(dir, from)->until_ns = 0;
-	kernel_dentry(dir, to)->until_ns = 0;
-	return end_change(p, dir, err);
+int sys_rename(struct process *p, uint64_t from_dir, const char *from, uint64_t to_dir,
+	       const char *to, unsigned flags)
+{
+	struct dentry *source = kernel_dentry(from_dir, from), *target = kernel_dentry(to_dir, to);
+	const uint64_t first = cfs_min(from_dir, to_dir), second = cfs_max(from_dir, to_dir);
+	const unsigned source_expiries = source->n_expiries, target_expiries = target->n_expiries;
+	struct dentry replaced;
+	int err;
+
+	if (first != second)
+		pthread_rwlock_wrlock(&kernel_inode(first)->lock);
+	err = cfs_fs_rename(begin_change(p, "rename", second), from_dir, from, to_dir, to, flags);
+	replaced = *target;
+	kernel_drop_attr(kernel_inode(source->ino));
+	kernel_drop_attr(kernel_inode(target->ino));
+	move_dentry(target, source, target_expiries);
+	move_dentry(source, &replaced, source_expiries);
+	if (err)
+		target->until_ns = 0;
+	if (err || !(flags & RENAME_EXCHANGE))
+		source->until_ns = 0;
+	kernel_drop_attr(kernel_inode(first));
+	end_change(p, second, err);
+	if (first != second)
+		pthread_rwlock_unlock(&kernel_inode(first)->lock);
+	return err;
+}
+
+int sys_readlink(struct process *p, uint64_t ino, const char **ret_target)
+{
+	return end(p, cfs_fs_readlink(begin(p, "readlink", ino), ino, ret_target));
+}
+
+int sys_getxattr(struct process *p, uint64_t ino, const char *name, struct iovec *ret_value)
+{
+	struct cfs_op *op = begin(p, "getxattr", ino);
+
+	return end(p, name ? cfs_fs_getxattr(op, ino, name, ret_value) :
+			     cfs_fs_listxattr(op, ino, ret_value));
+}
+
+int sys_setxattr(struct process *p, uint64_t ino, const struct cfs_setxattr *set)
+{
+	return end_change(p, ino, cfs_fs_setxattr(begin_change(p, "setxattr", ino), ino, set));
+}
+
+int sys_set_layout(struct process *p, uint64_t ino, enum cfs_pool_id pool)
+{
+	return end_change(p, ino, cfs_fs_set_layout(begin_change(p, "layout", ino), ino, pool));
+}
+
+int sys_set_immutable(struct process *p, uint64_t ino, bool immutable)
+{
+	return end_change(p, ino,
+			  cfs_fs_set_immutable(begin_change(p, "chattr", ino), ino, immutable));
+}
+
+int sys_statfs(struct process *p, uint64_t ino, struct statvfs *ret_stat)
+{
+	return end(p, cfs_fs_statfs(begin(p, "statfs", ino), ino, ret_stat));
 }
 
 int sys_syncfs(struct process *p)
@@ -275,30 +408,61 @@ static struct open_file opened(struct process *p, const struct cfs_open *open)
 				   .flags = open->flags };
 }
 
-int sys_create(struct process *p, uint64_t dir, const char *name, struct open_file *ret_file)
+static int create(struct process *p, uint64_t dir, const char *name, bool is_retry,
+		  struct open_file *ret_file)
 {
 	struct cfs_mk mk = { .dir = dir, .name = name, .mode = S_IFREG | 0644 };
-	struct cfs_open open = { .flags = O_RDWR | O_CREAT | O_EXCL };
-	const int err = cfs_fs_create(begin_change(p, "create", dir), &mk, &open);
+	struct cfs_open open = { .flags = O_RDWR | (name ? O_CREAT : 0) |
+					  (is_retry || !name ? 0 : O_EXCL) };
+	struct cfs_op *op = begin_change(p, "create", dir);
 	struct cfs_entry entry;
+	int err;
 
-	kernel_dentry(dir, name)->until_ns = 0;
-	if (!err) {
-		cfs_fs_created(&p->op, &mk, &entry);
+	op->retry = is_retry;
+	err = cfs_fs_create(op, &mk, &open);
+	if (name)
+		kernel_dentry(dir, name)->until_ns = 0;
+	if (err)
+		return end_change(p, dir, err);
+	cfs_fs_created(op, &mk, &entry);
+	if (name)
 		kernel_keep_entry(kernel_dentry(dir, name), &entry, p->asked_ns);
-		*ret_file = opened(p, &open);
-	}
-	return end_change(p, dir, err);
+	*ret_file = opened(p, &open);
+	return end_change(p, dir, 0);
+}
+
+int sys_create(struct process *p, uint64_t dir, const char *name, struct open_file *ret_file)
+{
+	return create(p, dir, name, false, ret_file);
+}
+
+int sys_create_again(struct process *p, uint64_t dir, const char *name, struct open_file *ret_file)
+{
+	return create(p, dir, name, true, ret_file);
+}
+
+static int open_and_truncate(struct process *p, uint64_t ino, struct cfs_open *open)
+{
+	struct kernel_inode *inode = kernel_inode(ino);
+	const int err = end(p, cfs_fs_open(begin_change(p, "truncating open", ino), ino, open));
+
+	kernel_drop_attr(inode);
+	if (!err)
+		inode->size = 0;
+	kernel_drop_pages(inode, 0, UINT64_MAX);
+	pthread_rwlock_unlock(&inode->lock);
+	return err;
 }
 
 int sys_open(struct process *p, uint64_t ino, int flags, struct open_file *ret_file)
 {
-	struct cfs_open open = { .flags = flags };
-	const int err = cfs_fs_open(begin(p, "open", ino), ino, &open);
+	struct cfs_open open = { .flags = flags, .unprivileged = p->unprivileged };
+	const int err = flags & O_TRUNC ? open_and_truncate(p, ino, &open) :
+					  end(p, cfs_fs_open(begin(p, "open", ino), ino, &open));
 
 	if (!err)
 		*ret_file = opened(p, &open);
-	return end(p, err);
+	return err;
 }
 
 static uint64_t flock_owner(const struct open_file *file)
@@ -318,6 +482,9 @@ static void *release(void *arg)
 	end(&kernel, 0);
 	cfs_fh_put(kernel.mount->client, file->fh);
 	free(file);
+	/* An unmount must not wait for the end of this task. */
+	threads_destroy_specific();
+	kernel.mount->n_releases--;
 	return NULL;
 }
 
@@ -327,6 +494,7 @@ int sys_close(const struct open_file *file)
 	const int err =
 		end(p, cfs_fs_flush(begin(p, "close", file->inode->ino), file->fh, current->id));
 
+	p->mount->n_releases++;
 	task_start(p->mount, release, memcpy(zeroed(sizeof(*file)), file, sizeof(*file)));
 	return err;
 }
@@ -359,7 +527,7 @@ int sys_fstat(const struct open_file *file, uint64_t *ret_size)
 
 static bool bypasses_pages(const struct open_file *file)
 {
-	return file->flags & (O_DIRECT | O_APPEND);
+	return file->flags & (O_DIRECT | O_APPEND) || current->mount->client->o.cache_none;
 }
 
 static int request_read(const struct open_file *file, void *bytes, size_t size, uint64_t off,
@@ -367,17 +535,20 @@ static int request_read(const struct open_file *file, void *bytes, size_t size, 
 {
 	struct cfs_op *op = begin(file->process, "read", file->inode->ino);
 	void *buffer = cfs_thread_io_buf(op->t);
+	struct cfs_data_loan loan;
 	int64_t n;
 
+	cfs_data_loan_begin(&loan, buffer, size);
 	if (!bypasses_pages(file))
 		cfs_data_pages_locked(file->fh->i->data, off, off + size, true);
 	n = cfs_fs_read(op, file->fh, buffer, size, off, file->flags & O_DIRECT);
 	if (!bypasses_pages(file))
 		cfs_data_pages_locked(file->fh->i->data, off, off + size, false);
 	if (n >= 0) {
-		memset(mempcpy(bytes, buffer, n), 0, size - n);
+		memset(mempcpy(bytes, loan.bytes, n), 0, size - n);
 		*ret_size = n;
 	}
+	cfs_data_loan_end(&loan);
 	return end(file->process, n < 0 ? (int)-n : 0);
 }
 
@@ -446,6 +617,7 @@ static int request_write(const struct open_file *file, const void *bytes, size_t
 		.off = off,
 		.how = (bypasses_pages(file) ? CFS_DATA_DIRECT : 0) |
 		       (file->flags & O_APPEND ? CFS_DATA_APPEND : 0),
+		.unprivileged = file->process->unprivileged,
 	};
 	struct cfs_op *op = begin(file->process, "write", file->inode->ino);
 	const uint32_t loss_mark = cfs_data_loss_mark(file->fh->i->data);
@@ -557,9 +729,38 @@ int sys_truncate(const struct open_file *file, uint64_t size)
 int sys_fallocate(const struct open_file *file, int mode, uint64_t off, uint64_t size)
 {
 	struct cfs_op *op = begin_change(file->process, "fallocate", file->inode->ino);
+	const int err = cfs_fs_fallocate(op, file->fh, mode, (off_t)off, (off_t)size);
+	const bool erases = mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE);
 
-	return end_cut(file, off, off + size,
-		       cfs_fs_fallocate(op, file->fh, mode, (off_t)off, (off_t)size));
+	if (!err && !(mode & FALLOC_FL_KEEP_SIZE))
+		file->inode->size = cfs_max(file->inode->size, off + size);
+	return end_cut(file, erases ? off : 0, erases ? off + size : 0, err);
+}
+
+int sys_seek(const struct open_file *file, uint64_t off, int whence, uint64_t *ret_off)
+{
+	struct cfs_op *op = begin_change(file->process, "seek", file->inode->ino);
+	const int64_t found = cfs_fs_seek(op, file->fh, (off_t)off, whence);
+
+	if (found >= 0)
+		*ret_off = (uint64_t)found;
+	return end_change(file->process, file->inode->ino, found < 0 ? (int)-found : 0);
+}
+
+int sys_warm(const struct open_file *file, uint64_t off, uint64_t end_off)
+{
+	struct cfs_ioc_warm warm = { .offset = off, .end = end_off };
+	struct cfs_op *op = begin(file->process, "warm", file->inode->ino);
+
+	return end(file->process, cfs_fs_file_warm(op, file->inode->ino, &warm));
+}
+
+int sys_file_info(const struct open_file *file)
+{
+	struct cfs_ioc_info info = { .offset = 0 };
+	struct cfs_op *op = begin(file->process, "info", file->inode->ino);
+
+	return end(file->process, cfs_fs_file_info(op, file->inode->ino, &info));
 }
 
 int sys_copy(const struct open_file *from, uint64_t from_off, const struct open_file *to,
@@ -616,4 +817,21 @@ int sys_lock(struct open_file *file, enum lock_call call, short type, bool wait)
 		return end(p, cfs_fs_setlk(op, file->fh, current->id, &range, wait));
 	file->flocked = true;
 	return end(p, cfs_fs_flock(op, file->fh, flock_owner(file), how | (wait ? 0 : LOCK_NB)));
+}
+
+int sys_lock_range(const struct open_file *file, const struct flock *range, bool wait)
+{
+	struct process *p = file->process;
+	struct cfs_op *op =
+		begin(p, range->l_type == F_UNLCK ? "unlock" : "lock", file->inode->ino);
+
+	p->lock_result = CFS_LOCK_PENDING;
+	return end(p, cfs_fs_setlk(op, file->fh, current->id, range, wait));
+}
+
+int sys_test_lock(const struct open_file *file, struct flock *range)
+{
+	struct cfs_op *op = begin(file->process, "lock test", file->inode->ino);
+
+	return end(file->process, cfs_fs_getlk(op, file->fh, current->id, range));
 }

@@ -2,6 +2,9 @@
 /* damage.c - see damage.h. */
 #include "selftests/sim/clients/damage.h"
 
+#include <unistd.h>
+
+#include "client/data/data.h"
 #include "selftests/sim/clients/cluster.h"
 #include "selftests/sim/clients/faults.h"
 #include "server/store/store.h"
@@ -106,6 +109,17 @@ void damage_inject_refusals(struct mount *mount)
 	     in_seconds(refusals_until_ns));
 }
 
+void damage_inject_long_refusals(struct mount *mount)
+{
+	const uint64_t length_ns = faults_last(between(60 * SECOND, 100 * SECOND));
+
+	(void)mount;
+	refusing_targets = UINT32_MAX;
+	refusals_until_ns = cfs_max(refusals_until_ns, now() + length_ns);
+	faults_expose_dirty(length_ns);
+	note("all targets refuse objects until %.3f", in_seconds(refusals_until_ns));
+}
+
 bool damage_refuses_object(struct cfs_store *store)
 {
 	struct cfs_store_stat stat;
@@ -120,6 +134,23 @@ bool damage_refuses_object(struct cfs_store *store)
 	return true;
 }
 
+/* ---- cache files ---- */
+
+void damage_inject_cache_loss(struct mount *mount)
+{
+	if (!mount->ready || is_pod(mount))
+		return;
+	note("m%u loses cache files", mount->id);
+	mount->cache_is_damaged = true;
+	for (const struct kernel_inode *inode = mount->inodes; inode; inode = inode->next) {
+		char name[NAME_BYTES];
+
+		snprintf(name, sizeof(name), "%016" PRIx64, inode->ino);
+		if (!one_in(4) && !unlinkat(cfs_data_cachedir(mount->client), name, 0))
+			reach(SAW_DELETED_CACHE_FILE);
+	}
+}
+
 /* ---- errors ---- */
 
 uint64_t damage_wrong_reads(void)
@@ -129,8 +160,9 @@ uint64_t damage_wrong_reads(void)
 
 static bool stores_data(const char *call)
 {
-	static const char *const calls[] = { "write",	  "fsync",    "syncfs", "copy",
-					     "fallocate", "truncate", "remove", "rename" };
+	static const char *const calls[] = { "write",	  "fsync",	     "syncfs", "copy",
+					     "fallocate", "truncate",	     "remove", "rename",
+					     "seek",	  "truncating open", "chattr" };
 
 	for (size_t i = 0; i < CFS_ARRAY_SIZE(calls); i++)
 		if (!strcmp(call, calls[i]))
@@ -141,9 +173,11 @@ static bool stores_data(const char *call)
 /* A read fails only if all replicas have failed, and a write-back after several attempts. */
 bool damage_explains(const struct process *p)
 {
-	const uint32_t n_replicas = loses_servers() ? 1 : cluster_copies();
+	const uint32_t n_replicas = loses_servers() ? 1 : uses(USE_CODING) ? 2 : cluster_copies();
 
-	if (!strcmp(p->call, "read"))
+	if (p->mount->cache_is_damaged && (stores_data(p->call) || !strcmp(p->call, "close")))
+		return true;
+	if (!strcmp(p->call, "read") || !strcmp(p->call, "warm"))
 		return n_wrong_reads - p->wrong_reads >= n_replicas;
 	if (!strcmp(p->call, "close")) /* it reports the last write-back, however old that is */
 		return failed_write_ns;

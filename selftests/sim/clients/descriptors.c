@@ -6,12 +6,14 @@
 #include <arpa/inet.h>
 #include <poll.h>
 #include <sys/eventfd.h>
+#include <unistd.h>
 
 #include "rpc/opname.h"
 #include "selftests/sim/clients/damage.h"
 #include "selftests/sim/clients/doubts.h"
 #include "selftests/sim/clients/faults.h"
 #include "selftests/sim/clients/shards.h"
+#include "selftests/sim/clients/stored.h"
 #include "selftests/sim/clients/task.h"
 
 #define FIRST_FD (1 << 30) /* real system calls refuse these numbers */
@@ -205,7 +207,18 @@ static void payload_done(void *arg)
 	(void)arg;
 }
 
-/* sendmsg() takes all that it is given, so the buffer holds whole messages. */
+/* The payload may still be missing, if sendfile() is to bring it. */
+static bool has_message(const struct bytes *bytes)
+{
+	struct cfs_msg_hdr hdr;
+
+	if (ready_size(bytes) < sizeof(hdr))
+		return false;
+	memcpy(&hdr, bytes->data, sizeof(hdr));
+	return ready_size(bytes) >=
+	       sizeof(hdr) + cfs_le32_to_cpu(hdr.body_len) + cfs_le32_to_cpu(hdr.payload_len);
+}
+
 static void transmit(struct descriptor *d)
 {
 	struct cfs_send send = { .payload_done = payload_done };
@@ -217,7 +230,8 @@ static void transmit(struct descriptor *d)
 	send.body = d->out.data + sizeof(send.hdr);
 	send.payload = d->out.data + sizeof(send.hdr) + send.body_len;
 	size = sizeof(send.hdr) + send.body_len + send.payload_len;
-	CFS_ASSERT(size <= ready_size(&d->out));
+	if (cfs_le16_to_cpu(send.hdr.opcode) == CFS_OP_OBJ_DELETE)
+		stored_see_deletion(send.body, send.body_len);
 	trace_message(d, "sends to", &send.hdr);
 	faults_see_message(d->mount, FROM_MOUNT, &send.hdr);
 	damage_message(d->mount, FROM_MOUNT, &send.hdr, d->out.data);
@@ -239,9 +253,9 @@ static void advance(struct descriptor *d)
 	}
 	if (d->conn && d->mount->link == LINK_RECEIVES_ONLY)
 		return;
-	while (d->conn && ready_size(&d->out))
+	while (d->conn && has_message(&d->out))
 		transmit(d);
-	if (d->conn && d->out.size)
+	if (d->conn && d->out.lagging)
 		return;
 	if (d->conn && (d->shut_down || d->closed))
 		disconnect(d->conn, 0);
@@ -326,6 +340,22 @@ WRAP(ssize_t, sendmsg, int fd, const struct msghdr *msg, int flags)
 	pass_link(d, FROM_MOUNT, total);
 	advance(d);
 	return (ssize_t)total;
+}
+
+WRAP(ssize_t, sendfile64, int fd, int file, off_t *off, size_t size)
+{
+	struct iovec part = { zeroed(size), 0 };
+	ssize_t n;
+
+	task_preempt();
+	n = pread(file, part.iov_base, size, *off);
+	part.iov_len = (size_t)n;
+	if (n > 0)
+		n = __wrap_sendmsg(fd, &(struct msghdr){ .msg_iov = &part, .msg_iovlen = 1 }, 0);
+	*off += cfs_max(n, 0);
+	free(part.iov_base);
+	reach(SAW_SENDFILE);
+	return n;
 }
 
 WRAP(ssize_t, recvmsg, int fd, const struct msghdr *msg, int flags)

@@ -30,13 +30,26 @@ static const uint64_t outage_limits_ns[EXPOSURES] = { 5 * SECOND, 60 * SECOND, 6
 static unsigned n_left;
 static unsigned requests_to_skip; /* plus one; 0: no fault is aimed */
 static bool aims_at_message;
-static uint64_t cuts_commit_until_ns;
+static uint64_t cuts_commit_until_ns, unstorable_until_ns;
 static uint64_t aimed_ns, latest_ns, all_over_ns, failover_end_ns, long_stall_end_ns;
 
 uint64_t faults_last(uint64_t duration_ns)
 {
 	all_over_ns = cfs_max(all_over_ns, now() + duration_ns);
 	return duration_ns;
+}
+
+void faults_expose_dirty(uint64_t length_ns)
+{
+	unstorable_until_ns = cfs_max(unstorable_until_ns, now() + length_ns + RECOVERY_NS);
+}
+
+bool was_exposed(const struct mount *mount, enum exposure exposure, uint64_t since_ns)
+{
+	if (exposure == EXPOSED_DIRTY &&
+	    (mount->cache_is_damaged || unstorable_until_ns > since_ns))
+		return true;
+	return mount->exposed_until_ns[exposure] > since_ns;
 }
 
 /* Whether something that ends at @end_ns can still be felt at @at_ns. */
@@ -92,8 +105,7 @@ static void watch_locks(void *arg)
 		struct mount *holder = mounts[seat];
 		uint64_t *until_ns = holder->exposed_until_ns;
 
-		if (!was_exposed(holder, EXPOSED_DIRTY, now()) ||
-		    now() < holder->outage_begin_ns + LOCK_WAIT_NS)
+		if (!was_cut_off(holder, now()) || now() < holder->outage_begin_ns + LOCK_WAIT_NS)
 			continue;
 		for (unsigned other = 0; other < n_seats; other++)
 			if (may_take_locks(mounts[other], holder))
@@ -381,6 +393,24 @@ void faults_request_ends(const struct process *p)
 		reach(SAW_LONG_STALL);
 }
 
+void faults_replace(struct mount *mount, bool stored)
+{
+	mount->crashed = !stored;
+	for (unsigned i = 0; !stored && i < EXPOSURES; i++)
+		mount->exposed_until_ns[i] = NEVER;
+	mount_start(mount->seat);
+	programs_start(mounts[mount->seat]);
+}
+
+static void inject_unmount(struct mount *mount)
+{
+	if (!mount->ready || mount->unmounting || is_gateway(mount) || is_pod(mount))
+		return;
+	mount->unmounting = true;
+	process_start(mount, job_unmount);
+	faults_last(between(0, 20 * SECOND));
+}
+
 static void inject_crash(struct mount *mount)
 {
 	const enum cfs_sim_crash how =
@@ -390,12 +420,8 @@ static void inject_crash(struct mount *mount)
 	if (is_gateway(mount))
 		gateway_ends();
 	cfs_sim_node_crash(mount->machine, how);
-	mount->crashed = true;
 	mount->silent_ns = now();
-	for (unsigned i = 0; i < EXPOSURES; i++)
-		mount->exposed_until_ns[i] = NEVER;
-	mount_start(mount->seat);
-	programs_start(mounts[mount->seat]);
+	faults_replace(mount, false);
 }
 
 /* The faults often last until its NFS clients have reclaimed their locks. */
@@ -479,6 +505,9 @@ static const struct fault {
 	{ USE_CUT_COMMITS, 3, inject_cut_commit },
 	{ USE_GATEWAY, 4, inject_gateway_restart },
 	{ USE_POD, 4, inject_pod_move },
+	{ USE_UNMOUNTS, 4, inject_unmount },
+	{ USE_LOST_CACHE, 3, damage_inject_cache_loss },
+	{ USE_LONG_REFUSALS, 4, damage_inject_long_refusals },
 };
 
 static void schedule_next(void);
@@ -576,7 +605,7 @@ void faults_start(void)
 {
 	if (uses(USE_FINALIZE))
 		after(between(0, one_in(2) ? 5 * SECOND : 300 * SECOND), cluster_finalize, NULL);
-	if (uses(USE_LOCKS))
+	if (uses(USE_LOCKS) || uses(USE_RECORD_LOCKS))
 		watch_locks(NULL);
 	n_left = 1 + pick(FAULTS_MAX);
 	schedule_next();

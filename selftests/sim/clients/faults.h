@@ -38,10 +38,18 @@ void faults_cut_off(struct mount *mount, bool evicts);
 /* False if the last change of the leader is too recent. */
 bool faults_depose_leader(void);
 
+/* Replaces @mount, which has crashed or has been unmounted. It may have lost all unless @stored. */
+void faults_replace(struct mount *mount, bool stored);
+/* Write-back fails for @length_ns, so a recall may give the data up. */
+void faults_expose_dirty(uint64_t length_ns);
+
 /* Whether @mount has been exposed that far at any time since @since_ns. */
-static inline bool was_exposed(const struct mount *mount, enum exposure exposure, uint64_t since_ns)
+bool was_exposed(const struct mount *mount, enum exposure exposure, uint64_t since_ns);
+
+/* The same for its dirty data, by a fault that keeps it from telling the leader. */
+static inline bool was_cut_off(const struct mount *mount, uint64_t since_ns)
 {
-	return mount->exposed_until_ns[exposure] > since_ns;
+	return mount->exposed_until_ns[EXPOSED_DIRTY] > since_ns;
 }
 
 #endif

@@ -5,6 +5,7 @@
 #include "client/data/attrs/attrs.h"
 #include "client/data/data.h"
 #include "client/data/data_coherence.h"
+#include "client/data/dirty/dirty.h"
 #include "client/data/lease/lease.h"
 #include "selftests/sim/clients/faults.h"
 #include "selftests/sim/clients/programs.h"
@@ -47,6 +48,8 @@ bool file_may_be_lost(const struct file *file)
 {
 	const bool needs_session = file->kind == FILE_LOCKED || file->kind == FILE_TEMPORARY;
 
+	if (current->mount->cache_is_damaged)
+		return true;
 	if (needs_session && was_exposed(current->mount, EXPOSED_SESSION, 0))
 		return true;
 	return has_rivals(file) && was_exposed(current->mount, EXPOSED_DIRTY, 0);
@@ -56,7 +59,7 @@ bool file_may_be_lost(const struct file *file)
 static bool writes_back(const char *call)
 {
 	return !strcmp(call, "write") || !strcmp(call, "fsync") || !strcmp(call, "close") ||
-	       !strcmp(call, "fallocate") || !strcmp(call, "copy");
+	       !strcmp(call, "fallocate") || !strcmp(call, "copy") || !strcmp(call, "seek");
 }
 
 static bool may_fail_writes(void)
@@ -94,10 +97,20 @@ static bool may_fail(const struct handle *h, int err)
 	return writes_back(h->open.process->call) && file_may_be_lost(h->file);
 }
 
+static void check_lease(const struct handle *h)
+{
+	const struct cfs_data *data = h->open.fh->i->data;
+
+	shards_check_file_lease(current->mount, data->ino, cfs_lease_mode(data),
+				cfs_dirty_ranges(data)->n);
+}
+
 bool file_succeeded(const struct handle *h, int err)
 {
 	const struct process *p = h->open.process;
 
+	if (!err && h->file->kind != FILE_TEMPORARY && strcmp(p->call, "close") != 0)
+		check_lease(h);
 	if (!err)
 		return true;
 	if (err == EDQUOT && h->file->has_tight_quota && !strcmp(p->call, "write")) {
@@ -136,6 +149,25 @@ bool file_create(struct process *p, uint64_t dir, enum file_kind kind, unsigned 
 	return true;
 }
 
+static struct change *begin_change(struct file *file, unsigned cell, uint64_t value)
+{
+	return history_add(&file->cells[cell], value, file->kind != FILE_OWNED);
+}
+
+static int open_file(struct process *p, struct file *file, int flags, struct open_file *ret_open)
+{
+	const unsigned n_erased = flags & O_TRUNC ? file->n_cells : 0;
+	struct change *changes[CELLS_MAX];
+	int err;
+
+	for (unsigned i = 0; i < n_erased; i++)
+		changes[i] = begin_change(file, i, 0);
+	err = sys_open(p, file->ino, flags, ret_open);
+	for (unsigned i = 0; i < n_erased; i++)
+		change_end(changes[i], err, p->dying);
+	return err;
+}
+
 bool file_open(struct process *p, struct file *file, int flags, struct handle *ret_handle)
 {
 	uint64_t ino;
@@ -147,7 +179,7 @@ bool file_open(struct process *p, struct file *file, int flags, struct handle *r
 	if ((flags & O_ACCMODE) != O_RDONLY)
 		file->users |= 1u << p->mount->id;
 	*ret_handle = (struct handle){ .file = file };
-	if (!succeeded(p, sys_open(p, ino, flags, &ret_handle->open), file->name))
+	if (!succeeded(p, open_file(p, file, flags, &ret_handle->open), file->name))
 		return false;
 	ret_handle->opened_ns = now();
 	return true;
@@ -289,17 +321,16 @@ static void audit(struct file *file)
 void file_audit(uint64_t ino)
 {
 	handover_see_commit(ino);
-	for (unsigned i = 0; i < tree.n_files; i++)
-		if (tree.files[i]->ino == ino && tree.files[i]->kind != FILE_LOG)
+	for (unsigned i = 0; i < tree.n_files; i++) {
+		if (tree.files[i]->ino == ino && tree.files[i]->kind != FILE_LOG) {
 			audit(tree.files[i]);
+			return;
+		}
+	}
+	stored_see_commit(ino);
 }
 
 /* ---- changing ---- */
-
-static struct change *begin_change(struct file *file, unsigned cell, uint64_t value)
-{
-	return history_add(&file->cells[cell], value, file->kind != FILE_OWNED);
-}
 
 static bool end_changes(const struct handle *h, struct change *const *changes, unsigned n, int err)
 {
@@ -351,19 +382,27 @@ bool file_append(const struct handle *h)
 	return end_write(h, &change, 1, sys_write(&h->open, &cell, sizeof(cell), 0));
 }
 
+static bool may_reserve(const struct file *file)
+{
+	return uses(USE_RARE_CALLS) && file->kind != FILE_LOG && !file->is_dense &&
+	       !file->has_tight_quota;
+}
+
 bool file_erase(const struct handle *h, unsigned first, unsigned n)
 {
-	const int punch = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
+	int mode = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
 	struct change *changes[CELLS_MAX];
 	int err;
 
 	trace("erases %s[%u+%u]", h->file->name, first, n);
 	for (unsigned i = 0; i < n; i++)
 		changes[i] = begin_change(h->file, first + i, 0);
+	if (may_reserve(h->file) && one_in(3))
+		mode = FALLOC_FL_ZERO_RANGE | (one_in(2) ? FALLOC_FL_KEEP_SIZE : 0);
 	if (first + n == h->file->n_cells)
 		err = sys_truncate(&h->open, first * CELL_BYTES);
 	else
-		err = sys_fallocate(&h->open, punch, first * CELL_BYTES, n * CELL_BYTES);
+		err = sys_fallocate(&h->open, mode, first * CELL_BYTES, n * CELL_BYTES);
 	return end_changes(h, changes, n, err);
 }
 
@@ -424,6 +463,68 @@ bool file_sync(const struct handle *h)
 	return true;
 }
 
+/* ---- rare calls ---- */
+
+/* A file system may call zeros data, so only the holes are checked. */
+static bool seek(const struct handle *h, unsigned first)
+{
+	const int whence = one_in(2) ? SEEK_DATA : SEEK_HOLE;
+	const struct file *file = h->file;
+	struct observation seen = { .begin_ns = now() };
+	uint64_t found = file->n_cells * CELL_BYTES;
+	const int err = sys_seek(&h->open, first * CELL_BYTES, whence, &found);
+	const bool skips_zeros = whence == SEEK_DATA || err == ENXIO;
+	unsigned from, end;
+
+	if (err != ENXIO && !file_succeeded(h, err))
+		return false;
+	seen.end_ns = now();
+	if (found % CELL_BYTES || found < first * CELL_BYTES || found > file->n_cells * CELL_BYTES)
+		fail("a seek from %s[%u] returns %" PRIu64, file->name, first, found);
+	from = skips_zeros ? first : found / CELL_BYTES;
+	end = skips_zeros ? found / CELL_BYTES : cfs_min(from + 1, file->n_cells);
+	for (unsigned i = from; i < end; i++)
+		history_check(&file->cells[i], &seen, 0, file->name, i);
+	reach(SAW_SEEK);
+	return true;
+}
+
+/* Forward or backward, with or without gaps, so that the client reads ahead. */
+static bool read_in_steps(const struct handle *h)
+{
+	const unsigned size = PAGE_BYTES / CELL_BYTES, step = size << pick(3);
+	const unsigned n = h->file->n_cells / step;
+	const bool backward = one_in(3);
+
+	sys_drop_pages(&h->open);
+	for (unsigned i = 0; i < n; i++)
+		if (!file_read(h, (backward ? n - 1 - i : i) * step, size, NULL))
+			return false;
+	return true;
+}
+
+static bool warm(const struct handle *h, unsigned first, unsigned n)
+{
+	const int err = sys_warm(&h->open, first * CELL_BYTES, (first + n) * CELL_BYTES);
+
+	return err == ENOSPC || err == EBUSY || file_succeeded(h, err);
+}
+
+static bool use_rarely(const struct handle *h, unsigned first, unsigned n)
+{
+	const bool writes = (h->open.flags & O_ACCMODE) != O_RDONLY;
+
+	if (writes && may_reserve(h->file) && one_in(3))
+		return file_succeeded(h,
+				      sys_fallocate(&h->open, one_in(2) ? FALLOC_FL_KEEP_SIZE : 0,
+						    first * CELL_BYTES, n * CELL_BYTES));
+	if (one_in(8))
+		return file_succeeded(h, sys_file_info(&h->open));
+	if (one_in(4))
+		return warm(h, first, n);
+	return one_in(2) ? seek(h, first) : read_in_steps(h);
+}
+
 bool file_use(const struct handle *h)
 {
 	const unsigned n_cells = h->file->n_cells, first = pick(n_cells);
@@ -431,6 +532,8 @@ bool file_use(const struct handle *h)
 		1 + pick(cfs_min(n_cells - first, one_in(8) ? CELLS_MAX : CALL_CELLS_MAX));
 	const bool is_log = h->file->kind == FILE_LOG;
 
+	if (uses(USE_RARE_CALLS) && !is_log && one_in(8))
+		return use_rarely(h, first, n);
 	if (one_in(8))
 		return file_stat(h);
 	if ((h->open.flags & O_ACCMODE) == O_RDONLY || one_in(3))

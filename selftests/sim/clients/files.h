@@ -58,7 +58,7 @@ bool file_stat(const struct handle *h);
 bool file_read(const struct handle *h, unsigned first, unsigned n, uint64_t *ret_values);
 bool file_write(const struct handle *h, unsigned first, unsigned n);
 bool file_append(const struct handle *h);
-/* Truncates the file if the range reaches its last cell, and punches a hole otherwise. */
+/* Truncates the file if the range reaches its last cell, and punches or zeroes it otherwise. */
 bool file_erase(const struct handle *h, unsigned first, unsigned n);
 /* Copies up to @n cells with copy_file_range(2). The ranges must not overlap. */
 bool file_copy(const struct handle *from, unsigned from_first, const struct handle *to,

@@ -86,7 +86,7 @@ static bool is_binding(const struct change *change, const struct mount *reader,
 		return false;
 	if (!may_lack_lease(change))
 		return true;
-	if (change->contested || change->mount->crashed)
+	if (change->contested || change->mount->crashed || change->mount->cache_is_damaged)
 		return false;
 	/* The data is safe on its mount, but the cluster may have stopped waiting for it. */
 	if (change->mount == reader)

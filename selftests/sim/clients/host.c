@@ -152,6 +152,12 @@ WRAP(int, fallocate64, int fd, int mode, off_t off, off_t size)
 	return current ? __real_fallocate64(fd, mode, off, size) : 0;
 }
 
+/* This seals a cache file. The next mount verifies an unsealed one, as after a reboot. */
+WRAP(int, futimens, int fd, const struct timespec *times)
+{
+	return current && one_in(2) ? 0 : __real_futimens(fd, times);
+}
+
 WRAP(int, fsync, int fd)
 {
 	(void)fd;

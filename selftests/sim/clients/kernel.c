@@ -134,6 +134,7 @@ static void inval_entry(struct cfs_client *c, uint64_t dir, const struct cfs_dca
 	snprintf(name, sizeof(name), "%.*s", (int)item->len, item->name);
 	trace("invalidates entry %" PRIu64 "/%s", item->dir, name);
 	kernel_dentry(item->dir, name)->until_ns = 0;
+	kernel_dentry(item->dir, name)->n_expiries++;
 }
 
 /* A directory's lease is not returned before this deadline. */
@@ -165,7 +166,7 @@ static void lock_done(struct cfs_request *request, int err)
 	task_wake(process);
 }
 
-/* Entries expire at once, only open files keep an inode, and every caller is root. */
+/* Entries expire at once, only open files keep an inode, and every caller is the owner. */
 #pragma GCC diagnostic ignored "-Wunused-parameter"
 
 static bool never(struct cfs_client *c, uint64_t ino)
@@ -227,7 +228,7 @@ static void size_known(struct cfs_client *c, struct cfs_fh *fh, uint64_t size)
 
 static bool unprivileged(const struct cfs_op *op)
 {
-	return false;
+	return ((const struct process *)op->req)->unprivileged;
 }
 
 static bool has_identity(const struct cfs_op *op, uint32_t id)

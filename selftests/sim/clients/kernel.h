@@ -27,6 +27,7 @@ struct dentry {
 	char name[NAME_BYTES];
 	uint64_t ino; /* 0: absent */
 	uint64_t until_ns;
+	unsigned n_expiries;
 };
 
 struct kernel_inode {

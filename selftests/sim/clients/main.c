@@ -60,7 +60,7 @@ static uint64_t parse_number(const char *text)
 	return (uint64_t)number;
 }
 
-static uint64_t parse_feature(const char *name)
+static feature_set parse_feature(const char *name)
 {
 	for (enum feature feature = 0; feature < FEATURES; feature++)
 		if (!strcmp(name, feature_name(feature)))
@@ -106,7 +106,7 @@ static void parse_options(int argc, char **argv)
 			world.options.without |= parse_feature(optarg);
 			break;
 		case 'o':
-			world.options.without = UINT64_MAX;
+			world.options.without = ~(feature_set)0;
 			break;
 		case 'r':
 			search.replay = true;

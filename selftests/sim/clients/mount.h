@@ -32,6 +32,11 @@ struct mount {
 	struct cfs_client *client;
 	bool nowsync, ready, crashed;
 	bool by_volume; /* It is `nowsync` only where a volume says so. */
+	bool unmounting; /* Its programs finish. */
+	uint32_t timeout_ms; /* of softerr, while the faults last */
+	unsigned n_releases; /* requests in progress that no process waits for */
+	const char *cachedir;
+	struct task *periodic;
 	uint64_t last_request;
 	struct kernel_inode *inodes;
 
@@ -44,6 +49,7 @@ struct mount {
 	uint64_t exposed_until_ns[EXPOSURES];
 	uint64_t unknown_until_ns; /* a new leader may not know which files it has open */
 	uint64_t lossy_until_ns, reset_ns, cache_full_until_ns;
+	bool cache_is_damaged; /* From now on it may lose any dirty data, but must say so. */
 	uint64_t evicted_ns; /* when the administrator last asked for that */
 	uint64_t slow_until_ns, lag_ns[DIRECTIONS];
 
@@ -73,6 +79,13 @@ static inline bool is_nfsd_thread(uint32_t tid)
 
 /* Starts a new mount in @seat. */
 void mount_start(unsigned seat);
+/* Applies the timeout of softerr that fits the phase of the seed. */
+void mount_set_timeout(const struct mount *mount);
+/*
+ * Ends the current task's client, which has no open file and no request. False if it has ever
+ * reported a loss. Another task must not use it afterwards.
+ */
+bool mount_stop(void);
 /* Blocks the current task until its mount answers. */
 void mount_await_ready(void);
 /* Adds the counters of the current task's client to the states that were reached. */

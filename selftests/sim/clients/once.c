@@ -5,6 +5,7 @@
 #include "base/crc32c.h"
 #include "base/list.h"
 #include "rpc/opname.h"
+#include "selftests/sim/clients/caches.h"
 #include "selftests/sim/clients/faults.h"
 #include "selftests/sim/clients/files.h"
 #include "server/leader/request/request.h"
@@ -125,6 +126,10 @@ void once_check_entry(struct cfs_meta *meta, const void *entry, size_t size)
 			check_record(meta, &record, bytes + at);
 		if (cfs_le16_to_cpu(record.opcode) == CFS_OP_COMMIT)
 			audit_commit(bytes + at, cfs_le32_to_cpu(record.body_len));
+		else if (is_applied_once(cfs_le16_to_cpu(record.opcode)))
+			caches_audit(meta, cfs_get_le64(bytes + at));
+		if (cfs_le16_to_cpu(record.opcode) == CFS_OP_RENAME)
+			caches_audit(meta, cfs_get_le64(bytes + at + sizeof(cfs_le64)));
 		at += cfs_align_up(cfs_le32_to_cpu(record.body_len), 8) +
 		      cfs_le16_to_cpu(record.n_holders) * sizeof(cfs_le64);
 	}

@@ -13,7 +13,7 @@
 bool is_applied_once(uint16_t opcode);
 /*
  * Call it for each log entry, after the first server has applied that to @meta. It also
- * audits the files that the entry commits.
+ * audits the files that the entry commits, and the caches of what else it changes.
  */
 void once_check_entry(struct cfs_meta *meta, const void *entry, size_t size);
 

@@ -105,6 +105,21 @@ static void run_packing(struct process *p)
 	repeat(p, job_packing);
 }
 
+static void run_trees(struct process *p)
+{
+	repeat(p, job_tree);
+}
+
+static void run_record_locks(struct process *p)
+{
+	repeat(p, job_record_locks);
+}
+
+static void run_replacements(struct process *p)
+{
+	repeat(p, job_replace);
+}
+
 static void run_searches(struct process *p)
 {
 	repeat(p, job_search);
@@ -135,6 +150,12 @@ void programs_start(struct mount *mount)
 		process_start(mount, run_tight_quota);
 	if (uses(USE_PACKING))
 		process_start(mount, run_packing);
+	if (uses(USE_TREES))
+		process_start(mount, run_trees);
+	for (unsigned n = uses(USE_RECORD_LOCKS) ? 1 + pick(2) : 0; n; n--)
+		process_start(mount, run_record_locks);
+	if (uses(USE_LONG_REFUSALS) || (uses(USE_TEMPORARY) && uses(USE_RARE_CALLS)))
+		process_start(mount, run_replacements);
 	if (uses(USE_GATEWAY))
 		start_guarded_locks(mount);
 	if (uses(USE_SCRATCH) && !mount->id)
@@ -157,6 +178,22 @@ const struct process *programs_running(void)
 	return NULL;
 }
 
+bool programs_have_ended(const struct mount *mount)
+{
+	for (unsigned i = 0; i < n_programs; i++) {
+		const struct process *p = &programs[i].process;
+
+		if (p->mount == mount && p->task != current && !p->task->ended)
+			return false;
+	}
+	return true;
+}
+
+bool is_ending(const struct process *p)
+{
+	return p->dying || p->mount->unmounting || world.ending;
+}
+
 uint64_t await_period(uint64_t period_ns)
 {
 	const uint64_t multiple = now() / period_ns + 1;
@@ -168,7 +205,7 @@ uint64_t await_period(uint64_t period_ns)
 /* Long pauses end at the same instants on all mounts, so that the calls after them overlap. */
 bool think(const struct process *p)
 {
-	if (p->dying || world.ending)
+	if (is_ending(p))
 		return false;
 	if (one_in(8))
 		await_period(faults_are_dormant() ? 64 * SECOND : SECOND << pick(4));
@@ -182,6 +219,8 @@ bool succeeded(const struct process *p, int err, const char *name)
 		return true;
 	if (p->dying && (err == EINTR || err == EIO))
 		reach(SAW_KILLED_CALL);
+	else if (p->dying && err == ETIMEDOUT && p->mount->timeout_ms)
+		reach(SAW_TIMEOUT);
 	else if (was_short_of_space(err, p->asked_ns))
 		reach(err == ENOSPC ? SAW_ENOSPC : SAW_EDQUOT);
 	else if (err == EIO && damage_explains(p))
@@ -194,5 +233,5 @@ bool succeeded(const struct process *p, int err, const char *name)
 
 bool may_lose_intents(uint64_t since_ns)
 {
-	return current->mount->nowsync && was_exposed(current->mount, EXPOSED_DIRTY, since_ns);
+	return current->mount->nowsync && was_cut_off(current->mount, since_ns);
 }

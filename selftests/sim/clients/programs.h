@@ -28,11 +28,16 @@ struct process *programs_pick(void);
 /* A process that has not ended, or NULL. */
 const struct process *programs_running(void);
 
+/* Whether the processes of @mount but the current one have ended. */
+bool programs_have_ended(const struct mount *mount);
+
+/* Whether the process should finish its job. */
+bool is_ending(const struct process *p);
 /* Pauses between two calls. Returns false if the process should finish its job. */
 bool think(const struct process *p);
 /* Sleeps until the next multiple of @period_ns, as other mounts do. Returns which multiple it is. */
 uint64_t await_period(uint64_t period_ns);
-/* Whether @err is 0. Only a fatal signal, a lack of space or damage excuses an error. */
+/* Whether @err is 0. Only a fatal signal, a timeout, a lack of space or damage excuses an error. */
 bool succeeded(const struct process *p, int err, const char *name);
 /* Whether the current mount may have lost `nowsync` operations since then. */
 bool may_lose_intents(uint64_t since_ns);
@@ -80,12 +85,20 @@ job_fn job_names, job_checkpoints, job_search, watch_name, check_names;
 job_fn set_up_packing, job_packing;
 /* job_pod.c */
 job_fn set_up_pod, job_pod, check_pod;
+/* job_record_locks.c */
+job_fn set_up_record_locks, job_record_locks;
+/* job_replace.c */
+job_fn job_replace;
 /* job_scratch.c */
 job_fn job_scratch;
 /* job_tight_quota.c */
 job_fn set_up_tight_quota, job_tight_quota, lift_tight_quota;
 /* Fails the seed if the shards have more bytes under that quota than it allows. */
 void check_tight_quota(void);
+/* job_trees.c */
+job_fn job_tree;
+/* job_unmount.c */
+job_fn job_unmount;
 /* job_volumes.c */
 job_fn set_up_dirs, job_snapshot, job_quota, job_fill;
 bool take_snapshot(struct process *p, uint64_t dir, uint64_t *ret_snapshot,

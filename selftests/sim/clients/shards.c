@@ -130,6 +130,24 @@ void shards_check_lease(const struct mount *mount)
 		check_deadline(mount, mds);
 }
 
+void shards_check_file_lease(const struct mount *mount, uint64_t ino, enum cfs_lease_mode mode,
+			     bool is_dirty)
+{
+	const struct cfs_mds *mds = cfs_mds_of(mount->client, ino);
+	struct cfs_shard *leader = ready_leader(mds->shard);
+	struct shard_sess *session = leader ? sess_find(leader, cfs_mds_session(mds)) : NULL;
+	const struct cfs_lease *lease;
+
+	if (!session || leader->grace || !cfs_mds_live(mds) || mds->leader_epoch != leader->epoch ||
+	    mode == CFS_LEASE_NONE)
+		return;
+	lease = cfs_lease_get(&leader->leases, &session->leases, ino);
+	if (!lease || lease->mode < mode)
+		fail("has a lease on inode %" PRIu64 " that the leader does not know", ino);
+	if (lease->clean && is_dirty)
+		fail("has dirty data of inode %" PRIu64 ", which the leader calls clean", ino);
+}
+
 bool shards_evict(const struct mount *mount)
 {
 	struct cfs_shard *leader = ready_leader(0);

@@ -14,6 +14,9 @@ struct cfs_meta *shards_any_state(void);
 void shards_check_states(void);
 /* Fails the seed if a lease of @mount, which is running, outlasts the leader's record of it. */
 void shards_check_lease(const struct mount *mount);
+/* The same if it relies on a lease of the file that the leader does not know, or calls clean. */
+void shards_check_file_lease(const struct mount *mount, uint64_t ino, enum cfs_lease_mode mode,
+			     bool is_dirty);
 /* Whether the states say that the dirty marks of all its sessions are complete. */
 bool shards_have_marks(const struct mount *mount);
 /* As `claudefs client evict` for shard 0. False if no leader knows the session. */

@@ -4,7 +4,9 @@
 
 #include "client/core/outcome.h"
 #include "client/data/dirty/dirty.h"
+#include "client/data/writeback/job_i.h"
 #include "client/fs/ahead/prefetch.h"
+#include "client/fs/intents.h"
 #include "selftests/sim/clients/mount.h"
 #include "selftests/sim/clients/task.h"
 
@@ -115,6 +117,25 @@ const char *const state_names[STATES] = {
 	[SAW_PACKED_SNAPSHOT_READ] = "reads of a snapshot from a cached pack",
 	[SAW_WRONG_STATE] = "wrong bits in a member's state",
 	[SAW_LATE_COMMIT] = "commits refused because a target may have lost their objects",
+	[SAW_TIMEOUT] = "calls that timed out",
+	[SAW_COMMIT_IN_DOUBT] = "write-backs whose COMMIT was left in doubt",
+	[SAW_WITHDRAWN_OBJECT] = "objects that their writer deleted",
+	[SAW_CLEAN_UNMOUNT] = "unmounts that stored everything",
+	[SAW_LOSSY_UNMOUNT] = "unmounts after a loss",
+	[SAW_RESTORED_CACHE] = "mounts that took a cache over",
+	[SAW_DELETED_CACHE_FILE] = "deleted cache files",
+	[SAW_SENDFILE] = "objects sent from a file",
+	[SAW_CODED_EXTENT] = "coded extents compared with the histories",
+	[SAW_STREAM_PART] = "commits beside the next objects of a stream",
+	[SAW_CHECKED_LISTING] = "listings compared with the histories",
+	[SAW_LOOKUP_BESIDE_INTENT] = "lookups sent beside pending nowsync operations",
+	[SAW_TREE_CHANGE] = "changes of small trees",
+	[SAW_TREE_HANDOVER] = "trees checked by another mount than their last writer",
+	[SAW_SPLIT_LOCK] = "locks that were split",
+	[SAW_DEADLOCK] = "deadlocks that were detected",
+	[SAW_FOREIGN_REPLACEMENT] = "replacements by the file of another mount",
+	[SAW_REFUSED_REPLACEMENT] = "replacements refused for unstored data",
+	[SAW_SEEK] = "searches for data and holes",
 };
 
 void states_export(void)
@@ -192,4 +213,27 @@ WRAP(bool, cfs_prefetch_small_dir, struct cfs_client *client, uint64_t dir)
 	if (listed)
 		reach(SAW_SMALL_LISTING);
 	return listed;
+}
+
+WRAP(void, cfs_data_job_end, struct cfs_data_job *job)
+{
+	if (job->n_ext && (job->ci.rc == -ETIMEDOUT || job->ci.rc == -ESHUTDOWN))
+		reach(SAW_COMMIT_IN_DOUBT);
+	__real_cfs_data_job_end(job);
+}
+
+WRAP(void, cfs_data_job_part_begin, struct cfs_data_job *job, uint32_t n_extents, uint64_t end)
+{
+	reach(SAW_STREAM_PART);
+	__real_cfs_data_job_part_begin(job, n_extents, end);
+}
+
+WRAP(int, cfs_intents_order, struct cfs_client *client, const struct cfs_call *call)
+{
+	uint64_t pending, lost;
+
+	cfs_intents_unstored(client, &pending, &lost);
+	if (pending && call->opcode == CFS_OP_LOOKUP)
+		reach(SAW_LOOKUP_BESIDE_INTENT);
+	return __real_cfs_intents_order(client, call);
 }

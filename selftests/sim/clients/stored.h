@@ -15,6 +15,9 @@
  * has the newest state. Fails the seed if an object of the file is durable nowhere.
  */
 int stored_read(uint64_t ino, void *bytes, size_t size);
+/* These two fail the seed if a client deletes an object that a file has, now or later. */
+void stored_see_commit(uint64_t ino);
+void stored_see_deletion(const void *request, size_t size);
 /* How often a target has made the object durable. */
 uint32_t stored_count_writes(const struct cfs_oid *oid);
 

@@ -129,6 +129,14 @@ WRAP(int, pthread_key_create, pthread_key_t *ret_key, destructor_fn *destructor)
 	return 0;
 }
 
+WRAP(int, pthread_key_delete, pthread_key_t key)
+{
+	if (!current)
+		return __real_pthread_key_delete(key);
+	destructors[key] = NULL;
+	return 0;
+}
+
 WRAP(void *, pthread_getspecific, pthread_key_t key)
 {
 	return current ? current->specific[key] : __real_pthread_getspecific(key);

@@ -75,6 +75,15 @@ static const struct {
 	[USE_PACKING] = { "packing", 20 },
 	[USE_WRONG_STATES] = { "wrong-states", 20 },
 	[USE_SMALL_LIMITS] = { "small-limits", 100 },
+	[USE_SOFTERR] = { "softerr", 20 },
+	[USE_UNMOUNTS] = { "unmounts", 30 },
+	[USE_LOST_CACHE] = { "lost-cache", 10 },
+	[USE_OPTIONS] = { "options", 50 },
+	[USE_CODING] = { "coding", 25 },
+	[USE_TREES] = { "trees", 25 },
+	[USE_RECORD_LOCKS] = { "record-locks", 15 },
+	[USE_RARE_CALLS] = { "rare-calls", 60 },
+	[USE_LONG_REFUSALS] = { "long-refusals", 10 },
 };
 
 const char *feature_name(enum feature feature)
@@ -109,6 +118,30 @@ static void choose_features(void)
 		world.features &= ~feature_bit(USE_STORAGE);
 	if (!uses(USE_ONE_COPY) || uses(USE_SHARDS) || uses(USE_STORAGE))
 		world.features &= ~feature_bit(USE_ONE_TARGET);
+	if (uses(USE_ONE_COPY) || uses(USE_STORAGE))
+		world.features &= ~feature_bit(USE_CODING);
+	if (uses(USE_GATEWAY))
+		world.features &= ~feature_bit(USE_SOFTERR);
+}
+
+/* Some features need several small limits at once, which chance would rarely give them. */
+static void choose_limits(void)
+{
+	const uint64_t pages = 1 + cfs_hash_u64(world.seed) / 4 % 4;
+
+	if (uses(USE_SMALL_LIMITS))
+		cfs_limits_shrink(world.seed);
+	if (uses(USE_GROWTH) || (uses(USE_BULK) && uses(USE_SMALL_LIMITS)))
+		cfs_limit_set("object_size.h:CFS_OBJECT_UNITS", pages);
+	if (uses(USE_GROWTH))
+		cfs_limit_set("job_i.h:CFS_DATA_COMMIT_BYTES", pages * PAGE_BYTES);
+	if (uses(USE_BULK) && uses(USE_SMALL_LIMITS)) {
+		cfs_limit_set("write_window.h:CFS_WRITE_WINDOW_MIN", 2);
+		cfs_limit_set("data_flush.c:PART_BYTES", PAGE_BYTES);
+		cfs_limit_set("dirty.h:CFS_DATA_STREAM_MIN", 4 * PAGE_BYTES);
+	}
+	if (uses(USE_CODING))
+		cfs_limit_set("object_write.h:CFS_OBJECT_CODED_BYTES", pages * CELL_BYTES);
 }
 
 static void await_processes(void)
@@ -147,6 +180,7 @@ static void set_up(struct process *p)
 	set_up_gateway(p);
 	set_up_pod(p);
 	set_up_packing(p);
+	set_up_record_locks(p);
 }
 
 static void check_all(struct process *p)
@@ -163,13 +197,18 @@ static void run_under_faults(void)
 {
 	const uint64_t term = cluster_term();
 
-	for (unsigned seat = 0; seat < n_seats; seat++)
+	world.has_faults = true;
+	for (unsigned seat = 0; seat < n_seats; seat++) {
+		mount_set_timeout(mounts[seat]);
 		programs_start(mounts[seat]);
+	}
 	faults_start();
 	if (uses(USE_WRONG_STATES))
 		wrong_state_start();
 	while (!world.ending)
 		cfs_sim_step(world.sim);
+	for (unsigned seat = 0; seat < n_seats; seat++)
+		mount_set_timeout(mounts[seat]);
 	await_processes();
 	/* One mount is over a tenth of them, and its late probes make a leader hand over. */
 	if (!loses_servers() && !uses(USE_SLOW_LINKS) && cluster_term() != term)
@@ -181,8 +220,7 @@ void world_run(void)
 	CFS_ASSERT(!cfs_sim_create(world.seed, NULL, &world.sim));
 	choose_features();
 	world.results->features = world.features;
-	if (uses(USE_SMALL_LIMITS))
-		cfs_limits_shrink(world.seed);
+	choose_limits();
 	tasks_init();
 	cluster_start();
 	n_seats = 2 + pick(SEATS_MAX - 1);

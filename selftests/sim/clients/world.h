@@ -86,18 +86,29 @@ enum feature {
 	USE_PACKING, /* Small files are packed a moment after each change. */
 	USE_WRONG_STATES, /* At format level 6: a record of a member's state gets a wrong bit. */
 	USE_SMALL_LIMITS, /* See small_limits.h. */
+	USE_SOFTERR, /* Most mounts have a short timeout while the faults last. */
+	USE_UNMOUNTS, /* The next mount takes the cache over. */
+	USE_LOST_CACHE, /* Cache files are deleted. */
+	USE_OPTIONS, /* Mounts differ in their options, and machines in their size. */
+	USE_CODING, /* With three replicas: new data has the layout 2+1. */
+	USE_TREES, /* Small trees with every kind of inode and of change. */
+	USE_RECORD_LOCKS,
+	USE_RARE_CALLS, /* Jobs also seek, reserve, list, warm the cache up, and so on. */
+	USE_LONG_REFUSALS, /* Targets refuse objects for longer than a recall waits. */
 	FEATURES,
 };
 
+__extension__ typedef unsigned _BitInt(128) feature_set;
+
 struct options {
-	uint64_t with, without; /* a bit for each feature that is forced on or off */
+	feature_set with, without; /* a bit for each feature that is forced on or off */
 	bool trace;
 };
 
 /* In memory that the parent process shares. */
 struct results {
 	uint64_t hash; /* of all events of the latest seed */
-	uint64_t features; /* of that seed */
+	feature_set features; /* of that seed */
 	uint64_t virtual_ns;
 	uint64_t reached[STATES];
 };
@@ -107,7 +118,8 @@ struct world {
 	struct options options;
 	struct results *results;
 	struct cfs_sim *sim;
-	uint64_t features;
+	feature_set features;
+	bool has_faults; /* they have begun, and may be over */
 	bool ending; /* the faults are over, and programs finish */
 };
 
@@ -124,9 +136,9 @@ CFS_PRINTF(1, 2) void note(const char *format, ...);
 /* An event that only --trace shows. */
 CFS_PRINTF(1, 2) void trace(const char *format, ...);
 
-static inline uint64_t feature_bit(enum feature feature)
+static inline feature_set feature_bit(enum feature feature)
 {
-	return 1ull << feature;
+	return (feature_set)1 << feature;
 }
 
 static inline bool uses(enum feature feature)

@@ -51,6 +51,9 @@ static void open_and_use(struct process *p, struct file *file, int flags)
 
 	if (uses(USE_SYNCS) && one_in(5))
 		flags |= O_DSYNC;
+	if (uses(USE_RARE_CALLS) && uses(USE_TRUNCATION) && (flags & O_ACCMODE) != O_RDONLY &&
+	    file->kind != FILE_LOG && one_in(6))
+		flags |= O_TRUNC;
 	if (!file_open(p, file, flags, &h))
 		return;
 	use_for_a_while(&h);
@@ -87,9 +90,10 @@ void job_scan(struct process *p)
 
 	if (!succeeded(p, sys_list(p, tree.dirs[pick(DIRS)], &listed), "a directory"))
 		return;
-	for (unsigned i = 0; i < listed.listing.n_added; i++)
+	for (unsigned i = 0; i < listed.n; i++)
 		for (struct file **file = tree.files; file < tree.files + tree.n_files; file++)
-			if ((*file)->ino == listed.inos[i] && (*file)->kind <= FILE_LOG && think(p))
+			if ((*file)->ino == listed.entries[i].ino && (*file)->kind <= FILE_LOG &&
+			    think(p))
 				read_in_epochs(p, *file);
 }
 
@@ -166,8 +170,11 @@ void job_temporary(struct process *p)
 /* Afterwards every accepted write is durable, unless its mount has reported a loss. */
 void sync_files(struct process *p)
 {
-	const int err = sys_syncfs(p);
+	int err;
 
+	do /* A write-back may have begun with the short timeout. */
+		err = sys_syncfs(p);
+	while (err == ETIMEDOUT && p->mount->timeout_ms);
 	if (err && !was_exposed(p->mount, EXPOSED_DIRTY, 0) && !succeeded(p, err, "the mount"))
 		return;
 	if (err && has_lacked_room(p->asked_ns))

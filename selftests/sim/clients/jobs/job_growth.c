@@ -3,37 +3,14 @@
  * job_growth.c - each mount empties a file and writes it again from its start, while the others
  * look at it. Such a file has no holes, and each write changes its size.
  */
-#include "base/hash.h"
 #include "client/data/writeback/job_i.h"
 #include "selftests/sim/clients/programs.h"
 
 #define PAUSE_MAX_NS (8 * SECOND) /* It lets the writer get its lease again. */
 #define WRITES_MAX 8u
 #define WRITE_CELLS_MAX 8u
-#define COMMIT_PAGES_MAX 4u
 
 static struct file *growing[SEATS_MAX];
-
-/* A few pages fill a COMMIT, so that the write-back of a small file needs several. */
-WRAP(bool, cfs_data_objects_add, struct cfs_data_objects *objects, struct cfs_data_job *job,
-     bool one)
-{
-	const uint64_t limit = (1 + cfs_hash_u64(world.seed) % COMMIT_PAGES_MAX) * PAGE_BYTES;
-	const struct cfs_rangeset *flight = job->flight;
-	struct cfs_range piece;
-	bool added;
-
-	if (!uses(USE_GROWTH) || !cfs_rangeset_next(flight, job->pos, &piece))
-		return __real_cfs_data_objects_add(objects, job, one);
-	piece.off = cfs_max(piece.off, job->pos);
-	piece.end = cfs_min(piece.end, piece.off - piece.off % limit + limit);
-	job->flight = &(struct cfs_rangeset){ .v = &piece, .n = 1 };
-	added = __real_cfs_data_objects_add(objects, job, one);
-	job->flight = flight;
-	if (job->bytes >= limit)
-		job->bytes = CFS_DATA_COMMIT_BYTES;
-	return added;
-}
 
 WRAP(void, cfs_data_job_commit, struct cfs_data_job *job, bool last)
 {

@@ -81,11 +81,14 @@ static bool acquire(struct holder *holder)
 	return true;
 }
 
-/* A write can outlast its killed caller, and thus that process's lock. */
-static bool may_arrive_late(const struct database *database, unsigned cell, uint64_t value)
+/* A write can outlast its killed caller, and thus that process's lock. It can also be lost. */
+static bool may_change_late(const struct database *database, unsigned cell, uint64_t value)
 {
 	const struct change *change = database->file->cells[cell].newest;
 
+	for (const struct change *c = change; c; c = c->older)
+		if (c->stored_ns == NEVER && c->mount->cache_is_damaged)
+			return true;
 	while (change && change->value != value)
 		change = change->older;
 	return change && change->end_ns == NEVER;
@@ -100,7 +103,7 @@ static bool read_again(struct holder *holder)
 		return false;
 	for (unsigned i = 0; holder->has_read && !may_be_revoked(holder) && i < DATABASE_CELLS; i++)
 		if (values[i] != holder->values[i] &&
-		    !may_arrive_late(holder->database, i, values[i]))
+		    !may_change_late(holder->database, i, values[i]))
 			fail("%s has changed under a lock", holder->handle.file->name);
 	memcpy(holder->values, values, sizeof(values));
 	holder->has_read = true;

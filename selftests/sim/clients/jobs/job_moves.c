@@ -45,7 +45,8 @@ static bool replace(struct process *p, const struct handle *old)
 
 	if (!file_create(p, file->dir, FILE_TEMPORARY, 1, &empty) || !file_close(&empty))
 		return false;
-	return file_succeeded(old, sys_rename(p, file->dir, empty.file->name, file->name));
+	return file_succeeded(old,
+			      sys_rename(p, file->dir, empty.file->name, file->dir, file->name, 0));
 }
 
 static bool destroy(struct process *p, const struct handle *old)

@@ -28,7 +28,7 @@ static unsigned n_groups;
 
 static bool may_have_lost_changes(const struct group *group)
 {
-	return group->mount->nowsync && was_exposed(group->mount, EXPOSED_DIRTY, group->begin_ns);
+	return group->mount->nowsync && was_cut_off(group->mount, group->begin_ns);
 }
 
 static bool group_succeeded(const struct process *p, const struct group *group, int err)
@@ -117,7 +117,7 @@ static bool change_entry(struct process *p, struct group *group)
 	}
 	begin_change(group, to, group->inos[from]);
 	begin_change(group, from, 0);
-	err = sys_rename(p, group->dir, group->names[from], group->names[to]);
+	err = sys_rename(p, group->dir, group->names[from], group->dir, group->names[to], 0);
 	if (may_have_lost_changes(group)) /* so the source may have been an earlier inode */
 		group->inos[to] = ANY_VALUE;
 	end_change(p, group, to, err);
@@ -157,11 +157,65 @@ static void look_up_twice(struct process *p, const struct group *group, unsigned
 		look_up(p, group, i);
 }
 
+static bool has_changed_since(const struct history *history, uint64_t since_ns)
+{
+	for (const struct change *c = history->newest; c; c = c->older)
+		if (c->end_ns >= since_ns || !c->accepted)
+			return true;
+	return false;
+}
+
+/* Until another mount's lookup, a directory may exist only as an intent of its `nowsync` mount. */
+static bool find_directory(struct process *p, const struct group *group)
+{
+	uint64_t ino;
+	int err;
+
+	if (group->mount == p->mount || !group->mount->nowsync)
+		return true;
+	err = sys_lookup(p, group->parent, group->names[0], &ino);
+	return group_succeeded(p, group, !err && ino != group->dir ? ENOENT : err);
+}
+
+/* An entry that changes meanwhile may be missing, or be listed again. */
+static void check_listing(struct process *p, const struct group *group)
+{
+	struct observation seen = { .begin_ns = now() };
+	struct listed listed;
+
+	if (!find_directory(p, group) ||
+	    !group_succeeded(p, group, sys_list(p, group->dir, &listed)))
+		return;
+	seen.end_ns = now();
+	for (unsigned i = 0; i < NAMES && !may_have_lost_changes(group); i++) {
+		const struct history *history = &group->histories[i];
+		unsigned count = 0;
+
+		for (const struct listed_entry *e = listed.entries; e < listed.entries + listed.n;
+		     e++) {
+			if (strcmp(e->name, group->names[i]) != 0)
+				continue;
+			history_check(history, &seen, e->ino, e->name, i);
+			count++;
+		}
+		if (has_changed_since(history, seen.begin_ns))
+			continue;
+		if (count > 1)
+			fail("%s is listed %u times", group->names[i], count);
+		if (!count && listed.n < LISTED_MAX)
+			history_check(history, &seen, 0, group->names[i], i);
+		reach(SAW_CHECKED_LISTING);
+	}
+}
+
 static void look_up_recent(struct process *p)
 {
 	const struct group *group = pick_recent();
 
-	look_up_twice(p, group, pick(NAMES));
+	if (uses(USE_RARE_CALLS) && group->parent && one_in(3))
+		check_listing(p, group);
+	else
+		look_up_twice(p, group, pick(NAMES));
 }
 
 void job_names(struct process *p)
@@ -222,18 +276,6 @@ static bool probe(struct process *p, const struct group *group, unsigned number)
 	if (ino)
 		fail("%s is inode %" PRIu64, name, ino);
 	return *hits != earlier_hits && !p->dying;
-}
-
-/* Until another mount's lookup, a directory may exist only as an intent of its `nowsync` mount. */
-static bool find_directory(struct process *p, const struct group *group)
-{
-	uint64_t ino;
-	int err;
-
-	if (group->mount == p->mount || !group->mount->nowsync)
-		return true;
-	err = sys_lookup(p, group->parent, group->names[0], &ino);
-	return group_succeeded(p, group, !err && ino != group->dir ? ENOENT : err);
 }
 
 /* Lists a directory, and fills the cache with absent names for as long as the listing answers. */

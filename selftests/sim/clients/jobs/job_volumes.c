@@ -102,6 +102,11 @@ void set_up_dirs(struct process *p)
 	if (uses(USE_STORAGE))
 		move_data_to_storage_nodes();
 	tree.dirs[1] = set_up_volume(p, CFS_INO_ROOT, uses(USE_SHARDS));
+	if (uses(USE_CODING))
+		run_command(CFS_MEMBER_ENABLE_ERASURE, 0, 0);
+	for (unsigned i = 0; uses(USE_CODING) && i < DIRS; i++)
+		for (unsigned tries = 0; sys_set_layout(p, tree.dirs[i], CFS_POOL_EC_2_1); tries++)
+			pause_or_fail(tries, "a coded pool");
 }
 
 static bool is_marked(const struct iovec *list, const char *name)

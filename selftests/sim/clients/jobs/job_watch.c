@@ -24,7 +24,7 @@ bool watch_continues(const struct process *p, struct watch *watch)
 	if (watch->polled_ns > p->mount->outage_begin_ns &&
 	    watch->polled_ns + LEASE_NS < cfs_min(now(), p->mount->outage_end_ns))
 		reach(SAW_WATCH_ACROSS_LEASE);
-	if (p->dying || world.ending || now() > watch->end_ns || faults_are_dormant())
+	if (is_ending(p) || now() > watch->end_ns || faults_are_dormant())
 		return false;
 	/* Other jobs wake at whole seconds, so some polls race with their changes. */
 	if (watch->n_quick) {
