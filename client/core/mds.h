@@ -51,6 +51,7 @@ struct cfs_mds {
 	uint32_t returning; /* LEASE_RETURNs in flight */
 	bool no_keeping; /* until the next session */
 
+	uint32_t parked_writebacks; /* no other change of content may overtake them */
 	uint32_t making; /* file creations in flight */
 	struct cfs_session *sess; /* NULL until the first use */
 	struct cfs_jobs *jobs; /* for work that may wait for this shard */

@@ -10,6 +10,7 @@
 struct cfs_stored_file {
 	struct cfs_extcache map;
 	uint64_t size; /* committed for sure, with zeros beyond it; at most the local size */
+	uint64_t doubtful_size; /* what a COMMIT of unknown outcome may have made it */
 	uint64_t alloc, gen, change;
 	uint32_t flags; /* CFS_IF_* */
 	uint32_t seq; /* counts its changes, which void the replies that are on their way */

@@ -122,6 +122,8 @@ bool cfs_attrs_end_truncation(struct cfs_data *d, const struct cfs_truncation *t
 
 	d->attrs.truncating = false;
 	cfs_data_wake(d);
+	if (attr)
+		stored->doubtful_size = cfs_min(stored->doubtful_size, t->size);
 	if (t->size % CFS_ALLOC_BLOCK) /* the server may have added an extent for the last block */
 		cfs_extcache_forget(&stored->map, t->size - 1, t->size);
 	if (!t->exclusive || cfs_lease_breaks(d) != t->breaks)
@@ -153,6 +155,11 @@ void cfs_attrs_forget_extents(struct cfs_data *d)
 {
 	cfs_extcache_clear(&d->attrs.stored.map);
 	d->attrs.stored.seq++;
+}
+
+void cfs_attrs_doubt(struct cfs_data *d, uint64_t size)
+{
+	d->attrs.stored.doubtful_size = cfs_max(d->attrs.stored.doubtful_size, size);
 }
 
 void cfs_attrs_demand_extent(struct cfs_data *d)

@@ -119,6 +119,11 @@ static int shrink(struct cfs_data *d, uint64_t size, bool kill_priv, struct cfs_
 	return t.rc;
 }
 
+static uint64_t max_stored_size(const struct cfs_data *d)
+{
+	return cfs_max(cfs_stored(d)->size, cfs_stored(d)->doubtful_size);
+}
+
 /*
  * A truncation discards dirty bytes at once. Until the server has applied it, a recall would show
  * other clients and snapshots the bytes that those had replaced.
@@ -128,7 +133,7 @@ static bool uncovers_old_bytes(const struct cfs_data *d, uint64_t size)
 	struct cfs_range dirty;
 
 	return cfs_rangeset_next(cfs_dirty_ranges(d), size, &dirty) &&
-	       cfs_max(dirty.off, size) < cfs_stored(d)->size;
+	       cfs_max(dirty.off, size) < max_stored_size(d);
 }
 
 static int flush_before(struct cfs_data *d, uint64_t size, bool trim)
@@ -190,7 +195,7 @@ static int try_set_size(struct cfs_data *d, uint64_t size, bool kill_priv,
 	if (rc)
 		return rc;
 	CFS_MEDIUM(d, shut);
-	if (cfs_lease_mode(d) != CFS_LEASE_EXCL || size < stored->size ||
+	if (cfs_lease_mode(d) != CFS_LEASE_EXCL || size < max_stored_size(d) ||
 	    (trim && size == stored->size))
 		return shrink(d, size, kill_priv, ret_attr);
 	if (size < cfs_attrs_size(d))
