@@ -54,6 +54,7 @@ struct cfs_call {
 	uint64_t fenced_ino;		/* not 0: fails with -EIO, unsent, if cfs_call_fenced() */
 	const struct cfs_commit_cover *covers;	/* of a COMMIT on a persistent mount: one for each item */
 	uint32_t n_covers;
+	bool in_doubt;			/* out: it was given up after it was sent, and may yet be applied */
 	bool settles;			/* when it is given up, the caller calls cfs_call_settle() */
 	struct cfs_parked *parked;	/* out, for that */
 };

@@ -67,8 +67,8 @@ bool cfs_attrs_end_truncation(struct cfs_data *d, const struct cfs_truncation *t
 /* Forgets the extents, also those on their way. The first one hands them to the caller. */
 struct cfs_extcache cfs_attrs_take_extents(struct cfs_data *d);
 void cfs_attrs_forget_extents(struct cfs_data *d);
-/* A COMMIT of this size may or may not be applied. */
-void cfs_attrs_doubt(struct cfs_data *d, uint64_t size);
+/* A COMMIT with these attributes may or may not be applied. */
+void cfs_attrs_doubt(struct cfs_data *d, uint64_t size, struct cfs_time ctime);
 /* The next write-back is to move inline data to an extent. */
 void cfs_attrs_demand_extent(struct cfs_data *d);
 /* This version is the client's own, so it does not conflict with stranded data. */

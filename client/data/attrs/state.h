@@ -32,7 +32,7 @@ struct cfs_data_attrs {
 	struct cfs_stored_file stored;
 	uint64_t size;
 	struct cfs_time mtime, ctime;
-	struct cfs_time sent_ctime; /* of the last COMMIT */
+	struct cfs_time sent_ctime, doubtful_ctime; /* of the last COMMIT, and the last given up */
 	uint64_t pool_change, size_change; /* the counters of the newest replies that gave these */
 	enum cfs_attrs_source source : 8;
 	enum cfs_privileges privileges : 8;

@@ -157,8 +157,9 @@ void cfs_attrs_forget_extents(struct cfs_data *d)
 	d->attrs.stored.seq++;
 }
 
-void cfs_attrs_doubt(struct cfs_data *d, uint64_t size)
+void cfs_attrs_doubt(struct cfs_data *d, uint64_t size, struct cfs_time ctime)
 {
+	d->attrs.doubtful_ctime = ctime;
 	d->attrs.stored.doubtful_size = cfs_max(d->attrs.stored.doubtful_size, size);
 }
 
@@ -188,8 +189,9 @@ bool cfs_attrs_is_unchanged(const struct cfs_data *d, const struct cfs_attr *att
 	uint64_t change = cfs_le64_to_cpu(attr->change), steps;
 
 	steps = cfs_data_version(change) - cfs_data_version(cfs_stored(d)->change);
-	/* Our last COMMIT may have been applied without a reply. Its ctime identifies it. */
-	return !steps || (steps == 1 && !cfs_time_cmp(&attr->ctime, &d->attrs.sent_ctime));
+	/* A COMMIT of ours may have been applied without a reply. Its ctime identifies it. */
+	return !steps || (steps == 1 && (!cfs_time_cmp(&attr->ctime, &d->attrs.sent_ctime) ||
+					 !cfs_time_cmp(&attr->ctime, &d->attrs.doubtful_ctime)));
 }
 
 static uint64_t nanoseconds(const struct cfs_time *t)

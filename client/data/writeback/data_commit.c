@@ -118,6 +118,7 @@ out:
 		struct cfs_commit_result res;
 
 		v[i]->rc = rc;
+		v[i]->in_doubt = call.in_doubt;
 		if (rc)
 			continue;
 		memcpy(&res, rep + sizeof(head) + i * sizeof(res), sizeof(res));

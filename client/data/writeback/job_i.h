@@ -28,6 +28,7 @@ struct cfs_data_commit {
 	int rc; /* 0 or -errno; -EHOSTUNREACH: a target may have lost the objects, so write them again */
 	struct cfs_attr attr;
 	uint64_t off; /* where an append landed */
+	bool in_doubt; /* as in cfs_call */
 	bool contended; /* CFS_CR_CONTENDED */
 	bool renewed; /* CFS_CR_RENEWED */
 	bool may_refuse; /* in: EINVAL or EMSGSIZE is no news, and ERESTART is possible */

@@ -94,6 +94,7 @@ static struct fake {
 	/* faults */
 	void (*before_reply)(void);	/* called once, after a request with late_opcode has been applied */
 	uint16_t late_opcode;
+	enum { FAKE_IN_TIME, FAKE_LATE_REPLY, FAKE_UNSENT } commit_timeout;
 	bool target_down[FAKE_ALL_TARGETS];
 	bool target_full[FAKE_ALL_TARGETS];
 	bool map_down[FAKE_ALL_TARGETS];	/* the map says so */
@@ -639,7 +640,10 @@ int cfs_call(struct cfs_client *c, struct cfs_call *call)
 		break;
 	}
 	case CFS_OP_COMMIT:
-		rc = fake_commit(c, body, len, call);
+		if (fake.commit_timeout != FAKE_UNSENT)
+			rc = fake_commit(c, body, len, call);
+		call->in_doubt = fake.commit_timeout == FAKE_LATE_REPLY;
+		rc = fake.commit_timeout ? -ETIMEDOUT : rc;
 		break;
 	case CFS_OP_SETATTR:
 		rc = fake_setattr(c, (const void *)body, call);

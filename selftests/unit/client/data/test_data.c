@@ -1487,6 +1487,43 @@ static void test_evicted_in_flight(void **state)
 	cfs_data_put(d);
 }
 
+static void time_out_fsync(struct cfs_data *d, int how)
+{
+	fake.commit_timeout = how;
+	assert_int_equal(cfs_data_fsync(d), -ETIMEDOUT);
+	fake.commit_timeout = FAKE_IN_TIME;
+}
+
+static void test_truncation_after_timeout(void **state)
+{
+	struct cfs_data *d = fake_get(0, 1);
+
+	(void)state;
+	must_write(d, "cut off", 7, 100000);
+	time_out_fsync(d, FAKE_LATE_REPLY);
+	assert_int_equal(cfs_data_setsize(d, 0, false, NULL), 0);
+	assert_int_equal(cfs_data_fsync(d), 0);
+	assert_int_equal(fake_file(1)->size, 0);
+	cfs_data_put(d);
+}
+
+/* The file has changed, but only by the first of the two COMMITs. */
+static void test_evicted_after_timeouts(void **state)
+{
+	struct cfs_data *d = fake_get(0, 1);
+
+	(void)state;
+	must_write(d, "first", 5, 100000);
+	time_out_fsync(d, FAKE_LATE_REPLY);
+	usleep(20000); /* for another ctime */
+	must_write(d, "later", 5, 100000);
+	time_out_fsync(d, FAKE_UNSENT);
+	evict_now();
+	assert_int_equal(cfs_data_fsync(d), 0);
+	must_read(d, "later", 5, 100000);
+	cfs_data_put(d);
+}
+
 static void change_elsewhere(uint64_t ino)
 {
 	fake_file(ino)->change += 1ull << CFS_DATA_VERSION_SHIFT;
@@ -1821,7 +1858,7 @@ int main(void)
 		T(test_idle_and_reclaim), T(test_asked), T(test_idle_by_mode), T(test_crowded), T(test_truncate_local), T(test_begun_in_vain),
 		T(test_killed_waiting), T(test_killed), T(test_times), T(test_nospace), T(test_no_grant),
 		T(test_full_target),
-		T(test_evicted_in_flight),
+		T(test_evicted_in_flight), T(test_truncation_after_timeout), T(test_evicted_after_timeouts),
 		T(test_no_grant_in_recall),
 		T(test_recalled_in_truncation),
 		T(test_evicted_before_truncation),
