@@ -42,6 +42,7 @@
 #define CFS_TOMB_BYTES		(256u << 10)	/* one tombstone record */
 #define CFS_TOMBS_MAX \
 	((uint32_t)((CFS_TOMB_BYTES - sizeof(struct cfs_disk_rec)) / sizeof(struct cfs_disk_ent)))
+/* With fewer, the last blocks of packs would exceed cfs_dead_least(), and cleaning would never end. */
 #define CFS_COPY_ITEMS		64u		/* records the cleaner moves at a time */
 #define CFS_COPY_BYTES		(CFS_OBJECT_MAX + (64u << 10))
 #define CFS_POOL_MAX		4u		/* journal segments kept for reuse */

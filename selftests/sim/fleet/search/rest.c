@@ -6,6 +6,7 @@
 
 #define STALL_NS (30 * SECOND) /* without a new map or a pull */
 #define FULL_STALL_NS (10 * SECOND) /* then the operator of a full cluster deletes files */
+#define PURGE_NS (60 * SECOND) /* targets that differ too much wait for the deletions they missed */
 #define REST_LIMIT_NS (400 * SECOND)
 #define VERDICT_NS (10 * SECOND)
 #define POINT_NS (60 * SECOND)
@@ -227,6 +228,11 @@ static bool awaits_deletions(void)
 	return false;
 }
 
+static uint64_t stall_ns(void)
+{
+	return strstr(obstacle, "not finished counting") ? STALL_NS + PURGE_NS : STALL_NS;
+}
+
 static void await_rest(void)
 {
 	const uint64_t end_ns = now() + REST_LIMIT_NS;
@@ -237,7 +243,7 @@ static void await_rest(void)
 		    (now() > last_ns + FULL_STALL_NS && space_is_tight() && delete_files()))
 			last_ns = now();
 		last = progress();
-		if (now() > last_ns + STALL_NS || now() > end_ns)
+		if (now() > last_ns + stall_ns() || now() > end_ns)
 			fail("the cluster does not come to rest%s: %s",
 			     has_lost(false) ? " around lost data" : "", obstacle);
 	}
