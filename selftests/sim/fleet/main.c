@@ -11,6 +11,8 @@
 
 #include <getopt.h>
 
+#define SEEDS_PER_OTHER_MODE 8U
+
 static const char usage[] =
 	"usage: fleet [options]\n"
 	"  --start N    the first seed (1)\n"
@@ -26,6 +28,7 @@ static const char usage[] =
 	"               every rare state\n"
 	"  --basic      search with the full limits, and without the newer features\n"
 	"  --small      shrink the limits of the product, as the search does\n"
+	"  --any        the search, but in one seed of eight another mode with --small\n"
 	"  --plain      never encrypt the bucket, as half of the seeds do\n"
 	"  --replay     run each seed twice, and compare the events\n"
 	"  --trace      print every event, and the servers' logs\n"
@@ -38,7 +41,7 @@ static const char usage[] =
 struct options {
 	uint64_t start, seeds, nodes;
 	bool s3, mistakes, fill, split, gray, search, replay, directed, scrub, costs, report;
-	bool restarts, small;
+	bool restarts, small, any;
 };
 
 static unsigned tests, failures;
@@ -114,6 +117,27 @@ static void run_fill(uint64_t seed, const struct options *o)
 		       o->small ? " --small" : "");
 	}
 	result(world_end(), text);
+}
+
+/* The other modes reach code that the search does not, but their seeds cost three times as much. */
+static void run_any(uint64_t seed, const struct options *o)
+{
+	static const struct options others[] = {
+		{ .small = true },
+		{ .small = true, .split = true },
+		{ .small = true, .gray = true },
+		{ .small = true, .s3 = true },
+		{ .small = true, .mistakes = true },
+		{ .small = true, .mistakes = true, .s3 = true },
+		{ .small = true, .fill = true },
+	};
+	struct options mode = { .search = true };
+
+	if (seed % SEEDS_PER_OTHER_MODE == 0)
+		mode = others[seed / SEEDS_PER_OTHER_MODE % CFS_ARRAY_SIZE(others)];
+	mode.nodes = o->nodes;
+	mode.replay = o->replay;
+	(mode.fill ? run_fill : run_seed)(seed, &mode);
 }
 
 static void run_move_tests(uint64_t seed)
@@ -194,6 +218,7 @@ static bool parse_options(int argc, char **argv, struct options *o)
 						 { "plain", no_argument, NULL, 'P' },
 						 { "basic", no_argument, NULL, 'B' },
 						 { "small", no_argument, NULL, 'm' },
+						 { "any", no_argument, NULL, 'A' },
 						 { "replay", no_argument, NULL, 'p' },
 						 { "trace", no_argument, NULL, 't' },
 						 { "directed", no_argument, NULL, 'd' },
@@ -221,6 +246,7 @@ static bool parse_options(int argc, char **argv, struct options *o)
 		o->gray |= c == 'g';
 		o->search |= c == 'O';
 		o->small |= c == 'm';
+		o->any |= c == 'A';
 		o->replay |= c == 'p';
 		o->directed |= c == 'd';
 		o->scrub |= c == 'u';
@@ -233,8 +259,8 @@ static bool parse_options(int argc, char **argv, struct options *o)
 	}
 	if (optind < argc)
 		fprintf(stderr, "fleet: unexpected argument '%s'; see --help\n", argv[optind]);
-	else if (o->search + o->split + o->gray + (o->s3 || o->mistakes || o->fill) > 1)
-		fputs("fleet: --search, --split and --gray go with no other kind of seed\n",
+	else if (o->any + o->search + o->split + o->gray + (o->s3 || o->mistakes || o->fill) > 1)
+		fputs("fleet: --any, --search, --split and --gray go with no other kind of seed\n",
 		      stderr);
 	else if (o->nodes && o->nodes < 3 && !o->search && (o->nodes > 1 || !o->mistakes || o->s3))
 		fputs("fleet: --nodes takes 3 to 50, or 1 with --operator\n", stderr);
@@ -253,7 +279,9 @@ int main(int argc, char **argv)
 		o.seeds = 1;
 	cfs_log_init("fleet", tracing ? NULL : "/dev/null", CFS_LOG_INFO);
 	for (uint64_t i = 0; i < o.seeds; i++) {
-		if (!o.fill)
+		if (o.any)
+			run_any(o.start + i, &o);
+		else if (!o.fill)
 			run_seed(o.start + i, &o);
 		if (o.fill || (o.mistakes && (o.start + i) % 4 == 0))
 			run_fill(o.start + i, &o);
