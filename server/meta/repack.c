@@ -2,14 +2,13 @@
 /* repack.c - see repack.h. */
 #include "server/meta/repack.h"
 
-#include "base/limit.h"
 #include "server/meta/pack/pack_i.h"
 #include "server/meta/tier/tier_i.h"
 #include "server/meta/volume/volume_i.h"
 
 #define LIVE UINT64_MAX /* as an epoch */
 /* Records that one RELOCATE examines. It starts no piece beyond the first, and ends at the second. */
-CFS_LIMIT(WORK_SOFT_MAX, 16384u, 1);
+#define WORK_SOFT_MAX 16384u
 #define WORK_HARD_MAX 262144u
 #define REWRITE_COST 4u
 
