@@ -13,7 +13,8 @@
 static const unsigned percent_of_seeds[EXTRAS] = {
 	[EXTRA_EXTENTS] = 40,	 [EXTRA_SLOW_LINKS] = 30, [EXTRA_SLOW_DISKS] = 30,
 	[EXTRA_AIMED_CUTS] = 40, [EXTRA_LOST_DISK] = 30,  [EXTRA_COMPACTION] = 25,
-	[EXTRA_PASSES] = 50,	 [EXTRA_SUSPICION] = 20,  [EXTRA_SPREAD] = 35,
+	[EXTRA_PASSES] = 50,	 [EXTRA_SUSPICION] = 20,  [EXTRA_SATURATED] = 25,
+	[EXTRA_SIGNALS] = 50,	 [EXTRA_SPREAD] = 35,
 };
 
 static void after(uint64_t max_ms, void (*fn)(void *arg), void *arg)
@@ -187,8 +188,8 @@ static void request_passes(void *arg)
 		return;
 	if (replica && replica->meta)
 		cfs_meta_suspect(replica->meta);
-	if (pick(8))
-		after(100, request_passes, arg);
+	if (pick(64))
+		after(40, request_passes, arg);
 }
 
 /* ---- the course ---- */

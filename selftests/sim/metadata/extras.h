@@ -20,6 +20,8 @@ enum extra {
 	EXTRA_COMPACTION, /* few files are overwritten all the time, and compaction is delayed */
 	EXTRA_PASSES, /* members compare their states with their digests while those change */
 	EXTRA_SUSPICION, /* a leader recalls every lease, as after a damaged state */
+	EXTRA_SATURATED, /* a few requests use up a fair share */
+	EXTRA_SIGNALS, /* a request for a lock may be cancelled at any time */
 	EXTRA_SPREAD, /* with --volumes, automatic volumes have a depth */
 	EXTRAS
 };

@@ -393,7 +393,8 @@ static void take_scheduled(const struct apply *a)
 
 		kept += s->dir == dir->ino && s->scheduled && !s->deleted;
 	}
-	if (kept > SCHEDULE_KEEP_MAX || !dir->has_schedule)
+	/* An outage postpones an expiry, and so does the pass that a new leader waits for. */
+	if (kept > SCHEDULE_KEEP_MAX + 2 || !dir->has_schedule)
 		fail("entry %" PRIu64 ": a snapshot of %" PRIu64 " is not due", a->index, dir->ino);
 	taken = snapshot_take(a, dir, name, 0);
 	taken->scheduled = true;

@@ -364,7 +364,9 @@ static void busy(struct client_s *c, unsigned t)
 	struct thread *th = &c->th[t];
 	struct cfs_lock_req q;
 
-	if (th->job != JOB_LOCK || !th->r.sent || th->cancelled || client_clock(c) < th->r.sent_ns + 400 * MS)
+	if (th->job != JOB_LOCK || !th->r.sent || th->cancelled)
+		return;
+	if (client_clock(c) < th->r.sent_ns + 400 * MS && (!W->extras.with[EXTRA_SIGNALS] || pick(4)))
 		return;
 	memcpy(&q, th->r.body, sizeof(q));
 	q.kind = CFS_LOCK_CANCEL;

@@ -176,7 +176,7 @@ void server_start(struct server *s)
 		server_crash(s, CFS_SIM_POWER);
 	if (s->node || s->gone || W->failed)
 		return;
-	if (W->seed % 8 == 5) { /* a few requests saturate the leader */
+	if (W->seed % 8 == 5 || W->extras.with[EXTRA_SATURATED]) { /* a few requests saturate the leader */
 		p.fair_quantum = 1;
 		p.fair_turn_ns = 300000;
 	}

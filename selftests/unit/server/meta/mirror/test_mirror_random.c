@@ -6,6 +6,7 @@
 #include <linux/falloc.h>
 
 #include "selftests/lib/c/search_seed.h"
+#include "server/meta/mirror/mirror_i.h"
 
 static uint64_t seed;
 
@@ -257,6 +258,22 @@ static void forced_switch(struct site *from, struct site *to)
 	resync(from, to);
 }
 
+/* The agent of a tree sends no round for a member that seems unchanged. */
+static void work_between_rounds(struct site *from, struct site *to)
+{
+	for (unsigned left = pick(60); left; left--) {
+		struct cfs_meta_end end;
+		struct cfs_tx *t;
+		bool changed;
+
+		work(from, 1);
+		assert_int_equal(cfs_ms_state_rd(from->s.m, &t), 0);
+		assert_int_equal(cfs_ms_end_get(t, from->root, &end), 0);
+		assert_int_equal(cfs_ms_end_has_changed(t, &end, &changed), 0);
+		assert_true(changed || site_digest(from) == site_digest(to));
+	}
+}
+
 static void run_one(void)
 {
 	struct site *sites[] = { site_new(0), site_new(1) };
@@ -268,7 +285,7 @@ static void run_one(void)
 		struct site *from = sites[primary], *to = sites[!primary];
 		const uint32_t kind = pick(7);
 
-		work(from, pick(60));
+		work_between_rounds(from, to);
 		if (kind < 3) {
 			(kind ? forced_switch : planned_switch)(from, to);
 			primary = !primary;
