@@ -47,12 +47,15 @@ static bool has_rivals(const struct file *file)
 bool file_may_be_lost(const struct file *file)
 {
 	const bool needs_session = file->kind == FILE_LOCKED || file->kind == FILE_TEMPORARY;
+	/* A leader recalls every lease when a state is in doubt, just as for another writer. */
+	const bool may_meet_recall = uses(USE_WRONG_STATES) && uses(USE_LONG_REFUSALS);
 
 	if (current->mount->cache_is_damaged)
 		return true;
 	if (needs_session && was_exposed(current->mount, EXPOSED_SESSION, 0))
 		return true;
-	return has_rivals(file) && was_exposed(current->mount, EXPOSED_DIRTY, 0);
+	return (has_rivals(file) || may_meet_recall) &&
+	       was_exposed(current->mount, EXPOSED_DIRTY, 0);
 }
 
 /* A write does so when the cache is full, or to replace bytes under a range lease. */

@@ -5,17 +5,20 @@
  */
 #include "base/hash.h"
 #include "client/data/read/pack_cache.h"
+#include "server/target/request.h"
 #include "selftests/sim/clients/cluster.h"
 #include "selftests/sim/clients/faults.h"
 #include "selftests/sim/clients/programs.h"
 #include "selftests/sim/clients/stored.h"
 #include "server/leader/shard.h"
 #include "server/meta/pack/pack.h"
+#include "server/node/node_i.h"
 #include "server/target/copies.h"
 
 #define SMALL_FILES 6u
 #define SMALL_CELLS (CFS_INLINE_MAX / CELL_BYTES)
 #define REST_MAX_NS (3 * SECOND)
+#define STEP_MAX_NS (200 * MS)
 
 static struct file *small[SMALL_FILES];
 static bool has_begun; /* The faults have. */
@@ -51,10 +54,49 @@ WRAP(void, cfs_copy_write, struct cfs_reactor *reactor, struct cfs_copy_write *w
 	__real_cfs_copy_write(reactor, write);
 }
 
+/* One step at a time may be slow, which leaves the writers time for several calls. */
+static struct {
+	struct cfs_timer timer;
+	struct cfs_reactor *reactor;
+	struct cfs_copy_read *read; /* NULL: none is slow */
+} slow;
+
 WRAP(void, cfs_copy_read, struct cfs_reactor *reactor, struct cfs_copy_read *read)
 {
+	struct cfs_clock *clock = cfs_reactor_clock(reactor);
+
 	begin_step(&read->oid);
-	__real_cfs_copy_read(reactor, read);
+	if (!cfs_oid_is_pack(&read->oid) || !has_begun || world.ending || slow.read || one_in(2)) {
+		__real_cfs_copy_read(reactor, read);
+		return;
+	}
+	slow.reactor = reactor;
+	slow.read = read;
+	cfs_timer_set(clock, &slow.timer, cfs_clock_boot_ns(clock) + between(0, STEP_MAX_NS));
+}
+
+static struct cfs_copy_read *take_slow_read(void)
+{
+	struct cfs_copy_read *read = slow.read;
+
+	cfs_timer_cancel(cfs_reactor_clock(slow.reactor), &slow.timer);
+	slow.read = NULL;
+	return read;
+}
+
+static void start_slow_read(struct cfs_timer *)
+{
+	__real_cfs_copy_read(slow.reactor, take_slow_read());
+}
+
+WRAP(void, cfs_node_abandon, struct cfs_node *node)
+{
+	if (slow.read && cfs_reactor_clock(slow.reactor) == node->host.p.clock) {
+		struct cfs_copy_read *read = take_slow_read();
+
+		read->done(read, -ECANCELED, NULL);
+	}
+	__real_cfs_node_abandon(node);
 }
 
 WRAP(int, cfs_shard_propose, struct cfs_shard *leader, uint16_t opcode, const void *body,
@@ -91,6 +133,7 @@ WRAP(int, cfs_pack_cache_take, struct cfs_pack_cache *cache, uint64_t ino,
 
 void set_up_packing(struct process *p)
 {
+	slow.timer.fn = start_slow_read;
 	for (unsigned i = 0; uses(USE_PACKING) && i < DIRS; i++) {
 		const struct cfs_volume_req req = { .action = cfs_cpu_to_le32(CFS_CONTROL_PACK),
 						    .ino = cfs_cpu_to_le64(tree.dirs[i]),
@@ -156,6 +199,15 @@ static void change_after_snapshot(struct process *p, const struct handle *h, boo
 		file_check_copy(p, h->file, snapshot, &seen);
 }
 
+/* Neither its size nor its layout tells the leader that the pack is outdated. */
+static void change_in_place(const struct handle *h)
+{
+	if (!file_write(h, pick(SMALL_CELLS), 1) || !file_sync(h) || world.ending)
+		return;
+	task_sleep(between(0, 2 * STEP_MAX_NS));
+	file_stored(h->file, 0, 0);
+}
+
 static void use_temporary_file(struct process *p)
 {
 	const uint64_t dir = tree.dirs[pick(DIRS)];
@@ -168,6 +220,8 @@ static void use_temporary_file(struct process *p)
 			change_after_snapshot(p, &h, false);
 		else
 			task_wait(small, task_clock() + REST_MAX_NS);
+		if (one_in(2))
+			change_in_place(&h);
 		if (file_succeeded(&h, sys_remove(p, dir, h.file->name, false)))
 			file_read(&h, 0, SMALL_CELLS, NULL);
 	}
@@ -188,7 +242,7 @@ static void use_small_snapshot(struct process *p)
 void job_packing(struct process *p)
 {
 	has_begun = true;
-	if (one_in(6))
+	if (one_in(4))
 		use_temporary_file(p);
 	else if (one_in(12))
 		use_small_snapshot(p);

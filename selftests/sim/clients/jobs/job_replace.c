@@ -54,6 +54,9 @@ static void replace(struct process *p, struct offer offer)
 	err = sys_rename(p, new->dir, new->name, new->dir, offer.old->name, 0);
 	if (was_cut_off(writer, offer.begin_ns) || may_lose_intents(offer.begin_ns))
 		return;
+	/* An unmount gives up data that cannot be stored, and reports that itself. */
+	if (writer->unmounting && was_exposed(writer, EXPOSED_DIRTY, offer.begin_ns))
+		return;
 	if (err == EIO && was_exposed(writer, EXPOSED_DIRTY, offer.begin_ns)) {
 		reach(SAW_REFUSED_REPLACEMENT);
 		return;
