@@ -27,6 +27,7 @@ static struct node {
 	bool tells; /* atomic: its map has the second server */
 	unsigned reclaims; /* atomic: that it was sent */
 	bool doubts; /* It leaves the first SESSION_OPEN in doubt, and renews no lease. */
+	bool defers; /* atomic: It leaves a COMMIT, and questions about its slot, undecided. */
 	uint64_t opened_ns; /* atomic: when that request arrived */
 } nodes[2];
 static struct cfs_loop *loop;
@@ -81,6 +82,9 @@ static uint32_t answer(struct node *n, uint16_t opcode, void *body, uint32_t *re
 		return CFS_E_NOTLEADER;
 	}
 	if (n->doubts && opcode == CFS_OP_HEARTBEAT)
+		return CFS_E_GRACE;
+	if (__atomic_load_n(&n->defers, __ATOMIC_SEQ_CST) &&
+	    (opcode == CFS_OP_COMMIT || opcode == CFS_OP_RELEASE))
 		return CFS_E_GRACE;
 	switch (opcode) {
 	case CFS_OP_SESSION_OPEN:
@@ -234,11 +238,45 @@ static void test_repeated_open(void **state)
 	assert_in_range(used_ns, 1, granted_ns);
 }
 
+static int mutate(struct cfs_client *c, uint16_t opcode, uint32_t timeout_ms)
+{
+	cfs_le64 words[32] = { cfs_cpu_to_le64(CFS_INO_ROOT) };
+	const struct iovec body = { words, sizeof(words) };
+	struct cfs_call call = { .opcode = opcode,
+				 .mutating = true,
+				 .only_session = opcode == CFS_OP_COMMIT,
+				 .body = &body,
+				 .n_body = 1,
+				 .timeout_ms = timeout_ms };
+
+	return cfs_call(c, &call);
+}
+
+static void test_truncation_follows_writeback(void **state)
+{
+	struct cfs_client *c;
+	int early, late;
+
+	(void)state;
+	nodes[0] = (struct node){ .epoch = 5, .leads = true, .defers = true };
+	c = begin(1);
+	while (!__atomic_load_n(&c->mds[0].parked,
+				__ATOMIC_SEQ_CST)) /* until one is sent in time */
+		assert_int_equal(mutate(c, CFS_OP_COMMIT, 100), -ETIMEDOUT);
+	early = mutate(c, CFS_OP_SETATTR, 100);
+	__atomic_store_n(&nodes[0].defers, false, __ATOMIC_SEQ_CST);
+	late = mutate(c, CFS_OP_SETATTR, PATIENCE_MS);
+	end(c);
+	assert_int_equal(early, -ETIMEDOUT);
+	assert_int_equal(late, 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = { cmocka_unit_test(test_led_once),
 					    cmocka_unit_test(test_never_heard_of),
-					    cmocka_unit_test(test_repeated_open) };
+					    cmocka_unit_test(test_repeated_open),
+					    cmocka_unit_test(test_truncation_follows_writeback) };
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
