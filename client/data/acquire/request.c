@@ -76,7 +76,10 @@ static int ask(struct cfs_data *d, bool open, unsigned mode, uint64_t off, unsig
 		const uint64_t session = cfs_client_session(d->g->c, d->ino);
 
 		rc = cfs_call(d->g->c, &call);
-		if (rc != CFS_E_BADSESSION || (!open && how & CFS_WANT_ONCE) || cfs_client_await_session(d->g->c, d->ino))
+		if (rc != CFS_E_BADSESSION || (!open && how & CFS_WANT_ONCE))
+			break;
+		rc = cfs_client_await_session(d->g->c, d->ino) ?: rc;
+		if (rc < 0)
 			break;
 		tries += session == cfs_client_session(d->g->c, d->ino);
 	}

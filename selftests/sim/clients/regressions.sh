@@ -47,4 +47,7 @@ TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --seed 48000310 --without packing --
 simulate --seeds 300 --with outages --with failovers --with files --with lost-replies
 # A write that waits for its job's stranded file does not hold up the recall of both.
 TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --seed 9300799 --without small-limits
+# A softerr call that times out while it waits for a new session reports that, and not EIO.
+simulate --seeds 30 --with small-limits --with files --with strides --with growth --with softerr \
+	--with cut-commits --with doubts --with short-outages
 done_testing
