@@ -180,6 +180,17 @@ static void check_wait(struct cfs_shard *s, struct shard_op *op)
 	     "an applied mark ends a wait");
 }
 
+/* Other users wait for these, and a cancellation may be answered at any time. */
+static void check_fair_queues(struct cfs_shard *s, const struct shard_sess *sess)
+{
+	static const uint16_t urgent[] = { CFS_OP_COMMIT, CFS_OP_INTENTS,   CFS_OP_RELEASE,
+					   CFS_OP_LOCK,	  CFS_OP_HEARTBEAT, CFS_OP_RECLAIM };
+
+	for (size_t i = 0; i < CFS_ARRAY_SIZE(urgent); i++)
+		RULE(s, urgent[i], !fair_holds_back(sess, urgent[i]),
+		     "write-back, locks and renewals never wait for a fair share");
+}
+
 /* ---- loans ---- */
 
 /* A loan counts from the moment that it is in the log, and until a smaller one is applied. */
@@ -240,6 +251,7 @@ static void check_tables(struct cfs_shard *s)
 			check_stored_marks(s, sess);
 		for_each_item(struct shard_op, op, &sess->ops, sess_link)
 			check_wait(s, op);
+		check_fair_queues(s, sess);
 	}
 	if (s->slices && s->slices->lenders.n)
 		check_loans(s);
