@@ -327,6 +327,7 @@ static void crash(struct life *l)
 		cfs_crashdev_turn(l->cd);
 	wait_until(l, unacknowledged);
 	l->reached->states[RARE_CUT_AT_ACKNOWLEDGEMENT] += l->pending < WRITES_AT_CUT && !l->err;
+	l->cut_append |= l->journal && !cfs_list_empty(&l->journal->flight);
 	objects_note_places(l);
 	cfs_crashdev_image(l->cd, cfs_crashdev_now(l->cd),
 			   (enum cfs_crash_mode)(luck % CFS_CRASH_MODES), luck, cut);

@@ -54,6 +54,7 @@ struct life {
 	int err; /* of the last request that ended */
 	bool start_failed_io; /* the last start met the fault */
 	bool unread; /* it failed to read, and reported a possible loss */
+	bool cut_append; /* a power cut may have torn a record of the journal */
 	bool was_suspect; /* a running store has reported one */
 	bool orphans; /* deleted objects may have returned */
 	struct object objects[LIFE_OBJECTS];

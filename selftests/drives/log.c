@@ -107,7 +107,10 @@ static void salvage(struct life *l)
 	log_close(l);
 }
 
-/* True if the bad block is a record of the journal, or the block at which another would begin. */
+/*
+ * True if the bad block is a record of the journal, or the block at which another would begin.
+ * Behind a torn record, any block might prove that it was acknowledged.
+ */
 static bool stream_is_touched(const struct life *l)
 {
 	const uint8_t *bytes = cfs_crashdev_held(l->cd)->bytes;
@@ -121,7 +124,8 @@ static bool stream_is_touched(const struct life *l)
 			const uint64_t offset = cfs_seg_off(st, seg, at);
 			const struct cfs_disk_rec *rec = (const void *)(bytes + offset);
 			const bool valid = cfs_rec_check(rec, &id, at);
-			const uint32_t blocks = valid ? cfs_le32_to_cpu(rec->blocks) : 1;
+			const uint32_t rest = l->cut_append ? st->seg_blocks - at : 1;
+			const uint32_t blocks = valid ? cfs_le32_to_cpu(rec->blocks) : rest;
 
 			if (fault_touches(&l->fault, offset, (uint64_t)blocks * BLK))
 				return true;

@@ -341,6 +341,19 @@ static int compare_seq(const void *a, const void *b, void *arg)
 	return x < y ? -1 : x > y;
 }
 
+/*
+ * The first record that belongs to the segments from @from on; UINT64_MAX if there is none. After a
+ * failed write, a new segment may supersede several that had been begun (jmove.c).
+ */
+static uint64_t first_seq_from(const struct cfs_journal *j, uint32_t from)
+{
+	uint64_t first = UINT64_MAX;
+
+	for (uint32_t i = from; i < j->n_segs; i++)
+		first = cfs_min(first, j->st->segs[j->segs[i].seg].first_seq);
+	return first;
+}
+
 static int walk_stream(struct walk *w, char *errbuf, size_t errlen)
 {
 	struct cfs_journal *j = w->j;
@@ -349,10 +362,10 @@ static int walk_stream(struct walk *w, char *errbuf, size_t errlen)
 	uint64_t next;
 	int rc;
 
-	w->expected = st->segs[j->segs[0].seg].first_seq;
+	w->expected = first_seq_from(j, 0);
 	for (;; i++) {
 		block = CFS_DISK_SEG_HDR_BLOCKS;
-		w->limit = i + 1 < j->n_segs ? st->segs[j->segs[i + 1].seg].first_seq : UINT64_MAX;
+		w->limit = first_seq_from(j, i + 1);
 		walk_segment(w, j->segs[i].seg);
 		rc = follow(w, &j->segs[i], &block);
 		if (rc) {
@@ -367,7 +380,7 @@ static int walk_stream(struct walk *w, char *errbuf, size_t errlen)
 		}
 		if (i + 1 == j->n_segs)
 			break;
-		next = st->segs[j->segs[i + 1].seg].first_seq;
+		next = w->limit;
 		if (next == w->expected)
 			continue;
 		if (w->lost_zone == UINT32_MAX || w->rotten || next < w->expected)
@@ -670,12 +683,11 @@ static bool skip_damage(struct walk *w, uint32_t seg, uint32_t *block)
 static int salvage_segment(struct walk *w, uint32_t i)
 {
 	struct cfs_journal *j = w->j;
-	const struct cfs_seg *segs = j->st->segs;
 	uint32_t block = CFS_DISK_SEG_HDR_BLOCKS;
 
-	w->gap |= i && w->expected != segs[j->segs[i].seg].first_seq;
-	w->expected = segs[j->segs[i].seg].first_seq;
-	w->limit = i + 1 < j->n_segs ? segs[j->segs[i + 1].seg].first_seq : UINT64_MAX;
+	w->gap |= i && w->expected != first_seq_from(j, i);
+	w->expected = first_seq_from(j, i);
+	w->limit = first_seq_from(j, i + 1);
 	walk_segment(w, j->segs[i].seg);
 	do {
 		if (follow(w, &j->segs[i], &block) == -ENOMEM)

@@ -4,7 +4,7 @@
  * new segment. See journal_i.h for the state.
  *
  * They still stand in the ring, as they were sent. The new segment's first_seq is the first of them, and says
- * with that what the old one counts for: a copy that did arrive there is passed over by a later start. The header
+ * with that what the old ones count for: a copy that did arrive there is passed over by a later start. The header
  * is durable before any of them is sent. CFS_JMOVES moves without a single success in between, and it is over.
  */
 #include "server/store/journal_i.h"
@@ -88,11 +88,26 @@ static void header_written(struct cfs_seg_io *io, int err)
 	cfs_journal_pump(j);
 }
 
+/* The records in flight may lie in several segments. None of those copies counts any more. */
+static void unplace_all(struct cfs_journal *j)
+{
+	struct cfs_jseg *last = &j->segs[j->n_segs - 1];
+	struct cfs_list *l;
+
+	j->unplaced = cfs_list_first(&j->flight, struct cfs_jrec, node);
+	cfs_list_for_each(l, &j->flight)
+		cfs_list_entry(l, struct cfs_jrec, node)->done = false;
+	for (uint32_t i = j->n_segs; i-- > 0;) {
+		last->first_index = cfs_min(last->first_index, j->segs[i].first_index);
+		j->move_index = cfs_max(j->move_index, j->segs[i].last_index);
+		if (j->segs[i].seg == j->unplaced->seg)
+			break;
+	}
+}
+
 /* called when a write has failed, and again when nothing is under way any more */
 void cfs_journal_move(struct cfs_journal *j)
 {
-	uint64_t highest = j->segs[j->n_segs - 1].last_index;
-
 	j->moving = true;
 	if (j->outstanding)
 		return;
@@ -102,7 +117,6 @@ void cfs_journal_move(struct cfs_journal *j)
 		return;
 	}
 	cfs_warn("journal of group %u: goes on in another segment", j->group);
-	j->unplaced = cfs_list_first(&j->flight, struct cfs_jrec, node);
-	j->move_index = cfs_max(j->move_index, highest);
+	unplace_all(j);
 	next_segment(j);
 }

@@ -751,6 +751,41 @@ static void test_move(void **state)
 	free(l);
 }
 
+/* A write fails while the records behind it have begun another segment, or have arrived already. */
+static void test_move_across_segments(void **state)
+{
+	static const uint8_t bytes[360000];
+
+	(void)state;
+	for (uint64_t seed = 0; seed < 12; seed++) {
+		struct cfs_journal *j;
+		struct app *x[4];
+		struct world w;
+
+		world_format(&w, 32 * MB, MB, seed / 2);
+		world_open(&w);
+		j = jopen(&w, 3);
+		assert_int_equal(append(&w, j, 1, 1, 1), 0);
+		cfs_crashdev_fail(w.cd, CFS_DEV_WRITE, 1 + seed % 2, -EIO);
+		for (uint32_t i = 0; i < CFS_ARRAY_SIZE(x); i++) {
+			x[i] = app_new(2 + i, 1, 1);
+			x[i]->e[0].data = bytes;
+			x[i]->e[0].len = sizeof(bytes);
+			cfs_journal_append(j, &x[i]->a);
+		}
+		for (uint32_t i = 0; i < CFS_ARRAY_SIZE(x); i++) {
+			while (!x[i]->done)
+				assert_true(cfs_crashdev_turn(w.cd));
+			assert_int_equal(x[i]->err, 0);
+			app_free(x[i]);
+		}
+		j = restart(&w, j, false);
+		assert_int_equal(j->last_index, 1 + CFS_ARRAY_SIZE(x));
+		cfs_journal_close(j);
+		world_end(&w);
+	}
+}
+
 int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
@@ -761,6 +796,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(test_last_record),
 		cmocka_unit_test(test_no_ghosts), cmocka_unit_test(test_errors),
 		cmocka_unit_test(test_move),
+		cmocka_unit_test(test_move_across_segments),
 		cmocka_unit_test(test_no_ghosts_after_failure),
 	};
 	int failed = 0;
