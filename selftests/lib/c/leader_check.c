@@ -19,9 +19,11 @@
 /* The checks that read the state, or walk all tables, run at one event in so many. */
 constexpr unsigned THOROUGH_EVERY = 8;
 
+// NOLINTBEGIN(bugprone-macro-parentheses): a type and a declared name
 #define for_each_item(type, item, list, member)                                                  \
 	for (type *item = cfs_list_entry((list)->next, type, member); &(item)->member != (list); \
 	     (item) = cfs_list_entry((item)->member.next, type, member))
+// NOLINTEND(bugprone-macro-parentheses)
 #define for_each_sess(sess, s) for_each_item(struct shard_sess, sess, &(s)->sess_list, link)
 #define for_each_lease(l, sess) \
 	for_each_item(struct cfs_lease, l, &(sess)->leases.leases, owner_link)
