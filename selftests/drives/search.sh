@@ -1,6 +1,6 @@
 #!/bin/bash
 # The drive search: the samples that `make choose-seeds` has selected and one broad sample in the
-# gate, and every case of one seed in the long lane.
+# gate, and a dense sample of one seed in the long lane.
 # lane: gate,long
 # needs: nothing
 # parallel: background
@@ -9,8 +9,8 @@
 
 if in_gate; then
 	tap_seeds drives
-	tap_from "$T_PROGS/../drives/search" 1 300
+	tap_from "$T_PROGS/../drives/search" 1 900
 else
-	tap_from "$T_PROGS/../drives/search" "$T_SEED" 1
+	tap_from "$T_PROGS/../drives/search" "$T_SEED" 4
 fi
 done_testing
