@@ -63,7 +63,7 @@ struct life {
 	uint64_t entry_terms[LIFE_ENTRIES]; /* up to last_index; 0: a snapshot has replaced it */
 	uint64_t entry_term; /* of new entries; each truncation raises it */
 	uint64_t highest_index; /* ever submitted: its segment stays until a snapshot passes it */
-	uint64_t tail_index; /* the last acknowledged append has begun here */
+	uint64_t tail_index; /* the last acknowledged appends have begun here */
 	bool ends_exactly; /* no entry after last_index can be on the drive */
 	struct append appends[LIFE_APPENDS];
 	uint64_t attempted_index; /* of the last snapshot, acknowledged or not */

@@ -63,7 +63,7 @@ static uint64_t load_snapshot(const struct life *l)
 	return index;
 }
 
-/* A corrupt record at the end may be lost if the store has reported it. */
+/* A corrupt record that no later one vouches for ends the log, if the store has reported it. */
 static int load(struct life *l, bool loss_reported)
 {
 	const uint64_t snapshot_index = load_snapshot(l);
@@ -192,7 +192,7 @@ static void appended(struct cfs_journal_append *a, int err)
 		if (a->entries->index != l->last_index + 1)
 			life_fail("entry %" PRIu64 " is acknowledged out of order",
 				  a->entries->index);
-		l->tail_index = a->entries->index;
+		l->tail_index = l->appends[0].entries->index; /* these were in flight together */
 		for (uint32_t i = 0; i < a->n; i++)
 			l->entry_terms[++l->last_index] = a->entries[i].term;
 		l->ends_exactly = l->journal->last_index == l->last_index;
