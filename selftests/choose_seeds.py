@@ -2,7 +2,7 @@
 """Chooses the seeds that a search runs in the gate, for the rare states that they reach.
 
 Run it at the top of a checkout whose search programs are built. It tries the runs of
-FOLDER/candidates (see lib/searches.py). A greedy weighted set cover then selects runs within the
+FOLDER/candidates (see lib/sim/searches.py). A greedy weighted set cover then selects runs within the
 budget, and writes them to FOLDER/gate.seeds. A failing candidate is a finding of the search: its
 output is printed, and nothing is written.
 """
@@ -11,7 +11,7 @@ import math
 import sys
 from collections import Counter
 
-from lib.searches import Run, SearchError, explore, parse_arguments, read_candidates
+from lib.sim.searches import Run, SearchError, explore, parse_arguments, read_candidates
 
 
 def runs_by_state(runs: list[Run]) -> Counter[str]:

@@ -2,12 +2,12 @@
 """Runs new seeds of a search, and prints the last lines of each run that fails.
 
 Run it at the top of a checkout whose search programs are built. It tries the runs of
-FOLDER/candidates (see lib/searches.py) in turns.
+FOLDER/candidates (see lib/sim/searches.py) in turns.
 """
 
 import sys
 
-from lib.searches import SearchError, explore, parse_arguments, read_candidates
+from lib.sim.searches import SearchError, explore, parse_arguments, read_candidates
 
 SHOWN_LINES = 12
 

@@ -19,7 +19,9 @@
 #define LAST_IDLE_NS (10 * CFS_NSEC_PER_SEC)
 #define TLS_IDLE_FACTOR 30u
 #define SWEEP_MS 1000u
-CFS_LIMIT(META_CONNS, 3u, 1); /* A connection that a thread is opening. */
+CFS_LIMIT(META_CONNS, 3u, 1);
+
+/* A connection that a thread is opening. */
 struct opening {
 	struct cfs_list link;
 	struct cfs_node_conn nc; /* only what cfs_node_conn_serves() reads */

@@ -26,9 +26,10 @@ struct cfs_limit_info {
  * stored format, a log entry's result or a peer depends on is not a limit.
  */
 #define CFS_LIMIT(name, full, least)                                                            \
-	static_assert((least) <= (full) && (sizeof(full) == 4 || sizeof(full) == 8));           \
+	static_assert((least) <= (full));                                                       \
 	[[maybe_unused]] constexpr typeof(full) name##_FULL = (full);                           \
 	static typeof(full)(name) = (full);                                                     \
+	static_assert(sizeof(name) == 4 || sizeof(name) == 8);                                  \
 	[[gnu::used, gnu::section("cfs_limits"), gnu::aligned(8)]]                              \
 	static struct cfs_limit_info name##_limit = { __FILE_NAME__ ":" #name, &(name), (full), \
 						      (least), sizeof(name) }

@@ -2,7 +2,7 @@
 /* batch.c - see batch.h. Threads serve files, block devices and NVMe commands alike. */
 #include "dev/batch.h"
 
-#include "base/parallel.h"
+#include "dev/parallel.h"
 
 #define READS_PER_HELPER 16u /* fewer are not worth a thread */
 

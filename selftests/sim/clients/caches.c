@@ -14,7 +14,8 @@ static uint64_t look_up(struct cfs_meta *meta, uint64_t dir, const char *name)
 	struct {
 		struct cfs_lookup_req head;
 		char name[NAME_BYTES];
-	} request = { .head = { cfs_cpu_to_le64(dir), cfs_cpu_to_le32(length) } };
+	} request = { .head = { .dir = cfs_cpu_to_le64(dir),
+				.name_len = cfs_cpu_to_le32(length) } };
 	uint32_t size;
 
 	memcpy(request.name, name, length);

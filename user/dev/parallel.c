@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* parallel.c - see parallel.h. */
-#include "base/parallel.h"
+#include "dev/parallel.h"
 
 #include "base/base.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* parallel.h - a loop whose iterations are shared with short-lived threads. */
-#ifndef CFS_BASE_PARALLEL_H
-#define CFS_BASE_PARALLEL_H
+#ifndef CFS_DEV_PARALLEL_H
+#define CFS_DEV_PARALLEL_H
 
 #include <stdint.h>
 
