@@ -9,6 +9,7 @@
 #include "client/fs/removals.h"
 
 #include <claudefs/wire_mirror.h>
+#include <claudefs/wire_trash.h>
 
 static size_t reply_size(const struct cfs_volume_req *req)
 {
@@ -25,6 +26,7 @@ static bool destroys_data(const struct cfs_volume_req *req)
 	case CFS_CONTROL_REMOVE:
 	case CFS_CONTROL_ROLLBACK:
 	case CFS_CONTROL_TRASH_DROP:
+	case CFS_CONTROL_REMOVED_TRASH_DROP:
 		return true;
 	default:
 		return false;
@@ -68,6 +70,8 @@ int cfs_fs_volume(struct cfs_op *op, const struct cfs_volume_caller *caller,
 	body.n_groups = cfs_cpu_to_le32(caller->n_groups);
 	if (cfs_le32_to_cpu(req->action) == CFS_CONTROL_REMOVE)
 		body.args.remove.removal = cfs_cpu_to_le64(cfs_removal_number(op->tid));
+	if (cfs_names_removed_volume(cfs_le32_to_cpu(req->action)))
+		body.ino = body.args.trash_drop.removed_root;
 	if (control) /* no later intent may rely on the directory as it is now */
 		cfs_intents_revoke(op->c, cfs_le64_to_cpu(req->ino));
 	rc = cfs_op_call_want(op, &r, reply_size(req));

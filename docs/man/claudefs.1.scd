@@ -177,13 +177,16 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	metadata into shared objects, in the background. Metadata backups then no longer contain that
 	data. *--off* stops it, and leaves packed files as they are.
 
+	The volumes below _DIR_ inherit *nowsync*, *pack* and the trash, unless they have a setting of
+	their own. The commands name those that they skip.
+
 	In these verbs, a _TIME_ is a number with the unit *s*, *m*, *h*, *d* or *w*. In JSON, times are
 	seconds since 1970, and a name that is not UTF-8 is escaped, and repeated in hexadecimal under
 	its key with the suffix _\_hex_.
 
 *claudefs du* [--json] [_DIR_]...
 	Shows the allocated bytes, files and directories below each _DIR_, without walking it. It
-	first writes back the mount's dirty data. Snapshots are not counted, and the trash is shown
+	first writes back the mount's dirty data. Snapshots and the trash are shown
 	separately. _pending\_bytes_ and _pending\_inodes_ of *--json* are trees that are being
 	cloned or freed.
 
@@ -192,16 +195,17 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	*set* limits what is below _DIR_, or with *--user* or *--group* what that owner has in the
 	volume _DIR_. *0* or *none* removes a limit. *get* shows the usage and limits of one owner, or
 	of _DIR_ and the limited directories above it. *ls* lists the limited directories at and below
-	_DIR_, and the users and groups of its volume. Users see only their own usage. *--default* is
-	the limit of each volume that is later made in _DIR_. After adding or lowering a limit, *set*
-	returns once all shards keep to it.
+	_DIR_ with their snapshots and trash, and the users and groups of its volume. Users see only
+	their own usage. *--default* is the limit of each subdirectory of _DIR_ that has none of its
+	own. After adding or lowering a limit, *set* returns once all shards keep to it.
 
 *claudefs snapshot* create _DIR_ [_NAME_] | rm _DIR_ _NAME_... | ls [--json] [_DIR_]++
 *claudefs snapshot* diff _PATH_ _NAME_ [_LATER_] | restore [--to _NEW_] [--force] _PATH_ _NAME_++
 *claudefs snapshot* schedule [--every _TIME_ --keep _N_] [_DIR_] | allow _DIR_ [_POLICY_]
 	A snapshot is a read-only image of a directory, in _DIR_/.snap/_NAME_. *create* and *rm*
 	are *mkdir*(1) and *rmdir*(1) there, for the directory's owner and root. *ls* lists those
-	at and below _DIR_, with the data that no file, trash entry or later snapshot has.
+	at and below _DIR_, with the data that no file, trash entry or later snapshot has. It also
+	lists the copies of _DIR_ in the snapshots above it, in JSON as _containing_.
 
 	*allow* shows or sets which users may take snapshots at and below _DIR_: none (*admin*), those
 	who own both the directory and its volume (*volume-owners*), or the *owners* of any directory.
@@ -244,14 +248,13 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	*on* makes a volume keep removed files for _TIME_ (default 7d), space permitting. After *off*,
 	the entries stay until they expire. The other actions apply to what was removed at and below
 	_PATH_, with *--since* only in the last _TIME_, and for users other than root only to their own
-	files. In a tree of *volume auto --depth*, each action includes the volumes below, except
-	*restore --to* of a directory that exists.
+	files. Each action includes the volumes below, except *restore --to* of a directory that exists.
 
 	*restore* puts a file or tree back as it was removed, with owners, modes and hard links, or with
-	*--to* under a new name. *--since* adds what was deleted from the tree earlier in that _TIME_. A
-	user also gets other users' files, from removed directories that the user owned, or shared
-	through a group. It overwrites nothing, and exits 1 if anything is missing. *empty* deletes the
-	entries for good.
+	*--to* under a new name. For a directory that exists, it undoes the last removal of its direct
+	entries. *--since* adds what was deleted from the tree earlier in that _TIME_. A user also gets
+	other users' files, from removed directories that the user owned, or shared through a group. It
+	overwrites nothing, and exits 1 if anything is missing. *empty* deletes the entries for good.
 
 *claudefs mirror* add --replica --address _HOST_[:_PORT_][,...] _VOLUME_++
 *claudefs mirror* add --to _TOKENFILE_ [_SETTING_]... _VOLUME_++

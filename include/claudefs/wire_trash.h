@@ -19,6 +19,11 @@
  * that. Then the caller drops the entry.
  *
  * CFS_CONTROL_TRASH_DROP with `restored` drops an entry that has been restored in another way.
+ *
+ * From format level 6 on, CFS_QUERY_REMOVED_TRASH and CFS_CONTROL_REMOVED_TRASH_DROP list and drop
+ * the entries that the volume of a CFS_ROW_JUNCTION has left on its shard. The mount takes `ino` from
+ * `removed_root`. ENOENT: none are left. EBUSY: it is still being removed. The root's own entry has
+ * no name, and can only be dropped alone (ENOTEMPTY). `keeps_volumes` leaves those and the junctions'.
  */
 #ifndef CLAUDEFS_WIRE_TRASH_H
 #define CLAUDEFS_WIRE_TRASH_H
@@ -30,5 +35,11 @@
 #define CFS_ROW_WITHHELD (1u << 18) /* the caller cannot restore it; it has no path or name */
 #define CFS_ROW_JUNCTION (1u << 19) /* an automatic volume, whose root is on another shard */
 #define CFS_ROW_MOVING (1u << 20) /* LOSS: entries of a removed volume are still arriving */
+#define CFS_ROW_AWAITED (1u << 21) /* it was removed with its directory, which has been restored */
+
+static inline bool cfs_names_removed_volume(uint32_t action)
+{
+	return action == CFS_QUERY_REMOVED_TRASH || action == CFS_CONTROL_REMOVED_TRASH_DROP;
+}
 
 #endif

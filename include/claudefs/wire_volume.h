@@ -190,8 +190,9 @@ enum cfs_volume_action {
 	CFS_QUERY_MIRROR,
 	CFS_QUERY_MIRROR_DIFF,
 	CFS_QUERY_MIRROR_PATH,
-	CFS_QUERY_TRASH_TREE = 20, /* for these two see wire_trash.h */
+	CFS_QUERY_TRASH_TREE = 20, /* for these three see wire_trash.h */
 	CFS_QUERY_TRASH_LOSS,
+	CFS_QUERY_REMOVED_TRASH,
 	CFS_QUERY_SETTINGS = 16, /* of directories */
 	CFS_QUERY_PACKED =
 		48, /* the directories that have CFS_CONTROL_PACK; rows as for SETTINGS */
@@ -204,7 +205,12 @@ enum cfs_volume_action {
 	CFS_QUERY_MIRROR_MEMBERS, /* wire_mirror_tree.h */
 	CFS_QUERY_SUBVOLUMES = 40, /* the volumes and junctions that are entries of `ino` */
 
-	/* CONTROL; reply: cfs_control_rep. These need CFS_VOLUME_ADMIN: */
+	/*
+	 * CONTROL; reply: cfs_control_rep. From format level 6 on, TRASH, NOWSYNC, PACK and
+	 * LIMIT_DEFAULT return once all directories below have inherited the setting. They fail with
+	 * EINPROGRESS while the shard still examines those after an upgrade.
+	 */
+	/* These need CFS_VOLUME_ADMIN: */
 	/*
 	 * Makes `ino` a volume, in the background: see CFS_TOTALS_CONVERTING. If a hard link crosses the
 	 * boundary, that ends without a volume. EEXIST: it is one. EBUSY: another conversion is running.
@@ -221,7 +227,7 @@ enum cfs_volume_action {
 	 * Makes the volume `name` in `ino`. ENXIO: no such shard. ESHUTDOWN: it is draining.
 	 * EHOSTDOWN: it is down. EXDEV: a directory limit applies, and the format level is
 	 * below 5; LIMIT_DIR then fails likewise above a junction. EBUSY: the directory has
-	 * changed meanwhile.
+	 * changed meanwhile. From level 6 on, `for_clone` allows it to whoever could use mkdir there.
 	 */
 	CFS_CONTROL_NEW_VOLUME,
 	CFS_CONTROL_AUTO_VOLUMES, /* sets or clears CFS_IF_AUTO_VOLUMES of `ino` */
@@ -238,7 +244,7 @@ enum cfs_volume_action {
 	CFS_CONTROL_AUTO_DEPTH = 75,
 	/* These two need format level 3. */
 	CFS_CONTROL_SNAPSHOT_POLICY = 76,
-	CFS_CONTROL_LIMIT_DEFAULT, /* as LIMIT_DIR, for each volume that is later made in `ino` */
+	CFS_CONTROL_LIMIT_DEFAULT, /* as LIMIT_DIR, for each subdirectory of `ino` */
 	/*
 	 * Of the volume whose root is `ino`. EINVAL: it is none, or the format level is below 5.
 	 * EBUSY: a conversion concerns it. Turning it off recalls all delegations in the volume.
@@ -263,7 +269,12 @@ enum cfs_volume_action {
 	 * job. EXDEV: the tree has a nested volume. EBUSY: its volume is being converted.
 	 */
 	CFS_CONTROL_CLONE,
-	CFS_CONTROL_CLONE_FINISH, /* links the CFS_CLONE_COPIED job as `name` in the same `ino` */
+	/*
+	 * Links the CFS_CLONE_COPIED job as `name` in the same `ino`. From format level 6 on,
+	 * `in_place` instead makes `ino` the copy. The reply then has the job until all its entries
+	 * have moved there, and the request is repeated.
+	 */
+	CFS_CONTROL_CLONE_FINISH,
 	CFS_CONTROL_CLONE_CANCEL,
 	/*
 	 * Restores `entry`, listed for the directory `source`, as `name` in `ino`. A directory
@@ -277,11 +288,12 @@ enum cfs_volume_action {
 	 * reply has the next cursor, or 0 at the end.
 	 */
 	CFS_CONTROL_TRASH_DROP,
-	CFS_CONTROL_TRASH_INHERIT = 96, /* wire_trash.h */
+	CFS_CONTROL_TRASH_INHERIT = 96, /* for these two see wire_trash.h */
+	CFS_CONTROL_REMOVED_TRASH_DROP,
 	/*
-	 * Needs CFS_VOLUME_ADMIN. Has the small files below `ino` packed (wire_pack.h), as far as
-	 * they are on its shard. EINVAL below format level 5. EALREADY: it cannot be turned off,
-	 * because a directory above has the setting.
+	 * Needs CFS_VOLUME_ADMIN. Has the small files below `ino` packed (wire_pack.h). EINVAL below
+	 * format level 5. EALREADY: it cannot be turned off, because a directory above has the
+	 * setting.
 	 */
 	CFS_CONTROL_PACK = 112,
 	CFS_CONTROL_ROLLBACK = 88, /* for these two see wire_rollback.h */
@@ -307,6 +319,16 @@ struct cfs_volume_req { /* followed by n_groups le32, then the name */
 };
 _Static_assert(sizeof(struct cfs_volume_req) == 88, "cfs_volume_req");
 
+/* What a directory can inherit, from format level 6 on. A request that sets one makes it its own. */
+enum cfs_setting {
+	CFS_SETTING_TRASH = 1,
+	CFS_SETTING_NOWSYNC = 2,
+	CFS_SETTING_PACK = 4,
+	CFS_SETTING_BYTES = 8, /* the limits, from the parent's default quota */
+	CFS_SETTING_INODES = 16,
+	CFS_SETTINGS = 31,
+};
+
 #define CFS_TOTALS_VOLUME 1u /* it is the root of a volume */
 #define CFS_TOTALS_CONVERTING 2u
 #define CFS_TOTALS_TRASH_ON 4u
@@ -314,8 +336,18 @@ _Static_assert(sizeof(struct cfs_volume_req) == 88, "cfs_volume_req");
 #define CFS_TOTALS_COVERS 256u /* its snapshots are also taken of the volumes below it */
 #define CFS_TOTALS_POLICY_SHIFT 9 /* two bits: the enum cfs_snap_policy that applies */
 #define CFS_TOTALS_NOWSYNC 2048u /* of its volume */
+#define CFS_TOTALS_NO_SNAPSHOTS 4096u /* at or below it on its shard; older servers do not say */
+#define CFS_TOTALS_MAY_HAVE_REMOVED 16384u /* the trash below it may have a CFS_ROW_JUNCTION */
+#define CFS_TOTALS_CLONES_VOLUMES 8192u /* it takes a CFS_CONTROL_NEW_VOLUME with `for_clone` */
+#define CFS_INHERITED_SHIFT 27 /* of enum cfs_setting, in these flags and in those of rows */
 #define CFS_TOTALS_SPREAD (1u << 23) /* it makes volumes as part of a spread tree */
 #define CFS_DEPTH_SHIFT 24 /* of the depth, in these flags and in those of a volume's row */
+
+/* For the totals of a directory, and its rows in the lists of limits and settings. */
+static inline bool cfs_is_inherited(uint64_t flags, enum cfs_setting setting)
+{
+	return flags >> CFS_INHERITED_SHIFT & setting;
+}
 
 /* 0 if the directory makes no volumes. */
 static inline uint32_t cfs_reported_depth(uint64_t flags)

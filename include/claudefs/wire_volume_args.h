@@ -23,14 +23,16 @@ struct cfs_list_args {
 struct cfs_settings_args {
 	uint64_t pad0;
 	uint64_t cursor;
-	uint64_t pad1[3];
+	uint64_t pad1[2];
+	uint64_t only_defaults; /* 1 may leave out the directories without a default quota */
 	uint64_t only_top; /* 1 leaves out the directories below `ino` */
 };
 
 /* CFS_QUERY_CLONE, CFS_CONTROL_CLONE_FINISH and CFS_CONTROL_CLONE_CANCEL */
 struct cfs_clone_args {
 	uint64_t job;
-	uint64_t pad0[5];
+	uint64_t pad0[4];
+	uint64_t in_place;
 };
 
 /* CFS_CONTROL_LIMIT_*. A limit of 0 is none, and CFS_LIMIT_KEEP leaves it unchanged. */
@@ -47,7 +49,8 @@ struct cfs_new_volume_args {
 	uint64_t shard; /* or CFS_VOLUME_ANY_SHARD */
 	uint64_t trash_entry; /* the junction that it restores, or 0 */
 	uint64_t is_private; /* from level 6: mode 0700, also under a default ACL */
-	uint64_t pad0[2];
+	uint64_t for_clone; /* from level 6 */
+	uint64_t pad0;
 	uint64_t umask;
 };
 
@@ -125,18 +128,21 @@ struct cfs_undelete_args {
 	uint64_t keep_entry;
 };
 
-/* CFS_CONTROL_TRASH_DROP */
+/* CFS_CONTROL_TRASH_DROP, and both actions on a removed volume */
 struct cfs_trash_drop_args {
 	uint64_t entry; /* 0: all from the cursor on */
 	uint64_t cursor;
-	uint64_t pad0[3];
+	uint64_t removed_root;
+	uint64_t keeps_volumes; /* from level 6 */
+	uint64_t only_volumes; /* 1: CFS_QUERY_TRASH lists only CFS_ROW_JUNCTION; from level 6 */
 	uint64_t restored; /* 1: the entry does not count as a loss */
 };
 
 /* CFS_CONTROL_TRASH_INHERIT */
 struct cfs_trash_inherit_args {
 	uint64_t old_root;
-	uint64_t pad0[4];
+	uint64_t removal; /* of its junction's entry */
+	uint64_t pad0[3];
 	uint64_t any_directory; /* 1: it may have been elsewhere. Confinement clears this */
 };
 

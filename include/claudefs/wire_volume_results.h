@@ -84,7 +84,8 @@ struct cfs_quota_info {
 	uint64_t inodes;
 	uint64_t limit_bytes;
 	uint64_t limit_inodes;
-	uint64_t pad0[3];
+	uint64_t trash_bytes; /* below a directory, on its shard */
+	uint64_t pad0[2];
 };
 
 /* CFS_QUERY_VOLUMES. It starts as the cfs_quota_info of the root. */

@@ -112,10 +112,16 @@ claudefs volume auto a/spread --depth 2 2>/dev/null
 claudefs trash on a/spread
 claudefs volume create --shard 1 a/spread/ann
 for shard in 0 1; do
-	for job in finished used; do claudefs volume create --shard $shard a/spread/ann/$job$shard; done
+	for job in finished used saved; do claudefs volume create --shard $shard a/spread/ann/$job$shard; done
 done
 mkdir -p a/spread/{bob,ann/finished{0,1}/out}
 echo data | tee a/spread/ann/{finished{0,1}/out,used{0,1}}/result >/dev/null
+for shard in 0 1; do
+	for name in a b c; do mkdir a/spread/ann/finished$shard/$name && ln a/spread/ann/finished$shard/{out/result,$name}; done
+	ln -s result a/spread/ann/finished$shard/out/link
+	ln -s nowhere a/spread/ann/used$shard/link
+	mkdir a/spread/ann/saved$shard/.snap/mine
+done
 claudefs sync a
 wall_step server 120
 later=$(date -d '119 days' +%s)
@@ -124,8 +130,8 @@ touch -a a/spread/ann/used{0,1}/result -d "@$later"
 mkdir a/spread/ann/starting
 try "the purge of a spread tree" wall_with server purge /spread 30
 is "$(cd seen/spread && find . -mindepth 1 -printf '%P\n' | sort | xargs)" \
-	"ann ann/starting ann/used0 ann/used0/result ann/used1 ann/used1/result bob" \
-	"removes the unused jobs, but no user and no new job"
+	"$(echo ann ann/{saved0,saved1,starting} ann/used{0,1}{,/link,/result} bob)" \
+	"removes the unused jobs with all their links, but no user, no new job and no snapshot"
 for shard in 0 1; do claudefs trash restore a/spread/ann/finished$shard >/dev/null; done
 is "$(cat seen/spread/ann/finished{0,1}/out/result | xargs)" "data data" "they are in the trash"
 cluster_end

@@ -64,7 +64,8 @@ try "an automatic volume inherits the setting" is_fast b/scratch/auto/job/dir
 claudefs volume create b/scratch/converted
 claudefs volume create b/scratch/nested
 is "$(setting b/scratch/converted)" True "a converted directory keeps it"
-is "$(setting b/scratch/nested) $(deferred b/scratch/nested/dir)" "False 0" "another new volume is durable"
+try "so does any other new volume" is_fast b/scratch/nested/dir
+claudefs volume nowsync b/scratch/nested
 
 chmod 700 b/scratch/cached # The reply shows the setting, and no recall will correct that.
 
@@ -90,7 +91,8 @@ before=$(sent b delegate)
 is "$(deferred b/scratch/old/new/later) $(sent b delegate)" "0 $before" "the mount stops asking"
 is "$(deferred b/scratch/cached/dir) $(sent b delegate)" "0 $((before + 1))" \
 	"outdated attributes cost one refused request"
-is "$(setting b/scratch) $(setting b/scratch/auto/job)" "False True" "nested volumes keep their setting"
+is "$(setting b/scratch) $(setting b/scratch/auto/job) $(setting b/scratch/nested)" "False False True" \
+	"nested volumes follow, unless the setting is their own"
 mkdir a/scratch/option
 try "the mount option needs no setting" is_fast a/scratch/option/dir
 commands_end

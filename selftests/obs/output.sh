@@ -14,9 +14,9 @@ mkdir "a/$name"
 claudefs quota set "a/$name" --bytes 1M
 dd if=/dev/urandom of="a/$name/f" bs=980K count=1 iflag=fullblock conv=fsync status=none
 
-is "$(claudefs du "a/$name")" "      SIZE      FILES       DIRS      TRASH  PATH
- 980.0 KiB          1          0        0 B  a/$name" "a pipe gets fixed columns and whole names"
-for width in 60 61; do
+is "$(claudefs du "a/$name")" "      SIZE      FILES       DIRS      TRASH  SNAPSHOTS  PATH
+ 980.0 KiB          1          0        0 B        0 B  a/$name" "a pipe gets fixed columns and whole names"
+for width in 70 71; do
 	like "$(on_terminal $width claudefs du "a/$name")" 'a/josé-.*\.\.\..*数据-end.\(Shortened' \
 		"$width columns get both ends of a name, cut between characters"
 done

@@ -77,6 +77,13 @@ setfacl -m u:1000:rw a/tmp/acl
 append squashed/tmp/acl
 setfacl -x u:1000 a/tmp/acl
 denied "... or after a change of its ACL" append squashed/tmp/acl
+volume_on 1 a/tmp/given
+volume_on 1 a/tmp/seized
+chown 1000:1000 a/tmp/given
+chown 1000:1000 a/tmp/seized
+chown 0:0 a/tmp/seized
+try "the sticky bit follows the present owner of another shard's volume" mv squashed/tmp/{given,renamed}
+fails "... also if that is root" "not permitted" mv squashed/tmp/{seized,mine}
 
 # Each loop has a request in progress during the chown, and must end by itself.
 for ((round = 0; round < $(by_lane 3 30); round++)); do

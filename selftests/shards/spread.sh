@@ -39,7 +39,7 @@ like "$(claudefs quota set b/scratch/ann --user 1001 --inodes 1000 2>&1)" "warni
 is "$(claudefs quota set b/scratch/ann/job1 --user 1001 --inodes 1000 2>&1)" "" "a job's limit does not warn"
 volume_for 1001 b/far 1
 claudefs quota set b/far --default --inodes 7
-like "$(claudefs quota ls b)" "default .* 7 +b/far" "quota ls has the defaults of other shards"
+like "$(claudefs quota ls b)" "default .* 7 +- +- +b/far" "quota ls has the defaults of other shards"
 is "$(as 1002 claudefs volume ls b/far 2>&1 >/dev/null)" "" "volume ls does not warn of complete sizes"
 chmod 700 b/far
 like "$(as 1002 claudefs volume ls b 2>&1 >/dev/null && echo success)" \

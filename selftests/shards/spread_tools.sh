@@ -98,6 +98,7 @@ try "the snapshot is deleted" claudefs snapshot rm b/scratch s
 like "$(claudefs snapshot create b above 2>&1)" "^[^"$'\n'"]*need snapshots of their own.*/.snap/above" \
 	"a snapshot above the tree first says what it lacks"
 claudefs snapshot rm b above
-like "$(claudefs clone $user/job1 $user/copy 2>&1)" "warning: a clone is no volume" "a clone of a job warns"
-refused "same shard" "and is refused across shards" claudefs clone $user/job2/sub $user/job1/other
+try "a job is cloned" claudefs clone $user/job1 $user/copy
+is "$(shard_of $user/copy)" 1 "as a volume on the job's shard"
+refused "same shard" "a clone into a job of another shard is refused" claudefs clone $user/job2/sub $user/job1/other
 commands_end

@@ -17,7 +17,7 @@ before=$(total bytes a/old)
 head -c 1048576 /dev/zero >&3
 is "$(($(total bytes a/old) - before))" 1048576 "du counts dirty data"
 exec 3>&-
-like "$(claudefs du a/old a/old/dirty | xargs)" "^SIZE .* 1.3 MiB 6 3 0 B a/old 1.0 MiB 1 0 0 B a/old/dirty$" "the table"
+like "$(claudefs du a/old a/old/dirty | xargs)" "^SIZE .* 1.3 MiB 6 3 0 B 0 B a/old 1.0 MiB 1 0 0 B 0 B a/old/dirty$" "the table"
 mkdir a/$'bad\xff'
 is "$(claudefs du --json a/bad* | json 'j["usage"][0]["path"], j["usage"][0]["path_hex"]')" \
 	"('a/bad\\\\xff', '612f626164ff')" "a name that is not UTF-8"

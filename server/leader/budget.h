@@ -31,6 +31,9 @@ struct cfs_claim cfs_shard_claim(struct cfs_shard *s);
 /* Another shard is short of space: clients return their unused grants. As cfs_shard_room_coming(). */
 bool cfs_shard_give_way(struct cfs_shard *s);
 
+/* A writer or a rebuild needs more space than is free. Only that lets trash expire for space. */
+void cfs_shard_space_is_awaited(struct cfs_shard *s);
+
 /* For a shard whose own state has no map. */
 void cfs_shard_set_map(struct cfs_shard *s, struct cfs_map *map);
 

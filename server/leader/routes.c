@@ -7,6 +7,7 @@
 #include "server/meta/junction/enrol.h"
 #include "server/meta/pack/pack.h"
 #include "server/meta/rollback/rollback.h"
+#include "server/meta/volume/inherit.h"
 
 #define LOGGED (IN(LOG) | IN(REPLY))
 #define MUTATION (IN(PLAN) | IN(FLUSH) | IN(KEYS) | IN(RECALL) | IN(CUT) | IN(ADMIT) | LOGGED)
@@ -71,6 +72,7 @@ static const struct route records[] = {
 	[RECORD(COVER)] = { .stages = MUTATION },
 	[RECORD(ROLLBACK)] = { .stages = MUTATION },
 	[RECORD(ENROL)] = { .stages = MUTATION },
+	[RECORD(INHERIT)] = { .stages = MUTATION },
 	[RECORD(ANCHOR)] = { .stages = MUTATION, .applied = peer_applied },
 	[RECORD(JUNCTION)] = { .stages = MUTATION, .applied = peer_applied },
 };

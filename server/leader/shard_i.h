@@ -185,6 +185,8 @@ struct shard_space {
 	unsigned reaping;	/* records in progress that free the space of deleted snapshots */
 	bool state_dir_full;
 	uint64_t data_short_ns, state_short_ns; /* for how long a shortage has been seen */
+	bool short_inherited; /* the shortage of data space began under another leader */
+	uint64_t awaited_until_ns; /* a writer or a rebuild has found too little space */
 	uint64_t short_epoch; /* of the leadership that counts these */
 	uint64_t short_first_ns, short_last_ns; /* its first and last sample */
 	bool remote;		/* other servers have targets, so space_free lags */

@@ -66,6 +66,9 @@ void cfs_replica_follow_view(struct cfs_replica *r)
 					       .limit = cfs_directory_view(d)->status[r->id].budget,
 					       .others_reserved = others.claim.reserved });
 	pass_trash_offers(r);
+	if (others.short_of_space ||
+	    (cfs_directory_is_fresh(d) && cfs_directory_view(d)->rebuild_waits))
+		cfs_shard_space_is_awaited(r->shard);
 	r->shortage.helping = true;
 	if (cfs_replica_leads(r) &&
 	    (others.short_of_space ?

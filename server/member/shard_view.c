@@ -2,6 +2,8 @@
 /* shard_view.c - see shard_view.h. */
 #include "server/member/shard_view.h"
 
+#include "server/meta/level.h"
+
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -152,6 +154,8 @@ size_t cfs_shard_view_encode(void *out, const struct cfs_shard_view *view,
 		at += cfs_words_put(at, &view->status[i].load.trash, OFFER_BYTES);
 	at += cfs_words_put(at, &view->withheld_bytes, sizeof(view->withheld_bytes));
 	at += cfs_words_put(at, &view->key_tag, sizeof(view->key_tag));
+	if (view->level >= CFS_LEVEL_6)
+		at += cfs_words_put(at, &view->rebuild_waits, sizeof(view->rebuild_waits));
 	return (size_t)(at - (uint8_t *)out);
 }
 
@@ -183,6 +187,8 @@ struct cfs_shard_view *cfs_shard_view_decode(const void *body, size_t len,
 		cfs_words_take(&c, &view->status[i].load.trash, OFFER_BYTES);
 	cfs_words_take(&c, &view->withheld_bytes, sizeof(view->withheld_bytes));
 	cfs_words_take(&c, &view->key_tag, sizeof(view->key_tag));
+	if (view->level >= CFS_LEVEL_6)
+		cfs_words_take(&c, &view->rebuild_waits, sizeof(view->rebuild_waits));
 	if (cfs_cursor_end(&c)) {
 		cfs_shard_view_put(view);
 		return NULL;

@@ -94,6 +94,7 @@ struct cfs_shard_view {
 	uint64_t level; /* enum cfs_level; 0 until the leader has sent a view */
 	uint64_t withheld_bytes; /* of the free space */
 	uint64_t key_tag; /* server/s3/cluster_key.h */
+	uint64_t rebuild_waits; /* for space; sent from level 6 on */
 	uint64_t made_ns; /* not after it was asked for */
 	_Atomic unsigned refs;
 	struct cfs_target_report targets[]; /* by index in the map; zeros: no report */

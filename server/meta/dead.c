@@ -175,7 +175,8 @@ int cfs_ms_ref_note(struct cfs_tx *t, const struct cfs_oid *oid, int delta, bool
 /* ---- files that are gone, and parts of files ---------------------------------------- */
 int cfs_ms_purge_add(struct cfs_tx *t, uint64_t volume, uint64_t map)
 {
-	const cfs_le64 value = cfs_cpu_to_le64(volume);
+	const cfs_le64 value[] = { cfs_cpu_to_le64(volume), cfs_cpu_to_le64(t->unnamed_since) };
+	const size_t words = t->unnamed_since ? 2 : !!volume;
 	int rc = cfs_ms_purge_del(t, volume, map);
 	struct cfs_key k;
 
@@ -183,7 +184,7 @@ int cfs_ms_purge_add(struct cfs_tx *t, uint64_t volume, uint64_t map)
 		return rc;
 	cfs_key_u64(&k, CFS_KEY_PURGE, map);
 	t->m->st.purging++;
-	return cfs_ms_vol_put(t, volume, &k, &value, volume ? sizeof(value) : 0);
+	return cfs_ms_vol_put(t, volume, &k, value, words * sizeof(value[0]));
 }
 
 int cfs_ms_purge_del(struct cfs_tx *t, uint64_t volume, uint64_t map)
@@ -204,7 +205,7 @@ int cfs_ms_purge_del(struct cfs_tx *t, uint64_t volume, uint64_t map)
 
 int cfs_ms_purge_get(const MDB_val *v, struct cfs_purge_rec *ret)
 {
-	if (!v->mv_size || v->mv_size == sizeof(cfs_le64))
+	if (!v->mv_size || v->mv_size == sizeof(cfs_le64) || v->mv_size == 2 * sizeof(cfs_le64))
 		return ENOENT;
 	if (v->mv_size != sizeof(*ret))
 		return -EUCLEAN;
@@ -213,11 +214,16 @@ int cfs_ms_purge_get(const MDB_val *v, struct cfs_purge_rec *ret)
 }
 
 /* some extents of a map that no file has any more */
-static int purge_map(struct cfs_tx *t, uint64_t volume, uint64_t map, uint32_t *left)
+static int purge_map(struct cfs_tx *t, const MDB_val *v, uint64_t map, uint32_t *left)
 {
+	const uint8_t *words = v->mv_data;
+	const uint64_t volume = v->mv_size ? cfs_get_le64(words) : 0;
 	unsigned n;
-	int rc = cfs_ms_ext_free_map(t, volume, map, *left, &n);
+	int rc;
 
+	t->unnamed_since = v->mv_size > sizeof(cfs_le64) ? cfs_get_le64(words + sizeof(cfs_le64)) : 0;
+	rc = cfs_ms_ext_free_map(t, volume, map, *left, &n);
+	t->unnamed_since = 0;
 	if (!rc && n < *left)
 		rc = cfs_ms_purge_del(t, volume, map);
 	*left -= n;
@@ -259,7 +265,7 @@ int cfs_ms_op_purge(struct cfs_tx *t)
 		if (key.mv_size == 17)
 			rc = purge_session(t, cfs_key_get_u64(key.mv_data, 9), &left);
 		else if (rc == ENOENT)
-			rc = purge_map(t, v.mv_size ? cfs_get_le64(v.mv_data) : 0, map, &left);
+			rc = purge_map(t, &v, map, &left);
 		else if (!rc)
 			rc = cfs_ms_ext_work_off(t, &r, map, &left);
 	}

@@ -152,6 +152,8 @@ struct cfs_meta {
 	const struct cfs_damage_source *damage;	/* see mirror/damage.h; may be NULL */
 	struct cfs_created_cache *created;	/* mirror/created.c; may be NULL */
 	struct cfs_state st;		/* as of the open write transaction, or the last commit */
+	uint64_t scanned;		/* cfs_meta_scanned() */
+	uint64_t changed_tree;		/* volume/inherit.h */
 	struct cfs_refs refs;
 	struct cfs_pending pending;
 	struct cfs_tally **tallies;	/* tier/tally.h; by named group, or NULL */
@@ -212,6 +214,9 @@ int cfs_ms_origin_drop(struct cfs_tx *t, const struct cfs_inode *in);	/* when it
 /* ---- pack/ ---------------------------------------------------------------------- */
 
 int cfs_ms_pack_set_top(struct cfs_tx *t, uint64_t dir, bool enable);
+/* 0 if the directory is the top of a packed tree, or is in one; else ENOENT. */
+int cfs_ms_pack_is_top(struct cfs_tx *t, uint64_t dir);
+int cfs_ms_pack_applies(struct cfs_tx *t, uint64_t dir);
 
 /* ---- tier/ ---------------------------------------------------------------------- */
 /* A record without a slot has changed what the next recovery point must have. */
@@ -242,6 +247,9 @@ void cfs_ms_tail_set(struct cfs_tail *tail, const void *bytes, uint32_t len);
 int cfs_ms_next_id(struct cfs_tx *t, enum cfs_key_type type, uint64_t *id, MDB_val *ret_v);
 int cfs_ms_next_pair(struct cfs_tx *t, enum cfs_key_type type, uint64_t first, uint64_t *id,
 		     MDB_val *ret_v);
+/* These two delete the key if it exists. */
+int cfs_ms_clear_key(struct cfs_tx *t, const struct cfs_key *k);
+int cfs_ms_clear_id(struct cfs_tx *t, enum cfs_key_type type, uint64_t id);
 int cfs_ms_del_id(struct cfs_tx *t, enum cfs_key_type type, uint64_t id);
 int cfs_ms_del_pair(struct cfs_tx *t, enum cfs_key_type type, uint64_t first, uint64_t id);
 /* Zeros with ENOENT if it is absent. */

@@ -67,6 +67,19 @@ const char *cfs_subtree_path_from(struct cfs_subtree *tree, uint64_t ino)
 	return rest && descend(tree->meta, base, &rest, ino) && *rest ? rest + 1 : NULL;
 }
 
+bool cfs_subtree_had_volume(struct cfs_subtree *tree, uint64_t root)
+{
+	struct cfs_dirsum sum;
+	struct cfs_tx *t;
+
+	if (cfs_ms_state_rd(tree->meta, &t))
+		return false;
+	const int rc = cfs_ms_dirsum_get(t, root, &sum, NULL);
+	const char *rest = !rc && sum.up == CFS_DIR_ANCHORS ? path_below(t, tree, root) : NULL;
+
+	return rc == ENOENT || (rest && !*rest);
+}
+
 /* For a directory at or below the anchored @root. */
 static bool contains_anchored(struct cfs_tx *t, struct cfs_subtree *tree, uint64_t root,
 			      uint64_t dir)

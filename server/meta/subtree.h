@@ -21,6 +21,8 @@ struct cfs_subtree {
 struct cfs_subtree cfs_subtree_open(struct cfs_meta *meta, const char *path);
 /* Whether @ino is the top, or has a name below it. */
 bool cfs_subtree_contains(struct cfs_subtree *tree, uint64_t ino);
+/* Whether the removed anchored volume was inside. True also if nothing of it is left. */
+bool cfs_subtree_had_volume(struct cfs_subtree *tree, uint64_t root);
 /* If the path leads through the directory @ino: the rest of it, from the next name on. Or NULL. */
 const char *cfs_subtree_path_from(struct cfs_subtree *tree, uint64_t ino);
 

@@ -101,6 +101,24 @@ int cfs_ms_next_pair(struct cfs_tx *t, enum cfs_key_type type, uint64_t first, u
 	return next_last(t, &k, id, ret_v);
 }
 
+int cfs_ms_clear_key(struct cfs_tx *t, const struct cfs_key *k)
+{
+	MDB_val v;
+	const int rc = cfs_ms_db_get(t, k, &v);
+
+	if (rc)
+		return rc == ENOENT ? 0 : rc;
+	return cfs_ms_db_del(t, k);
+}
+
+int cfs_ms_clear_id(struct cfs_tx *t, enum cfs_key_type type, uint64_t id)
+{
+	struct cfs_key k;
+
+	cfs_key_u64(&k, type, id);
+	return cfs_ms_clear_key(t, &k);
+}
+
 int cfs_ms_del_id(struct cfs_tx *t, enum cfs_key_type type, uint64_t id)
 {
 	struct cfs_key k;

@@ -56,7 +56,10 @@ static bool room_coming(void *arg)
 {
 	struct cfs_node *n = arg;
 
-	return n->host.phase == CFS_HOST_SERVING && n->root->shard && cfs_shard_room_coming(n->root->shard);
+	if (n->host.phase != CFS_HOST_SERVING || !n->root->shard)
+		return false;
+	cfs_shard_space_is_awaited(n->root->shard);
+	return cfs_shard_room_coming(n->root->shard);
 }
 
 /* the journal and the checkpoints may have been there */

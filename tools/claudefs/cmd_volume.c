@@ -6,7 +6,7 @@
 #include "tools/claudefs/progress.h"
 #include "tools/claudefs/volume/claim.h"
 #include "tools/claudefs/volume/create.h"
-#include "tools/claudefs/volume/pack.h"
+#include "tools/claudefs/volume/heirs.h"
 #include "tools/claudefs/volume/parts.h"
 #include "tools/claudefs/volume/place.h"
 #include "tools/claudefs/volume/report.h"
@@ -29,8 +29,8 @@ static const char usage[] =
 	"           exists\n"
 	"  auto     makes each new directory in DIR a volume, down to N levels (default\n"
 	"           1); --off ends that\n"
-	"  nowsync  lets directory operations in the volume return before they are\n"
-	"           durable; --off ends that\n"
+	"  nowsync  lets directory operations in the volume and those below it return\n"
+	"           before they are durable; --off ends that\n"
 	"  pack     moves cold files of up to 4 KiB below DIR out of the metadata, and\n"
 	"           so out of its backups; --off ends that\n"
 	"  ls       lists the volumes at and below DIR\n"
@@ -146,6 +146,16 @@ static int refuse_make(const struct args *args, int err)
 	}
 }
 
+static void note_nowsync(const char *path)
+{
+	struct volume_totals totals;
+	VOLUME_FD dir = -1;
+
+	if (!volume_open(path, &dir) && !volume_totals(dir, false, &totals) &&
+	    totals.flags & CFS_TOTALS_NOWSYNC)
+		(void)args_fail(path, "it is nowsync, like the volume above it");
+}
+
 static int create(const struct args *args, bool is_private)
 {
 	uint64_t shard = CFS_VOLUME_ANY_SHARD;
@@ -163,6 +173,7 @@ static int create(const struct args *args, bool is_private)
 	err = exists ? convert(args->path) : make(args->path, shard, is_private);
 	if (err)
 		return exists ? refuse_create(args->path, err) : refuse_make(args, err);
+	note_nowsync(args->path);
 	if (args->json && inode_stat(AT_FDCWD, args->path, &st, 0))
 		return args_status(args->path, errno);
 	return !args->json ? CMD_OK :
@@ -234,11 +245,33 @@ static int set_nowsync(const struct args *args)
 		return args_status(path, err);
 	if (!(totals.flags & CFS_TOTALS_VOLUME))
 		return args_fail(path, "not a volume: see claudefs volume ls");
-	err = volume_control(dir, &request, NULL);
+	err = heirs_set(dir, path, &request);
 	if (err == EBUSY)
 		return args_fail(path, "a conversion is running there: try again later");
 	return err ? args_admin_status(path, err) :
 		     report_result(args, json_pack("{s:b}", "nowsync", !args->off), path);
+}
+
+static int set_packing(const struct args *args)
+{
+	const struct volume_request request = { .action = CFS_CONTROL_PACK,
+						.args.pack.enable = !args->off };
+	const char *path = args->path;
+	VOLUME_FD dir = -1;
+	int err = volume_open(path, &dir);
+
+	if (err)
+		return args_status(path, err);
+	err = heirs_set(dir, path, &request);
+	if (err == EALREADY)
+		return args_fail(path, "a directory above it is packed: use --off on that one");
+	if (err)
+		return args_admin_status(path, err);
+	if (!args->off)
+		(void)args_fail(
+			path,
+			"warning: metadata backups will no longer contain its files of up to 4 KiB, once they are packed");
+	return report_result(args, json_pack("{s:b}", "pack", !args->off), path);
 }
 
 static int print_volume(void *arg, const struct volume_row *row)
@@ -347,7 +380,7 @@ int cmd_volume(int argc, char **argv)
 		{ "create", volume_create, "shard", 1, 1 },
 		{ "auto", set_auto, "depth off", 1, 1 },
 		{ "nowsync", set_nowsync, "off", 1, 1 },
-		{ "pack", volume_pack, "off", 1, 1 },
+		{ "pack", set_packing, "off", 1, 1 },
 		{ "ls", list, "", 0, 1 },
 		{ "move", volume_move, "shard yes force", 1, 1 },
 		{ "rm", remove_volume, "", 1, 1 },

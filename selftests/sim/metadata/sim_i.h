@@ -105,7 +105,7 @@ struct inode {
 	struct extras extras;
 	uint64_t moved_ns, flushed_ns;	/* when it last got a name, and data */
 	/* of a directory */
-	bool is_volume, trash_on, has_schedule, auto_volumes;
+	bool is_volume, trash_on, owns_trash, has_schedule, auto_volumes;
 	unsigned depth;		/* in a spread tree, else 0 */
 	uint64_t trash_host;		/* of a removed volume: the one that its trash moves to */
 	uint64_t trash_seconds, volume_ns;	/* the latter: when it became a volume */

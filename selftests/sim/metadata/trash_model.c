@@ -109,7 +109,7 @@ void trash_name_lost(struct inode *dir, struct inode *in, unsigned name)
 		in->trash_seconds = cfs_min(in->trash_seconds, trash_heir(in)->trash_seconds);
 	}
 	if (S_ISDIR(in->mode))
-		in->trash_on = in->has_schedule = false;
+		in->trash_on = in->owns_trash = in->has_schedule = false;
 	for (struct limit *l = v->limits; l < v->limits + LIMITS_MAX; l++)
 		l->dir = l->dir == in->ino ? 0 : l->dir;
 	if (!volume || (!volume->trash_on && !v->reshaped))

@@ -9,6 +9,7 @@
 
 #include "selftests/lib/c/states.h"
 #include "server/meta/cover/cover.h"
+#include "server/meta/volume/inherit.h"
 
 #include <time.h>
 
@@ -613,6 +614,27 @@ static void set_schedule(const struct apply *a, struct errs *e, struct inode *di
 		dir->has_schedule = on;
 }
 
+static void set_trash(struct inode *root, uint64_t seconds)
+{
+	root->trash_on = seconds;
+	if (seconds)
+		root->trash_seconds = cfs_min(seconds, root->trash_seconds ?: seconds);
+}
+
+static void inherit(const struct apply *a)
+{
+	struct cfs_inheritance record;
+
+	cfs_words_convert(&record, a->body, sizeof(record));
+	if (!record.dir || record.heritage.undecided)
+		return;
+	struct inode *heir = inode_of(record.dir);
+
+	if (!heir->owns_trash)
+		set_trash(heir, record.heritage.trash_seconds);
+	cfs_state_reached("volumes: inherited settings", 1);
+}
+
 void volumes_control(struct apply *a, struct errs *e)
 {
 	const struct cfs_volume_req *req = (const void *)a->body;
@@ -657,11 +679,8 @@ void volumes_control(struct apply *a, struct errs *e)
 	case CFS_CONTROL_TRASH:
 		if (!is_settable(a, e, dir))
 			break;
-		dir->trash_on = seconds;
-		dir->trash_seconds =
-			seconds ? cfs_min(seconds,
-					  dir->trash_seconds ? dir->trash_seconds : seconds) :
-				  dir->trash_seconds;
+		set_trash(dir, seconds);
+		dir->owns_trash = true;
 		break;
 	case CFS_CONTROL_SCHEDULE:
 		set_schedule(a, e, dir, req->args.schedule.keep);
@@ -712,7 +731,7 @@ bool volumes_leader_record(struct apply *a)
 	if (W->volumes.on)
 		limits_record(a);
 	if (opcode != CFS_LOG_STEP && opcode != CFS_LOG_UNLINK && opcode != CFS_LOG_SNAPSHOT &&
-	    opcode != CFS_LOG_COVER)
+	    opcode != CFS_LOG_COVER && opcode != CFS_LOG_INHERIT)
 		return false;
 	if (a->status)
 		return true;
@@ -720,6 +739,8 @@ bool volumes_leader_record(struct apply *a)
 		step(a);
 	else if (opcode == CFS_LOG_COVER)
 		cover_record(a);
+	else if (opcode == CFS_LOG_INHERIT)
+		inherit(a);
 	else if (opcode == CFS_LOG_SNAPSHOT)
 		take_scheduled(a);
 	else if (cfs_ino_is_view(cfs_get_le64(a->body)))

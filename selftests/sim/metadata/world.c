@@ -12,6 +12,7 @@
 
 #include <unistd.h>
 
+#include "client/fs/lock/locktab.h"
 #include "selftests/lib/sim/small_limits.h"
 
 #define DISK_BYTES	(128u << 20)
@@ -695,6 +696,14 @@ static bool never(void *arg)
 	return W->failed;
 }
 
+static bool has_no_dead_objects(void *arg)
+{
+	struct cfs_meta_stat st;
+
+	(void)arg;
+	return !leader() || cfs_meta_stat(leader()->node->root->meta, &st) || !st.dead_objects;
+}
+
 struct server *leader(void)
 {
 	for (unsigned i = 0; i < W->n_servers; i++)
@@ -903,6 +912,7 @@ static void finish(void)
 	for (unsigned i = 0; i < W->n_clients && !W->failed; i++)
 		client_kill(&W->clients[i]);
 	step_until(never, 150000 * MS);
+	step_until(has_no_dead_objects, 600000 * MS); /* compaction with small limits ends late */
 	s = W->failed ? NULL : leader();
 	if (!s) {
 		if (!W->failed)
@@ -1028,6 +1038,7 @@ bool world_run(uint64_t seed, const struct options *o, struct stats *sum, uint64
 		cfs_limits_restore();
 	else
 		cfs_limits_shrink(seed);
+	cfs_limit_set("locktab.c:LOCKS_MAX", CFS_LOCKTAB_MAX); /* here it is part of the model */
 	begin(seed, o);
 	/* several servers need seconds to find each other: in most seeds the weather waits until there is something to disturb */
 	if (W->n_servers > 1 && pick(4)) {

@@ -56,6 +56,8 @@ uint32_t squash_readmit(struct cfs_shard *s, struct shard_op *op);
 void squash_recall_writer(struct cfs_shard *s, const struct shard_op *op, struct cfs_footprint *fp);
 /* Whether some user other than root has that permission. Both overwrite s->out. */
 bool squash_may_read(struct cfs_shard *s, const struct cfs_attr *attr);
+/* Whether @dir is a sticky directory of root. An error counts as yes. */
+bool squash_protects_entries(struct cfs_shard *s, uint64_t dir);
 bool squash_may_write(struct cfs_shard *s, const struct cfs_attr *attr);
 
 #endif

@@ -48,12 +48,14 @@ void shard_space(struct cfs_shard *s);
 void supply_note_map(struct cfs_shard *s);
 /* While the S3 tier frees flash, writers wait for that, and the trash stays. */
 bool supply_tier_frees_flash(struct cfs_shard *s);
-/* Whether a shortage of data space or of state justifies the early expiry of trash. */
+/* Whether trash may expire early: for data space that somebody awaits, or for state. */
 bool supply_is_short(struct cfs_shard *s);
 /* Whether a pass of this leader has chosen the trash that expires first. */
 bool trash_has_chosen(const struct cfs_shard *s);
 
 /* ---- shortage.c. These rely on a recent shard_space() ---- */
+
+#define SPACE_SHORT_PART 10u /* space is short while less than this part is free */
 
 /* Whether a shortage justifies what cannot be undone. */
 bool space_lacks_for_good(struct cfs_shard *s);

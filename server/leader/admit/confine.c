@@ -12,6 +12,7 @@
 
 #include "server/meta/volume/volume.h"
 #include <claudefs/wire_atime.h>
+#include <claudefs/wire_trash.h>
 #include <sys/stat.h>
 
 #define TRANSIT_WAIT_NS CFS_NSEC_PER_SEC /* It can delay the rename by as much. */
@@ -190,6 +191,10 @@ static uint32_t admit_volume(struct scope *scope)
 	if (r->opcode == CFS_OP_QUERY && r->len >= sizeof(struct cfs_volume_req) &&
 	    shows_outside_usage(scope))
 		return EACCES;
+	if (r->len >= sizeof(struct cfs_volume_req) &&
+	    cfs_names_removed_volume(
+		    cfs_get_le32(r->body + offsetof(struct cfs_volume_req, action))))
+		return cfs_subtree_had_volume(&scope->tree, cfs_get_le64(r->body)) ? 0 : EACCES;
 	return admit_inode(scope, 0);
 }
 

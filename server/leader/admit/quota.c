@@ -22,6 +22,7 @@
 #include "base/test_assert.h"
 #include "server/leader/admit/access.h"
 #include "server/leader/admit/slices.h"
+#include "server/meta/volume/inherit.h"
 
 CFS_LIMIT(EXTRA_MIN, 64 * CFS_KIB, 1); /* an allowance doubles with the file, between these two */
 #define EXTRA_MAX (64 * CFS_MIB)
@@ -889,7 +890,8 @@ void quota_op_done(struct cfs_shard *s, struct shard_op *op)
 void quota_applied(struct cfs_shard *s, struct shard_op *op)
 {
 	const bool changes_limits =
-		op->barrier && (op->opcode == CFS_OP_CONTROL || op->opcode == CFS_LOG_ENROL);
+		op->barrier && (op->opcode == CFS_OP_CONTROL || op->opcode == CFS_LOG_ENROL ||
+				op->opcode == CFS_LOG_INHERIT);
 	struct shard_quota *q = s->quota;
 	struct cfs_list *pos;
 

@@ -6,18 +6,18 @@
  * another program's files in the state directory, it must first have lasted for down_out_ms.
  *
  * Only time counts in which a leader has seen the shortage, and deleting would have helped. The
- * leader logs the sum, and the next one continues from there.
+ * leader logs the sum, and the next one continues from there. The next leader does not know the
+ * earlier capacity, so it cannot tell the cause of a shortage that it inherits, and lets it last.
  */
 #include "server/leader/admit/access.h"
 #include "server/meta/elapsed.h"
 
-#define SHORT_PART 10u /* space is short while less than this part is free */
 #define REPORTS_NS (3 * CFS_NSEC_PER_SEC) /* until a new leader has heard of all targets */
 #define LOGGED_STEPS 128u /* of one shortage: an election costs at most 4.7 of 600 s */
 
 static bool is_short_with(const struct cfs_shard *s, uint64_t free_bytes)
 {
-	return space_pool_of(s, free_bytes) < s->space_total / SHORT_PART;
+	return space_pool_of(s, free_bytes) < s->space_total / SPACE_SHORT_PART;
 }
 
 static bool data_is_short(const struct cfs_shard *s)
@@ -27,13 +27,13 @@ static bool data_is_short(const struct cfs_shard *s)
 
 static bool data_fills_cluster(const struct cfs_shard *s)
 {
-	return s->space_withheld != CFS_ALL_WITHHELD &&
+	return s->space_withheld != CFS_ALL_WITHHELD && !s->space.short_inherited &&
 	       is_short_with(s, s->space_free + s->space_withheld);
 }
 
 static bool state_nears_limit(const struct cfs_shard *s)
 {
-	return s->space.state_used > s->space.state_limit - s->space.state_limit / SHORT_PART;
+	return s->space.state_used > s->space.state_limit - s->space.state_limit / SPACE_SHORT_PART;
 }
 
 static uint64_t lasting_ns(const struct cfs_shard *s)
@@ -55,6 +55,7 @@ static void take_over(struct cfs_shard *s)
 	struct shard_space *sp = &s->space;
 
 	sp->data_short_ns = logged->data_ns;
+	sp->short_inherited = logged->data_ns != 0;
 	sp->state_short_ns = logged->state_ns;
 	sp->short_epoch = s->epoch;
 	sp->short_first_ns = s->now_ns;
@@ -73,8 +74,9 @@ void shortage_sampled(struct cfs_shard *s)
 		take_over(s);
 	seen_ns = s->now_ns - sp->short_last_ns;
 	sp->short_last_ns = s->now_ns;
-	track(s, data_is_short(s), s->space_withheld == CFS_ALL_WITHHELD ? 0 : seen_ns,
-	      &sp->data_short_ns);
+	track(s, data_is_short(s) && !data_fills_cluster(s),
+	      s->space_withheld == CFS_ALL_WITHHELD ? 0 : seen_ns, &sp->data_short_ns);
+	sp->short_inherited &= sp->data_short_ns != 0;
 	track(s, s->state_full, seen_ns, &sp->state_short_ns);
 }
 
@@ -87,7 +89,8 @@ static bool is_outdated(const struct cfs_shard *s, uint64_t logged_ns, uint64_t 
 {
 	const uint64_t step_ns = lasting_ns(s) / LOGGED_STEPS;
 
-	return age_ns < logged_ns || age_ns / step_ns > logged_ns / step_ns;
+	return age_ns < logged_ns || (age_ns && !logged_ns) ||
+	       age_ns / step_ns > logged_ns / step_ns;
 }
 
 bool shortage_is_unlogged(const struct cfs_shard *s)
@@ -115,9 +118,9 @@ uint64_t space_to_relieve(const struct cfs_shard *s)
 	if (!data_is_short(s))
 		return 0;
 	/* What a disturbance withholds is an estimate, which must not cost more trash. */
-	if (!s->space_withheld)
+	if (!s->space_withheld && !s->space.short_inherited)
 		return UINT64_MAX;
-	return s->space_total / SHORT_PART - space_pool_of(s, s->space_free);
+	return s->space_total / SPACE_SHORT_PART - space_pool_of(s, s->space_free);
 }
 
 bool state_lacks_for_good(struct cfs_shard *s)

@@ -168,7 +168,8 @@ static bool awaits_reports(const struct cfs_shard *s)
 }
 
 /* A request finds too little space. True if it should be repeated, which a full cluster limits. */
-static bool worth_waiting(struct cfs_shard *s, struct shard_sess *sess, bool only_promised)
+static bool worth_waiting(struct cfs_shard *s, struct shard_sess *sess, uint64_t need,
+			  bool only_promised)
 {
 	/* idle clients return their grants with the next heartbeat */
 	uint64_t wait_ns = cfs_max(SHARD_ROOM_WAIT_MS * CFS_NSEC_PER_MSEC, s->lease_ns / 2);
@@ -180,6 +181,11 @@ static bool worth_waiting(struct cfs_shard *s, struct shard_sess *sess, bool onl
 
 	if (awaits_reports(s) && !s->state_full)
 		return true;
+	/* Trash expires only until the shortage ends, which would not satisfy a larger request. */
+	if ((!only_promised ||
+	     (waited->since_ns && s->now_ns > waited->since_ns + SHARD_NEWS_NS)) &&
+	    need <= s->space_total / SPACE_SHORT_PART)
+		cfs_shard_space_is_awaited(s);
 	/* A larger budget may be on its way, which needs no eviction. */
 	if (s->state_full ||
 	    (!(early && only_promised) && !cfs_shard_room_coming(s) && !only_promised && !early)) {
@@ -277,7 +283,7 @@ struct cfs_grant_rep space_grant(struct cfs_shard *s, struct shard_sess *sess,
 	if (s->grace) /* not every grant of the previous leader is known yet */
 		verdict = CFS_GRANT_LATER;
 	else if (!have(s, worst_case(s, need)))
-		verdict = worth_waiting(s, sess, space_pool(s) >= worst_case(s, need + unused)) ?
+		verdict = worth_waiting(s, sess, 1, space_pool(s) >= worst_case(s, need + unused)) ?
 				  CFS_GRANT_LATER :
 				  CFS_GRANT_FULL;
 	else if (need)
@@ -296,7 +302,7 @@ struct cfs_grant_rep space_grant(struct cfs_shard *s, struct shard_sess *sess,
 /* ---- requests that take space ---- */
 static uint32_t shortage(struct cfs_shard *s, const struct shard_op *op, bool only_promised)
 {
-	return worth_waiting(s, op->sess, only_promised) ? CFS_E_GRACE : ENOSPC;
+	return worth_waiting(s, op->sess, 1, only_promised) ? CFS_E_GRACE : ENOSPC;
 }
 
 static bool is_reserved(struct cfs_shard *s, const struct shard_commit *c)
@@ -376,7 +382,8 @@ static uint32_t admit_fallocate(struct cfs_shard *s, struct shard_op *op)
 		return ENOSPC;
 	if (available(s) < need) {
 		note_wanted(s, need);
-		return shortage(s, op, space_pool(s) >= need);
+		return worth_waiting(s, op->sess, need, space_pool(s) >= need) ? CFS_E_GRACE :
+										 ENOSPC;
 	}
 	s->space.wanted = 0;
 	op->sess->space_wait = (struct cfs_patience){ 0 };

@@ -9,7 +9,7 @@
 #include "server/leader/admit/access.h"
 
 #include <claudefs/wire_atime.h>
-#include <claudefs/wire_volume.h>
+#include <claudefs/wire_trash.h>
 #include <linux/fs.h>
 #include <linux/posix_acl.h>
 #include <linux/posix_acl_xattr.h>
@@ -150,6 +150,18 @@ static uint32_t need_write(const struct access_request *r, size_t at, size_t fla
 
 /* ---- the namespace ---- */
 
+static bool protects_entries(const struct cfs_attr *dir)
+{
+	return !dir->uid && cfs_le32_to_cpu(dir->mode) & S_ISVTX;
+}
+
+bool squash_protects_entries(struct cfs_shard *s, uint64_t dir)
+{
+	struct cfs_attr attr;
+
+	return cfs_meta_getattr(s->p.meta, dir, &attr) || protects_entries(&attr);
+}
+
 /* Removing or replacing the name at @name_at. @moves: its inode gets another parent. */
 static uint32_t need_entry(const struct access_request *r, size_t dir_at, size_t name_at,
 			   uint32_t name_len, bool moves)
@@ -165,7 +177,11 @@ static uint32_t need_entry(const struct access_request *r, size_t dir_at, size_t
 	    read_named(r->s, CFS_OP_LOOKUP, dir.ino, r->body + name_at, name_len, &len))
 		return 0;
 	memcpy(&child, r->s->out, sizeof(child));
-	if (!dir.uid && cfs_le32_to_cpu(dir.mode) & S_ISVTX && !child.uid)
+	/* The volume's root decides: see volume/inquiry_admit.c. */
+	if (cfs_le32_to_cpu(child.flags) & CFS_IF_JUNCTION &&
+	    cfs_meta_level(r->s->p.meta) >= CFS_LEVEL_6)
+		return 0;
+	if (protects_entries(&dir) && !child.uid)
 		return EPERM;
 	return moves && S_ISDIR(cfs_le32_to_cpu(child.mode)) && !squash_may_write(r->s, &child) ?
 		       EACCES :
@@ -202,6 +218,8 @@ static uint32_t admit_volume(const struct access_request *r)
 	     at += sizeof(cfs_le32))
 		if (!field(r, at))
 			set_field(r, at, NOBODY);
+	if (cfs_names_removed_volume(field(r, offsetof(struct cfs_volume_req, action))))
+		return 0;
 	return need(r, 0, X_OK);
 }
 

@@ -6,6 +6,7 @@
 #include "server/meta/generation.h"
 
 #define TIER_GRACE_NS (5 * CFS_NSEC_PER_SEC) /* until the targets report what the tier has freed */
+#define AWAITED_NS (5 * CFS_NSEC_PER_SEC) /* a writer that waits asks again much sooner */
 
 void shard_space(struct cfs_shard *s)
 {
@@ -68,10 +69,16 @@ static bool lacks_data_space(struct cfs_shard *s)
 	return space_lacks_for_good(s) && !supply_tier_frees_flash(s);
 }
 
+void cfs_shard_space_is_awaited(struct cfs_shard *s)
+{
+	s->space.awaited_until_ns = cfs_clock_boot_ns(s->p.clock) + AWAITED_NS;
+}
+
 bool supply_is_short(struct cfs_shard *s)
 {
 	shard_space(s);
-	return s->p.space && (lacks_data_space(s) || state_lacks_for_good(s));
+	return s->p.space && ((lacks_data_space(s) && s->now_ns < s->space.awaited_until_ns) ||
+			      state_lacks_for_good(s));
 }
 
 bool cfs_shard_lacks_space(struct cfs_shard *s)

@@ -36,7 +36,8 @@ stage_fn mutation_admit, mutation_log;
 /* A record of the leader's own that takes keys. Its submitter finds the outcome in `status`. */
 static inline bool is_background(const struct shard_op *op)
 {
-	return op->lane || peer_is_record(op) || op->opcode == CFS_LOG_ENROL;
+	return op->lane || peer_is_record(op) || op->opcode == CFS_LOG_ENROL ||
+	       op->opcode == CFS_LOG_INHERIT;
 }
 
 /* ---- effects.c: what an applied record changes in the leader's memory ---- */

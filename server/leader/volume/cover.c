@@ -33,18 +33,6 @@ static void submit_step(struct cfs_shard *s, enum cfs_cover_step_kind kind,
 
 /* ---- other shards ---- */
 
-/* A junction vouches for a shard that this leader's copy of the table may lack. */
-static bool exists(struct cfs_shard *s, uint32_t shard)
-{
-	struct cfs_shard_ref ref;
-	uint64_t life;
-
-	if (!cfs_meta_newest_life(s->p.meta, CFS_SIDE_JUNCTION, shard, &life) &&
-	    !peer_is_gone(s, shard, life))
-		return true;
-	return s->p.place && s->p.place(s->p.arg, shard, &ref) != -ENOENT;
-}
-
 static void ask(struct cfs_shard *s, const struct cfs_cover_state *c, uint32_t shard)
 {
 	struct cover_peer *peer = &jobs_cover_work(s)->peers[shard];
@@ -91,7 +79,7 @@ static void ask_all(struct cfs_shard *s, const struct lane *lane)
 		for (; left; left &= left - 1) {
 			const uint32_t shard = (uint32_t)__builtin_ctzll(left);
 
-			if (exists(s, shard))
+			if (peer_exists(s, shard))
 				ask(s, &c, shard);
 			else
 				absent |= 1ull << shard;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /*
- * enrol.c - tells each anchored volume which quotas are above its junction; see junction.h.
+ * enrol.c - tells each anchored volume the quotas and settings above its junction; see junction.h.
  *
  * A new volume has its list from the start. After any other change, and when either shard has a new
  * leader, a *scan* finds the junctions in question, and their lists are sent until the child confirms
@@ -18,7 +18,8 @@
 
 CFS_LIMIT(SCAN_MAX, 2048u, 1); /* junctions in one step */
 CFS_LIMIT(ITEMS_MAX, 256u, 1); /* of one message */
-#define ITEM_WORDS_MAX (2 + CFS_QUOTAS_MAX)
+#define HERITAGE_WORDS (sizeof(struct cfs_heritage) / sizeof(cfs_le64))
+#define ITEM_WORDS_MAX (2 + CFS_QUOTAS_MAX + HERITAGE_WORDS)
 #define MESSAGE_WORDS_MAX 4096u
 CFS_LIMIT(RECORDS_MAX, 256u, 1); /* in progress; each may have a barrier */
 #define RETRY_TICKS 4u
@@ -30,6 +31,7 @@ struct unconfirmed {
 	struct cfs_list link;
 	struct cfs_junction_site site;
 	uint64_t tag; /* of the last message with the present list, or 0 */
+	bool decided; /* It knows its own settings (volume/inherit.h). */
 	bool awaits_move; /* It has answered, but the list is repeated until the move has ended. */
 };
 
@@ -82,7 +84,7 @@ static bool remember(struct shard_enrol *e, const struct cfs_junction_site *site
 	}
 	u->site = *site;
 	u->tag = 0;
-	u->awaits_move = false;
+	u->awaits_move = u->decided = false;
 	return true;
 }
 
@@ -129,6 +131,17 @@ static void enrol_changed(struct cfs_shard *s, uint64_t dir)
 		want_scan(s, ALL_SHARDS, dir);
 }
 
+/* Starts the scans for what the applied entries have changed. */
+static void follow_changes(struct cfs_shard *s)
+{
+	const uint64_t top = cfs_meta_take_changed_tree(s->p.meta);
+
+	if (!top)
+		return;
+	inherit_restart(s);
+	want_scan(s, ALL_SHARDS, top == CFS_MANY_TREES ? 0 : top);
+}
+
 /* The child may have been restored. */
 void enrol_note_leader(struct cfs_shard *s, uint64_t shard, uint64_t leadership)
 {
@@ -145,6 +158,9 @@ static bool is_confirmed(struct cfs_shard *s, uint64_t dir)
 	const struct unconfirmed *u;
 	uint64_t anchored;
 
+	follow_changes(s);
+	if (!inherit_is_done(s) && cfs_meta_has_nested_volumes(s->p.meta, dir))
+		return false;
 	if (!cfs_meta_has_junctions(s->p.meta, dir))
 		return true;
 	if (e->scan.shards || e->next_scan.shards)
@@ -157,22 +173,37 @@ static bool is_confirmed(struct cfs_shard *s, uint64_t dir)
 	return true;
 }
 
+static bool children_have_decided(const struct shard_enrol *e)
+{
+	const struct unconfirmed *u;
+
+	cfs_htable_for_each(u, &e->unconfirmed, node)
+		if (!u->decided)
+			return false;
+	return !e->scan.shards && !e->next_scan.shards;
+}
+
 /* Return: the number of words, or 0 if the junction or its shard is gone. */
 static uint32_t encode_item(struct cfs_shard *s, struct unconfirmed *u, cfs_le64 *words)
 {
 	const uint64_t root = u->site.root;
 	struct cfs_junction_site site;
+	const bool inherits = cfs_meta_level(s->p.meta) >= CFS_LEVEL_6;
 	struct cfs_quota_list list;
+	struct cfs_heritage heritage;
 
 	if (cfs_meta_next_site(s->p.meta, root, &site) || site.root != root ||
 	    peer_is_gone(s, cfs_shard_of(root), site.life) ||
-	    cfs_meta_quotas_above(s->p.meta, site.ino, &list))
+	    cfs_meta_quotas_above(s->p.meta, site.ino, &list) ||
+	    cfs_meta_heritage(s->p.meta, site.ino, &heritage))
 		return 0;
 	u->site = site;
 	words[0] = cfs_cpu_to_le64(root);
-	words[1] = cfs_cpu_to_le64(list.n | (site.moving ? CFS_ENROL_ADDS : 0));
+	words[1] = cfs_cpu_to_le64(list.n | (site.moving ? CFS_ENROL_ADDS : 0) |
+				   (inherits ? CFS_ENROL_INHERITS : 0));
 	memcpy(words + 2, list.dirs, list.n * sizeof(*words));
-	return 2 + list.n;
+	cfs_words_convert(words + 2 + list.n, &heritage, sizeof(heritage));
+	return 2 + list.n + (inherits ? (uint32_t)HERITAGE_WORDS : 0);
 }
 
 static void send_lists(struct cfs_shard *s, uint32_t shard)
@@ -232,8 +263,11 @@ static void take_verdicts(struct cfs_shard *s, const struct cfs_junction_msg *ms
 
 		if (!u || u->tag != msg->id)
 			continue;
-		u->awaits_move = verdict != CFS_AUDIT_PENDING && u->site.moving;
-		if (verdict != CFS_AUDIT_PENDING && !u->awaits_move)
+		const bool confirmed = verdict != CFS_AUDIT_PENDING && verdict != CFS_AUDIT_DECIDED;
+
+		u->decided = verdict != CFS_AUDIT_PENDING;
+		u->awaits_move = confirmed && u->site.moving;
+		if (confirmed && !u->awaits_move)
 			forget(e, u);
 	}
 	peer->tag = peer->due_ns = 0;
@@ -281,8 +315,9 @@ static bool homes_know(struct cfs_shard *s, const struct cfs_quota_list *list)
 
 struct item {
 	uint64_t root;
-	bool adds;
+	bool adds, inherits;
 	struct cfs_quota_list list;
+	struct cfs_heritage heritage;
 };
 
 static enum cfs_audit_verdict verify(struct cfs_shard *s, uint64_t parent, struct item *item)
@@ -292,6 +327,9 @@ static enum cfs_audit_verdict verify(struct cfs_shard *s, uint64_t parent, struc
 
 	if (rc)
 		return rc == ENOENT ? CFS_AUDIT_MISSING : CFS_AUDIT_PENDING;
+	if (item->inherits &&
+	    !inherit_offer(s, &(struct cfs_inheritance){ item->root, item->heritage }))
+		return CFS_AUDIT_PENDING;
 	if (find_record(s->peers->enrol, item->root) ||
 	    cfs_meta_enrolled(s->p.meta, item->root, &old))
 		return CFS_AUDIT_PENDING;
@@ -307,15 +345,17 @@ static enum cfs_audit_verdict verify(struct cfs_shard *s, uint64_t parent, struc
 						     .tail_len = list->n * sizeof(list->dirs[0]) });
 		return CFS_AUDIT_PENDING;
 	}
-	return homes_know(s, list) && is_confirmed(s, item->root) ? CFS_AUDIT_PRESENT :
-								    CFS_AUDIT_PENDING;
+	if (homes_know(s, list) && is_confirmed(s, item->root))
+		return CFS_AUDIT_PRESENT;
+	/* Junctions below may lead back to the parent, and wait there until that has decided. */
+	return item->heritage.undecided ? CFS_AUDIT_DECIDED : CFS_AUDIT_PENDING;
 }
 
 static bool take_item(struct cfs_cursor *cur, struct item *ret)
 {
 	const uint8_t *head = cur->left ? cfs_take(cur, 2 * sizeof(cfs_le64), "item") : NULL;
 	const uint64_t word = head ? cfs_get_le64(head + sizeof(cfs_le64)) : 0;
-	const uint64_t n = word & ~CFS_ENROL_ADDS;
+	const uint64_t n = word & ~(CFS_ENROL_ADDS | CFS_ENROL_INHERITS);
 	const void *dirs;
 
 	if (!head || n > CFS_QUOTAS_MAX)
@@ -323,6 +363,15 @@ static bool take_item(struct cfs_cursor *cur, struct item *ret)
 	dirs = n ? cfs_take(cur, n * sizeof(cfs_le64), "quotas") : head;
 	ret->root = cfs_get_le64(head);
 	ret->adds = word & CFS_ENROL_ADDS;
+	ret->inherits = word & CFS_ENROL_INHERITS;
+	ret->heritage = (struct cfs_heritage){ 0 };
+	if (ret->inherits) {
+		const void *heritage = cfs_take(cur, sizeof(ret->heritage), "heritage");
+
+		if (!heritage)
+			return false;
+		cfs_words_convert(&ret->heritage, heritage, sizeof(ret->heritage));
+	}
 	return dirs && cfs_quota_list_decode(dirs, n * sizeof(cfs_le64), &ret->list);
 }
 
@@ -400,6 +449,8 @@ void enrol_op_done(struct cfs_shard *s, const struct shard_op *op)
 
 	if (op->opcode == CFS_LOG_SLICE)
 		slices_record_done(s, op);
+	if (op->opcode == CFS_LOG_INHERIT)
+		inherit_record_done(s, op);
 	if ((op->opcode != CFS_LOG_ENROL && !peer_is_record(op)) ||
 	    !cfs_junction_decode(op->body, op->len, &msg))
 		return;
@@ -411,14 +462,20 @@ void enrol_op_done(struct cfs_shard *s, const struct shard_op *op)
 		enrol_changed(s, msg.dir);
 }
 
-static bool is_limit_result(const struct shard_op *op, const void *reply, uint32_t len,
-			    struct cfs_limit_result *ret)
+/* 0 for any other request than a CONTROL. */
+static uint32_t action_of(const struct shard_op *op)
 {
 	const size_t action_at = offsetof(struct cfs_volume_req, action);
 
-	if (op->opcode != CFS_OP_CONTROL || op->len < sizeof(struct cfs_volume_req) ||
-	    len != sizeof(*ret) ||
-	    cfs_get_le32((const uint8_t *)op->body + action_at) != CFS_CONTROL_LIMIT_DIR)
+	return op->opcode == CFS_OP_CONTROL && op->len >= sizeof(struct cfs_volume_req) ?
+		       cfs_get_le32((const uint8_t *)op->body + action_at) :
+		       0;
+}
+
+static bool is_limit_result(const struct shard_op *op, const void *reply, uint32_t len,
+			    struct cfs_limit_result *ret)
+{
+	if (action_of(op) != CFS_CONTROL_LIMIT_DIR || len != sizeof(*ret))
 		return false;
 	cfs_words_convert(ret, reply, sizeof(*ret));
 	return true;
@@ -433,6 +490,24 @@ void enrol_limit_applied(struct cfs_shard *s, const struct shard_op *op, const v
 		enrol_changed(s, cfs_get_le64(op->body));
 }
 
+/* Whether the request has changed what directories inherit, and some of those may still lack it. */
+static bool awaits_heirs(struct cfs_shard *s, const struct shard_op *op)
+{
+	const uint32_t action = action_of(op);
+	const bool has_plain_heirs =
+		action == CFS_CONTROL_LIMIT_DEFAULT || action == CFS_CONTROL_CLONE_FINISH;
+
+	if (cfs_meta_level(s->p.meta) < CFS_LEVEL_6 ||
+	    (!has_plain_heirs && action != CFS_CONTROL_TRASH && action != CFS_CONTROL_NOWSYNC &&
+	     action != CFS_CONTROL_PACK))
+		return false;
+	follow_changes(s);
+	inherit_step(s);
+	if (has_plain_heirs && !inherit_is_done(s))
+		return true;
+	return action != CFS_CONTROL_CLONE_FINISH && !is_confirmed(s, cfs_get_le64(op->body));
+}
+
 bool enrol_delays(struct cfs_shard *s, const struct shard_op *op, uint32_t status,
 		  const void *reply, uint32_t len)
 {
@@ -441,8 +516,10 @@ bool enrol_delays(struct cfs_shard *s, const struct shard_op *op, uint32_t statu
 	uint64_t dir, key;
 	bool settled;
 
-	if (status || !s->peers || !is_limit_result(op, reply, len, &result) || !result.awaited)
+	if (status || !s->peers)
 		return false;
+	if (!is_limit_result(op, reply, len, &result) || !result.awaited)
+		return awaits_heirs(s, op);
 	dir = cfs_get_le64(op->body);
 	key = cfs_hash_u64(cfs_hash_u64(dir) + (op->sess ? op->sess->id : 0));
 	waiter = slices_wait(s, key);
@@ -460,7 +537,11 @@ void enrol_tick(struct cfs_shard *s)
 	struct shard_enrol *e = s->peers->enrol;
 
 	slices_tick(s);
+	follow_changes(s);
+	inherit_step(s);
 	scan_step(s);
+	if (inherit_is_done(s) && cfs_meta_is_undecided(s->p.meta) && children_have_decided(e))
+		inherit_decide(s);
 	for (uint32_t shard = 0; e->unconfirmed.n && shard < CFS_SHARDS_MAX; shard++)
 		if (e->peers[shard].n_unconfirmed && s->now_ns >= e->peers[shard].due_ns)
 			send_lists(s, shard);
@@ -476,6 +557,7 @@ int enrol_start(struct cfs_shard *s)
 	for (unsigned shard = 0; shard < CFS_SHARDS_MAX; shard++)
 		cfs_list_init(&e->peers[shard].unconfirmed);
 	want_scan(s, ALL_SHARDS, 0);
+	inherit_restart(s);
 	return slices_start(s, s->peers->leadership);
 }
 

@@ -7,19 +7,24 @@
  *   intent.c    drives this shard's intents
  *   junction.c  decides which requests of clients need one, and shows junctions to clients
  *   audit.c     reconciles junctions and anchors
- *   enrol.c     tells anchored volumes the quotas above them
+ *   enrol.c     tells anchored volumes the quotas and settings above them
+ *   inherit.c   gives directories the settings that they inherit
+ *   inquiry.h   asks other shards what they hold
  *   transit.h   renames directories above junctions
  */
 #ifndef CFS_SERVER_LEADER_VOLUME_JUNCTION_H
 #define CFS_SERVER_LEADER_VOLUME_JUNCTION_H
 
 #include "server/meta/junction/junction.h"
+#include "server/meta/volume/inherit.h"
+#include "server/leader/volume/inquiry.h"
 #include "server/leader/volume/transit.h"
 
 #include <sys/uio.h>
 
 #define JUNCTION_INTENTS_MAX 256u /* open ones for each other shard */
 #define JUNCTION_RECORDS_MAX 1024u /* in progress for other shards and for audits */
+#define INHERIT_RECORDS_MAX 256u /* in progress; each may have a barrier */
 #define JUNCTION_WAIT_LEASES 2u /* lease times that a request waits for another shard */
 
 enum intent_phase {
@@ -56,6 +61,13 @@ struct shard_audit {
 	uint64_t missing, last_missing; /* in this pass, and in the last one */
 };
 
+struct shard_heirs {
+	struct cfs_heir_walk walk;
+	bool walking, wanted; /* a pass is under way; another one has to follow */
+	unsigned n_records;
+	uint64_t dirs[INHERIT_RECORDS_MAX]; /* of those */
+};
+
 /* Reset with each leadership. */
 struct shard_peers {
 	struct cfs_list intents;
@@ -67,6 +79,8 @@ struct shard_peers {
 	struct shard_audit audits[CFS_SIDES][CFS_SHARDS_MAX];
 	struct shard_transits transits;
 	struct shard_enrol *enrol;
+	struct shard_heirs heirs;
+	struct shard_inquiries inquiries;
 };
 
 static inline bool peer_is_record(const struct shard_op *op)
@@ -88,6 +102,7 @@ void peer_op_done(struct cfs_shard *s, struct shard_op *op);
 
 /* `shard` and `life` of @msg name the receiver. */
 void peer_send(struct cfs_shard *s, const struct cfs_junction_msg *msg);
+bool peer_exists(struct cfs_shard *s, uint32_t shard);
 /* Starts a record, which takes keys and recalls leases as a request does. NULL: out of memory. */
 struct shard_op *peer_log(struct cfs_shard *s, const struct cfs_junction_msg *msg);
 /* The same, unless it is in progress or cannot start now. The caller has to repeat it. */
@@ -133,9 +148,22 @@ void enrol_note_leader(struct cfs_shard *s, uint64_t shard, uint64_t leadership)
 /* With the reply to a successful CONTROL. */
 void enrol_limit_applied(struct cfs_shard *s, const struct shard_op *op, const void *reply,
 			 uint32_t len);
-/* Whether a request has tightened a limit that other shards may still exceed. It must be repeated. */
+/* Whether a request's limit or setting has yet to reach all below it. It must be repeated. */
 bool enrol_delays(struct cfs_shard *s, const struct shard_op *op, uint32_t status,
 		  const void *reply, uint32_t len);
+
+/* ---- inherit.c ---- */
+
+/* Some heirs on this shard may be outdated. */
+void inherit_restart(struct cfs_shard *s);
+void inherit_step(struct cfs_shard *s);
+/* Whether all heirs whose parent is on this shard have their settings. */
+bool inherit_is_done(const struct cfs_shard *s);
+/* Whether the directory has these settings. Otherwise it logs them if it can, and is called again. */
+bool inherit_offer(struct cfs_shard *s, const struct cfs_inheritance *record);
+/* Logs that the shard has decided. */
+void inherit_decide(struct cfs_shard *s);
+void inherit_record_done(struct cfs_shard *s, const struct shard_op *op);
 
 /* ---- audit.c ---- */
 

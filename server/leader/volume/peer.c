@@ -58,6 +58,7 @@ void peer_op_done(struct cfs_shard *s, struct shard_op *op)
 	s->peers->n_records -= peer_is_record(op);
 	transit_op_done(s, op);
 	enrol_op_done(s, op);
+	inquiry_op_done(s, op);
 	if (op->opcode != CFS_LOG_ANCHOR || op->status == EAGAIN ||
 	    !cfs_junction_decode(op->body, op->len, &msg))
 		return;
@@ -83,6 +84,10 @@ void peer_receive(struct cfs_shard *s, const void *body, uint32_t len)
 		cover_receive(s, &msg);
 	if (msg.kind >= CFS_JUNCTION_REPORT && msg.kind <= CFS_JUNCTION_RECALL)
 		slices_receive(s, &msg);
+	if (msg.kind == CFS_JUNCTION_QUESTION || msg.kind == CFS_JUNCTION_ANSWER)
+		inquiry_receive(s, &msg);
+	if (msg.kind == CFS_JUNCTION_TRIM)
+		trim_receive(s, &msg);
 	if (msg.to_life != cfs_meta_shard_life(s->p.meta))
 		return;
 	if (msg.kind >= CFS_JUNCTION_CREATE && msg.kind < CFS_JUNCTION_REPLY)
@@ -118,6 +123,8 @@ void peer_tick(struct cfs_shard *s)
 	transit_tick(s);
 	audit_tick(s);
 	enrol_tick(s);
+	inquiry_tick(s);
+	trim_tick(s);
 }
 
 int peer_start(struct cfs_shard *s)
@@ -126,6 +133,7 @@ int peer_start(struct cfs_shard *s)
 	if (!s->peers)
 		return -ENOMEM;
 	cfs_list_init(&s->peers->intents);
+	cfs_list_init(&s->peers->inquiries.list);
 	sweep_start(s);
 	/* A restored shard may repeat an epoch. */
 	s->peers->leadership = s->peers->next_tag = cfs_hash_u64(s->epoch) ^ s->last_ns;
@@ -139,6 +147,7 @@ void peer_stop(struct cfs_shard *s)
 	intent_drop_all(s);
 	sweep_stop(s);
 	enrol_stop(s);
+	inquiry_stop(s);
 	clear_loopback(s->peers);
 	free(s->peers);
 	s->peers = NULL;

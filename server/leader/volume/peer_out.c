@@ -36,6 +36,18 @@ void peer_send(struct cfs_shard *s, const struct cfs_junction_msg *msg)
 		s->p.send(s->p.arg, (uint32_t)msg->shard, s->cb_out, len);
 }
 
+/* A junction vouches for a shard that this leader's copy of the table may lack. */
+bool peer_exists(struct cfs_shard *s, uint32_t shard)
+{
+	struct cfs_shard_ref ref;
+	uint64_t life;
+
+	if (!cfs_meta_newest_life(s->p.meta, CFS_SIDE_JUNCTION, shard, &life) &&
+	    !peer_is_gone(s, shard, life))
+		return true;
+	return s->p.place && s->p.place(s->p.arg, shard, &ref) != -ENOENT;
+}
+
 /* ---- records ---- */
 
 struct shard_op *peer_log(struct cfs_shard *s, const struct cfs_junction_msg *msg)

@@ -63,6 +63,7 @@ struct cfs_tx {
 	bool replaces; /* a rename removes its target */
 	uint64_t remote_root; /* a mkdir or rmdir is that of the junction to it; or 0 */
 	uint64_t remote_owner; /* of that root at an rmdir: its uid plus one, or 0 */
+	uint64_t unnamed_since; /* no snapshot from this epoch on has the inode that is freed; or 0 */
 	bool makes_volume; /* a mkdir of volume/create.c */
 };
 

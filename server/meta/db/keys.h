@@ -40,7 +40,8 @@
  * LOCKED   session, ino                          nothing: the session has locks, or the lock lease, on ino
  * DEAD     key                                   cfs_dead_rec: an object that nothing refers to
  * REF      owner, seq                            le64 extents that refer to it, if more than one
- * PURGE    map                                   nothing, or its le64 volume: extents of a file that is gone; or
+ * PURGE    map                                   nothing, or its le64 volume, and since version 14 perhaps the le64 id of its
+ *                                                trash entry: extents of a file that is gone; or
  *                                                cfs_purge_rec: a part of a file that lives
  * PURGE    0, session                            nothing: what a session that has ended keeps open, and its marks
  * WORN     ino                                   le64 raft index of the entry that said so: the file's objects hold much more
@@ -175,6 +176,8 @@ enum cfs_key_type {
 	CFS_KEY_COVER = 0xb2,
 	CFS_KEY_COVERED = 0xb3,
 	CFS_KEY_MISSED = 0xb4,
+	CFS_KEY_UNDECIDED = 0xb5, /* these two: volume/inherit.h */
+	CFS_KEY_DEFAULTED = 0xb6,
 	CFS_KEY_TRASH_INFO = 0xa0,
 	CFS_KEY_TRASH_USAGE = 0xa1,
 	CFS_KEY_TRASH_EXCESS = 0xa2,

@@ -11,8 +11,8 @@
  * GRANT     borrower  ask    stamp  directory                      CFS_GRANT_*      cfs_slice_grant
  * RECALL    borrower  round  stamp  directory                      CFS_RECALL_*
  *
- * An item is a root, the number of its quotas, and their directories. A verdict is a root and an
- * enum cfs_audit_verdict. A report without an ask gets no grant.
+ * An item is a root, the number of its quotas, their directories, and from level 6 on its
+ * cfs_heritage. A verdict is a root and an enum cfs_audit_verdict. A report without an ask gets no grant.
  */
 #ifndef CFS_SERVER_META_JUNCTION_ENROL_H
 #define CFS_SERVER_META_JUNCTION_ENROL_H
@@ -24,6 +24,8 @@
 #define CFS_LOG_ENROL 0x1045u
 
 #define CFS_ENROL_ADDS (1ull << 63) /* in an item's number: the volume keeps its other quotas */
+
+#define CFS_ENROL_INHERITS (1ull << 62) /* the item has a heritage */
 
 #define CFS_REPORT_LEFT 1u /* The sender has no volume under the quota. */
 #define CFS_REPORT_WANTS_MORE 2u

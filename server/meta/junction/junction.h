@@ -47,7 +47,7 @@ int cfs_meta_pin_ancestors(struct cfs_meta *m, uint64_t dir, struct cfs_footprin
 /* Whether a junction with this name could be added to @dir. */
 bool cfs_meta_may_attach(struct cfs_meta *m, uint64_t dir, const char *name, uint32_t len);
 
-/* False if junctions or automatic volumes could make the directory's nowsync intents fail. */
+/* False if junctions, automatic volumes or a default quota could make the directory's nowsync intents fail. */
 bool cfs_meta_may_delegate(struct cfs_meta *m, uint64_t dir);
 /* The moment (elapsed.h) at which the inode was sealed, or 0. */
 uint64_t cfs_meta_sealed_ns(struct cfs_meta *m, uint64_t ino);

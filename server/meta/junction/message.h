@@ -58,6 +58,11 @@ enum cfs_junction_kind : uint32_t {
 	CFS_JUNCTION_REPORT,
 	CFS_JUNCTION_GRANT,
 	CFS_JUNCTION_RECALL,
+
+	/* leader/volume/inquiry.h. They are for any life of the receiver. */
+	CFS_JUNCTION_QUESTION = 72,
+	CFS_JUNCTION_ANSWER,
+	CFS_JUNCTION_TRIM,
 };
 
 struct cfs_junction_msg {
@@ -85,7 +90,12 @@ struct cfs_root_seed { /* followed by the path, the quotas as le64, and the defa
 };
 _Static_assert(sizeof(struct cfs_root_seed) == 32, "cfs_root_seed");
 
-enum cfs_audit_verdict : uint64_t { CFS_AUDIT_PENDING, CFS_AUDIT_PRESENT, CFS_AUDIT_MISSING };
+enum cfs_audit_verdict : uint64_t {
+	CFS_AUDIT_PENDING,
+	CFS_AUDIT_PRESENT,
+	CFS_AUDIT_MISSING,
+	CFS_AUDIT_DECIDED, /* of an undecided heritage: the root knows its own settings, but is pending */
+};
 
 struct cfs_audit_item {
 	cfs_le64 root;

@@ -128,7 +128,7 @@ static int plan_create(struct cfs_tx *t, const struct cfs_volume_call *call, uin
 		.gid = cfs_cpu_to_le32(root.gid),
 		.flags = cfs_cpu_to_le32(
 			(dir.flags & CFS_IF_INHERITED) | cfs_ms_inherited_depth(&dir) |
-			(cfs_ms_inherits_nowsync(&dir, &outer) ? CFS_IF_NOWSYNC : 0) |
+			(cfs_ms_inherits_nowsync(t, &dir, &outer) ? CFS_IF_NOWSYNC : 0) |
 			(cfs_ms_pack_applies(t, dir.ino) ? 0 : CFS_SEED_PACKED) |
 			(uint32_t)policy << CFS_SEED_POLICY_SHIFT),
 		.trash_seconds = cfs_cpu_to_le64(outer.trash_seconds),
@@ -179,7 +179,8 @@ static int plan_control(struct cfs_tx *t, const uint8_t *body, uint32_t len,
 	struct cfs_volume_call call;
 
 	if (cfs_ms_req_volume(body, len, &call) || call.action != CFS_CONTROL_NEW_VOLUME ||
-	    (!cfs_ms_trash_restores_volume(t, &call) && !call.caller.admin))
+	    (!cfs_ms_trash_restores_volume(t, &call) && !cfs_ms_makes_clone_volume(t, &call) &&
+	     !call.caller.admin))
 		return ENOENT;
 	return plan_create(t, &call, cfs_ms_new_volume_mode(t, &call), plan);
 }

@@ -182,11 +182,13 @@ int cfs_ms_without_junctions(struct cfs_tx *t, const struct cfs_inode *in)
 
 bool cfs_meta_may_delegate(struct cfs_meta *m, uint64_t dir)
 {
+	struct cfs_dir_settings settings;
 	struct cfs_inode in;
 	struct cfs_tx *t;
 
 	return !cfs_ms_state_rd(m, &t) && !cfs_ms_inode_get(t, dir, &in) &&
 	       !(in.flags & (CFS_IF_AUTO_VOLUMES | CFS_IF_SEALED)) &&
+	       !cfs_ms_settings_get(t, dir, &settings) && !cfs_has_default_quota(&settings) &&
 	       !cfs_ms_without_junctions(t, &in) && !cfs_ms_writable(t, in.volume);
 }
 

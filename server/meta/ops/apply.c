@@ -10,7 +10,7 @@
 #include "server/meta/ops.h"
 #include "server/meta/db/checksum.h"
 #include "server/meta/tier/tier_i.h"
-#include "server/meta/volume/volume_i.h"
+#include "server/meta/volume/inherit_i.h"
 
 #include <stdlib.h>
 
@@ -239,6 +239,8 @@ static int run_entry(struct cfs_tx *t, uint64_t index, const uint8_t *entry, siz
 	m->arena_len = 0;
 	m->n_replies = n;
 	t->index = index;
+	const enum cfs_level previous = m->st.level;
+
 	while (m->st.level < CFS_LEVEL_MAX && version >= cfs_level_log_version(m->st.level + 1))
 		m->st.level++;
 	t->version = version >= CFS_LOG_VERSION_LEVEL_1 ? cfs_level_log_version(m->st.level) : version;
@@ -249,6 +251,8 @@ static int run_entry(struct cfs_tx *t, uint64_t index, const uint8_t *entry, siz
 	rc = date_root(t);
 	if (!rc)
 		rc = cfs_ms_count_begin(t);
+	if (!rc && previous < CFS_LEVEL_6 && m->st.level >= CFS_LEVEL_6)
+		rc = cfs_ms_inherit_begin(t);
 	for (unsigned i = 0; !rc && i < n; i++) {
 		if (!rec_decode(entry, len, &pos, &r))
 			rc = -EBADMSG;

@@ -7,7 +7,7 @@
 
 static cfs_control_fn *const actions[] = {
 	[CFS_CONTROL_VOLUME] = cfs_ms_control_volume,
-	[CFS_CONTROL_LIMIT_DIR] = cfs_ms_control_limit,
+	[CFS_CONTROL_LIMIT_DIR] = cfs_ms_control_own_limit,
 	[CFS_CONTROL_LIMIT_USER] = cfs_ms_control_limit,
 	[CFS_CONTROL_LIMIT_GROUP] = cfs_ms_control_limit,
 	[CFS_CONTROL_TRASH] = cfs_ms_control_trash,
@@ -27,6 +27,7 @@ static cfs_control_fn *const actions[] = {
 	[CFS_CONTROL_CLONE_CANCEL] = cfs_ms_control_clone_cancel,
 	[CFS_CONTROL_UNDELETE] = cfs_ms_control_undelete,
 	[CFS_CONTROL_TRASH_DROP] = cfs_ms_control_trash_drop,
+	[CFS_CONTROL_REMOVED_TRASH_DROP] = cfs_ms_control_trash_drop,
 	[CFS_CONTROL_TRASH_INHERIT] = cfs_ms_control_trash_inherit,
 	[CFS_CONTROL_ROLLBACK] = cfs_ms_control_rollback,
 	[CFS_CONTROL_ROLLBACK_END] = cfs_ms_control_rollback_end,
@@ -72,14 +73,14 @@ static int prepare(struct cfs_tx *t, const uint8_t *body, uint32_t len,
 	if (needs_level_5(ret_call->action) && t->m->st.level < CFS_LEVEL_5)
 		return EINVAL; /* as a member of an earlier release would */
 	if (ret_call->action < CFS_CONTROL_SCHEDULE && !cfs_ms_trash_restores_volume(t, ret_call) &&
-	    !ret_call->caller.admin)
+	    !cfs_ms_makes_clone_volume(t, ret_call) && !ret_call->caller.admin)
 		return EPERM;
 	if (ret_call->action == CFS_CONTROL_CLONE_CANCEL || /* its directory may be gone */
 	    cfs_ms_mirror_needs_no_root(t, ret_call))
 		return 0;
 	if (cfs_ms_is_foreign(t, ret_call->source))
 		return EXDEV;
-	rc = cfs_ms_live_dir(t, ret_call->ino, ret_dir);
+	rc = cfs_ms_trash_top(t, ret_call, ret_dir);
 	if (!rc)
 		rc = cfs_ms_boundary_error(ret_dir);
 	return rc ? rc : check_mirror(t, ret_call, ret_dir);
@@ -160,6 +161,7 @@ int cfs_ms_fp_control(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 		fp->barrier = cfs_ms_limit_tightens(t, &call) ? call.ino : 0;
 		fp->barrier_kind = CFS_BARRIER_POLICY;
 		return 0;
+	case CFS_CONTROL_LIMIT_DEFAULT: /* no intent may make a directory there any more */
 	case CFS_CONTROL_TRASH:
 		fp->barrier = call.ino;
 		fp->barrier_kind = CFS_BARRIER_POLICY;
@@ -177,9 +179,11 @@ int cfs_ms_fp_control(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 		if (fp->barrier) /* the delegation that covers a file is above the barrier */
 			cfs_ms_fp_key(fp, call.source, 0, false);
 		return 0;
+	case CFS_CONTROL_CLONE_FINISH:
+		return cfs_ms_clones_in_place(t, &call) ? touch_inode(t, fp, call.ino, true) :
+							  touch_name(t, &call, fp);
 	case CFS_CONTROL_NEW_VOLUME:
 	case CFS_CONTROL_REMOVE:
-	case CFS_CONTROL_CLONE_FINISH:
 	case CFS_CONTROL_UNDELETE:
 		return touch_name(t, &call, fp);
 	default:

@@ -7,6 +7,7 @@
 #include "server/meta/pack/pack_i.h"
 #include "server/meta/rollback/rollback_i.h"
 #include "server/meta/scrub.h"
+#include "server/meta/volume/below.h"
 #include "server/meta/volume/slices_i.h"
 #include "server/meta/volume/trash_i.h"
 
@@ -20,6 +21,8 @@ struct listing {
 	const struct cfs_volume_call *call;
 	struct cfs_inode top;
 	bool one_volume; /* no other volume of this shard is below the top */
+	bool descended; /* `below` has all ids that can have a row */
+	struct cfs_id_list below;
 	struct cfs_dir_path path;
 	struct cfs_tail name;
 };
@@ -45,6 +48,15 @@ static void set_usage(struct cfs_volume_row *row, const struct cfs_usage *usage)
 	row->info.quota.limit_inodes = cfs_cpu_to_le64(usage->limit_inodes);
 }
 
+static int note_inherited(struct listing *l, uint64_t dir, struct cfs_volume_row *row)
+{
+	uint32_t flags;
+	const int rc = cfs_ms_inherited_flags(l->t, dir, &flags);
+
+	row->flags |= cfs_cpu_to_le32(flags);
+	return rc;
+}
+
 static int dir_row(struct listing *l, enum cfs_key_type type, uint64_t *cursor,
 		   struct cfs_volume_row *row)
 {
@@ -60,8 +72,10 @@ static int dir_row(struct listing *l, enum cfs_key_type type, uint64_t *cursor,
 	if (rc)
 		return rc;
 	limit = cfs_ms_dir_limit(*cursor, &sum);
-	if (type == CFS_KEY_LIMITED)
-		rc = cfs_ms_span_complete(l->t, &limit);
+	if (type == CFS_KEY_LIMITED) {
+		rc = cfs_ms_span_complete(l->t, &limit) ?: note_inherited(l, *cursor, row);
+		row->info.quota.trash_bytes = cfs_cpu_to_le64(sum.total.v[CFS_TOTAL_TRASH_BYTES]);
+	}
 	row->info.quota.dir = row->info.quota.id = cfs_cpu_to_le64(*cursor);
 	set_usage(row, &limit.usage);
 	return rc;
@@ -261,14 +275,21 @@ static int schedule_row(struct listing *l, uint64_t *cursor, struct cfs_volume_r
 	return locate(l, dir);
 }
 
+static bool lists_defaults(const struct listing *l)
+{
+	return l->call->action == CFS_QUERY_SETTINGS && l->call->args.settings.only_defaults == 1 &&
+	       l->t->m->st.level >= CFS_LEVEL_6;
+}
+
 static int settings_row(struct listing *l, uint64_t *cursor, struct cfs_volume_row *row)
 {
 	struct cfs_dir_settings settings;
 	MDB_val v;
-	int rc = cfs_ms_next_id(l->t, CFS_KEY_SETTINGS, cursor, &v);
+	int rc = cfs_ms_next_id(l->t, lists_defaults(l) ? CFS_KEY_DEFAULTED : CFS_KEY_SETTINGS,
+				cursor, &v);
 
 	if (!rc)
-		rc = cfs_ms_words_decode(&v, &settings, sizeof(settings), NULL);
+		rc = cfs_ms_settings_get(l->t, *cursor, &settings);
 	if (rc || (l->call->args.settings.only_top == 1 && *cursor != l->top.ino))
 		return rc ? rc : ENOENT;
 	*row = (struct cfs_volume_row){
@@ -278,7 +299,7 @@ static int settings_row(struct listing *l, uint64_t *cursor, struct cfs_volume_r
 		.info.settings.default_inodes = cfs_cpu_to_le64(settings.default_inodes),
 		.info.settings.policy = cfs_cpu_to_le64(settings.policy),
 	};
-	return locate(l, *cursor);
+	return locate(l, *cursor) ?: note_inherited(l, *cursor, row);
 }
 
 static int packed_row(struct listing *l, uint64_t *cursor, struct cfs_volume_row *row)
@@ -288,17 +309,34 @@ static int packed_row(struct listing *l, uint64_t *cursor, struct cfs_volume_row
 
 	*row = (struct cfs_volume_row){ .info.settings.id = cfs_cpu_to_le64(*cursor),
 					.info.settings.dir = cfs_cpu_to_le64(*cursor) };
-	return rc ? rc : locate(l, *cursor);
+	return rc ?: locate(l, *cursor) ?: note_inherited(l, *cursor, row);
+}
+
+static int describe_own_entry(struct listing *l, uint64_t id, const struct cfs_trash_entry *entry,
+			      struct cfs_volume_row *row)
+{
+	struct cfs_trash_item item = { l->top.volume, id, .entry = *entry };
+	const struct cfs_meta_caller *caller = &l->call->caller;
+	int rc = caller->privileged ? 0 : cfs_ms_trash_visible(l->t, caller, l->top.ino, entry);
+
+	if (!rc && S_ISDIR(entry->mode))
+		rc = cfs_ms_trash_load(l->t, &item);
+	if (!rc && item.info.root) {
+		row->flags |= cfs_cpu_to_le32(CFS_ROW_JUNCTION);
+		row->info.trash_entry.junction_root = cfs_cpu_to_le64(item.info.root);
+	}
+	return rc;
 }
 
 static int trash_row(struct listing *l, uint64_t *cursor, struct cfs_volume_row *row)
 {
 	const struct cfs_meta_caller *caller = &l->call->caller;
+	const bool only_volumes = l->call->args.trash_drop.only_volumes == 1;
 	struct cfs_trash_entry e;
 	int rc = cfs_ms_trash_next(l->t, l->top.volume, cursor, &e, &l->name);
 
-	if (rc)
-		return rc;
+	if (rc || (only_volumes && !S_ISDIR(e.mode)))
+		return rc ?: EAGAIN;
 	*row = (struct cfs_volume_row){ .info.trash_entry.id = cfs_cpu_to_le64(*cursor),
 					.info.trash_entry.ino = cfs_cpu_to_le64(e.ino),
 					.info.trash_entry.bytes = cfs_cpu_to_le64(e.bytes),
@@ -311,8 +349,10 @@ static int trash_row(struct listing *l, uint64_t *cursor, struct cfs_volume_row 
 					.flags = cfs_cpu_to_le32(e.link ? CFS_ROW_LINK : 0) };
 	if (l->call->action == CFS_QUERY_TRASH_TREE)
 		rc = cfs_ms_trash_describe(l->t, caller, &l->top, &e, row);
-	else if (!caller->privileged)
-		rc = cfs_ms_trash_visible(l->t, caller, l->top.ino, &e);
+	else
+		rc = describe_own_entry(l, *cursor, &e, row);
+	if (!rc && only_volumes && !(cfs_le32_to_cpu(row->flags) & CFS_ROW_JUNCTION))
+		return EAGAIN;
 	if (cfs_le32_to_cpu(row->flags) & CFS_ROW_WITHHELD)
 		l->name.len = 0;
 	else if (!rc)
@@ -373,6 +413,20 @@ static bool add_row(const struct listing *l, struct cfs_volume_row *row, struct 
 	return true;
 }
 
+static int descend(struct listing *l)
+{
+	switch (l->call->action) {
+	case CFS_QUERY_VOLUMES:
+		return cfs_ms_find_below(l->t, &l->top, CFS_BELOW_VOLUMES, &l->below);
+	case CFS_QUERY_JUNCTIONS:
+		return cfs_ms_find_below(l->t, &l->top, CFS_BELOW_JUNCTIONS, &l->below);
+	case CFS_QUERY_SNAPSHOTS:
+		return cfs_ms_find_below(l->t, &l->top, CFS_BELOW_SNAPSHOTS, &l->below);
+	default:
+		return E2BIG;
+	}
+}
+
 /*
  * The last cursor that can have a row; may advance *cursor. A command lists each anchored volume
  * separately, so that must not scan the records of all the others.
@@ -391,17 +445,12 @@ static uint64_t narrow(struct listing *l, uint64_t *cursor)
 		return UINT64_MAX;
 	l->one_volume = total.v[CFS_TOTAL_VOLUMES] % CFS_TOTAL_JUNCTION_UNIT ==
 			!!(l->top.flags & CFS_IF_VOLUME);
-	if (!cfs_ms_is_anchored(&l->top) || cfs_ms_anchor_get(l->t, &l->top, &anchor))
+	l->descended = descend(l) == 0;
+	if ((action != CFS_QUERY_LIMITS && !lists_defaults(l)) || !cfs_ms_is_anchored(&l->top) ||
+	    cfs_ms_anchor_get(l->t, &l->top, &anchor))
 		return UINT64_MAX;
-	if (action == CFS_QUERY_LIMITS) {
-		*cursor = cfs_max(*cursor, anchor.first_limited);
-		return anchor.last_limited;
-	}
-	if (action == CFS_QUERY_VOLUMES && l->one_volume) {
-		*cursor = cfs_max(*cursor, l->top.ino);
-		return l->top.ino;
-	}
-	return action == CFS_QUERY_SNAPSHOTS && !total.v[CFS_TOTAL_SNAPSHOT_DIRS] ? 0 : UINT64_MAX;
+	*cursor = cfs_max(*cursor, anchor.first_limited);
+	return anchor.last_limited;
 }
 
 static int list(struct listing *l, row_fn *next, struct cfs_ms_out *o)
@@ -419,7 +468,10 @@ static int list(struct listing *l, row_fn *next, struct cfs_ms_out *o)
 		l->path.start = sizeof(l->path.bytes);
 		l->path.truncated = false;
 		l->name.len = 0;
-		rc = cursor > last ? ENOENT : next(l, &cursor, &row);
+		rc = l->descended ? cfs_id_list_next(&l->below, &cursor) : 0;
+		if (!rc)
+			rc = cursor > last ? ENOENT : next(l, &cursor, &row);
+		l->t->m->scanned++;
 		if (rc == EAGAIN)
 			continue;
 		if (rc || !add_row(l, &row, o))
@@ -434,6 +486,11 @@ static int list(struct listing *l, row_fn *next, struct cfs_ms_out *o)
 	return 0;
 }
 
+uint64_t cfs_meta_scanned(const struct cfs_meta *m)
+{
+	return m->scanned;
+}
+
 static int totals(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_ms_out *o)
 {
 	const struct cfs_volumes_state *s = cfs_ms_volumes(t);
@@ -441,6 +498,7 @@ static int totals(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_ms_o
 	struct cfs_volume volume = { 0 };
 	enum cfs_snap_policy policy = CFS_SNAP_POLICY_INHERIT;
 	struct cfs_totals_rep rep;
+	uint32_t inherited = 0;
 	struct cfs_dirsum sum = { 0 };
 	const uint64_t *v = sum.total.v;
 	int rc = dir->volume ? cfs_ms_dirsum_get(t, dir->ino, &sum, NULL) : 0;
@@ -450,6 +508,14 @@ static int totals(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_ms_o
 		rc = cfs_ms_volume_get(t, dir->volume, &volume);
 	if (!rc && live)
 		rc = cfs_ms_snap_policy(t, dir->ino, &policy);
+	if (!rc && live)
+		rc = cfs_ms_inherited_flags(t, dir->ino, &inherited);
+	/* A shard that has never logged an intent has had no junction. */
+	const bool may_have_removed = live && v[CFS_TOTAL_TRASH_ENTRIES] &&
+				      t->m->st.shards.last_intent && t->m->st.level >= CFS_LEVEL_6;
+	const bool has_snapshots =
+		live && (v[CFS_TOTAL_SNAPSHOT_DIRS] || dir->flags & CFS_IF_SNAPSHOTS);
+
 	rep = (struct cfs_totals_rep){
 		.bytes = cfs_cpu_to_le64(v[CFS_TOTAL_BYTES]),
 		.files = cfs_cpu_to_le64(v[CFS_TOTAL_FILES]),
@@ -473,7 +539,12 @@ static int totals(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_ms_o
 			(live ? cfs_ms_auto_depth(dir) << CFS_DEPTH_SHIFT : 0) |
 			(cfs_ms_covers(t, dir) && live ? CFS_TOTALS_COVERS : 0) |
 			(uint32_t)policy << CFS_TOTALS_POLICY_SHIFT |
-			(converting ? CFS_TOTALS_CONVERTING : 0) |
+			(converting ? CFS_TOTALS_CONVERTING : 0) | inherited |
+			(live && dir->flags & CFS_IF_AUTO_VOLUMES && t->m->st.level >= CFS_LEVEL_6 ?
+				 CFS_TOTALS_CLONES_VOLUMES :
+				 0) |
+			(may_have_removed ? CFS_TOTALS_MAY_HAVE_REMOVED : 0) |
+			(has_snapshots ? 0 : CFS_TOTALS_NO_SNAPSHOTS) |
 			(volume.nowsync ? CFS_TOTALS_NOWSYNC : 0) |
 			(live && !cfs_ms_pack_applies(t, dir->ino) ? CFS_TOTALS_PACKED : 0) |
 			(volume.trash_on ? CFS_TOTALS_TRASH_ON : 0)),
@@ -485,13 +556,14 @@ static int totals(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_ms_o
 static int answer(struct cfs_tx *t, struct cfs_volume_call call, struct cfs_ms_out *o)
 {
 	static row_fn *const lists[] = {
-		[CFS_QUERY_VOLUMES] = volume_row,     [CFS_QUERY_LIMITS] = limit_row,
-		[CFS_QUERY_USERS] = owner_row,	      [CFS_QUERY_GROUPS] = owner_row,
-		[CFS_QUERY_SNAPSHOTS] = snapshot_row, [CFS_QUERY_SCHEDULES] = schedule_row,
-		[CFS_QUERY_TRASH] = trash_row,	      [CFS_QUERY_CLONE] = clone_row,
-		[CFS_QUERY_JUNCTIONS] = junction_row, [CFS_QUERY_TRASH_TREE] = trash_row,
-		[CFS_QUERY_TRASH_LOSS] = loss_row,    [CFS_QUERY_SETTINGS] = settings_row,
-		[CFS_QUERY_PACKED] = packed_row,      [CFS_QUERY_SUBVOLUMES] = subvolume_row,
+		[CFS_QUERY_VOLUMES] = volume_row,      [CFS_QUERY_LIMITS] = limit_row,
+		[CFS_QUERY_USERS] = owner_row,	       [CFS_QUERY_GROUPS] = owner_row,
+		[CFS_QUERY_SNAPSHOTS] = snapshot_row,  [CFS_QUERY_SCHEDULES] = schedule_row,
+		[CFS_QUERY_TRASH] = trash_row,	       [CFS_QUERY_CLONE] = clone_row,
+		[CFS_QUERY_JUNCTIONS] = junction_row,  [CFS_QUERY_TRASH_TREE] = trash_row,
+		[CFS_QUERY_TRASH_LOSS] = loss_row,     [CFS_QUERY_SETTINGS] = settings_row,
+		[CFS_QUERY_PACKED] = packed_row,       [CFS_QUERY_SUBVOLUMES] = subvolume_row,
+		[CFS_QUERY_REMOVED_TRASH] = trash_row,
 	};
 	struct listing l = { .t = t, .call = &call };
 	struct cfs_view view;
@@ -510,7 +582,7 @@ static int answer(struct cfs_tx *t, struct cfs_volume_call call, struct cfs_ms_o
 	if (call.action != CFS_QUERY_TOTALS) {
 		if (call.action >= CFS_ARRAY_SIZE(lists) || !lists[call.action])
 			return EINVAL;
-		rc = cfs_ms_live_dir(t, call.ino, &l.top);
+		rc = cfs_ms_trash_top(t, &call, &l.top);
 		return rc ? rc : list(&l, lists[call.action], o);
 	}
 	rc = cfs_ino_slot(call.ino) == CFS_SLOT_SNAPDIR ? EINVAL :

@@ -13,6 +13,9 @@
 #include "server/meta/tier/tier_i.h"
 #include "server/meta/standing.h"
 #include "server/meta/cover/cover.h"
+#include "server/meta/volume/elsewhere.h"
+#include "server/meta/volume/inherit_i.h"
+#include "server/meta/volume/trash_i.h"
 #include "server/meta/volume/slices_i.h"
 #include "server/meta/marks.h"
 #include "server/meta/ops/spent_ids.h"
@@ -227,6 +230,13 @@ static const struct cfs_meta_op records[] = {
 					    .slotless = true,
 					    .footprint = cfs_ms_fp_enrol,
 					    .apply = cfs_ms_op_enrol },
+	[CFS_LOG_INHERIT - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
+					      .slotless = true,
+					      .footprint = cfs_ms_fp_inherit,
+					      .apply = cfs_ms_op_inherit },
+	[CFS_LOG_TRIM - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
+					   .slotless = true,
+					   .apply = cfs_ms_op_trim },
 	[CFS_LOG_SPEND_IDS - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
 						.slotless = true,
 						.apply = cfs_ms_op_spend_ids },

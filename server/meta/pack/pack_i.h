@@ -35,13 +35,8 @@ int cfs_ms_pack_released(struct cfs_tx *t, const struct cfs_oid *oid, uint64_t r
 int cfs_ms_pack_shared(struct cfs_tx *t, uint64_t map, const struct cfs_ext *e);
 cfs_op_apply_fn cfs_ms_op_pack_seen;
 
-/* 0 if the directory is the top of a tree, else ENOENT. */
-int cfs_ms_pack_is_top(struct cfs_tx *t, uint64_t dir);
-
 /* ---- trees.c ---- */
 
-/* 0 if the directory is in a tree, else ENOENT. */
-int cfs_ms_pack_applies(struct cfs_tx *t, uint64_t dir);
 cfs_control_fn cfs_ms_control_pack;
 
 /* ---- inline.c ---- */

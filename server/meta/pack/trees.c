@@ -18,10 +18,23 @@ int cfs_ms_pack_applies(struct cfs_tx *t, uint64_t dir)
 	return rc ? rc : ENOENT;
 }
 
+/* 0 or ENOENT. An anchored root has a record of its own for what it inherits. */
+static int is_packed_from_above(struct cfs_tx *t, const struct cfs_inode *dir)
+{
+	uint32_t flags;
+
+	if (!cfs_ms_is_anchored(dir))
+		return cfs_ms_pack_applies(t, dir->ino == CFS_INO_ROOT ? 0 : dir->home);
+	const int rc = cfs_ms_inherited_flags(t, dir->ino, &flags);
+
+	if (rc || !cfs_is_inherited(flags, CFS_SETTING_PACK))
+		return rc ?: ENOENT;
+	return cfs_ms_pack_is_top(t, dir->ino);
+}
+
 int cfs_ms_control_pack(struct cfs_tx *t, const struct cfs_volume_call *call, struct cfs_inode *dir,
 			union cfs_control_rep *rep)
 {
-	struct cfs_dirsum sum;
 	int rc;
 
 	(void)rep;
@@ -29,12 +42,9 @@ int cfs_ms_control_pack(struct cfs_tx *t, const struct cfs_volume_call *call, st
 		return EINVAL;
 	if (!call->caller.admin)
 		return EPERM;
-	if (call->args.pack.enable)
-		return cfs_ms_pack_set_top(t, dir->ino, true);
-	rc = cfs_ms_dirsum_get(t, dir->ino, &sum, NULL);
-	if (!rc)
-		rc = cfs_ms_pack_applies(t, sum.up);
+	rc = call->args.pack.enable ? ENOENT : is_packed_from_above(t, dir);
 	if (rc != ENOENT)
 		return rc ? rc : EALREADY;
-	return cfs_ms_pack_set_top(t, dir->ino, false);
+	return cfs_ms_change_setting(t, dir->ino, CFS_SETTING_PACK) ?:
+		       cfs_ms_pack_set_top(t, dir->ino, call->args.pack.enable);
 }

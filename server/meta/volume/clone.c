@@ -146,17 +146,75 @@ int cfs_ms_control_clone_cancel(struct cfs_tx *t, const struct cfs_volume_call *
 	return rc ? rc : cfs_ms_clone_fail(t, call->args.clone.job, 0);
 }
 
+/* Moves the first entry of the copy into @dir. EEXIST: that has the name already. */
+static int move_first(struct cfs_tx *t, struct cfs_inode *top, struct cfs_inode *dir)
+{
+	struct cfs_entry_name name;
+	struct cfs_dent unused;
+	struct cfs_inode in;
+	uint64_t cookie = 0;
+	MDB_val v;
+	int rc = cfs_ms_required(cfs_ms_next_pair(t, CFS_KEY_DENTRY, top->ino, &cookie, &v));
+
+	if (rc || v.mv_size <= CFS_DENT_REC_LEN || v.mv_size > CFS_DENT_REC_LEN + CFS_NAME_MAX)
+		return rc ?: -EUCLEAN;
+	name.len = (uint32_t)(v.mv_size - CFS_DENT_REC_LEN);
+	memcpy(name.bytes, (const uint8_t *)v.mv_data + CFS_DENT_REC_LEN, name.len);
+	rc = cfs_ms_required(cfs_ms_inode_get(t, cfs_get_le64(v.mv_data), &in));
+	if (!rc)
+		rc = cfs_ms_dent_find(t, dir->ino, name.bytes, name.len, &unused);
+	if (rc != ENOENT)
+		return rc ?: EEXIST;
+	return cfs_ms_move_entry(t, top, cookie, &in, dir, name.bytes, name.len);
+}
+
+/* A volume's root cannot be replaced, so it gets the entries and then the attributes of the copy. */
+static int finish_in_place(struct cfs_tx *t, struct cfs_inode *top, struct cfs_inode *dir)
+{
+	const struct cfs_ts atime = top->atime, mtime = top->mtime;
+	int rc = 0;
+
+	for (uint32_t moved = 0; !rc && top->size && moved < cfs_ms_step_items(t); moved++) {
+		rc = move_first(t, top, dir);
+		if (rc > 0 && !moved)
+			return rc;
+	}
+	top->mtime = mtime;
+	if (rc < 0 || top->size)
+		return rc < 0 ? rc : cfs_ms_inode_put(t, top);
+	rc = cfs_ms_take_permissions(t, top, dir);
+	dir->flags = (dir->flags & ~CFS_IF_INHERITED) | (top->flags & CFS_IF_INHERITED);
+	dir->atime = atime;
+	dir->mtime = mtime;
+	cfs_ms_inode_touch(t, dir);
+	return rc ?: cfs_ms_inode_put(t, dir);
+}
+
+static int may_finish(struct cfs_tx *t, const struct cfs_volume_call *call,
+		      const struct cfs_inode *dir)
+{
+	struct cfs_dent unused;
+
+	if (!cfs_ms_clones_in_place(t, call))
+		return cfs_ms_may_add(t, call, dir, &unused);
+	if (!(dir->flags & CFS_IF_VOLUME))
+		return EINVAL;
+	if (!call->caller.privileged && call->caller.uid != dir->uid)
+		return EPERM;
+	return cfs_ms_inode_may_write(t, dir);
+}
+
 int cfs_ms_control_clone_finish(struct cfs_tx *t, const struct cfs_volume_call *call,
 				struct cfs_inode *dir, union cfs_control_rep *rep)
 {
 	const struct cfs_clone_args *args = &call->args.clone;
 	struct cfs_inode container, top;
-	struct cfs_dent d, unused;
+	struct cfs_dent d;
 	struct cfs_tree_job job;
 	int rc = cfs_ms_clone_find(t, call, &job, NULL);
 
 	if (!rc)
-		rc = job.state == CFS_CLONE_COPIED ? cfs_ms_may_add(t, call, dir, &unused) : EBUSY;
+		rc = job.state == CFS_CLONE_COPIED ? may_finish(t, call, dir) : EBUSY;
 	if (!rc)
 		rc = cfs_ms_inode_get(t, args->job, &container);
 	if (!rc)
@@ -169,6 +227,13 @@ int cfs_ms_control_clone_finish(struct cfs_tx *t, const struct cfs_volume_call *
 		return rc;
 	rep->tree.bytes = cfs_cpu_to_le64(job.bytes);
 	rep->tree.inodes = cfs_cpu_to_le64(job.inodes);
-	rc = cfs_ms_move_entry(t, &container, d.cookie, &top, dir, call->name, call->name_len);
-	return rc ? rc : cfs_ms_clone_enter(t, args->job, &job, CFS_JOB_REMOVING, NULL);
+	if (cfs_ms_clones_in_place(t, call)) {
+		rc = S_ISDIR(top.mode) ? finish_in_place(t, &top, dir) : ENOTDIR;
+		rep->tree.job = cfs_cpu_to_le64(top.size ? args->job : 0);
+	} else {
+		rc = cfs_ms_move_entry(t, &container, d.cookie, &top, dir, call->name,
+				       call->name_len);
+	}
+	return rc || rep->tree.job ? rc :
+				     cfs_ms_clone_enter(t, args->job, &job, CFS_JOB_REMOVING, NULL);
 }

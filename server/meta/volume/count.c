@@ -17,8 +17,9 @@ static int count_inode(struct cfs_tx *t, uint64_t ino)
 
 int cfs_ms_count_begin(struct cfs_tx *t)
 {
-	static const struct cfs_dir_settings of_new_cluster = { CFS_SNAP_POLICY_VOLUME_OWNERS, 0,
-								0 };
+	static const struct cfs_dir_settings of_new_cluster = {
+		.policy = CFS_SNAP_POLICY_VOLUME_OWNERS
+	};
 	struct cfs_volumes_state *s = cfs_ms_volumes(t);
 	int rc;
 

@@ -44,7 +44,7 @@ static int without_default_quota(struct cfs_tx *t, const struct cfs_inode *dir)
 	struct cfs_dir_settings settings;
 	const int rc = cfs_ms_settings_get(t, dir->ino, &settings);
 
-	return !rc && (settings.default_bytes || settings.default_inodes) ? EDQUOT : rc;
+	return !rc && cfs_has_default_quota(&settings) ? EDQUOT : rc;
 }
 
 int cfs_ms_may_adopt(struct cfs_tx *t, const struct cfs_inode *dir, const struct cfs_inode *in)
@@ -106,7 +106,7 @@ int cfs_ms_volume_nest(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs
 
 	if (rc)
 		return rc;
-	outer.nowsync = cfs_ms_inherits_nowsync(dir, &outer);
+	outer.nowsync = cfs_ms_inherits_nowsync(t, dir, &outer);
 	return cfs_ms_volume_begin(t, &outer, root);
 }
 
@@ -134,12 +134,23 @@ int cfs_ms_mkdir(struct cfs_tx *t, const struct cfs_volume_call *call)
 	return cfs_ms_op_mknode(t, body, (uint32_t)sizeof(req) + call->name_len);
 }
 
+bool cfs_ms_makes_clone_volume(struct cfs_tx *t, const struct cfs_volume_call *call)
+{
+	struct cfs_inode dir;
+
+	return call->action == CFS_CONTROL_NEW_VOLUME && call->args.new_volume.for_clone &&
+	       t->m->st.level >= CFS_LEVEL_6 && !cfs_ms_live_dir(t, call->ino, &dir) &&
+	       dir.flags & CFS_IF_AUTO_VOLUMES;
+}
+
 int cfs_ms_control_new_volume(struct cfs_tx *t, const struct cfs_volume_call *call,
 			      struct cfs_inode *dir, union cfs_control_rep *rep)
 {
 	struct cfs_dent d;
 	int rc = cfs_ms_may_add(t, call, dir, &d);
 
+	if (!rc && !t->remote_root && cfs_ms_makes_clone_volume(t, call))
+		rc = cfs_ms_user_may_add_volume(t, call->caller.uid);
 	if (rc)
 		return rc;
 	if (!t->remote_root && call->args.new_volume.shard != CFS_VOLUME_ANY_SHARD &&

@@ -195,9 +195,8 @@ bool cfs_ms_chown_is_limited(struct cfs_tx *t, const struct cfs_setattr_req *req
 /* ---- setting ---- */
 
 /* Return: by how much the number of limits changes. */
-static int change(const struct cfs_volume_call *call, struct cfs_usage *usage)
+static int change(const struct cfs_limit_args *args, struct cfs_usage *usage)
 {
-	const struct cfs_limit_args *args = &call->args.limit;
 	const bool had = has_limit(usage);
 
 	if (args->bytes != CFS_LIMIT_KEEP)
@@ -207,7 +206,7 @@ static int change(const struct cfs_volume_call *call, struct cfs_usage *usage)
 	return has_limit(usage) - had;
 }
 
-static int limit_dir(struct cfs_tx *t, const struct cfs_volume_call *call, uint64_t dir)
+int cfs_ms_limit_dir(struct cfs_tx *t, uint64_t dir, const struct cfs_limit_args *limit)
 {
 	struct cfs_dirsum sum;
 	struct cfs_usage usage;
@@ -216,9 +215,9 @@ static int limit_dir(struct cfs_tx *t, const struct cfs_volume_call *call, uint6
 	int more, rc = cfs_ms_dirsum_get(t, dir, &sum, &name);
 
 	usage = cfs_ms_dir_limit(dir, &sum).usage;
-	if (rc || (!has_limit(&usage) && !call->args.limit.bytes && !call->args.limit.inodes))
+	if (rc || (!has_limit(&usage) && !limit->bytes && !limit->inodes))
 		return cfs_ms_optional(rc);
-	more = change(call, &usage);
+	more = change(limit, &usage);
 	if (more > 0 && cfs_ms_dir_limit(dir, &sum).spans && t->m->st.level < CFS_LEVEL_5)
 		return EXDEV;
 	sum.limit_bytes = usage.limit_bytes;
@@ -234,10 +233,10 @@ static int limit_dir(struct cfs_tx *t, const struct cfs_volume_call *call, uint6
 
 int cfs_ms_limit_new_volume(struct cfs_tx *t, uint64_t root, const struct cfs_dir_settings *parent)
 {
-	const struct cfs_volume_call call = { .args.limit.bytes = parent->default_bytes,
-					      .args.limit.inodes = parent->default_inodes };
+	const struct cfs_limit_args limit = { .bytes = parent->default_bytes,
+					      .inodes = parent->default_inodes };
 
-	return limit_dir(t, &call, root);
+	return cfs_ms_limit_dir(t, root, &limit);
 }
 
 static int limit_owner(struct cfs_tx *t, const struct cfs_volume_call *call, uint64_t root,
@@ -251,7 +250,7 @@ static int limit_owner(struct cfs_tx *t, const struct cfs_volume_call *call, uin
 		rc = cfs_ms_usage_get(t, k, &usage);
 	if (rc)
 		return rc;
-	more = change(call, &usage);
+	more = change(&call->args.limit, &usage);
 	if (more > 0 && volume.owner_limits >= CFS_OWNER_LIMITS_MAX)
 		return EMLINK;
 	volume.owner_limits += (uint64_t)more;
@@ -309,7 +308,7 @@ static int describe_change(struct cfs_tx *t, const struct cfs_volume_call *call,
 	if (rc || !limit.spans)
 		return rc;
 	old = limit.usage;
-	more = change(call, &limit.usage);
+	more = change(&call->args.limit, &limit.usage);
 	imply_inodes(t, &old);
 	imply_inodes(t, &limit.usage);
 	tightens = is_tighter(limit.usage.limit_bytes, old.limit_bytes) ||
@@ -322,10 +321,12 @@ static int describe_change(struct cfs_tx *t, const struct cfs_volume_call *call,
 int cfs_ms_control_limit(struct cfs_tx *t, const struct cfs_volume_call *call,
 			 struct cfs_inode *dir, union cfs_control_rep *rep)
 {
+	const struct cfs_limit_args *limit = &call->args.limit;
 	struct cfs_key k;
 
 	if (call->action == CFS_CONTROL_LIMIT_DIR)
-		return describe_change(t, call, &rep->limit) ?: limit_dir(t, call, dir->ino);
+		return describe_change(t, call, &rep->limit) ?:
+							       cfs_ms_limit_dir(t, dir->ino, limit);
 	if (dir->volume != dir->ino || call->args.limit.owner > UINT32_MAX)
 		return EINVAL;
 	if (cfs_ms_volumes(t)->converting == dir->ino)
@@ -339,7 +340,7 @@ int cfs_ms_limits_drop(struct cfs_tx *t, const struct cfs_inode *dir)
 	const struct cfs_volume_call none = { .args.limit.bytes = 0 };
 	struct cfs_key k;
 	MDB_val key, v;
-	int rc = cfs_ms_volumes(t)->limits ? limit_dir(t, &none, dir->ino) : 0;
+	int rc = cfs_ms_volumes(t)->limits ? cfs_ms_limit_dir(t, dir->ino, &none.args.limit) : 0;
 
 	if (rc || !(dir->flags & CFS_IF_VOLUME))
 		return rc;

@@ -17,9 +17,11 @@ void cfs_ms_reply_attr(struct cfs_tx *t, const struct cfs_inode *in, struct cfs_
 		ret_attr->flags |= cfs_cpu_to_le32(CFS_IF_NOWSYNC);
 }
 
-bool cfs_ms_inherits_nowsync(const struct cfs_inode *dir, const struct cfs_volume *outer)
+bool cfs_ms_inherits_nowsync(const struct cfs_tx *t, const struct cfs_inode *dir,
+			     const struct cfs_volume *outer)
 {
-	return outer->nowsync && dir->flags & CFS_IF_AUTO_VOLUMES;
+	return outer->nowsync &&
+	       (t->m->st.level >= CFS_LEVEL_6 || dir->flags & CFS_IF_AUTO_VOLUMES);
 }
 
 int cfs_ms_control_nowsync(struct cfs_tx *t, const struct cfs_volume_call *call,
@@ -35,6 +37,8 @@ int cfs_ms_control_nowsync(struct cfs_tx *t, const struct cfs_volume_call *call,
 	rc = cfs_ms_outside_conversion(t, dir->ino);
 	if (!rc)
 		rc = cfs_ms_required(cfs_ms_volume_get(t, dir->ino, &volume));
+	if (!rc)
+		rc = cfs_ms_change_setting(t, dir->ino, CFS_SETTING_NOWSYNC);
 	if (rc)
 		return rc;
 	volume.nowsync = call->args.nowsync.enable;

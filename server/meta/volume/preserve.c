@@ -116,6 +116,22 @@ static int save(struct cfs_tx *t, const struct cfs_key *k, uint64_t epoch)
 	return add_record(t, k, epoch, &(MDB_val){ rc ? 1 : 1 + v.mv_size, old });
 }
 
+static bool is_of_file(const struct cfs_key *k)
+{
+	return k->b[0] == CFS_KEY_INODE || k->b[0] == CFS_KEY_INLINE || k->b[0] == CFS_KEY_XATTR ||
+	       k->b[0] == CFS_KEY_EXTENT;
+}
+
+/* A file that leaves the trash is saved only for the snapshots from before its removal. */
+static int skip_later_snapshots(struct cfs_tx *t, uint64_t root, struct cfs_volume *volume)
+{
+	struct cfs_snapshot last;
+	const int rc = cfs_ms_snapshot_before(t, root, t->unnamed_since, &volume->newest, &last);
+
+	volume->frontier = last.frontier;
+	return rc;
+}
+
 static int preserve(struct cfs_tx *t, uint64_t root, const struct cfs_key *k, bool deletes)
 {
 	struct cfs_volume volume;
@@ -126,6 +142,8 @@ static int preserve(struct cfs_tx *t, uint64_t root, const struct cfs_key *k, bo
 	if (!cfs_ms_volumes(t)->snapshots)
 		return 0;
 	rc = cfs_ms_volume_get(t, root, &volume);
+	if (!rc && t->unnamed_since && volume.newest > t->unnamed_since && is_of_file(k))
+		rc = skip_later_snapshots(t, root, &volume);
 	if (rc || cfs_key_get_u64(k->b, 1) >= volume.frontier)
 		return cfs_ms_optional(rc);
 	rc = find_record(t, k, volume.newest, &epoch, &old);

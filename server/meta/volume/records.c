@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* records.c - reads and writes the records of records.h. */
+#include "server/meta/volume/inherit.h"
 #include "server/meta/volume/slices_i.h"
 
 uint64_t cfs_ms_new_id(struct cfs_tx *t)
@@ -167,4 +168,26 @@ int cfs_ms_job_put(struct cfs_tx *t, uint64_t id, const struct cfs_tree_job *job
 
 	cfs_key_u64(&k, CFS_KEY_JOB, id);
 	return cfs_ms_words_put(t, &k, job, sizeof(*job), tail);
+}
+
+int cfs_ms_settings_get(struct cfs_tx *t, uint64_t dir, struct cfs_dir_settings *ret)
+{
+	struct cfs_key k;
+	MDB_val v;
+
+	*ret = (struct cfs_dir_settings){ 0 };
+	cfs_key_u64(&k, CFS_KEY_SETTINGS, dir);
+	const int rc = cfs_ms_db_get(t, &k, &v);
+
+	return rc ? cfs_ms_optional(rc) :
+		    cfs_ms_words_decode(&v, ret, cfs_settings_bytes(v.mv_size >= sizeof(*ret)),
+					NULL);
+}
+
+void cfs_ms_note_changed_tree(struct cfs_tx *t, uint64_t top)
+{
+	uint64_t *changed = &t->m->changed_tree;
+
+	if (t->m->st.level >= CFS_LEVEL_6)
+		*changed = !*changed || *changed == top ? top : CFS_MANY_TREES;
 }

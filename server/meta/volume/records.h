@@ -27,7 +27,7 @@
  *
  * Since version 11, besides those of cover.h:
  * OWNED        kind (8), uid, id        bytes of saved metadata for a snapshot, else 0. It may be stale
- * SETTINGS     directory                cfs_dir_settings; absent if all zero
+ * SETTINGS     directory                cfs_dir_settings, without an `own` of zero; absent if all zero
  */
 #ifndef CFS_SERVER_META_VOLUME_RECORDS_H
 #define CFS_SERVER_META_VOLUME_RECORDS_H
@@ -90,12 +90,18 @@ struct cfs_totals {
 
 #define CFS_DIRSUM_GONE 1u /* the directory is; the record stays while anything is charged to it */
 #define CFS_DIRSUM_CONTAINER 2u
+#define CFS_DIRSUM_RESTORED \
+	4u /* since version 14: it is gone, and has come back under a new number */
 struct cfs_dirsum {
 	uint64_t up; /* whose totals include these; 0: none */
 	uint64_t volume;
 	uint64_t flags; /* CFS_DIRSUM_* */
 	uint64_t limit_bytes, limit_inodes;
-	uint64_t snapshots, snap_change, snap_time_ns; /* of its `.snap` */
+	uint64_t snapshots, snap_change; /* of its `.snap` */
+	union {
+		uint64_t snap_time_ns;
+		uint64_t removal; /* with CFS_DIRSUM_RESTORED: the one that had taken it */
+	};
 	struct cfs_totals total; /* of what is below it */
 };
 _Static_assert(sizeof(struct cfs_dirsum) == 160, "cfs_dirsum");
@@ -143,7 +149,13 @@ enum cfs_owned_kind : uint32_t {
 struct cfs_dir_settings {
 	uint64_t policy; /* enum cfs_snap_policy */
 	uint64_t default_bytes, default_inodes;
+	uint64_t own; /* since version 14: enum cfs_setting, for those that it does not inherit */
 };
+
+static inline bool cfs_has_default_quota(const struct cfs_dir_settings *settings)
+{
+	return settings->default_bytes || settings->default_inodes;
+}
 
 struct cfs_trash_entry {
 	uint64_t ino, dir;

@@ -105,6 +105,20 @@ static int find_obstacle(struct cfs_tx *t, const struct cfs_schedule_state *s,
 	return cfs_ms_snapdir_may_take(t, s->dir, &taker, ret_dir);
 }
 
+int cfs_ms_scheduled_taker(struct cfs_tx *t, const uint8_t *body, uint32_t len, uint64_t *ret_dir,
+			   struct cfs_taker *ret_taker)
+{
+	struct cfs_schedule_state s;
+	struct cfs_entry_name name;
+	const int rc = decode(t, body, len, &s, &name);
+
+	if (rc)
+		return rc;
+	*ret_dir = s.dir;
+	*ret_taker = taker_of(t, &s);
+	return 0;
+}
+
 /* A rule that is bound to fail pauses no writer. */
 int cfs_ms_fp_scheduled(struct cfs_tx *t, const uint8_t *body, uint32_t len,
 			struct cfs_footprint *fp)

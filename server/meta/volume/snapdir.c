@@ -261,11 +261,17 @@ int cfs_ms_snapdir_add(struct cfs_tx *t, struct cfs_inode *dir, const char *name
 	return cfs_ms_snapdir_take(t, dir, name, len, seconds, &admin, ret_epoch);
 }
 
+struct cfs_taker cfs_snapdir_taker(const struct cfs_mknode_req *req)
+{
+	const uint32_t uid = cfs_le32_to_cpu(req->cred.uid), by = cfs_le32_to_cpu(req->pad);
+
+	return (struct cfs_taker){ .admin = by ? by == CFS_SNAP_BY_ROOT : !uid, .uid = uid };
+}
+
 int cfs_ms_snapdir_mkdir(struct cfs_tx *t, const struct cfs_mknode_req *req, const char *name)
 {
 	const uint32_t len = cfs_le32_to_cpu(req->name_len);
-	const uint32_t uid = cfs_le32_to_cpu(req->cred.uid), by = cfs_le32_to_cpu(req->pad);
-	const struct cfs_taker taker = { .admin = by ? by == CFS_SNAP_BY_ROOT : !uid, .uid = uid };
+	const struct cfs_taker taker = cfs_snapdir_taker(req);
 	struct cfs_make_rep rep = { .entry.valid = 0 };
 	struct cfs_snapshot snap;
 	struct cfs_inode dir;

@@ -3,13 +3,14 @@
  * snapshot_rights.c - who may take and delete a snapshot, and how much a user's may hold.
  *
  * Snapshots are not charged, so that deleting files always frees quota. Instead a user gets no
- * further one once the files and that user's snapshots together exceed twice the quota.
+ * further one once the files and that user's snapshots together exceed twice the quota. The
+ * leader adds what other shards hold (elsewhere.h).
  */
-#include "server/meta/volume/volume_i.h"
+#include "server/meta/volume/elsewhere.h"
+#include "server/meta/volume/slices_i.h"
 
 #define ADMIN_SLOTS 512u /* that users leave free */
 #define LIMITS_MAX 64u /* the innermost ones apply */
-#define QUOTA_FACTOR 2u
 
 static int dir_has_room(struct cfs_tx *t, uint64_t dir)
 {
@@ -57,8 +58,17 @@ static int admin_has_room(struct cfs_tx *t, uint64_t dir)
 	return rc < 0 ? rc : count >= CFS_DIR_SNAPSHOTS_MAX ? EMLINK : 0;
 }
 
-/* The data and metadata that the user's snapshots of a volume hold. */
-static int kept_by(struct cfs_tx *t, uint32_t uid, uint64_t volume, uint64_t *ret_bytes)
+static int is_under(struct cfs_tx *t, uint64_t dir, uint64_t quota)
+{
+	struct cfs_quota_list above;
+	const int rc = cfs_ms_quotas_above(t, dir, &above);
+
+	return rc ?: cfs_quota_list_has(&above, cfs_cpu_to_le64(quota)) ? 0 : ENOENT;
+}
+
+/* The data and metadata that the user's snapshots hold in a volume, or under a directory's quota. */
+static int kept_by(struct cfs_tx *t, uint32_t uid, uint64_t volume, uint64_t quota,
+		   uint64_t *ret_bytes)
 {
 	struct cfs_snapshot snap;
 	uint64_t metadata;
@@ -69,26 +79,44 @@ static int kept_by(struct cfs_tx *t, uint32_t uid, uint64_t volume, uint64_t *re
 	     !rc && !(rc = cfs_ms_owned_next(t, CFS_OWNED_SNAPSHOT, uid, &epoch, &metadata));
 	     epoch++) {
 		rc = cfs_ms_snapshot_get(t, epoch, &snap, NULL);
-		if (!rc && snap.volume == volume && !snap.deleting)
-			*ret_bytes += snap.held_bytes + metadata;
+		if (rc || snap.deleting)
+			continue;
+		if (snap.volume != volume)
+			rc = quota ? is_under(t, snap.dir, quota) : ENOENT;
+		*ret_bytes += rc ? 0 : snap.held_bytes + metadata;
+		rc = cfs_min(rc, 0);
 	}
 	return cfs_ms_optional(rc);
+}
+
+uint64_t cfs_meta_kept_under(struct cfs_meta *m, uint32_t uid, uint64_t quota)
+{
+	struct cfs_quota_span span;
+	struct cfs_limit limit;
+	struct cfs_tx *t;
+	uint64_t kept;
+
+	if (cfs_ms_state_rd(m, &t) || cfs_ms_quota(t, quota, &limit, &span) ||
+	    kept_by(t, uid, 0, quota, &kept))
+		return 0;
+	return kept + limit.here.v[CFS_MEASURE_BYTES];
 }
 
 static int within_quota(struct cfs_tx *t, const struct cfs_inode *dir, uint32_t uid)
 {
 	const struct cfs_account account = { dir->ino, dir->volume, uid, dir->gid };
 	struct cfs_limit limits[LIMITS_MAX];
-	uint64_t kept = 0;
 	unsigned n;
 	int rc = cfs_ms_limits(t, &account, limits, LIMITS_MAX, &n);
 
-	if (!rc && n)
-		rc = kept_by(t, uid, dir->volume, &kept);
-	for (unsigned i = 0; !rc && kept && i < cfs_min(n, LIMITS_MAX); i++) {
-		const struct cfs_usage *usage = &limits[i].usage;
+	for (const struct cfs_limit *l = limits; !rc && l < limits + cfs_min(n, LIMITS_MAX); l++) {
+		const bool has_tree = l->kind == CFS_LIMIT_DIR && t->m->st.level >= CFS_LEVEL_6;
+		uint64_t kept = 0;
 
-		if (usage->limit_bytes && (kept + usage->bytes) / QUOTA_FACTOR > usage->limit_bytes)
+		if (l->usage.limit_bytes)
+			rc = kept_by(t, uid, dir->volume, has_tree ? l->id : 0, &kept);
+		if (!rc && kept &&
+		    (kept + l->usage.bytes) / CFS_SNAPSHOT_QUOTA_FACTOR > l->usage.limit_bytes)
 			rc = EDQUOT;
 	}
 	return rc;

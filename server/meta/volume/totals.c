@@ -251,6 +251,32 @@ static int choose_home(struct cfs_tx *t, struct cfs_inode *in)
 	return cfs_ms_optional(rc);
 }
 
+/*
+ * A new directory takes the default quota at once, however it is made. One that has moved may have
+ * writers, so the leader gives it the settings of its new place behind a barrier.
+ */
+static int follow_parent(struct cfs_tx *t, const struct cfs_inode *dir,
+			 const struct cfs_dirsum *sum, bool is_new)
+{
+	struct cfs_dir_settings parent;
+
+	if (t->m->st.level < CFS_LEVEL_6 || dir->flags & CFS_IF_CONTAINER)
+		return 0;
+	const int rc = cfs_ms_settings_get(t, sum->up, &parent);
+	const bool has_default = cfs_has_default_quota(&parent);
+
+	if (rc)
+		return rc;
+	if (is_new)
+		return has_default && !(dir->flags & CFS_IF_JUNCTION) ?
+			       cfs_ms_limit_new_volume(t, dir->ino, &parent) :
+			       0;
+	if (has_default || sum->limit_bytes || sum->limit_inodes || dir->flags & CFS_IF_JUNCTION ||
+	    sum->total.v[CFS_TOTAL_VOLUMES] >= CFS_TOTAL_JUNCTION_UNIT)
+		cfs_ms_note_changed_tree(t, dir->ino);
+	return 0;
+}
+
 /* Moves the totals below a directory with it. */
 static int place_dir(struct cfs_tx *t, const struct cfs_inode *dir, bool is_new)
 {
@@ -273,7 +299,9 @@ static int place_dir(struct cfs_tx *t, const struct cfs_inode *dir, bool is_new)
 	rc = cfs_ms_dirsum_put(t, dir->ino, &sum, &name);
 	if (rc || from == sum.up)
 		return rc;
-	rc = cfs_ms_totals_add(t, sum.up, &moved, 1);
+	rc = follow_parent(t, dir, &sum, is_new);
+	if (!rc)
+		rc = cfs_ms_totals_add(t, sum.up, &moved, 1);
 	return rc ? rc : cfs_ms_totals_add(t, from, &moved, -1);
 }
 

@@ -31,6 +31,17 @@ static int count_entry(struct cfs_tx *t, uint64_t root, const struct cfs_trash_e
 	return rc ? rc : cfs_ms_totals_add(t, entry->dir, &charge, sign);
 }
 
+/* The entries that it has keep their retention. */
+void cfs_ms_set_trash(struct cfs_tx *t, struct cfs_volume *volume, uint64_t seconds)
+{
+	const bool on = seconds;
+
+	cfs_ms_volumes(t)->trash_volumes += on - volume->trash_on;
+	volume->trash_on = on;
+	if (on)
+		volume->trash_seconds = seconds;
+}
+
 /* ---- reading ---- */
 
 /* A conversion may be undone, so until its end the entries go to the enclosing volume. */
@@ -291,11 +302,40 @@ int cfs_ms_trash_closed(struct cfs_tx *t, const struct cfs_inode *in)
 	return rc ? rc : replace(t, &old, &item);
 }
 
+/* ---- unfinished restores ---- */
+
+/* The record lasts as long as entries that were in the directory. */
+int cfs_ms_trash_note_restored(struct cfs_tx *t, uint64_t old_dir, uint64_t removal)
+{
+	struct cfs_dirsum sum;
+	struct cfs_tail name;
+	const int rc =
+		t->m->st.level >= CFS_LEVEL_6 ? cfs_ms_dirsum_get(t, old_dir, &sum, &name) : ENOENT;
+
+	if (rc)
+		return cfs_ms_optional(rc);
+	sum.flags |= CFS_DIRSUM_RESTORED;
+	sum.removal = removal;
+	return cfs_ms_dirsum_put(t, old_dir, &sum, &name);
+}
+
+/* 0 if it was removed with its directory, which has been restored without it; else ENOENT. */
+int cfs_ms_trash_awaits_restore(struct cfs_tx *t, const struct cfs_trash_item *item)
+{
+	struct cfs_dirsum sum;
+	const int rc = cfs_ms_dirsum_get(t, item->entry.dir, &sum, NULL);
+
+	return rc ?:
+		       sum.flags & CFS_DIRSUM_RESTORED && sum.removal == item->info.removal ?
+		       0 :
+		       ENOENT;
+}
+
 /* ---- removing ---- */
 
 int cfs_ms_trash_forget(struct cfs_tx *t, const struct cfs_inode *in)
 {
-	return S_ISDIR(in->mode) ? cfs_ms_trash_clear(t, CFS_KEY_TRASH_LOSS, in->ino) : 0;
+	return S_ISDIR(in->mode) ? cfs_ms_clear_id(t, CFS_KEY_TRASH_LOSS, in->ino) : 0;
 }
 
 int cfs_ms_trash_remove(struct cfs_tx *t, const struct cfs_trash_item *item)
@@ -323,6 +363,16 @@ static int note_loss(struct cfs_tx *t, const struct cfs_trash_item *item)
 						cfs_ms_words_put(t, &k, &loss, sizeof(loss), NULL);
 }
 
+/* Entries and snapshots share their ids, so no snapshot after the entry @id has the inode. */
+static int destroy(struct cfs_tx *t, struct cfs_inode *in, uint64_t id)
+{
+	t->unnamed_since = t->m->st.level >= CFS_LEVEL_6 && !S_ISDIR(in->mode) ? id : 0;
+	const int rc = cfs_ms_inode_destroy(t, in, CFS_META_CLOSE_EXTENTS);
+
+	t->unnamed_since = 0;
+	return rc;
+}
+
 int cfs_ms_trash_drop(struct cfs_tx *t, const struct cfs_trash_item *item, bool lost)
 {
 	struct cfs_inode in;
@@ -336,7 +386,7 @@ int cfs_ms_trash_drop(struct cfs_tx *t, const struct cfs_trash_item *item, bool 
 		return cfs_ms_optional(rc);
 	in.flags &= ~CFS_IF_TRASHED;
 	if (in.flags & CFS_IF_HIDDEN)
-		return cfs_ms_inode_destroy(t, &in, CFS_META_CLOSE_EXTENTS);
-	rc = cfs_ms_trash_clear(t, CFS_KEY_TRASH_OPEN, in.ino);
+		return destroy(t, &in, item->id);
+	rc = cfs_ms_clear_id(t, CFS_KEY_TRASH_OPEN, in.ino);
 	return rc ? rc : cfs_ms_inode_put(t, &in);
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* trash_expiry.c - the steps that expire and index trash entries. The leader chooses them. */
+#include "server/meta/volume/elsewhere.h"
 #include "server/meta/volume/trash_i.h"
 
 #define LOOKAHEAD 64u /* entries without data that are skipped to find an owner's oldest data */
@@ -149,29 +150,56 @@ static int evict(struct cfs_tx *t, uint64_t uid, uint64_t until_ns, bool frees_d
 
 /* ---- upkeep ---- */
 
-/* Expires the oldest entries of the first usage that is above its bound. */
-static int trim(struct cfs_tx *t)
+static int trim(struct cfs_tx *t, const struct cfs_trash_trim *to)
 {
+	const uint64_t uid = to->holder.uid, scope = to->holder.scope;
 	struct cfs_trash_usage usage;
 	struct cfs_trash_item item;
-	uint64_t uid = 0, scope = 0;
-	MDB_val v;
-	int rc = cfs_ms_next_id(t, CFS_KEY_TRASH_EXCESS, &uid, &v);
+	int rc = 0;
 
-	if (!rc)
-		rc = cfs_ms_next_pair(t, CFS_KEY_TRASH_EXCESS, uid, &scope, &v);
 	for (uint32_t left = cfs_ms_step_items(t); !rc && left; left--) {
 		rc = cfs_ms_trash_pair(t, CFS_KEY_TRASH_USAGE, uid, scope, &usage, sizeof(usage));
-		if (rc || !cfs_trash_exceeds(&usage))
+		if (rc || !(cfs_trash_exceeds(&usage) || usage.entries > to->entries ||
+			    usage.data_bytes + usage.state_bytes > to->bytes))
 			break;
 		rc = cfs_ms_required(cfs_ms_trash_first_of(t, uid, usage.first_id, &item));
+		if (rc || (item.info.scope == scope && item.info.elapsed_ns > to->until_ns))
+			break;
 		usage.first_id = item.id + 1;
-		if (!rc)
-			rc = cfs_ms_trash_usage_put(t, uid, scope, &usage);
+		rc = cfs_ms_trash_usage_put(t, uid, scope, &usage);
 		if (!rc && item.info.scope == scope)
 			rc = drop_early(t, &item, CFS_TRASH_QUOTA);
 	}
 	return cfs_ms_optional(rc);
+}
+
+/* Expires the oldest entries of the first usage that is above its bound on this shard alone. */
+static int trim_first(struct cfs_tx *t)
+{
+	struct cfs_trash_trim to = { .bytes = UINT64_MAX,
+				     .entries = UINT64_MAX,
+				     .until_ns = UINT64_MAX };
+	MDB_val v;
+	int rc = cfs_ms_next_id(t, CFS_KEY_TRASH_EXCESS, &to.holder.uid, &v);
+
+	if (!rc)
+		rc = cfs_ms_next_pair(t, CFS_KEY_TRASH_EXCESS, to.holder.uid, &to.holder.scope, &v);
+	return rc ? cfs_ms_optional(rc) : trim(t, &to);
+}
+
+int cfs_ms_op_trim(struct cfs_tx *t, const uint8_t *body, uint32_t len)
+{
+	struct cfs_trash_trim to;
+
+	if (t->m->st.level < CFS_LEVEL_6)
+		return EOPNOTSUPP;
+	if (len != sizeof(to))
+		return CFS_E_PROTO;
+	cfs_words_convert(&to, body, sizeof(to));
+	if (!to.holder.scope)
+		return CFS_E_PROTO;
+	cfs_ms_note_change(t);
+	return trim(t, &to);
 }
 
 static int index_next(struct cfs_tx *t, struct cfs_trash_state *state)
@@ -225,5 +253,5 @@ int cfs_ms_trash_step(struct cfs_tx *t, enum cfs_step_kind kind, uint64_t id, ui
 	rc = index_step(t);
 	if (!rc)
 		rc = cfs_ms_optional(cfs_ms_trash_move_step(t));
-	return rc ? rc : trim(t);
+	return rc ? rc : trim_first(t);
 }

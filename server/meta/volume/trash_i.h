@@ -33,6 +33,9 @@ int cfs_ms_trash_remove(struct cfs_tx *t, const struct cfs_trash_item *item);
 int cfs_ms_trash_drop(struct cfs_tx *t, const struct cfs_trash_item *item, bool lost);
 /* The removal that the record's session has given this number; 0 if it is unknown. */
 uint64_t cfs_ms_trash_removal(struct cfs_tx *t, uint16_t number);
+/* Notes on a restored directory's old record which removal had taken it; and compares with that. */
+int cfs_ms_trash_note_restored(struct cfs_tx *t, uint64_t old_dir, uint64_t removal);
+int cfs_ms_trash_awaits_restore(struct cfs_tx *t, const struct cfs_trash_item *item);
 /* Before a trashed inode is hidden, and before any inode loses its number. */
 int cfs_ms_trash_closed(struct cfs_tx *t, const struct cfs_inode *in);
 int cfs_ms_trash_forget(struct cfs_tx *t, const struct cfs_inode *in);
@@ -41,8 +44,6 @@ int cfs_ms_trash_forget(struct cfs_tx *t, const struct cfs_inode *in);
 
 int cfs_ms_trash_pair(struct cfs_tx *t, enum cfs_key_type type, uint64_t first, uint64_t second,
 		      void *words, size_t size);
-/* Deletes the key if it exists. */
-int cfs_ms_trash_clear(struct cfs_tx *t, enum cfs_key_type type, uint64_t id);
 /* Sets the item's sizes from its inode. */
 int cfs_ms_trash_weigh(struct cfs_tx *t, const struct cfs_inode *in, struct cfs_trash_item *item);
 /* Gives it the scope of the quotas that apply in its directory, and charges it. */
@@ -60,6 +61,7 @@ int cfs_ms_trash_usage_put(struct cfs_tx *t, uint64_t uid, uint64_t scope,
 
 int cfs_ms_trash_state_get(struct cfs_tx *t, struct cfs_trash_state *ret);
 int cfs_ms_trash_state_put(struct cfs_tx *t, const struct cfs_trash_state *state);
+cfs_op_apply_fn cfs_ms_op_trim;
 int cfs_ms_trash_step(struct cfs_tx *t, enum cfs_step_kind kind, uint64_t id, uint64_t value);
 
 /* ---- trash_requests.c ---- */
@@ -69,6 +71,9 @@ int cfs_ms_trash_lookup(struct cfs_tx *t, const struct cfs_volume_call *call, ui
 			struct cfs_trash_item *ret);
 /* Whether this CFS_CONTROL_NEW_VOLUME restores a junction. It then gets the junction's owner. */
 bool cfs_ms_trash_restores_volume(struct cfs_tx *t, struct cfs_volume_call *call);
+/* The directory whose trash a request lists or empties, which may be a removed root (wire_trash.h). */
+int cfs_ms_trash_top(struct cfs_tx *t, const struct cfs_volume_call *call,
+		     struct cfs_inode *ret_top);
 /* Completes a row of CFS_QUERY_TRASH_TREE. ENOENT: the caller is not to see it. */
 int cfs_ms_trash_describe(struct cfs_tx *t, const struct cfs_meta_caller *caller,
 			  const struct cfs_inode *top, const struct cfs_trash_entry *entry,
@@ -89,6 +94,9 @@ int cfs_ms_trash_removed_get(struct cfs_tx *t, uint64_t root, struct cfs_trash_r
 int cfs_ms_trash_bequeath(struct cfs_tx *t, struct cfs_inode *root);
 /* After an entry has left the list of a volume that has ended. */
 int cfs_ms_trash_removed_check(struct cfs_tx *t, uint64_t root);
+/* Starts to move a removed volume's entries to its host. */
+int cfs_ms_trash_begin_move(struct cfs_tx *t, uint64_t root,
+			    const struct cfs_trash_removed *removed);
 /* One step of the first move. ENOENT: there is none. */
 int cfs_ms_trash_move_step(struct cfs_tx *t);
 cfs_control_fn cfs_ms_control_trash_inherit;

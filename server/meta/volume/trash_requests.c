@@ -7,27 +7,25 @@
 #include <claudefs/wire_trash.h>
 #include <unistd.h>
 
-#define SECONDS_MAX (3660ull * 86400)
-
 int cfs_ms_control_trash(struct cfs_tx *t, const struct cfs_volume_call *call,
 			 struct cfs_inode *dir, union cfs_control_rep *rep)
 {
 	const struct cfs_trash_args *args = &call->args.trash;
-	const bool on = args->keep_s;
 	struct cfs_volume volume;
 	int rc;
 
 	(void)rep;
-	if (dir->volume != dir->ino || args->keep_s > SECONDS_MAX)
+	if (dir->volume != dir->ino || args->keep_s > CFS_TRASH_SECONDS_MAX)
 		return EINVAL;
 	if (cfs_ms_volumes(t)->converting == dir->ino)
 		return EBUSY;
 	rc = cfs_ms_required(cfs_ms_volume_get(t, dir->ino, &volume));
-	cfs_ms_volumes(t)->trash_volumes += on - volume.trash_on;
-	volume.trash_on = on;
-	if (on)
-		volume.trash_seconds = args->keep_s;
-	return rc ? rc : cfs_ms_volume_put(t, dir->ino, &volume);
+	if (!rc)
+		rc = cfs_ms_change_setting(t, dir->ino, CFS_SETTING_TRASH);
+	if (rc)
+		return rc;
+	cfs_ms_set_trash(t, &volume, args->keep_s);
+	return cfs_ms_volume_put(t, dir->ino, &volume);
 }
 
 /* ---- rights ---- */
@@ -131,6 +129,23 @@ bool cfs_ms_trash_restores_volume(struct cfs_tx *t, struct cfs_volume_call *call
 
 /* ---- listing ---- */
 
+int cfs_ms_trash_top(struct cfs_tx *t, const struct cfs_volume_call *call,
+		     struct cfs_inode *ret_top)
+{
+	struct cfs_trash_removed removed;
+
+	if (!cfs_names_removed_volume(call->action))
+		return cfs_ms_live_dir(t, call->ino, ret_top);
+	if (t->m->st.level < CFS_LEVEL_6)
+		return EINVAL;
+	const int rc = cfs_ms_trash_removed_get(t, call->ino, &removed);
+
+	if (rc || removed.host || !removed.entry)
+		return rc ?: removed.host ? ENOENT : EBUSY;
+	*ret_top = (struct cfs_inode){ .ino = call->ino, .volume = call->ino, .mode = S_IFDIR };
+	return 0;
+}
+
 int cfs_ms_trash_describe(struct cfs_tx *t, const struct cfs_meta_caller *caller,
 			  const struct cfs_inode *top, const struct cfs_trash_entry *entry,
 			  struct cfs_volume_row *row)
@@ -156,7 +171,8 @@ int cfs_ms_trash_describe(struct cfs_tx *t, const struct cfs_meta_caller *caller
 		if (item.info.root)
 			row->info.trash_entry.junction_root = cfs_cpu_to_le64(item.info.root);
 		flags |= (item.info.root ? CFS_ROW_JUNCTION : 0) |
-			 (is_gone(t, entry->dir) ? 0 : CFS_ROW_DIR_GONE);
+			 (is_gone(t, entry->dir) ? 0 : CFS_ROW_DIR_GONE) |
+			 (cfs_ms_trash_awaits_restore(t, &item) ? 0 : CFS_ROW_AWAITED);
 	}
 	row->info.trash_entry.removal = cfs_cpu_to_le64(item.info.removal);
 	row->info.trash_entry.deleted_index = cfs_cpu_to_le64(item.info.index);
@@ -187,6 +203,32 @@ int cfs_ms_trash_loss_row(struct cfs_tx *t, const struct cfs_volume_call *call,
 
 /* ---- emptying ---- */
 
+/* The entry of a removed anchored root, which keeps the other entries of its volume reachable. */
+static bool is_of_root(const struct cfs_trash_item *item)
+{
+	return item->entry.ino == item->volume && item->entry.dir == item->volume;
+}
+
+/* 0; ENOENT if the request leaves the entry alone; or ENOTEMPTY. */
+static int may_drop(struct cfs_tx *t, const struct cfs_volume_call *call,
+		    const struct cfs_inode *dir, const struct cfs_trash_item *item)
+{
+	const struct cfs_trash_drop_args *args = &call->args.trash_drop;
+	struct cfs_trash_item other;
+	int rc = cfs_ms_trash_visible(t, &call->caller, dir->ino, &item->entry);
+
+	if (rc || t->m->st.level < CFS_LEVEL_6)
+		return rc;
+	if (!args->entry)
+		return is_of_root(item) || (args->keeps_volumes && item->info.root) ? ENOENT : 0;
+	if (!is_of_root(item))
+		return 0;
+	rc = cfs_ms_trash_first(t, item->volume, 0, &other);
+	if (!rc && other.id == item->id)
+		rc = cfs_ms_trash_first(t, item->volume, item->id + 1, &other);
+	return rc ? cfs_ms_optional(rc) : ENOTEMPTY;
+}
+
 int cfs_ms_control_trash_drop(struct cfs_tx *t, const struct cfs_volume_call *call,
 			      struct cfs_inode *dir, union cfs_control_rep *rep)
 {
@@ -200,7 +242,7 @@ int cfs_ms_control_trash_drop(struct cfs_tx *t, const struct cfs_volume_call *ca
 		id = item.id;
 		if (rc || (args->entry && id != args->entry))
 			break;
-		rc = cfs_ms_trash_visible(t, &call->caller, dir->ino, &item.entry);
+		rc = may_drop(t, call, dir, &item);
 		if (!rc) {
 			bytes += item.entry.bytes;
 			entries++;
@@ -212,7 +254,7 @@ int cfs_ms_control_trash_drop(struct cfs_tx *t, const struct cfs_volume_call *ca
 						cfs_cpu_to_le64(rc || args->entry ? 0 : id),
 					.trash_drop.bytes = cfs_cpu_to_le64(bytes),
 					.trash_drop.entries = cfs_cpu_to_le64(entries) };
-	return rc < 0 ? rc : args->entry && !entries ? ENOENT : 0;
+	return rc < 0 || rc == ENOTEMPTY ? rc : args->entry && !entries ? ENOENT : 0;
 }
 
 /* ---- restoring ---- */
@@ -329,13 +371,15 @@ int cfs_ms_control_undelete(struct cfs_tx *t, const struct cfs_volume_call *call
 	if (item.info.root) /* a plain directory would cut the volume's entries off */
 		return EREMOTE;
 	/* A plain directory would evade the default quota. */
-	as_volume = S_ISDIR(in.mode) && (item.info.flags & CFS_TRASH_AUTOMATIC ||
-					 settings.default_bytes || settings.default_inodes);
+	as_volume = S_ISDIR(in.mode) &&
+		    (item.info.flags & CFS_TRASH_AUTOMATIC || cfs_has_default_quota(&settings));
 	rc = item.entry.link ? relink(t, call, &in) : revive(t, dir, &in, as_volume);
 	if (!rc)
 		rc = cfs_ms_entry_add(t, dir, &d, &in, call->name, call->name_len);
 	if (!rc && as_volume)
 		rc = cfs_ms_volume_made(t, &in, &settings);
+	if (!rc && S_ISDIR(in.mode))
+		rc = cfs_ms_trash_note_restored(t, item.entry.ino, item.info.removal);
 	rep->undelete.bytes = cfs_cpu_to_le64(item.entry.bytes);
 	rep->undelete.inodes = cfs_cpu_to_le64(1);
 	if (!rc && call->args.undelete.keep_entry && !S_ISDIR(in.mode) && cfs_ms_level_3(t))

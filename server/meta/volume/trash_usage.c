@@ -6,10 +6,12 @@
  * and the leader then expires its oldest entries.
  */
 #include "base/hash.h"
+#include "server/meta/volume/elsewhere.h"
 #include "server/meta/volume/trash_i.h"
 
 #define ENTRY_BYTES 512u /* of metadata: the entry's records, the name and the inode */
 #define EXTENT_BYTES 64u
+#define LOOKAHEAD 64u /* entries of other scopes that are skipped to find the oldest one */
 #define LIMITS_MAX 8u /* innermost ones that are considered */
 
 int cfs_ms_trash_pair(struct cfs_tx *t, enum cfs_key_type type, uint64_t first, uint64_t second,
@@ -19,22 +21,6 @@ int cfs_ms_trash_pair(struct cfs_tx *t, enum cfs_key_type type, uint64_t first, 
 
 	cfs_key_u64x2(&k, type, first, second);
 	return cfs_ms_words_at(t, &k, words, size, NULL);
-}
-
-static int clear_key(struct cfs_tx *t, const struct cfs_key *k)
-{
-	MDB_val v;
-	const int rc = cfs_ms_db_get(t, k, &v);
-
-	return rc ? cfs_ms_optional(rc) : cfs_ms_db_del(t, k);
-}
-
-int cfs_ms_trash_clear(struct cfs_tx *t, enum cfs_key_type type, uint64_t id)
-{
-	struct cfs_key k;
-
-	cfs_key_u64(&k, type, id);
-	return clear_key(t, &k);
 }
 
 int cfs_ms_trash_weigh(struct cfs_tx *t, const struct cfs_inode *in, struct cfs_trash_item *item)
@@ -72,11 +58,11 @@ int cfs_ms_trash_usage_put(struct cfs_tx *t, uint64_t uid, uint64_t scope,
 
 	cfs_key_u64x2(&k, CFS_KEY_TRASH_USAGE, uid, scope);
 	rc = usage->entries ? cfs_ms_words_put(t, &k, usage, sizeof(*usage), NULL) :
-			      clear_key(t, &k);
+			      cfs_ms_clear_key(t, &k);
 	if (rc || !scope)
 		return rc;
 	cfs_key_u64x2(&k, CFS_KEY_TRASH_EXCESS, uid, scope);
-	return cfs_trash_exceeds(usage) ? cfs_ms_db_put(t, &k, "", 0) : clear_key(t, &k);
+	return cfs_trash_exceeds(usage) ? cfs_ms_db_put(t, &k, "", 0) : cfs_ms_clear_key(t, &k);
 }
 
 /* @bounds: new ones, or NULL. */
@@ -172,4 +158,47 @@ bool cfs_meta_next_trash_owner(struct cfs_meta *m, uint64_t *uid, struct cfs_tra
 
 	return !cfs_ms_state_rd(m, &t) && !cfs_ms_next_id(t, CFS_KEY_TRASH_USAGE, uid, &v) &&
 	       !cfs_ms_words_decode(&v, ret, sizeof(*ret), NULL);
+}
+
+bool cfs_meta_next_trash_holder(struct cfs_meta *m, struct cfs_trash_holder *holder,
+				uint64_t *ret_newest)
+{
+	struct cfs_key k;
+	struct cfs_tx *t;
+	MDB_val key, v;
+
+	cfs_key_u64x2(&k, CFS_KEY_TRASH_USAGE, holder->uid, holder->scope);
+	if (cfs_ms_state_rd(m, &t) || cfs_ms_db_seek(t, &k, 1, &key, &v) || key.mv_size != k.len)
+		return false;
+	*holder = (struct cfs_trash_holder){ cfs_key_get_u64(key.mv_data, 1),
+					     cfs_key_get_u64(key.mv_data, CFS_KEY_ID_LEN) };
+	cfs_key_u64x2(&k, CFS_KEY_TRASH_INFO, holder->uid, UINT64_MAX);
+	const bool has_quota = holder->scope &&
+			       !cfs_ms_db_seek_le(t, &k, CFS_KEY_ID_LEN, &key, &v) &&
+			       key.mv_size == k.len;
+
+	*ret_newest = has_quota ? cfs_key_get_u64(key.mv_data, CFS_KEY_ID_LEN) : 0;
+	return true;
+}
+
+struct cfs_trash_holding cfs_meta_trash_holding(struct cfs_meta *m, struct cfs_trash_holder holder)
+{
+	struct cfs_trash_usage usage;
+	struct cfs_trash_item item;
+	struct cfs_tx *t;
+	int rc = cfs_ms_state_rd(m, &t) ?:
+			 cfs_ms_trash_pair(t, CFS_KEY_TRASH_USAGE, holder.uid, holder.scope, &usage,
+					   sizeof(usage));
+
+	if (!rc)
+		rc = cfs_ms_trash_first_of(t, holder.uid, usage.first_id, &item);
+	for (unsigned left = LOOKAHEAD; !rc && left && item.info.scope != holder.scope; left--)
+		rc = cfs_ms_trash_first_of(t, holder.uid, item.id + 1, &item);
+	if (rc)
+		return (struct cfs_trash_holding){ 0 };
+	return (struct cfs_trash_holding){ .bytes = usage.data_bytes + usage.state_bytes,
+					   .entries = usage.entries,
+					   .max_bytes = usage.max_bytes,
+					   .max_entries = usage.max_entries,
+					   .oldest_ns = item.info.elapsed_ns };
 }

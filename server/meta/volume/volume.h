@@ -20,6 +20,7 @@
 
 /* Inodes, entries or extents that one step handles. */
 #define CFS_STEP_ITEMS 512u
+#define CFS_TRASH_SECONDS_MAX (3660ull * 86400) /* of retention */
 #define CFS_EXPIRE_BYTES (16u << 20) /* a step ends when it has dropped this much trash */
 
 enum cfs_step_kind : uint64_t {
@@ -51,6 +52,8 @@ struct cfs_scheduled {
 };
 
 const struct cfs_volumes_state *cfs_meta_volumes(const struct cfs_meta *m);
+/* How many records all listings of QUERY have examined. */
+uint64_t cfs_meta_scanned(const struct cfs_meta *m);
 
 static inline bool cfs_ms_names_snapdir(const struct cfs_lookup_req *req, const char *name)
 {

@@ -220,11 +220,35 @@ int cfs_ms_volume_made(struct cfs_tx *t, const struct cfs_inode *root,
 /* EDQUOT if the user has no share left for another automatic volume. */
 int cfs_ms_user_may_add_volume(struct cfs_tx *t, uint32_t uid);
 
-/* ---- settings.c ---- */
+/* Whether this CFS_CONTROL_NEW_VOLUME is for a clone, in a directory where mkdir would make one. */
+bool cfs_ms_makes_clone_volume(struct cfs_tx *t, const struct cfs_volume_call *call);
+
+/* ---- successor.c ---- */
+
+/* Copies the owner, the mode and all xattrs. The caller writes @heir. */
+int cfs_ms_take_permissions(struct cfs_tx *t, const struct cfs_inode *old, struct cfs_inode *heir);
+
+/* ---- settings.c. What the totals need is in records.c ---- */
+
+static inline size_t cfs_settings_bytes(bool has_own)
+{
+	return has_own ? sizeof(struct cfs_dir_settings) : offsetof(struct cfs_dir_settings, own);
+}
 
 /* The directory's own; zeros if it has none. */
 int cfs_ms_settings_get(struct cfs_tx *t, uint64_t dir, struct cfs_dir_settings *ret);
 int cfs_ms_settings_put(struct cfs_tx *t, uint64_t dir, const struct cfs_dir_settings *settings);
+/* 0, or EINPROGRESS while the shard is undecided (inherit.h). */
+int cfs_ms_decided(struct cfs_tx *t);
+/* Makes these of enum cfs_setting the directory's own. */
+int cfs_ms_own_settings(struct cfs_tx *t, uint64_t dir, uint64_t settings);
+/* The same before a request changes a setting that the volumes below inherit. */
+int cfs_ms_change_setting(struct cfs_tx *t, uint64_t dir, enum cfs_setting setting);
+/* The inherited settings of the directory, as flags of a reply. */
+int cfs_ms_inherited_flags(struct cfs_tx *t, uint64_t dir, uint32_t *ret_flags);
+/* Has the leader examine the heirs at and below @top; the second one only if volumes are there. */
+void cfs_ms_note_changed_tree(struct cfs_tx *t, uint64_t top);
+int cfs_ms_note_changed_volumes(struct cfs_tx *t, uint64_t top);
 /* The policy that applies to the directory; never CFS_SNAP_POLICY_INHERIT. */
 int cfs_ms_snap_policy(struct cfs_tx *t, uint64_t dir, enum cfs_snap_policy *ret);
 
@@ -258,6 +282,10 @@ struct cfs_taker {
 	bool managed; /* a schedule or a cover */
 	uint32_t uid; /* of a user */
 };
+/* Of a MKNODE in a `.snap`, and of a CFS_LOG_SNAPSHOT. */
+struct cfs_taker cfs_snapdir_taker(const struct cfs_mknode_req *req);
+int cfs_ms_scheduled_taker(struct cfs_tx *t, const uint8_t *body, uint32_t len, uint64_t *ret_dir,
+			   struct cfs_taker *ret_taker);
 /* 0, or why the taker may not have snapshots of @dir at all. */
 int cfs_ms_taker_allowed(struct cfs_tx *t, const struct cfs_inode *dir,
 			 const struct cfs_taker *taker);
@@ -384,6 +412,7 @@ int cfs_ms_schedules_drop(struct cfs_tx *t, uint64_t dir);
 struct cfs_limit cfs_ms_dir_limit(uint64_t dir, const struct cfs_dirsum *sum);
 int cfs_ms_limits(struct cfs_tx *t, const struct cfs_account *account, struct cfs_limit *ret,
 		  unsigned max, unsigned *ret_n);
+int cfs_ms_limit_dir(struct cfs_tx *t, uint64_t dir, const struct cfs_limit_args *limit);
 int cfs_ms_limit_new_volume(struct cfs_tx *t, uint64_t root, const struct cfs_dir_settings *parent);
 int cfs_ms_limits_drop(struct cfs_tx *t, const struct cfs_inode *dir);
 /* Does @call add or lower a limit? Also true if the current one cannot be read. */
@@ -394,6 +423,8 @@ bool cfs_ms_chown_is_limited(struct cfs_tx *t, const struct cfs_setattr_req *req
 
 /* ---- trash.c ---- */
 
+/* Switches the trash off with 0 @seconds. The caller writes the volume. */
+void cfs_ms_set_trash(struct cfs_tx *t, struct cfs_volume *volume, uint64_t seconds);
 /* @in is about to lose this name. Sets its flag, but does not write it. */
 int cfs_ms_trash_add(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inode *in,
 		     const char *name, uint32_t len);
@@ -427,6 +458,11 @@ int cfs_ms_clone_enter(struct cfs_tx *t, uint64_t id, struct cfs_tree_job *job, 
 /* The clone that a request names, if it is the caller's and for that directory. */
 int cfs_ms_clone_find(struct cfs_tx *t, const struct cfs_volume_call *call,
 		      struct cfs_tree_job *ret, struct cfs_tail *ret_tail);
+static inline bool cfs_ms_clones_in_place(const struct cfs_tx *t,
+					  const struct cfs_volume_call *call)
+{
+	return call->args.clone.in_place && t->m->st.level >= CFS_LEVEL_6;
+}
 /* The source of a CLONE and all below it. */
 int cfs_ms_clone_size(struct cfs_tx *t, uint64_t source, struct cfs_inode *ret_top,
 		      struct cfs_totals *ret_total);
@@ -439,6 +475,7 @@ typedef int cfs_control_fn(struct cfs_tx *t, const struct cfs_volume_call *call,
 			   struct cfs_inode *dir, union cfs_control_rep *rep);
 cfs_control_fn cfs_ms_control_volume, cfs_ms_control_limit, cfs_ms_control_trash;
 cfs_control_fn cfs_ms_control_new_volume, cfs_ms_control_auto, cfs_ms_control_settings;
+cfs_control_fn cfs_ms_control_own_limit;
 cfs_control_fn cfs_ms_control_auto_depth;
 cfs_control_fn cfs_ms_control_nowsync, cfs_ms_control_schedule, cfs_ms_control_remove;
 cfs_control_fn cfs_ms_control_clone, cfs_ms_control_clone_finish, cfs_ms_control_clone_cancel;
@@ -478,6 +515,7 @@ int cfs_ms_query_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, st
 /* cfs_ms_inode_attr() with CFS_IF_NOWSYNC, for an inode that may be a directory. */
 void cfs_ms_reply_attr(struct cfs_tx *t, const struct cfs_inode *in, struct cfs_attr *ret_attr);
 /* Whether a volume that is made in @dir, a directory of @outer, starts with the setting. */
-bool cfs_ms_inherits_nowsync(const struct cfs_inode *dir, const struct cfs_volume *outer);
+bool cfs_ms_inherits_nowsync(const struct cfs_tx *t, const struct cfs_inode *dir,
+			     const struct cfs_volume *outer);
 
 #endif

@@ -23,21 +23,43 @@ int move_open_below(int root, const char *path)
 	return (int)syscall(SYS_openat2, root, *path ? path : ".", &how, sizeof(how));
 }
 
+/* The copy inherits the other settings by itself. */
+static uint64_t if_own(const struct volume_row *row, enum cfs_setting setting, uint64_t limit)
+{
+	return cfs_is_inherited(row->flags, setting) ? CFS_LIMIT_KEEP : limit;
+}
+
 static int copy_limit(void *arg, const struct volume_row *row)
 {
 	const struct cfs_quota_info *info = &row->info.quota;
 	const struct transfer *transfer = arg;
-	const struct volume_request request = { .action = transfer->action,
-						.args.limit.owner = info->id,
-						.args.limit.bytes = info->limit_bytes,
-						.args.limit.inodes = info->limit_inodes };
+	const struct volume_request request = {
+		.action = transfer->action,
+		.args.limit.owner = info->id,
+		.args.limit.bytes = if_own(row, CFS_SETTING_BYTES, info->limit_bytes),
+		.args.limit.inodes = if_own(row, CFS_SETTING_INODES, info->limit_inodes)
+	};
 	VOLUME_FD dir = move_open_below(transfer->to, row->path);
 
 	if (dir < 0)
 		return errno;
-	return request.args.limit.bytes || request.args.limit.inodes ?
-		       volume_control(dir, &request, NULL) :
-		       0;
+	return info->limit_bytes || info->limit_inodes ? volume_control(dir, &request, NULL) : 0;
+}
+
+/* A directory that was freed of a limit must not get the default one. */
+static int copy_lifted_limits(void *to, const struct volume_row *row)
+{
+	const struct volume_request request = {
+		.action = CFS_CONTROL_LIMIT_DIR,
+		.args.limit.bytes = if_own(row, CFS_SETTING_BYTES, 0),
+		.args.limit.inodes = if_own(row, CFS_SETTING_INODES, 0),
+	};
+
+	if (request.args.limit.bytes && request.args.limit.inodes)
+		return 0;
+	VOLUME_FD dir = move_open_below(*(const int *)to, row->path);
+
+	return dir < 0 ? errno : volume_control(dir, &request, NULL);
 }
 
 /* The list counts positions, so it must start again. */
@@ -93,19 +115,16 @@ static int copy_inherited_policy(const struct volume_totals *from, int to)
 	return volume_control(to, &request, NULL);
 }
 
-/* The copy may have inherited the setting. */
 static int copy_nowsync(const struct volume_totals *from, int to)
 {
 	const struct volume_request request = {
 		.action = CFS_CONTROL_NOWSYNC,
 		.args.nowsync.enable = !!(from->flags & CFS_TOTALS_NOWSYNC),
 	};
-	struct volume_totals totals;
-	const int err = volume_totals(to, false, &totals);
 
-	if (err || !((totals.flags ^ from->flags) & CFS_TOTALS_NOWSYNC))
-		return err;
-	return volume_control(to, &request, NULL);
+	return cfs_is_inherited(from->flags, CFS_SETTING_NOWSYNC) ?
+		       0 :
+		       volume_control(to, &request, NULL);
 }
 
 static int set_packing(int dir, bool enable)
@@ -120,13 +139,16 @@ static int copy_packed_dir(void *to, const struct volume_row *row)
 {
 	VOLUME_FD dir = move_open_below(*(const int *)to, row->path);
 
+	if (!*row->path && cfs_is_inherited(row->flags, CFS_SETTING_PACK))
+		return 0;
 	return dir < 0 ? errno : set_packing(dir, true);
 }
 
-/* Either volume may have inherited the setting. */
 static int copy_packing(const struct volume_totals *totals, int from, int to)
 {
-	int err = set_packing(to, totals->flags & CFS_TOTALS_PACKED);
+	int err = cfs_is_inherited(totals->flags, CFS_SETTING_PACK) ?
+			  0 :
+			  set_packing(to, totals->flags & CFS_TOTALS_PACKED);
 
 	if (!err || err == EALREADY)
 		err = each(from, CFS_QUERY_PACKED, copy_packed_dir, &to);
@@ -162,7 +184,10 @@ int move_settings(int from, int to)
 	if (err)
 		return err;
 	trash.args.trash.keep_s = totals.flags & CFS_TOTALS_TRASH_ON ? totals.trash_seconds : 0;
-	err = volume_control(to, &trash, NULL);
+	if (!cfs_is_inherited(totals.flags, CFS_SETTING_TRASH))
+		err = volume_control(to, &trash, NULL);
+	if (!err)
+		err = each(from, CFS_QUERY_SETTINGS, copy_lifted_limits, &to);
 	for (size_t i = 0; !err && i < CFS_ARRAY_SIZE(kinds); i++)
 		err = each(from, kinds[i][0], copy_limit, &(struct transfer){ to, kinds[i][1] });
 	if (!err)

@@ -64,7 +64,7 @@ const char *args_explain(int err)
 	case ENOTTY:
 		return "not on a ClaudeFS mount that supports this command; an older mount needs claudefs upgrade";
 	case EINPROGRESS:
-		return "the cluster is still counting its files after an upgrade: try again later";
+		return "the cluster is still examining its files after an upgrade, or a shard is down: try again later";
 	case ESRCH:
 		return "the mount cannot identify this process: run the command in the mount's PID namespace, and not on an ID-mapped mount";
 	case E2BIG:

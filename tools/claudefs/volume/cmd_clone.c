@@ -13,17 +13,6 @@ static const char usage[] =
 	"SOURCE may be in a snapshot. COPY must be a new name on the same mount. It\n"
 	"appears atomically, and shows SOURCE as it was at the start. Ctrl-C cancels.\n";
 
-static void warn_of_spread_tree(const char *source, const struct tree *to)
-{
-	struct volume_totals totals;
-	struct stat st;
-
-	if (!lstat(source, &st) && S_ISDIR(st.st_mode) &&
-	    !volume_totals(to->parent, false, &totals) && totals.flags & CFS_TOTALS_SPREAD)
-		args_fail(to->path, "warning: a clone is no volume, and stays on the shard of its "
-				    "directory: cp -a makes one");
-}
-
 static int run(const struct args *args)
 {
 	const struct tree from = { AT_FDCWD, args->path, args->path };
@@ -38,7 +27,6 @@ static int run(const struct args *args)
 	err = place_open(path, &to);
 	if (err)
 		return args_status(path, err);
-	warn_of_spread_tree(args->path, &(const struct tree){ to.dir, to.name, path });
 	if (tree_clone(&from, &(const struct tree){ to.dir, to.name, path }, &size))
 		return CMD_FAIL;
 	return report_result(args, report_size(&size), path);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* cmd_quota.c - `claudefs quota`: the limits of directories, users and groups. */
 #include "tools/claudefs/inode_number.h"
+#include "tools/claudefs/volume/heirs.h"
 #include "tools/claudefs/volume/parts.h"
 #include "tools/claudefs/volume/place.h"
 #include "tools/claudefs/volume/report.h"
@@ -17,10 +18,10 @@ static const char usage[] =
 	"       0 or 'none' removes a limit. Only administrators set limits.\n"
 	"  get  shows the usage and limits of DIR and of the limited directories above\n"
 	"       it, or those of a user or group in the volume that contains DIR\n"
-	"  ls   lists the limited directories at and below DIR, and its volume's users\n"
-	"       and groups\n"
-	"WHOSE is --user USER, --group GROUP, or --default: each volume later made in\n"
-	"DIR.\n"
+	"  ls   lists the limited directories at and below DIR, with what their trash\n"
+	"       and snapshots hold, and the users and groups of DIR's volume\n"
+	"WHOSE is --user USER, --group GROUP, or --default: each subdirectory of DIR\n"
+	"that has no limit of its own.\n"
 	"All take --json.\n";
 
 enum kind { KIND_DIRECTORY, KIND_USER, KIND_GROUP, KIND_DEFAULT };
@@ -44,6 +45,7 @@ struct listing {
 	struct report report;
 	enum kind kind;
 	uint32_t id; /* of the user or group on the command line */
+	const struct parts_kept *kept; /* for `ls` */
 	bool incomplete; /* The usage lacks a volume, which has been reported. */
 };
 
@@ -78,6 +80,11 @@ static bool begin(const struct args *args, struct listing *ret_listing)
 static void print(struct listing *l, const char *path, const struct volume_row *row)
 {
 	const struct cfs_quota_info *info = &row->info.quota;
+	const bool has_kept = l->kept && l->kind == KIND_DIRECTORY;
+	const uint64_t trash_bytes =
+		has_kept ? info->trash_bytes + parts_sum_at(l->kept->trash_bytes, row->path) : 0;
+	const uint64_t snapshot_bytes =
+		has_kept ? parts_sum_at(l->kept->snapshot_bytes, row->path) : 0;
 	struct cell owner = { "" }, inodes = { "-" };
 
 	if (is_owner(l->kind))
@@ -93,15 +100,24 @@ static void print(struct listing *l, const char *path, const struct volume_row *
 			json_object_update_new(object,
 					       json_pack("{s:I,s:s}", "id", (json_int_t)info->id,
 							 "name", owner.text));
+		if (has_kept)
+			json_object_update_new(object,
+					       json_pack("{s:I,s:I}", "trash_bytes",
+							 (json_int_t)trash_bytes, "snapshot_bytes",
+							 (json_int_t)snapshot_bytes));
 		report_json(&l->report, object, path);
 		return;
 	}
 	if (info->limit_inodes)
 		snprintf(inodes.text, sizeof(inodes.text), "%" PRIu64, info->limit_inodes);
+	const struct cell trash = has_kept ? cell_bytes(trash_bytes) : (struct cell){ "-" };
+	const struct cell snapshots = has_kept ? cell_bytes(snapshot_bytes) : (struct cell){ "-" };
+
 	REPORT_ROW(&l->report, is_owner(l->kind) ? NULL : path, kinds[l->kind].name,
 		   cell_bytes(info->bytes).text,
 		   info->limit_bytes ? cell_bytes(info->limit_bytes).text : "-",
-		   cell_number(info->inodes).text, inodes.text, owner.text);
+		   cell_number(info->inodes).text, inodes.text, l->kept ? trash.text : owner.text,
+		   snapshots.text, owner.text);
 }
 
 static int take_own_usage(void *arg, const struct volume_row *row)
@@ -122,7 +138,7 @@ static int print_directory(struct listing *l, int dir, const char *path, struct 
 	struct parts parts = { .top = dir, .path = path };
 	struct volume_row row = { .flags = 0 };
 	struct stat st;
-	int err = t.junctions && !is_limited ? parts_totals(&parts, &t) : 0;
+	int err = t.junctions && !is_limited ? parts_totals(&parts, &t, NULL) : 0;
 
 	row.info.quota = (struct cfs_quota_info){ .bytes = t.bytes + t.detached_bytes,
 						  .inodes = t.files + t.dirs + t.detached_inodes,
@@ -237,6 +253,18 @@ static int get(const struct args *args)
 
 static int list(const struct args *args)
 {
+	static const struct table_column columns[] = {
+		{ "KIND", 9, TABLE_LEFT },
+		{ "SIZE", 10, TABLE_RIGHT },
+		{ "LIMIT", 10, TABLE_RIGHT },
+		{ "INODES", 10, TABLE_RIGHT },
+		{ "LIMIT", 10, TABLE_RIGHT },
+		{ "TRASH", 10, TABLE_RIGHT | TABLE_OPTIONAL },
+		{ "SNAPSHOTS", 10, TABLE_RIGHT | TABLE_OPTIONAL },
+		{ "NAME", 0, TABLE_PATH },
+		{ 0 },
+	};
+	struct parts_kept kept = { 0 };
 	struct volume_totals totals;
 	struct listing l;
 	VOLUME_FD dir = -1;
@@ -244,13 +272,19 @@ static int list(const struct args *args)
 	struct parts parts = { .top = dir, .path = args->path };
 
 	begin(args, &l);
+	l.report.columns = columns;
+	l.kept = &kept;
 	if (!err)
 		err = volume_totals(dir, true, &totals);
 	if (!err)
+		err = parts_kept(&parts, &kept);
+	if (!err)
 		err = parts_list(&parts, CFS_QUERY_LIMITS, print_row, &l);
+	json_decref(kept.snapshot_bytes);
+	json_decref(kept.trash_bytes);
 	l.kind = KIND_DEFAULT;
 	if (!err)
-		err = parts_list(&parts, CFS_QUERY_SETTINGS, print_if_limited, &l);
+		err = parts_list_defaults(&parts, print_if_limited, &l);
 	for (l.kind = KIND_USER; !err && l.kind <= KIND_GROUP; l.kind++)
 		err = volume_list(dir,
 				  &(const struct volume_request){ .action = kinds[l.kind].query },
@@ -306,7 +340,8 @@ static int set(const struct args *args)
 	request.args.limit.owner = l.id;
 	err = volume_open(args->path, &dir);
 	if (!err)
-		err = volume_control(dir, &request, NULL);
+		err = l.kind == KIND_DEFAULT ? heirs_set(dir, args->path, &request) :
+					       volume_control(dir, &request, NULL);
 	if (err == EINVAL && is_owner(l.kind))
 		return args_fail(
 			args->path,

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* cmd_snapshot.c - `claudefs snapshot`: creates, deletes, lists and schedules snapshots. */
+#include "tools/claudefs/volume/place.h"
 #include "tools/claudefs/volume/snapshot.h"
 
 #include <fcntl.h>
@@ -16,7 +17,8 @@ static const char usage[] =
 	"       claudefs snapshot allow DIR [admin | volume-owners | owners]\n"
 	"A snapshot is a read-only image of a tree, in DIR/.snap/NAME.\n"
 	"  create    takes one; the default NAME is the time in UTC\n"
-	"  ls        lists those of DIR and below, with the space that each holds\n"
+	"  ls        lists those of DIR and below, with the space that each holds, and\n"
+	"            the copies of DIR in the snapshots above it\n"
 	"  diff      lists what was added (+), removed (-) or modified (M) since the\n"
 	"            snapshot\n"
 	"  restore   clones PATH back from the snapshot. If it exists, --force takes\n"
@@ -113,6 +115,54 @@ static int print_snapshot(void *arg, const struct volume_row *row)
 	return 0;
 }
 
+struct containing {
+	struct report *report;
+	json_t *rows;
+	const char *above; /* the directory whose snapshots are listed */
+	const char *below; /* the path from there to the user's directory */
+};
+
+static int print_containing(void *arg, const struct volume_row *row)
+{
+	const struct containing *c = arg;
+	REPORT_TEXT *snapshot = report_join(c->above, CFS_SNAPDIR_NAME, row->name);
+	REPORT_TEXT *copy = report_join(snapshot, c->below, "");
+	const uint64_t taken_ns = row->info.snapshot.taken_ns;
+	json_t *object;
+
+	if (*row->path || access(copy, F_OK))
+		return 0;
+	if (!c->report->args->json) {
+		REPORT_ROW(c->report, copy, report_time(taken_ns).text, "-", "-");
+		return 0;
+	}
+	object = json_pack("{s:I}", "time", (json_int_t)(taken_ns / CFS_NSEC_PER_SEC));
+	report_set_name(object, "directory", c->above);
+	report_set_name(object, "name", row->name);
+	report_set_name(object, "path", copy);
+	return json_array_append_new(c->rows, object) ? ENOMEM : 0;
+}
+
+/* A volume has its own part of each snapshot that covers it, so the search ends at its root. */
+static void list_containing(struct report *report, json_t *rows)
+{
+	const struct volume_request request = { .action = CFS_QUERY_SNAPSHOTS };
+	REPORT_TEXT *real = realpath(report->args->path, NULL);
+	REPORT_TEXT *above = real ? report_need(strdup(real)) : NULL;
+	struct volume_totals totals;
+
+	while (above && !snapdir_totals(above, &totals) && !(totals.flags & CFS_TOTALS_VOLUME) &&
+	       snapdir_ascend(above)) {
+		REPORT_TEXT *snapdir = report_join(above, CFS_SNAPDIR_NAME, "");
+		struct containing c = { report, rows, above, place_below(real, above) };
+		VOLUME_FD dir = -1;
+		struct stat st;
+
+		if (!stat(snapdir, &st) && st.st_size && !volume_open(above, &dir))
+			(void)volume_list(dir, &request, print_containing, &c);
+	}
+}
+
 static int list(const struct args *args)
 {
 	static const struct table_column columns[] = {
@@ -122,8 +172,14 @@ static int list(const struct args *args)
 		{ "PATH", 0, TABLE_PATH },
 		{ 0 },
 	};
-	struct report report = { .args = args, .key = "snapshots", .columns = columns };
+	json_auto_t *containing = report_need(json_array());
+	struct report report = { .args = args,
+				 .key = "snapshots",
+				 .columns = columns,
+				 .second_key = "containing",
+				 .second = containing };
 
+	list_containing(&report, containing);
 	return report_list(&report, CFS_QUERY_SNAPSHOTS, print_snapshot);
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* cmd_trash.c - `claudefs trash`: switches a volume's trash on and off, lists it and empties it. */
 #include "tools/claudefs/progress.h"
+#include "tools/claudefs/volume/heirs.h"
 #include "tools/claudefs/volume/trash.h"
 
 #define DEFAULT_KEEP "7d"
@@ -16,11 +17,12 @@ static const char usage[] =
 	"  off      adds no more; the entries stay until they expire\n"
 	"  ls       lists what was removed at and below PATH, with --since only in the\n"
 	"           last TIME\n"
-	"  restore  puts PATH back as it was removed, and overwrites nothing; with\n"
-	"           --since, also what was deleted from it earlier in that TIME\n"
+	"  restore  puts PATH back as it was removed, and overwrites nothing. If it is an\n"
+	"           existing directory, that undoes the last removal of its entries. With\n"
+	"           --since, all that was deleted below it in that TIME comes back\n"
 	"  empty    deletes those entries for good\n"
-	"Users list and delete only their own files. In a tree of claudefs volume auto\n"
-	"--depth, each action includes the volumes below. All take --json.\n";
+	"Users list and delete only their own files. Each action includes the volumes\n"
+	"below. All take --json.\n";
 
 struct listing {
 	struct report report;
@@ -28,42 +30,26 @@ struct listing {
 	const char *path; /* of the scope, as the user would type it */
 	struct progress progress;
 	struct volume_size dropped;
+	uint64_t removed_root; /* of the volume that is being emptied, if it has been removed */
 };
 
-/* @may_be_gone: a volume that has been removed meanwhile is no error. */
-static int set_volume(const char *path, uint64_t seconds, bool may_be_gone)
+static int set_trash(const struct args *args, uint64_t seconds)
 {
 	const struct volume_request request = { .action = CFS_CONTROL_TRASH,
 						.args.trash.keep_s = seconds };
+	const char *path = args->path;
 	VOLUME_FD dir = -1;
-	int err = volume_open(path, &dir);
+	const int err = volume_open(path, &dir) ?: heirs_set(dir, path, &request);
 
-	if (!err)
-		err = volume_control(dir, &request, NULL);
 	if (err == EINVAL)
 		return args_fail(
 			path,
 			"a trash belongs to a volume: name its root, or run claudefs volume create");
 	if (err == EBUSY)
 		return args_fail(path, "it is being converted to a volume: try again later");
-	return args_admin_status(path, err == ENOENT && may_be_gone ? 0 : err);
-}
-
-/* Outer volumes go first, so that those which are made meanwhile inherit the new setting. */
-static int set_trash(const struct args *args, uint64_t seconds)
-{
-	TRASH_VOLUMES(below);
-	int code;
-
-	if (set_volume(args->path, seconds, false))
-		return CMD_FAIL;
-	code = trash_volumes_find(args->path, &below);
-	for (size_t i = 0; i < below.count; i++)
-		code |= set_volume(below.paths[i], seconds, true);
-	if (code)
-		return code;
-	return report_result(args, json_pack("{s:I}", "trash_seconds", (json_int_t)seconds),
-			     args->path);
+	if (err)
+		return args_admin_status(path, err);
+	return report_result(args, json_pack("{s:I}", "trash_seconds", (json_int_t)seconds), path);
 }
 
 static int turn_on(const struct args *args)
@@ -98,26 +84,30 @@ static int print_entry(void *arg, const struct volume_row *row)
 	REPORT_TEXT *full = report_row_path("", row, true);
 	const char *below = trash_scope_match(l->scope, row, full);
 	REPORT_TEXT *path = below ? report_join(l->path, below, "") : NULL;
+	const int err = trash_scope_enters(l->scope, row) ?
+				trash_list_removed(l->scope, row, print_entry, l) :
+				0;
+	const uint64_t size = row->flags & CFS_ROW_JUNCTION ? 0 : info->size;
 
-	if (!path)
-		return 0;
+	if (err || !path || !*row->name)
+		return err;
 	if (l->report.args->json) {
 		report_json(&l->report,
 			    json_pack("{s:s,s:I,s:I,s:I,s:I,s:I,s:I}", "type",
 				      report_type(row->mode), "time",
 				      (json_int_t)(info->deleted_ns / CFS_NSEC_PER_SEC), "size",
-				      (json_int_t)info->size, "bytes", (json_int_t)info->bytes,
-				      "uid", (json_int_t)row->uid, "gid", (json_int_t)row->gid,
-				      "mode", (json_int_t)(row->mode & ALLPERMS)),
+				      (json_int_t)size, "bytes", (json_int_t)info->bytes, "uid",
+				      (json_int_t)row->uid, "gid", (json_int_t)row->gid, "mode",
+				      (json_int_t)(row->mode & ALLPERMS)),
 			    path);
 		return 0;
 	}
 	REPORT_ROW(&l->report, path, report_time(info->deleted_ns).text, report_type(row->mode),
-		   report_owner(row->uid, false).text, cell_bytes(info->size).text);
+		   report_owner(row->uid, false).text, cell_bytes(size).text);
 	return 0;
 }
 
-/* Calls @fn with the scope of each volume below args->path in a spread tree. Returns the exit code. */
+/* Calls @fn with the scope of each volume below args->path. Returns the exit code. */
 static int visit_volumes(const struct args *args, struct listing *l, int (*fn)(struct listing *l))
 {
 	TRASH_VOLUMES(below);
@@ -130,8 +120,10 @@ static int visit_volumes(const struct args *args, struct listing *l, int (*fn)(s
 		code |= trash_scope_open(&inner, &scope);
 		l->scope = &scope;
 		l->path = inner.path;
-		if (scope.top >= 0 && !*scope.below) /* otherwise it has been removed meanwhile */
-			code |= args_status(inner.path, fn(l));
+		const int err = scope.top >= 0 && !*scope.below ? fn(l) : ENOENT;
+
+		code |= args_status(inner.path,
+				    err == ENOENT ? 0 : err); /* it may have been removed */
 		l->scope = NULL;
 	}
 	return code;
@@ -176,9 +168,13 @@ static int list(const struct args *args)
 /* *@cursor: where to go on, or 0 at the end. */
 static int drop(struct listing *l, uint64_t id, uint64_t *cursor)
 {
-	const struct volume_request request = { .action = CFS_CONTROL_TRASH_DROP,
-						.args.trash_drop.entry = id,
-						.args.trash_drop.cursor = *cursor };
+	const struct volume_request request = {
+		.action = l->removed_root ? CFS_CONTROL_REMOVED_TRASH_DROP : CFS_CONTROL_TRASH_DROP,
+		.args.trash_drop = { .entry = id,
+				     .cursor = *cursor,
+				     .removed_root = l->removed_root,
+				     .keeps_volumes = true },
+	};
 	union cfs_control_rep result;
 	const int err = volume_control(l->scope->top, &request, &result);
 
@@ -191,17 +187,8 @@ static int drop(struct listing *l, uint64_t id, uint64_t *cursor)
 	return 0;
 }
 
-static int drop_entry(void *arg, const struct volume_row *row)
-{
-	struct listing *l = arg;
-	REPORT_TEXT *path = report_row_path("", row, true);
-	uint64_t cursor = 0;
-
-	return trash_scope_match(l->scope, row, path) ? drop(l, row->info.trash_entry.id, &cursor) :
-							0;
-}
-
-static int drop_all(struct listing *l)
+/* All but the entries of removed volumes on other shards. */
+static int drop_in_bulk(struct listing *l)
 {
 	uint64_t cursor = 0;
 	int err;
@@ -210,6 +197,53 @@ static int drop_all(struct listing *l)
 		err = drop(l, 0, &cursor);
 	while (!err && cursor);
 	return err;
+}
+
+static int drop_entry(void *arg, const struct volume_row *row);
+
+/* ENOTEMPTY: entries of other users, or outside the scope, still need the junction's entry. */
+static int empty_removed(struct listing *l, const struct volume_row *junction, bool whole)
+{
+	const uint64_t outer = l->removed_root;
+	int err;
+
+	l->removed_root = junction->info.trash_entry.junction_root;
+	err = whole ? drop_in_bulk(l) : 0;
+	if (!err || err == EBUSY || trash_is_unreachable(err))
+		err = trash_list_removed(l->scope, junction, drop_entry, l);
+	l->removed_root = outer;
+	return err;
+}
+
+static int drop_entry(void *arg, const struct volume_row *row)
+{
+	struct listing *l = arg;
+	REPORT_TEXT *path = report_row_path("", row, true);
+	const bool selected = trash_scope_match(l->scope, row, path);
+	int err = trash_scope_enters(l->scope, row) ? empty_removed(l, row, selected) : 0;
+
+	if (err || !selected)
+		return err == ENOTEMPTY ? 0 : err;
+	err = drop(l, row->info.trash_entry.id, &(uint64_t){ 0 });
+	l->dropped.inodes -= !err && !*row->name; /* a removed root counts by its junction */
+	return err;
+}
+
+static int drop_all(struct listing *l)
+{
+	const int err = *l->scope->below ? 0 : drop_in_bulk(l);
+
+	return err ?: trash_scope_list(l->scope, CFS_QUERY_TRASH, drop_entry, l);
+}
+
+void trash_forget(const char *path)
+{
+	TRASH_SCOPE(scope);
+	struct listing l = { .scope = &scope };
+
+	if (!trash_scope_open(&(struct args){ .path = path }, &scope))
+		(void)args_status(path, drop_all(&l));
+	progress_hide(&l.progress);
 }
 
 static int empty(const struct args *args)
@@ -222,8 +256,7 @@ static int empty(const struct args *args)
 	if (code)
 		return code;
 	do
-		err = *scope.below ? trash_scope_list(&scope, CFS_QUERY_TRASH, drop_entry, &l) :
-				     drop_all(&l);
+		err = drop_all(&l);
 	while (!err && trash_scope_widen(&scope));
 	code = err ? CMD_OK : visit_volumes(args, &l, drop_all);
 	progress_hide(&l.progress);

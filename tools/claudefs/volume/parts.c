@@ -2,6 +2,7 @@
 /* parts.c - see parts.h. It keeps one path for each junction that it has found and not yet visited. */
 #include "tools/claudefs/volume/parts.h"
 
+#include "tools/claudefs/volume/removed.h"
 #include "tools/claudefs/volume/report.h"
 
 #include <fcntl.h>
@@ -16,7 +17,8 @@ struct crossing {
 	struct junction *queue, **end;
 	const char *prefix; /* from the top to the part being visited */
 	struct volume_totals *sum; /* NULL for a list */
-	struct volume_request request;
+	json_t *trash_bytes; /* gets that of each part; or NULL */
+	struct volume_request request; /* without a function, nothing is listed */
 	volume_row_fn *fn;
 	void *arg;
 	uint64_t junctions, readable; /* of the visited parts; the caller may not reach them all */
@@ -58,6 +60,49 @@ static void add_totals(struct volume_totals *sum, const struct volume_totals *pa
 	sum->junctions += part->junctions;
 }
 
+uint64_t parts_sum_at(const json_t *sums, const char *path)
+{
+	return (uint64_t)json_integer_value(json_object_get(sums, path));
+}
+
+static void add_at(json_t *sums, const char *path, uint64_t amount)
+{
+	const uint64_t sum = parts_sum_at(sums, path) + amount;
+
+	if (amount)
+		json_object_set_new_nocheck(sums, path, report_need(json_integer((json_int_t)sum)));
+}
+
+static void add_above(json_t *sums, const char *below, uint64_t amount)
+{
+	REPORT_TEXT *path = report_need(strdup(below));
+
+	while (*path) {
+		char *slash = strrchr(path, '/');
+
+		*(slash ? slash : path) = 0;
+		add_at(sums, path, amount);
+	}
+}
+
+static bool may_have_rows(const struct crossing *c, const struct volume_totals *totals)
+{
+	return c->request.action != CFS_QUERY_SNAPSHOTS ||
+	       !(totals->flags & CFS_TOTALS_NO_SNAPSHOTS);
+}
+
+static void add_removed(void *arg, const char *path, const struct volume_size *trash)
+{
+	const struct crossing *c = arg;
+
+	if (c->trash_bytes)
+		add_above(c->trash_bytes, path, trash->bytes);
+	if (c->sum) {
+		c->sum->trash_bytes += trash->bytes;
+		c->sum->trash_entries += trash->inodes;
+	}
+}
+
 static int visit(struct crossing *c, int dir, const char *prefix)
 {
 	const struct volume_request junctions = { .action = CFS_QUERY_JUNCTIONS };
@@ -65,17 +110,21 @@ static int visit(struct crossing *c, int dir, const char *prefix)
 	int err;
 
 	c->prefix = prefix;
-	err = c->sum ? 0 : volume_list(dir, &c->request, forward, c);
-	if (!err)
-		err = volume_totals(dir, c->sum && !*prefix, &totals);
+	err = volume_totals(dir, c->sum && !*prefix, &totals);
+	if (!err && c->fn && may_have_rows(c, &totals))
+		err = volume_list(dir, &c->request, forward, c);
 	if (err)
 		return err;
+	if (c->trash_bytes && *prefix)
+		add_above(c->trash_bytes, prefix, totals.trash_bytes);
 	c->junctions += totals.junctions;
 	if (c->sum && *prefix)
 		add_totals(c->sum, &totals);
 	else if (c->sum)
 		*c->sum = totals;
-	return totals.junctions ? volume_list(dir, &junctions, enqueue, c) : 0;
+	if (c->trash_bytes || (c->sum && c->fn))
+		err = removed_measure(dir, prefix, &totals, add_removed, c);
+	return err || !totals.junctions ? err : volume_list(dir, &junctions, enqueue, c);
 }
 
 static int cross(struct parts *parts, struct crossing *c)
@@ -107,9 +156,45 @@ static int cross(struct parts *parts, struct crossing *c)
 	return status;
 }
 
-int parts_totals(struct parts *parts, struct volume_totals *ret_totals)
+static int add_held(void *sum, const struct volume_row *row)
 {
-	return cross(parts, &(struct crossing){ .sum = ret_totals });
+	*(uint64_t *)sum += row->info.snapshot.held_bytes;
+	return 0;
+}
+
+int parts_totals(struct parts *parts, struct volume_totals *ret_totals,
+		 uint64_t *ret_snapshot_bytes)
+{
+	if (ret_snapshot_bytes)
+		*ret_snapshot_bytes = 0;
+	return cross(parts, &(struct crossing){ .sum = ret_totals,
+						.request.action = CFS_QUERY_SNAPSHOTS,
+						.fn = ret_snapshot_bytes ? add_held : NULL,
+						.arg = ret_snapshot_bytes });
+}
+
+static int add_held_by_path(void *sums, const struct volume_row *row)
+{
+	add_at(sums, row->path, row->info.snapshot.held_bytes);
+	add_above(sums, row->path, row->info.snapshot.held_bytes);
+	return 0;
+}
+
+int parts_kept(struct parts *parts, struct parts_kept *ret_kept)
+{
+	*ret_kept = (struct parts_kept){ report_need(json_object()), report_need(json_object()) };
+	return cross(parts, &(struct crossing){ .trash_bytes = ret_kept->trash_bytes,
+						.request.action = CFS_QUERY_SNAPSHOTS,
+						.fn = add_held_by_path,
+						.arg = ret_kept->snapshot_bytes });
+}
+
+int parts_list_defaults(struct parts *parts, volume_row_fn *fn, void *arg)
+{
+	return cross(parts, &(struct crossing){ .request = { .action = CFS_QUERY_SETTINGS,
+							     .args.settings.only_defaults = true },
+						.fn = fn,
+						.arg = arg });
 }
 
 int parts_list(struct parts *parts, enum cfs_volume_action action, volume_row_fn *fn, void *arg)
@@ -117,81 +202,47 @@ int parts_list(struct parts *parts, enum cfs_volume_action action, volume_row_fn
 	return cross(parts, &(struct crossing){ .request.action = action, .fn = fn, .arg = arg });
 }
 
-struct listed_volume {
-	struct volume_row row;
-	char *path;
-	struct volume_size own; /* without other parts */
-	bool starts_part;
-};
-
 struct volume_rows {
-	struct listed_volume *items;
+	struct volume_row *items;
 	size_t count, capacity;
-	json_t *index_of_path;
+	json_t *bytes, *inodes; /* of the parts below each path */
 	const struct crossing *crossing;
 };
 
 static int collect(void *arg, const struct volume_row *row)
 {
 	struct volume_rows *rows = arg;
-	const struct cfs_volume_info *info = &row->info.volume;
-	char *path = report_need(strdup(row->path));
 
 	if (rows->count == rows->capacity) {
 		rows->capacity = 2 * rows->capacity + 64;
 		rows->items = report_need(
 			reallocarray(rows->items, rows->capacity, sizeof(*rows->items)));
 	}
-	json_object_set_new_nocheck(rows->index_of_path, path,
-				    report_need(json_integer((json_int_t)rows->count)));
-	rows->items[rows->count++] = (struct listed_volume){
-		.row = *row,
-		.path = path,
-		.own = { .bytes = info->bytes, .inodes = info->inodes },
-		.starts_part = *path && !strcmp(path, rows->crossing->prefix),
-	};
-	return 0;
-}
-
-static void add_to_ancestors(const struct volume_rows *rows, const struct listed_volume *part)
-{
-	REPORT_TEXT *path = report_need(strdup(part->path));
-
-	while (*path) {
-		char *slash = strrchr(path, '/');
-		const json_t *index;
-
-		*(slash ? slash : path) = 0;
-		index = json_object_get(rows->index_of_path, path);
-		if (index) {
-			struct volume_row *outer = &rows->items[json_integer_value(index)].row;
-
-			outer->info.volume.bytes += part->own.bytes;
-			outer->info.volume.inodes += part->own.inodes;
-		}
+	if (!strcmp(row->path, rows->crossing->prefix)) {
+		add_above(rows->bytes, row->path, row->info.volume.bytes);
+		add_above(rows->inodes, row->path, row->info.volume.inodes);
 	}
+	rows->items[rows->count] = *row;
+	rows->items[rows->count].path = report_need(strdup(row->path));
+	rows->items[rows->count++].name = "";
+	return 0;
 }
 
 int parts_list_volumes(struct parts *parts, volume_row_fn *fn, void *arg)
 {
-	json_auto_t *index_of_path = report_need(json_object());
+	json_auto_t *bytes = report_need(json_object()), *inodes = report_need(json_object());
 	struct crossing c = { .request.action = CFS_QUERY_VOLUMES, .fn = collect };
-	struct volume_rows rows = { .index_of_path = index_of_path, .crossing = &c };
+	struct volume_rows rows = { .bytes = bytes, .inodes = inodes, .crossing = &c };
 	int err;
 
 	c.arg = &rows;
 	err = cross(parts, &c);
-	for (size_t i = 0; i < rows.count; i++)
-		if (rows.items[i].starts_part)
-			add_to_ancestors(&rows, &rows.items[i]);
-	for (size_t i = 0; i < rows.count; i++) {
-		struct listed_volume *volume = &rows.items[i];
-
-		volume->row.path = volume->path;
-		volume->row.name = "";
+	for (struct volume_row *row = rows.items; row < rows.items + rows.count; row++) {
+		row->info.volume.bytes += parts_sum_at(bytes, row->path);
+		row->info.volume.inodes += parts_sum_at(inodes, row->path);
 		if (!err)
-			err = fn(arg, &volume->row);
-		free(volume->path);
+			err = fn(arg, row);
+		free((char *)row->path);
 	}
 	free(rows.items);
 	if (!err && c.readable < c.junctions)

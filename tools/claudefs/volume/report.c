@@ -92,10 +92,17 @@ void report_json(struct report *report, json_t *row, const char *path)
 void report_end(const struct report *report)
 {
 	table_end();
-	if (report->args->json && report->rows)
-		puts("\n]}");
-	else if (report->args->json)
-		printf("{\"schema\":1,\"%s\":[]}\n", report->key);
+	if (!report->args->json)
+		return;
+	if (report->rows)
+		printf("\n]");
+	else
+		printf("{\"schema\":1,\"%s\":[]", report->key);
+	if (report->second_key) {
+		printf(",\"%s\":", report->second_key);
+		json_dumpf(report->second, stdout, JSON_COMPACT | JSON_ENSURE_ASCII);
+	}
+	puts("}");
 }
 
 int report_list(struct report *report, enum cfs_volume_action action, volume_row_fn *fn)

@@ -16,6 +16,8 @@ struct report {
 	const char *key; /* of the JSON array */
 	const struct table_column *columns; /* NULL if the list is no table */
 	uint64_t rows;
+	const char *second_key; /* of an array that follows in JSON, or NULL */
+	const json_t *second;
 };
 
 /* Adds a row of cells. Unless @path is NULL, it is escaped and becomes the last one. */

@@ -34,13 +34,27 @@ bool trash_scope_widen(struct trash_scope *scope);
 /* Lists the whole volume, with CFS_QUERY_TRASH or CFS_QUERY_TRASH_TREE. Returns 0 or an errno. */
 int trash_scope_list(const struct trash_scope *scope, enum cfs_volume_action action,
 		     volume_row_fn *fn, void *arg);
+/*
+ * Lists what the removed volume of a CFS_ROW_JUNCTION has left on its shard, with paths from the
+ * scope's top. The last row may be its root's, without a name. Returns 0 or an errno.
+ */
+int trash_list_removed(const struct trash_scope *scope, const struct volume_row *junction,
+		       volume_row_fn *fn, void *arg);
+/* Whether that has failed because nothing is left there, or the cluster or the mount is too old. */
+static inline bool trash_is_unreachable(int err)
+{
+	return err == ENOENT || err == EINVAL || err == ENOLINK;
+}
 /* The row of CFS_QUERY_TRASH_LOSS, without texts. 0 or an errno. */
 int trash_scope_loss(const struct trash_scope *scope, uint64_t dir, struct volume_row *ret_row);
 /* With @path from report_row_path("", ...): its part below the scope's path, or NULL if not selected. */
 const char *trash_scope_match(const struct trash_scope *scope, const struct volume_row *row,
 			      const char *path);
 
-/* The volumes below a directory of a spread tree. Each has a trash of its own. */
+/* Whether the row is a CFS_ROW_JUNCTION whose volume may have entries in the scope. */
+bool trash_scope_enters(const struct trash_scope *scope, const struct volume_row *row);
+
+/* The volumes below a directory. Each has a trash of its own. */
 struct trash_volumes {
 	char **paths; /* as the user would type them, outer ones first */
 	size_t count, capacity;
@@ -51,9 +65,11 @@ struct trash_volumes {
 #define TRASH_VOLUMES(variable) \
 	__attribute__((cleanup(trash_volumes_free))) struct trash_volumes variable = { .count = 0 }
 void trash_volumes_free(const struct trash_volumes *volumes);
-/* The list stays empty for any other @path. Returns an exit code, after any message. */
+/* Returns an exit code, after any message. */
 int trash_volumes_find(const char *path, struct trash_volumes *ret_volumes);
 
 int trash_restore(const struct args *args);
+/* As `trash empty` of a removed path, but it prints only errors. */
+void trash_forget(const char *path);
 
 #endif

@@ -71,12 +71,11 @@ static int take_row(void *arg, const struct volume_row *row)
 	return 0;
 }
 
-int trash_scope_list(const struct trash_scope *scope, enum cfs_volume_action action,
-		     volume_row_fn *fn, void *arg)
+static int list(const struct trash_scope *scope, const struct volume_request *request,
+		volume_row_fn *fn, void *arg)
 {
-	const struct volume_request request = { .action = action };
 	struct listing l = { .fn = fn, .arg = arg };
-	int err = volume_list(scope->top, &request, take_row, &l);
+	int err = volume_list(scope->top, request, take_row, &l);
 	uint64_t unplaced = 0;
 
 	while (l.last) {
@@ -99,6 +98,45 @@ int trash_scope_list(const struct trash_scope *scope, enum cfs_volume_action act
 				"directories to a path shorter than %u bytes",
 				unplaced, CFS_ROW_PATH_MAX);
 	return err;
+}
+
+int trash_scope_list(const struct trash_scope *scope, enum cfs_volume_action action,
+		     volume_row_fn *fn, void *arg)
+{
+	return list(scope, &(struct volume_request){ .action = action }, fn, arg);
+}
+
+struct removed_volume {
+	const char *path;
+	volume_row_fn *fn;
+	void *arg;
+};
+
+static int rebase(void *arg, const struct volume_row *row)
+{
+	const struct removed_volume *volume = arg;
+	REPORT_TEXT *path = report_row_path(volume->path, row, false);
+	struct volume_row rebased = *row;
+
+	rebased.path = path;
+	return volume->fn(volume->arg, &rebased);
+}
+
+int trash_list_removed(const struct trash_scope *scope, const struct volume_row *junction,
+		       volume_row_fn *fn, void *arg)
+{
+	const struct volume_request request = {
+		.action = CFS_QUERY_REMOVED_TRASH,
+		.args.trash_drop.removed_root = junction->info.trash_entry.junction_root,
+	};
+	REPORT_TEXT *path = report_row_path("", junction, true);
+	uint32_t waited_us = 0;
+	int err;
+
+	do
+		err = list(scope, &request, rebase, &(struct removed_volume){ path, fn, arg });
+	while (err == EBUSY && volume_retry(&waited_us));
+	return trash_is_unreachable(err) ? 0 : err;
 }
 
 static int copy_row(void *arg, const struct volume_row *row)

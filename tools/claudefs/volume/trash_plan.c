@@ -35,6 +35,7 @@ static int collect(void *arg, const struct volume_row *row)
 				     .ino = info->ino,
 				     .dir = info->dir,
 				     .index = info->deleted_index,
+				     .deleted_ns = info->deleted_ns,
 				     .born = info->created_index,
 				     .removal = info->removal,
 				     .root = row->flags & CFS_ROW_JUNCTION ? info->junction_root :
@@ -139,26 +140,24 @@ static void keep_chosen(struct trash_entries *list)
 	list->count = kept;
 }
 
-int trash_plan_make(const struct trash_scope *scope, struct trash_plan *ret_plan)
+int trash_plan_make(struct trash_plan *plan)
 {
-	int err;
+	const int err = trash_scope_list(plan->scope, CFS_QUERY_TRASH_TREE, collect, plan);
 
-	*ret_plan = (struct trash_plan){ .scope = scope };
-	err = trash_scope_list(scope, CFS_QUERY_TRASH_TREE, collect, ret_plan);
 	if (err)
 		return err;
-	sort(&ret_plan->entries, by_path_latest_first);
-	if (!choose(&ret_plan->entries))
+	sort(&plan->entries, by_path_latest_first);
+	if (!choose(&plan->entries))
 		return ENOENT;
-	trash_plan_narrow(ret_plan);
-	for (size_t i = 0; i < ret_plan->entries.count; i++) {
-		const struct trash_entry *entry = &ret_plan->entries.items[i];
+	trash_plan_narrow(plan);
+	for (size_t i = 0; i < plan->entries.count; i++) {
+		const struct trash_entry *entry = &plan->entries.items[i];
 
-		ret_plan->older += !entry->chosen && !entry->is_ancestor;
+		plan->older += !entry->chosen && !entry->is_ancestor;
 	}
-	keep_chosen(&ret_plan->entries);
-	sort(&ret_plan->entries, by_turn);
-	sort(&ret_plan->last_names, by_inode);
+	keep_chosen(&plan->entries);
+	sort(&plan->entries, by_turn);
+	sort(&plan->last_names, by_inode);
 	return 0;
 }
 

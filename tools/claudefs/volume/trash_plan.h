@@ -18,6 +18,7 @@ struct trash_removal {
 struct trash_entry {
 	uint64_t id, ino, dir;
 	uint64_t index, born, removal; /* as in CFS_QUERY_TRASH_TREE */
+	uint64_t deleted_ns;
 	uint64_t root; /* of a CFS_ROW_JUNCTION */
 	char *path; /* from the scope's top */
 	uint32_t mode, uid, gid, flags;
@@ -42,18 +43,37 @@ struct trash_dir {
 	size_t withheld; /* entries that the caller cannot restore */
 };
 
+/* What comes back below a directory that exists, unless --since asks for all. */
+enum trash_aim {
+	TRASH_LAST_REMOVAL, /* of its own entries, or the rest of an unfinished restore */
+	TRASH_REMOVED_TREE, /* it is a volume that has just been restored */
+	TRASH_GIVEN_REMOVAL, /* it is a volume below the restored directory */
+	TRASH_UNFINISHED, /* such a volume, if the directory has had no removal */
+};
+
+/* The latest entry that an unfinished restore has left in the volumes below. */
+struct trash_unfinished {
+	uint64_t removal, deleted_ns;
+};
+
 struct trash_plan {
 	const struct trash_scope *scope;
+	enum trash_aim aim;
+	struct trash_unfinished below;
+	uint64_t removal; /* the given one, or the last one that was found; 0: unknown */
 	struct trash_entries entries; /* directories from the top down, then files by inode */
 	struct trash_entries last_names; /* of all files in the trash, by inode, without paths */
 	struct trash_entries withheld; /* of the whole trash, without paths */
 	struct trash_dir *dirs; /* by inode */
 	size_t n_dirs, dirs_capacity;
-	size_t older; /* entries in the scope that were deleted before the chosen ones */
+	size_t older; /* entries in the scope that were not chosen */
 };
 
-/* Takes about 300 bytes for each entry. Returns 0 or an errno; ENOENT: nothing is in the scope. */
-int trash_plan_make(const struct trash_scope *scope, struct trash_plan *ret_plan);
+/*
+ * Completes a plan that has its first three fields, with about 300 bytes for each entry. Returns 0 or
+ * an errno; ENOENT: nothing is in the scope.
+ */
+int trash_plan_make(struct trash_plan *plan);
 void trash_plan_free(const struct trash_plan *plan);
 /* The id of the entry that keeps the file @ino, or 0. */
 uint64_t trash_plan_last_name(const struct trash_plan *plan, uint64_t ino);

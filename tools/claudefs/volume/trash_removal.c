@@ -119,22 +119,89 @@ static void narrow(struct trash_plan *plan, const struct tree *tree, const struc
 	}
 }
 
-/*
- * Below a directory that exists, everything comes back, unless the last removal was of its
- * contents: it had several tops, or its own directory has been restored already.
- */
-static bool is_emptied(struct tree *tree)
+static bool is_direct(const struct trash_plan *plan, const struct trash_entry *entry)
 {
-	struct survey s;
+	return !strchr(place_below(entry->path, plan->scope->below), '/');
+}
+
+/* Whether the removal that has taken @entry can be the one to undo below an existing directory. */
+static bool is_candidate(const struct trash_plan *plan, const struct trash_entry *entry)
+{
+	if (!was_removed(entry))
+		return false;
+	switch (plan->aim) {
+	case TRASH_LAST_REMOVAL:
+		return entry->flags & CFS_ROW_AWAITED || is_direct(plan, entry);
+	case TRASH_REMOVED_TREE:
+		return true;
+	case TRASH_GIVEN_REMOVAL:
+		return entry->removal == plan->removal;
+	case TRASH_UNFINISHED:
+		return entry->flags & CFS_ROW_AWAITED;
+	}
+	return false;
+}
+
+static const struct trash_entry *last_candidate(const struct trash_plan *plan,
+						const struct tree *tree)
+{
+	const struct trash_entry *last = NULL;
 
 	for (const struct trash_entry *e = tree->first; e < tree->end; e++)
-		if (was_removed(e) &&
-		    (!tree->last || precedes(position_of(tree->last), position_of(e))))
-			tree->last = e;
-	if (!tree->last)
+		if (is_candidate(plan, e) && (!last || precedes(position_of(last), position_of(e))))
+			last = e;
+	return last;
+}
+
+/* Whether the removal of @last has also taken @top, whose own directory has survived or is back. */
+static bool goes_with(const struct trash_plan *plan, const struct trash_entry *last,
+		      const struct trash_entry *top, struct trash_position created)
+{
+	if (!last || !was_removed(top))
 		return false;
-	s = survey(tree);
-	return tree->last->flags & CFS_ROW_DIR_GONE || (s.files && s.dirs && s.tops > 1);
+	if (last->removal)
+		return top->removal == last->removal;
+	return !top->removal && is_candidate(plan, top) && !precedes(position_of(top), created);
+}
+
+/* The entries from @first on that are below it. A file has none. */
+static struct trash_entry *end_of_tree(struct trash_entry *first, const struct trash_entry *end)
+{
+	struct trash_entry *e = first + 1;
+
+	while (first->chosen && S_ISDIR(first->mode) && e < end &&
+	       place_below(e->path, first->path))
+		e++;
+	return e;
+}
+
+/*
+ * Only one removal is undone, so that a program's own deletions in a subdirectory stay: a journal or
+ * a lock file that came back there would do harm.
+ */
+static void keep_one_removal(struct trash_plan *plan, const struct tree *all)
+{
+	const struct trash_entry *last = last_candidate(plan, all);
+
+	if (last && plan->aim == TRASH_LAST_REMOVAL && last->removal != plan->below.removal &&
+	    last->deleted_ns < plan->below.deleted_ns)
+		last = nullptr;
+	const struct trash_position created =
+		last ? last_creation(all, position_of(last)) : (struct trash_position){ 0 };
+
+	plan->removal = last ? last->removal : 0;
+	for (struct trash_entry *top = all->first, *end; top < all->end; top = end) {
+		end = end_of_tree(top, all->end);
+		if (!goes_with(plan, last, top, created)) {
+			for (struct trash_entry *e = top; e < end; e++)
+				e->chosen = false;
+			continue;
+		}
+		const char *slash = strrchr(top->path, '/');
+
+		add_dir(plan, top->dir, top->path, slash ? (size_t)(slash - top->path) : 0,
+			&(struct trash_removal){ last->removal, position_of(last) });
+	}
 }
 
 static int by_inode(const void *a, const void *b)
@@ -175,19 +242,27 @@ void trash_plan_narrow(struct trash_plan *plan)
 
 	while (tree.first < end && tree.first->is_ancestor)
 		tree.first++;
-	if (tree.first < end && strcmp(tree.first->path, plan->scope->below) != 0 &&
-	    is_emptied(&tree)) {
+	/* The scope's own entry comes first, if it has been removed. */
+	const bool exists = tree.first < end && strcmp(tree.first->path, plan->scope->below) != 0;
+
+	tree.last = exists && plan->aim == TRASH_REMOVED_TREE ? last_candidate(plan, &tree) : NULL;
+	if (tree.last) {
+		struct trash_entry root = *tree.last; /* stands for the entry on the other shard */
+
+		root.removal = plan->removal ?: root.removal;
+		tree.last = &root;
 		narrow(plan, &tree, NULL);
 		tree.first = end;
+	} else if (exists && !plan->scope->since_ns) {
+		keep_one_removal(plan, &tree);
+	} else if (tree.first < end) {
+		plan->removal = tree.first->removal;
 	}
 	for (; tree.first < end; tree.first = tree.end) {
-		tree.end = tree.first + 1;
-		if (!tree.first->chosen || !S_ISDIR(tree.first->mode))
-			continue;
-		while (tree.end < end && place_below(tree.end->path, tree.first->path))
-			tree.end++;
+		tree.end = end_of_tree(tree.first, end);
 		tree.last = tree.first;
-		narrow(plan, &tree, tree.first);
+		if (tree.first->chosen && S_ISDIR(tree.first->mode))
+			narrow(plan, &tree, tree.first);
 	}
 	count_withheld(plan);
 }

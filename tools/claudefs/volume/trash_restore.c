@@ -23,10 +23,14 @@ struct restore {
 	struct progress progress;
 	struct volume_size size;
 	uint64_t errors, older;
+	uint64_t removal; /* that the named path has had */
+	struct trash_unfinished unfinished;
 	uint32_t waited_us;
 	struct nested { /* a volume on another shard whose entries are still to be restored */
 		struct nested *next;
 		char *path;
+		enum trash_aim aim;
+		uint64_t removal;
 		bool may_be_empty, has_losses;
 	} *nested;
 };
@@ -176,11 +180,12 @@ static void fail(struct restore *r, const struct trash_entry *entry, int err)
 }
 
 /* Takes @path. */
-static void defer_volume(struct restore *r, char *path, bool may_be_empty, bool has_losses)
+static void defer_volume(struct restore *r, char *path, enum trash_aim aim, uint64_t removal,
+			 bool may_be_empty, bool has_losses)
 {
 	struct nested *nested = report_need(malloc(sizeof(*nested)));
 
-	*nested = (struct nested){ r->nested, NULL, may_be_empty, has_losses };
+	*nested = (struct nested){ r->nested, NULL, aim, removal, may_be_empty, has_losses };
 	nested->path = path;
 	r->nested = nested;
 }
@@ -197,6 +202,7 @@ static int restore_volume(struct restore *r, const struct trash_entry *entry,
 					       .name = place->name };
 	const struct volume_request inherit = { .action = CFS_CONTROL_TRASH_INHERIT,
 						.args.trash_inherit.old_root = entry->root,
+						.args.trash_inherit.removal = entry->removal,
 						.args.trash_inherit.any_directory = true };
 	const int created = volume_control(place->dir, &create, NULL);
 	union cfs_control_rep result = { 0 };
@@ -214,8 +220,9 @@ static int restore_volume(struct restore *r, const struct trash_entry *entry,
 	if (err)
 		return created ? created : err;
 	drop(r, entry->id);
-	defer_volume(r, shown_path(r, entry->path), !entry->is_ancestor,
-		     result.trash_inherit.has_losses);
+	defer_volume(r, shown_path(r, entry->path),
+		     entry->is_ancestor ? TRASH_LAST_REMOVAL : TRASH_REMOVED_TREE, entry->removal,
+		     !entry->is_ancestor, result.trash_inherit.has_losses);
 	return 0;
 }
 
@@ -335,13 +342,17 @@ static int open_destination(const char *path, const struct trash_scope *scope,
 }
 
 /* ENOENT: nothing is in the scope. With @widens, the enclosing volumes are searched too. */
-static int restore_scope(struct restore *r, struct trash_scope *scope, bool widens)
+static int restore_scope(struct restore *r, struct trash_scope *scope, enum trash_aim aim,
+			 uint64_t removal, bool widens)
 {
 	int err;
 
-	while ((err = trash_plan_make(scope, &r->plan)) == ENOENT && widens && !scope->moving &&
-	       trash_scope_widen(scope))
-		trash_plan_free(&r->plan);
+	for (;; trash_plan_free(&r->plan)) {
+		r->plan = (struct trash_plan){ scope, aim, r->unfinished, .removal = removal };
+		err = trash_plan_make(&r->plan);
+		if (err != ENOENT || !widens || scope->moving || !trash_scope_widen(scope))
+			break;
+	}
 	if (scope->moving)
 		err = EAGAIN;
 	if (!err) {
@@ -376,7 +387,7 @@ static void restore_nested(struct restore *r, const struct nested *nested)
 	}
 	r->args = &args;
 	r->to = NULL;
-	err = restore_scope(r, &scope, false);
+	err = restore_scope(r, &scope, nested->aim, nested->removal, false);
 	r->args = outer;
 	if (err == ENOENT && nested->may_be_empty)
 		r->errors += nested->has_losses && args_fail(args.path, LOST_TEXT);
@@ -387,8 +398,35 @@ static void restore_nested(struct restore *r, const struct nested *nested)
 /* An interrupted removal leaves entries in volumes that still exist. */
 static void defer_existing(struct restore *r, const struct trash_volumes *below)
 {
+	const enum trash_aim aim = r->removal ? TRASH_GIVEN_REMOVAL : TRASH_UNFINISHED;
+
 	for (size_t i = below->count; i--;)
-		defer_volume(r, report_need(strdup(below->paths[i])), true, false);
+		defer_volume(r, report_need(strdup(below->paths[i])), aim, r->removal, true, false);
+}
+
+static int note_unfinished(void *arg, const struct volume_row *row)
+{
+	const struct cfs_trash_entry_info *info = &row->info.trash_entry;
+	struct trash_unfinished *latest = arg;
+
+	if (row->flags & CFS_ROW_AWAITED && info->deleted_ns > latest->deleted_ns)
+		*latest = (struct trash_unfinished){ info->removal, info->deleted_ns };
+	return 0;
+}
+
+/* The later visit of each volume reports its errors. */
+static struct trash_unfinished find_unfinished(const struct trash_volumes *below)
+{
+	const struct volume_request request = { .action = CFS_QUERY_TRASH_TREE };
+	struct trash_unfinished latest = { 0 };
+
+	for (size_t i = 0; i < below->count; i++) {
+		VOLUME_FD root = -1;
+
+		if (!volume_open(below->paths[i], &root))
+			(void)volume_list(root, &request, note_unfinished, &latest);
+	}
+	return latest;
 }
 
 int trash_restore(const struct args *args)
@@ -407,8 +445,11 @@ int trash_restore(const struct args *args)
 		return code;
 	if (!args->to)
 		r.errors += trash_volumes_find(args->path, &below) != CMD_OK;
+	r.unfinished = find_unfinished(&below);
+	err = restore_scope(&r, &scope, TRASH_LAST_REMOVAL, 0, true);
+	r.unfinished = (struct trash_unfinished){ 0 };
+	r.removal = err ? 0 : r.plan.removal;
 	defer_existing(&r, &below);
-	err = restore_scope(&r, &scope, true);
 	while (r.nested) {
 		struct nested *nested = r.nested;
 
@@ -417,13 +458,19 @@ int trash_restore(const struct args *args)
 		free(nested->path);
 		free(nested);
 	}
+	if ((!err || err == ENOENT) && r.older && !r.size.inodes && !r.errors)
+		return args_fail(
+			args->path,
+			"no removal of its own entries is in your trash; %" PRIu64
+			" other entries are: name one of claudefs trash ls, or use --since",
+			r.older);
 	if (err && (err != ENOENT || !r.size.inodes))
 		return status_of(args->path, err);
 	if (!args->json && r.size.inodes)
 		printf("Entries restored: %" PRIu64 " (%s)\n", r.size.inodes,
 		       cell_bytes(r.size.bytes).text);
 	if (!args->json && r.older)
-		printf("Entries of older versions left in the trash: %" PRIu64 "\n", r.older);
+		printf("Entries of other removals left in the trash: %" PRIu64 "\n", r.older);
 	result = report_size(&r.size);
 	json_object_set_new(result, "older_entries", json_integer((json_int_t)r.older));
 	report_result(args, result, args->to ? args->to : args->path);

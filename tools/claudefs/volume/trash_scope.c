@@ -113,3 +113,10 @@ const char *trash_scope_match(const struct trash_scope *scope, const struct volu
 	return row->info.trash_entry.deleted_ns < scope->since_ns ? NULL :
 								    place_below(path, scope->below);
 }
+
+bool trash_scope_enters(const struct trash_scope *scope, const struct volume_row *row)
+{
+	REPORT_TEXT *path = row->flags & CFS_ROW_JUNCTION ? report_row_path("", row, true) : NULL;
+
+	return path && (place_below(path, scope->below) || place_below(scope->below, path));
+}

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* trash_volumes.c - finds the volumes of a spread tree, which `claudefs trash` treats as one. */
+/* trash_volumes.c - finds the volumes below a directory, which `claudefs trash` treats as one. */
 #include "tools/claudefs/volume/parts.h"
 #include "tools/claudefs/volume/trash.h"
 
@@ -42,8 +42,7 @@ int trash_volumes_find(const char *path, struct trash_volumes *ret_volumes)
 	VOLUME_FD dir = -1;
 	int err;
 
-	if (volume_open(path, &dir) || volume_totals(dir, false, &totals) ||
-	    !(totals.flags & CFS_TOTALS_SPREAD))
+	if (volume_open(path, &dir) || volume_totals(dir, false, &totals) || !totals.volumes)
 		return CMD_OK;
 	parts.top = dir;
 	ret_volumes->top = path;

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: MIT
 /* tree_clone.c - starts a clone job, follows it, and gives the copy its name. */
 #include "base/backoff.h"
+#include "base/boottime.h"
 #include "tools/claudefs/inode_number.h"
 #include "tools/claudefs/progress.h"
+#include "tools/claudefs/volume/clone_leftover.h"
 #include "tools/claudefs/volume/place.h"
 #include "tools/claudefs/volume/report.h"
 #include "tools/claudefs/volume/tree.h"
@@ -10,6 +12,7 @@
 #include <claudefs/wire_shard.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -20,6 +23,8 @@ static volatile sig_atomic_t caught;
 
 struct job {
 	const struct tree *from, *to;
+	int dir; /* in which the copy is made: its parent, or the root of its volume */
+	bool in_place;
 	struct progress progress;
 	enum cfs_clone_state state;
 	bool incomplete;
@@ -68,7 +73,7 @@ static int await_copy(struct job *job, uint64_t id)
 
 	for (uint32_t pause_us = FIRST_POLL_US;;
 	     pause_us = cfs_backoff_next(pause_us, FIRST_POLL_US, VOLUME_POLL_US)) {
-		const int err = volume_list(job->to->parent, &request, note_state, job);
+		const int err = volume_list(job->dir, &request, note_state, job);
 
 		if (err == ENOENT && !job->culprit)
 			return ECANCELED;
@@ -81,7 +86,7 @@ static int await_copy(struct job *job, uint64_t id)
 static int run_job(struct job *job, int source, struct volume_size *ret_size)
 {
 	struct volume_request request = { .action = CFS_CONTROL_CLONE, .source = &source };
-	const int dir = job->to->parent;
+	const int dir = job->dir;
 	union cfs_control_rep started, finished;
 	int err = volume_control(dir, &request, &started);
 
@@ -91,8 +96,9 @@ static int run_job(struct job *job, int source, struct volume_size *ret_size)
 	progress_hide(&job->progress);
 	request = (struct volume_request){ .action = CFS_CONTROL_CLONE_FINISH,
 					   .args.clone.job = started.tree.job,
-					   .name = job->to->name };
-	if (!err)
+					   .args.clone.in_place = job->in_place,
+					   .name = job->in_place ? NULL : job->to->name };
+	for (finished.tree.job = started.tree.job; !err && finished.tree.job;)
 		err = volume_control(dir, &request, &finished);
 	if (!err && ret_size)
 		*ret_size = (struct volume_size){ finished.tree.bytes, finished.tree.inodes };
@@ -102,6 +108,40 @@ static int run_job(struct job *job, int source, struct volume_size *ret_size)
 		(void)volume_control(dir, &request, NULL);
 	else if (job->incomplete)
 		report_incomplete(job->to->path);
+	return err;
+}
+
+/* Where mkdir would make a volume, the copy is one too, on the shard that has the source's data. */
+static int make_volume(const struct tree *to, uint32_t shard, const char *name)
+{
+	const struct volume_request request = {
+		.action = CFS_CONTROL_NEW_VOLUME,
+		.args.new_volume = { .shard = shard, .is_private = true, .for_clone = true },
+		.name = name
+	};
+	struct volume_totals totals;
+	const int err = volume_totals(to->parent, false, &totals);
+
+	if (err || !(totals.flags & CFS_TOTALS_CLONES_VOLUMES))
+		return err ?: EOPNOTSUPP;
+	clone_discard_abandoned(to);
+	return volume_control(to->parent, &request, NULL);
+}
+
+/* The volume gets its name last, so that the copy appears at once. */
+static int fill_volume(struct job *job, int source, const char *name, struct volume_size *ret_size)
+{
+	const struct tree *to = job->to;
+	VOLUME_FD root = openat(to->parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	int err;
+
+	job->dir = root;
+	job->in_place = true;
+	err = root < 0 ? errno : run_job(job, source, ret_size);
+	if (!err && renameat2(to->parent, name, to->parent, to->name, RENAME_NOREPLACE))
+		err = errno;
+	if (err)
+		clone_discard(to, name);
 	return err;
 }
 
@@ -117,6 +157,8 @@ static int refuse(const struct job *job, int err)
 	case EXDEV:
 		return args_fail(job->from->path,
 				 "it contains another volume: copy each volume separately");
+	case EREMOTE:
+		return args_fail(job->from->path, "not on the same shard as the copy: use cp -a");
 	case EBUSY:
 		return args_fail(to, "a volume is being converted: try again later");
 	case EMLINK:
@@ -160,7 +202,7 @@ static int clone_tree(const struct tree *from, const struct tree *to, bool may_l
 		      struct volume_size *ret_size)
 {
 	struct sigaction before[CFS_ARRAY_SIZE(signals)];
-	struct job job = { .from = from, .to = to };
+	struct job job = { .from = from, .to = to, .dir = to->parent };
 	struct stat st, dir;
 	VOLUME_FD source = -1;
 	int err, code;
@@ -177,8 +219,6 @@ static int clone_tree(const struct tree *from, const struct tree *to, bool may_l
 	*ret_size = (struct volume_size){ .inodes = 1 };
 	if (!S_ISREG(st.st_mode) && !S_ISDIR(st.st_mode))
 		return refuse(&job, copy_special(from, &st, to));
-	if (cfs_shard_of(st.st_ino) != cfs_shard_of(dir.st_ino))
-		return args_fail(from->path, "not on the same shard as the copy: use cp -a");
 	source = openat(from->parent, from->name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 	if (source < 0)
 		return args_status(from->path, errno);
@@ -186,7 +226,14 @@ static int clone_tree(const struct tree *from, const struct tree *to, bool may_l
 		return args_fail(from->path,
 				 "it contains a mount point: unmount that, or use cp -a");
 	catch_signals(before);
-	err = run_job(&job, source, ret_size);
+	const struct cell volume =
+		cell_format(CLONE_VOLUME_PREFIX "%0*" PRIx64, CLONE_NUMBER_DIGITS, cfs_boot_ns());
+	const uint32_t shard = cfs_shard_of(st.st_ino);
+
+	if (S_ISDIR(st.st_mode) && !make_volume(to, shard, volume.text))
+		err = fill_volume(&job, source, volume.text, ret_size);
+	else
+		err = shard == cfs_shard_of(dir.st_ino) ? run_job(&job, source, ret_size) : EREMOTE;
 	code = err == EDQUOT && may_lack_space ? TREE_OVER_QUOTA : refuse(&job, err);
 	free(job.culprit);
 	release_signals(before);

@@ -137,8 +137,8 @@ static bool visit(struct walk *walk, const struct walk_pair *pair)
 	err = detach(r, entry);
 	if (needs_walk(entry, err)) {
 		err = may_empty(entry);
-		if (!err)
-			return true;
+		if (!err) /* an empty directory may be one that the walk cannot enter */
+			return unlink_entry(r, entry);
 	}
 	if (err == EACCES || err == ENOLINK)
 		return unlink_entry(r, entry);

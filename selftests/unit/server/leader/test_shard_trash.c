@@ -2,6 +2,7 @@
 /* lane: gate */
 /* Which trash expires when: by elapsed time, when space is short, and at a quota's bound. */
 #include "selftests/lib/c/federation.h"
+#include "server/leader/budget.h"
 #include "server/leader/trash.h"
 #include "server/meta/volume/trash_i.h"
 
@@ -10,6 +11,7 @@ enum { ROOT = CFS_INO_ROOT, ANN = 1001, BOB = 1002 };
 
 static struct world *w;
 static struct client *c;
+static bool writer_waits;
 static _Alignas(8) char body[8192];
 
 static void run_ms(unsigned ms)
@@ -21,6 +23,8 @@ static void run_ms(unsigned ms)
 			fake_clock_advance_ms(&w->clock, 0);
 		}
 		client_heartbeat(c);
+		if (writer_waits)
+			cfs_shard_space_is_awaited(w->shard);
 	}
 }
 
@@ -42,6 +46,7 @@ static void control(enum cfs_volume_action action, uint64_t dir, struct cfs_volu
 static void begin(uint64_t keep_s)
 {
 	w = world_new();
+	writer_waits = true;
 	c = client_new(w, "a");
 	cfs_shard_conn_hello(w->shard, &c->worker->conn, CFS_HELLO_VOLUMES);
 	run_ms(1000);
@@ -219,6 +224,47 @@ static void elections_do_not_delay_expiry(void **state)
 	assert_true(entries() < 20);
 }
 
+static void an_election_shortens_no_wait(void **state)
+{
+	(void)state;
+	begin(DAY_S);
+	discard(ROOT, ANN, 1, 20);
+	w->space_total = 640 * CFS_MIB;
+	w->space_free = 72 * CFS_MIB;
+	w->space_withheld = 50 * CFS_MIB;
+	run_ms(1000);
+	elect();
+	w->space_free = 72 * CFS_MIB;
+	w->space_withheld = 0; /* the new leader does not know the earlier capacity */
+	run_ms(WORLD_DOWN_OUT_MS - 3000);
+	assert_int_equal(entries(), 20);
+	run_ms(4000);
+	assert_in_range(entries(), 16, 19);
+}
+
+static void only_a_request_that_waits_expires_trash(void **state)
+{
+	struct cfs_fallocate_req req = { .len = cfs_cpu_to_le64(100 * CFS_MIB) };
+
+	(void)state;
+	begin(DAY_S);
+	writer_waits = false;
+	run_ms(6000);
+	discard(ROOT, ANN, 1, 20);
+	req.ino = cfs_cpu_to_le64(create(ROOT, BOB, 0));
+	w->space_total = 640 * CFS_MIB;
+	w->space_free = 20 * CFS_MIB;
+	run_ms(2 * WORLD_DOWN_OUT_MS);
+	assert_int_equal(client_call(c, CFS_OP_FALLOCATE, 0, &req, sizeof(req), NULL, 0), ENOSPC);
+	run_ms(2000);
+	assert_int_equal(entries(), 20);
+	req.len = cfs_cpu_to_le64(20 * CFS_MIB);
+	assert_int_equal(client_call(c, CFS_OP_FALLOCATE, 0, &req, sizeof(req), NULL, 0),
+			 CFS_E_GRACE);
+	run_ms(2000);
+	assert_true(entries() < 20);
+}
+
 static void an_outage_does_not_delay_expiry_in_a_full_cluster(void **state)
 {
 	(void)state;
@@ -349,6 +395,8 @@ int main(void)
 		cmocka_unit_test_teardown(churn_spares_other_users, end),
 		cmocka_unit_test_teardown(an_outage_expires_trash_late_and_sparingly, end),
 		cmocka_unit_test_teardown(elections_do_not_delay_expiry, end),
+		cmocka_unit_test_teardown(an_election_shortens_no_wait, end),
+		cmocka_unit_test_teardown(only_a_request_that_waits_expires_trash, end),
 		cmocka_unit_test_teardown(an_outage_does_not_delay_expiry_in_a_full_cluster, end),
 		cmocka_unit_test_teardown(a_small_shortage_in_an_outage_takes_no_whole_step, end),
 		cmocka_unit_test_teardown(the_oldest_of_many_volumes_goes_first, end),

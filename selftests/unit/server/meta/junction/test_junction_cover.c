@@ -248,7 +248,7 @@ static void new_volumes_get_the_parents_settings(void **unused)
 		fed_start(fed_at(s.f, root), CFS_OP_QUERY, &req, sizeof(req));
 		expect(fed_at(s.f, root), 0);
 		memcpy(&totals, fed_at(s.f, root)->reply.bytes, sizeof(totals));
-		assert_int_equal(cfs_le64_to_cpu(totals.flags) >> CFS_TOTALS_POLICY_SHIFT,
+		assert_int_equal(cfs_le64_to_cpu(totals.flags) >> CFS_TOTALS_POLICY_SHIFT & 3,
 				 CFS_SNAP_POLICY_ADMIN);
 	}
 	end_site(&s);

@@ -311,7 +311,7 @@ static void test_cost(void **state)
 	expect(fed_rename(t->admin, t->blue, "job7", "done"), 0);
 	while (!is_settled(t->f))
 		fed_step(t->f);
-	assert_int_equal(t->f->sent - sent, 4);
+	assert_int_equal(t->f->sent - sent, 4 + 2); /* the latter ask for the root's flags */
 	sent = t->f->sent;
 	expect(fed_rename(t->admin, CFS_INO_ROOT, "blue", "cyan"), 0);
 	while (!is_settled(t->f))

@@ -12,6 +12,7 @@
 #include "server/meta/ops.h"
 #include "server/meta/cover/cover.h"
 #include "server/meta/rollback/rollback.h"
+#include "server/meta/volume/inherit.h"
 
 static void test_rows(void **state)
 {
@@ -25,7 +26,8 @@ static void test_rows(void **state)
 				 mutation || opcode == CFS_LOG_UNLINK ||
 					 opcode == CFS_LOG_SNAPSHOT || opcode == CFS_LOG_COVER ||
 					 opcode == CFS_LOG_ANCHOR || opcode == CFS_LOG_JUNCTION ||
-					 opcode == CFS_LOG_ROLLBACK || opcode == CFS_LOG_ENROL);
+					 opcode == CFS_LOG_ROLLBACK || opcode == CFS_LOG_ENROL ||
+					 opcode == CFS_LOG_INHERIT);
 		assert_int_equal(op->apply != NULL, mutation || op->kind == CFS_OP_KIND_INTERNAL);
 		assert_true(op->read || op->kind != CFS_OP_KIND_READ);
 		assert_true(opcode < CFS_LOG_FENCE || !cfs_op_is_request(op));
