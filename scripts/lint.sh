@@ -8,7 +8,7 @@
 # files that a script sources only if the script has findings without them.
 set -euo pipefail
 export LC_ALL=C
-PASSED=${CLAUDEFS_LINT_PASSED:-279f635d390f5782e3fa1539676561bd77a185c8} # its files have passed
+PASSED=${CLAUDEFS_LINT_PASSED:-51fcbabf87b54f924ffcad9304af01ecdd1615c7} # its files have passed
 EXEMPT=scripts/lint.exempt
 CLANG=${CLANG:-clang-22}
 
