@@ -15,6 +15,7 @@
 /* Outlives libcurl's interest in the socket until its poll has completed. */
 struct watch {
 	struct cfs_ring_op op;
+	struct cfs_list link;
 	struct cfs_s3_multi *multi;
 	curl_socket_t fd;
 	unsigned wanted, polled; /* poll(2) events; 0: none */
@@ -39,7 +40,7 @@ static void update_watch(struct watch *w)
 	if (w->in_action)
 		return;
 	if (w->removed && !w->polled) {
-		w->multi->n_watches--;
+		cfs_list_del(&w->link);
 		free(w);
 		return;
 	}
@@ -47,7 +48,8 @@ static void update_watch(struct watch *w)
 		return;
 	sqe = cfs_loop_sqe(w->multi->loop);
 	if (w->polled) {
-		io_uring_prep_poll_remove(sqe, (uintptr_t)&w->op);
+		/* IORING_OP_POLL_REMOVE would leave a poll armed that is just being woken. */
+		io_uring_prep_cancel(sqe, &w->op, 0);
 		cfs_loop_sqe_set(sqe, NULL);
 	} else {
 		io_uring_prep_poll_add(sqe, w->fd, w->wanted);
@@ -91,7 +93,7 @@ static int on_socket(CURL *easy, curl_socket_t fd, int what, void *arg, void *so
 		if (!w)
 			return 0;
 		*w = (struct watch){ .op.done = on_poll, .multi = multi, .fd = fd };
-		multi->n_watches++;
+		cfs_list_add_tail(&multi->watches, &w->link);
 		curl_multi_assign(multi->curl, fd, w);
 	}
 	w->removed = what == CURL_POLL_REMOVE;
@@ -128,6 +130,7 @@ int cfs_s3_multi_init(struct cfs_s3_multi *multi, struct cfs_loop *loop, unsigne
 		.finished = finished,
 		.timer.fn = on_timeout,
 	};
+	cfs_list_init(&multi->watches);
 	if (!multi->curl)
 		return -ENOMEM;
 	curl_multi_setopt(multi->curl, CURLMOPT_SOCKETFUNCTION, on_socket);
@@ -140,8 +143,18 @@ int cfs_s3_multi_init(struct cfs_s3_multi *multi, struct cfs_loop *loop, unsigne
 
 void cfs_s3_multi_fini(struct cfs_s3_multi *multi)
 {
+	struct cfs_list *pos, *next;
+
 	curl_multi_cleanup(multi->curl);
 	cfs_timer_cancel(cfs_loop_clock(multi->loop), &multi->timer);
-	for (unsigned turns = 0; multi->n_watches && turns < 100; turns++)
-		cfs_loop_turn(multi->loop, 10 * CFS_NSEC_PER_MSEC);
+	/* libcurl does not report every socket that it closes. */
+	cfs_list_for_each_safe(pos, next, &multi->watches) {
+		struct watch *w = cfs_list_entry(pos, struct watch, link);
+
+		w->removed = true;
+		w->wanted = 0;
+		update_watch(w);
+	}
+	for (int rc = 0; !rc && !cfs_list_empty(&multi->watches);)
+		rc = cfs_loop_turn(multi->loop, UINT64_MAX);
 }

@@ -3,6 +3,7 @@
 #ifndef CFS_S3_MULTI_H
 #define CFS_S3_MULTI_H
 
+#include "base/list.h"
 #include "ring/loop.h"
 
 #include <curl/curl.h>
@@ -14,7 +15,7 @@ struct cfs_s3_multi {
 	struct cfs_loop *loop;
 	void (*finished)(CURL *easy, CURLcode result);
 	struct cfs_timer timer;
-	unsigned n_watches;
+	struct cfs_list watches;
 };
 
 /* @finished is called outside libcurl, so that it may add and remove transfers. 0 or -ENOMEM. */
