@@ -148,6 +148,7 @@ struct repack {
 	uint32_t obj_len;
 	uint32_t work;
 	bool used;
+	bool only_counts; /* the work, and changes nothing */
 };
 
 static int count_extent(struct cfs_tx *t, const struct record *r, int delta)
@@ -181,10 +182,12 @@ static int store(struct cfs_tx *t, uint64_t map, const struct record *r)
 
 static int rewrite(struct repack *p, struct record *r, uint32_t obj_off)
 {
+	p->work += REWRITE_COST;
+	if (p->only_counts)
+		return 0;
 	int rc = p->used ? 0 : cfs_ms_object_set_live(p->t, &p->oid, p->obj_len);
 
 	p->used = true;
-	p->work += REWRITE_COST;
 	if (!rc)
 		rc = count_extent(p->t, r, -1);
 	r->e.oid = p->oid;
@@ -213,6 +216,20 @@ static int repack_piece(struct repack *p, const struct cfs_relocate_piece *piece
 			rc = rewrite(p, &r, new_off + (uint32_t)(r.e.off - off));
 	}
 	return cfs_ms_optional(rc);
+}
+
+bool cfs_meta_repack_takes(struct cfs_meta *m, uint64_t map, const struct cfs_extent *x,
+			   uint32_t *work)
+{
+	const struct cfs_relocate_piece piece = { x->file_off, x->len, x->obj_off, x->oid };
+	struct repack p = { .map = map, .work = *work, .only_counts = true };
+
+	if (p.work >= WORK_SOFT_MAX)
+		return false;
+	if (!cfs_ms_state_rd(m, &p.t))
+		(void)repack_piece(&p, &piece, 0);
+	*work = p.work;
+	return true;
 }
 
 int cfs_ms_repack_piece(struct cfs_tx *t, uint64_t map, const struct cfs_relocate_piece *piece,

@@ -49,6 +49,13 @@ struct cfs_repack_plan {
 /* For the number of a WORN key. */
 struct cfs_repack_plan cfs_meta_repack_plan(struct cfs_meta *m, uint64_t worn);
 
+/*
+ * Whether a RELOCATE would still move the piece @x, after those that have added up to @work, which
+ * is 0 at first. A piece that it leaves makes the new object sparse, and so due for compaction too.
+ */
+bool cfs_meta_repack_takes(struct cfs_meta *m, uint64_t map, const struct cfs_extent *x,
+			   uint32_t *work);
+
 /* ---- inside the state machine. Results are as in meta_i.h ---- */
 
 struct cfs_tx;

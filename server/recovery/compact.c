@@ -155,6 +155,7 @@ struct cfs_compact {
 	uint32_t len, len_max;			/* len_max: of any */
 	uint64_t batch_off, batch_epoch;	/* where it was begun */
 	unsigned n_pieces;
+	uint32_t repack_work;			/* of those pieces, in place */
 	unsigned read;				/* of `order` */
 	unsigned span;				/* how many of them the present request brings */
 	struct cfs_copy_read rd;
@@ -538,7 +539,7 @@ static void batch_begin(struct cfs_compact *c)
 	c->batch_off = c->off;
 	c->batch_epoch = c->off_epoch;
 	c->n_pieces = c->read = c->span = 0;
-	c->len = 0;
+	c->len = c->repack_work = 0;
 	room_look(c);
 }
 
@@ -723,7 +724,8 @@ static bool add_record(struct cfs_compact *c, int i)
 	const uint32_t len = cfs_le32_to_cpu(x->len);
 
 	if (cover(&covered, x) && len <= c->len_max) {
-		if (len > c->len_max - c->len || c->n_pieces == CFS_RELOCATE_MAX)
+		if (len > c->len_max - c->len || c->n_pieces == CFS_RELOCATE_MAX ||
+		    !cfs_meta_repack_takes(c->r->meta, c->plan.map, x, &c->repack_work))
 			return false;
 		c->off = cfs_le64_to_cpu(x->file_off);
 		add_piece(c, x);

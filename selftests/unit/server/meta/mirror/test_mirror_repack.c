@@ -131,6 +131,46 @@ static void rounds_send_only_what_was_written(UNUSED void **state)
 	}
 }
 
+/* Each snapshot has an object of its own at offset 0, so each piece examines all their records. */
+static void a_relocation_moves_every_piece_that_it_takes(UNUSED void **state)
+{
+	enum { SNAPSHOTS = 160 };
+	static struct cfs_extent x[RECORDS_MAX];
+	static struct {
+		struct cfs_relocate head;
+		struct cfs_relocate_piece pieces[SNAPSHOTS];
+	} body;
+	uint32_t n = 0, work = 0;
+
+	for (unsigned i = 0; i < SNAPSHOTS; i++) {
+		char name[16];
+
+		write_blocks(0, 1);
+		snprintf(name, sizeof(name), "s%u", i);
+		volume_snapshot(&a->s, a->root, name);
+	}
+	const unsigned n_records = list_records(x);
+	const uint64_t dead = state_stat(&a->s).dead_objects;
+
+	for (const struct cfs_extent *e = x; e < x + n_records; e++)
+		if (cfs_le32_to_cpu(e->len) == BLOCK &&
+		    cfs_meta_repack_takes(a->s.m, file, e, &work))
+			body.pieces[n++] = (struct cfs_relocate_piece){ e->file_off, e->len,
+									e->obj_off, e->oid };
+	assert_in_range(n, 1, SNAPSHOTS - 1);
+	body.head = (struct cfs_relocate){
+		.ino = cfs_cpu_to_le64(file),
+		.oid = { cfs_cpu_to_le64(cfs_meta_mover(a->s.m)),
+			 cfs_cpu_to_le64(site_object(a, 0)) },
+		.len = cfs_cpu_to_le32(n * BLOCK),
+		.n = cfs_cpu_to_le32(n | CFS_RELOCATE_IN_PLACE),
+	};
+	assert_int_equal(state_apply(&a->s, CFS_LOG_RELOCATE, 0, CFS_SLOT_NONE, 0, &body,
+				     sizeof(body.head) + n * sizeof(body.pieces[0])),
+			 0);
+	assert_int_equal(state_stat(&a->s).dead_objects, dead + n);
+}
+
 static bool is_marked(uint64_t map)
 {
 	struct cfs_worn w;
@@ -190,6 +230,7 @@ int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(rounds_send_only_what_was_written),
+		TEST(a_relocation_moves_every_piece_that_it_takes),
 		TEST(a_dropped_snapshot_or_a_shared_sliver_marks_the_map),
 		TEST(an_ordinary_relocation_leaves_a_mirrored_file_alone),
 		cmocka_unit_test_setup_teardown(level_2_has_none_of_it, setup_level_2, teardown),
