@@ -10,6 +10,8 @@
 if in_gate; then
 	tap_seeds drives
 	tap_from "$T_PROGS/../drives/search" 1 900
+	try "writes that wait for the first flush fail when it does" \
+		"$T_PROGS/../drives/search" 120000079 case 58464
 else
 	tap_from "$T_PROGS/../drives/search" "$T_SEED" 4
 fi

@@ -209,6 +209,7 @@ static void overwritten(struct cfs_store *st)
 		cfs_le32_to_cpu(st->sb.target_id));
 	st->failed = true;
 	st->write_test.state = CFS_WRITE_TEST_NONE;
+	cfs_store_kick(st);
 }
 
 /* Writing blindly would make a disk that has been overwritten look like this store again. */

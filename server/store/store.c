@@ -27,7 +27,7 @@ static void open_flushed(struct cfs_dev_req *req)
 	if (req->result < 0) {
 		cfs_store_set_read_only(st, (int)req->result);
 		st->write_test.state = CFS_WRITE_TEST_WANTED;
-		cfs_saved_kick(st);
+		cfs_store_kick(st);
 		return;
 	}
 	st->settled = true;
