@@ -223,6 +223,8 @@ uint64_t cfs_data_trim(struct cfs_data *d);
 void cfs_data_expect_removal(struct cfs_data *d, bool expected);
 /* Would the trash keep it? Known only under the exclusive lease */
 bool cfs_data_goes_to_trash(struct cfs_data *d);
+/* Whether another client may have moved the file without its dirty data, which is then rescued. */
+bool cfs_data_is_missed(struct cfs_data *d);
 /* is there anything, bytes, size or times, that the server has not confirmed? Blocks for no request */
 bool cfs_data_unsaved(struct cfs_data *d);
 /* is the file held exclusively, so that the server's attributes may be old? Takes no lock but that of the table */

@@ -220,7 +220,8 @@ void cfs_op_release_orphan(struct cfs_client *c, uint64_t ino, bool discard)
 	int rc;
 
 	cfs_debug("inode %llu: the last close of an orphan", (unsigned long long)ino);
-	if (d && (!discard || cfs_data_goes_to_trash(d)) && cfs_data_flush(d))
+	if (d && !cfs_data_is_missed(d) && (!discard || cfs_data_goes_to_trash(d)) &&
+	    cfs_data_flush(d))
 		cfs_debug("inode %llu: could not be saved at its last close", (unsigned long long)ino);
 	/* First, or a write-back during the wait for the reply would report the file as lost. */
 	if (d) {

@@ -219,6 +219,12 @@ static inline bool cfs_dirty_was_refused(const struct cfs_data *d)
 	return d->dirty.stranded.refused;
 }
 
+/* Whether another client may have read the file without its dirty data. */
+static inline bool cfs_dirty_was_missed(const struct cfs_data *d)
+{
+	return cfs_dirty_is_evicted(d) || cfs_dirty_was_refused(d);
+}
+
 static inline bool cfs_dirty_is_covered(struct cfs_data *d)
 {
 	return !d->dirty.space.uncovered || cfs_dirty_space_try(d);

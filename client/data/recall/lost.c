@@ -117,7 +117,7 @@ void cfs_data_leases(struct cfs_client *c, uint32_t mds,
 void cfs_data_forget(struct cfs_data *d)
 {
 	CFS_DATA_LOCKED(d);
-	if (cfs_dirty_is_evicted(d))
+	if (cfs_dirty_was_missed(d))
 		cfs_acquire_abandon(d, -ESTALE, cfs_dirty_deletion_conflict(d));
 	cfs_attrs_deleted(d);
 	cfs_acquire_claim_ended(d);

@@ -50,4 +50,6 @@ TMPDIR=$T_DIR tap_from "$T_PROGS/clientsim" --seed 9300799 --without small-limit
 # A softerr call that times out while it waits for a new session reports that, and not EIO.
 simulate --seeds 30 --with small-limits --with files --with strides --with growth --with softerr \
 	--with cut-commits --with doubts --with short-outages
+# Data that the targets have refused is rescued if another mount moves the file away without it.
+simulate --start 110000400 --seeds 60 --with small-limits --with temporary --with long-refusals
 done_testing
