@@ -52,7 +52,8 @@ void caches_audit(struct cfs_meta *meta, uint64_t ino)
 
 		while (inode && inode->ino != ino)
 			inode = inode->next;
-		if (!inode || mounts[seat]->nowsync || pthread_rwlock_tryrdlock(&inode->lock))
+		if (!inode || mounts[seat]->nowsync || mounts[seat]->detached ||
+		    pthread_rwlock_tryrdlock(&inode->lock))
 			continue;
 		audit(meta, mounts[seat], inode);
 		pthread_rwlock_unlock(&inode->lock);

@@ -54,7 +54,7 @@ bool file_may_be_lost(const struct file *file)
 		return true;
 	if (needs_session && was_exposed(current->mount, EXPOSED_SESSION, 0))
 		return true;
-	return (has_rivals(file) || may_meet_recall) &&
+	return (has_rivals(file) || may_meet_recall || file->has_doubtful_change) &&
 	       was_exposed(current->mount, EXPOSED_DIRTY, 0);
 }
 
@@ -406,6 +406,7 @@ bool file_erase(const struct handle *h, unsigned first, unsigned n)
 		err = sys_truncate(&h->open, first * CELL_BYTES);
 	else
 		err = sys_fallocate(&h->open, mode, first * CELL_BYTES, n * CELL_BYTES);
+	h->file->has_doubtful_change |= err == ETIMEDOUT;
 	return end_changes(h, changes, n, err);
 }
 

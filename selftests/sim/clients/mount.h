@@ -33,6 +33,7 @@ struct mount {
 	bool nowsync, ready, crashed;
 	bool by_volume; /* It is `nowsync` only where a volume says so. */
 	bool unmounting; /* Its programs finish. */
+	bool detached; /* They have, and the kernel has dropped its caches. */
 	uint32_t timeout_ms; /* of softerr, while the faults last */
 	unsigned n_releases; /* requests in progress that no process waits for */
 	const char *cachedir;

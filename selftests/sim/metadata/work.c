@@ -624,8 +624,10 @@ static void listed(struct client_s *c, struct thread *th, struct cfs_msg *msg)
 				keep_attr(c, th->r.gen, &a);
 		}
 	}
-	if (cfs_cursor_end(&cur) || !(more & CFS_READDIR_EOF))
+	if (cfs_cursor_end(&cur) || (!(more & CFS_READDIR_EOF) && cfs_le32_to_cpu(msg->hdr.body_len) < 512))
 		fail("client %u: READDIR of %" PRIu64 ": %s", c->i, th->dir, cur.err ? cur.err : "no end");
+	else if (!(more & CFS_READDIR_EOF))
+		return; /* Fair shares have shortened it, to no less than 1 KiB. */
 	else if (!hist_match(&inode_of(th->dir)->list, check_read(READ_LISTING, th->dir, 0, th->r.inv_ns), now(), 1, h))
 		fail("client %u: READDIR of %" PRIu64 " in %" PRIu64 "..%" PRIu64 " gives a list that never was", c->i, th->dir, th->r.inv_ns,
 		     now());

@@ -6,8 +6,8 @@
 #include "server/meta/scrub.h"
 #include "server/meta/shards.h"
 
-CFS_LIMIT(WAITERS_MAX, 65536u,
-	  2); /* A further request gets a slice, but no EDQUOT, until one has ended. */
+/* Further requests wait for a place. Each quota whose usage is being read keeps one. */
+CFS_LIMIT(WAITERS_MAX, 65536u, 16);
 #define WAITER_LIFE_NS (2 * CFS_NSEC_PER_SEC) /* after its last attempt */
 #define VIEW_DUE_NS CFS_NSEC_PER_SEC
 #define VIEW_STALE_NS (2 * CFS_NSEC_PER_SEC)

@@ -82,6 +82,8 @@ static void destroy_and_check(struct process *p, const struct move *move)
 
 	if (!destroy(p, &move->old) || has_lacked_room(begin_ns) || may_lose_intents(begin_ns))
 		return;
+	if (p->mount->cache_is_damaged) /* It has reported the copies that it has lost. */
+		return;
 	if (was_dirty)
 		reach(SAW_ORDERED_REMOVAL);
 	for (unsigned i = 0; i < move->n_copies; i++)

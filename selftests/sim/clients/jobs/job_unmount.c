@@ -15,6 +15,7 @@ void job_unmount(struct process *p)
 	p->call = "unmount";
 	p->asked_ns = now();
 	note("unmounts");
+	mount->detached = true;
 	stored = mount_stop();
 	note("has unmounted%s", stored ? "" : " after a loss");
 	reach(stored ? SAW_CLEAN_UNMOUNT : SAW_LOSSY_UNMOUNT);
