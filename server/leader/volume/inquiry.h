@@ -21,7 +21,6 @@
 
 #define INQUIRY_QUESTIONS_MAX 128u
 #define INQUIRIES_MAX 256u /* of requests, at a time */
-#define INQUIRY_WAIT_NS (2 * CFS_NSEC_PER_SEC) /* for a shard's part in a bound */
 
 enum inquiry_topic : uint64_t {
 	TOPIC_TRASH, /* a uid and a scope */

@@ -2,8 +2,8 @@
 /*
  * inquiry_admit.c - requests whose admission depends on other shards; see inquiry.h.
  *
- * A user's snapshots are bounded in a quota's whole tree. A shard that does not answer in time counts
- * as empty, so that it stops no snapshot elsewhere.
+ * A user's snapshots are bounded in a quota's whole tree. A shard that does not answer may hold
+ * any amount, so the request then fails.
  *
  * A volume's owner, permissions and flags are those of its root, and never those of its junction.
  */
@@ -60,7 +60,9 @@ static void judge_snapshot(struct cfs_shard *s, struct inquiry *inquiry)
 	for (unsigned i = 0; i < inquiry->n_questions; i++)
 		exceeds |=
 			a->quotas[i].bytes / CFS_SNAPSHOT_QUOTA_FACTOR > a->quotas[i].limit_bytes;
-	resume(s, a, exceeds ? EDQUOT : 0);
+	const uint32_t unknown = inquiry->waiting ? EHOSTDOWN : 0;
+
+	resume(s, a, exceeds ? EDQUOT : unknown);
 }
 
 static bool plan_snapshot(struct cfs_shard *s, const struct shard_op *op, struct admission *a)
@@ -87,8 +89,7 @@ static bool plan_snapshot(struct cfs_shard *s, const struct shard_op *op, struct
 	a->inquiry = (struct inquiry){ .ops = &ops,
 				       .topic = TOPIC_SNAPSHOTS,
 				       .n_questions = n,
-				       .waiting = inquiry_all_shards(s),
-				       .deadline_ns = s->now_ns + INQUIRY_WAIT_NS };
+				       .waiting = inquiry_all_shards(s) };
 	return n;
 }
 
@@ -137,12 +138,9 @@ static bool plan_roots(struct cfs_shard *s, const struct shard_op *op, struct ad
 		a->roots[n].required = squashed && j->changes_parent ? ROOT_SQUASHED_MAY_WRITE : 0;
 		a->roots[n++].refused = ROOT_IMMUTABLE | (protects_root ? ROOT_OWNED_BY_ROOT : 0);
 	}
-	a->inquiry =
-		(struct inquiry){ .ops = &ops,
-				  .topic = TOPIC_ROOT,
-				  .n_questions = n,
-				  .waiting = shards,
-				  .deadline_ns = s->now_ns + JUNCTION_WAIT_LEASES * s->lease_ns };
+	a->inquiry = (struct inquiry){
+		.ops = &ops, .topic = TOPIC_ROOT, .n_questions = n, .waiting = shards
+	};
 	return n;
 }
 
@@ -165,6 +163,7 @@ enum verdict inquiry_intercept(struct cfs_shard *s, struct shard_op *op)
 	*a = plan;
 	a->op = op;
 	a->inquiry.questions = a->questions;
+	a->inquiry.deadline_ns = s->now_ns + JUNCTION_WAIT_LEASES * s->lease_ns;
 	s->peers->inquiries.n_requests++;
 	inquiry_begin(s, &a->inquiry);
 	return request_park(s, op, WAIT_SHARD, nullptr);

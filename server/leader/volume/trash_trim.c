@@ -147,7 +147,7 @@ void trim_tick(struct cfs_shard *s)
 				     .questions = trimmer->holders,
 				     .n_questions = inquiry->n_questions,
 				     .waiting = shards,
-				     .deadline_ns = s->now_ns + INQUIRY_WAIT_NS };
+				     .deadline_ns = s->now_ns + PASS_EVERY_NS };
 	memset(trimmer->sums, 0, sizeof(trimmer->sums));
 	trimmer->asking = true;
 	inquiry_begin(s, inquiry);

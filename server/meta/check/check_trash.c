@@ -27,8 +27,8 @@ static int recount(struct cfs_ck *c, uint64_t uid, uint64_t scope)
 	want.entries = want.data_bytes = want.state_bytes = 0;
 	for (uint64_t id = 0;
 	     !rc && !(rc = cfs_ms_next_pair(c->t, CFS_KEY_TRASH_INFO, uid, &id, &v)); id++) {
-		rc = cfs_ms_words_decode(&v, &info, sizeof(info), NULL);
-		if (rc || (scope && info.scope != scope))
+		rc = cfs_ms_trash_info_decode(&v, &info);
+		if (rc || !cfs_trash_in_scope(&info, scope))
 			continue;
 		want.first_id = scope ? cfs_min(want.first_id, id) : want.first_id;
 		want.entries++;
@@ -59,7 +59,7 @@ static int check_info(struct cfs_ck *c, struct cfs_ck_iter *it)
 	int rc = pair_of(it, &uid, &id);
 
 	if (!rc)
-		rc = cfs_ms_words_decode(&it->v, &info, sizeof(info), NULL);
+		rc = cfs_ms_trash_info_decode(&it->v, &info);
 	if (!rc)
 		rc = cfs_ms_trash_pair(c->t, CFS_KEY_TRASH, info.volume, id, &entry, sizeof(entry));
 	if (rc < 0 || (!rc && entry.uid == uid))
@@ -95,6 +95,8 @@ static int check_entry(struct cfs_ck *c, struct cfs_ck_iter *it)
 	if (!rc)
 		rc = item.indexed ? expect_usage(c, item.entry.uid, 0) :
 				    cfs_ms_trash_state_get(c->t, &state);
+	for (size_t i = 0; !rc && i < CFS_ARRAY_SIZE(item.info.outer) && item.info.outer[i]; i++)
+		rc = expect_usage(c, item.entry.uid, item.info.outer[i]);
 	if (rc || item.indexed)
 		return rc ? rc : expect_usage(c, item.entry.uid, item.info.scope);
 	if (!state.indexed)

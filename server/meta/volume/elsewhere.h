@@ -12,7 +12,7 @@
 	2u /* a user's snapshots and the files are bounded by this multiple */
 #define CFS_LOG_TRIM 0x1047u /* body: cfs_trash_trim, as little-endian words */
 
-/* The trash entries of one user under the same quotas, which have this scope on every shard. */
+/* The trash entries of one user under one quota, which has this scope on every shard. */
 struct cfs_trash_holder {
 	uint64_t uid, scope;
 };

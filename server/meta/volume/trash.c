@@ -71,8 +71,11 @@ int cfs_ms_trash_next(struct cfs_tx *t, uint64_t root, uint64_t *id, struct cfs_
 /* An id is never below the index of its log entry. */
 int cfs_ms_trash_load(struct cfs_tx *t, struct cfs_trash_item *item)
 {
-	const int rc = cfs_ms_trash_pair(t, CFS_KEY_TRASH_INFO, item->entry.uid, item->id,
-					 &item->info, sizeof(item->info));
+	struct cfs_key k;
+	MDB_val v;
+
+	cfs_key_u64x2(&k, CFS_KEY_TRASH_INFO, item->entry.uid, item->id);
+	const int rc = cfs_ms_db_get(t, &k, &v) ?: cfs_ms_trash_info_decode(&v, &item->info);
 
 	item->indexed = !rc;
 	if (rc == ENOENT)
@@ -100,7 +103,7 @@ int cfs_ms_trash_first_of(struct cfs_tx *t, uint64_t uid, uint64_t id, struct cf
 	*ret = (struct cfs_trash_item){ .id = id, .indexed = true };
 	rc = cfs_ms_next_pair(t, CFS_KEY_TRASH_INFO, uid, &ret->id, &v);
 	if (!rc)
-		rc = cfs_ms_words_decode(&v, &ret->info, sizeof(ret->info), NULL);
+		rc = cfs_ms_trash_info_decode(&v, &ret->info);
 	if (rc)
 		return rc;
 	ret->volume = ret->info.volume;
@@ -255,9 +258,7 @@ static int replace(struct cfs_tx *t, const struct cfs_trash_item *old,
 		rc = cfs_ms_trash_account(t, new, 1);
 	if (!rc)
 		rc = cfs_ms_trash_account(t, old, -1);
-	return rc ? rc :
-		    cfs_ms_put_pair(t, CFS_KEY_TRASH_INFO, new->entry.uid, id, &new->info,
-				    sizeof(new->info), NULL);
+	return rc ?: cfs_ms_trash_info_put(t, new);
 }
 
 int cfs_ms_trash_move(struct cfs_tx *t, struct cfs_trash_item *item, uint64_t volume)

@@ -19,6 +19,7 @@
 #include "server/meta/volume/volume.h"
 
 #define CFS_TRASH_QUOTA_FACTOR 2u /* a user's trash is bounded by this multiple of the quota */
+#define CFS_TRASH_SCOPES_MAX 8u /* the innermost quotas that bound an entry */
 #define CFS_TRASH_NOTICE_NS (86400 * CFS_NSEC_PER_SEC) /* early expiry is reported this long */
 
 enum cfs_trash_cause { CFS_TRASH_SPACE, CFS_TRASH_QUOTA, CFS_TRASH_CAUSES };
@@ -46,10 +47,11 @@ struct cfs_trash_info {
 	uint64_t flags; /* enum cfs_trash_flag */
 	uint64_t dir_uid, dir_gid; /* at the deletion, or CFS_NO_OWNER */
 	uint64_t root; /* of a junction's volume */
-	uint64_t scope; /* a hash of the quotas that applied, or 0 */
+	uint64_t scope; /* a hash of the innermost quota, or 0. Before level 6, of all its quotas */
 	uint64_t data_bytes, state_bytes; /* what it keeps on the targets, and as metadata */
+	uint64_t outer[CFS_TRASH_SCOPES_MAX - 1]; /* the other quotas' scopes; zeros are not stored */
 };
-_Static_assert(sizeof(struct cfs_trash_info) == 88, "cfs_trash_info");
+static_assert(offsetof(struct cfs_trash_info, outer) == 88);
 
 struct cfs_trash_usage {
 	uint64_t entries, data_bytes, state_bytes;

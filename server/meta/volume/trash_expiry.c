@@ -163,12 +163,33 @@ static int trim(struct cfs_tx *t, const struct cfs_trash_trim *to)
 			    usage.data_bytes + usage.state_bytes > to->bytes))
 			break;
 		rc = cfs_ms_required(cfs_ms_trash_first_of(t, uid, usage.first_id, &item));
-		if (rc || (item.info.scope == scope && item.info.elapsed_ns > to->until_ns))
+		if (rc ||
+		    (cfs_trash_in_scope(&item.info, scope) && item.info.elapsed_ns > to->until_ns))
 			break;
 		usage.first_id = item.id + 1;
 		rc = cfs_ms_trash_usage_put(t, uid, scope, &usage);
-		if (!rc && item.info.scope == scope)
+		if (!rc && cfs_trash_in_scope(&item.info, scope))
 			rc = drop_early(t, &item, CFS_TRASH_QUOTA);
+	}
+	return cfs_ms_optional(rc);
+}
+
+/* Of nested scopes the inner one is trimmed first, because that may suffice for the outer ones. */
+static int smallest_excess(struct cfs_tx *t, uint64_t uid, uint64_t *ret_scope)
+{
+	struct cfs_trash_usage usage;
+	uint64_t scope = 0, fewest = UINT64_MAX;
+	MDB_val v;
+	int rc = 0;
+
+	for (unsigned left = LOOKAHEAD; !rc && left; left--, scope++) {
+		rc = cfs_ms_next_pair(t, CFS_KEY_TRASH_EXCESS, uid, &scope, &v) ?:
+			     cfs_ms_trash_pair(t, CFS_KEY_TRASH_USAGE, uid, scope, &usage,
+					       sizeof(usage));
+		if (!rc && usage.entries < fewest) {
+			fewest = usage.entries;
+			*ret_scope = scope;
+		}
 	}
 	return cfs_ms_optional(rc);
 }
@@ -184,6 +205,8 @@ static int trim_first(struct cfs_tx *t)
 
 	if (!rc)
 		rc = cfs_ms_next_pair(t, CFS_KEY_TRASH_EXCESS, to.holder.uid, &to.holder.scope, &v);
+	if (!rc && t->m->st.level >= CFS_LEVEL_6)
+		rc = smallest_excess(t, to.holder.uid, &to.holder.scope);
 	return rc ? cfs_ms_optional(rc) : trim(t, &to);
 }
 

@@ -44,9 +44,13 @@ int cfs_ms_trash_forget(struct cfs_tx *t, const struct cfs_inode *in);
 
 int cfs_ms_trash_pair(struct cfs_tx *t, enum cfs_key_type type, uint64_t first, uint64_t second,
 		      void *words, size_t size);
+int cfs_ms_trash_info_decode(const MDB_val *v, struct cfs_trash_info *ret);
+int cfs_ms_trash_info_put(struct cfs_tx *t, const struct cfs_trash_item *item);
+/* Every entry is in the scope 0. */
+bool cfs_trash_in_scope(const struct cfs_trash_info *info, uint64_t scope);
 /* Sets the item's sizes from its inode. */
 int cfs_ms_trash_weigh(struct cfs_tx *t, const struct cfs_inode *in, struct cfs_trash_item *item);
-/* Gives it the scope of the quotas that apply in its directory, and charges it. */
+/* Gives it the scopes of the quotas that apply in its directory, and charges it. */
 int cfs_ms_trash_admit(struct cfs_tx *t, uint64_t volume, struct cfs_trash_item *item);
 /* Charges the item to its owner and writes its info (@sign 1), or undoes both (-1). */
 int cfs_ms_trash_account(struct cfs_tx *t, const struct cfs_trash_item *item, int sign);

@@ -12,7 +12,6 @@
 #define ENTRY_BYTES 512u /* of metadata: the entry's records, the name and the inode */
 #define EXTENT_BYTES 64u
 #define LOOKAHEAD 64u /* entries of other scopes that are skipped to find the oldest one */
-#define LIMITS_MAX 8u /* innermost ones that are considered */
 
 int cfs_ms_trash_pair(struct cfs_tx *t, enum cfs_key_type type, uint64_t first, uint64_t second,
 		      void *words, size_t size)
@@ -21,6 +20,41 @@ int cfs_ms_trash_pair(struct cfs_tx *t, enum cfs_key_type type, uint64_t first, 
 
 	cfs_key_u64x2(&k, type, first, second);
 	return cfs_ms_words_at(t, &k, words, size, NULL);
+}
+
+int cfs_ms_trash_info_decode(const MDB_val *v, struct cfs_trash_info *ret)
+{
+	*ret = (struct cfs_trash_info){ 0 };
+	if (v->mv_size < offsetof(struct cfs_trash_info, outer) || v->mv_size > sizeof(*ret) ||
+	    v->mv_size % sizeof(uint64_t))
+		return -EUCLEAN;
+	return cfs_ms_words_decode(v, ret, v->mv_size, NULL);
+}
+
+/* The @i-th scope from the innermost one, or 0 after the last. */
+static uint64_t scope_at(const struct cfs_trash_info *info, unsigned i)
+{
+	if (i == CFS_TRASH_SCOPES_MAX)
+		return 0;
+	return i ? info->outer[i - 1] : info->scope;
+}
+
+int cfs_ms_trash_info_put(struct cfs_tx *t, const struct cfs_trash_item *item)
+{
+	size_t size = offsetof(struct cfs_trash_info, outer);
+
+	for (unsigned i = 1; scope_at(&item->info, i); i++)
+		size += sizeof(uint64_t);
+	return cfs_ms_put_pair(t, CFS_KEY_TRASH_INFO, item->entry.uid, item->id, &item->info, size,
+			       NULL);
+}
+
+bool cfs_trash_in_scope(const struct cfs_trash_info *info, uint64_t scope)
+{
+	for (unsigned i = 0; scope_at(info, i); i++)
+		if (scope_at(info, i) == scope)
+			return true;
+	return !scope;
 }
 
 int cfs_ms_trash_weigh(struct cfs_tx *t, const struct cfs_inode *in, struct cfs_trash_item *item)
@@ -87,18 +121,18 @@ static int charge(struct cfs_tx *t, const struct cfs_trash_item *item, uint64_t 
 	return cfs_ms_trash_usage_put(t, item->entry.uid, scope, &usage);
 }
 
+/* @bounds: new ones for each scope, or NULL. */
 static int account(struct cfs_tx *t, const struct cfs_trash_item *item,
 		   const struct cfs_trash_usage *bounds, int sign)
 {
 	int rc = charge(t, item, 0, NULL, sign);
 
-	if (!rc && item->info.scope)
-		rc = charge(t, item, item->info.scope, bounds, sign);
+	for (unsigned i = 0; !rc && scope_at(&item->info, i); i++)
+		rc = charge(t, item, scope_at(&item->info, i), bounds ? &bounds[i] : NULL, sign);
 	if (rc)
 		return rc;
 	return sign < 0 ? cfs_ms_del_pair(t, CFS_KEY_TRASH_INFO, item->entry.uid, item->id) :
-			  cfs_ms_put_pair(t, CFS_KEY_TRASH_INFO, item->entry.uid, item->id,
-					  &item->info, sizeof(item->info), NULL);
+			  cfs_ms_trash_info_put(t, item);
 }
 
 int cfs_ms_trash_account(struct cfs_tx *t, const struct cfs_trash_item *item, int sign)
@@ -121,18 +155,21 @@ int cfs_ms_trash_admit(struct cfs_tx *t, uint64_t volume, struct cfs_trash_item 
 	const struct cfs_account where = {
 		.dir = e->dir, .volume = volume, .uid = e->uid, .gid = e->gid
 	};
-	struct cfs_limit limits[LIMITS_MAX];
-	struct cfs_trash_usage bounds = { 0 };
-	uint64_t *scope = &item->info.scope;
+	struct cfs_limit limits[CFS_TRASH_SCOPES_MAX];
+	struct cfs_trash_usage bounds[CFS_TRASH_SCOPES_MAX] = { 0 };
 	unsigned n;
-	const int rc = cfs_ms_limits(t, &where, limits, LIMITS_MAX, &n);
+	const int rc = cfs_ms_limits(t, &where, limits, CFS_TRASH_SCOPES_MAX, &n);
 
-	for (const struct cfs_limit *l = limits; !rc && l < limits + cfs_min(n, LIMITS_MAX); l++) {
+	for (unsigned i = 0; !rc && i < cfs_min(n, CFS_TRASH_SCOPES_MAX); i++) {
+		const struct cfs_limit *l = &limits[i];
+		const unsigned at = t->m->st.level >= CFS_LEVEL_6 ? i : 0;
+		uint64_t *scope = at ? &item->info.outer[at - 1] : &item->info.scope;
+
 		*scope = cfs_hash_u64(cfs_hash_u64(*scope + l->volume * 4 + l->kind) + l->id) | 1;
-		tighten(&bounds.max_entries, l->usage.limit_inodes);
-		tighten(&bounds.max_bytes, l->usage.limit_bytes);
+		tighten(&bounds[at].max_entries, l->usage.limit_inodes);
+		tighten(&bounds[at].max_bytes, l->usage.limit_bytes);
 	}
-	return rc ? rc : account(t, item, &bounds, 1);
+	return rc ? rc : account(t, item, bounds, 1);
 }
 
 int cfs_ms_trash_index(struct cfs_tx *t, struct cfs_trash_item *item)
@@ -192,7 +229,8 @@ struct cfs_trash_holding cfs_meta_trash_holding(struct cfs_meta *m, struct cfs_t
 
 	if (!rc)
 		rc = cfs_ms_trash_first_of(t, holder.uid, usage.first_id, &item);
-	for (unsigned left = LOOKAHEAD; !rc && left && item.info.scope != holder.scope; left--)
+	for (unsigned left = LOOKAHEAD;
+	     !rc && left && !cfs_trash_in_scope(&item.info, holder.scope); left--)
 		rc = cfs_ms_trash_first_of(t, holder.uid, item.id + 1, &item);
 	if (rc)
 		return (struct cfs_trash_holding){ 0 };

@@ -2,15 +2,25 @@
 /* clone_leftover.c - see clone_leftover.h. */
 #include "tools/claudefs/volume/clone_leftover.h"
 
+#include "base/boottime.h"
+#include "base/crc32c.h"
 #include "tools/claudefs/volume/trash.h"
 
 #include <fcntl.h>
+#include <inttypes.h>
 #include <libgen.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
-#define ABANDONED_S 3600 /* without a job or a change; it also allows for a wrong clock */
+static struct cell prefix_of(const struct tree *copy)
+{
+	return cell_format(".clone-%08" PRIx32 "-", cfs_crc32c(0, copy->name, strlen(copy->name)));
+}
+
+struct cell clone_volume_name(const struct tree *copy)
+{
+	return cell_format("%s%" PRIx64, prefix_of(copy).text, cfs_boot_ns());
+}
 
 void clone_discard(const struct tree *copy, const char *name)
 {
@@ -21,30 +31,23 @@ void clone_discard(const struct tree *copy, const char *name)
 		trash_forget(path);
 }
 
-static int discard_if_abandoned(void *arg, const struct volume_row *row)
+static int discard_if_attempt(void *arg, const struct volume_row *row)
 {
 	const struct tree *copy = arg;
-	struct volume_totals totals;
+	const struct cell prefix = prefix_of(copy);
 	struct stat st;
 
-	if (strncmp(row->path, CLONE_VOLUME_PREFIX, strlen(CLONE_VOLUME_PREFIX)) != 0)
-		return 0;
-	const char *number = row->path + strlen(CLONE_VOLUME_PREFIX);
-	VOLUME_FD root =
-		openat(copy->parent, row->path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-
-	if (strlen(number) == CLONE_NUMBER_DIGITS && !number[strspn(number, "0123456789abcdef")] &&
-	    root >= 0 && !fstat(root, &st) && st.st_uid == geteuid() &&
-	    st.st_ctime < time(nullptr) - ABANDONED_S && !volume_totals(root, false, &totals) &&
-	    !totals.detached_inodes)
+	if (!strncmp(row->path, prefix.text, strlen(prefix.text)) && !strchr(row->path, '/') &&
+	    !fstatat(copy->parent, row->path, &st, AT_SYMLINK_NOFOLLOW) &&
+	    (st.st_uid == geteuid() || !geteuid()))
 		clone_discard(copy, row->path);
 	return 0;
 }
 
-void clone_discard_abandoned(const struct tree *copy)
+void clone_discard_attempts(const struct tree *copy)
 {
 	const struct volume_request request = { .action = CFS_QUERY_SUBVOLUMES };
 	struct tree beside = *copy;
 
-	(void)volume_list(copy->parent, &request, discard_if_abandoned, &beside);
+	(void)volume_list(copy->parent, &request, discard_if_attempt, &beside);
 }

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: MIT */
-/* clone_leftover.h - removes the hidden volumes of clones that have not got their name. */
+/* clone_leftover.h - the hidden volumes of clones that have not got their name. */
 #ifndef CFS_TOOLS_VOLUME_CLONE_LEFTOVER_H
 #define CFS_TOOLS_VOLUME_CLONE_LEFTOVER_H
 
+#include "tools/claudefs/volume/report.h"
 #include "tools/claudefs/volume/tree.h"
 
-#define CLONE_VOLUME_PREFIX ".clone-"
-#define CLONE_NUMBER_DIGITS 16 /* that follow it, in hexadecimal */
-
+/* A new name for the volume that is to become @copy. */
+struct cell clone_volume_name(const struct tree *copy);
 /* Removes the volume @name beside @copy, and leaves nothing of it in the trash. */
 void clone_discard(const struct tree *copy, const char *name);
-/* The same for those that the caller's killed commands have left there. */
-void clone_discard_abandoned(const struct tree *copy);
+/* The same for the caller's other attempts at @copy, which exists now, so that none can succeed. */
+void clone_discard_attempts(const struct tree *copy);
 
 #endif

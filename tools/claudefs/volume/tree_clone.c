@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* tree_clone.c - starts a clone job, follows it, and gives the copy its name. */
 #include "base/backoff.h"
-#include "base/boottime.h"
 #include "tools/claudefs/inode_number.h"
 #include "tools/claudefs/progress.h"
 #include "tools/claudefs/volume/clone_leftover.h"
@@ -124,7 +123,6 @@ static int make_volume(const struct tree *to, uint32_t shard, const char *name)
 
 	if (err || !(totals.flags & CFS_TOTALS_CLONES_VOLUMES))
 		return err ?: EOPNOTSUPP;
-	clone_discard_abandoned(to);
 	return volume_control(to->parent, &request, NULL);
 }
 
@@ -142,6 +140,8 @@ static int fill_volume(struct job *job, int source, const char *name, struct vol
 		err = errno;
 	if (err)
 		clone_discard(to, name);
+	else
+		clone_discard_attempts(to);
 	return err;
 }
 
@@ -226,8 +226,7 @@ static int clone_tree(const struct tree *from, const struct tree *to, bool may_l
 		return args_fail(from->path,
 				 "it contains a mount point: unmount that, or use cp -a");
 	catch_signals(before);
-	const struct cell volume =
-		cell_format(CLONE_VOLUME_PREFIX "%0*" PRIx64, CLONE_NUMBER_DIGITS, cfs_boot_ns());
+	const struct cell volume = clone_volume_name(to);
 	const uint32_t shard = cfs_shard_of(st.st_ino);
 
 	if (S_ISDIR(st.st_mode) && !make_volume(to, shard, volume.text))

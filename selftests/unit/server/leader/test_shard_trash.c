@@ -349,6 +349,30 @@ static void a_quota_bounds_data_and_empty_files(void **state)
 	assert_int_equal(cfs_meta_trash_state(w->meta).early[CFS_TRASH_QUOTA].entries, 100);
 }
 
+static uint64_t limited_dir(uint64_t parent, const char *name, uint64_t bytes)
+{
+	const uint64_t dir = client_create(c, parent, name, S_IFDIR | 0777, 0, NULL);
+
+	control(CFS_CONTROL_LIMIT_DIR, dir,
+		(struct cfs_volume_req){ .args.limit.bytes = cfs_cpu_to_le64(bytes) });
+	return dir;
+}
+
+static void each_of_several_nested_quotas_bounds_its_tree(void **)
+{
+	static const char *const jobs[] = { "a", "b", "c", "d" };
+
+	begin(DAY_S);
+	const uint64_t home = limited_dir(ROOT, "home", 8 * CFS_MIB);
+
+	for (size_t i = 0; i < CFS_ARRAY_SIZE(jobs); i++) {
+		discard(limited_dir(home, jobs[i], 4 * CFS_MIB), ANN, 1, 10);
+		run_ms(500);
+		assert_int_equal(usage_of(ANN).entries, cfs_min(7 * (i + 1), (size_t)15));
+	}
+	assert_int_equal(cfs_meta_check(w->meta, false, print_finding, "check: "), 0);
+}
+
 static void data_written_after_the_deletion_is_charged(void **state)
 {
 	struct cfs_release_req release = { .n = cfs_cpu_to_le32(1) };
@@ -402,6 +426,7 @@ int main(void)
 		cmocka_unit_test_teardown(the_oldest_of_many_volumes_goes_first, end),
 		cmocka_unit_test_teardown(other_shards_go_first_with_older_or_larger_trash, end),
 		cmocka_unit_test_teardown(a_quota_bounds_data_and_empty_files, end),
+		cmocka_unit_test_teardown(each_of_several_nested_quotas_bounds_its_tree, end),
 		cmocka_unit_test_teardown(data_written_after_the_deletion_is_charged, end),
 		cmocka_unit_test_teardown(fsck_repairs_the_index, end),
 	};
