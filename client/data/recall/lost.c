@@ -88,7 +88,7 @@ static struct cfs_lease_item reclaimed(struct cfs_data *d)
 	item.mode = cfs_acquire_reclaim(d);
 	item.open =
 		d->n_open || cfs_open_table_state(cfs_data_opens(d->g), d->ino) & CFS_OPEN_COUNT;
-	if (cfs_ranges_end(d))
+	if (cfs_ranges_reclaim(d))
 		item.open = 1 | CFS_RECLAIM_RANGES;
 	blocks = cfs_cpu_to_le64(cfs_align_up(cfs_dirty_quota_trim(d), CFS_ALLOC_BLOCK) /
 				 CFS_ALLOC_BLOCK);

@@ -200,6 +200,11 @@ void cfs_ranges_abandon(struct cfs_data *d, const char *why)
 		lose_batch(d, -EIO, why);
 }
 
+bool cfs_ranges_reclaim(struct cfs_data *d)
+{
+	return cfs_ranges_end(d) && !d->wb.ranges->doomed;
+}
+
 void cfs_ranges_closed(struct cfs_data *d)
 {
 	if (!d->wb.ranges || cfs_ranges_end(d))

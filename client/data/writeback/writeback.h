@@ -63,6 +63,8 @@ void cfs_ranges_recall(struct cfs_data *d);
 bool cfs_ranges_end(struct cfs_data *d);
 /* The same, and moves those writes to the recovery directory. A flush in progress does that later. */
 void cfs_ranges_abandon(struct cfs_data *d, const char *why);
+/* Ends the leases for a new leader. True: cached writes need a claim, unless they are abandoned. */
+bool cfs_ranges_reclaim(struct cfs_data *d);
 /* The file is not open any more. */
 void cfs_ranges_closed(struct cfs_data *d);
 

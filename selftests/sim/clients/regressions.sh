@@ -52,4 +52,7 @@ simulate --seeds 30 --with small-limits --with files --with strides --with growt
 	--with cut-commits --with doubts --with short-outages
 # Data that the targets have refused is rescued if another mount moves the file away without it.
 simulate --start 110000400 --seeds 60 --with small-limits --with temporary --with long-refusals
+# A mount claims no range lease of its former session from a new leader.
+simulate --seed 120000032 --with small-limits --with files --with strides --with outages \
+	--with failovers --with doubts --with short-outages --with finalize
 done_testing
