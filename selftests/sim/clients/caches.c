@@ -2,6 +2,7 @@
 /* caches.c - see caches.h. */
 #include "selftests/sim/clients/caches.h"
 
+#include <claudefs/wire_shard.h>
 #include <claudefs/wire_volume.h>
 
 #include "selftests/sim/clients/kernel.h"
@@ -25,6 +26,12 @@ static uint64_t look_up(struct cfs_meta *meta, uint64_t dir, const char *name)
 	return cfs_get_le64(reply + offsetof(struct cfs_entry_rep, attr.ino));
 }
 
+/* The kernel has the volume's root, which the directory's shard does not know. */
+static bool is_junction(const struct kernel_inode *dir, const struct dentry *d)
+{
+	return d->ino && cfs_shard_of(d->ino) != cfs_shard_of(dir->ino);
+}
+
 static void audit(struct cfs_meta *meta, const struct mount *mount,
 		  const struct kernel_inode *inode)
 {
@@ -37,7 +44,7 @@ static void audit(struct cfs_meta *meta, const struct mount *mount,
 	    (attr.mode != cached->mode || attr.uid != cached->uid || attr.gid != cached->gid))
 		fail("m%u caches an old mode or owner of inode %" PRIu64, mount->id, inode->ino);
 	for (const struct dentry *d = inode->entries; d; d = d->next)
-		if (now() < d->until_ns && d->name[0] != '.' &&
+		if (now() < d->until_ns && d->name[0] != '.' && !is_junction(inode, d) &&
 		    look_up(meta, inode->ino, d->name) != d->ino)
 			fail("m%u caches %s of directory %" PRIu64 " as inode %" PRIu64
 			     " until %.6f",
