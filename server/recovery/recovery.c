@@ -541,6 +541,11 @@ static bool awaits_sweep(const struct cfs_recovery *r, uint32_t pg)
 	       cfs_map_group_up(r->map, pg) == r->map->pools[cfs_pg_pool(pg)].width;
 }
 
+bool cfs_recovery_is_blocked(const struct cfs_recovery *r)
+{
+	return r->blocked_ns && recovery_now(r) < r->blocked_ns + BLOCKED_NS;
+}
+
 void cfs_recovery_census(const struct cfs_recovery *r, struct cfs_census *ret)
 {
 	const uint64_t now = recovery_now(r);
@@ -573,7 +578,7 @@ void cfs_recovery_census(const struct cfs_recovery *r, struct cfs_census *ret)
 		ret->counts.repairable += g->found.counts.repairable;
 		ret->to_rebuild += is_rebuild(g) ? g->found.counts.repairable : 0;
 	}
-	ret->blocked = ret->counts.repairable && r->blocked_ns && now < r->blocked_ns + BLOCKED_NS;
+	ret->blocked = ret->counts.repairable && cfs_recovery_is_blocked(r);
 }
 
 static enum cfs_object_damage damage_in(const struct group *g, const struct cfs_oid *oid)

@@ -128,6 +128,8 @@ struct cfs_census {
 	uint32_t blocked_target;
 };
 void cfs_recovery_census(const struct cfs_recovery *r, struct cfs_census *ret);
+/* Whether a target has lately had no space for its backfill. */
+bool cfs_recovery_is_blocked(const struct cfs_recovery *r);
 
 enum cfs_object_damage { CFS_DAMAGE_NONE, CFS_DAMAGE_UNREACHABLE, CFS_DAMAGE_LOST };
 /* It knows the objects that damaged.h can list, and groups that are damaged as a whole. */

@@ -109,6 +109,8 @@ else
 	search --start 516775613 --replay
 	# A journal takes the last free segment. The space is written just after a node's return.
 	for seed in 802039 803286; do regression $seed; done
+	# The trash expires for the backfill of a replaced drive.
+	search --start 210000036 --nodes 6
 	search --start "$T_SEED" --seeds "$(long 1000 2000)"
 	search --start "$T_SEED" --seeds 10 --replay
 fi

@@ -228,9 +228,14 @@ static bool awaits_deletions(void)
 	return false;
 }
 
+/* The count of a group waits until a target that has returned has deleted its dead objects. */
 static uint64_t stall_ns(void)
 {
-	return strstr(obstacle, "not finished counting") ? STALL_NS + PURGE_NS : STALL_NS;
+	struct cfs_census census = { 0 };
+
+	if (leader())
+		cfs_recovery_census(leader()->node->cluster.recovery, &census);
+	return census.counting ? STALL_NS + PURGE_NS : STALL_NS;
 }
 
 static void await_rest(void)
