@@ -111,6 +111,8 @@ else
 	for seed in 802039 803286; do regression $seed; done
 	# The trash expires for the backfill of a replaced drive.
 	search --start 210000036 --nodes 6
+	# The tolerance falls with a node's failure, although the log takes no new map.
+	search --start 210000415 --nodes 7
 	search --start "$T_SEED" --seeds "$(long 1000 2000)"
 	search --start "$T_SEED" --seeds 10 --replay
 fi

@@ -66,6 +66,16 @@ static void assess_shards(struct cfs_cluster_node *n, struct cfs_survival *now,
 	}
 }
 
+/* The map still has it as up while the log takes no entries. */
+static bool is_known_down(const struct cfs_cluster_node *n, const struct cfs_survey *survey,
+			  uint32_t index)
+{
+	const struct cfs_target *t = &n->host->map->targets[index];
+
+	return t->up && cfs_roster_target_live(&n->membership->roster, survey->nodes[t->node],
+					       survey->targets[index]) == CFS_LIVE_DOWN;
+}
+
 /* True if other targets are failing than before. */
 static bool find_failing(struct cfs_cluster_node *n)
 {
@@ -75,7 +85,8 @@ static bool find_failing(struct cfs_cluster_node *n)
 	for (uint32_t i = 0; i < n->host->map->n_targets; i++) {
 		const struct cfs_target_report *report = survey->targets[i];
 		const bool fails =
-			report && cfs_le32_to_cpu(report->flags) & CFS_TARGET_REPORT_FAILING;
+			(report && cfs_le32_to_cpu(report->flags) & CFS_TARGET_REPORT_FAILING) ||
+			is_known_down(n, survey, i);
 
 		changed |= fails != n->outlook->failing[i];
 		n->outlook->failing[i] = fails;
