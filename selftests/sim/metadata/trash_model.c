@@ -47,45 +47,62 @@ static bool limit_applies(const struct limit *l, const struct trash_entry *t)
 	return at;
 }
 
-/* The newest entry sets the bounds of its scope. */
-static void set_scope(struct trash_entry *t)
+/* The index of that scope, or `n_scopes`. */
+static unsigned find_scope(const struct trash_entry *t, uint64_t id)
+{
+	unsigned i = 0;
+
+	while (i < t->n_scopes && t->scopes[i].id != id)
+		i++;
+	return i;
+}
+
+/* The newest entry sets the bounds of its scopes. */
+static void set_scopes(struct trash_entry *t)
 {
 	struct volumes *v = &W->volumes;
 	const uint64_t owner = cfs_hash_u64(inode_of(t->ino)->extras.uid + 1);
 
-	t->max_entries = t->max_bytes = UINT64_MAX;
 	for (const struct limit *l = v->limits; l < v->limits + LIMITS_MAX; l++) {
 		v->scopes_unknown |= l->dir && (v->converting || v->reshaped);
 		if (!l->dir || !limit_applies(l, t))
 			continue;
-		t->scope += cfs_hash_u64(cfs_hash_u64(owner + l->dir * 4 + l->kind) + l->id);
-		t->max_entries = cfs_min(t->max_entries, 2 * limit_inodes(l));
-		if (l->usage.limit_bytes)
-			t->max_bytes = cfs_min(t->max_bytes, 2 * l->usage.limit_bytes);
-	}
-	for (struct trash_entry *older = v->trash; older < t; older++) {
-		if (older->scope == t->scope) {
-			older->max_entries = t->max_entries;
-			older->max_bytes = t->max_bytes;
-		}
+		const struct trash_scope scope = {
+			.id = cfs_hash_u64(cfs_hash_u64(owner + l->dir * 4 + l->kind) + l->id),
+			.max_entries = 2 * limit_inodes(l),
+			.max_bytes = l->usage.limit_bytes ? 2 * l->usage.limit_bytes : UINT64_MAX,
+		};
+
+		t->scopes[t->n_scopes++] = scope;
+		for (struct trash_entry *older = v->trash; older < t; older++)
+			if (find_scope(older, scope.id) < older->n_scopes)
+				older->scopes[find_scope(older, scope.id)] = scope;
 	}
 }
 
-/* Whether the entry and the newer ones of its scope may be too much. */
-static bool is_beyond_bound(const struct trash_entry *t)
+/* Whether the entry and the newer ones of the scope may be too much. */
+static bool exceeds_scope(const struct trash_entry *t, const struct trash_scope *scope)
 {
 	uint64_t entries = 0, bytes = 0;
 	bool may_grow = false;
 
 	for (const struct trash_entry *newer = t; newer < W->volumes.trash + W->volumes.n_trash;
 	     newer++) {
-		if (newer->scope != t->scope)
+		if (find_scope(newer, scope->id) == newer->n_scopes)
 			continue;
 		entries++;
 		bytes += newer->bytes;
 		may_grow |= newer->may_grow;
 	}
-	return t->scope && (may_grow || entries > t->max_entries || bytes > t->max_bytes);
+	return may_grow || entries > scope->max_entries || bytes > scope->max_bytes;
+}
+
+static bool is_beyond_bound(const struct trash_entry *t)
+{
+	for (unsigned i = 0; i < t->n_scopes; i++)
+		if (exceeds_scope(t, &t->scopes[i]))
+			return true;
+	return false;
 }
 
 void trash_check_bounds(void)
@@ -124,7 +141,7 @@ void trash_name_lost(struct inode *dir, struct inode *in, unsigned name)
 				      .automatic = in->is_volume && dir->auto_volumes,
 				      .optional = v->reshaped,
 				      .may_grow = true };
-	set_scope(&v->trash[v->n_trash - 1]);
+	set_scopes(&v->trash[v->n_trash - 1]);
 }
 
 /* `trash_seconds` is the shortest time that the volume has had. */

@@ -121,8 +121,11 @@ struct trash_entry {
 	bool optional; /* the model does not know whether the trash was on */
 	bool droppable;
 	uint64_t elapsed_ns;
-	uint64_t scope; /* a hash of its owner and the limits that applied; 0: none did */
-	uint64_t max_entries, max_bytes; /* of the scope */
+	struct trash_scope {
+		uint64_t id; /* a hash of its owner and a limit that applied */
+		uint64_t max_entries, max_bytes;
+	} scopes[LIMITS_MAX];
+	unsigned n_scopes;
 	uint64_t bytes; /* learnt from the state */
 	bool may_grow;
 };
