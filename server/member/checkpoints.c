@@ -127,7 +127,10 @@ void cfs_replica_on_install(void *arg, uint64_t index, const char *from, const v
 		return;
 	}
 	r->restore_bytes = cfs_le64_to_cpu(m.total);
-	cfs_ckpt_restore(r->ckpt, &m, from, cfs_replica_fetch, ckpt_fetched);
+	if (cfs_replica_space_takes(r, r->restore_bytes))
+		cfs_ckpt_restore(r->ckpt, &m, from, cfs_replica_fetch, ckpt_fetched);
+	else
+		ckpt_fetched(r, -ENOSPC, NULL);
 }
 
 void cfs_replica_on_install_aborted(void *arg)

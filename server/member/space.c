@@ -178,8 +178,8 @@ void cfs_replica_space_update(struct cfs_replica *r)
 	sp->last_bytes = cfs_replica_manifest(r, &last) ? 0 : cfs_le64_to_cpu(last.total);
 	sp->reserved_bytes = reservation(sp->last_bytes, sp->used_bytes);
 	cfs_remote_run(&r->journal_target.remote, reserve, &sample);
-	sp->limit_bytes =
-		state_limit(sp->last_bytes, minus(store.room_max_bytes, sample.others_bytes));
+	sp->room_bytes = minus(store.room_max_bytes, sample.others_bytes);
+	sp->limit_bytes = state_limit(sp->last_bytes, sp->room_bytes);
 	sp->scarce = stat.free_bytes < store.journal_bytes + sp->last_bytes;
 	sp->needed_bytes = cfs_max(sp->used_bytes, sp->unfetched_bytes);
 	sp->exhausted = is_exhausted(r, &stat);
@@ -191,6 +191,13 @@ void cfs_replica_space_update(struct cfs_replica *r)
 		minus(store.journal_bytes, store.journals * store.segment_bytes) >
 		cfs_max(stat.total_bytes / IDLE_JOURNAL_PART, sp->used_bytes / SLACK_PART);
 	set_interval(r, &store, stat.free_bytes);
+}
+
+bool cfs_replica_space_takes(struct cfs_replica *r, uint64_t bytes)
+{
+	cfs_replica_space_update(r);
+	return state_limit(bytes, r->space.room_bytes) >=
+	       cfs_min(bytes, (uint64_t)FREE_PAGES_MIN_BYTES);
 }
 
 /* Whether an image of @bytes has more free pages than the voters should store. */

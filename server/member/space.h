@@ -19,6 +19,7 @@ struct cfs_replica_space {
 	uint64_t sampled_ns;
 	uint64_t used_bytes; /* of the state, then */
 	uint64_t reserved_bytes; /* on the journal target, for its checkpoints */
+	uint64_t room_bytes; /* the most that they can get there */
 	uint64_t limit_bytes; /* for those, on this node's journal target */
 	uint64_t unfetched_bytes; /* of a leader's checkpoint that did not fit there; 0: none */
 	uint64_t needed_bytes; /* that, or the used bytes */
@@ -36,7 +37,9 @@ struct cfs_replica_space {
 
 /* Renews the reservation, the state limit and the checkpoint interval. */
 void cfs_replica_space_update(struct cfs_replica *r);
-/* The same if it is due, and starts a checkpoint that returns space. At every Raft step. */
+/* Whether a smaller checkpoint could still replace one of @bytes on the journal target. */
+bool cfs_replica_space_takes(struct cfs_replica *r, uint64_t bytes);
+/* At every Raft step: the update if it is due, and a checkpoint that returns space. */
 void cfs_replica_space_poll(struct cfs_replica *r);
 /* The most used bytes that this node can hold; on a leader, that every voter can. */
 uint64_t cfs_replica_space_limit(const struct cfs_replica *r);

@@ -10,5 +10,6 @@ fill() { tap_from "$T_PROGS/fleet" --fill "$@"; }
 fill --start 2 # drained journal targets
 fill --start 10 # a voter that the state has outgrown
 fill --start 159912120 # a checkpoint falls due just as a fetched one is installed
+fill --start 210000440 --small # a checkpoint that would leave a voter no room for the next
 fill --start "$T_SEED" --seeds "$(long 40 400)"
 done_testing
