@@ -16,6 +16,10 @@ has_lost() { [ "$(lost "$1")" -gt 0 ]; }
 sent() { ip -j -s link show "link$1" | json_print s 's[0]["stats64"]["tx"]["bytes"]'; }
 has_sent() { [ "$(sent "$1")" -ge "$2" ]; }
 carries() { wait_for 60 has_sent "$1" $(($(sent "$1") + (16 << 20))); } # LINK
+# A new connection has only its first path until the server has announced the other.
+all_have_two_paths() {
+	ss -HMniO state established | awk '!/ subflows:[1-9]/ { single = 1 } END { exit single || !NR }'
+}
 verify_until_stopped() { # MOUNT
 	until [ -e "stop-$1" ]; do
 		fio --name="$1" --directory="$1" --size=16m --rw=randwrite --bs=256k --direct=1 --end_fsync=1 \
@@ -34,9 +38,9 @@ for link in 1 2; do
 	writer=$!
 	try "link 1 carries data" carries 1
 	try "link 2 carries data" carries 2
-	try "the mount has MPTCP connections" test -n "$(ss -HMn state established)"
 	[ $link = 2 ] || cluster_mount tcp nomptcp
 	before=$(lost m$link)
+	try "the mount has MPTCP connections, each over both links" wait_for 30 all_have_two_paths
 	links_cut $link
 	try "link $link is cut, and the other carries on" carries $((3 - link))
 	sleep 5
