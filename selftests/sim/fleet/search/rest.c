@@ -146,7 +146,7 @@ static bool is_lasting(const char *problem)
 	if (strstr(problem, "too few nodes are eligible"))
 		return lacks_nodes((uint32_t)strtoul(problem + strlen("shard "), NULL, 10));
 	if (strstr(problem, "lost") || strstr(problem, "unreadable") ||
-	    strstr(problem, "cannot be read"))
+	    strstr(problem, "cannot be read") || strstr(problem, "too many corrupt replicas"))
 		return has_lost(false);
 	return strstr(problem, "the cluster is full");
 }
