@@ -12,6 +12,8 @@
 . "$T_TOP/selftests/lib/shards.sh"
 . "$T_TOP/selftests/lib/shard_client.sh"
 
+take_snapshot() { (cd hard/top/own && setpriv --reuid 1001 --regid 1001 --clear-groups mkdir .snap/s); }
+
 SERVER_LINES="lease_ms = $(slow 3000)"
 shards_five_nodes "copies = 3"
 cluster_mount hard
@@ -20,6 +22,8 @@ mkdir hard/top
 try "a quota" "$T_BIN/claudefs" quota set hard/top --bytes 1M
 volume_on 1 hard/top/v1
 volume_on 2 hard/top/v2
+volume_on 2 hard/top/own
+chown 1001 hard/top/own
 try "shard 1 borrows a slice" fallocate -l 4K hard/top/v1/f
 mkdir -p hard/outer/inner
 "$T_BIN/claudefs" quota set hard/outer/inner --bytes 1M
@@ -44,6 +48,7 @@ try "df answers" bounded df hard/top/v2 hard/top
 try "so does quota get" bounded "$T_BIN/claudefs" quota get hard/top
 try "other files are created" bounded touch hard/top/v2/other hard/top/other
 try "a hard mount's write waits" kill -0 $writer
+fails "a user's snapshot fails, because that shard may hold any amount" "Host is down" take_snapshot
 sleep "$(slow 12)" # as long as a restore would try an action that keeps failing
 try "so does a restore" kill -0 $restore
 
@@ -53,6 +58,7 @@ is $? 0 "it succeeds when the shard is back"
 wait $restore
 try "so does the restore" cmp saved hard/outer/inner/saved
 like "$(fallocate -l 4K hard/top/other 2>&1)" "quota exceeded" "the quota is then used up"
+try "the user's snapshot is taken" take_snapshot
 try "the cluster settles" wait_for 120 nodes_settled
 for name in hard soft; do cluster_umount $name; done
 servers_stop
