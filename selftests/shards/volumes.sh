@@ -69,6 +69,7 @@ try "... takes a snapshot" wait_for 30 compgen -G 'b/top/v/copy/.snap/*'
 refused "same shard" "a clone to another shard" claudefs clone a/top/v/tree a/copy
 refused "another volume" "a clone of a junction's parent" claudefs clone a/top a/copy
 refused "has snapshots" "rm -r of a volume with snapshots" claudefs rm -r a/top/v
+try "the volumes below leave the trash that they have inherited" claudefs trash off a/top/v/w
 refused "another volume" "rm -r above a junction" claudefs rm -r a/top/v/w
 try "rm -r of remote volumes" claudefs rm -r a/top/v/w/{x,sub,}
 is "$(volumes b)" "b/top/v:1 b:0" "... removes them"
