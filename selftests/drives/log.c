@@ -73,6 +73,9 @@ static int load(struct life *l, bool loss_reported)
 	cfs_journal_get_vote(l->journal, &term, &vote);
 	if (term < l->term)
 		life_fail("an acknowledged vote is lost");
+	/* An offline zone may have held entries that the snapshot covers. */
+	if (l->fault.shape->zone == CFS_ZONE_OFFLINE && l->fault.begun)
+		l->kept_index = cfs_max(l->kept_index, snapshot_index + 1);
 	l->loaded_index = 0;
 	l->firm_index = loss_reported ? cfs_min(l->last_index, l->tail_index - 1) : l->last_index;
 	rc = cfs_journal_load(l->journal, loaded, l);

@@ -12,6 +12,8 @@ if in_gate; then
 	tap_from "$T_PROGS/../drives/search" 1 900
 	try "writes that wait for the first flush fail when it does" \
 		"$T_PROGS/../drives/search" 120000079 case 58464
+	try "a block that dies during a start costs no other object of its pack" \
+		"$T_PROGS/../drives/search" 310000143 case 419855
 else
 	tap_from "$T_PROGS/../drives/search" "$T_SEED" 4
 fi

@@ -382,6 +382,14 @@ static int take_record(struct opening *o, struct unsealed *u, const struct cfs_s
 		&o->sc, &id, r, r->type == CFS_REC_TOMB || r->type == CFS_REC_PACK ? r->blocks : 1);
 	int rc = 0;
 
+	/* A block that has failed since the scan must not cost the pack's other objects. */
+	if (!rec && r->type == CFS_REC_PACK && !r->err) {
+		struct cfs_scan_rec damaged = *r;
+
+		damaged.ok = false;
+		damaged.err = o->sc.err;
+		rec = cfs_scan_rec(&o->sc, &id, &damaged, r->blocks);
+	}
 	if (!rec)
 		return 0; /* scan_rest() notices */
 	if (r->type == CFS_REC_OBJECT) {
