@@ -41,6 +41,8 @@ struct cfs_plan_space *cfs_outlook_plan_space(struct cfs_cluster_node *n,
 					      const struct cfs_map *next);
 /* Whether the last plan left data where it should not be, because that target lacks space. */
 bool cfs_outlook_is_blocked(const struct cfs_cluster_node *n, uint32_t *ret_target);
+/* Whether that, or a backfill, waits for space. */
+bool cfs_outlook_rebuild_waits(const struct cfs_cluster_node *n);
 
 const struct cfs_racks *cfs_outlook_racks(struct cfs_cluster_node *n);
 /* Adds `tolerance` to a health report, and appends to its `warnings`. */

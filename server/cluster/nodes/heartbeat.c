@@ -9,7 +9,9 @@
 #include "server/cluster/nodes/fence.h"
 #include "server/cluster/nodes/members_i.h"
 #include "server/cluster/nodes/encryption.h"
+#include "server/cluster/outlook.h"
 #include "server/cluster/s3.h"
+#include "server/leader/budget.h"
 #include "tls/creds.h"
 
 #include <stdio.h>
@@ -367,6 +369,9 @@ static void tick(struct cfs_timer *timer)
 	if (h->node->host->p.storage)
 		return;
 	cfs_membership_tick(h->node->membership);
+	/* Added shards learn this from the view, which is not published without them. */
+	if (cfs_replica_leads(h->node->root) && cfs_outlook_rebuild_waits(h->node))
+		cfs_shard_space_is_awaited(h->node->root->shard);
 	h->node->hooks->tick(h->node->arg);
 }
 

@@ -626,3 +626,8 @@ bool cfs_outlook_is_blocked(const struct cfs_cluster_node *n, uint32_t *ret_targ
 		*ret_target = n->outlook->plan.blocked_target;
 	return n->outlook->plan.blocked;
 }
+
+bool cfs_outlook_rebuild_waits(const struct cfs_cluster_node *n)
+{
+	return n->outlook->plan.blocked || cfs_recovery_is_blocked(n->recovery);
+}

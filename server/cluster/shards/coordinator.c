@@ -9,7 +9,6 @@
 #include "server/meta/history.h"
 #include "server/meta/shards.h"
 #include "server/member/load.h"
-#include "server/recovery/recovery.h"
 #include "server/s3/cluster_key.h"
 
 #include <errno.h>
@@ -285,8 +284,7 @@ static int publish(struct cfs_coordinator *c)
 	view->head.total_bytes = space.total_bytes;
 	view->head.free_bytes = space.free_bytes;
 	view->withheld_bytes = space.withheld_bytes;
-	view->rebuild_waits =
-		cfs_outlook_is_blocked(n, &(uint32_t){ 0 }) || cfs_recovery_is_blocked(n->recovery);
+	view->rebuild_waits = cfs_outlook_rebuild_waits(n);
 	cfs_shard_divide_space(c, view->head.free_bytes);
 	for (uint32_t i = 0; i < c->table.n_shards; i++)
 		view->status[i] = status_of(c, i);

@@ -2,6 +2,7 @@
 /* space.c - statfs is right, only users fill the cluster, and only that expires the trash. */
 #include "search.h"
 
+#include "server/cluster/outlook.h"
 #include "server/leader/shard_i.h"
 #include "server/meta/objects.h"
 #include "server/store/store_i.h"
@@ -258,6 +259,16 @@ static void follow_journals(void)
 	}
 }
 
+/* Whether a writer or a rebuild waits for space, and no recent disturbance may yet return any. */
+static bool space_is_awaited(void)
+{
+	const struct cfs_replica *r = leading_replica(0);
+
+	return r && !r->shard->space_withheld &&
+	       (cfs_clock_boot_ns(r->host->p.clock) < r->shard->space.awaited_until_ns ||
+		cfs_outlook_rebuild_waits(&leader()->node->cluster));
+}
+
 void space_observe(void)
 {
 	const struct space space = space_now();
@@ -296,7 +307,7 @@ void space_observe(void)
 			 now() > seen.may_expire_until_ns,
 		 RARE_TRASH_IN_PASSING_SHORTAGE);
 	if (!trashed || !scarce || !steady || world->bucket || misreads_take_space() ||
-	    now() < seen.spared_until_ns)
+	    now() < seen.spared_until_ns || !space_is_awaited())
 		seen.not_overdue_ns = now();
 	if (now() > seen.not_overdue_ns + EXPIRY_NS)
 		fail("stored data fills the cluster, but its trash does not expire");
