@@ -960,11 +960,14 @@ static void apply_record(struct apply *a)
 /* after an entry: does the state say what the model says? Learns the change counters */
 void compare_inode(struct cfs_meta *m, struct inode *in, uint64_t index)
 {
+	struct cfs_meta_stat st;
 	struct cfs_attr a;
 	int rc = cfs_meta_getattr(m, in->ino, &a);
 
 	if (rc && in->exists)
 		fail("entry %" PRIu64 ": inode %" PRIu64 " is gone", index, in->ino);
+	if (!rc && !in->exists && !a.nlink && !cfs_meta_stat(m, &st) && st.purging)
+		return; /* A session's orphans may take several entries to go. */
 	if (!rc && !in->exists)
 		fail("entry %" PRIu64 ": inode %" PRIu64 " is still there", index, in->ino);
 	if (rc || W->failed)
