@@ -68,7 +68,9 @@ mkdir -p b/loose/dir
 touch b/loose/{1,2,dir/3}
 rm b/loose/1; rm b/loose/2; rm -r b/loose/dir
 claudefs trash restore b/loose >/dev/null
-is "$(find b/loose -type f | wc -l)" 3 "below an existing directory, separate deletions come back"
+is "$(find b/loose -type f)" b/loose/dir/3 "below an existing directory, the last removal comes back"
+claudefs trash restore --since 1h b/loose >/dev/null
+is "$(find b/loose -type f | wc -l)" 3 "and with --since the others"
 
 prepare b/part
 rm -r b/part
