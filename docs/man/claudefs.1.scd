@@ -248,7 +248,7 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	*on* makes a volume keep removed files for _TIME_ (default 7d), space permitting. After *off*,
 	the entries stay until they expire. The other actions apply to what was removed at and below
 	_PATH_, with *--since* only in the last _TIME_, and for users other than root only to their own
-	files. Each action includes the volumes below, except *restore --to* of a directory that exists.
+	files. Each action includes the volumes below.
 
 	*restore* puts a file or tree back as it was removed, with owners, modes and hard links, or with
 	*--to* under a new name. For a directory that exists, it undoes the last removal of its direct

@@ -20,10 +20,17 @@
  *
  * CFS_CONTROL_TRASH_DROP with `restored` drops an entry that has been restored in another way.
  *
- * From format level 6 on, CFS_QUERY_REMOVED_TRASH and CFS_CONTROL_REMOVED_TRASH_DROP list and drop
- * the entries that the volume of a CFS_ROW_JUNCTION has left on its shard. The mount takes `ino` from
- * `removed_root`. ENOENT: none are left. EBUSY: it is still being removed. The root's own entry has
- * no name, and can only be dropped alone (ENOTEMPTY). `keeps_volumes` leaves those and the junctions'.
+ * From format level 6 on, the entries that the volume of a CFS_ROW_JUNCTION has left on its shard
+ * can be used in place. The mount sends the three REMOVED actions to `removed_root`, and
+ * CFS_CONTROL_UNDELETE takes an entry from there to any directory of that shard. ENOENT: none are
+ * left. EBUSY: the volume is still being removed. The root's own entry has no name, and can only be
+ * dropped alone (ENOTEMPTY). The root is restored by a CFS_CONTROL_NEW_VOLUME with `for_clone`, and
+ * a CFS_CONTROL_TRASH_INHERIT with `only_attributes`.
+ *
+ * A *pointer* is a junction's entry that only leads to those entries, because the directory itself
+ * is not in the trash. A drop with `keeps_volumes` turns the named `entry` into a pointer, and
+ * otherwise skips the entries of junctions and of the root. With `follows_volumes`, a list has the
+ * pointers, and the names of other users' junctions in the directories that the caller may read.
  */
 #ifndef CLAUDEFS_WIRE_TRASH_H
 #define CLAUDEFS_WIRE_TRASH_H
@@ -32,14 +39,24 @@
 
 #define CFS_ROW_REPLACED (1u << 16) /* by a rename, so it is no part of a removal */
 #define CFS_ROW_DIR_GONE (1u << 17) /* its directory was removed afterwards */
-#define CFS_ROW_WITHHELD (1u << 18) /* the caller cannot restore it; it has no path or name */
+#define CFS_ROW_WITHHELD (1u << 18) /* the caller cannot restore it; only a junction has a name */
 #define CFS_ROW_JUNCTION (1u << 19) /* an automatic volume, whose root is on another shard */
 #define CFS_ROW_MOVING (1u << 20) /* LOSS: entries of a removed volume are still arriving */
 #define CFS_ROW_AWAITED (1u << 21) /* it was removed with its directory, which has been restored */
+#define CFS_ROW_POINTER (1u << 22) /* a junction that only leads to its volume's entries */
 
 static inline bool cfs_names_removed_volume(uint32_t action)
 {
-	return action == CFS_QUERY_REMOVED_TRASH || action == CFS_CONTROL_REMOVED_TRASH_DROP;
+	return action == CFS_QUERY_REMOVED_TRASH || action == CFS_QUERY_REMOVED_LOSS ||
+	       action == CFS_CONTROL_REMOVED_TRASH_DROP;
+}
+
+/* The removed volume that a CONTROL uses besides its directory, or 0. Any byte order will do. */
+static inline uint64_t cfs_removed_source(uint32_t action, const union cfs_volume_args *args)
+{
+	if (action == CFS_CONTROL_TRASH_INHERIT && args->trash_inherit.only_attributes)
+		return args->trash_inherit.old_root;
+	return action == CFS_CONTROL_UNDELETE ? args->undelete.removed_root : 0;
 }
 
 #endif

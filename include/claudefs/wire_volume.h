@@ -190,9 +190,10 @@ enum cfs_volume_action {
 	CFS_QUERY_MIRROR,
 	CFS_QUERY_MIRROR_DIFF,
 	CFS_QUERY_MIRROR_PATH,
-	CFS_QUERY_TRASH_TREE = 20, /* for these three see wire_trash.h */
+	CFS_QUERY_TRASH_TREE = 20, /* for these four see wire_trash.h */
 	CFS_QUERY_TRASH_LOSS,
 	CFS_QUERY_REMOVED_TRASH,
+	CFS_QUERY_REMOVED_LOSS,
 	CFS_QUERY_SETTINGS = 16, /* of directories */
 	CFS_QUERY_PACKED =
 		48, /* the directories that have CFS_CONTROL_PACK; rows as for SETTINGS */

@@ -115,26 +115,40 @@ struct cfs_trash_args {
 	uint64_t pad1;
 };
 
-/* CFS_QUERY_TRASH_LOSS */
+/* CFS_QUERY_TRASH, CFS_QUERY_TRASH_TREE and CFS_QUERY_REMOVED_TRASH. The flags need level 6. */
+struct cfs_trash_list_args {
+	uint64_t pad0;
+	uint64_t cursor;
+	uint64_t removed_root;
+	uint64_t follows_volumes; /* 1: the caller lists the volume of each CFS_ROW_JUNCTION too */
+	uint64_t only_volumes; /* 1 lists only those rows */
+	uint64_t as_tree; /* 1: a removed volume has the rows of CFS_QUERY_TRASH_TREE */
+};
+
+/* CFS_QUERY_TRASH_LOSS and CFS_QUERY_REMOVED_LOSS */
 struct cfs_trash_loss_args {
 	uint64_t dir;
-	uint64_t pad0[5];
+	uint64_t pad0;
+	uint64_t removed_root;
+	uint64_t pad1[3];
 };
 
 /* CFS_CONTROL_UNDELETE */
 struct cfs_undelete_args {
 	uint64_t entry;
-	uint64_t pad0[4];
+	uint64_t pad0;
+	uint64_t removed_root; /* from level 6: the volume with the entry, in place of `source` */
+	uint64_t pad1[2];
 	uint64_t keep_entry;
 };
 
-/* CFS_CONTROL_TRASH_DROP, and both actions on a removed volume */
+/* CFS_CONTROL_TRASH_DROP and CFS_CONTROL_REMOVED_TRASH_DROP */
 struct cfs_trash_drop_args {
 	uint64_t entry; /* 0: all from the cursor on */
 	uint64_t cursor;
 	uint64_t removed_root;
 	uint64_t keeps_volumes; /* from level 6 */
-	uint64_t only_volumes; /* 1: CFS_QUERY_TRASH lists only CFS_ROW_JUNCTION; from level 6 */
+	uint64_t pad0;
 	uint64_t restored; /* 1: the entry does not count as a loss */
 };
 
@@ -142,7 +156,8 @@ struct cfs_trash_drop_args {
 struct cfs_trash_inherit_args {
 	uint64_t old_root;
 	uint64_t removal; /* of its junction's entry */
-	uint64_t pad0[3];
+	uint64_t pad0[2];
+	uint64_t only_attributes; /* from level 6: the entries stay with the old root */
 	uint64_t any_directory; /* 1: it may have been elsewhere. Confinement clears this */
 };
 
@@ -359,6 +374,7 @@ union cfs_volume_args {
 	struct cfs_schedule_args schedule;
 	struct cfs_remove_args remove;
 	struct cfs_trash_args trash;
+	struct cfs_trash_list_args trash_list;
 	struct cfs_trash_loss_args trash_loss;
 	struct cfs_undelete_args undelete;
 	struct cfs_trash_drop_args trash_drop;

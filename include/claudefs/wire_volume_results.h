@@ -156,6 +156,7 @@ struct cfs_trash_entry_info {
 	union {
 		uint64_t size;
 		uint64_t junction_root; /* with CFS_ROW_JUNCTION */
+		uint64_t created_ns; /* otherwise, in a tree that follows volumes */
 	};
 	uint64_t deleted_ns;
 };

@@ -35,9 +35,10 @@ claudefs trash on all/tenants/red
 volume_on 2 all/tenants/red/jobs/one
 echo result >red/jobs/one/file
 rm -r red/jobs/one
-fails "it cannot restore a volume to another directory" "in its old directory" \
-	claudefs trash restore red/jobs/one --to red/other/one
-try "but in place" claudefs trash restore red/jobs/one
+try "it restores a volume to another directory" claudefs trash restore red/jobs/one --to red/other/two
+rm -r red/other/two
+try "and in place" claudefs trash restore red/other/two
+mv red/other/two red/jobs/one
 rm -r red/jobs/one
 try "an unconfined client can" claudefs trash restore all/tenants/red/jobs/one --to all/tenants/red/other/one
 is "$(<red/other/one/file)" result "... with the files"

@@ -63,6 +63,32 @@ for user in b/scratch/on{0,1}; do
 	fi
 done
 
+job=b/scratch/again/job
+volume_for 1001 b/scratch/again 1
+for shards in "1 2" "2 1" "2 2" "2 0"; do
+	volume_for 1001 $job "${shards% *}"
+	make_tree $job
+	truncate -s 20M $job/sparse
+	chown -hR 1001:1001 $job
+	expected=$(describe $job)
+	rm -r $job
+	volume_for 1001 $job "${shards#* }"
+	try "shards $shards: a restore into a job that was made again" as 1001 claudefs trash restore $job
+	is "$(describe $job) $(find b/scratch -maxdepth 1 -name ".*")" "$expected " \
+		"is complete, and leaves nothing else"
+	is "$(total trash_entries b/scratch/again) $(stat -c %b $job/sparse)" "1 0" \
+		"the trash keeps only the old directory, and holes stay"
+	rm -r $job
+	claudefs trash empty b/scratch/again >/dev/null
+done
+volume_for 1001 $job 2
+touch $job/{early,late}
+rm $job/early
+rm -r $job
+claudefs trash restore $job >/dev/null
+mv $job $job.new
+like "$(claudefs trash ls b/scratch/again)" "$job/early$" "what a restore leaves keeps its old path"
+
 volume_for 1001 b/scratch/large 1
 volume_for 1001 b/scratch/large/job 1
 as 1001 touch b/scratch/large/job/{1..1100}

@@ -70,4 +70,32 @@ mkdir $ANN/job1/.snap/last
 rm $ANN/job1/kept
 claudefs trash empty $ANN >/dev/null
 try "a snapshot keeps only what was not yet in the trash" wait_for 30 total_is snapshot_bytes $MIB
+
+BOB=b/scratch/bob
+in_trash() { # UID
+	as "$1" claudefs trash ls --json $BOB | json "' '.join(sorted(e['path'][14:] for e in j['entries']))"
+}
+volume_for 1002 $BOB 1
+for shard in 1 2; do
+	volume_for 1002 $BOB/job $shard
+	install -o 1003 /dev/null $BOB/job/guest
+	rm -r $BOB/job
+	is "$(in_trash 1003)" job/guest "shard $shard: a user sees his file in another's removed job"
+	as 1002 claudefs trash empty $BOB >/dev/null
+	is "$(in_trash 0) $(total trash_entries $BOB)" "job/guest 1" "it alone stays when the owner empties"
+	as 1003 claudefs trash empty $BOB >/dev/null
+	is "$(in_trash 0)$(total trash_entries $BOB)" 0 "the user can delete it"
+
+	for remove in "rm -r" "claudefs rm -r"; do
+		volume_for 1002 $BOB/job $shard
+		echo old | tee $BOB/job/{old,new} >/dev/null
+		rm $BOB/job/old
+		claudefs trash off $BOB >/dev/null
+		# shellcheck disable=SC2086 # the command has several words
+		try "shard $shard: $remove of a job with entries, after trash off" $remove $BOB/job
+		is "$(in_trash 0) $(total trash_entries $BOB)" "job/old 1" "its entries stay, and no others"
+		claudefs trash on $BOB >/dev/null
+		claudefs trash empty $BOB >/dev/null
+	done
+done
 commands_end

@@ -191,10 +191,18 @@ static uint32_t admit_volume(struct scope *scope)
 	if (r->opcode == CFS_OP_QUERY && r->len >= sizeof(struct cfs_volume_req) &&
 	    shows_outside_usage(scope))
 		return EACCES;
-	if (r->len >= sizeof(struct cfs_volume_req) &&
-	    cfs_names_removed_volume(
-		    cfs_get_le32(r->body + offsetof(struct cfs_volume_req, action))))
-		return cfs_subtree_had_volume(&scope->tree, cfs_get_le64(r->body)) ? 0 : EACCES;
+	if (r->len < sizeof(struct cfs_volume_req))
+		return admit_inode(scope, 0);
+	struct cfs_volume_req req;
+
+	memcpy(&req, r->body, sizeof(req));
+	const uint32_t action = cfs_le32_to_cpu(req.action);
+	const uint64_t removed = cfs_le64_to_cpu(cfs_removed_source(action, &req.args));
+
+	if (cfs_names_removed_volume(action))
+		return cfs_subtree_had_volume(&scope->tree, cfs_le64_to_cpu(req.ino)) ? 0 : EACCES;
+	if (removed && !cfs_subtree_had_volume(&scope->tree, removed))
+		return EACCES;
 	return admit_inode(scope, 0);
 }
 

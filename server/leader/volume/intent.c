@@ -125,15 +125,16 @@ uint32_t intent_begin(struct cfs_shard *s, struct shard_op *op,
 	const uint32_t quotas_at = (uint32_t)sizeof(plan->seed) + plan->place.path_len;
 	const uint32_t acl_at = quotas_at + plan->quotas.n * (uint32_t)sizeof(cfs_le64);
 	const uint64_t subject = creates ? cfs_junction_place_digest(&plan->place) : plan->root;
-	const struct cfs_junction_msg msg = { .kind = plan->kind,
-					      .shard = plan->shard,
-					      .life = plan->life,
-					      .root = plan->root,
-					      .dir = plan->place.dir,
-					      .request = plan->limit_inodes,
-					      .value = creates ? plan->limit_bytes :
-								 plan->trash_seconds,
-					      .tail_len = creates ? acl_at + plan->acl_len : 0 };
+	const struct cfs_junction_msg msg = {
+		.kind = plan->kind,
+		.shard = plan->shard,
+		.life = plan->life,
+		.root = plan->root,
+		.dir = plan->place.dir,
+		.request = creates ? plan->limit_inodes : plan->trash_is_off,
+		.value = creates ? plan->limit_bytes : plan->trash_seconds,
+		.tail_len = creates ? acl_at + plan->acl_len : 0
+	};
 	const uint32_t status = admit(s, plan->shard, subject);
 	struct shard_intent *intent = status ? NULL : intent_new(s, &msg, wait_ns);
 

@@ -4,6 +4,7 @@
  * deposed leader cannot grant one. Whatever cannot be handled now is dropped: the sender repeats it.
  */
 #include "server/meta/shards.h"
+#include "server/meta/volume/trash.h"
 #include "server/leader/admit/slices.h"
 #include "server/leader/volume/junction.h"
 
@@ -26,7 +27,8 @@ static void reply(struct cfs_shard *s, const struct cfs_junction_msg *request, u
 
 	if (!status && request->kind == CFS_JUNCTION_SEAL &&
 	    !cfs_meta_getattr(s->p.meta, root, &attr))
-		msg.dir = cfs_le32_to_cpu(attr.uid) + 1ull;
+		msg.dir = (cfs_le32_to_cpu(attr.uid) + 1ull) |
+			  (cfs_meta_trash_outlives(s->p.meta, root) ? CFS_SEAL_LEAVES_TRASH : 0);
 	if (!status && request->kind == CFS_JUNCTION_ADOPT) {
 		if (cfs_meta_next_end(s->p.meta, CFS_SIDE_ANCHOR, parent, root, &anchor) ||
 		    anchor.root != root)

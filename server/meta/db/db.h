@@ -62,7 +62,7 @@ struct cfs_tx {
 	uint16_t removal; /* of an UNLINK (wire_trash.h) */
 	bool replaces; /* a rename removes its target */
 	uint64_t remote_root; /* a mkdir or rmdir is that of the junction to it; or 0 */
-	uint64_t remote_owner; /* of that root at an rmdir: its uid plus one, or 0 */
+	uint64_t remote_owner; /* at an rmdir, the `dir` of that root's seal (junction/message.h) */
 	uint64_t unnamed_since; /* no snapshot from this epoch on has the inode that is freed; or 0 */
 	bool makes_volume; /* a mkdir of volume/create.c */
 };

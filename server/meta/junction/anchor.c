@@ -250,7 +250,9 @@ static int seal(struct request *r)
 	if (rc)
 		return rc;
 	set_seal(r, r->msg.id);
-	return cfs_ms_level_3(r->t) ? cfs_ms_trash_seal(r->t, r->root.ino, r->msg.value) : 0;
+	return cfs_ms_level_3(r->t) ?
+		       cfs_ms_trash_seal(r->t, r->root.ino, r->msg.value, r->msg.request) :
+		       0;
 }
 
 static int adopt(struct request *r)

@@ -17,8 +17,12 @@ enum cfs_junction_kind : uint32_t {
 	/* From the parent; logged as CFS_LOG_ANCHOR. */
 	CFS_JUNCTION_CREATE =
 		1, /* tail: cfs_root_seed; `value` bytes and `request` inodes limit it */
-	CFS_JUNCTION_SEAL, /* `value`: seconds that the volume's trash may outlive it; level 3 */
-	/* A seal's reply and decision have the uid of the root plus one in `dir`, or 0. */
+	/*
+	 * `value`: seconds that the volume's trash may outlive it. `request`: the parent's trash is
+	 * off. In `dir`, the reply and the decision have the root's uid plus one, and perhaps
+	 * CFS_SEAL_LEAVES_TRASH.
+	 */
+	CFS_JUNCTION_SEAL,
 	CFS_JUNCTION_ADOPT, /* the reply has the stored `dir`, and the path as its tail */
 	CFS_JUNCTION_ABORT,
 	CFS_JUNCTION_RELEASE,

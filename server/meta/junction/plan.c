@@ -188,6 +188,7 @@ static int plan_control(struct cfs_tx *t, const uint8_t *body, uint32_t len,
 static int plan_seal(struct cfs_tx *t, uint64_t dir, const char *name, uint32_t len,
 		     struct cfs_junction_plan *plan)
 {
+	struct cfs_trash_host host = {};
 	struct cfs_junction junction;
 	struct cfs_inode in;
 	struct cfs_dent d;
@@ -206,8 +207,10 @@ static int plan_seal(struct cfs_tx *t, uint64_t dir, const char *name, uint32_t 
 					    .life = junction.life,
 					    .root = in.size };
 	if (!rc)
-		rc = cfs_ms_trash_keeps_volumes(t, dir, &plan->trash_seconds);
-	plan->digest += plan->trash_seconds;
+		rc = cfs_ms_trash_host_of(t, dir, &host);
+	plan->trash_seconds = host.seconds;
+	plan->trash_is_off = host.is_off;
+	plan->digest += host.is_off ? -host.seconds : host.seconds;
 	return rc;
 }
 

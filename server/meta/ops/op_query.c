@@ -312,26 +312,9 @@ static int packed_row(struct listing *l, uint64_t *cursor, struct cfs_volume_row
 	return rc ?: locate(l, *cursor) ?: note_inherited(l, *cursor, row);
 }
 
-static int describe_own_entry(struct listing *l, uint64_t id, const struct cfs_trash_entry *entry,
-			      struct cfs_volume_row *row)
-{
-	struct cfs_trash_item item = { l->top.volume, id, .entry = *entry };
-	const struct cfs_meta_caller *caller = &l->call->caller;
-	int rc = caller->privileged ? 0 : cfs_ms_trash_visible(l->t, caller, l->top.ino, entry);
-
-	if (!rc && S_ISDIR(entry->mode))
-		rc = cfs_ms_trash_load(l->t, &item);
-	if (!rc && item.info.root) {
-		row->flags |= cfs_cpu_to_le32(CFS_ROW_JUNCTION);
-		row->info.trash_entry.junction_root = cfs_cpu_to_le64(item.info.root);
-	}
-	return rc;
-}
-
 static int trash_row(struct listing *l, uint64_t *cursor, struct cfs_volume_row *row)
 {
-	const struct cfs_meta_caller *caller = &l->call->caller;
-	const bool only_volumes = l->call->args.trash_drop.only_volumes == 1;
+	const bool only_volumes = l->call->args.trash_list.only_volumes == 1;
 	struct cfs_trash_entry e;
 	int rc = cfs_ms_trash_next(l->t, l->top.volume, cursor, &e, &l->name);
 
@@ -347,13 +330,12 @@ static int trash_row(struct listing *l, uint64_t *cursor, struct cfs_volume_row 
 					.gid = cfs_cpu_to_le32((uint32_t)e.gid),
 					.mode = cfs_cpu_to_le32((uint32_t)e.mode),
 					.flags = cfs_cpu_to_le32(e.link ? CFS_ROW_LINK : 0) };
-	if (l->call->action == CFS_QUERY_TRASH_TREE)
-		rc = cfs_ms_trash_describe(l->t, caller, &l->top, &e, row);
-	else
-		rc = describe_own_entry(l, *cursor, &e, row);
-	if (!rc && only_volumes && !(cfs_le32_to_cpu(row->flags) & CFS_ROW_JUNCTION))
+	rc = cfs_ms_trash_describe(l->t, l->call, &l->top, &e, row);
+	const bool is_junction = cfs_le32_to_cpu(row->flags) & CFS_ROW_JUNCTION;
+
+	if (!rc && only_volumes && !is_junction)
 		return EAGAIN;
-	if (cfs_le32_to_cpu(row->flags) & CFS_ROW_WITHHELD)
+	if (cfs_le32_to_cpu(row->flags) & CFS_ROW_WITHHELD && !is_junction)
 		l->name.len = 0;
 	else if (!rc)
 		rc = cfs_ms_dir_path(l->t, l->top.ino, e.dir, NULL, &l->path);
@@ -563,7 +545,7 @@ static int answer(struct cfs_tx *t, struct cfs_volume_call call, struct cfs_ms_o
 		[CFS_QUERY_JUNCTIONS] = junction_row,  [CFS_QUERY_TRASH_TREE] = trash_row,
 		[CFS_QUERY_TRASH_LOSS] = loss_row,     [CFS_QUERY_SETTINGS] = settings_row,
 		[CFS_QUERY_PACKED] = packed_row,       [CFS_QUERY_SUBVOLUMES] = subvolume_row,
-		[CFS_QUERY_REMOVED_TRASH] = trash_row,
+		[CFS_QUERY_REMOVED_TRASH] = trash_row, [CFS_QUERY_REMOVED_LOSS] = loss_row,
 	};
 	struct listing l = { .t = t, .call = &call };
 	struct cfs_view view;

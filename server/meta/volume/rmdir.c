@@ -36,12 +36,10 @@ int cfs_ms_may_end(struct cfs_tx *t, const struct cfs_inode *dir, bool keeps_tra
 
 int cfs_ms_may_rmdir(struct cfs_tx *t, const struct cfs_inode *dir)
 {
-	uint64_t seconds = 0;
-	const int rc = dir->flags & CFS_IF_VOLUME ?
-			       cfs_ms_trash_keeps_volumes(t, dir->parent, &seconds) :
-			       0;
+	struct cfs_trash_host host = {};
+	const int rc = dir->flags & CFS_IF_VOLUME ? cfs_ms_trash_host_of(t, dir->parent, &host) : 0;
 
-	return rc ? rc : cfs_ms_may_end(t, dir, seconds);
+	return rc ? rc : cfs_ms_may_end(t, dir, host.seconds);
 }
 
 int cfs_ms_dir_removed(struct cfs_tx *t, struct cfs_inode *dir)

@@ -221,20 +221,27 @@ int cfs_ms_trash_insert(struct cfs_tx *t, uint64_t volume, const struct cfs_inod
 int cfs_ms_trash_add(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inode *in,
 		     const char *name, uint32_t len)
 {
+	const bool leaves_entries =
+		t->remote_owner & CFS_SEAL_LEAVES_TRASH && t->m->st.level >= CFS_LEVEL_6;
+	struct cfs_trash_item item;
 	struct cfs_volume volume;
 	struct cfs_tail tail;
 	uint64_t root, id;
 	int rc;
 
-	if (!cfs_ms_volumes(t)->trash_volumes || t->bypasses_trash)
+	if ((!cfs_ms_volumes(t)->trash_volumes && !leaves_entries) || t->bypasses_trash)
 		return 0;
 	rc = cfs_ms_trash_of(t, dir->volume, &root);
 	if (!rc)
 		rc = cfs_ms_volume_get(t, root, &volume);
-	if (rc || !volume.trash_on)
+	if (rc || (!volume.trash_on && !leaves_entries))
 		return cfs_ms_optional(rc);
 	cfs_ms_tail_set(&tail, name, len);
-	return cfs_ms_trash_insert(t, root, dir, in, &tail, &id);
+	rc = cfs_ms_trash_insert(t, root, dir, in, &tail, &id);
+	if (rc || volume.trash_on)
+		return rc;
+	rc = cfs_ms_required(cfs_ms_trash_first(t, root, id, &item));
+	return rc ?: cfs_ms_trash_unlist(t, &item, false);
 }
 
 /* ---- changing ---- */
@@ -356,12 +363,22 @@ static int note_loss(struct cfs_tx *t, const struct cfs_trash_item *item)
 	struct cfs_key k;
 	int rc = cfs_ms_inode_get_any(t, item->entry.dir, &dir);
 
-	if (rc || item->info.flags & CFS_TRASH_REPLACED)
+	if (rc || item->info.flags & (CFS_TRASH_REPLACED | CFS_TRASH_POINTER))
 		return cfs_ms_optional(rc);
 	cfs_key_u64(&k, CFS_KEY_TRASH_LOSS, dir.ino);
 	rc = cfs_ms_optional(cfs_ms_words_at(t, &k, &known, sizeof(known), NULL));
 	return rc || known.index > loss.index ? rc :
 						cfs_ms_words_put(t, &k, &loss, sizeof(loss), NULL);
+}
+
+int cfs_ms_trash_unlist(struct cfs_tx *t, struct cfs_trash_item *item, bool lost)
+{
+	const int rc = lost ? note_loss(t, item) : 0;
+
+	item->info.flags |= CFS_TRASH_POINTER;
+	return rc    ?:
+		       cfs_ms_put_pair(t, CFS_KEY_TRASH_INFO, item->entry.uid, item->id,
+				       &item->info, sizeof(item->info), nullptr);
 }
 
 /* Entries and snapshots share their ids, so no snapshot after the entry @id has the inode. */

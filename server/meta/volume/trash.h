@@ -22,6 +22,9 @@
 #define CFS_TRASH_SCOPES_MAX 8u /* the innermost quotas that bound an entry */
 #define CFS_TRASH_NOTICE_NS (86400 * CFS_NSEC_PER_SEC) /* early expiry is reported this long */
 
+/* With a sealed root's owner, this tells the junction's shard of cfs_meta_trash_outlives(). */
+constexpr uint64_t CFS_SEAL_LEAVES_TRASH = 1ull << 63;
+
 enum cfs_trash_cause { CFS_TRASH_SPACE, CFS_TRASH_QUOTA, CFS_TRASH_CAUSES };
 
 struct cfs_trash_state {
@@ -38,6 +41,7 @@ enum cfs_trash_flag {
 	CFS_TRASH_REPLACED = 1, /* by a rename */
 	CFS_TRASH_SHARED = 2, /* every member of its directory's group could have removed it */
 	CFS_TRASH_AUTOMATIC = 4, /* the root of an automatic volume, or the junction to one */
+	CFS_TRASH_POINTER = 8, /* see wire_trash.h; from level 6 */
 };
 
 struct cfs_trash_info {
@@ -78,6 +82,8 @@ struct cfs_trash_removed {
 /* ---- for the leader, from level 3 on. Errors count as "none" ---- */
 
 struct cfs_trash_state cfs_meta_trash_state(struct cfs_meta *m);
+/* Whether a sealed root will leave entries behind. */
+bool cfs_meta_trash_outlives(struct cfs_meta *m, uint64_t root);
 /* Whether CFS_STEP_TRASH_UPKEEP has work. */
 bool cfs_meta_trash_needs_upkeep(struct cfs_meta *m);
 /* The first owner at or after *uid that has entries. */

@@ -28,6 +28,8 @@ int cfs_ms_trash_insert(struct cfs_tx *t, uint64_t volume, const struct cfs_inod
 int cfs_ms_trash_move(struct cfs_tx *t, struct cfs_trash_item *item, uint64_t volume);
 /* Makes the item a removed link to the live inode @in. */
 int cfs_ms_trash_relink(struct cfs_tx *t, struct cfs_trash_item *item, const struct cfs_inode *in);
+/* Makes a junction's item a pointer. @lost is as below. */
+int cfs_ms_trash_unlist(struct cfs_tx *t, struct cfs_trash_item *item, bool lost);
 /* The first leaves the inode alone. @lost: a restore of its directory has to report it. */
 int cfs_ms_trash_remove(struct cfs_tx *t, const struct cfs_trash_item *item);
 int cfs_ms_trash_drop(struct cfs_tx *t, const struct cfs_trash_item *item, bool lost);
@@ -78,8 +80,8 @@ bool cfs_ms_trash_restores_volume(struct cfs_tx *t, struct cfs_volume_call *call
 /* The directory whose trash a request lists or empties, which may be a removed root (wire_trash.h). */
 int cfs_ms_trash_top(struct cfs_tx *t, const struct cfs_volume_call *call,
 		     struct cfs_inode *ret_top);
-/* Completes a row of CFS_QUERY_TRASH_TREE. ENOENT: the caller is not to see it. */
-int cfs_ms_trash_describe(struct cfs_tx *t, const struct cfs_meta_caller *caller,
+/* Completes an entry's row. ENOENT: the caller is not to see it. */
+int cfs_ms_trash_describe(struct cfs_tx *t, const struct cfs_volume_call *call,
 			  const struct cfs_inode *top, const struct cfs_trash_entry *entry,
 			  struct cfs_volume_row *row);
 int cfs_ms_trash_loss_row(struct cfs_tx *t, const struct cfs_volume_call *call,
@@ -87,12 +89,17 @@ int cfs_ms_trash_loss_row(struct cfs_tx *t, const struct cfs_volume_call *call,
 
 /* ---- trash_volume.c ---- */
 
-/* How long @dir keeps the trash of a volume that is removed from it; 0: it does not. */
-int cfs_ms_trash_keeps_volumes(struct cfs_tx *t, uint64_t dir, uint64_t *ret_seconds);
+/* What a directory does with the trash of a volume that is removed from it. */
+struct cfs_trash_host {
+	uint64_t volume;
+	uint64_t seconds; /* of retention; 0: it does not keep that trash */
+	bool is_off; /* the removed directory itself gets no entry */
+};
+int cfs_ms_trash_host_of(struct cfs_tx *t, uint64_t dir, struct cfs_trash_host *ret);
 /* 0 if entries are moving into the volume, else ENOENT. */
 int cfs_ms_trash_is_host(struct cfs_tx *t, uint64_t volume);
 /* With the seal of an anchored root: how long its trash will outlive it; and reads that. */
-int cfs_ms_trash_seal(struct cfs_tx *t, uint64_t root, uint64_t seconds);
+int cfs_ms_trash_seal(struct cfs_tx *t, uint64_t root, uint64_t seconds, bool host_is_off);
 int cfs_ms_trash_removed_get(struct cfs_tx *t, uint64_t root, struct cfs_trash_removed *ret);
 /* After the volume has ended, and before its root is unlinked. */
 int cfs_ms_trash_bequeath(struct cfs_tx *t, struct cfs_inode *root);

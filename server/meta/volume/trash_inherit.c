@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* trash_inherit.c - restores a removed anchored volume: a new root takes over its trash. */
+/* trash_inherit.c - restores a removed anchored volume: a new root takes its place. */
 #include "server/meta/volume/slices_i.h"
 #include "server/meta/volume/trash_i.h"
 
@@ -37,6 +37,11 @@ static int may_succeed(struct cfs_tx *t, const struct cfs_volume_call *call,
 	return is_sibling(t, heir->ino, old->ino);
 }
 
+static bool takes_only_attributes(const struct cfs_tx *t, const struct cfs_volume_call *call)
+{
+	return call->args.trash_inherit.only_attributes && t->m->st.level >= CFS_LEVEL_6;
+}
+
 static int may_inherit(struct cfs_tx *t, const struct cfs_volume_call *call,
 		       const struct cfs_inode *heir, const struct cfs_inode *old)
 {
@@ -47,6 +52,8 @@ static int may_inherit(struct cfs_tx *t, const struct cfs_volume_call *call,
 		return rc ? rc : EBUSY;
 	if (!caller->privileged && (caller->uid != old->uid || caller->uid != heir->uid))
 		return EPERM;
+	if (takes_only_attributes(t, call))
+		return heir->volume == heir->ino && !heir->size ? 0 : EEXIST;
 	return cfs_ms_is_anchored(heir) && !heir->size ? may_succeed(t, call, heir, old) : EEXIST;
 }
 
@@ -56,6 +63,8 @@ static int inherit_attributes(struct cfs_tx *t, const struct cfs_inode *old, str
 
 	if (t->m->st.level >= CFS_LEVEL_5 && old->flags & CFS_IF_AUTO_VOLUMES)
 		heir->flags = (heir->flags & ~CFS_IF_AUTOMATIC) | (old->flags & CFS_IF_AUTOMATIC);
+	if (t->m->st.level >= CFS_LEVEL_6)
+		heir->mtime = old->mtime;
 	cfs_ms_inode_touch(t, heir);
 	return rc < 0 ? rc : cfs_ms_inode_put(t, heir);
 }
@@ -101,6 +110,12 @@ int cfs_ms_control_trash_inherit(struct cfs_tx *t, const struct cfs_volume_call 
 		rc = cfs_ms_trash_first(t, old.ino, removed.entry, &item);
 	if (!rc)
 		rc = may_inherit(t, call, dir, &old);
+	if (!rc && takes_only_attributes(t, call)) {
+		rc = inherit_attributes(t, &old, dir);
+		return rc    ?:
+			       cfs_ms_trash_note_restored(t, old.ino,
+							  call->args.trash_inherit.removal);
+	}
 	if (!rc)
 		rc = cfs_ms_optional(cfs_ms_words_get(t, CFS_KEY_TRASH_LOSS, old.ino, &loss,
 						      sizeof(loss), NULL));

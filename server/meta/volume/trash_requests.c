@@ -83,11 +83,27 @@ static int may_restore(struct cfs_tx *t, const struct cfs_meta_caller *caller, u
 	return rc == ENOENT ? EPERM : rc;
 }
 
+static int removed_top(struct cfs_tx *t, uint64_t root, struct cfs_inode *ret_top)
+{
+	struct cfs_trash_removed removed;
+	const int rc = cfs_shard_of(root) == t->m->shard ?
+			       cfs_ms_trash_removed_get(t, root, &removed) :
+			       EXDEV;
+
+	if (rc || removed.host || !removed.entry)
+		return rc ?: removed.host ? ENOENT : EBUSY;
+	*ret_top = (struct cfs_inode){ .ino = root, .volume = root, .mode = S_IFDIR };
+	return 0;
+}
+
 int cfs_ms_trash_lookup(struct cfs_tx *t, const struct cfs_volume_call *call, uint64_t id,
 			struct cfs_trash_item *ret)
 {
+	const uint64_t removed_root = cfs_removed_source(call->action, &call->args);
 	struct cfs_inode top;
-	int rc = cfs_ms_live_dir(t, call->source ? call->source : call->ino, &top);
+	int rc = removed_root && t->m->st.level >= CFS_LEVEL_6 ?
+			 removed_top(t, removed_root, &top) :
+			 cfs_ms_live_dir(t, call->source ? call->source : call->ino, &top);
 
 	if (!rc)
 		rc = cfs_ms_trash_first(t, top.volume, id, ret);
@@ -129,54 +145,96 @@ bool cfs_ms_trash_restores_volume(struct cfs_tx *t, struct cfs_volume_call *call
 
 /* ---- listing ---- */
 
+static bool lists_tree(const struct cfs_volume_call *call)
+{
+	return call->action == CFS_QUERY_TRASH_TREE ||
+	       (call->action == CFS_QUERY_REMOVED_TRASH && call->args.trash_list.as_tree == 1);
+}
+
 int cfs_ms_trash_top(struct cfs_tx *t, const struct cfs_volume_call *call,
 		     struct cfs_inode *ret_top)
 {
-	struct cfs_trash_removed removed;
-
 	if (!cfs_names_removed_volume(call->action))
 		return cfs_ms_live_dir(t, call->ino, ret_top);
 	if (t->m->st.level < CFS_LEVEL_6)
 		return EINVAL;
-	const int rc = cfs_ms_trash_removed_get(t, call->ino, &removed);
+	/* A restore needs all entries, also those that are still arriving from nested volumes. */
+	const int rc = lists_tree(call) ? cfs_ms_trash_is_host(t, call->ino) : ENOENT;
 
-	if (rc || removed.host || !removed.entry)
-		return rc ?: removed.host ? ENOENT : EBUSY;
-	*ret_top = (struct cfs_inode){ .ino = call->ino, .volume = call->ino, .mode = S_IFDIR };
-	return 0;
+	return rc == ENOENT ? removed_top(t, call->ino, ret_top) : rc ?: EBUSY;
 }
 
-int cfs_ms_trash_describe(struct cfs_tx *t, const struct cfs_meta_caller *caller,
+/* As may_restore(), for a list of the caller's own entries. The row's path checks the place. */
+static int may_list(struct cfs_tx *t, const struct cfs_meta_caller *caller, uint64_t top,
+		    const struct cfs_trash_item *item)
+{
+	if (caller->privileged)
+		return 0;
+	if (caller->uid == item->entry.uid)
+		return cfs_ms_could_reach(t, caller, top, item->entry.dir);
+	return item->info.root ? cfs_ms_could_reach(t, caller, top, item->entry.dir) ?: EPERM :
+				 ENOENT;
+}
+
+/* Another user's volume may have entries of the caller, who could have seen its name. */
+static bool may_follow(struct cfs_tx *t, const struct cfs_meta_caller *caller,
+		       const struct cfs_trash_item *item)
+{
+	struct cfs_inode dir;
+	const int rc = cfs_ms_inode_get_any(t, item->entry.dir, &dir);
+
+	return rc ? rc == ENOENT : !cfs_ms_permit(t, caller, &dir, R_OK);
+}
+
+static uint32_t describe_removal(struct cfs_tx *t, const struct cfs_trash_item *item, bool withheld,
+				 bool follows, struct cfs_trash_entry_info *info)
+{
+	const uint32_t flags = item->info.flags & CFS_TRASH_REPLACED ? CFS_ROW_REPLACED : 0;
+	struct cfs_inode in;
+
+	info->removal = cfs_cpu_to_le64(item->info.removal);
+	info->deleted_index = cfs_cpu_to_le64(item->info.index);
+	if (withheld)
+		return flags;
+	if (!cfs_ms_inode_get_any(t, item->entry.ino, &in)) {
+		info->created_index = cfs_cpu_to_le64(in.gen);
+		if (follows)
+			info->created_ns = cfs_cpu_to_le64(cfs_ts_ns(in.btime));
+	}
+	return flags | (is_gone(t, item->entry.dir) ? 0 : CFS_ROW_DIR_GONE) |
+	       (cfs_ms_trash_awaits_restore(t, item) ? 0 : CFS_ROW_AWAITED);
+}
+
+int cfs_ms_trash_describe(struct cfs_tx *t, const struct cfs_volume_call *call,
 			  const struct cfs_inode *top, const struct cfs_trash_entry *entry,
 			  struct cfs_volume_row *row)
 {
-	struct cfs_trash_item item = { top->volume, cfs_le64_to_cpu(row->info.trash_entry.id),
-				       .entry = *entry };
-	struct cfs_inode in;
-	uint32_t flags;
-	int rc = cfs_ms_trash_load(t, &item);
+	struct cfs_trash_entry_info *info = &row->info.trash_entry;
+	struct cfs_trash_item item = { top->volume, cfs_le64_to_cpu(info->id), .entry = *entry };
+	const bool follows =
+		call->args.trash_list.follows_volumes == 1 && t->m->st.level >= CFS_LEVEL_6;
+	const bool tree = lists_tree(call);
+	int rc = tree || S_ISDIR(entry->mode) ? cfs_ms_trash_load(t, &item) : 0;
 
 	if (!rc)
-		rc = may_restore(t, caller, top->ino, &item);
+		rc = (tree ? may_restore : may_list)(t, &call->caller, top->ino, &item);
 	if (rc && rc != EPERM)
 		return rc;
-	flags = item.info.flags & CFS_TRASH_REPLACED ? CFS_ROW_REPLACED : 0;
-	if (rc) {
-		*row = (struct cfs_volume_row){ .info.trash_entry.id = row->info.trash_entry.id,
-						.info.trash_entry.dir = row->info.trash_entry.dir };
-		flags |= CFS_ROW_WITHHELD;
-	} else {
-		if (!cfs_ms_inode_get_any(t, entry->ino, &in))
-			row->info.trash_entry.created_index = cfs_cpu_to_le64(in.gen);
-		if (item.info.root)
-			row->info.trash_entry.junction_root = cfs_cpu_to_le64(item.info.root);
-		flags |= (item.info.root ? CFS_ROW_JUNCTION : 0) |
-			 (is_gone(t, entry->dir) ? 0 : CFS_ROW_DIR_GONE) |
-			 (cfs_ms_trash_awaits_restore(t, &item) ? 0 : CFS_ROW_AWAITED);
-	}
-	row->info.trash_entry.removal = cfs_cpu_to_le64(item.info.removal);
-	row->info.trash_entry.deleted_index = cfs_cpu_to_le64(item.info.index);
-	row->flags |= cfs_cpu_to_le32(flags);
+	const bool withheld = rc, is_pointer = item.info.flags & CFS_TRASH_POINTER;
+	const bool leads_on =
+		item.info.root && (!withheld || (follows && may_follow(t, &call->caller, &item)));
+	uint32_t flags = (withheld ? CFS_ROW_WITHHELD : 0) | (is_pointer ? CFS_ROW_POINTER : 0);
+
+	if ((is_pointer || (withheld && !tree)) && !(follows && leads_on))
+		return ENOENT;
+	if (withheld)
+		*row = (struct cfs_volume_row){ .info.trash_entry = { info->id,
+								      .dir = info->dir } };
+	if (tree)
+		flags |= describe_removal(t, &item, withheld, follows, info);
+	if (leads_on)
+		info->junction_root = cfs_cpu_to_le64(item.info.root);
+	row->flags |= cfs_cpu_to_le32(flags | (leads_on ? CFS_ROW_JUNCTION : 0));
 	return 0;
 }
 
@@ -234,7 +292,9 @@ int cfs_ms_control_trash_drop(struct cfs_tx *t, const struct cfs_volume_call *ca
 {
 	const struct cfs_trash_drop_args *args = &call->args.trash_drop;
 	uint64_t id = args->entry ? args->entry : args->cursor, bytes = 0, entries = 0;
+	const bool lost = args->restored != 1;
 	struct cfs_trash_item item;
+	bool found = false;
 	int rc = 0;
 
 	for (uint32_t left = args->entry ? 1 : cfs_ms_step_items(t); !rc && left; left--, id++) {
@@ -245,8 +305,12 @@ int cfs_ms_control_trash_drop(struct cfs_tx *t, const struct cfs_volume_call *ca
 		rc = may_drop(t, call, dir, &item);
 		if (!rc) {
 			bytes += item.entry.bytes;
-			entries++;
-			rc = cfs_ms_trash_drop(t, &item, args->restored != 1);
+			entries += !(item.info.flags & CFS_TRASH_POINTER) && !is_of_root(&item);
+			found = true;
+			rc = args->keeps_volumes && item.info.root &&
+					     t->m->st.level >= CFS_LEVEL_6 ?
+				     cfs_ms_trash_unlist(t, &item, lost) :
+				     cfs_ms_trash_drop(t, &item, lost);
 		}
 		rc = cfs_ms_optional(rc);
 	}
@@ -254,7 +318,7 @@ int cfs_ms_control_trash_drop(struct cfs_tx *t, const struct cfs_volume_call *ca
 						cfs_cpu_to_le64(rc || args->entry ? 0 : id),
 					.trash_drop.bytes = cfs_cpu_to_le64(bytes),
 					.trash_drop.entries = cfs_cpu_to_le64(entries) };
-	return rc < 0 || rc == ENOTEMPTY ? rc : args->entry && !entries ? ENOENT : 0;
+	return rc < 0 || rc == ENOTEMPTY ? rc : args->entry && !found ? ENOENT : 0;
 }
 
 /* ---- restoring ---- */
@@ -368,7 +432,8 @@ int cfs_ms_control_undelete(struct cfs_tx *t, const struct cfs_volume_call *call
 	rc = cfs_ms_inode_get_any(t, item.entry.ino, &in);
 	if (rc)
 		return rc == ENOENT ? ESTALE : rc;
-	if (item.info.root) /* a plain directory would cut the volume's entries off */
+	/* A plain directory would cut the volume's entries off. */
+	if (item.info.root || (is_of_root(&item) && t->m->st.level >= CFS_LEVEL_6))
 		return EREMOTE;
 	/* A plain directory would evade the default quota. */
 	as_volume = S_ISDIR(in.mode) &&

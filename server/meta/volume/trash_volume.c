@@ -3,7 +3,7 @@
  * trash_volume.c - the trash of an automatic volume that is removed.
  *
  * Its entries move to a host: the enclosing volume. Those of an anchored volume cannot leave their
- * shard. They wait, with an entry for the root, until a restore makes a new volume there.
+ * shard. They stay there, with an entry for the root, and the junction's entry leads to them.
  *
  * From format level 5 on, a host may be removed in turn. Its records then last until the entries of
  * its nested volumes have arrived, and have gone on with its own.
@@ -23,28 +23,24 @@ static int removed_put(struct cfs_tx *t, uint64_t root, const struct cfs_trash_r
 	return cfs_ms_words_put(t, &k, removed, sizeof(*removed), NULL);
 }
 
-static int find_host(struct cfs_tx *t, uint64_t dir, uint64_t *ret_host, uint64_t *ret_seconds)
+/* From format level 6 on, a trash that is off still takes entries that exist. */
+int cfs_ms_trash_host_of(struct cfs_tx *t, uint64_t dir, struct cfs_trash_host *ret)
 {
 	struct cfs_volume volume;
 	struct cfs_inode in;
 	int rc = cfs_ms_level_3(t) ? cfs_ms_inode_get(t, dir, &in) : ENOENT;
 
-	*ret_host = *ret_seconds = 0;
+	*ret = (struct cfs_trash_host){};
 	if (!rc)
-		rc = in.flags & CFS_IF_AUTO_VOLUMES ? cfs_ms_trash_of(t, in.volume, ret_host) :
+		rc = in.flags & CFS_IF_AUTO_VOLUMES ? cfs_ms_trash_of(t, in.volume, &ret->volume) :
 						      ENOENT;
 	if (!rc)
-		rc = cfs_ms_volume_get(t, *ret_host, &volume);
-	if (!rc && volume.trash_on)
-		*ret_seconds = volume.trash_seconds;
+		rc = cfs_ms_volume_get(t, ret->volume, &volume);
+	if (!rc && (volume.trash_on || t->m->st.level >= CFS_LEVEL_6)) {
+		ret->seconds = volume.trash_seconds;
+		ret->is_off = !volume.trash_on;
+	}
 	return cfs_ms_optional(rc);
-}
-
-int cfs_ms_trash_keeps_volumes(struct cfs_tx *t, uint64_t dir, uint64_t *ret_seconds)
-{
-	uint64_t host;
-
-	return find_host(t, dir, &host, ret_seconds);
 }
 
 int cfs_ms_trash_is_host(struct cfs_tx *t, uint64_t volume)
@@ -55,19 +51,25 @@ int cfs_ms_trash_is_host(struct cfs_tx *t, uint64_t volume)
 	return cfs_ms_next_pair(t, CFS_KEY_TRASH_MOVING, volume, &root, &v);
 }
 
+/* 0 or ENOENT. */
+static int has_or_awaits_entries(struct cfs_tx *t, uint64_t root)
+{
+	uint64_t id = 0;
+	MDB_val v;
+	const int rc = cfs_ms_next_pair(t, CFS_KEY_TRASH, root, &id, &v);
+
+	return rc == ENOENT ? cfs_ms_trash_is_host(t, root) : rc;
+}
+
 /* ---- moving ---- */
 
 /* Deletes the records of a removed volume that neither has nor awaits entries. Sets its host then. */
 static int forget_if_empty(struct cfs_tx *t, uint64_t root, uint64_t *ret_host)
 {
 	struct cfs_trash_removed removed;
-	uint64_t id = 0;
-	MDB_val v;
-	int rc = cfs_ms_next_pair(t, CFS_KEY_TRASH, root, &id, &v);
+	int rc = has_or_awaits_entries(t, root);
 
 	*ret_host = 0;
-	if (rc == ENOENT)
-		rc = cfs_ms_trash_is_host(t, root);
 	if (rc != ENOENT)
 		return rc;
 	rc = cfs_ms_trash_removed_get(t, root, &removed);
@@ -141,10 +143,24 @@ int cfs_ms_trash_move_step(struct cfs_tx *t)
 
 /* ---- removing ---- */
 
-int cfs_ms_trash_seal(struct cfs_tx *t, uint64_t root, uint64_t seconds)
+int cfs_ms_trash_seal(struct cfs_tx *t, uint64_t root, uint64_t seconds, bool host_is_off)
 {
-	return seconds ? removed_put(t, root, &(struct cfs_trash_removed){ .seconds = seconds }) :
-			 cfs_ms_clear_id(t, CFS_KEY_TRASH_REMOVED, root);
+	const struct cfs_trash_removed removed = { .seconds = seconds };
+	int rc = seconds ? 0 : ENOENT;
+
+	if (!rc && host_is_off && t->m->st.level >= CFS_LEVEL_6)
+		rc = has_or_awaits_entries(t, root);
+	if (rc == ENOENT)
+		return cfs_ms_clear_id(t, CFS_KEY_TRASH_REMOVED, root);
+	return rc ?: removed_put(t, root, &removed);
+}
+
+bool cfs_meta_trash_outlives(struct cfs_meta *m, uint64_t root)
+{
+	struct cfs_trash_removed removed;
+	struct cfs_tx *t;
+
+	return !cfs_ms_state_rd(m, &t) && !cfs_ms_trash_removed_get(t, root, &removed);
 }
 
 int cfs_ms_trash_bequeath(struct cfs_tx *t, struct cfs_inode *root)
@@ -154,7 +170,11 @@ int cfs_ms_trash_bequeath(struct cfs_tx *t, struct cfs_inode *root)
 	int rc;
 
 	if (!cfs_ms_is_anchored(root)) {
-		rc = find_host(t, root->parent, &removed.host, &removed.seconds);
+		struct cfs_trash_host host;
+
+		rc = cfs_ms_trash_host_of(t, root->parent, &host);
+		removed =
+			(struct cfs_trash_removed){ .seconds = host.seconds, .host = host.volume };
 		return rc || !removed.seconds ? rc :
 						cfs_ms_trash_begin_move(t, root->ino, &removed);
 	}

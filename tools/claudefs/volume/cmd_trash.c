@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* cmd_trash.c - `claudefs trash`: switches a volume's trash on and off, lists it and empties it. */
-#include "tools/claudefs/progress.h"
+/* cmd_trash.c - `claudefs trash`: switches a volume's trash on and off, and lists it. */
 #include "tools/claudefs/volume/heirs.h"
 #include "tools/claudefs/volume/trash.h"
 
@@ -28,9 +27,6 @@ struct listing {
 	struct report report;
 	const struct trash_scope *scope;
 	const char *path; /* of the scope, as the user would type it */
-	struct progress progress;
-	struct volume_size dropped;
-	uint64_t removed_root; /* of the volume that is being emptied, if it has been removed */
 };
 
 static int set_trash(const struct args *args, uint64_t seconds)
@@ -85,11 +81,11 @@ static int print_entry(void *arg, const struct volume_row *row)
 	const char *below = trash_scope_match(l->scope, row, full);
 	REPORT_TEXT *path = below ? report_join(l->path, below, "") : NULL;
 	const int err = trash_scope_enters(l->scope, row) ?
-				trash_list_removed(l->scope, row, print_entry, l) :
+				trash_list_removed(l->scope, CFS_QUERY_TRASH, row, print_entry, l) :
 				0;
 	const uint64_t size = row->flags & CFS_ROW_JUNCTION ? 0 : info->size;
 
-	if (err || !path || !*row->name)
+	if (err || !path || !removed_is_listed(row))
 		return err;
 	if (l->report.args->json) {
 		report_json(&l->report,
@@ -107,31 +103,13 @@ static int print_entry(void *arg, const struct volume_row *row)
 	return 0;
 }
 
-/* Calls @fn with the scope of each volume below args->path. Returns the exit code. */
-static int visit_volumes(const struct args *args, struct listing *l, int (*fn)(struct listing *l))
+static int print_all(void *arg, const struct trash_scope *scope, const char *path)
 {
-	TRASH_VOLUMES(below);
-	int code = trash_volumes_find(args->path, &below);
+	struct listing *l = arg;
 
-	for (size_t i = 0; i < below.count; i++) {
-		const struct args inner = { .path = below.paths[i], .since = args->since };
-		TRASH_SCOPE(scope);
-
-		code |= trash_scope_open(&inner, &scope);
-		l->scope = &scope;
-		l->path = inner.path;
-		const int err = scope.top >= 0 && !*scope.below ? fn(l) : ENOENT;
-
-		code |= args_status(inner.path,
-				    err == ENOENT ? 0 : err); /* it may have been removed */
-		l->scope = NULL;
-	}
-	return code;
-}
-
-static int print_all(struct listing *l)
-{
-	return trash_scope_list(l->scope, CFS_QUERY_TRASH, print_entry, l);
+	l->scope = scope;
+	l->path = path;
+	return trash_scope_list(scope, CFS_QUERY_TRASH, print_entry, l);
 }
 
 static int list(const struct args *args)
@@ -142,22 +120,15 @@ static int list(const struct args *args)
 		{ "PATH", 0, TABLE_PATH },	{ 0 },
 	};
 	TRASH_SCOPE(scope);
-	struct listing l = {
-		.report = { .args = args, .key = "entries", .columns = columns },
-		.scope = &scope,
-		.path = args->path,
-	};
+	struct listing l = { .report = { .args = args, .key = "entries", .columns = columns } };
 	int code = trash_scope_open(args, &scope);
 	const bool is_on = scope.totals.flags & CFS_TOTALS_TRASH_ON;
 
-	while (!code) {
-		code = args_status(args->path, print_all(&l));
-		if (!trash_scope_widen(&scope))
-			break;
-	}
 	if (code)
 		return code;
-	code = visit_volumes(args, &l, print_all);
+	code = trash_scope_visit(args, &scope, print_all, &l);
+	if (code && !l.report.rows)
+		return code;
 	report_end(&l.report);
 	if (!l.report.rows && !args->json && !is_on)
 		(void)args_fail(args->path,
@@ -165,115 +136,12 @@ static int list(const struct args *args)
 	return code;
 }
 
-/* *@cursor: where to go on, or 0 at the end. */
-static int drop(struct listing *l, uint64_t id, uint64_t *cursor)
-{
-	const struct volume_request request = {
-		.action = l->removed_root ? CFS_CONTROL_REMOVED_TRASH_DROP : CFS_CONTROL_TRASH_DROP,
-		.args.trash_drop = { .entry = id,
-				     .cursor = *cursor,
-				     .removed_root = l->removed_root,
-				     .keeps_volumes = true },
-	};
-	union cfs_control_rep result;
-	const int err = volume_control(l->scope->top, &request, &result);
-
-	if (err)
-		return id && err == ENOENT ? 0 : err;
-	*cursor = result.trash_drop.cursor;
-	l->dropped.bytes += result.trash_drop.bytes;
-	l->dropped.inodes += result.trash_drop.entries;
-	progress_count(&l->progress, l->dropped.inodes, 0);
-	return 0;
-}
-
-/* All but the entries of removed volumes on other shards. */
-static int drop_in_bulk(struct listing *l)
-{
-	uint64_t cursor = 0;
-	int err;
-
-	do
-		err = drop(l, 0, &cursor);
-	while (!err && cursor);
-	return err;
-}
-
-static int drop_entry(void *arg, const struct volume_row *row);
-
-/* ENOTEMPTY: entries of other users, or outside the scope, still need the junction's entry. */
-static int empty_removed(struct listing *l, const struct volume_row *junction, bool whole)
-{
-	const uint64_t outer = l->removed_root;
-	int err;
-
-	l->removed_root = junction->info.trash_entry.junction_root;
-	err = whole ? drop_in_bulk(l) : 0;
-	if (!err || err == EBUSY || trash_is_unreachable(err))
-		err = trash_list_removed(l->scope, junction, drop_entry, l);
-	l->removed_root = outer;
-	return err;
-}
-
-static int drop_entry(void *arg, const struct volume_row *row)
-{
-	struct listing *l = arg;
-	REPORT_TEXT *path = report_row_path("", row, true);
-	const bool selected = trash_scope_match(l->scope, row, path);
-	int err = trash_scope_enters(l->scope, row) ? empty_removed(l, row, selected) : 0;
-
-	if (err || !selected)
-		return err == ENOTEMPTY ? 0 : err;
-	err = drop(l, row->info.trash_entry.id, &(uint64_t){ 0 });
-	l->dropped.inodes -= !err && !*row->name; /* a removed root counts by its junction */
-	return err;
-}
-
-static int drop_all(struct listing *l)
-{
-	const int err = *l->scope->below ? 0 : drop_in_bulk(l);
-
-	return err ?: trash_scope_list(l->scope, CFS_QUERY_TRASH, drop_entry, l);
-}
-
-void trash_forget(const char *path)
-{
-	TRASH_SCOPE(scope);
-	struct listing l = { .scope = &scope };
-
-	if (!trash_scope_open(&(struct args){ .path = path }, &scope))
-		(void)args_status(path, drop_all(&l));
-	progress_hide(&l.progress);
-}
-
-static int empty(const struct args *args)
-{
-	TRASH_SCOPE(scope);
-	struct listing l = { .scope = &scope };
-	int code = trash_scope_open(args, &scope);
-	int err;
-
-	if (code)
-		return code;
-	do
-		err = drop_all(&l);
-	while (!err && trash_scope_widen(&scope));
-	code = err ? CMD_OK : visit_volumes(args, &l, drop_all);
-	progress_hide(&l.progress);
-	if (err || code)
-		return code | args_status(args->path, err);
-	if (!args->json)
-		printf("Entries deleted: %" PRIu64 " (%s)\n", l.dropped.inodes,
-		       cell_bytes(l.dropped.bytes).text);
-	return report_result(args, report_size(&l.dropped), args->path);
-}
-
 int cmd_trash(int argc, char **argv)
 {
 	static const struct action actions[] = {
-		{ "on", turn_on, "keep", 1, 1 }, { "off", turn_off, "", 1, 1 },
-		{ "ls", list, "since", 0, 1 },	 { "restore", trash_restore, "since to", 1, 1 },
-		{ "empty", empty, "", 1, 1 },
+		{ "on", turn_on, "keep", 1, 1 },    { "off", turn_off, "", 1, 1 },
+		{ "ls", list, "since", 0, 1 },	    { "restore", trash_restore, "since to", 1, 1 },
+		{ "empty", trash_empty, "", 1, 1 },
 	};
 
 	return args_run(argc, argv, usage, actions, CFS_ARRAY_SIZE(actions));

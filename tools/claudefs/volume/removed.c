@@ -2,7 +2,7 @@
 /* removed.c - see removed.h. */
 #include "tools/claudefs/volume/removed.h"
 
-#include "tools/claudefs/volume/trash.h"
+#include "tools/claudefs/volume/report.h"
 
 #include <fcntl.h>
 
@@ -14,21 +14,28 @@ struct survey {
 	struct volume_size trash; /* of the volume that is being measured */
 };
 
+int removed_list(int dir, const struct volume_request *request, volume_row_fn *fn, void *arg)
+{
+	uint32_t waited_us = 0;
+	int err;
+
+	do
+		err = volume_list(dir, request, fn, arg);
+	while (err == EBUSY && volume_retry(&waited_us));
+	return removed_is_unreachable(err) ? 0 : err;
+}
+
 static int add_entry(void *arg, const struct volume_row *row);
 
 static int add_volume(struct survey *s, const struct volume_row *junction)
 {
 	const struct volume_request request = {
 		.action = CFS_QUERY_REMOVED_TRASH,
-		.args.trash_drop.removed_root = junction->info.trash_entry.junction_root,
+		.args.trash_list = { .removed_root = junction->info.trash_entry.junction_root,
+				     .follows_volumes = true },
 	};
-	uint32_t waited_us = 0;
-	int err;
 
-	do
-		err = volume_list(s->dir, &request, add_entry, s);
-	while (err == EBUSY && volume_retry(&waited_us));
-	return trash_is_unreachable(err) ? 0 : err;
+	return removed_list(s->dir, &request, add_entry, s);
 }
 
 static int add_entry(void *arg, const struct volume_row *row)
@@ -36,7 +43,7 @@ static int add_entry(void *arg, const struct volume_row *row)
 	struct survey *s = arg;
 
 	s->trash.bytes += row->info.trash_entry.bytes;
-	s->trash.inodes += *row->name != 0; /* a removed root counts by its junction */
+	s->trash.inodes += removed_is_listed(row);
 	return row->flags & CFS_ROW_JUNCTION ? add_volume(s, row) : 0;
 }
 
@@ -45,7 +52,7 @@ static int measure_volume(void *arg, const struct volume_row *row)
 	struct survey *s = arg;
 	REPORT_TEXT *path = report_row_path(s->prefix, row, true);
 
-	s->trash = (struct volume_size){ 0 };
+	s->trash = (struct volume_size){ .inodes = row->flags & CFS_ROW_POINTER ? -1ull : 0 };
 	const int err = add_volume(s, row);
 
 	s->fn(s->arg, path, &s->trash);
@@ -55,7 +62,8 @@ static int measure_volume(void *arg, const struct volume_row *row)
 static int search_trash(struct survey *s)
 {
 	const struct volume_request request = { .action = CFS_QUERY_TRASH,
-						.args.trash_drop.only_volumes = true };
+						.args.trash_list = { .follows_volumes = true,
+								     .only_volumes = true } };
 
 	return volume_list(s->dir, &request, measure_volume, s);
 }

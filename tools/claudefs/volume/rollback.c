@@ -194,7 +194,7 @@ static int copy_xattrs(int listed, int from, int to)
 	return size < 0 ? errno : 0;
 }
 
-static int copy_attributes(int from, int to)
+int rollback_copy_attributes(int from, int to)
 {
 	struct stat wanted, st;
 	int err = copy_xattrs(to, from, to);
@@ -278,7 +278,7 @@ static bool visit_link(struct walk *walk, const struct walk_pair *pair)
 
 static void leave(struct walk *walk, const struct walk_pair *pair)
 {
-	walk_check(walk, pair, copy_attributes(pair->old.self, pair->new.self));
+	walk_check(walk, pair, rollback_copy_attributes(pair->old.self, pair->new.self));
 }
 
 int rollback(const char *source, const struct tree *tree, const char *backup,

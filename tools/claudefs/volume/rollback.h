@@ -16,6 +16,9 @@
 int rollback(const char *source, const struct tree *tree, const char *backup,
 	     struct volume_size *size);
 
+/* Gives the open @to the xattrs, owner, mode and times of @from. Returns 0 or an errno. */
+int rollback_copy_attributes(int from, int to);
+
 /* Reports the entries of a new clone that have not kept their owners. Returns an exit code. */
 int rollback_check_owners(const struct tree *source, const struct tree *clone);
 

@@ -3,9 +3,8 @@
 #ifndef CFS_TOOLS_VOLUME_TRASH_H
 #define CFS_TOOLS_VOLUME_TRASH_H
 
+#include "tools/claudefs/volume/removed.h"
 #include "tools/claudefs/volume/report.h"
-
-#include <claudefs/wire_trash.h>
 
 /*
  * The entries at and below a path, which need not exist. They are listed from the top of its volume,
@@ -29,24 +28,15 @@ void trash_scope_close(const struct trash_scope *scope);
 
 /* For args->path and --since. Waits for running removals. Returns an exit code, after any message. */
 int trash_scope_open(const struct args *args, struct trash_scope *ret_scope);
-/* Goes on to the enclosing volume, which keeps what was removed before the top became a volume. */
-bool trash_scope_widen(struct trash_scope *scope);
 /* Lists the whole volume, with CFS_QUERY_TRASH or CFS_QUERY_TRASH_TREE. Returns 0 or an errno. */
 int trash_scope_list(const struct trash_scope *scope, enum cfs_volume_action action,
 		     volume_row_fn *fn, void *arg);
 /*
- * Lists what the removed volume of a CFS_ROW_JUNCTION has left on its shard, with paths from the
- * scope's top. The last row may be its root's, without a name. Returns 0 or an errno.
+ * The same for what the removed volume of a CFS_ROW_JUNCTION has left on its shard, with paths from
+ * the scope's top. The last row may be its root's, without a name.
  */
-int trash_list_removed(const struct trash_scope *scope, const struct volume_row *junction,
-		       volume_row_fn *fn, void *arg);
-/* Whether that has failed because nothing is left there, or the cluster or the mount is too old. */
-static inline bool trash_is_unreachable(int err)
-{
-	return err == ENOENT || err == EINVAL || err == ENOLINK;
-}
-/* The row of CFS_QUERY_TRASH_LOSS, without texts. 0 or an errno. */
-int trash_scope_loss(const struct trash_scope *scope, uint64_t dir, struct volume_row *ret_row);
+int trash_list_removed(const struct trash_scope *scope, enum cfs_volume_action action,
+		       const struct volume_row *junction, volume_row_fn *fn, void *arg);
 /* With @path from report_row_path("", ...): its part below the scope's path, or NULL if not selected. */
 const char *trash_scope_match(const struct trash_scope *scope, const struct volume_row *row,
 			      const char *path);
@@ -54,22 +44,19 @@ const char *trash_scope_match(const struct trash_scope *scope, const struct volu
 /* Whether the row is a CFS_ROW_JUNCTION whose volume may have entries in the scope. */
 bool trash_scope_enters(const struct trash_scope *scope, const struct volume_row *row);
 
-/* The volumes below a directory. Each has a trash of its own. */
-struct trash_volumes {
-	char **paths; /* as the user would type them, outer ones first */
-	size_t count, capacity;
-	const char *top;
-};
-
-/* Declares a list that is freed at the end of its block. */
-#define TRASH_VOLUMES(variable) \
-	__attribute__((cleanup(trash_volumes_free))) struct trash_volumes variable = { .count = 0 }
-void trash_volumes_free(const struct trash_volumes *volumes);
-/* Returns an exit code, after any message. */
-int trash_volumes_find(const char *path, struct trash_volumes *ret_volumes);
+/* @path is the scope's, as the user would type it. Returns 0 or an errno. */
+typedef int trash_visit_fn(void *arg, const struct trash_scope *scope, const char *path);
+/*
+ * Calls @fn for each existing volume that can have entries in the open scope: its own, those that
+ * enclose it, and those below it. The scope ends up as the outermost. Returns an exit code, after any
+ * message.
+ */
+int trash_scope_visit(const struct args *args, struct trash_scope *scope, trash_visit_fn *fn,
+		      void *arg);
 
 int trash_restore(const struct args *args);
-/* As `trash empty` of a removed path, but it prints only errors. */
+int trash_empty(const struct args *args);
+/* As `trash empty` of a removed path, but it prints only errors, and no restore misses it. */
 void trash_forget(const char *path);
 
 #endif

@@ -75,7 +75,8 @@ static int list(const struct trash_scope *scope, const struct volume_request *re
 		volume_row_fn *fn, void *arg)
 {
 	struct listing l = { .fn = fn, .arg = arg };
-	int err = volume_list(scope->top, request, take_row, &l);
+	int err = (request->args.trash_list.removed_root ? removed_list : volume_list)(
+		scope->top, request, take_row, &l);
 	uint64_t unplaced = 0;
 
 	while (l.last) {
@@ -103,7 +104,10 @@ static int list(const struct trash_scope *scope, const struct volume_request *re
 int trash_scope_list(const struct trash_scope *scope, enum cfs_volume_action action,
 		     volume_row_fn *fn, void *arg)
 {
-	return list(scope, &(struct volume_request){ .action = action }, fn, arg);
+	const struct volume_request request = { .action = action,
+						.args.trash_list.follows_volumes = true };
+
+	return list(scope, &request, fn, arg);
 }
 
 struct removed_volume {
@@ -122,38 +126,16 @@ static int rebase(void *arg, const struct volume_row *row)
 	return volume->fn(volume->arg, &rebased);
 }
 
-int trash_list_removed(const struct trash_scope *scope, const struct volume_row *junction,
-		       volume_row_fn *fn, void *arg)
+int trash_list_removed(const struct trash_scope *scope, enum cfs_volume_action action,
+		       const struct volume_row *junction, volume_row_fn *fn, void *arg)
 {
 	const struct volume_request request = {
 		.action = CFS_QUERY_REMOVED_TRASH,
-		.args.trash_drop.removed_root = junction->info.trash_entry.junction_root,
+		.args.trash_list = { .removed_root = junction->info.trash_entry.junction_root,
+				     .follows_volumes = true,
+				     .as_tree = action == CFS_QUERY_TRASH_TREE },
 	};
 	REPORT_TEXT *path = report_row_path("", junction, true);
-	uint32_t waited_us = 0;
-	int err;
 
-	do
-		err = list(scope, &request, rebase, &(struct removed_volume){ path, fn, arg });
-	while (err == EBUSY && volume_retry(&waited_us));
-	return trash_is_unreachable(err) ? 0 : err;
-}
-
-static int copy_row(void *arg, const struct volume_row *row)
-{
-	*(struct volume_row *)arg = (struct volume_row){
-		.info.trash_loss.deleted_index = row->info.trash_loss.deleted_index,
-		.info.trash_loss.removal = row->info.trash_loss.removal,
-		.flags = row->flags,
-	};
-	return 0;
-}
-
-int trash_scope_loss(const struct trash_scope *scope, uint64_t dir, struct volume_row *ret_row)
-{
-	const struct volume_request request = { .action = CFS_QUERY_TRASH_LOSS,
-						.args.trash_loss.dir = dir };
-
-	*ret_row = (struct volume_row){ 0 };
-	return volume_list(scope->top, &request, copy_row, ret_row);
+	return list(scope, &request, rebase, &(struct removed_volume){ path, fn, arg });
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 /*
- * trash_plan.c - see trash_plan.h. Each path gets its latest entry. Ids grow with time, and a
- * directory is removed after its entries, which separates the trees that have had the same path.
+ * trash_plan.c - see trash_plan.h. Each path gets its latest entry. A directory is
+ * removed after its entries, so their order separates the trees that have had the same path.
  */
 #include "tools/claudefs/volume/trash_plan.h"
 
@@ -25,39 +25,120 @@ static void sort(const struct trash_entries *list, int (*compare)(const void *, 
 		qsort(list->items, list->count, sizeof(*list->items), compare);
 }
 
+struct collector {
+	struct trash_plan *plan;
+	const struct trash_scope *scope;
+	struct trash_source *source;
+	struct trash_entry root; /* of a removed volume; its id is 0 until it has been listed */
+	uint64_t last_ns; /* of the other entries */
+};
+
+static struct trash_source *add_source(struct trash_plan *plan, char *top, uint64_t root)
+{
+	struct trash_source *source = report_need(malloc(sizeof(*source)));
+
+	*source = (struct trash_source){ .earlier = plan->sources, .root = root };
+	source->top = report_need(top);
+	plan->sources = source;
+	return source;
+}
+
+static int collect(void *arg, const struct volume_row *row);
+
+/* The junction's entry gets the identity and the attributes of the root. */
+static int collect_removed(const struct collector *outer, const struct volume_row *row,
+			   struct trash_entry *junction)
+{
+	struct trash_source *source =
+		add_source(outer->plan, strdup(outer->source->top), junction->root);
+	struct collector inner = { outer->plan, outer->scope, .source = source };
+	const struct trash_entry *root = &inner.root;
+
+	source->parent = outer->source;
+	source->junction_entry = junction->id;
+	source->has_pointer = row->flags & CFS_ROW_POINTER;
+	const int err =
+		trash_list_removed(outer->scope, CFS_QUERY_TRASH_TREE, row, collect, &inner);
+
+	/* Confinement refuses a volume whose stored path is outdated. */
+	if (err || !root->id)
+		return err == EACCES ? 0 : err;
+	source->root_entry = root->id;
+	/* The volume's entries were deleted before its junction, and its root afterwards. */
+	if (junction->deleted_ns &&
+	    (inner.last_ns > junction->deleted_ns || root->deleted_ns < junction->deleted_ns))
+		source->correction_ns = junction->deleted_ns - root->deleted_ns;
+	junction->volume = source;
+	junction->root = 0;
+	junction->ino = root->ino;
+	junction->born = root->born;
+	junction->created_ns = root->created_ns;
+	junction->mode = root->mode;
+	junction->uid = root->uid;
+	junction->gid = root->gid;
+	return 0;
+}
+
 static int collect(void *arg, const struct volume_row *row)
 {
 	const struct cfs_trash_entry_info *info = &row->info.trash_entry;
-	struct trash_plan *plan = arg;
-	REPORT_TEXT *path = report_row_path("", row, true);
-	const char *rest = place_below(plan->scope->below, path);
-	struct trash_entry entry = { .id = info->id,
+	const bool is_junction = row->flags & CFS_ROW_JUNCTION;
+	struct collector *c = arg;
+	struct trash_plan *plan = c->plan;
+	REPORT_TEXT *path = report_row_path(c->source->top + 1, row, true);
+	const char *rest = place_below(plan->path, path);
+	struct trash_entry entry = { .source = c->source,
+				     .id = info->id,
 				     .ino = info->ino,
 				     .dir = info->dir,
-				     .index = info->deleted_index,
-				     .deleted_ns = info->deleted_ns,
-				     .born = info->created_index,
+				     .bytes = info->bytes,
 				     .removal = info->removal,
-				     .root = row->flags & CFS_ROW_JUNCTION ? info->junction_root :
-									     0,
+				     .order = info->id,
+				     .index = info->deleted_index,
+				     .born = info->created_index,
+				     .deleted_ns = info->deleted_ns,
+				     .created_ns = is_junction ? 0 : info->created_ns,
+				     .root = is_junction ? info->junction_root : 0,
 				     .mode = row->mode,
 				     .uid = row->uid,
 				     .gid = row->gid,
 				     .flags = row->flags,
 				     .is_link = row->flags & CFS_ROW_LINK,
 				     .is_ancestor = rest && *rest && S_ISDIR(row->mode) };
+	const int err = trash_scope_enters(c->scope, row) ? collect_removed(c, row, &entry) : 0;
 
+	if (err || row->flags & CFS_ROW_POINTER)
+		return err;
 	if (row->flags & CFS_ROW_WITHHELD) {
 		append(&plan->withheld, entry);
 		return 0;
 	}
+	if (!*row->name) {
+		c->root = entry;
+		return 0;
+	}
+	c->last_ns = cfs_max(c->last_ns, entry.deleted_ns);
 	if (!entry.is_link && !S_ISDIR(entry.mode))
 		append(&plan->last_names, entry);
-	if (entry.is_ancestor || trash_scope_match(plan->scope, row, path)) {
+	if (entry.is_ancestor ||
+	    (entry.deleted_ns >= plan->since_ns && place_below(path, plan->path))) {
 		entry.path = report_need(strdup(path));
 		append(&plan->entries, entry);
 	}
 	return 0;
+}
+
+int trash_plan_add(void *plan, const struct trash_scope *scope, const char *)
+{
+	const size_t len = (size_t)(scope->below - scope->real) - (*scope->below != 0);
+	char *top = strndup(scope->real, cfs_max(len, (size_t)1));
+	struct collector c = { plan, scope, .source = add_source(plan, top, scope->totals.volume) };
+	const int err =
+		scope->moving ? EBUSY : trash_scope_list(scope, CFS_QUERY_TRASH_TREE, collect, &c);
+
+	if (err && err != ENOENT)
+		c.plan->err = err;
+	return err == EBUSY ? 0 : err;
 }
 
 static int compare_numbers(uint64_t a, uint64_t b)
@@ -76,9 +157,8 @@ static int compare_paths(const char *a, const char *b)
 static int by_path_latest_first(const void *a, const void *b)
 {
 	const struct trash_entry *x = a, *y = b;
-	const int order = compare_paths(x->path, y->path);
 
-	return order ? order : compare_numbers(y->id, x->id);
+	return compare_paths(x->path, y->path) ?: compare_numbers(y->order, x->order);
 }
 
 static int by_inode(const void *a, const void *b)
@@ -110,16 +190,16 @@ static bool choose(const struct trash_entries *list)
 
 		if (latest && strcmp(latest->path, entry->path) == 0) {
 			if (!latest->is_ancestor)
-				latest->floor = cfs_max(latest->floor, entry->id);
+				latest->floor = cfs_max(latest->floor, entry->order);
 			continue;
 		}
 		entry->above = latest;
 		while (entry->above && !place_below(entry->path, entry->above->path))
 			entry->above = entry->above->above;
 		entry->floor = entry->above ? entry->above->floor : 0;
-		entry->chosen = entry->id > entry->floor;
+		entry->chosen = entry->order > entry->floor;
 		if (!S_ISDIR(entry->mode))
-			entry->floor = cfs_max(entry->floor, entry->id);
+			entry->floor = cfs_max(entry->floor, entry->order);
 		found |= entry->chosen && (!entry->is_ancestor || entry->root);
 		latest = entry;
 	}
@@ -140,15 +220,12 @@ static void keep_chosen(struct trash_entries *list)
 	list->count = kept;
 }
 
-int trash_plan_make(struct trash_plan *plan)
+bool trash_plan_choose(struct trash_plan *plan)
 {
-	const int err = trash_scope_list(plan->scope, CFS_QUERY_TRASH_TREE, collect, plan);
-
-	if (err)
-		return err;
+	trash_plan_order(plan);
 	sort(&plan->entries, by_path_latest_first);
 	if (!choose(&plan->entries))
-		return ENOENT;
+		return false;
 	trash_plan_narrow(plan);
 	for (size_t i = 0; i < plan->entries.count; i++) {
 		const struct trash_entry *entry = &plan->entries.items[i];
@@ -158,7 +235,7 @@ int trash_plan_make(struct trash_plan *plan)
 	keep_chosen(&plan->entries);
 	sort(&plan->entries, by_turn);
 	sort(&plan->last_names, by_inode);
-	return 0;
+	return true;
 }
 
 void trash_plan_free(const struct trash_plan *plan)
@@ -171,14 +248,19 @@ void trash_plan_free(const struct trash_plan *plan)
 	for (size_t i = 0; i < plan->n_dirs; i++)
 		free(plan->dirs[i].path);
 	free(plan->dirs);
+	free(plan->indexes.items);
+	for (struct trash_source *source = plan->sources, *earlier; source; source = earlier) {
+		earlier = source->earlier;
+		free(source->top);
+		free(source);
+	}
 }
 
-uint64_t trash_plan_last_name(const struct trash_plan *plan, uint64_t ino)
+const struct trash_entry *trash_plan_last_name(const struct trash_plan *plan, uint64_t ino)
 {
 	const struct trash_entries *list = &plan->last_names;
 	const struct trash_entry key = { .ino = ino };
-	const struct trash_entry *found =
-		list->count ? bsearch(&key, list->items, list->count, sizeof(key), by_inode) : NULL;
 
-	return found ? found->id : 0;
+	return list->count ? bsearch(&key, list->items, list->count, sizeof(key), by_inode) :
+			     nullptr;
 }

@@ -1,13 +1,25 @@
 /* SPDX-License-Identifier: MIT */
-/* trash_plan.h - chooses the trash entries that make up a removed tree. */
+/* trash_plan.h - chooses the trash entries that make up a removed tree, from any volumes. */
 #ifndef CFS_TOOLS_VOLUME_TRASH_PLAN_H
 #define CFS_TOOLS_VOLUME_TRASH_PLAN_H
 
 #include "tools/claudefs/volume/trash.h"
 
+/* A volume's list of entries. */
+struct trash_source {
+	struct trash_source *earlier;
+	char *top; /* the absolute path of an existing directory that takes the requests */
+	uint64_t root;
+	/* The rest is for a removed volume on another shard. */
+	const struct trash_source *parent; /* It has the junction's entry. */
+	uint64_t junction_entry, root_entry;
+	uint64_t correction_ns; /* is added, modulo 2^64, if its clock contradicts the parent's */
+	bool has_pointer; /* The junction's entry is one. */
+};
+
 /* Orders deletions. A job adds its entries after the log index at which it has deleted them. */
 struct trash_position {
-	uint64_t index, id;
+	uint64_t index, order;
 };
 
 struct trash_removal {
@@ -16,17 +28,20 @@ struct trash_removal {
 };
 
 struct trash_entry {
-	uint64_t id, ino, dir;
-	uint64_t index, born, removal; /* as in CFS_QUERY_TRASH_TREE */
-	uint64_t deleted_ns;
-	uint64_t root; /* of a CFS_ROW_JUNCTION */
-	char *path; /* from the scope's top */
+	const struct trash_source *source;
+	struct trash_source *volume; /* that a junction stands for, if its root is listed */
+	uint64_t id, ino, dir, bytes;
+	uint64_t removal; /* as in CFS_QUERY_TRASH_TREE */
+	uint64_t order, index, born; /* its id and log indexes, made comparable across shards */
+	uint64_t deleted_ns, created_ns;
+	uint64_t root; /* of any other junction; its entries are listed after its restore */
+	char *path; /* from the root directory, without the first slash */
 	uint32_t mode, uid, gid, flags;
 	bool is_link; /* CFS_ROW_LINK */
 	bool is_ancestor; /* a directory above the scope's path */
 	bool chosen;
 	bool made_writable; /* for the restore: a directory whose mode has to be reset */
-	uint64_t floor; /* entries below it with ids up to this one belong to an older tree */
+	uint64_t floor; /* entries below it up to this order belong to an older tree */
 	const struct trash_entry *above;
 };
 
@@ -38,29 +53,33 @@ struct trash_entries {
 /* A directory that a chosen removal has emptied. */
 struct trash_dir {
 	uint64_t ino;
+	const struct trash_source *source;
 	char *path;
 	struct trash_removal removal;
 	size_t withheld; /* entries that the caller cannot restore */
 };
 
-/* What comes back below a directory that exists, unless --since asks for all. */
-enum trash_aim {
-	TRASH_LAST_REMOVAL, /* of its own entries, or the rest of an unfinished restore */
-	TRASH_REMOVED_TREE, /* it is a volume that has just been restored */
-	TRASH_GIVEN_REMOVAL, /* it is a volume below the restored directory */
-	TRASH_UNFINISHED, /* such a volume, if the directory has had no removal */
+/* A number of one shard's log, and its place among those of all shards. */
+struct trash_stamp {
+	uint64_t number, ns;
+	uint64_t *place; /* gets the final `ns` */
+	uint32_t shard;
+	bool is_vague; /* Its time may be far off, so it moves no other stamp. */
 };
 
-/* The latest entry that an unfinished restore has left in the volumes below. */
-struct trash_unfinished {
-	uint64_t removal, deleted_ns;
+struct trash_stamps {
+	struct trash_stamp *items;
+	size_t count;
 };
 
 struct trash_plan {
-	const struct trash_scope *scope;
-	enum trash_aim aim;
-	struct trash_unfinished below;
-	uint64_t removal; /* the given one, or the last one that was found; 0: unknown */
+	const char *path; /* of the scope, as the entries have theirs */
+	uint64_t since_ns;
+	bool is_new_root; /* The scope is a volume that has just inherited a trash. */
+	uint64_t removal; /* of that volume's junction */
+	int err; /* of a list that is incomplete */
+	struct trash_source *sources; /* Inner ones come first. */
+	struct trash_stamps indexes; /* by shard and number */
 	struct trash_entries entries; /* directories from the top down, then files by inode */
 	struct trash_entries last_names; /* of all files in the trash, by inode, without paths */
 	struct trash_entries withheld; /* of the whole trash, without paths */
@@ -69,14 +88,20 @@ struct trash_plan {
 	size_t older; /* entries in the scope that were not chosen */
 };
 
-/*
- * Completes a plan that has its first three fields, with about 300 bytes for each entry. Returns 0 or
- * an errno; ENOENT: nothing is in the scope.
- */
-int trash_plan_make(struct trash_plan *plan);
+/* Adds a volume's entries, with about 400 bytes for each. It is a trash_visit_fn. */
+int trash_plan_add(void *plan, const struct trash_scope *scope, const char *path);
+/* False if nothing is in the scope. */
+bool trash_plan_choose(struct trash_plan *plan);
 void trash_plan_free(const struct trash_plan *plan);
-/* The id of the entry that keeps the file @ino, or 0. */
-uint64_t trash_plan_last_name(const struct trash_plan *plan, uint64_t ino);
+/* The entry that keeps the file @ino, or nullptr. */
+const struct trash_entry *trash_plan_last_name(const struct trash_plan *plan, uint64_t ino);
+
+/* ---- trash_order.c ---- */
+
+/* Replaces the entries' numbers by such that keep each shard's order, and compare across shards. */
+void trash_plan_order(struct trash_plan *plan);
+/* The same for another log index of a shard. */
+uint64_t trash_plan_index(const struct trash_plan *plan, uint32_t shard, uint64_t index);
 
 /* ---- trash_removal.c ---- */
 

@@ -4,7 +4,7 @@
  *
  * A removal begins with the first entry of the thread that has removed the tree's top. If that
  * thread is unknown, or others have done part of the work, it begins after the last creation in the
- * tree. No clock is involved, so it does not matter how long the removal took.
+ * tree. No duration is involved, so it does not matter how long the removal took.
  */
 #include "tools/claudefs/volume/place.h"
 #include "tools/claudefs/volume/trash_plan.h"
@@ -19,17 +19,17 @@ struct tree {
 
 struct survey {
 	struct trash_position start; /* of the last entry's removal */
-	size_t files, dirs, tops; /* of that removal; a top's directory is not in the tree */
+	size_t files; /* of that removal */
 };
 
 static struct trash_position position_of(const struct trash_entry *entry)
 {
-	return (struct trash_position){ entry->index, entry->id };
+	return (struct trash_position){ entry->index, entry->order };
 }
 
 static bool precedes(struct trash_position a, struct trash_position b)
 {
-	return a.index != b.index ? a.index < b.index : a.id < b.id;
+	return a.index != b.index ? a.index < b.index : a.order < b.order;
 }
 
 static bool was_removed(const struct trash_entry *entry)
@@ -53,8 +53,6 @@ static struct survey survey(const struct tree *tree)
 		if (precedes(position_of(e), s.start))
 			s.start = position_of(e);
 		s.files += !S_ISDIR(e->mode) || e->root; /* a junction stands for its files */
-		s.dirs += S_ISDIR(e->mode);
-		s.tops += !(e->flags & CFS_ROW_DIR_GONE);
 	}
 	return s;
 }
@@ -80,10 +78,15 @@ static struct trash_position last_creation(const struct tree *tree, struct trash
 	return (struct trash_position){ index, 0 };
 }
 
-/* The first @len bytes of @path name it. */
-static void add_dir(struct trash_plan *plan, uint64_t ino, const char *path, size_t len,
+/* Adds the directory that has had @entry, or with @itself the one that it is. */
+static void add_dir(struct trash_plan *plan, const struct trash_entry *entry, bool itself,
 		    const struct trash_removal *removal)
 {
+	const char *end = itself		    ? strchr(entry->path, 0) :
+			  strrchr(entry->path, '/') ?:
+						      entry->path;
+	const uint64_t ino = itself ? entry->ino : entry->dir;
+
 	if (plan->n_dirs && plan->dirs[plan->n_dirs - 1].ino == ino)
 		return;
 	if (plan->n_dirs == plan->dirs_capacity) {
@@ -92,7 +95,9 @@ static void add_dir(struct trash_plan *plan, uint64_t ino, const char *path, siz
 			reallocarray(plan->dirs, plan->dirs_capacity, sizeof(*plan->dirs)));
 	}
 	plan->dirs[plan->n_dirs++] =
-		(struct trash_dir){ ino, report_need(strndup(path, len)), *removal, 0 };
+		(struct trash_dir){ ino, itself && entry->volume ? entry->volume : entry->source,
+				    report_need(strndup(entry->path, (size_t)(end - entry->path))),
+				    *removal, 0 };
 }
 
 /* @top: the entry of the tree's own directory, or NULL. */
@@ -104,42 +109,29 @@ static void narrow(struct trash_plan *plan, const struct tree *tree, const struc
 					       alone ? s.start : last_creation(tree, s.start) };
 
 	for (struct trash_entry *e = tree->first; e < tree->end; e++) {
-		const char *slash = strrchr(e->path, '/');
 		const bool transient = alone && e->removal != removal.number && !S_ISDIR(e->mode) &&
 				       e->born >= s.start.index;
 
-		if (e != top && !plan->scope->since_ns)
+		if (e != top && !plan->since_ns)
 			e->chosen = was_removed(e) && !transient &&
 				    trash_removal_has(&removal, e->removal, position_of(e));
 		if (e->chosen && e != top)
-			add_dir(plan, e->dir, e->path, slash ? (size_t)(slash - e->path) : 0,
-				&removal);
+			add_dir(plan, e, false, &removal);
 		if (e->chosen && S_ISDIR(e->mode))
-			add_dir(plan, e->ino, e->path, strlen(e->path), &removal);
+			add_dir(plan, e, true, &removal);
 	}
 }
 
 static bool is_direct(const struct trash_plan *plan, const struct trash_entry *entry)
 {
-	return !strchr(place_below(entry->path, plan->scope->below), '/');
+	return !strchr(place_below(entry->path, plan->path), '/');
 }
 
 /* Whether the removal that has taken @entry can be the one to undo below an existing directory. */
 static bool is_candidate(const struct trash_plan *plan, const struct trash_entry *entry)
 {
-	if (!was_removed(entry))
-		return false;
-	switch (plan->aim) {
-	case TRASH_LAST_REMOVAL:
-		return entry->flags & CFS_ROW_AWAITED || is_direct(plan, entry);
-	case TRASH_REMOVED_TREE:
-		return true;
-	case TRASH_GIVEN_REMOVAL:
-		return entry->removal == plan->removal;
-	case TRASH_UNFINISHED:
-		return entry->flags & CFS_ROW_AWAITED;
-	}
-	return false;
+	return was_removed(entry) &&
+	       (plan->is_new_root || entry->flags & CFS_ROW_AWAITED || is_direct(plan, entry));
 }
 
 static const struct trash_entry *last_candidate(const struct trash_plan *plan,
@@ -182,14 +174,9 @@ static struct trash_entry *end_of_tree(struct trash_entry *first, const struct t
 static void keep_one_removal(struct trash_plan *plan, const struct tree *all)
 {
 	const struct trash_entry *last = last_candidate(plan, all);
-
-	if (last && plan->aim == TRASH_LAST_REMOVAL && last->removal != plan->below.removal &&
-	    last->deleted_ns < plan->below.deleted_ns)
-		last = nullptr;
 	const struct trash_position created =
 		last ? last_creation(all, position_of(last)) : (struct trash_position){ 0 };
 
-	plan->removal = last ? last->removal : 0;
 	for (struct trash_entry *top = all->first, *end; top < all->end; top = end) {
 		end = end_of_tree(top, all->end);
 		if (!goes_with(plan, last, top, created)) {
@@ -197,9 +184,7 @@ static void keep_one_removal(struct trash_plan *plan, const struct tree *all)
 				e->chosen = false;
 			continue;
 		}
-		const char *slash = strrchr(top->path, '/');
-
-		add_dir(plan, top->dir, top->path, slash ? (size_t)(slash - top->path) : 0,
+		add_dir(plan, top, false,
 			&(struct trash_removal){ last->removal, position_of(last) });
 	}
 }
@@ -243,9 +228,9 @@ void trash_plan_narrow(struct trash_plan *plan)
 	while (tree.first < end && tree.first->is_ancestor)
 		tree.first++;
 	/* The scope's own entry comes first, if it has been removed. */
-	const bool exists = tree.first < end && strcmp(tree.first->path, plan->scope->below) != 0;
+	const bool exists = tree.first < end && strcmp(tree.first->path, plan->path) != 0;
 
-	tree.last = exists && plan->aim == TRASH_REMOVED_TREE ? last_candidate(plan, &tree) : NULL;
+	tree.last = exists && plan->is_new_root ? last_candidate(plan, &tree) : NULL;
 	if (tree.last) {
 		struct trash_entry root = *tree.last; /* stands for the entry on the other shard */
 
@@ -253,10 +238,8 @@ void trash_plan_narrow(struct trash_plan *plan)
 		tree.last = &root;
 		narrow(plan, &tree, NULL);
 		tree.first = end;
-	} else if (exists && !plan->scope->since_ns) {
+	} else if (exists && !plan->since_ns) {
 		keep_one_removal(plan, &tree);
-	} else if (tree.first < end) {
-		plan->removal = tree.first->removal;
 	}
 	for (; tree.first < end; tree.first = tree.end) {
 		tree.end = end_of_tree(tree.first, end);

@@ -6,6 +6,7 @@
 #include "tools/claudefs/progress.h"
 #include "tools/claudefs/volume/place.h"
 #include "tools/claudefs/volume/trash_plan.h"
+#include "tools/claudefs/volume/trash_stage.h"
 
 #include <claudefs/wire_shard.h>
 #include <fcntl.h>
@@ -23,22 +24,22 @@ struct restore {
 	struct progress progress;
 	struct volume_size size;
 	uint64_t errors, older;
-	uint64_t removal; /* that the named path has had */
-	struct trash_unfinished unfinished;
+	struct trash_stage stage;
+	const struct trash_source *open_source;
+	int top; /* of that source */
 	uint32_t waited_us;
-	struct nested { /* a volume on another shard whose entries are still to be restored */
+	struct nested { /* a restored volume whose entries could not be listed before */
 		struct nested *next;
 		char *path;
-		enum trash_aim aim;
 		uint64_t removal;
-		bool may_be_empty, has_losses;
+		bool is_ancestor, has_losses;
 	} *nested;
 };
 
 /* As the user would type a path of the plan. */
 static char *shown_path(const struct restore *r, const char *path)
 {
-	const char *below = place_below(path, r->plan.scope->below);
+	const char *below = place_below(path, r->plan.path);
 
 	return report_join(r->args->to ? r->args->to : r->args->path, below ? below : "", "");
 }
@@ -74,15 +75,15 @@ static int descend(int *dir, const char *name, bool last, bool *ret_made)
 /* Opens the place to which an entry goes. */
 static int locate(struct restore *r, const struct trash_entry *entry, struct place *ret_place)
 {
-	const struct trash_scope *scope = r->plan.scope;
 	REPORT_TEXT *path =
-		r->to ? report_join(r->to->name, place_below(entry->path, scope->below), "") :
+		r->to ? report_join(r->to->name, place_below(entry->path, r->plan.path), "") :
 			report_join(entry->path, "", "");
 	char *rest = path;
 	bool made = false;
 	int err = 0;
 
-	ret_place->dir = fcntl(r->to ? r->to->dir : scope->top, F_DUPFD_CLOEXEC, 0);
+	ret_place->dir =
+		r->to ? fcntl(r->to->dir, F_DUPFD_CLOEXEC, 0) : open("/", DIR_FLAGS | O_PATH);
 	if (ret_place->dir < 0)
 		return errno;
 	while (!err && strchr(rest, '/')) {
@@ -98,38 +99,95 @@ static int locate(struct restore *r, const struct trash_entry *entry, struct pla
 	return err;
 }
 
-/* EBUSY lasts a moment after the last close. @stays: the entry is for another name of the file. */
-static int undelete(struct restore *r, uint64_t id, const struct place *place, bool stays)
+/* A tree can have thousands of volumes, so only one is kept open. */
+static int open_source(struct restore *r, const struct trash_source *source)
 {
-	const struct volume_request request = { .action = CFS_CONTROL_UNDELETE,
-						.source = &r->plan.scope->top,
-						.args.undelete.entry = id,
-						.args.undelete.keep_entry = stays,
-						.name = place->name };
-	union cfs_control_rep result;
-	int err;
+	if (r->open_source == source)
+		return 0;
+	if (r->open_source)
+		close(r->top);
+	const int err = volume_open(source->top, &r->top);
 
-	do
-		err = volume_control(place->dir, &request, &result);
-	while (err == EBUSY && volume_retry(&r->waited_us));
-	r->size.bytes += err ? 0 : result.undelete.bytes;
+	r->open_source = err ? nullptr : source;
 	return err;
 }
 
-static void drop(const struct restore *r, uint64_t id)
+static uint64_t removed_root(const struct trash_source *source)
 {
-	const struct volume_request request = { .action = CFS_CONTROL_TRASH_DROP,
-						.args.trash_drop.entry = id,
-						.args.trash_drop.restored = 1 };
+	return source->parent ? source->root : 0;
+}
 
-	(void)volume_control(r->plan.scope->top, &request, NULL);
+/* EBUSY lasts a moment after the last close. @stays: the entry is for another name of the file. */
+static int request_undelete(struct restore *r, const struct trash_entry *entry, int dir,
+			    const char *name, bool stays)
+{
+	const struct volume_request request = {
+		.action = CFS_CONTROL_UNDELETE,
+		.source = removed_root(entry->source) ? nullptr : &r->top,
+		.args.undelete = { .entry = entry->id,
+				   .removed_root = removed_root(entry->source),
+				   .keep_entry = stays },
+		.name = name
+	};
+	int err;
+
+	do
+		err = open_source(r, entry->source) ?: volume_control(dir, &request, nullptr);
+	while (err == EBUSY && volume_retry(&r->waited_us));
+	return err;
+}
+
+/* Only root can give a copy to another user. */
+static bool may_copy(const struct trash_entry *entry, const struct place *place)
+{
+	const bool is_in_group = getegid() == entry->gid || group_member(entry->gid);
+	struct volume_totals totals;
+
+	return (!geteuid() || (geteuid() == entry->uid && is_in_group)) &&
+	       !volume_totals(place->dir, false, &totals) &&
+	       cfs_shard_of(totals.volume) != cfs_shard_of(entry->dir);
+}
+
+/* Restores @entry as @path of the plan, which is at @place. ECANCELED has been reported. */
+static int undelete(struct restore *r, const struct trash_entry *entry, const char *path,
+		    const struct place *place, bool stays)
+{
+	int err = request_undelete(r, entry, place->dir, place->name, stays);
+
+	if (err == EXDEV && may_copy(entry, place)) {
+		REPORT_TEXT *shown = shown_path(r, path);
+		const struct tree to = { place->dir, place->name, shown };
+		const struct cell name = cell_format("%" PRIu64, entry->id);
+
+		err = trash_stage_prepare(&r->stage, cfs_shard_of(entry->dir), &to, entry->bytes) ?:
+			      request_undelete(r, entry, r->stage.root, name.text, stays);
+		if (!err && trash_stage_deliver(&r->stage, name.text, &to))
+			err = ECANCELED;
+	}
+	r->size.bytes += err ? 0 : entry->bytes;
+	return err;
+}
+
+/* For an entry that has been restored in another way. */
+static int drop(struct restore *r, const struct trash_source *source, uint64_t id,
+		bool keeps_volume)
+{
+	const struct volume_request request = {
+		.action = removed_root(source) ? CFS_CONTROL_REMOVED_TRASH_DROP :
+						 CFS_CONTROL_TRASH_DROP,
+		.args.trash_drop = { .entry = id,
+				     .removed_root = removed_root(source),
+				     .keeps_volumes = keeps_volume,
+				     .restored = 1 }
+	};
+
+	return open_source(r, source) ?: volume_control(r->top, &request, nullptr);
 }
 
 /* @first: an earlier name of the same file that has been restored, or NULL. */
 static int restore_file(struct restore *r, const struct trash_entry *entry,
 			const struct trash_entry *first, const struct place *place)
 {
-	uint64_t last_name;
 	PLACE(other);
 	int err;
 
@@ -138,22 +196,25 @@ static int restore_file(struct restore *r, const struct trash_entry *entry,
 		if (!err && linkat(other.dir, other.name, place->dir, place->name, 0))
 			err = errno;
 	} else {
-		err = undelete(r, entry->id, place, false);
-		last_name = trash_plan_last_name(&r->plan, entry->ino);
+		const struct trash_entry *last_name = trash_plan_last_name(&r->plan, entry->ino);
+
+		err = undelete(r, entry, entry->path, place, false);
 		if (err != ESTALE || !entry->is_link || !last_name)
 			return err;
-		err = undelete(r, last_name, place, true);
+		err = undelete(r, last_name, entry->path, place, true);
 	}
 	if (!err)
-		drop(r, entry->id);
+		(void)drop(r, entry->source, entry->id, false);
 	return err;
 }
 
 static const char *explain(const struct trash_entry *entry, int err)
 {
-	if (entry->root && (err == ENOENT || err == ENXIO || err == ESHUTDOWN))
+	const bool is_junction = entry->flags & CFS_ROW_JUNCTION;
+
+	if (is_junction && (err == ENOENT || err == ENXIO || err == ESHUTDOWN))
 		return "the volume's files have expired, or their shard has been removed";
-	if (entry->root && (err == EXDEV || err == EPERM))
+	if (is_junction && (err == EXDEV || err == EPERM))
 		return "it was a volume on another shard: its owner can restore it in its old directory";
 	switch (err) {
 	case EEXIST:
@@ -176,35 +237,48 @@ static const char *explain(const struct trash_entry *entry, int err)
 
 static void fail(struct restore *r, const struct trash_entry *entry, int err)
 {
-	complain(r, entry->path, explain(entry, err));
+	if (err == ECANCELED)
+		r->errors++;
+	else
+		complain(r, entry->path, explain(entry, err));
 }
 
-/* Takes @path. */
-static void defer_volume(struct restore *r, char *path, enum trash_aim aim, uint64_t removal,
-			 bool may_be_empty, bool has_losses)
+static void defer_volume(struct restore *r, const struct trash_entry *entry, bool has_losses)
 {
 	struct nested *nested = report_need(malloc(sizeof(*nested)));
 
-	*nested = (struct nested){ r->nested, NULL, aim, removal, may_be_empty, has_losses };
-	nested->path = path;
+	*nested = (struct nested){ r->nested, shown_path(r, entry->path), entry->removal,
+				   entry->is_ancestor, has_losses };
 	r->nested = nested;
 }
 
-/* The entry stays until the new volume has the trash, so an interrupted restore can be repeated. */
+/*
+ * A listed volume's entries stay where they are. Those of any other move to the new volume. The
+ * junction's entry changes last, so an interrupted restore can be repeated.
+ */
 static int restore_volume(struct restore *r, const struct trash_entry *entry,
 			  const struct place *place)
 {
-	const struct volume_request create = { .action = CFS_CONTROL_NEW_VOLUME,
-					       .source = &r->plan.scope->top,
-					       .args.new_volume.shard = cfs_shard_of(entry->root),
-					       .args.new_volume.trash_entry = entry->id,
-					       .args.new_volume.umask = S_IRWXG | S_IRWXO,
-					       .name = place->name };
+	const bool is_listed = entry->volume;
+	const uint64_t old_root = is_listed ? entry->ino : entry->root;
+	const struct volume_request create = {
+		.action = CFS_CONTROL_NEW_VOLUME,
+		.source = is_listed ? nullptr : &r->top,
+		.args.new_volume = { .shard = cfs_shard_of(old_root),
+				     .trash_entry = is_listed ? 0 : entry->id,
+				     .is_private = is_listed,
+				     .for_clone = is_listed,
+				     .umask = S_IRWXG | S_IRWXO },
+		.name = place->name
+	};
 	const struct volume_request inherit = { .action = CFS_CONTROL_TRASH_INHERIT,
-						.args.trash_inherit.old_root = entry->root,
-						.args.trash_inherit.removal = entry->removal,
-						.args.trash_inherit.any_directory = true };
-	const int created = volume_control(place->dir, &create, NULL);
+						.args.trash_inherit = { .old_root = old_root,
+									.removal = entry->removal,
+									.only_attributes =
+										is_listed,
+									.any_directory = true } };
+	const int created =
+		open_source(r, entry->source) ?: volume_control(place->dir, &create, nullptr);
 	union cfs_control_rep result = { 0 };
 	VOLUME_FD root = -1;
 	int err;
@@ -219,11 +293,18 @@ static int restore_volume(struct restore *r, const struct trash_entry *entry,
 		(void)unlinkat(place->dir, place->name, AT_REMOVEDIR);
 	if (err)
 		return created ? created : err;
-	drop(r, entry->id);
-	defer_volume(r, shown_path(r, entry->path),
-		     entry->is_ancestor ? TRASH_LAST_REMOVAL : TRASH_REMOVED_TREE, entry->removal,
-		     !entry->is_ancestor, result.trash_inherit.has_losses);
+	(void)drop(r, entry->source, entry->id, is_listed);
+	if (is_listed)
+		entry->volume->has_pointer = true;
+	else
+		defer_volume(r, entry, result.trash_inherit.has_losses);
 	return 0;
+}
+
+/* An interrupted restore_volume() leaves such a root, which is empty. */
+static bool may_be_unfinished(const struct trash_entry *entry, const struct stat *st)
+{
+	return entry->volume && (st->st_mode & ACCESSPERMS) == S_IRWXU && st->st_uid == geteuid();
 }
 
 /* EALREADY: it exists, and is used as it is. */
@@ -234,14 +315,22 @@ static int restore_dir(struct restore *r, struct trash_entry *entry, const struc
 
 	if (entry->root)
 		return restore_volume(r, entry, place);
-	if (!fstatat(place->dir, place->name, &st, AT_SYMLINK_NOFOLLOW) && S_ISDIR(st.st_mode)) {
+	const bool exists =
+		!fstatat(place->dir, place->name, &st, AT_SYMLINK_NOFOLLOW) && S_ISDIR(st.st_mode);
+
+	if (exists && !may_be_unfinished(entry, &st))
+		err = EEXIST;
+	else if (entry->volume)
+		err = restore_volume(r, entry, place);
+	else
+		err = undelete(r, entry, entry->path, place, false);
+	if (exists && err) {
 		if (!entry->is_ancestor && (st.st_mode != entry->mode || st.st_uid != entry->uid ||
 					    st.st_gid != entry->gid))
 			complain(r, entry->path,
 				 "it exists with another owner or mode, which is not changed");
 		return EALREADY;
 	}
-	err = undelete(r, entry->id, place, false);
 	entry->made_writable = !err && geteuid() && ~entry->mode & S_IRWXU &&
 			       !fchmodat(place->dir, place->name,
 					 (entry->mode & ALLPERMS) | S_IRWXU, AT_SYMLINK_NOFOLLOW);
@@ -266,25 +355,49 @@ static void reset_modes(struct restore *r)
 	}
 }
 
+static int note_loss(void *loss, const struct volume_row *row)
+{
+	*(struct cfs_trash_loss_info *)loss = row->info.trash_loss;
+	return 0;
+}
+
+static int find_loss(struct restore *r, const struct trash_source *source, uint64_t dir,
+		     struct cfs_trash_loss_info *loss)
+{
+	const struct volume_request request = {
+		.action = removed_root(source) ? CFS_QUERY_REMOVED_LOSS : CFS_QUERY_TRASH_LOSS,
+		.args.trash_loss = { .dir = dir, .removed_root = removed_root(source) }
+	};
+
+	/* A directory's losses leave the trash with it. */
+	if (source->has_pointer && dir == source->root)
+		return 0;
+	return open_source(r, source) ?: volume_list(r->top, &request, note_loss, loss);
+}
+
 /* Before the restore, which ends the records of the old directories. */
 static void report_missing(struct restore *r)
 {
 	for (const struct trash_dir *dir = r->plan.dirs; dir < r->plan.dirs + r->plan.n_dirs;
 	     dir++) {
-		struct volume_row loss;
+		const struct trash_source *source = dir->source;
+		struct cfs_trash_loss_info loss = {};
 		char text[128];
-		int err = trash_scope_loss(r->plan.scope, dir->ino, &loss);
+		int err = find_loss(r, source, dir->ino, &loss);
 
-		if (!err && !loss.info.trash_loss.deleted_index &&
-		    !*dir->path) /* see CFS_CONTROL_TRASH_INHERIT */
-			err = trash_scope_loss(r->plan.scope, r->plan.scope->totals.volume, &loss);
+		/* A root that has inherited its entries has their losses too. */
+		if (!err && !loss.deleted_index && r->plan.is_new_root &&
+		    !strcmp(dir->path, r->plan.path))
+			err = find_loss(r, source, source->root, &loss);
+		const struct trash_position position = {
+			trash_plan_index(&r->plan, cfs_shard_of(source->root), loss.deleted_index),
+			UINT64_MAX
+		};
+
 		if (err)
 			complain(r, dir->path, args_explain(err));
-		else if (loss.info.trash_loss.deleted_index &&
-			 trash_removal_has(
-				 &dir->removal, loss.info.trash_loss.removal,
-				 (struct trash_position){ loss.info.trash_loss.deleted_index,
-							  UINT64_MAX }))
+		else if (loss.deleted_index &&
+			 trash_removal_has(&dir->removal, loss.removal, position))
 			complain(r, dir->path, LOST_TEXT);
 		if (!dir->withheld)
 			continue;
@@ -322,6 +435,7 @@ static void restore_all(struct restore *r)
 		r->size.inodes += !err;
 		progress_count(&r->progress, i, r->plan.entries.count);
 	}
+	trash_stage_end(&r->stage);
 	reset_modes(r);
 	progress_hide(&r->progress);
 }
@@ -341,25 +455,28 @@ static int open_destination(const char *path, const struct trash_scope *scope,
 	return args_status(path, err);
 }
 
-/* ENOENT: nothing is in the scope. With @widens, the enclosing volumes are searched too. */
-static int restore_scope(struct restore *r, struct trash_scope *scope, enum trash_aim aim,
-			 uint64_t removal, bool widens)
+/* The root's own entry can be dropped only if it is the last. */
+static void drop_spent_pointers(struct restore *r)
 {
-	int err;
+	for (const struct trash_source *s = r->plan.sources; s; s = s->earlier)
+		if (s->has_pointer && s->root_entry && !drop(r, s, s->root_entry, false))
+			(void)drop(r, s->parent, s->junction_entry, false);
+}
 
-	for (;; trash_plan_free(&r->plan)) {
-		r->plan = (struct trash_plan){ scope, aim, r->unfinished, .removal = removal };
-		err = trash_plan_make(&r->plan);
-		if (err != ENOENT || !widens || scope->moving || !trash_scope_widen(scope))
-			break;
-	}
-	if (scope->moving)
-		err = EAGAIN;
+/* Frees the plan. ENOENT: nothing is in the scope. */
+static int carry_out(struct restore *r)
+{
+	const int err = r->plan.err ?: trash_plan_choose(&r->plan) ? 0 : ENOENT;
+
 	if (!err) {
 		report_missing(r);
 		restore_all(r);
+		drop_spent_pointers(r);
 		r->older += r->plan.older;
 	}
+	if (r->open_source)
+		close(r->top);
+	r->open_source = nullptr;
 	trash_plan_free(&r->plan);
 	return err;
 }
@@ -368,7 +485,7 @@ static int status_of(const char *path, int err)
 {
 	if (err == ENOENT)
 		return args_fail(path, "not in your trash: see claudefs trash ls");
-	if (err == EAGAIN)
+	if (err == EBUSY)
 		return args_fail(path,
 				 "a removed volume is still entering the trash: try again later");
 	return args_status(path, err);
@@ -387,51 +504,21 @@ static void restore_nested(struct restore *r, const struct nested *nested)
 	}
 	r->args = &args;
 	r->to = NULL;
-	err = restore_scope(r, &scope, nested->aim, nested->removal, false);
+	r->plan = (struct trash_plan){ .path = scope.real + 1,
+				       .since_ns = scope.since_ns,
+				       .is_new_root = !nested->is_ancestor,
+				       .removal = nested->removal };
+	(void)trash_plan_add(&r->plan, &scope, args.path);
+	err = carry_out(r);
 	r->args = outer;
-	if (err == ENOENT && nested->may_be_empty)
+	if (err == ENOENT && !nested->is_ancestor)
 		r->errors += nested->has_losses && args_fail(args.path, LOST_TEXT);
 	else
 		r->errors += status_of(args.path, err) != CMD_OK;
 }
 
-/* An interrupted removal leaves entries in volumes that still exist. */
-static void defer_existing(struct restore *r, const struct trash_volumes *below)
-{
-	const enum trash_aim aim = r->removal ? TRASH_GIVEN_REMOVAL : TRASH_UNFINISHED;
-
-	for (size_t i = below->count; i--;)
-		defer_volume(r, report_need(strdup(below->paths[i])), aim, r->removal, true, false);
-}
-
-static int note_unfinished(void *arg, const struct volume_row *row)
-{
-	const struct cfs_trash_entry_info *info = &row->info.trash_entry;
-	struct trash_unfinished *latest = arg;
-
-	if (row->flags & CFS_ROW_AWAITED && info->deleted_ns > latest->deleted_ns)
-		*latest = (struct trash_unfinished){ info->removal, info->deleted_ns };
-	return 0;
-}
-
-/* The later visit of each volume reports its errors. */
-static struct trash_unfinished find_unfinished(const struct trash_volumes *below)
-{
-	const struct volume_request request = { .action = CFS_QUERY_TRASH_TREE };
-	struct trash_unfinished latest = { 0 };
-
-	for (size_t i = 0; i < below->count; i++) {
-		VOLUME_FD root = -1;
-
-		if (!volume_open(below->paths[i], &root))
-			(void)volume_list(root, &request, note_unfinished, &latest);
-	}
-	return latest;
-}
-
 int trash_restore(const struct args *args)
 {
-	TRASH_VOLUMES(below);
 	TRASH_SCOPE(scope);
 	PLACE(to);
 	struct restore r = { .args = args, .to = args->to ? &to : NULL };
@@ -443,13 +530,11 @@ int trash_restore(const struct args *args)
 		code = open_destination(args->to, &scope, &to);
 	if (code)
 		return code;
-	if (!args->to)
-		r.errors += trash_volumes_find(args->path, &below) != CMD_OK;
-	r.unfinished = find_unfinished(&below);
-	err = restore_scope(&r, &scope, TRASH_LAST_REMOVAL, 0, true);
-	r.unfinished = (struct trash_unfinished){ 0 };
-	r.removal = err ? 0 : r.plan.removal;
-	defer_existing(&r, &below);
+	r.plan = (struct trash_plan){ .path = scope.real + 1, .since_ns = scope.since_ns };
+	r.errors += trash_scope_visit(args, &scope, trash_plan_add, &r.plan) != CMD_OK;
+	err = carry_out(&r);
+	if (err && err != ENOENT && r.errors) /* The visit has reported it. */
+		return CMD_FAIL;
 	while (r.nested) {
 		struct nested *nested = r.nested;
 
@@ -458,13 +543,13 @@ int trash_restore(const struct args *args)
 		free(nested->path);
 		free(nested);
 	}
-	if ((!err || err == ENOENT) && r.older && !r.size.inodes && !r.errors)
+	if (r.older && !r.size.inodes && !r.errors)
 		return args_fail(
 			args->path,
 			"no removal of its own entries is in your trash; %" PRIu64
 			" other entries are: name one of claudefs trash ls, or use --since",
 			r.older);
-	if (err && (err != ENOENT || !r.size.inodes))
+	if (err)
 		return status_of(args->path, err);
 	if (!args->json && r.size.inodes)
 		printf("Entries restored: %" PRIu64 " (%s)\n", r.size.inodes,

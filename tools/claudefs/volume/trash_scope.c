@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
-/* trash_scope.c - selects trash entries by path and age. */
+/* trash_scope.c - selects trash entries by path and age, and finds the volumes that have them. */
 #include "tools/claudefs/progress.h"
+#include "tools/claudefs/volume/parts.h"
 #include "tools/claudefs/volume/place.h"
 #include "tools/claudefs/volume/trash.h"
 
@@ -33,12 +34,17 @@ static bool await_removals(int dir, struct volume_totals totals)
 	return !totals.detached_inodes;
 }
 
+static int expect_no_move(void *, const struct volume_row *row)
+{
+	return row->flags & CFS_ROW_MOVING ? EAGAIN : 0;
+}
+
 static bool await_moves(const struct trash_scope *scope)
 {
-	struct volume_row row;
+	const struct volume_request request = { .action = CFS_QUERY_TRASH_LOSS };
 	uint32_t waited_us = 0;
 
-	while (!trash_scope_loss(scope, 0, &row) && row.flags & CFS_ROW_MOVING)
+	while (volume_list(scope->top, &request, expect_no_move, nullptr) == EAGAIN)
 		if (!volume_retry(&waited_us))
 			return false;
 	return true;
@@ -97,7 +103,8 @@ int trash_scope_open(const struct args *args, struct trash_scope *ret_scope)
 	return args_status(args->path, find_top(ret_scope, path));
 }
 
-bool trash_scope_widen(struct trash_scope *scope)
+/* The enclosing volume keeps what was removed before the top became a volume, or was made again. */
+static bool widen(struct trash_scope *scope)
 {
 	const char *below = scope->below;
 	REPORT_TEXT *path =
@@ -119,4 +126,75 @@ bool trash_scope_enters(const struct trash_scope *scope, const struct volume_row
 	REPORT_TEXT *path = row->flags & CFS_ROW_JUNCTION ? report_row_path("", row, true) : NULL;
 
 	return path && (place_below(path, scope->below) || place_below(scope->below, path));
+}
+
+/* ---- the volumes below ---- */
+
+struct volumes {
+	char **paths; /* as the user would type them */
+	size_t count, capacity;
+	const char *top;
+};
+
+static int add_volume(void *arg, const struct volume_row *row)
+{
+	struct volumes *volumes = arg;
+
+	if (!*row->path)
+		return 0;
+	if (volumes->count == volumes->capacity) {
+		volumes->capacity = 2 * volumes->capacity + 64;
+		volumes->paths = report_need(
+			reallocarray(volumes->paths, volumes->capacity, sizeof(*volumes->paths)));
+	}
+	volumes->paths[volumes->count++] = report_row_path(volumes->top, row, false);
+	return 0;
+}
+
+static int by_path(const void *a, const void *b)
+{
+	return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+/* A path that cannot be opened may be in the trash. */
+static int find_volumes(struct volumes *volumes)
+{
+	struct parts parts = { .path = volumes->top };
+	struct volume_totals totals;
+	VOLUME_FD dir = -1;
+
+	if (volume_open(parts.path, &dir) || volume_totals(dir, false, &totals) || !totals.volumes)
+		return CMD_OK;
+	parts.top = dir;
+	const int err = parts_list(&parts, CFS_QUERY_VOLUMES, add_volume, volumes);
+
+	if (volumes->count)
+		qsort(volumes->paths, volumes->count, sizeof(*volumes->paths), by_path);
+	return parts.incomplete ? CMD_FAIL : args_status(parts.path, err);
+}
+
+int trash_scope_visit(const struct args *args, struct trash_scope *scope, trash_visit_fn *fn,
+		      void *arg)
+{
+	struct volumes below = { .top = args->path };
+	int err;
+
+	do
+		err = fn(arg, scope, args->path);
+	while (!err && widen(scope));
+	if (err)
+		return args_status(args->path, err);
+	int code = find_volumes(&below);
+
+	for (size_t i = 0; i < below.count; i++) {
+		REPORT_TEXT *path = below.paths[i];
+		TRASH_SCOPE(inner);
+
+		code |= trash_scope_open(&(struct args){ .path = path, .since = args->since },
+					 &inner);
+		err = inner.top >= 0 && !*inner.below ? fn(arg, &inner, path) : 0;
+		code |= args_status(path, err == ENOENT ? 0 : err); /* It may have been removed. */
+	}
+	free(below.paths);
+	return code;
 }

@@ -82,10 +82,14 @@ static int detach(struct removal *r, const struct walk_entry *entry)
 /* Whether rmdir hands the trash of a volume there to its directory. */
 static bool parent_takes_trash(const struct walk_entry *entry)
 {
-	const uint64_t both = CFS_TOTALS_AUTO_VOLUMES | CFS_TOTALS_TRASH_ON;
 	struct volume_totals totals;
 
-	return !volume_totals(entry->parent, false, &totals) && (totals.flags & both) == both;
+	if (volume_totals(entry->parent, false, &totals) ||
+	    !(totals.flags & CFS_TOTALS_AUTO_VOLUMES))
+		return false;
+	/* The second flag shows format level 6, where a trash that is off does so too. */
+	return totals.flags & CFS_TOTALS_TRASH_ON ||
+	       (totals.flags & CFS_TOTALS_CLONES_VOLUMES && totals.trash_seconds);
 }
 
 /* Its volumes were made by mkdir, so they are no reason to keep it. */

@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: MIT
+/* trash_stage.c - see trash_stage.h. */
+#include "tools/claudefs/volume/trash_stage.h"
+
+#include "base/boottime.h"
+#include "tools/claudefs/volume/place.h"
+#include "tools/claudefs/volume/rollback.h"
+#include "tools/claudefs/volume/trash.h"
+
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/sendfile.h>
+#include <unistd.h>
+
+void trash_stage_end(struct trash_stage *stage)
+{
+	if (!stage->path)
+		return;
+	close(stage->root);
+	if (!rmdir(stage->path))
+		trash_forget(stage->path);
+	free(stage->path);
+	stage->path = nullptr;
+}
+
+static int create_in(struct trash_stage *stage, const char *path, const struct stat *mount)
+{
+	const struct cell name = cell_format(".restore-%016" PRIx64, cfs_boot_ns());
+	const struct volume_request request = {
+		.action = CFS_CONTROL_NEW_VOLUME,
+		.args.new_volume = { .shard = stage->shard, .is_private = true, .for_clone = true },
+		.name = name.text
+	};
+	struct volume_totals totals;
+	VOLUME_FD dir = -1;
+	struct stat st;
+
+	if (volume_open(path, &dir) || fstat(dir, &st) || st.st_dev != mount->st_dev ||
+	    volume_totals(dir, false, &totals) || !(totals.flags & CFS_TOTALS_CLONES_VOLUMES))
+		return EXDEV;
+	const int err = volume_control(dir, &request, nullptr);
+
+	if (err)
+		return err == EACCES ? EXDEV : err;
+	stage->root = openat(dir, name.text, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	if (stage->root < 0)
+		return errno;
+	/* Another user may have replaced it. */
+	if (fstat(stage->root, &st) || st.st_uid != geteuid() || st.st_mode & (S_IRWXG | S_IRWXO)) {
+		close(stage->root);
+		return EXDEV;
+	}
+	stage->path = report_join(path, name.text, "");
+	return 0;
+}
+
+/* The outermost place is tried first, so that the file need not fit twice under a home's quota. */
+static int create(struct trash_stage *stage, const struct tree *to)
+{
+	REPORT_TEXT *path = place_resolve(to->path);
+	struct stat mount;
+	int err = EXDEV;
+
+	if (!path || fstat(to->parent, &mount))
+		return errno;
+	for (const char *slash = path; err && slash; slash = strchr(slash + 1, '/')) {
+		REPORT_TEXT *above = report_need(strndup(path, (size_t)(slash - path) + 1));
+		const int result = create_in(stage, above, &mount);
+
+		err = result == EXDEV ? err : result;
+	}
+	return err;
+}
+
+/* An entry cannot return from the stage to the trash, so the foreseeable errors come first. */
+static int check_destination(const struct tree *to, uint64_t bytes)
+{
+	struct stat st;
+
+	if (!fstatat(to->parent, to->name, &st, AT_SYMLINK_NOFOLLOW))
+		return EEXIST;
+	if (faccessat(to->parent, ".", W_OK | X_OK, AT_EACCESS))
+		return errno;
+	VOLUME_FD probe =
+		openat(to->parent, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, S_IRUSR | S_IWUSR);
+
+	if (probe < 0 || (bytes && (fallocate(probe, 0, 0, (off_t)bytes) || ftruncate(probe, 0))))
+		return errno == EOPNOTSUPP ? 0 : errno;
+	return 0;
+}
+
+int trash_stage_prepare(struct trash_stage *stage, uint32_t shard, const struct tree *to,
+			uint64_t bytes)
+{
+	const int err = check_destination(to, bytes);
+
+	if (err || (stage->path && stage->shard == shard))
+		return err;
+	trash_stage_end(stage);
+	stage->shard = shard;
+	return create(stage, to);
+}
+
+/* It keeps the holes. */
+static int copy_data(int from, int to, off_t size)
+{
+	for (off_t at = 0; (at = lseek(from, at, SEEK_DATA)) >= 0;) {
+		const off_t end = lseek(from, at, SEEK_HOLE);
+
+		if (end < 0 || lseek(to, at, SEEK_SET) < 0)
+			return errno;
+		const ssize_t n = sendfile(to, from, &at, (size_t)(end - at));
+
+		if (n <= 0)
+			return n ? errno : EIO;
+	}
+	return errno != ENXIO || ftruncate(to, size) ? errno : 0;
+}
+
+/* The owner changes before the xattrs, because that clears a file's capabilities. */
+static int copy_inode(int dir, const char *name, const struct stat *st, const struct tree *to)
+{
+	const mode_t mode = st->st_mode & ALLPERMS;
+	const bool is_dir = S_ISDIR(st->st_mode), is_unreadable = !(mode & S_IRUSR);
+
+	if (is_unreadable && fchmodat(dir, name, mode | S_IRUSR, 0))
+		return errno;
+	VOLUME_FD from = openat(dir, name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+
+	if (from < 0 || (is_dir && mkdirat(to->parent, to->name, S_IRWXU)))
+		return errno;
+	const int flags = is_dir ? O_RDONLY | O_DIRECTORY : O_WRONLY | O_CREAT | O_EXCL;
+	VOLUME_FD copy =
+		openat(to->parent, to->name, flags | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
+
+	if (copy < 0 || fchown(copy, st->st_uid, st->st_gid))
+		return errno;
+	const int err = (is_dir ? 0 : copy_data(from, copy, st->st_size)) ?:
+				rollback_copy_attributes(from, copy);
+
+	return err ?: (is_unreadable && fchmod(copy, mode)) || fsync(copy) ? errno : 0;
+}
+
+int trash_stage_deliver(const struct trash_stage *stage, const char *name, const struct tree *to)
+{
+	const struct volume_request forget = { .action = CFS_CONTROL_TRASH_DROP };
+	REPORT_TEXT *path = report_join(stage->path, name, "");
+	struct stat st;
+	int code;
+
+	if (fstatat(stage->root, name, &st, AT_SYMLINK_NOFOLLOW))
+		return args_status(path, errno);
+	if (S_ISREG(st.st_mode) || S_ISDIR(st.st_mode))
+		code = args_status(to->path, copy_inode(stage->root, name, &st, to));
+	else
+		code = tree_clone(&(struct tree){ stage->root, name, path }, to,
+				  &(struct volume_size){});
+	if (code)
+		return args_fail(to->path, "it has been restored as %s: move it from there", path);
+	if (unlinkat(stage->root, name, S_ISDIR(st.st_mode) ? AT_REMOVEDIR : 0))
+		return args_status(path, errno);
+	return args_status(path, volume_control(stage->root, &forget, nullptr));
+}

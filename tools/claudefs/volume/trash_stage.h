@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * trash_stage.h - restores an entry to another shard than its own. As with mv(1) between volumes,
+ * that needs a copy, so the entry first goes to a *stage*: a private volume on its own shard.
+ */
+#ifndef CFS_TOOLS_VOLUME_TRASH_STAGE_H
+#define CFS_TOOLS_VOLUME_TRASH_STAGE_H
+
+#include "tools/claudefs/volume/tree.h"
+
+struct trash_stage {
+	char *path; /* nullptr: there is none */
+	int root;
+	uint32_t shard;
+};
+
+/*
+ * Checks that @bytes fit at @to, and provides a stage on @shard. Returns 0 or an errno; EXDEV: the
+ * caller can make no volume above @to.
+ */
+int trash_stage_prepare(struct trash_stage *stage, uint32_t shard, const struct tree *to,
+			uint64_t bytes);
+/* Moves the stage's entry @name to @to. Returns an exit code; after a message, the entry stays. */
+int trash_stage_deliver(const struct trash_stage *stage, const char *name, const struct tree *to);
+/* Removes the stage, if there is an empty one. */
+void trash_stage_end(struct trash_stage *stage);
+
+#endif
