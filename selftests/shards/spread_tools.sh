@@ -89,6 +89,13 @@ claudefs trash restore $job >/dev/null
 mv $job $job.new
 like "$(claudefs trash ls b/scratch/again)" "$job/early$" "what a restore leaves keeps its old path"
 
+before=$(stat -c %z b/scratch/again $job.new)
+mv b/scratch/again b/scratch/later
+renamed=$(stat -c %z b/scratch/later b/scratch/later/job.new)
+sleep 2
+is "$(stat -c %z a/scratch/later a/scratch/later/job.new)" "$renamed" "no ctime changes after a rename"
+is "$(diff <(echo "$before") <(echo "$renamed") | head -1)" 1c1 "which changes only its own directory's"
+
 volume_for 1001 b/scratch/large 1
 volume_for 1001 b/scratch/large/job 1
 as 1001 touch b/scratch/large/job/{1..1100}

@@ -94,6 +94,7 @@ void sweep_send_move(struct cfs_shard *s, const struct cfs_junction_end *junctio
 					      .id = cfs_meta_intent_horizon(s->p.meta),
 					      .root = junction->root,
 					      .dir = place->dir,
+					      .request = junction->rename,
 					      .value = junction->in_transit,
 					      .tail = (const uint8_t *)place->path,
 					      .tail_len = place->path_len };

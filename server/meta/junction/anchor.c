@@ -322,10 +322,20 @@ static int conclude(struct request *r)
 
 /* ---- reconciliation ---- */
 
-/* Such a MOVE changes nothing that a lease covers. The one that ends the transit does. */
 static bool announces_rename(const struct request *r)
 {
 	return r->msg.kind == CFS_JUNCTION_MOVE && r->msg.value && r->t->m->st.level >= CFS_LEVEL_5;
+}
+
+/*
+ * A rename waits only for its announcement, so that sets the ctime, once. The MOVE that ends the
+ * transit arrives after the rename has returned.
+ */
+static bool sets_ctime(const struct request *r)
+{
+	if (r->t->m->st.level < CFS_LEVEL_6)
+		return !announces_rename(r);
+	return announces_rename(r) && r->msg.request > r->anchor.moved;
 }
 
 static int move(struct request *r)
@@ -336,11 +346,13 @@ static int move(struct request *r)
 		return CFS_E_PROTO;
 	if (!r->root.ino || r->msg.id < r->anchor.moved)
 		return ESTALE;
-	r->anchor.moved = r->msg.id;
-	if (!announces_rename(r)) {
-		r->anchor.dir = r->root.parent = r->msg.dir;
+	if (sets_ctime(r))
 		cfs_ms_inode_touch(r->t, &r->root);
-	}
+	else if (!announces_rename(r))
+		r->root.change++;
+	r->anchor.moved = r->msg.id;
+	if (!announces_rename(r))
+		r->anchor.dir = r->root.parent = r->msg.dir;
 	rc = cfs_ms_dir_named(r->t, r->root.ino, (const char *)r->msg.tail, r->msg.tail_len);
 	if (!rc && r->t->m->st.level >= CFS_LEVEL_5)
 		rc = cfs_ms_transit_follow(r->t, &r->root, announces_rename(r));
@@ -409,7 +421,7 @@ int cfs_ms_fp_anchor(struct cfs_tx *t, const uint8_t *body, uint32_t len, struct
 	struct request r;
 	const int rc = load(t, body, len, &r);
 
-	if (rc || !r.root.ino || announces_rename(&r))
+	if (rc || !r.root.ino || (announces_rename(&r) && !sets_ctime(&r)))
 		return rc;
 	cfs_ms_fp_key(fp, r.root.ino, 0, true);
 	if (asks_removal(&r) && !may_remove(&r))

@@ -71,6 +71,7 @@ struct cfs_junction_end {
 	uint64_t root;
 	uint64_t life; /* of the other shard */
 	uint64_t intent, seal, moved; /* of an anchor */
+	uint64_t rename; /* the id of a junction's own open transit, or 0 */
 	bool in_transit; /* transit.h */
 	bool dangling; /* of a junction */
 	bool moving; /* a junction in either copy of a volume that moves, which no audit may correct */

@@ -26,7 +26,11 @@ enum cfs_junction_kind : uint32_t {
 	CFS_JUNCTION_ADOPT, /* the reply has the stored `dir`, and the path as its tail */
 	CFS_JUNCTION_ABORT,
 	CFS_JUNCTION_RELEASE,
-	CFS_JUNCTION_MOVE, /* to `dir`; tail: the path; `value`: it is in transit (level 5) */
+	/*
+	 * To `dir`; tail: the path. `value`: it is in transit. `request`: the id of that transit,
+	 * if the junction itself is being renamed.
+	 */
+	CFS_JUNCTION_MOVE,
 	CFS_JUNCTION_DISOWN, /* hands the root to shard 0 */
 	CFS_JUNCTION_REPLY, /* to `request`, with the status in `value` */
 

@@ -255,8 +255,11 @@ int cfs_ms_in_transit(struct cfs_tx *t, uint64_t dir, bool *ret)
 /* Two concurrent renames can make a path too long. No confinement includes its substitute. */
 static int locate(struct cfs_tx *t, uint64_t ino, uint64_t dir, struct cfs_junction_end *end)
 {
-	const int rc = cfs_ms_place_of(t, ino, "", 0, &end->place);
+	struct cfs_transit transit = {};
+	const int rc =
+		cfs_ms_transit_get(t, ino, &transit) ?: cfs_ms_place_of(t, ino, "", 0, &end->place);
 
+	end->rename = cfs_transit_is_open(&transit) ? transit.id : 0;
 	end->place.dir = dir;
 	if (rc == ENAMETOOLONG)
 		end->place.path[end->place.path_len++] = '.';
