@@ -71,6 +71,15 @@ rm $ANN/job1/kept
 claudefs trash empty $ANN >/dev/null
 try "a snapshot keeps only what was not yet in the trash" wait_for 30 total_is snapshot_bytes $MIB
 
+last_name() { # DIR: of a file with many, after claudefs rm -r
+	echo linked >"$1/0"
+	for name in {1..40}; do ln "$1/0" "$1/$name"; done
+	claudefs rm -r "$1" >/dev/null
+	claudefs trash ls --json "$1" | json "[e['path'].split('/')[-1] for e in j['entries'] if e['bytes']]"
+}
+mkdir b/plain $ANN/linked
+is "$(last_name $ANN/linked)" "$(last_name b/plain)" "a job's links are removed in the usual order"
+
 BOB=b/scratch/bob
 in_trash() { # UID
 	as "$1" claudefs trash ls --json $BOB | json "' '.join(sorted(e['path'][14:] for e in j['entries']))"

@@ -187,7 +187,8 @@ int tree_remove(const struct tree *tree, struct volume_size *size)
 		.walk = { .visit = visit,
 			  .leave = leave,
 			  .top = tree->path,
-			  .shows_progress = true },
+			  .shows_progress = true,
+			  .removes = true },
 		.size = size,
 	};
 	VOLUME_FD top = open_dir(

@@ -110,7 +110,16 @@ static int by_name(const struct dirent **a, const struct dirent **b)
 	return strcmp((*a)->d_name, (*b)->d_name);
 }
 
-static int read_names(struct walk_entry *entry, struct names *ret_names)
+/* A removal job takes the files as they are listed, and then the directories from the last one. */
+static int by_removal(const struct dirent **a, const struct dirent **b)
+{
+	const bool a_is_dir = (*a)->d_type == DT_DIR, b_is_dir = (*b)->d_type == DT_DIR;
+	const int listed = ((*a)->d_off > (*b)->d_off) - ((*a)->d_off < (*b)->d_off);
+
+	return a_is_dir - b_is_dir ?: a_is_dir ? -listed : listed;
+}
+
+static int read_names(const struct walk *walk, struct walk_entry *entry, struct names *ret_names)
 {
 	int count;
 
@@ -119,7 +128,8 @@ static int read_names(struct walk_entry *entry, struct names *ret_names)
 	entry->self = openat(entry->parent, entry->name, DIR_FLAGS);
 	if (entry->self < 0)
 		return errno;
-	count = scandirat(entry->self, ".", &ret_names->entries, is_entry, by_name);
+	count = scandirat(entry->self, ".", &ret_names->entries, is_entry,
+			  walk->removes ? by_removal : by_name);
 	ret_names->count = cfs_max(count, 0);
 	return count < 0 ? errno : 0;
 }
@@ -154,9 +164,9 @@ static bool visit(struct walk *walk, struct level *level, bool too_deep)
 	if (!err && (walk_exists(&pair->old) || walk_exists(&pair->new)) &&
 	    walk->visit(walk, pair) && !walk_is_mount(pair) &&
 	    (walk_is_dir(&pair->old) || walk_is_dir(&pair->new))) {
-		err = too_deep ? ENAMETOOLONG : read_names(&pair->old, &level->old);
+		err = too_deep ? ENAMETOOLONG : read_names(walk, &pair->old, &level->old);
 		if (!err)
-			err = read_names(&pair->new, &level->new);
+			err = read_names(walk, &pair->new, &level->new);
 		level->has_volumes =
 			(pair->may_be_volume || !*pair->path) && may_have_volumes(pair->new.self);
 		if (!err)

@@ -30,6 +30,11 @@ struct walk {
 	void (*leave)(struct walk *walk, const struct walk_pair *pair);
 	const char *top; /* for messages */
 	bool shows_progress;
+	/*
+	 * A single tree is walked as the server would remove it, and not by name. That decides which
+	 * name of a linked file keeps its data in the trash.
+	 */
+	bool removes;
 	uint64_t visited, errors;
 	struct progress progress;
 };
