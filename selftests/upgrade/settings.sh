@@ -32,6 +32,14 @@ is "$(settings trash_seconds)" "0 0 86400 86400 86400 86400" "level 5 copies a s
 is "$(volumes a/home '{e["shard"] for e in v if "late" in e["path"]}')" "{0, 1}" "to both shards"
 before="$(settings trash_seconds) $(settings limit_bytes)"
 
+claudefs volume create --shard 1 a/home/removed
+make_tree a/home/removed
+expected=$(describe a/home/removed)
+rm -r a/home/removed
+try "level 5 restores a home of another shard" claudefs trash restore a/home/removed
+is "$(describe a/home/removed)" "$expected" "as it was"
+rm -r a/home/removed
+
 servers_stop 1
 server_start 1
 try "the cluster is finalized" wait_for 60 claudefs cluster finalize "$NODES_ADDR"
@@ -41,6 +49,8 @@ try "the retention changes" claudefs trash on a/home --keep 1h
 is "$(settings trash_seconds)" "0 0 3600 3600 3600 3600" "for the homes that had the parent's"
 try "the default quota changes" claudefs quota set a/home --default --bytes 2M
 is "$(settings limit_bytes)" "0 0 2097152 2097152 2097152 2097152" "for the same homes"
+try "a home that was removed at level 5 is restored" claudefs trash restore a/home/removed
+is "$(describe a/home/removed)" "$expected" "as it was"
 
 cluster_umount a
 servers_stop 1
