@@ -7,10 +7,10 @@
 
 #include <claudefs/wire_trash.h>
 
-/* Whether the error means that nothing is left there, or the cluster or the mount is too old. */
+/* Whether nothing is left there, its shard is gone, or the cluster or the mount is too old. */
 static inline bool removed_is_unreachable(int err)
 {
-	return err == ENOENT || err == EINVAL || err == ENOLINK;
+	return err == ENOENT || err == EINVAL || err == ENOLINK || err == ESTALE;
 }
 
 /* Whether a row stands for an entry of the caller. A removed root counts by its junction. */
