@@ -22,7 +22,8 @@ struct inode *trash_heir(const struct inode *volume)
 {
 	struct inode *dir = inode_of(volume->dotdot);
 
-	return dir->auto_volumes && volume_of(dir)->trash_on ? volume_of(dir) : NULL;
+	/* A trash that has been turned off still takes them. */
+	return dir->auto_volumes && volume_of(dir)->trash_seconds ? volume_of(dir) : NULL;
 }
 
 bool trash_reaches(uint64_t from, uint64_t to)

@@ -376,9 +376,7 @@ int cfs_ms_trash_unlist(struct cfs_tx *t, struct cfs_trash_item *item, bool lost
 	const int rc = lost ? note_loss(t, item) : 0;
 
 	item->info.flags |= CFS_TRASH_POINTER;
-	return rc    ?:
-		       cfs_ms_put_pair(t, CFS_KEY_TRASH_INFO, item->entry.uid, item->id,
-				       &item->info, sizeof(item->info), nullptr);
+	return rc ?: cfs_ms_trash_info_put(t, item);
 }
 
 /* Entries and snapshots share their ids, so no snapshot after the entry @id has the inode. */
