@@ -21,9 +21,10 @@ bool trash_is_on(struct cfs_meta *m, uint64_t volume)
 struct inode *trash_heir(const struct inode *volume)
 {
 	struct inode *dir = inode_of(volume->dotdot);
-
 	/* A trash that has been turned off still takes them. */
-	return dir->auto_volumes && volume_of(dir)->trash_seconds ? volume_of(dir) : NULL;
+	const bool has_trash = volume_of(dir)->trash_on || volume_of(dir)->trash_seconds;
+
+	return dir->auto_volumes && has_trash ? volume_of(dir) : NULL;
 }
 
 bool trash_reaches(uint64_t from, uint64_t to)

@@ -211,13 +211,16 @@ static unsigned check_trash(void)
 	return count;
 }
 
-/* Whether journals and writers have since taken the last segment that a command's preview had left. */
+/*
+ * Whether journals and writers have since taken what a command's preview had left, except for the
+ * segment that is open and the one that the cleaner needs.
+ */
 static bool preview_is_overtaken(struct space space)
 {
 	const uint64_t written = search.written_bytes - seen.preview.written_bytes;
 
 	return seen.preview.ns >= seen.steady_ns &&
-	       seen.preview.needed_bytes + (int64_t)(WRITE_COST * written + SEGMENT_BYTES) >
+	       seen.preview.needed_bytes + (int64_t)(WRITE_COST * written + 2 * SEGMENT_BYTES) >
 		       (int64_t)space.total_bytes;
 }
 

@@ -73,7 +73,8 @@ static void end_session(struct client *c)
 		client_reset(c);
 }
 
-static void await_detection(const struct server *s, uint32_t shard)
+/* Nothing makes a follower read that key, so one that has handed over is restarted. */
+static void await_detection(struct server *s, uint32_t shard)
 {
 	const uint64_t end_ns = now() + DETECTION_NS;
 
@@ -84,7 +85,9 @@ static void await_detection(const struct server *s, uint32_t shard)
 	while (s->has_damaged_state && member_serves(s, shard) && !world->failed) {
 		search.faulty_until_ns = cfs_max(search.faulty_until_ns, now() + LOOK_NS);
 		run_for(LOOK_NS);
-		if (now() > end_ns)
+		if (now() > end_ns && leader_of(shard) != s)
+			outage_of_node(s, 0);
+		else if (now() > end_ns)
 			fail("node %u does not find the damage in its state", s->index);
 	}
 }
