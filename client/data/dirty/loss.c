@@ -37,6 +37,9 @@ uint32_t cfs_data_loss_seq(struct cfs_client *c)
 
 void cfs_dirty_note_loss(struct cfs_data *d, int err, uint64_t bytes)
 {
+	/* A timeout would tell the caller to try again, and would end a sync before its report. */
+	if (cfs_call_gave_up(err))
+		err = -EIO;
 	d->dirty.loss.err = err;
 	__atomic_store_n(&d->dirty.loss.seq, (d->dirty.loss.seq + 1) & SEQ_MASK, __ATOMIC_RELAXED);
 	d->dirty.loss.report = CFS_LOSS_SILENT;

@@ -55,4 +55,7 @@ simulate --start 110000400 --seeds 60 --with small-limits --with temporary --wit
 # A mount claims no range lease of its former session from a new leader.
 simulate --seed 120000032 --with small-limits --with files --with strides --with outages \
 	--with failovers --with doubts --with short-outages --with finalize
+# A loss after a timeout does not make every later syncfs time out.
+simulate --seed 510000795 --with small-limits --with files --with softerr --with unmounts \
+	--with cut-commits --with doubts --with bulk --with short-outages
 done_testing
