@@ -140,6 +140,9 @@ static void choose_limits(void)
 		cfs_limit_set("data_flush.c:PART_BYTES", PAGE_BYTES);
 		cfs_limit_set("dirty.h:CFS_DATA_STREAM_MIN", 4 * PAGE_BYTES);
 	}
+	/* The leader finds deadlocks only among the waiters for which it has room. */
+	if (uses(USE_RECORD_LOCKS) && uses(USE_SMALL_LIMITS))
+		cfs_limit_set("shard_i.h:SHARD_OPS_MAX", 64);
 	if (uses(USE_CODING))
 		cfs_limit_set("object_write.h:CFS_OBJECT_CODED_BYTES", pages * CELL_BYTES);
 }
