@@ -519,6 +519,12 @@ void cfs_packer_close(struct cfs_packer *p)
 		cfs_task_close(&p->task);
 }
 
+void cfs_packer_abandon(struct cfs_packer *p)
+{
+	if (p)
+		p->in_io = false;
+}
+
 bool cfs_packer_busy(const struct cfs_packer *p)
 {
 	return p && p->in_io;

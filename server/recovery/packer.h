@@ -20,6 +20,7 @@ void cfs_packer_applied(struct cfs_packer *p, uint32_t status);
 /* These accept NULL. After close nothing new begins; free once it is not busy, or abandoned. */
 struct json_t *cfs_packer_json(const struct cfs_packer *p);
 void cfs_packer_close(struct cfs_packer *p);
+void cfs_packer_abandon(struct cfs_packer *p);
 bool cfs_packer_busy(const struct cfs_packer *p);
 void cfs_packer_free(struct cfs_packer *p);
 

@@ -199,6 +199,7 @@ void cfs_member_abandon(struct cfs_member *m)
 {
 	cfs_tier_abandon(m->tier);
 	cfs_compact_abandon(m->compact);
+	cfs_packer_abandon(m->packer);
 	cfs_destage_abandon(m->destage);
 	cfs_replica_abandon(&m->replica);
 }
