@@ -78,7 +78,8 @@ static int convert_next(struct cfs_tx *t, size_t *bytes)
 
 	if (rc)
 		return rc;
-	if (key.mv_size >= CFS_KEY_MAX || value.mv_size > CFS_CHECKED_VALUE_MAX)
+	if (key.mv_size >= CFS_KEY_MAX ||
+	    (!is_singleton(&key) && value.mv_size > CFS_CHECKED_VALUE_MAX))
 		return -EUCLEAN;
 	cfs_key_add_bytes(&k, key.mv_data, key.mv_size);
 	*end = k;

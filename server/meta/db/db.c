@@ -2,6 +2,7 @@
 /* db.c - the few LMDB calls the state machine makes, with our keys and our errors. See db.h. */
 #include "server/meta/db/db.h"
 
+#include "base/test_assert.h"
 #include "server/meta/db/checksum.h"
 #include "server/meta/db/digest.h"
 #include "server/meta/db/env.h"
@@ -157,7 +158,8 @@ int cfs_ms_db_put(struct cfs_tx *t, const struct cfs_key *k, const void *v, size
 
 	if (rc)
 		return cfs_ms_db_err(rc);
-	CFS_ASSERT(!t->view && len <= CFS_CHECKED_VALUE_MAX);
+	CFS_ASSERT(!t->view);
+	CFS_TEST_ASSERT(!extra || len <= CFS_CHECKED_VALUE_MAX);
 	note_write(t, k);
 	rc = mdb_cursor_put(cursor, &key, &stored, MDB_NOOVERWRITE | MDB_RESERVE);
 	if (rc == MDB_KEYEXIST) {

@@ -4,6 +4,8 @@
 #include "selftests/unit/server/meta/volume/volume_test.h"
 
 #include "base/hash.h"
+#include "selftests/lib/c/big_map.h"
+#include "selftests/unit/server/meta/map_test.h"
 #include "server/meta/db/checksum.h"
 #include "server/meta/file.h"
 #include "server/meta/scrub.h"
@@ -345,6 +347,37 @@ static void older_records_get_checksums_beside_writes_and_restarts(UNUSED void *
 	assert_int_equal(state_lookup(&s, dir, "small", NULL), EIO);
 }
 
+/* The map of an erasure-coded pool on 200 servers has nearly 3 MB. */
+static void the_map_may_exceed_the_bound_of_checked_values(UNUSED void **arg)
+{
+	struct cfs_map *map = cfs_map_new(2);
+
+	map->epoch = 1;
+	map->large = true;
+	while (map->n_nodes < 12)
+		big_map_add_node(map, 16, 1000, 12);
+	assert_int_equal(cfs_plan_pool(map, CFS_POOL_REPLICATED), 0);
+	assert_int_equal(cfs_plan_pool(map, CFS_POOLS - 1), 0);
+	struct cfs_map *base = cfs_map_copy(map);
+
+	map->epoch++;
+	while (!cfs_map_split(map, CFS_POOLS - 1))
+		;
+	struct cfs_map_bytes *image = cfs_map_pack(nullptr, map);
+
+	assert_true(image->len > CFS_CHECKED_VALUE_MAX);
+	start_at(CFS_LEVEL_5);
+	assert_int_equal(state_apply_map(&s, nullptr, base), 0);
+	assert_int_equal(state_apply_map(&s, base, map), 0);
+	finalize();
+	while (cfs_meta_lacks_checksums(s.m))
+		assert_int_equal(cfs_meta_add_checksums(s.m), -EAGAIN);
+	assert_int_equal(cfs_meta_verify(s.m), 0);
+	cfs_map_bytes_put(image);
+	cfs_map_put(base);
+	cfs_map_put(map);
+}
+
 static void a_pass_finds_damage_that_has_got_a_checksum(UNUSED void **arg)
 {
 	int rc;
@@ -422,6 +455,7 @@ int main(void)
 		TEST(a_wrong_key_in_a_branch_hides_no_name),
 		TEST(a_member_stops_instead_of_copying_a_wrong_bit),
 		TEST(older_records_get_checksums_beside_writes_and_restarts),
+		TEST(the_map_may_exceed_the_bound_of_checked_values),
 		TEST(a_pass_finds_damage_that_has_got_a_checksum),
 		TEST(full_pages_are_not_doubled),
 	};

@@ -8,7 +8,7 @@
  */
 #include "placement/map_delta.h"
 #include "selftests/lib/c/big_map.h"
-#include "selftests/unit/server/meta/state_test.h"
+#include "selftests/unit/server/meta/map_test.h"
 
 #include "base/rng.h"
 #include "selftests/lib/c/search_seed.h"
@@ -116,16 +116,6 @@ static void test_sessions(void **arg)
 	state_stop(&s);
 }
 
-static uint32_t apply_map(struct state *s, const struct cfs_map *base, const struct cfs_map *map)
-{
-	struct cfs_map_bytes *bytes = cfs_map_pack(base, map);
-	const uint32_t status =
-		state_apply(s, CFS_LOG_MAP, 0, CFS_SLOT_NONE, 0, bytes->data, bytes->len);
-
-	cfs_map_bytes_put(bytes);
-	return status;
-}
-
 /* Small deltas build a map that is larger than a log entry, but only from level 3 on. */
 static void test_large_map(void **arg)
 {
@@ -145,19 +135,19 @@ static void test_large_map(void **arg)
 		;
 	state_log_version = CFS_LOG_VERSION_LEVEL_2;
 	state_start(&s);
-	assert_int_equal(apply_map(&s, NULL, base), 0);
-	assert_int_equal(apply_map(&s, base, map), CFS_E_PROTO);
+	assert_int_equal(state_apply_map(&s, NULL, base), 0);
+	assert_int_equal(state_apply_map(&s, base, map), CFS_E_PROTO);
 	state_log_version = CFS_LOG_VERSION;
-	assert_int_equal(apply_map(&s, base, map), 0);
+	assert_int_equal(state_apply_map(&s, base, map), 0);
 	map->epoch = 3;
-	assert_int_equal(apply_map(&s, base, map), CFS_E_MAPEPOCH);
+	assert_int_equal(state_apply_map(&s, base, map), CFS_E_MAPEPOCH);
 	for (unsigned i = 0; i < 8; i++) {
 		assert_int_equal(cfs_meta_map(s.m, &stored, &why), 0);
 		assert_int_equal(stored->pools[0].n_pgs, CFS_MAP_ROWS_MAX);
 		assert_int_equal(stored->targets[0].weight, 1000 + i);
 		map->epoch = stored->epoch + 1;
 		map->targets[0].weight++;
-		assert_int_equal(apply_map(&s, stored, map), 0);
+		assert_int_equal(state_apply_map(&s, stored, map), 0);
 		cfs_map_put(stored);
 	}
 	cfs_map_put(base);
