@@ -196,8 +196,10 @@ void cfs_replica_space_update(struct cfs_replica *r)
 bool cfs_replica_space_takes(struct cfs_replica *r, uint64_t bytes)
 {
 	cfs_replica_space_update(r);
+	/* Without a quorum nothing can be deleted, so a voter that it needs tries in any case. */
 	return state_limit(bytes, r->space.room_bytes) >=
-	       cfs_min(bytes, (uint64_t)FREE_PAGES_MIN_BYTES);
+		       cfs_min(bytes, (uint64_t)FREE_PAGES_MIN_BYTES) ||
+	       !is_dispensable(r);
 }
 
 /* Whether an image of @bytes has more free pages than the voters should store. */

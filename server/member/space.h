@@ -37,7 +37,7 @@ struct cfs_replica_space {
 
 /* Renews the reservation, the state limit and the checkpoint interval. */
 void cfs_replica_space_update(struct cfs_replica *r);
-/* Whether a smaller checkpoint could still replace one of @bytes on the journal target. */
+/* False if no smaller checkpoint could replace one of @bytes, and the others have a quorum. */
 bool cfs_replica_space_takes(struct cfs_replica *r, uint64_t bytes);
 /* At every Raft step: the update if it is due, and a checkpoint that returns space. */
 void cfs_replica_space_poll(struct cfs_replica *r);

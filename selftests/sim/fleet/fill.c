@@ -19,6 +19,7 @@
 #define LINK_BYTES 4000U
 #define REFUSALS 8U /* in a row: the cluster is full */
 #define REFUSED_WHILE_FULL 2000U
+#define MISSED_FILES 1500U /* make more entries than a leader keeps for a voter that lags */
 #define RETURN_NS (200 * SECOND)
 /* What an empty cluster may lack, for each target: segments that the journal and the cleaner hold. */
 #define HELD_BYTES (5ULL << 20)
@@ -227,6 +228,50 @@ static void outgrow_smallest_voter(void)
 	fill.calm = false;
 }
 
+static struct server *a_follower(void)
+{
+	for_each_server(s)
+	{
+		if (is_metadata(s) && is_reachable(s) && s != leader())
+			return s;
+	}
+	return world->servers;
+}
+
+/* The voter's target is still full of deleted data, and holds the leader's checkpoint only just. */
+static void depend_on_full_voter(void)
+{
+	fill.calm = true;
+	fill_up(FILL_DATA);
+	run_for(15 * SECOND);
+	struct server *full = a_follower();
+	const uint64_t room_bytes = full->node->root->space.room_bytes;
+
+	server_crash(full, CFS_SIM_KILL);
+	empty_to(0);
+	run_for(15 * SECOND);
+	for (unsigned i = 0; i < MISSED_FILES && !world->failed; i++) {
+		add_entry(FILL_INLINE);
+		remove_last();
+	}
+	while (!world->failed && leader() &&
+	       leader()->node->root->space.used_bytes + CFS_MIB < room_bytes)
+		if (add_entry(FILL_XATTR))
+			fail("the state does not reach the size of the absent voter's room");
+	if (world->failed || add_entry(FILL_INLINE) || !leader())
+		return fail("the remaining voters do not serve");
+	cfs_raft_log_checkpoint(leader()->node->root->raft);
+	run_for(15 * SECOND);
+	struct server *other = a_follower();
+
+	server_crash(other, CFS_SIM_KILL);
+	server_start(full);
+	remove_last();
+	server_start(other);
+	empty_and_await_space();
+	fill.calm = false;
+}
+
 static void run_round(void)
 {
 	/* Small entries alone would take long, so they only fill what is left. */
@@ -266,6 +311,8 @@ void scenario_fill(uint64_t seed)
 	faults_start(false);
 	if (seed % 5 == 0 && !world->failed)
 		outgrow_smallest_voter();
+	if (seed % 30 == 1 && !world->failed)
+		depend_on_full_voter();
 	for (unsigned round = 0; round < ROUNDS && !world->failed; round++)
 		run_round();
 	faults_end();

@@ -7,6 +7,7 @@
 . "$T_TOP/selftests/lib/tap.sh"
 
 fill() { tap_from "$T_PROGS/fleet" --fill "$@"; }
+fill --start 1 # a voter that the quorum needs has little room for a checkpoint
 fill --start 2 # drained journal targets
 fill --start 10 # a voter that the state has outgrown
 fill --start 159912120 # a checkpoint falls due just as a fetched one is installed
