@@ -23,7 +23,8 @@ struct cfs_limit_info {
  *
  * The code must be correct, though slower, with every value from @least to @full, whatever values
  * the other limits have. An array takes its size from the constant NAME_FULL. A number that a
- * stored format, a log entry's result or a peer depends on is not a limit.
+ * stored format or a peer depends on is not a limit. One that decides a log entry's result can be
+ * shrunk, because a seed's members share it, but its full value changes only with a format level.
  */
 #define CFS_LIMIT(name, full, least)                                                            \
 	static_assert((least) <= (full));                                                       \

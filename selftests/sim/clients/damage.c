@@ -170,12 +170,25 @@ static bool stores_data(const char *call)
 	return false;
 }
 
+/* A call that would destroy stored data fails if it finds a closed file of its job lost. */
+static bool may_keep_old_data(const struct process *p)
+{
+	struct cfs_data_stat stat;
+
+	if (strcmp(p->call, "truncate") != 0 && strcmp(p->call, "truncating open") != 0)
+		return false;
+	cfs_data_stat(p->mount->client, &stat);
+	return stat.files_lost && was_exposed(p->mount, EXPOSED_DIRTY, p->asked_ns);
+}
+
 /* A read fails only if all replicas have failed, and a write-back after several attempts. */
 bool damage_explains(const struct process *p)
 {
 	const uint32_t n_replicas = loses_servers() ? 1 : uses(USE_CODING) ? 2 : cluster_copies();
 
 	if (p->mount->cache_is_damaged && (stores_data(p->call) || !strcmp(p->call, "close")))
+		return true;
+	if (may_keep_old_data(p))
 		return true;
 	if (!strcmp(p->call, "read") || !strcmp(p->call, "warm"))
 		return n_wrong_reads - p->wrong_reads >= n_replicas;

@@ -52,6 +52,11 @@ bool was_exposed(const struct mount *mount, enum exposure exposure, uint64_t sin
 	return mount->exposed_until_ns[exposure] > since_ns;
 }
 
+bool may_mistake_own_change(const struct mount *mount, uint64_t since_ns)
+{
+	return mount->has_timed_out && was_exposed(mount, EXPOSED_SESSION, since_ns);
+}
+
 /* Whether something that ends at @end_ns can still be felt at @at_ns. */
 static bool lingers(uint64_t end_ns, uint64_t at_ns)
 {

@@ -45,6 +45,8 @@ void faults_expose_dirty(uint64_t length_ns);
 
 /* Whether @mount has been exposed that far at any time since @since_ns. */
 bool was_exposed(const struct mount *mount, enum exposure exposure, uint64_t since_ns);
+/* Whether it may have taken a change of its own that timed out for a rival's, after an eviction. */
+bool may_mistake_own_change(const struct mount *mount, uint64_t since_ns);
 
 /* The same for its dirty data, by a fault that keeps it from telling the leader. */
 static inline bool was_cut_off(const struct mount *mount, uint64_t since_ns)

@@ -50,11 +50,11 @@ bool file_may_be_lost(const struct file *file)
 	/* A leader recalls every lease when a state is in doubt, just as for another writer. */
 	const bool may_meet_recall = uses(USE_WRONG_STATES) && uses(USE_LONG_REFUSALS);
 
-	if (current->mount->cache_is_damaged)
+	if (current->mount->cache_is_damaged || may_mistake_own_change(current->mount, 0))
 		return true;
 	if (needs_session && was_exposed(current->mount, EXPOSED_SESSION, 0))
 		return true;
-	return (has_rivals(file) || may_meet_recall || file->has_doubtful_change) &&
+	return (has_rivals(file) || may_meet_recall) &&
 	       was_exposed(current->mount, EXPOSED_DIRTY, 0);
 }
 
@@ -406,7 +406,6 @@ bool file_erase(const struct handle *h, unsigned first, unsigned n)
 		err = sys_truncate(&h->open, first * CELL_BYTES);
 	else
 		err = sys_fallocate(&h->open, mode, first * CELL_BYTES, n * CELL_BYTES);
-	h->file->has_doubtful_change |= err == ETIMEDOUT;
 	return end_changes(h, changes, n, err);
 }
 

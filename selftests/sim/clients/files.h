@@ -31,7 +31,6 @@ struct file {
 	unsigned n_cells, n_records;
 	uint32_t users; /* a bit for each mount that has tried to change or lock it */
 	uint64_t removed_ns; /* when another mount began to remove it; 0: none has */
-	bool has_doubtful_change; /* An erasure has timed out, so its mount may take it for a rival's. */
 	bool is_dense; /* No call can have left a hole in it. */
 	bool has_tight_quota; /* Any write may fail with EDQUOT. */
 	uint64_t audited[CELLS_MAX]; /* The servers had these values after its latest COMMIT. */

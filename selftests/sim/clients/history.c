@@ -82,11 +82,13 @@ static bool is_binding(const struct change *change, const struct mount *reader,
 		return true;
 	if (seen->where == SEEN_ON_SERVERS)
 		return change->audited;
-	if (seen->where == SEEN_IN_MARKED_SNAPSHOT)
+	/* An unmount may give the data up before it reports that. Otherwise it marks all as stored. */
+	if (seen->where == SEEN_IN_MARKED_SNAPSHOT || change->mount->detached)
 		return false;
 	if (!may_lack_lease(change))
 		return true;
-	if (change->contested || change->mount->crashed || change->mount->cache_is_damaged)
+	if (change->contested || change->mount->crashed || change->mount->cache_is_damaged ||
+	    may_mistake_own_change(change->mount, change->begin_ns))
 		return false;
 	/* The data is safe on its mount, but the cluster may have stopped waiting for it. */
 	if (change->mount == reader)

@@ -35,6 +35,7 @@ struct mount {
 	bool unmounting; /* Its programs finish. */
 	bool detached; /* They have, and the kernel has dropped its caches. */
 	uint32_t timeout_ms; /* of softerr, while the faults last */
+	bool has_timed_out; /* A call has, and its request may have been applied all the same. */
 	unsigned n_releases; /* requests in progress that no process waits for */
 	const char *cachedir;
 	struct task *periodic;

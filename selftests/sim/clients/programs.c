@@ -217,6 +217,7 @@ bool succeeded(const struct process *p, int err, const char *name)
 {
 	if (!err)
 		return true;
+	p->mount->has_timed_out |= err == ETIMEDOUT;
 	if (p->dying && (err == EINTR || err == EIO))
 		reach(SAW_KILLED_CALL);
 	else if (p->dying && err == ETIMEDOUT && p->mount->timeout_ms)

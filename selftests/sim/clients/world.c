@@ -143,6 +143,9 @@ static void choose_limits(void)
 	/* The leader finds deadlocks only among the waiters for which it has room. */
 	if (uses(USE_RECORD_LOCKS) && uses(USE_SMALL_LIMITS))
 		cfs_limit_set("shard_i.h:SHARD_OPS_MAX", 64);
+	/* Requests that have timed out go on waiting there for a silent mount, and others need room. */
+	if (uses(USE_SOFTERR) && uses(USE_SMALL_LIMITS))
+		cfs_limit_set("shard_i.h:SHARD_OPS_MAX", 1024);
 	if (uses(USE_CODING))
 		cfs_limit_set("object_write.h:CFS_OBJECT_CODED_BYTES", pages * CELL_BYTES);
 }
