@@ -185,6 +185,7 @@ struct walk {
 	uint64_t durable; /* highest watermark in the stream */
 	uint64_t limit; /* the next segment has what begins here */
 	bool gap; /* entries may be missing in what has been followed */
+	bool follows_gap; /* no items have been found since an offline zone */
 	bool rotten; /* the record that was looked for is damaged, and can not be torn */
 	bool mismatch; /* It has a valid header, but its body does not match its checksum. */
 	bool bit_error; /* One wrong bit explains that. */
@@ -278,6 +279,20 @@ static const struct cfs_disk_rec *get_record(struct walk *w, uint32_t seg, uint3
 	return NULL;
 }
 
+/*
+ * @rec is the first with items after a gap, which may have replaced the entries that seem to lead up
+ * to it. The last of those therefore counts as lost, unless it is written again.
+ */
+static void distrust_predecessor(struct cfs_journal *j, const struct cfs_disk_rec *rec)
+{
+	struct cfs_journal_entry e;
+	uint32_t pos = 0, type;
+
+	if (next_item(cfs_rec_body(rec), cfs_le32_to_cpu(rec->body_len), &pos, &e, &type) > 0 &&
+	    type != CFS_JITEM_AGAIN && e.index > j->base && e.index - 1 - j->base < j->n_owner)
+		j->owner[e.index - 1 - j->base] = 0;
+}
+
 /* the records of one segment; *block: where it stopped */
 static int follow(struct walk *w, struct cfs_jseg *js, uint32_t *block)
 {
@@ -291,8 +306,12 @@ static int follow(struct walk *w, struct cfs_jseg *js, uint32_t *block)
 
 		corrected = w->corrected;
 		j->bytes += (uint64_t)blocks * BLK;
-		if (!rc && cfs_rec_type_of(rec) == CFS_REC_JOURNAL)
+		if (!rc && cfs_rec_type_of(rec) == CFS_REC_JOURNAL) {
+			if (w->follows_gap)
+				distrust_predecessor(j, rec);
+			w->follows_gap = false;
 			rc = apply_entries(j, rec, js, &w->gap);
+		}
 		if (!rc && cfs_rec_type_of(rec) == CFS_REC_SNAPSHOT)
 			rc = apply_snapshot(j, rec, js->seg);
 		if (rc)
@@ -387,7 +406,7 @@ static int walk_stream(struct walk *w, char *errbuf, size_t errlen)
 			break;
 		w->expected = next;
 		j->before_gap = i + 1;
-		w->gap = true;
+		w->gap = w->follows_gap = true;
 	}
 	w->end_seg = i;
 	w->end_block = block;

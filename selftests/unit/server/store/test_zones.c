@@ -455,6 +455,25 @@ static struct cfs_journal *filled(struct world *w, uint32_t *told, uint64_t entr
 	return j;
 }
 
+/* The entries on both sides of the zone fit together, but it has replaced the earlier ones. */
+static void test_lost_truncation(void **)
+{
+	struct world w;
+	uint32_t told;
+	struct cfs_journal *j = filled(&w, &told, 150);
+
+	assert_int_equal(j->n_segs, 2);
+	assert_true(j->segs[0].last_index > 110);
+	assert_int_equal(cfs_journal_truncate(j, 100), 0);
+	append(&w, j, 100);
+	while (j->n_segs == 2) {
+		assert_int_equal(cfs_journal_truncate(j, 101), 0);
+		append(&w, j, 101);
+	}
+	cfs_crashdev_zone_fail(w.cd, jzone(j, 1), CFS_ZONE_OFFLINE);
+	lossy_refused(&w, j, "entries 100 to", "100 are lost");
+}
+
 /* the server is down when a zone fails: the first, one in the middle, the last, all of them */
 static void test_lost_at_rest(void **state)
 {
@@ -641,6 +660,7 @@ int main(void)
 		cmocka_unit_test(test_fill_ten_times), cmocka_unit_test(test_fill_with_cuts),
 		cmocka_unit_test(test_readonly),
 		cmocka_unit_test(test_offline),
+		cmocka_unit_test(test_lost_truncation),
 		cmocka_unit_test(test_journal_zone_fails), cmocka_unit_test(test_lost_at_rest),
 		cmocka_unit_test(test_lost_under_way),	   cmocka_unit_test(test_limits),
 	};
