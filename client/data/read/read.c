@@ -95,6 +95,7 @@ static int64_t read_once(struct cfs_data *d, struct reading *r)
 {
 	const uint64_t off = r->at.off;
 	uint64_t epoch;
+	uint32_t losses;
 	int rc = cfs_pages_admit_read(d, off, r->end);
 
 	if (rc)
@@ -106,9 +107,13 @@ static int64_t read_once(struct cfs_data *d, struct reading *r)
 	CFS_MEDIUM(d, take);
 	r->sweep_seq = cfs_pages_read_begin(d, off, r->end);
 	epoch = cfs_attrs_epoch(d);
+	losses = cfs_lease_losses(d);
 	for (rc = 0; !rc && r->at.pos < r->end;)
 		rc = advance(d, r);
 	free(r->reply);
+	/* Later calls would find the pages, with bytes from before the loss of the lease. */
+	if (rc >= 0 && cfs_pages_are_being_filled() && cfs_lease_losses(d) != losses)
+		rc = -EHOSTUNREACH;
 	r->past.seen &= rc >= 0 && !r->unleased && cfs_attrs_epoch(d) == epoch;
 	cfs_content_was_read(d, r->at.buf, off, r->at.pos, r->past);
 	if (rc >= 0 && cfs_pages_are_being_filled())

@@ -58,4 +58,7 @@ simulate --seed 120000032 --with small-limits --with files --with strides --with
 # A loss after a timeout does not make every later syncfs time out.
 simulate --seed 510000795 --with small-limits --with files --with softerr --with unmounts \
 	--with cut-commits --with doubts --with bulk --with short-outages
+# A READ in several steps gives the kernel no bytes from before the loss of its lease.
+simulate --seed 720000705 --with small-limits --with files --with outages --with evictions \
+	--with aimed --with short-outages
 done_testing
