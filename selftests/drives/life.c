@@ -51,7 +51,8 @@ bool life_turn(struct life *l)
 	const bool goes_on = cfs_crashdev_turn(l->cd);
 
 	/* A victim that cannot be freed keeps old copies, which no tombstone names. */
-	l->orphans |= l->st && l->st->cleaner.rot;
+	l->orphans |= l->st && (l->st->cleaner.rot ||
+				l->st->segs[l->st->cleaner.victim].flags & CFS_SF_RETRY);
 	l->was_suspect |= l->st && l->st->suspect;
 	return goes_on;
 }

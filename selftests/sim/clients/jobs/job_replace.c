@@ -3,6 +3,7 @@
  * job_replace.c - one mount writes a file without syncing it, and any mount renames it over an old
  * one. Either the rename fails, or the servers have the new data.
  */
+#include "client/data/data.h"
 #include "selftests/sim/clients/faults.h"
 #include "selftests/sim/clients/programs.h"
 
@@ -43,13 +44,25 @@ static bool exists(struct process *p, const struct file *file)
 	return succeeded(p, sys_lookup(p, file->dir, file->name, &ino), file->name) && ino;
 }
 
+/* The writer has reported it, and has the data in its recovery directory. */
+static bool may_be_lost(const struct offer *offer)
+{
+	const struct mount *writer = offer->new->creator;
+	struct cfs_data_stat stat = {};
+
+	if (writer->client && was_exposed(writer, EXPOSED_DIRTY, offer->begin_ns))
+		cfs_data_stat(writer->client, &stat);
+	return stat.files_lost;
+}
+
 static void replace(struct process *p, struct offer offer)
 {
 	const struct file *new = offer.new;
 	const struct mount *writer = new->creator;
 	int err;
 
-	if (!exists(p, new) || !exists(p, offer.old))
+	if (!exists(p, new) || !exists(p, offer.old) ||
+	    (!was_cut_off(writer, offer.begin_ns) && may_be_lost(&offer)))
 		return;
 	err = sys_rename(p, new->dir, new->name, new->dir, offer.old->name, 0);
 	if (was_cut_off(writer, offer.begin_ns) || may_lose_intents(offer.begin_ns))

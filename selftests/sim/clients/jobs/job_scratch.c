@@ -55,7 +55,10 @@ static bool set_nowsync(struct process *p, bool enable)
 	struct iovec reply;
 
 	note("turns nowsync %s", enable ? "on" : "off");
-	return succeeded(p, sys_volume(p, req, "", &reply), "nowsync");
+	const int err = sys_volume(p, req, "", &reply);
+
+	/* After an upgrade, settings change only when all shards have sorted out their own. */
+	return (err != EINPROGRESS || !uses(USE_FINALIZE)) && succeeded(p, err, "nowsync");
 }
 
 static void turn_off(struct process *p)
