@@ -5,7 +5,7 @@
 #include "client/fs/intents.h"
 #include "client/fs/junction.h"
 
-#include <claudefs/wire_volume.h>
+#include <claudefs/wire_trash.h>
 #include <linux/fs.h>
 #include <linux/posix_acl.h>
 #include <linux/posix_acl_xattr.h>
@@ -247,7 +247,8 @@ static bool make(struct attempt *a, const struct cfs_mknode_req *req)
 
 static bool unlink_entry(struct attempt *a, const struct cfs_unlink_req *req)
 {
-	struct cfs_unlink_rep rep = { .orphan = cfs_cpu_to_le32(req->hint_open) };
+	const bool is_open = cfs_unlink_is_open(req);
+	struct cfs_unlink_rep rep = { .orphan = cfs_cpu_to_le32(is_open) };
 
 	if (!enter(a, cfs_le64_to_cpu(req->dir)) ||
 	    find(a, &a->r->more[0], &a->intent.ino) != CFS_DC_PRESENT ||
@@ -259,8 +260,8 @@ static bool unlink_entry(struct attempt *a, const struct cfs_unlink_req *req)
 	if (S_ISDIR(mode_of(&rep.attr)) != req->rmdir || (req->rmdir && rep.attr.size) ||
 	    !commit(a))
 		return false;
-	rep.valid = cfs_cpu_to_le32(CFS_V_ENTRY | CFS_V_DIRATTR |
-				    remove_link(a, &rep.attr, req->hint_open));
+	rep.valid =
+		cfs_cpu_to_le32(CFS_V_ENTRY | CFS_V_DIRATTR | remove_link(a, &rep.attr, is_open));
 	change_dir(a, -1, -req->rmdir);
 	rep.dirattr = a->dir;
 	return reply(a, &rep, sizeof(rep));

@@ -17,9 +17,11 @@
 #include "client/fs/removals.h"
 #include "client/fs/snapdir.h"
 
+#include "base/hash.h"
 #include "base/log.h"
 #include "client/core/usage/accounts.h"
 
+#include <claudefs/wire_trash.h>
 #include <stdlib.h>
 
 #define PIN_TRIES	128u	/* a file that is replaced each millisecond is missed more often than not */
@@ -230,6 +232,8 @@ int cfs_op_mknode(struct cfs_op *op, struct cfs_mk *mk)
 		return rc;
 	cfs_removal_end(op->tid);
 	rc = cfs_op_mutate(op, &r, sizeof(rep), &mk->dir, 1);
+	if (!rc && mk->name)
+		cfs_removal_note_creation(op->tid, cfs_hash64(mk->name, mk->len, mk->dir));
 	mk->break_gen = r.break_gen;
 	if (!rc) {
 		memcpy(&rep, cfs_thread_buf(op->t), sizeof(rep));
@@ -484,6 +488,10 @@ int cfs_fs_remove(struct cfs_op *op, uint64_t dir, const char *name, bool rmdir)
 	}
 	after.hold = victim && !rmdir && cfs_front(c)->refs.hold_local(c, victim, name);
 	body.hint_open |= after.hold;
+	if (!rmdir && cfs_removal_take_creation(op->tid, cfs_hash64(name, len, dir)) &&
+	    cfs_client_features(c) & CFS_FEAT_TRANSIENTS &&
+	    !(op->is_knfsd && op->is_knfsd(op->tid))) /* its threads serve any program */
+		body.hint_open |= CFS_UNLINK_TRANSIENT;
 	body.hint_ino = cfs_cpu_to_le64(cfs_same_shard(dir, victim) ? victim : 0);
 	rc = cfs_op_mutate(op, &r, sizeof(rep), (const uint64_t[]){ dir, rmdir ? victim : 0 }, 2);
 	if (rc) {

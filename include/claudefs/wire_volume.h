@@ -289,8 +289,9 @@ enum cfs_volume_action {
 	 * reply has the next cursor, or 0 at the end.
 	 */
 	CFS_CONTROL_TRASH_DROP,
-	CFS_CONTROL_TRASH_INHERIT = 96, /* for these two see wire_trash.h */
+	CFS_CONTROL_TRASH_INHERIT = 96, /* for these three see wire_trash.h */
 	CFS_CONTROL_REMOVED_TRASH_DROP,
+	CFS_CONTROL_REMOVED_TRASH,
 	/*
 	 * Needs CFS_VOLUME_ADMIN. Has the small files below `ino` packed (wire_pack.h). EINVAL below
 	 * format level 5. EALREADY: it cannot be turned off, because a directory above has the

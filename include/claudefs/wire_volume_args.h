@@ -108,9 +108,11 @@ struct cfs_remove_args {
 	uint64_t removal; /* the client fills it in; see wire_trash.h */
 };
 
-/* CFS_CONTROL_TRASH */
+/* CFS_CONTROL_TRASH and CFS_CONTROL_REMOVED_TRASH */
 struct cfs_trash_args {
-	uint64_t pad0[4];
+	uint64_t pad0[2];
+	uint64_t removed_root;
+	uint64_t pad2;
 	uint64_t keep_s; /* 0 turns the trash off */
 	uint64_t pad1;
 };

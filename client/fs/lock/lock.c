@@ -11,6 +11,7 @@
 #include "client/fs/lock/locks.h"
 #include "client/fs/lock/lockstate.h"
 #include "client/fs/lock/wal_index.h"
+#include "client/fs/removals.h"
 
 #include <claudefs/wire_proxy.h>
 #include <claudefs/wire_volume.h>
@@ -211,6 +212,7 @@ static int change_lock(struct cfs_op *op, struct cfs_fh *fh, struct cfs_lock_req
 	const bool unlock = body->kind == CFS_LOCK_UNLOCK;
 	int rc = 0, err;
 
+	cfs_removal_end(op->tid);
 	if (d && body->kind == CFS_LOCK_WRITE)
 		cfs_data_write_locking(d);
 	else if (d)

@@ -271,6 +271,15 @@ static bool admit_intent(struct admission *a, const struct cfs_intent_view *v)
 	return !v->rmdir || covers_child(a, v->ino);
 }
 
+/* A member of the previous release would apply the mark as if the file were open. */
+static void drop_transient_mark(const struct cfs_shard *s, const struct cfs_intent_view *v)
+{
+	uint8_t *body = (uint8_t *)v->body; /* the request's own copy */
+
+	if (v->opcode == CFS_OP_UNLINK && cfs_meta_level(s->p.meta) < CFS_LEVEL_6)
+		body[offsetof(struct cfs_unlink_req, hint_open)] = v->victim_open;
+}
+
 uint32_t delegate_admit(struct cfs_shard *s, const struct shard_op *op)
 {
 	struct admission admission = { .s = s, .sess = op->sess };
@@ -280,9 +289,11 @@ uint32_t delegate_admit(struct cfs_shard *s, const struct shard_op *op)
 	if (s->leases.leases.n + SHARD_INFLIGHT_MAX * CFS_INTENTS_MAX > s->leases.max)
 		return CFS_E_GRACE;
 	cfs_intents_begin(&iter, op->body, op->len);
-	while (cfs_intents_next(&iter, &intent))
+	while (cfs_intents_next(&iter, &intent)) {
 		if (!admit_intent(&admission, &intent))
 			return ESTALE;
+		drop_transient_mark(s, &intent);
+	}
 	return 0;
 }
 

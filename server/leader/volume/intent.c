@@ -131,7 +131,7 @@ uint32_t intent_begin(struct cfs_shard *s, struct shard_op *op,
 		.life = plan->life,
 		.root = plan->root,
 		.dir = plan->place.dir,
-		.request = creates ? plan->limit_inodes : plan->trash_is_off,
+		.request = creates ? plan->limit_inodes : plan->trash_terms,
 		.value = creates ? plan->limit_bytes : plan->trash_seconds,
 		.tail_len = creates ? acl_at + plan->acl_len : 0
 	};

@@ -60,6 +60,7 @@ struct cfs_tx {
 	uint64_t new_ino, new_gen; /* of the inode that an intent creates; 0: the next number */
 	bool in_job, bypasses_trash; /* an UNLINK of volume/job.c */
 	uint16_t removal; /* of an UNLINK (wire_trash.h) */
+	bool is_transient; /* likewise */
 	bool replaces; /* a rename removes its target */
 	uint64_t remote_root; /* a mkdir or rmdir is that of the junction to it; or 0 */
 	uint64_t remote_owner; /* at an rmdir, the `dir` of that root's seal (junction/message.h) */

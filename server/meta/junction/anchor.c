@@ -227,9 +227,9 @@ static int create(struct request *r)
 }
 
 /* Only a seal says whether the parent keeps the volume's trash. */
-static int may_remove(const struct request *r)
+static int may_remove(const struct request *r, uint64_t sealed_seconds)
 {
-	struct cfs_trash_removed removed = { .seconds = r->msg.value };
+	struct cfs_trash_removed removed = { .seconds = sealed_seconds };
 
 	if (!r->root.ino)
 		return ENOENT;
@@ -245,14 +245,17 @@ static int may_remove(const struct request *r)
 
 static int seal(struct request *r)
 {
-	const int rc = may_remove(r);
+	struct cfs_trash_host host = { .seconds = r->msg.value };
+
+	if (r->root.ino && r->t->m->st.level >= CFS_LEVEL_6)
+		host.terms = r->msg.request;
+	const int rc =
+		cfs_ms_trash_host_for(r->t, r->root.ino, &host) ?: may_remove(r, host.seconds);
 
 	if (rc)
 		return rc;
 	set_seal(r, r->msg.id);
-	return cfs_ms_level_3(r->t) ?
-		       cfs_ms_trash_seal(r->t, r->root.ino, r->msg.value, r->msg.request) :
-		       0;
+	return cfs_ms_level_3(r->t) ? cfs_ms_trash_seal(r->t, r->root.ino, &host) : 0;
 }
 
 static int adopt(struct request *r)
@@ -308,7 +311,7 @@ static int remove_root(struct request *r)
 
 static int conclude(struct request *r)
 {
-	int rc = asks_removal(r) ? may_remove(r) : ENOENT;
+	int rc = asks_removal(r) ? may_remove(r, r->msg.value) : ENOENT;
 
 	if (!rc) {
 		rc = remove_root(r);
@@ -424,7 +427,7 @@ int cfs_ms_fp_anchor(struct cfs_tx *t, const uint8_t *body, uint32_t len, struct
 	if (rc || !r.root.ino || (announces_rename(&r) && !sets_ctime(&r)))
 		return rc;
 	cfs_ms_fp_key(fp, r.root.ino, 0, true);
-	if (asks_removal(&r) && !may_remove(&r))
+	if (asks_removal(&r) && !may_remove(&r, r.msg.value))
 		cfs_ms_fp_lose_name(fp, &r.root);
 	else if (r.msg.kind == CFS_JUNCTION_MOVE || r.msg.kind == CFS_JUNCTION_DISOWN)
 		cfs_ms_fp_break_inode(fp, &r.root, CFS_BRK_ATTR, CFS_LEASE_NONE);

@@ -30,7 +30,7 @@ struct cfs_junction_plan {
 	uint64_t digest; /* changes with anything that the other shard is told */
 	uint64_t shard; /* or CFS_VOLUME_ANY_SHARD */
 	uint64_t life, root, junction, trash_seconds; /* SEAL */
-	bool trash_is_off; /* SEAL */
+	uint64_t trash_terms; /* SEAL: enum cfs_seal_term */
 	/* CREATE */
 	uint32_t obstacle; /* 0, or why the volume cannot be on another shard */
 	struct cfs_junction_place place;

@@ -18,8 +18,8 @@ enum cfs_junction_kind : uint32_t {
 	CFS_JUNCTION_CREATE =
 		1, /* tail: cfs_root_seed; `value` bytes and `request` inodes limit it */
 	/*
-	 * `value`: seconds that the volume's trash may outlive it. `request`: the parent's trash is
-	 * off. In `dir`, the reply and the decision have the root's uid plus one, and perhaps
+	 * `value`: seconds that the volume's trash may outlive it. `request`: enum cfs_seal_term.
+	 * In `dir`, the reply and the decision have the root's uid plus one, and perhaps
 	 * CFS_SEAL_LEAVES_TRASH.
 	 */
 	CFS_JUNCTION_SEAL,

@@ -209,8 +209,8 @@ static int plan_seal(struct cfs_tx *t, uint64_t dir, const char *name, uint32_t 
 	if (!rc)
 		rc = cfs_ms_trash_host_of(t, dir, &host);
 	plan->trash_seconds = host.seconds;
-	plan->trash_is_off = host.is_off;
-	plan->digest += host.is_off ? -host.seconds : host.seconds;
+	plan->trash_terms = host.terms;
+	plan->digest += host.seconds + (host.terms << 56);
 	return rc;
 }
 

@@ -4,6 +4,7 @@
 
 #include "server/meta/meta_i.h"
 
+#include <claudefs/wire_trash.h>
 #include <linux/fs.h>
 
 static bool decode_mknode(struct cfs_intent_view *v)
@@ -26,7 +27,7 @@ static bool decode_unlink(struct cfs_intent_view *v)
 		return false;
 	v->name_len = cfs_le32_to_cpu(req.name_len);
 	v->victim = cfs_le64_to_cpu(req.hint_ino);
-	v->victim_open = req.hint_open;
+	v->victim_open = cfs_unlink_is_open(&req);
 	v->rmdir = req.rmdir;
 	return cfs_le64_to_cpu(req.dir) == v->dir && v->victim == v->ino;
 }

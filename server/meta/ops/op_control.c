@@ -28,6 +28,7 @@ static cfs_control_fn *const actions[] = {
 	[CFS_CONTROL_UNDELETE] = cfs_ms_control_undelete,
 	[CFS_CONTROL_TRASH_DROP] = cfs_ms_control_trash_drop,
 	[CFS_CONTROL_REMOVED_TRASH_DROP] = cfs_ms_control_trash_drop,
+	[CFS_CONTROL_REMOVED_TRASH] = cfs_ms_control_removed_trash,
 	[CFS_CONTROL_TRASH_INHERIT] = cfs_ms_control_trash_inherit,
 	[CFS_CONTROL_ROLLBACK] = cfs_ms_control_rollback,
 	[CFS_CONTROL_ROLLBACK_END] = cfs_ms_control_rollback_end,

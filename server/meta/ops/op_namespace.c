@@ -7,6 +7,7 @@
 #include "server/meta/junction/junction_i.h"
 #include "server/meta/marks.h"
 
+#include <claudefs/wire_trash.h>
 #include <linux/fs.h>
 
 /* a directory that names can be put into or taken from */
@@ -385,9 +386,11 @@ int cfs_ms_op_unlink(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 
 	rc = cfs_ms_dent_del(t, dir.ino, d.cookie);
 	t->removal = cfs_le16_to_cpu(req.removal);
+	t->is_transient = req.hint_open & CFS_UNLINK_TRANSIENT && t->m->st.level >= CFS_LEVEL_6;
 	if (!rc)
 		rc = lose_name(t, &dir, &in, name, cfs_le32_to_cpu(req.name_len), &mine);
 	t->removal = 0;
+	t->is_transient = false;
 	if (rc)
 		return rc;
 	dir.size--;

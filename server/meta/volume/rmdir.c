@@ -37,8 +37,10 @@ int cfs_ms_may_end(struct cfs_tx *t, const struct cfs_inode *dir, bool keeps_tra
 int cfs_ms_may_rmdir(struct cfs_tx *t, const struct cfs_inode *dir)
 {
 	struct cfs_trash_host host = {};
-	const int rc = dir->flags & CFS_IF_VOLUME ? cfs_ms_trash_host_of(t, dir->parent, &host) : 0;
+	int rc = dir->flags & CFS_IF_VOLUME ? cfs_ms_trash_host_of(t, dir->parent, &host) : 0;
 
+	if (!rc)
+		rc = cfs_ms_trash_host_for(t, dir->ino, &host);
 	return rc ? rc : cfs_ms_may_end(t, dir, host.seconds);
 }
 

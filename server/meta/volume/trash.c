@@ -154,11 +154,18 @@ static int is_shared(struct cfs_tx *t, const struct cfs_inode *dir)
 	return rc > 0 ? 0 : rc ? rc : ENOENT;
 }
 
+/* Whether the name is that of a volume whose trash stays on another shard. */
+static bool leaves_entries(const struct cfs_tx *t)
+{
+	return t->remote_owner & CFS_SEAL_LEAVES_TRASH && t->m->st.level >= CFS_LEVEL_6;
+}
+
 static int add_info(struct cfs_tx *t, const struct cfs_inode *dir, const struct cfs_inode *in,
 		    struct cfs_trash_item *item)
 {
-	const bool automatic = dir->flags & CFS_IF_AUTO_VOLUMES && S_ISDIR(in->mode) &&
-			       (t->remote_root || in->volume == in->ino);
+	const bool automatic =
+		leaves_entries(t) || (dir->flags & CFS_IF_AUTO_VOLUMES && S_ISDIR(in->mode) &&
+				      (t->remote_root || in->volume == in->ino));
 	const struct cfs_trash_ref ref = { item->entry.uid, item->id };
 	struct cfs_key k;
 	int rc = is_shared(t, dir);
@@ -169,7 +176,8 @@ static int add_info(struct cfs_tx *t, const struct cfs_inode *dir, const struct 
 		.index = t->index,
 		.removal = cfs_ms_trash_removal(t, t->removal),
 		.flags = (t->replaces ? CFS_TRASH_REPLACED : 0) | (rc ? 0 : CFS_TRASH_SHARED) |
-			 (automatic ? CFS_TRASH_AUTOMATIC : 0),
+			 (automatic ? CFS_TRASH_AUTOMATIC : 0) |
+			 (t->is_transient ? CFS_TRASH_TRANSIENT : 0),
 		.dir_uid = dir->uid,
 		.dir_gid = dir->gid,
 		.root = automatic ? t->remote_root : 0,
@@ -221,20 +229,18 @@ int cfs_ms_trash_insert(struct cfs_tx *t, uint64_t volume, const struct cfs_inod
 int cfs_ms_trash_add(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inode *in,
 		     const char *name, uint32_t len)
 {
-	const bool leaves_entries =
-		t->remote_owner & CFS_SEAL_LEAVES_TRASH && t->m->st.level >= CFS_LEVEL_6;
 	struct cfs_trash_item item;
 	struct cfs_volume volume;
 	struct cfs_tail tail;
 	uint64_t root, id;
 	int rc;
 
-	if ((!cfs_ms_volumes(t)->trash_volumes && !leaves_entries) || t->bypasses_trash)
+	if ((!cfs_ms_volumes(t)->trash_volumes && !leaves_entries(t)) || t->bypasses_trash)
 		return 0;
 	rc = cfs_ms_trash_of(t, dir->volume, &root);
 	if (!rc)
 		rc = cfs_ms_volume_get(t, root, &volume);
-	if (rc || (!volume.trash_on && !leaves_entries))
+	if (rc || (!volume.trash_on && !leaves_entries(t)))
 		return cfs_ms_optional(rc);
 	cfs_ms_tail_set(&tail, name, len);
 	rc = cfs_ms_trash_insert(t, root, dir, in, &tail, &id);

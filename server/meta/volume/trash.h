@@ -25,6 +25,12 @@
 /* With a sealed root's owner, this tells the junction's shard of cfs_meta_trash_outlives(). */
 constexpr uint64_t CFS_SEAL_LEAVES_TRASH = 1ull << 63;
 
+/* How a directory takes the trash of a volume that is removed from it. From level 6. */
+enum cfs_seal_term {
+	CFS_SEAL_TRASH_OFF = 1, /* the removed directory itself gets no entry */
+	CFS_SEAL_ONLY_HEIRS = 2, /* not if the volume has a setting of its own */
+};
+
 enum cfs_trash_cause { CFS_TRASH_SPACE, CFS_TRASH_QUOTA, CFS_TRASH_CAUSES };
 
 struct cfs_trash_state {
@@ -42,6 +48,7 @@ enum cfs_trash_flag {
 	CFS_TRASH_SHARED = 2, /* every member of its directory's group could have removed it */
 	CFS_TRASH_AUTOMATIC = 4, /* the root of an automatic volume, or the junction to one */
 	CFS_TRASH_POINTER = 8, /* see wire_trash.h; from level 6 */
+	CFS_TRASH_TRANSIENT = 16, /* likewise */
 };
 
 struct cfs_trash_info {

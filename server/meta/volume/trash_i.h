@@ -93,13 +93,15 @@ int cfs_ms_trash_loss_row(struct cfs_tx *t, const struct cfs_volume_call *call,
 struct cfs_trash_host {
 	uint64_t volume;
 	uint64_t seconds; /* of retention; 0: it does not keep that trash */
-	bool is_off; /* the removed directory itself gets no entry */
+	uint64_t terms; /* enum cfs_seal_term */
 };
 int cfs_ms_trash_host_of(struct cfs_tx *t, uint64_t dir, struct cfs_trash_host *ret);
+/* Clears the time if those terms exclude the volume @root. */
+int cfs_ms_trash_host_for(struct cfs_tx *t, uint64_t root, struct cfs_trash_host *host);
 /* 0 if entries are moving into the volume, else ENOENT. */
 int cfs_ms_trash_is_host(struct cfs_tx *t, uint64_t volume);
 /* With the seal of an anchored root: how long its trash will outlive it; and reads that. */
-int cfs_ms_trash_seal(struct cfs_tx *t, uint64_t root, uint64_t seconds, bool host_is_off);
+int cfs_ms_trash_seal(struct cfs_tx *t, uint64_t root, const struct cfs_trash_host *host);
 int cfs_ms_trash_removed_get(struct cfs_tx *t, uint64_t root, struct cfs_trash_removed *ret);
 /* After the volume has ended, and before its root is unlinked. */
 int cfs_ms_trash_bequeath(struct cfs_tx *t, struct cfs_inode *root);
@@ -110,7 +112,7 @@ int cfs_ms_trash_begin_move(struct cfs_tx *t, uint64_t root,
 			    const struct cfs_trash_removed *removed);
 /* One step of the first move. ENOENT: there is none. */
 int cfs_ms_trash_move_step(struct cfs_tx *t);
-cfs_control_fn cfs_ms_control_trash_inherit;
+cfs_control_fn cfs_ms_control_trash_inherit, cfs_ms_control_removed_trash;
 
 /* ---- rmdir.c ---- */
 

@@ -189,7 +189,8 @@ static bool may_follow(struct cfs_tx *t, const struct cfs_meta_caller *caller,
 static uint32_t describe_removal(struct cfs_tx *t, const struct cfs_trash_item *item, bool withheld,
 				 bool follows, struct cfs_trash_entry_info *info)
 {
-	const uint32_t flags = item->info.flags & CFS_TRASH_REPLACED ? CFS_ROW_REPLACED : 0;
+	const uint32_t flags = (item->info.flags & CFS_TRASH_REPLACED ? CFS_ROW_REPLACED : 0) |
+			       (item->info.flags & CFS_TRASH_TRANSIENT ? CFS_ROW_TRANSIENT : 0);
 	struct cfs_inode in;
 
 	info->removal = cfs_cpu_to_le64(item->info.removal);

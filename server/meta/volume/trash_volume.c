@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /*
- * trash_volume.c - the trash of an automatic volume that is removed.
+ * trash_volume.c - the trash of a volume that is removed.
  *
  * Its entries move to a host: the enclosing volume. Those of an anchored volume cannot leave their
  * shard. They stay there, with an entry for the root, and the junction's entry leads to them.
@@ -23,24 +23,39 @@ static int removed_put(struct cfs_tx *t, uint64_t root, const struct cfs_trash_r
 	return cfs_ms_words_put(t, &k, removed, sizeof(*removed), NULL);
 }
 
-/* From format level 6 on, a trash that is off still takes entries that exist. */
+/*
+ * From format level 6 on, a trash that is off still takes the entries of an automatic volume, and one
+ * that is on takes those of any volume that has inherited it.
+ */
 int cfs_ms_trash_host_of(struct cfs_tx *t, uint64_t dir, struct cfs_trash_host *ret)
 {
+	const bool at_level_6 = t->m->st.level >= CFS_LEVEL_6;
 	struct cfs_volume volume;
 	struct cfs_inode in;
 	int rc = cfs_ms_level_3(t) ? cfs_ms_inode_get(t, dir, &in) : ENOENT;
 
 	*ret = (struct cfs_trash_host){};
-	if (!rc)
-		rc = in.flags & CFS_IF_AUTO_VOLUMES ? cfs_ms_trash_of(t, in.volume, &ret->volume) :
-						      ENOENT;
-	if (!rc)
-		rc = cfs_ms_volume_get(t, ret->volume, &volume);
-	if (!rc && (volume.trash_on || t->m->st.level >= CFS_LEVEL_6)) {
+	if (rc || !(in.flags & CFS_IF_AUTO_VOLUMES || at_level_6))
+		return cfs_ms_optional(rc);
+	rc = cfs_ms_trash_of(t, in.volume, &ret->volume) ?:
+							   cfs_ms_volume_get(t, ret->volume, &volume);
+	if (!rc && (volume.trash_on || (in.flags & CFS_IF_AUTO_VOLUMES && at_level_6))) {
 		ret->seconds = volume.trash_seconds;
-		ret->is_off = !volume.trash_on;
+		ret->terms = (volume.trash_on ? 0 : CFS_SEAL_TRASH_OFF) |
+			     (in.flags & CFS_IF_AUTO_VOLUMES ? 0 : CFS_SEAL_ONLY_HEIRS);
 	}
 	return cfs_ms_optional(rc);
+}
+
+int cfs_ms_trash_host_for(struct cfs_tx *t, uint64_t root, struct cfs_trash_host *host)
+{
+	struct cfs_dir_settings settings = {};
+	const int rc =
+		host->terms & CFS_SEAL_ONLY_HEIRS ? cfs_ms_settings_get(t, root, &settings) : 0;
+
+	if (settings.own & CFS_SETTING_TRASH)
+		host->seconds = 0;
+	return rc;
 }
 
 int cfs_ms_trash_is_host(struct cfs_tx *t, uint64_t volume)
@@ -143,16 +158,32 @@ int cfs_ms_trash_move_step(struct cfs_tx *t)
 
 /* ---- removing ---- */
 
-int cfs_ms_trash_seal(struct cfs_tx *t, uint64_t root, uint64_t seconds, bool host_is_off)
+int cfs_ms_trash_seal(struct cfs_tx *t, uint64_t root, const struct cfs_trash_host *host)
 {
-	const struct cfs_trash_removed removed = { .seconds = seconds };
-	int rc = seconds ? 0 : ENOENT;
+	const struct cfs_trash_removed removed = { .seconds = host->seconds };
+	int rc = host->seconds ? 0 : ENOENT;
 
-	if (!rc && host_is_off && t->m->st.level >= CFS_LEVEL_6)
+	if (!rc && host->terms & CFS_SEAL_TRASH_OFF && t->m->st.level >= CFS_LEVEL_6)
 		rc = has_or_awaits_entries(t, root);
 	if (rc == ENOENT)
 		return cfs_ms_clear_id(t, CFS_KEY_TRASH_REMOVED, root);
 	return rc ?: removed_put(t, root, &removed);
+}
+
+int cfs_ms_control_removed_trash(struct cfs_tx *t, const struct cfs_volume_call *call,
+				 struct cfs_inode *root, union cfs_control_rep *)
+{
+	const uint64_t seconds = call->args.trash.keep_s;
+	struct cfs_trash_removed removed;
+
+	if (!call->caller.admin)
+		return EPERM;
+	if (!seconds || seconds > CFS_TRASH_SECONDS_MAX)
+		return EINVAL;
+	const int rc = cfs_ms_trash_removed_get(t, root->ino, &removed);
+
+	removed.seconds = seconds;
+	return rc ?: removed_put(t, root->ino, &removed);
 }
 
 bool cfs_meta_trash_outlives(struct cfs_meta *m, uint64_t root)

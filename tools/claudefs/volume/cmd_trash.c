@@ -35,8 +35,15 @@ static int set_trash(const struct args *args, uint64_t seconds)
 						.args.trash.keep_s = seconds };
 	const char *path = args->path;
 	VOLUME_FD dir = -1;
-	const int err = volume_open(path, &dir) ?: heirs_set(dir, path, &request);
+	struct volume_totals old = {};
+	int err = volume_open(path, &dir) ?: volume_totals(dir, false, &old);
 
+	/* A shorter time takes the entries that lead to removed volumes, so those get it first. */
+	if (!err && old.flags & CFS_TOTALS_VOLUME && seconds && seconds < old.trash_seconds &&
+	    trash_pass_retention(args, seconds))
+		return args_fail(path, "the time is unchanged, except for some removed volumes");
+	if (!err)
+		err = heirs_set(dir, path, &request);
 	if (err == EINVAL)
 		return args_fail(
 			path,
@@ -45,6 +52,9 @@ static int set_trash(const struct args *args, uint64_t seconds)
 		return args_fail(path, "it is being converted to a volume: try again later");
 	if (err)
 		return args_admin_status(path, err);
+	if (seconds && trash_pass_retention(args, seconds))
+		return args_fail(path,
+				 "it is set, but not for all removed volumes: repeat the command");
 	return report_result(args, json_pack("{s:I}", "trash_seconds", (json_int_t)seconds), path);
 }
 

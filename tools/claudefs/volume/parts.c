@@ -8,6 +8,8 @@
 #include <fcntl.h>
 #include <string.h>
 
+#define RECOUNTS_MAX 8u
+
 struct junction {
 	struct junction *later;
 	char *path;
@@ -21,7 +23,8 @@ struct crossing {
 	struct volume_request request; /* without a function, nothing is listed */
 	volume_row_fn *fn;
 	void *arg;
-	uint64_t junctions, readable; /* of the visited parts; the caller may not reach them all */
+	uint64_t queued;
+	uint64_t unreachable, unreadable; /* junctions that the caller cannot list, or open */
 };
 
 static int enqueue(void *arg, const struct volume_row *row)
@@ -33,6 +36,7 @@ static int enqueue(void *arg, const struct volume_row *row)
 	junction->later = NULL;
 	*c->end = junction;
 	c->end = &junction->later;
+	c->queued++;
 	return 0;
 }
 
@@ -103,9 +107,42 @@ static void add_removed(void *arg, const char *path, const struct volume_size *t
 	}
 }
 
-static int visit(struct crossing *c, int dir, const char *prefix)
+static int count_row(void *count, const struct volume_row *)
+{
+	++*(uint64_t *)count;
+	return 0;
+}
+
+/* A list also lacks the junctions that were removed after the totals, but not each time. */
+static uint64_t count_unreachable(int dir, uint64_t missing)
 {
 	const struct volume_request junctions = { .action = CFS_QUERY_JUNCTIONS };
+
+	for (unsigned tries = 0; missing && tries < RECOUNTS_MAX; tries++) {
+		struct volume_totals totals;
+		uint64_t listed = 0;
+		const int err = volume_totals(dir, false, &totals) ?:
+					volume_list(dir, &junctions, count_row, &listed);
+
+		if (err == ENOENT || (!err && listed >= totals.junctions))
+			missing = 0;
+	}
+	return missing;
+}
+
+static int queue_junctions(struct crossing *c, int dir, uint64_t expected)
+{
+	const struct volume_request junctions = { .action = CFS_QUERY_JUNCTIONS };
+	const uint64_t end = c->queued + expected;
+	const int err = volume_list(dir, &junctions, enqueue, c);
+
+	if (!err && c->queued < end)
+		c->unreachable += count_unreachable(dir, end - c->queued);
+	return err;
+}
+
+static int visit(struct crossing *c, int dir, const char *prefix)
+{
 	struct volume_totals totals;
 	int err;
 
@@ -117,25 +154,23 @@ static int visit(struct crossing *c, int dir, const char *prefix)
 		return err;
 	if (c->trash_bytes && *prefix)
 		add_above(c->trash_bytes, prefix, totals.trash_bytes);
-	c->junctions += totals.junctions;
 	if (c->sum && *prefix)
 		add_totals(c->sum, &totals);
 	else if (c->sum)
 		*c->sum = totals;
 	if (c->trash_bytes || (c->sum && c->fn))
 		err = removed_measure(dir, prefix, &totals, add_removed, c);
-	return err || !totals.junctions ? err : volume_list(dir, &junctions, enqueue, c);
+	return err || !totals.junctions ? err : queue_junctions(c, dir, totals.junctions);
 }
 
 static int cross(struct parts *parts, struct crossing *c)
 {
 	const bool reported = parts->incomplete; /* by an earlier pass over these parts */
-	uint64_t visited = 0;
 	int status;
 
 	c->end = &c->queue;
 	status = visit(c, parts->top, "");
-	for (; c->queue; visited++) {
+	while (c->queue) {
 		struct junction *next = c->queue;
 		REPORT_TEXT *prefix = next->path;
 		REPORT_TEXT *shown = report_join(parts->path, prefix, "");
@@ -145,14 +180,13 @@ static int cross(struct parts *parts, struct crossing *c)
 
 		c->queue = next->later;
 		free(next);
-		c->readable += err != EACCES;
+		c->unreadable += err == EACCES;
 		if (err && err != ENOENT && (c->sum || err != EACCES) && !reported)
 			parts->incomplete = args_status(shown, err);
 	}
-	if (!status && c->sum && visited < c->sum->junctions)
-		parts->incomplete = args_fail(
-			parts->path,
-			"the totals lack volumes that are unreadable, or were just removed");
+	if (!status && c->sum && c->unreachable)
+		parts->incomplete =
+			args_fail(parts->path, "the totals lack volumes that are unreadable");
 	return status;
 }
 
@@ -245,8 +279,8 @@ int parts_list_volumes(struct parts *parts, volume_row_fn *fn, void *arg)
 		free((char *)row->path);
 	}
 	free(rows.items);
-	if (!err && c.readable < c.junctions)
+	if (!err && (c.unreachable || c.unreadable))
 		args_fail(parts->path, "warning: the sizes lack volumes of other shards that are "
-				       "unreadable, or were just removed");
+				       "unreadable");
 	return err;
 }

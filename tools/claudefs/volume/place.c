@@ -14,6 +14,8 @@
 
 #include "base/compat.h"
 
+#define RESOLVE_TRIES 8u
+
 void place_close(const struct place *place)
 {
 	volume_close(&place->dir);
@@ -134,7 +136,7 @@ bool place_holds_mounts(int dir)
 	return own ? found : place_has_mounts(dir); /* a chroot hides the mount that it is in */
 }
 
-char *place_resolve(const char *path)
+static char *try_resolve(const char *path)
 {
 	REPORT_TEXT *start = report_need(strdup(path));
 	REPORT_TEXT *missing = report_join("", "", "");
@@ -159,6 +161,16 @@ char *place_resolve(const char *path)
 	REPORT_TEXT *real = realpath(existing, NULL);
 
 	return real ? report_join(real, missing, "") : NULL;
+}
+
+/* A directory can vanish between the two steps. */
+char *place_resolve(const char *path)
+{
+	char *real = try_resolve(path);
+
+	for (unsigned tries = 1; !real && errno == ENOENT && tries < RESOLVE_TRIES; tries++)
+		real = try_resolve(path);
+	return real;
 }
 
 bool place_ascend(char *path)

@@ -44,7 +44,7 @@ const char *trash_scope_match(const struct trash_scope *scope, const struct volu
 /* Whether the row is a CFS_ROW_JUNCTION whose volume may have entries in the scope. */
 bool trash_scope_enters(const struct trash_scope *scope, const struct volume_row *row);
 
-/* @path is the scope's, as the user would type it. Returns 0 or an errno. */
+/* @path is the scope's, as the user would type it. EALREADY: the enclosing volumes are not needed. */
 typedef int trash_visit_fn(void *arg, const struct trash_scope *scope, const char *path);
 /*
  * Calls @fn for each existing volume that can have entries in the open scope: its own, those that
@@ -54,6 +54,8 @@ typedef int trash_visit_fn(void *arg, const struct trash_scope *scope, const cha
 int trash_scope_visit(const struct args *args, struct trash_scope *scope, trash_visit_fn *fn,
 		      void *arg);
 
+/* Gives the time to the removed volumes in the volume args->path and in its heirs. An exit code. */
+int trash_pass_retention(const struct args *args, uint64_t seconds);
 int trash_restore(const struct args *args);
 int trash_empty(const struct args *args);
 /* As `trash empty` of a removed path, but it prints only errors, and no restore misses it. */

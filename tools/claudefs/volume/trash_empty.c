@@ -23,8 +23,12 @@ static int drop(struct emptying *e, uint64_t id, bool keeps_volumes, uint64_t *c
 				     .restored = e->forgets },
 	};
 	union cfs_control_rep result;
-	const int err = volume_control(e->scope->top, &request, &result);
+	uint32_t waited_us = 0;
+	int err;
 
+	do /* The volume is being removed. */
+		err = volume_control(e->scope->top, &request, &result);
+	while (err == EBUSY && volume_retry(&waited_us));
 	if (err)
 		return id && err == ENOENT ? 0 : err;
 	*cursor = result.trash_drop.cursor;

@@ -128,6 +128,21 @@ static int collect(void *arg, const struct volume_row *row)
 	return 0;
 }
 
+/* An enclosing volume's entries at the path are from before the inner volume was there. */
+static bool has_what_to_undo(struct trash_plan *plan)
+{
+	if (plan->since_ns || plan->is_for_elsewhere)
+		return false;
+	trash_plan_mark_incidental(plan);
+	for (size_t i = 0; i < plan->entries.count; i++) {
+		const struct trash_entry *entry = &plan->entries.items[i];
+
+		if (!strcmp(entry->path, plan->path) || trash_plan_was_emptied_of(plan, entry))
+			return true;
+	}
+	return false;
+}
+
 int trash_plan_add(void *plan, const struct trash_scope *scope, const char *)
 {
 	const size_t len = (size_t)(scope->below - scope->real) - (*scope->below != 0);
@@ -138,6 +153,8 @@ int trash_plan_add(void *plan, const struct trash_scope *scope, const char *)
 
 	if (err && err != ENOENT)
 		c.plan->err = err;
+	if (!err && !strcmp(scope->real + 1, c.plan->path) && has_what_to_undo(plan))
+		return EALREADY;
 	return err == EBUSY ? 0 : err;
 }
 
@@ -179,15 +196,72 @@ static int by_turn(const void *a, const void *b)
 	return x->ino != y->ino ? by_inode(x, y) : x->is_link - y->is_link;
 }
 
-/* Returns whether any entry in the scope itself was chosen, or a volume that may have some. */
-static bool choose(const struct trash_entries *list)
+/* The scope's last removed directory, if it was made again and has lost an entry since; or nullptr. */
+static const struct trash_entry *find_former_tree(const struct trash_plan *plan)
 {
+	const struct trash_entry *top = plan->entries.items, *end = top + plan->entries.count;
+
+	while (top < end && top->is_ancestor)
+		top++;
+	if (top == end || strcmp(top->path, plan->path) != 0 || !S_ISDIR(top->mode) ||
+	    plan->since_ns || plan->is_for_elsewhere)
+		return nullptr;
+	for (const struct trash_entry *e = top; e < end; e++)
+		if (trash_plan_was_emptied_of(plan, e) && trash_entry_precedes(top, e))
+			return top;
+	return nullptr;
+}
+
+/* Keeps the entries that have `chosen`. */
+static void keep_chosen(struct trash_plan *plan)
+{
+	struct trash_entries *list = &plan->entries;
+	size_t kept = 0;
+
+	for (size_t i = 0; i < list->count; i++) {
+		struct trash_entry *entry = &list->items[i];
+
+		entry->above = NULL;
+		plan->older += !entry->chosen && !entry->is_ancestor;
+		if (entry->chosen)
+			list->items[kept++] = *entry;
+		else
+			free(entry->path);
+	}
+	list->count = kept;
+}
+
+static void leave_former_tree(struct trash_plan *plan)
+{
+	const struct trash_entry *top = find_former_tree(plan);
+
+	for (size_t i = 0; top && i < plan->entries.count; i++) {
+		struct trash_entry *entry = &plan->entries.items[i];
+
+		entry->chosen = entry->is_ancestor || trash_entry_precedes(top, entry);
+	}
+	if (top)
+		keep_chosen(plan);
+}
+
+/* Whether @entry was in a later directory than @above, which had the same path. */
+static bool outlasts(const struct trash_entry *entry, const struct trash_entry *above)
+{
+	return above && above->chosen && !above->is_ancestor && S_ISDIR(above->mode) &&
+	       trash_entry_precedes(above, entry);
+}
+
+/* Returns whether any entry in the scope itself was chosen, or a volume that may have some. */
+static bool choose(const struct trash_plan *plan)
+{
+	const struct trash_entries *list = &plan->entries;
 	struct trash_entry *latest = NULL;
 	bool found = false;
 
 	for (size_t i = 0; i < list->count; i++) {
 		struct trash_entry *entry = &list->items[i];
 
+		entry->chosen = false;
 		if (latest && strcmp(latest->path, entry->path) == 0) {
 			if (!latest->is_ancestor)
 				latest->floor = cfs_max(latest->floor, entry->order);
@@ -196,6 +270,8 @@ static bool choose(const struct trash_entries *list)
 		entry->above = latest;
 		while (entry->above && !place_below(entry->path, entry->above->path))
 			entry->above = entry->above->above;
+		if (!plan->since_ns && outlasts(entry, entry->above))
+			continue;
 		entry->floor = entry->above ? entry->above->floor : 0;
 		entry->chosen = entry->order > entry->floor;
 		if (!S_ISDIR(entry->mode))
@@ -206,33 +282,16 @@ static bool choose(const struct trash_entries *list)
 	return found;
 }
 
-static void keep_chosen(struct trash_entries *list)
-{
-	size_t kept = 0;
-
-	for (size_t i = 0; i < list->count; i++) {
-		list->items[i].above = NULL;
-		if (list->items[i].chosen)
-			list->items[kept++] = list->items[i];
-		else
-			free(list->items[i].path);
-	}
-	list->count = kept;
-}
-
 bool trash_plan_choose(struct trash_plan *plan)
 {
 	trash_plan_order(plan);
 	sort(&plan->entries, by_path_latest_first);
-	if (!choose(&plan->entries))
+	trash_plan_mark_incidental(plan);
+	leave_former_tree(plan);
+	if (!choose(plan))
 		return false;
 	trash_plan_narrow(plan);
-	for (size_t i = 0; i < plan->entries.count; i++) {
-		const struct trash_entry *entry = &plan->entries.items[i];
-
-		plan->older += !entry->chosen && !entry->is_ancestor;
-	}
-	keep_chosen(&plan->entries);
+	keep_chosen(plan);
 	sort(&plan->entries, by_turn);
 	sort(&plan->last_names, by_inode);
 	return true;

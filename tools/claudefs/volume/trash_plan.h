@@ -39,6 +39,7 @@ struct trash_entry {
 	uint32_t mode, uid, gid, flags;
 	bool is_link; /* CFS_ROW_LINK */
 	bool is_ancestor; /* a directory above the scope's path */
+	bool is_incidental; /* A program has deleted it in passing, so it is no part of a removal. */
 	bool chosen;
 	bool made_writable; /* for the restore: a directory whose mode has to be reset */
 	uint64_t floor; /* entries below it up to this order belong to an older tree */
@@ -75,6 +76,7 @@ struct trash_stamps {
 struct trash_plan {
 	const char *path; /* of the scope, as the entries have theirs */
 	uint64_t since_ns;
+	bool is_for_elsewhere; /* The path's present directory, if any, is of no concern. */
 	bool is_new_root; /* The scope is a volume that has just inherited a trash. */
 	uint64_t removal; /* of that volume's junction */
 	int err; /* of a list that is incomplete */
@@ -88,7 +90,10 @@ struct trash_plan {
 	size_t older; /* entries in the scope that were not chosen */
 };
 
-/* Adds a volume's entries, with about 400 bytes for each. It is a trash_visit_fn. */
+/*
+ * Adds a volume's entries, with about 400 bytes for each. It is a trash_visit_fn, and ends the way
+ * outwards once the older entries there cannot be chosen.
+ */
 int trash_plan_add(void *plan, const struct trash_scope *scope, const char *path);
 /* False if nothing is in the scope. */
 bool trash_plan_choose(struct trash_plan *plan);
@@ -105,6 +110,12 @@ uint64_t trash_plan_index(const struct trash_plan *plan, uint32_t shard, uint64_
 
 /* ---- trash_removal.c ---- */
 
+/* Sets `is_incidental`. It needs no order. */
+void trash_plan_mark_incidental(struct trash_plan *plan);
+/* Whether @entry is directly in the scope's directory, and part of a removal. */
+bool trash_plan_was_emptied_of(const struct trash_plan *plan, const struct trash_entry *entry);
+/* Whether @a was deleted before @b. */
+bool trash_entry_precedes(const struct trash_entry *a, const struct trash_entry *b);
 /* Leaves earlier deletions out of the chosen entries, which are sorted by path, and fills `dirs`. */
 void trash_plan_narrow(struct trash_plan *plan);
 /* Whether a deletion with this removal number and position is part of @removal. */

@@ -32,9 +32,51 @@ static bool precedes(struct trash_position a, struct trash_position b)
 	return a.index != b.index ? a.index < b.index : a.order < b.order;
 }
 
+bool trash_entry_precedes(const struct trash_entry *a, const struct trash_entry *b)
+{
+	return precedes(position_of(a), position_of(b));
+}
+
+/* A directory in which a removal has worked. */
+struct site {
+	uint64_t removal, dir;
+};
+
+static int by_site(const void *a, const void *b)
+{
+	return memcmp(a, b, sizeof(struct site));
+}
+
+/* A transient file counts only if the same removal has taken its directory, or another entry there. */
+void trash_plan_mark_incidental(struct trash_plan *plan)
+{
+	struct trash_entry *const first = plan->entries.items;
+	struct site *sites = report_need(calloc(2 * plan->entries.count + 1, sizeof(*sites)));
+	size_t n = 0;
+
+	for (size_t i = 0; i < plan->entries.count; i++) {
+		if (first[i].flags & (CFS_ROW_TRANSIENT | CFS_ROW_REPLACED))
+			continue;
+		sites[n++] = (struct site){ first[i].removal, first[i].dir };
+		sites[n++] = (struct site){ first[i].removal, first[i].ino };
+	}
+	qsort(sites, n, sizeof(*sites), by_site);
+	for (size_t i = 0; i < plan->entries.count; i++) {
+		struct trash_entry *e = &first[i];
+		const struct site site = { e->removal, e->dir };
+
+		e->is_incidental =
+			e->flags & CFS_ROW_REPLACED ||
+			((e->flags & (CFS_ROW_TRANSIENT | CFS_ROW_AWAITED)) == CFS_ROW_TRANSIENT &&
+			 e->removal != plan->removal &&
+			 !bsearch(&site, sites, n, sizeof(site), by_site));
+	}
+	free(sites);
+}
+
 static bool was_removed(const struct trash_entry *entry)
 {
-	return entry->chosen && !(entry->flags & CFS_ROW_REPLACED);
+	return entry->chosen && !entry->is_incidental;
 }
 
 bool trash_removal_has(const struct trash_removal *removal, uint64_t number,
@@ -127,6 +169,12 @@ static bool is_direct(const struct trash_plan *plan, const struct trash_entry *e
 	return !strchr(place_below(entry->path, plan->path), '/');
 }
 
+bool trash_plan_was_emptied_of(const struct trash_plan *plan, const struct trash_entry *entry)
+{
+	return !entry->is_ancestor && !entry->is_incidental &&
+	       strcmp(entry->path, plan->path) != 0 && is_direct(plan, entry);
+}
+
 /* Whether the removal that has taken @entry can be the one to undo below an existing directory. */
 static bool is_candidate(const struct trash_plan *plan, const struct trash_entry *entry)
 {
@@ -214,7 +262,7 @@ static void count_withheld(struct trash_plan *plan)
 		const struct trash_dir key = { .ino = e->dir };
 		struct trash_dir *dir = bsearch(&key, plan->dirs, kept, sizeof(key), by_inode);
 
-		if (dir && !(e->flags & CFS_ROW_REPLACED))
+		if (dir && !(e->flags & (CFS_ROW_REPLACED | CFS_ROW_TRANSIENT)))
 			dir->withheld +=
 				trash_removal_has(&dir->removal, e->removal, position_of(e));
 	}

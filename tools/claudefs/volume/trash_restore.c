@@ -5,6 +5,7 @@
  */
 #include "tools/claudefs/progress.h"
 #include "tools/claudefs/volume/place.h"
+#include "tools/claudefs/volume/signals.h"
 #include "tools/claudefs/volume/trash_plan.h"
 #include "tools/claudefs/volume/trash_stage.h"
 
@@ -138,13 +139,18 @@ static int request_undelete(struct restore *r, const struct trash_entry *entry, 
 }
 
 /* Only root can give a copy to another user. */
-static bool may_copy(const struct trash_entry *entry, const struct place *place)
+static bool may_own_copy(const struct trash_entry *entry)
 {
 	const bool is_in_group = getegid() == entry->gid || group_member(entry->gid);
+
+	return !geteuid() || (geteuid() == entry->uid && is_in_group);
+}
+
+static bool may_copy(const struct trash_entry *entry, const struct place *place)
+{
 	struct volume_totals totals;
 
-	return (!geteuid() || (geteuid() == entry->uid && is_in_group)) &&
-	       !volume_totals(place->dir, false, &totals) &&
+	return may_own_copy(entry) && !volume_totals(place->dir, false, &totals) &&
 	       cfs_shard_of(totals.volume) != cfs_shard_of(entry->dir);
 }
 
@@ -252,6 +258,47 @@ static void defer_volume(struct restore *r, const struct trash_entry *entry, boo
 	r->nested = nested;
 }
 
+/* The new, empty volume @root takes the place of the junction's. */
+static int inherit(struct restore *r, const struct trash_entry *entry, int root,
+		   union cfs_control_rep *ret_result)
+{
+	const struct volume_request request = {
+		.action = CFS_CONTROL_TRASH_INHERIT,
+		.args.trash_inherit = { .old_root = entry->volume ? entry->ino : entry->root,
+					.removal = entry->removal,
+					.only_attributes = entry->volume != nullptr,
+					.any_directory = true }
+	};
+	int err;
+
+	do
+		err = volume_control(root, &request, ret_result);
+	while (err == EBUSY && volume_retry(&r->waited_us));
+	return err;
+}
+
+/* Where mkdir makes no volume, a listed one returns as a copy of a stage that has its attributes. */
+static int restore_as_directory(struct restore *r, const struct trash_entry *entry,
+				const struct place *place)
+{
+	REPORT_TEXT *shown = shown_path(r, entry->path);
+	const struct tree to = { place->dir, place->name, shown };
+	struct trash_stage stage = {};
+	int err = may_own_copy(entry) ?
+			  trash_stage_prepare(&stage, cfs_shard_of(entry->ino), &to, 0) :
+			  EPERM;
+
+	if (!err)
+		err = inherit(r, entry, stage.root, &(union cfs_control_rep){}) ?:
+			      trash_stage_copy_root(&stage, &to);
+	trash_stage_end(&stage);
+	if (err)
+		return err;
+	(void)drop(r, entry->source, entry->id, true);
+	entry->volume->has_pointer = true;
+	return 0;
+}
+
 /*
  * A listed volume's entries stay where they are. Those of any other move to the new volume. The
  * junction's entry changes last, so an interrupted restore can be repeated.
@@ -271,24 +318,18 @@ static int restore_volume(struct restore *r, const struct trash_entry *entry,
 				     .umask = S_IRWXG | S_IRWXO },
 		.name = place->name
 	};
-	const struct volume_request inherit = { .action = CFS_CONTROL_TRASH_INHERIT,
-						.args.trash_inherit = { .old_root = old_root,
-									.removal = entry->removal,
-									.only_attributes =
-										is_listed,
-									.any_directory = true } };
 	const int created =
 		open_source(r, entry->source) ?: volume_control(place->dir, &create, nullptr);
 	union cfs_control_rep result = { 0 };
 	VOLUME_FD root = -1;
 	int err;
 
+	if (created == EPERM && is_listed)
+		return restore_as_directory(r, entry, place);
 	if (created && created != EEXIST)
 		return created;
 	root = openat(place->dir, place->name, DIR_FLAGS);
-	do
-		err = root < 0 ? errno : volume_control(root, &inherit, &result);
-	while (err == EBUSY && volume_retry(&r->waited_us));
+	err = root < 0 ? errno : inherit(r, entry, root, &result);
 	if (err && !created)
 		(void)unlinkat(place->dir, place->name, AT_REMOVEDIR);
 	if (err)
@@ -299,12 +340,6 @@ static int restore_volume(struct restore *r, const struct trash_entry *entry,
 	else
 		defer_volume(r, entry, result.trash_inherit.has_losses);
 	return 0;
-}
-
-/* An interrupted restore_volume() leaves such a root, which is empty. */
-static bool may_be_unfinished(const struct trash_entry *entry, const struct stat *st)
-{
-	return entry->volume && (st->st_mode & ACCESSPERMS) == S_IRWXU && st->st_uid == geteuid();
 }
 
 /* EALREADY: it exists, and is used as it is. */
@@ -318,13 +353,13 @@ static int restore_dir(struct restore *r, struct trash_entry *entry, const struc
 	const bool exists =
 		!fstatat(place->dir, place->name, &st, AT_SYMLINK_NOFOLLOW) && S_ISDIR(st.st_mode);
 
-	if (exists && !may_be_unfinished(entry, &st))
+	if (exists)
 		err = EEXIST;
 	else if (entry->volume)
 		err = restore_volume(r, entry, place);
 	else
 		err = undelete(r, entry, entry->path, place, false);
-	if (exists && err) {
+	if (exists) {
 		if (!entry->is_ancestor && (st.st_mode != entry->mode || st.st_uid != entry->uid ||
 					    st.st_gid != entry->gid))
 			complain(r, entry->path,
@@ -408,10 +443,26 @@ static void report_missing(struct restore *r)
 	}
 }
 
+/* The entries of a directory that has failed stay with it. */
+static void leave_entries_of(struct restore *r, const struct trash_entry *dir)
+{
+	for (size_t i = 0; i < r->plan.entries.count; i++) {
+		struct trash_entry *entry = &r->plan.entries.items[i];
+
+		entry->chosen &= !place_below(entry->path, dir->path);
+	}
+}
+
+/*
+ * A signal ends it where the command can be repeated: between two inodes, and unless a read-only
+ * directory would be incomplete.
+ */
 static void restore_all(struct restore *r)
 {
 	const struct trash_entry *first = NULL;
+	bool must_finish = false;
 
+	signals_catch();
 	for (size_t i = 0; i < r->plan.entries.count; i++) {
 		struct trash_entry *entry = &r->plan.entries.items[i];
 		PLACE(place);
@@ -420,24 +471,30 @@ static void restore_all(struct restore *r)
 		if (entry->is_ancestor && entry->root && r->to)
 			complain(r, entry->path,
 				 "its volume was on another shard: restore it without --to");
-		if (entry->is_ancestor && r->to)
+		if (!entry->chosen || (entry->is_ancestor && r->to))
 			continue;
 		if (first && first->ino != entry->ino)
 			first = NULL;
+		if (!first && !must_finish && signals_caught())
+			break;
 		err = locate(r, entry, &place);
 		if (!err)
 			err = S_ISDIR(entry->mode) ? restore_dir(r, entry, &place) :
 						     restore_file(r, entry, first, &place);
 		if (err && err != EALREADY)
 			fail(r, entry, err);
+		if (err && err != EALREADY && entry->volume && !entry->is_ancestor)
+			leave_entries_of(r, entry);
 		if (!err && !first)
 			first = entry;
+		must_finish |= entry->made_writable;
 		r->size.inodes += !err;
 		progress_count(&r->progress, i, r->plan.entries.count);
 	}
 	trash_stage_end(&r->stage);
 	reset_modes(r);
 	progress_hide(&r->progress);
+	signals_release();
 }
 
 static int open_destination(const char *path, const struct trash_scope *scope,
@@ -530,7 +587,9 @@ int trash_restore(const struct args *args)
 		code = open_destination(args->to, &scope, &to);
 	if (code)
 		return code;
-	r.plan = (struct trash_plan){ .path = scope.real + 1, .since_ns = scope.since_ns };
+	r.plan = (struct trash_plan){ .path = scope.real + 1,
+				      .since_ns = scope.since_ns,
+				      .is_for_elsewhere = args->to };
 	r.errors += trash_scope_visit(args, &scope, trash_plan_add, &r.plan) != CMD_OK;
 	err = carry_out(&r);
 	if (err && err != ENOENT && r.errors) /* The visit has reported it. */

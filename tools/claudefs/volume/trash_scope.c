@@ -68,7 +68,7 @@ static int find_top(struct trash_scope *scope, char *path)
 			err = volume_totals(dir, false, &totals);
 		if (err) {
 			volume_close(&dir);
-			if (err == EACCES)
+			if (err == EACCES || err == ENOENT)
 				continue;
 			break;
 		}
@@ -182,7 +182,7 @@ int trash_scope_visit(const struct args *args, struct trash_scope *scope, trash_
 	do
 		err = fn(arg, scope, args->path);
 	while (!err && widen(scope));
-	if (err)
+	if (err && err != EALREADY)
 		return args_status(args->path, err);
 	int code = find_volumes(&below);
 
@@ -192,8 +192,9 @@ int trash_scope_visit(const struct args *args, struct trash_scope *scope, trash_
 
 		code |= trash_scope_open(&(struct args){ .path = path, .since = args->since },
 					 &inner);
+		/* It may have been removed. */
 		err = inner.top >= 0 && !*inner.below ? fn(arg, &inner, path) : 0;
-		code |= args_status(path, err == ENOENT ? 0 : err); /* It may have been removed. */
+		code |= args_status(path, err == ENOENT || err == EALREADY ? 0 : err);
 	}
 	free(below.paths);
 	return code;

@@ -142,6 +142,13 @@ static int copy_inode(int dir, const char *name, const struct stat *st, const st
 	return err ?: (is_unreadable && fchmod(copy, mode)) || fsync(copy) ? errno : 0;
 }
 
+int trash_stage_copy_root(const struct trash_stage *stage, const struct tree *to)
+{
+	struct stat st;
+
+	return fstat(stage->root, &st) ? errno : copy_inode(stage->root, ".", &st, to);
+}
+
 int trash_stage_deliver(const struct trash_stage *stage, const char *name, const struct tree *to)
 {
 	const struct volume_request forget = { .action = CFS_CONTROL_TRASH_DROP };

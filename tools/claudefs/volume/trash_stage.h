@@ -22,6 +22,8 @@ int trash_stage_prepare(struct trash_stage *stage, uint32_t shard, const struct 
 			uint64_t bytes);
 /* Moves the stage's entry @name to @to. Returns an exit code; after a message, the entry stays. */
 int trash_stage_deliver(const struct trash_stage *stage, const char *name, const struct tree *to);
+/* Makes the directory @to with the attributes of the stage itself. Returns 0 or an errno. */
+int trash_stage_copy_root(const struct trash_stage *stage, const struct tree *to);
 /* Removes the stage, if there is an empty one. */
 void trash_stage_end(struct trash_stage *stage);
 

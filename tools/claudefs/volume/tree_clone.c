@@ -6,19 +6,16 @@
 #include "tools/claudefs/volume/clone_leftover.h"
 #include "tools/claudefs/volume/place.h"
 #include "tools/claudefs/volume/report.h"
+#include "tools/claudefs/volume/signals.h"
 #include "tools/claudefs/volume/tree.h"
 
 #include <claudefs/wire_shard.h>
 #include <fcntl.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #define FIRST_POLL_US 250u
-
-static const int signals[] = { SIGINT, SIGTERM, SIGHUP };
-static volatile sig_atomic_t caught;
 
 struct job {
 	const struct tree *from, *to;
@@ -29,27 +26,6 @@ struct job {
 	bool incomplete;
 	char *culprit; /* the source that could not be copied */
 };
-
-static void on_signal(int number)
-{
-	caught = number;
-}
-
-static void catch_signals(struct sigaction ret_before[])
-{
-	for (size_t i = 0; i < CFS_ARRAY_SIZE(signals); i++)
-		if (!sigaction(signals[i], NULL, &ret_before[i]) &&
-		    ret_before[i].sa_handler != SIG_IGN)
-			signal(signals[i], on_signal);
-}
-
-static void release_signals(const struct sigaction before[])
-{
-	for (size_t i = 0; i < CFS_ARRAY_SIZE(signals); i++)
-		sigaction(signals[i], &before[i], NULL);
-	if (caught)
-		raise(caught);
-}
 
 static int note_state(void *arg, const struct volume_row *row)
 {
@@ -76,8 +52,8 @@ static int await_copy(struct job *job, uint64_t id)
 
 		if (err == ENOENT && !job->culprit)
 			return ECANCELED;
-		if (err || caught || job->state == CFS_CLONE_COPIED)
-			return caught ? ECANCELED : err;
+		if (err || signals_caught() || job->state == CFS_CLONE_COPIED)
+			return signals_caught() ? ECANCELED : err;
 		usleep(pause_us);
 	}
 }
@@ -201,7 +177,6 @@ static int copy_special(const struct tree *from, const struct stat *st, const st
 static int clone_tree(const struct tree *from, const struct tree *to, bool may_lack_space,
 		      struct volume_size *ret_size)
 {
-	struct sigaction before[CFS_ARRAY_SIZE(signals)];
 	struct job job = { .from = from, .to = to, .dir = to->parent };
 	struct stat st, dir;
 	VOLUME_FD source = -1;
@@ -225,7 +200,7 @@ static int clone_tree(const struct tree *from, const struct tree *to, bool may_l
 	if (S_ISDIR(st.st_mode) && place_has_mounts(source))
 		return args_fail(from->path,
 				 "it contains a mount point: unmount that, or use cp -a");
-	catch_signals(before);
+	signals_catch();
 	const struct cell volume = clone_volume_name(to);
 	const uint32_t shard = cfs_shard_of(st.st_ino);
 
@@ -235,7 +210,7 @@ static int clone_tree(const struct tree *from, const struct tree *to, bool may_l
 		err = shard == cfs_shard_of(dir.st_ino) ? run_job(&job, source, ret_size) : EREMOTE;
 	code = err == EDQUOT && may_lack_space ? TREE_OVER_QUOTA : refuse(&job, err);
 	free(job.culprit);
-	release_signals(before);
+	signals_release();
 	return code;
 }
 

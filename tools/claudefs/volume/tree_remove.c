@@ -79,14 +79,25 @@ static int detach(struct removal *r, const struct walk_entry *entry)
 	return err;
 }
 
+static bool inherits_trash(const struct walk_entry *entry)
+{
+	VOLUME_FD dir = open_dir(entry, O_RDONLY);
+	struct volume_totals totals;
+
+	return dir >= 0 && !volume_totals(dir, false, &totals) &&
+	       totals.flags & CFS_TOTALS_VOLUME &&
+	       cfs_is_inherited(totals.flags, CFS_SETTING_TRASH);
+}
+
 /* Whether rmdir hands the trash of a volume there to its directory. */
 static bool parent_takes_trash(const struct walk_entry *entry)
 {
 	struct volume_totals totals;
 
-	if (volume_totals(entry->parent, false, &totals) ||
-	    !(totals.flags & CFS_TOTALS_AUTO_VOLUMES))
+	if (volume_totals(entry->parent, false, &totals))
 		return false;
+	if (!(totals.flags & CFS_TOTALS_AUTO_VOLUMES))
+		return totals.flags & CFS_TOTALS_TRASH_ON && inherits_trash(entry);
 	/* The second flag shows format level 6, where a trash that is off does so too. */
 	return totals.flags & CFS_TOTALS_TRASH_ON ||
 	       (totals.flags & CFS_TOTALS_CLONES_VOLUMES && totals.trash_seconds);
