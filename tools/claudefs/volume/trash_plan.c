@@ -196,6 +196,17 @@ static int by_turn(const void *a, const void *b)
 	return x->ino != y->ino ? by_inode(x, y) : x->is_link - y->is_link;
 }
 
+/* Whether @entry was in a later directory than @dir. For its own entries, no clock decides. */
+static bool outlasts(const struct trash_entry *entry, const struct trash_entry *dir)
+{
+	return entry->dir != dir->ino && trash_entry_precedes(dir, entry);
+}
+
+static bool is_removed_tree(const struct trash_entry *entry)
+{
+	return entry && entry->chosen && !entry->is_ancestor && S_ISDIR(entry->mode);
+}
+
 /* The scope's last removed directory, if it was made again and has lost an entry since; or nullptr. */
 static const struct trash_entry *find_former_tree(const struct trash_plan *plan)
 {
@@ -207,7 +218,7 @@ static const struct trash_entry *find_former_tree(const struct trash_plan *plan)
 	    plan->since_ns || plan->is_for_elsewhere)
 		return nullptr;
 	for (const struct trash_entry *e = top; e < end; e++)
-		if (trash_plan_was_emptied_of(plan, e) && trash_entry_precedes(top, e))
+		if (trash_plan_was_emptied_of(plan, e) && outlasts(e, top))
 			return top;
 	return nullptr;
 }
@@ -238,17 +249,10 @@ static void leave_former_tree(struct trash_plan *plan)
 	for (size_t i = 0; top && i < plan->entries.count; i++) {
 		struct trash_entry *entry = &plan->entries.items[i];
 
-		entry->chosen = entry->is_ancestor || trash_entry_precedes(top, entry);
+		entry->chosen = entry->is_ancestor || outlasts(entry, top);
 	}
 	if (top)
 		keep_chosen(plan);
-}
-
-/* Whether @entry was in a later directory than @above, which had the same path. */
-static bool outlasts(const struct trash_entry *entry, const struct trash_entry *above)
-{
-	return above && above->chosen && !above->is_ancestor && S_ISDIR(above->mode) &&
-	       trash_entry_precedes(above, entry);
 }
 
 /* Returns whether any entry in the scope itself was chosen, or a volume that may have some. */
@@ -270,7 +274,8 @@ static bool choose(const struct trash_plan *plan)
 		entry->above = latest;
 		while (entry->above && !place_below(entry->path, entry->above->path))
 			entry->above = entry->above->above;
-		if (!plan->since_ns && outlasts(entry, entry->above))
+		if (!plan->since_ns && is_removed_tree(entry->above) &&
+		    outlasts(entry, entry->above))
 			continue;
 		entry->floor = entry->above ? entry->above->floor : 0;
 		entry->chosen = entry->order > entry->floor;

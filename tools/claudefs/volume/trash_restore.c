@@ -221,7 +221,7 @@ static const char *explain(const struct trash_entry *entry, int err)
 	if (is_junction && (err == ENOENT || err == ENXIO || err == ESHUTDOWN))
 		return "the volume's files have expired, or their shard has been removed";
 	if (is_junction && (err == EXDEV || err == EPERM))
-		return "it was a volume on another shard: its owner can restore it in its old directory";
+		return "it was a volume on another shard: its owner can restore it in its old directory, or else an administrator";
 	switch (err) {
 	case EEXIST:
 		return "it exists, so the removed one stays in the trash: restore that with --to";
