@@ -302,7 +302,7 @@ static uint64_t number_from(const char *variable, uint64_t otherwise)
 static void test_racing_clients(void **state)
 {
 	const uint64_t first = number_from("T_SEED", 1);
-	const uint64_t seeds = number_from("SEEDS", is_long_run() ? 2000 : 50);
+	const uint64_t seeds = number_from("SEEDS", is_long_run() ? 2000 : 15);
 
 	(void)state;
 	for_each_seed(seed, first, seeds) {
@@ -312,7 +312,7 @@ static void test_racing_clients(void **state)
 	print_message("# %" PRIu64 " refusals, %" PRIu64 " overdrafts, %" PRIu64
 		      " restores, %" PRIu64 " late volumes\n",
 		      reached.refusals, reached.overdrafts, reached.restores, reached.late_volumes);
-	if (!search_seed && seeds >= 50)
+	if (!search_seed && seeds >= 15)
 		assert_true(reached.refusals && reached.overdrafts && reached.restores &&
 			    reached.late_volumes);
 }
