@@ -133,6 +133,7 @@ volume_for 1001 b/scratch/bob/job 0
 touch b/scratch/bob/job/{1..50}
 rm -r b/scratch/bob
 try "the servers keep a removed job of a removed user" wait_for 60 holds "> 50"
-try "the retention time is lowered" claudefs trash on b --keep 1s
+fails "a user cannot lower the retention time" "not permitted" as 1001 claudefs trash on b --keep 1s
+try "an administrator can" claudefs trash on b --keep 1s
 try "which frees that job too" wait_for 60 holds "== 0"
 commands_end

@@ -147,6 +147,19 @@ void fake_log_init(struct fake_log *l)
 	cfs_list_init(&l->entries);
 }
 
+bool fake_log_holds(const struct fake_log *l, const void *bytes, size_t len)
+{
+	const struct cfs_list *pos;
+
+	cfs_list_for_each(pos, &l->entries) {
+		const struct fake_entry *e = cfs_list_entry(pos, struct fake_entry, link);
+
+		if (memmem(e->data, e->len, bytes, len))
+			return true;
+	}
+	return false;
+}
+
 static struct fake_entry *take(struct fake_log *l)
 {
 	struct fake_entry *e;

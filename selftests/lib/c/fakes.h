@@ -53,6 +53,8 @@ void fake_log_init(struct fake_log *l);
 /* commit the oldest entry: apply it on the shard. false: there is none */
 bool fake_log_commit(struct fake_log *l);
 void fake_log_commit_all(struct fake_log *l);
+/* Whether an entry that is not committed contains these bytes. */
+bool fake_log_holds(const struct fake_log *l, const void *bytes, size_t len);
 /* forget what is not committed, as a leader that lost does */
 void fake_log_drop(struct fake_log *l);
 

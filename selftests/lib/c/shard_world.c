@@ -41,7 +41,7 @@ static void delete_objects(void *arg, const struct cfs_dead *dead, unsigned n)
 	w->n_dead = n;
 }
 
-static void make_shard(struct world *w)
+static void make_shard(struct world *w, enum cfs_level level)
 {
 	struct cfs_shard_params p = {
 		.clock = &w->clock.clock, .meta = w->meta, .log_ops = &fake_log_ops, .log = &w->log,
@@ -52,10 +52,10 @@ static void make_shard(struct world *w)
 
 	assert_int_equal(cfs_shard_create(&p, &w->shard), 0);
 	w->log.shard = w->shard;
-	cfs_shard_raise_level(w->shard, CFS_LEVEL_MAX);
+	cfs_shard_raise_level(w->shard, level);
 }
 
-struct world *world_new(void)
+struct world *world_new_at(enum cfs_level level)
 {
 	struct world *w = calloc(1, sizeof(*w));
 	struct cfs_meta_params p = { .map_bytes = 64 << 20, .cluster = "shard-world" };
@@ -70,12 +70,17 @@ struct world *world_new(void)
 	p.path = w->dir;
 	if (cfs_meta_open(&p, &w->meta, err, sizeof(err)))
 		fail_msg("%s", err);
-	make_shard(w);
+	make_shard(w, level);
 	w->term++;
 	cfs_shard_become_leader(w->shard, w->term, w->term - 1);
 	fake_log_commit_all(&w->log);
 	assert_true(cfs_shard_is_leader(w->shard));
 	return w;
+}
+
+struct world *world_new(void)
+{
+	return world_new_at(CFS_LEVEL_MAX);
 }
 
 void world_new_leader(struct world *w)

@@ -37,6 +37,7 @@ struct client {
 };
 
 struct world *world_new(void);
+struct world *world_new_at(enum cfs_level level);
 void world_free(struct world *w); /* with the clients that are left */
 /* the leader steps down and another one, with the same state and no leases, takes over; connections stay */
 void world_new_leader(struct world *w);

@@ -15,6 +15,7 @@
 #include "rpc/codec.h"
 #include "selftests/unit/server/meta/intent_batch.h"
 
+#include <claudefs/wire_trash.h>
 #include <errno.h>
 #include <sys/stat.h>
 
@@ -216,6 +217,35 @@ static void test_two_failovers(void **state)
 	assert_int_equal(send_batch(t->b), 0);
 }
 
+/* A member of release 0.5 would take the mark for an open file, and keep an orphan. */
+static void test_transient_mark_needs_level_6(void **)
+{
+	for (enum cfs_level level = CFS_LEVEL_5; level <= CFS_LEVEL_6; level++) {
+		struct world *w = world_new_at(level);
+		struct client *c = client_new(w, "a");
+		const uint64_t dir = delegated_dir(c, ROOT, "d"), ino = reserve(c);
+		const size_t len = body_unlink(b->request, dir, "f", false, ino, false);
+		uint8_t marked[sizeof(struct cfs_unlink_req) + 1];
+
+		memcpy(marked, b->request, sizeof(marked));
+		marked[offsetof(struct cfs_unlink_req, hint_open)] = CFS_UNLINK_TRANSIENT;
+		batch_create(b, dir, "f", ino, REG);
+		memcpy(b->request, marked, sizeof(marked));
+		batch_put(b, CFS_OP_UNLINK, dir, ino, len);
+		w->manual = true;
+		const uint64_t tag = client_send(c, CFS_OP_INTENTS, 1, b->body, b->len);
+
+		b->n = 0;
+		assert_int_equal(w->log.n, 1);
+		assert_int_equal(fake_log_holds(&w->log, marked, sizeof(marked)),
+				 level == CFS_LEVEL_6);
+		fake_log_commit_all(&w->log);
+		assert_int_equal(client_reply(c, tag, nullptr), 0);
+		assert_int_equal(cfs_meta_getattr(w->meta, ino, &(struct cfs_attr){}), ENOENT);
+		world_free(w);
+	}
+}
+
 #define SHARD_TEST(fn) cmocka_unit_test_setup_teardown(fn, shard_test_setup, shard_test_teardown)
 
 int main(void)
@@ -229,6 +259,7 @@ int main(void)
 		SHARD_TEST(test_mkdir_intent_delegates),
 		SHARD_TEST(test_failover),
 		SHARD_TEST(test_rename_adopts_an_open_file),
+		cmocka_unit_test(test_transient_mark_needs_level_6),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
