@@ -7,6 +7,7 @@
 #define CFS_SELFTESTS_SHARD_WORLD_H
 
 #include "selftests/lib/c/fakes.h"
+#include "server/meta/level.h"
 
 #define WORLD_DOWN_OUT_MS 30000u
 #define WORLD_LEASE_MS 10000u

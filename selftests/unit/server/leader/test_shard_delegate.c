@@ -241,7 +241,7 @@ static void test_transient_mark_needs_level_6(void **)
 				 level == CFS_LEVEL_6);
 		fake_log_commit_all(&w->log);
 		assert_int_equal(client_reply(c, tag, nullptr), 0);
-		assert_int_equal(cfs_meta_getattr(w->meta, ino, &(struct cfs_attr){}), ENOENT);
+		assert_int_equal(cfs_meta_getattr(w->meta, ino, &(struct cfs_attr){}), -ENOENT);
 		world_free(w);
 	}
 }
