@@ -273,11 +273,14 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	have been sent, *set* can only extend a map.
 
 	*sync* waits for a new round; *--restart* gives up an unfinished one first. *promote*, on the
-	replica, swaps the roles and loses nothing. With *--force* it needs neither the peer nor an
-	agent, and keeps the last complete round. *resync*, on the end that gives way, saves its files
-	in a snapshot and makes it the replica. A *promote* or *resync* that fails or is interrupted
-	withdraws its order, and so does *pause*. *remove* makes one end an ordinary, writable volume; a
-	replica needs *--force*. *resume --force* reconnects the end of a restored cluster.
+	replica, swaps the roles and loses nothing. It then applies the other site's quotas, trash and
+	schedules. With *--force* it needs neither the peer nor an agent, and keeps the last complete
+	round. With *--json*, its keys *snapshots* and *omitted_settings* list what it otherwise prints.
+
+	*resync*, on the end that gives way, saves its files in a snapshot and makes it the replica. A
+	*promote* or *resync* that fails or is interrupted withdraws its order, and so does *pause*.
+	*remove* makes one end an ordinary, writable volume; a replica needs *--force*. *resume --force*
+	reconnects the end of a restored cluster.
 
 *claudefs status* [--all | --json | --links] [--config _FILE_] [--tls _DIR_] [_SERVER_|_MOUNTPOINT_]
 	Summarizes the state of a server or a local mount. Lines that begin

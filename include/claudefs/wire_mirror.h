@@ -252,7 +252,8 @@ enum cfs_mirror_verb {
 	 * the name, and becomes a replica of `term` that reverts to its point with this `serial`,
 	 * or with 0 to nothing. From format level 3 on it then shows that tree until its next
 	 * commit, and FORCE and REMOVE return to it. EAGAIN as for a snapshot. A member takes no
-	 * snapshot if it has nothing to lose. If it is a replica, it needs neither order nor name.
+	 * snapshot if it has nothing to lose. If it is a replica, it needs neither order nor name,
+	 * and from format level 6 on neither does any other replica.
 	 */
 	CFS_MIRROR_YIELD,
 	/*
@@ -299,6 +300,12 @@ enum cfs_mirror_verb {
 	 */
 	CFS_MIRROR_FLUSH,
 	CFS_MIRROR_FORGET, /* deletes the record of a member's removal */
+
+	/* From format level 6 on. These need no claim. */
+	CFS_MIRROR_AGE, /* a pass is complete; see wire_mirror_tree.h */
+	/* The name has cfs_offer, as words. Each replaces that of its directory, if that exists. */
+	CFS_MIRROR_OFFER,
+	CFS_MIRROR_ADOPTED, /* records that the present value of a setting is an adopted one */
 	CFS_MIRROR_VERBS,
 };
 

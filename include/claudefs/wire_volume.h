@@ -204,6 +204,7 @@ enum cfs_volume_action {
 	CFS_QUERY_ROLLBACK = 28, /* wire_rollback.h */
 	CFS_QUERY_MIRROR_INEXACT = 32, /* wire_mirror.h */
 	CFS_QUERY_MIRROR_MEMBERS, /* wire_mirror_tree.h */
+	CFS_QUERY_MIRROR_SETTINGS, /* wire_mirror_settings.h */
 	CFS_QUERY_SUBVOLUMES = 40, /* the volumes and junctions that are entries of `ino` */
 
 	/*

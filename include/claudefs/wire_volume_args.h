@@ -195,7 +195,8 @@ struct cfs_mirror_diff_args {
 struct cfs_mirror_path_args {
 	uint64_t ino; /* used if the request has no `source` */
 	uint64_t cursor;
-	uint64_t pad0[4];
+	uint64_t pad0[3];
+	uint64_t live_dir; /* 1: `ino` is a live directory, and the path starts at the end's root */
 };
 
 /* CFS_QUERY_MIRROR_DAMAGE */
@@ -219,6 +220,18 @@ struct cfs_mirror_members_args {
 	uint64_t tree;
 	uint64_t cursor;
 	uint64_t pad0[4];
+};
+
+struct cfs_setting_place {
+	uint64_t root, ino; /* an end, and a directory in it */
+	uint64_t kind, key; /* of a cfs_offer */
+};
+
+/* CFS_QUERY_MIRROR_SETTINGS */
+struct cfs_mirror_settings_args {
+	uint64_t tree;
+	uint64_t offers;
+	struct cfs_setting_place from; /* zeros: the start */
 };
 
 /* ---- the verbs of CFS_CONTROL_MIRROR ---- */
@@ -303,8 +316,15 @@ struct cfs_mirror_receive_args {
 
 /* CFS_MIRROR_COMMIT */
 struct cfs_mirror_commit_args {
-	uint64_t pad0[4];
+	uint64_t keeps_previous; /* see wire_mirror_tree.h */
+	uint64_t pad0[3];
 	uint64_t marked; /* see wire_mirror_age.h */
+};
+
+/* CFS_MIRROR_DISCARD */
+struct cfs_mirror_discard_args {
+	uint64_t orphaned; /* see wire_mirror_tree.h */
+	uint64_t pad0[4];
 };
 
 /* CFS_MIRROR_REANCHOR */
@@ -339,6 +359,18 @@ struct cfs_mirror_flush_args {
 	uint64_t pad0[3];
 };
 
+/* CFS_MIRROR_AGE */
+struct cfs_mirror_age_args {
+	uint64_t all; /* 1 deletes both previous points */
+	uint64_t pad0[4];
+};
+
+/* CFS_MIRROR_ADOPTED */
+struct cfs_mirror_adopted_args {
+	struct cfs_setting_place place; /* its `root` is ignored */
+	uint64_t pad0;
+};
+
 struct cfs_mirror_args {
 	uint64_t verb; /* enum cfs_mirror_verb */
 	union {
@@ -353,10 +385,13 @@ struct cfs_mirror_args {
 		struct cfs_mirror_begin_args begin;
 		struct cfs_mirror_receive_args receive;
 		struct cfs_mirror_commit_args commit;
+		struct cfs_mirror_discard_args discard;
 		struct cfs_mirror_reanchor_args reanchor;
 		struct cfs_mirror_passed_args passed;
 		struct cfs_mirror_join_args join;
 		struct cfs_mirror_flush_args flush;
+		struct cfs_mirror_age_args age;
+		struct cfs_mirror_adopted_args adopted;
 	};
 };
 
@@ -389,6 +424,7 @@ union cfs_volume_args {
 	struct cfs_mirror_damage_args mirror_damage;
 	struct cfs_mirror_ranges_args mirror_ranges;
 	struct cfs_mirror_members_args mirror_members;
+	struct cfs_mirror_settings_args mirror_settings;
 	struct cfs_mirror_args mirror;
 };
 _Static_assert(sizeof(union cfs_volume_args) == 48, "cfs_volume_args");

@@ -45,7 +45,7 @@ struct arranger {
 	unsigned source, target; /* the sides of the primary and of the replica top */
 	bool hides[2]; /* by side: a member may be unreachable, or be moving */
 	struct holders holders[2]; /* by side */
-	bool has_orphans; /* primaries whose directory has no replica */
+	bool awaits_parent; /* a primary whose directory has no replica */
 	bool has_dropped, awaits_drop; /* a replica; one that still has volumes */
 	struct match *matches;
 	size_t n_matches;
@@ -83,6 +83,11 @@ static bool is_removed(const struct cfs_surveyed *row)
 static bool is_member(const struct cfs_surveyed *row)
 {
 	return row && row->item.role;
+}
+
+static bool is_primary(const struct cfs_surveyed *row)
+{
+	return is_member(row) && row->item.role != CFS_MIRROR_REPLICA;
 }
 
 static bool is_move_copy(const struct cfs_surveyed *row)
@@ -165,6 +170,17 @@ static void touch(const struct arranger *a, unsigned side, uint64_t root)
 		holder->touched = true;
 	else
 		a->result->touched = true;
+}
+
+/* A change in a nesting member that has yet to give way would count as divergent. */
+static bool postpones(const struct arranger *a, uint64_t target_dir)
+{
+	const struct holder *dir = find_holder(a, a->target, target_dir);
+	const bool waits = dir && is_primary(dir->row) &&
+			   (!dir->counterpart || is_primary(dir->counterpart->row));
+
+	a->result->postponed |= waits;
+	return waits;
 }
 
 /* The copy of a survey no longer has the hash of the original. */
@@ -380,7 +396,7 @@ static void free_name(struct arranger *a, struct cfs_surveyed *row)
 	if (!namesake && request(a, a->source, parent->row,
 				 (struct cfs_task_head){ .kind = CFS_TASK_LOOK_UP }, row->name))
 		return;
-	rc = set_aside(a, row);
+	rc = postpones(a, row->parent) ? 0 : set_aside(a, row);
 	if (rc)
 		fail(a, a->target, row, "free the name of a former replica", rc);
 }
@@ -401,7 +417,8 @@ static void follow_names(struct arranger *a, bool is_last)
 	for (const struct match *m = a->matches; m < a->matches + a->n_matches; m++) {
 		int rc;
 
-		if (!is_paired(m) || strcmp(m->source->name, m->target->name) == 0)
+		if (!is_paired(m) || strcmp(m->source->name, m->target->name) == 0 ||
+		    postpones(a, m->target->parent))
 			continue;
 		rc = rename_target(a, m->target, m->source->name);
 		if (rc == -EEXIST && !is_last && find_namesake(a, a->target, m->target))
@@ -418,25 +435,53 @@ static void forget(const struct arranger *a, unsigned side, const struct cfs_sur
 	request(a, side, removed, (struct cfs_task_head){ .kind = CFS_TASK_FORGET }, "");
 }
 
+/* Whether CFS_TASK_DROP could change anything about a member that has snapshots or volumes. */
+static bool needs_emptying(const struct arranger *a, unsigned side, const struct cfs_surveyed *row)
+{
+	if (!(cfs_end_side(a->top, side)->mirror.agent & CFS_AGENT_LEVEL_6))
+		return is_primary(row);
+	return !(row->item.flags & CFS_TREE_ORPHANED) ||
+	       (!(row->item.flags & CFS_TREE_SNAPSHOTS) && !cfs_surveyed_is_emptied(row)) ||
+	       (row->item.flags & CFS_TREE_UNFINISHED && !row->item.serial);
+}
+
+/* Users must be able to use its name again at a site that is being promoted. */
+static void leave(struct arranger *a, unsigned side, struct cfs_surveyed *row, bool has_volumes)
+{
+	const uint64_t flags = row->item.flags;
+	const bool lingers = !has_volumes && !(flags & CFS_TREE_SNAPSHOTS) &&
+			     (flags & CFS_TREE_PREVIOUS || needs_emptying(a, side, row));
+
+	a->result->lingers |= lingers;
+	annotate(
+		a, side, row,
+		has_volumes ?
+			"its primary was removed; it stays as long as it has volumes" :
+		lingers ?
+			"its primary was removed; it stays until moved files have arrived" :
+			"its primary was removed; it stays until its snapshots and trash are deleted");
+	if (!lingers && side == a->target && !strstr(row->name, ASIDE_INFIX) &&
+	    cfs_end_side(a->top, a->source)->mirror.role == CFS_MIRROR_FROZEN)
+		set_aside(a, row);
+}
+
 /* Returns whether the replica is gone. */
 static bool drop(struct arranger *a, unsigned side, struct cfs_surveyed *row)
 {
 	const struct holder *own = find_holder(a, side, row->item.root);
 	struct holder *parent = find_holder(a, side, row->parent);
 	const bool has_volumes = own && own->volumes;
-	const int rc =
-		row->item.flags & CFS_TREE_SNAPSHOTS || has_volumes ?
-			-ENOTEMPTY :
-			request(a, side, row, (struct cfs_task_head){ .kind = CFS_TASK_DROP }, "");
+	const bool stays =
+		row->item.flags & (CFS_TREE_SNAPSHOTS | CFS_TREE_PREVIOUS) || has_volumes;
+	int rc = -ENOTEMPTY;
 
+	if (side == a->target && postpones(a, row->parent))
+		return false;
+	if (!stays || needs_emptying(a, side, row))
+		rc = request(a, side, row, (struct cfs_task_head){ .kind = CFS_TASK_DROP }, "");
 	a->awaits_drop |= has_volumes;
-	if (has_volumes)
-		annotate(a, side, row,
-			 "its primary was removed; it stays as long as it has volumes");
-	else if (rc == -ENOTEMPTY)
-		annotate(
-			a, side, row,
-			"its primary was removed; it stays until its snapshots and trash are deleted");
+	if (rc == -ENOTEMPTY)
+		leave(a, side, row, has_volumes);
 	else if (rc == -EAGAIN)
 		a->result->unfinished = true;
 	else if (rc)
@@ -471,11 +516,6 @@ static bool follow_removal(struct arranger *a, unsigned side, struct cfs_surveye
 	return is_gone;
 }
 
-static bool is_primary(const struct cfs_surveyed *row)
-{
-	return row && row->item.role && row->item.role != CFS_MIRROR_REPLICA;
-}
-
 /* Afterwards the match has only members, and a source alone is one that needs a replica. */
 static void resolve(struct arranger *a, struct match *m)
 {
@@ -500,13 +540,10 @@ static void resolve(struct arranger *a, struct match *m)
 		report_alone(a, a->source, source);
 	if (is_primary(source))
 		m->source = source;
-	if (is_removed(source) && !is_primary(target))
+	if (is_removed(source))
 		follow_removal(a, a->target, target, source);
-	else if (is_member(target) && is_removed(source))
-		blame(a, a->target, target,
-		      "it was removed at the other site, but was a primary here too: check it, and then run claudefs mirror remove and rm -r on it");
-	else if (is_member(target))
-		report_alone(a, a->target, target);
+	else if (is_member(target) && (!is_primary(target) || target->item.serial))
+		report_alone(a, a->target, target); /* unless only this site has ever had it */
 	if (is_member(target))
 		free_name(a, target);
 }
@@ -554,6 +591,21 @@ static int adopt(struct arranger *a, struct cfs_surveyed *row, struct cfs_task_h
 	return rc ? rc : -ENOENT;
 }
 
+/* Only a lost site can have made such a volume. */
+static bool is_in_removed(const struct arranger *a, const struct cfs_surveyed *source)
+{
+	for (unsigned left = CFS_AUTO_DEPTH_MAX; left; left--) {
+		const struct holder *parent = find_holder(a, a->source, source->parent);
+
+		if (!parent)
+			break;
+		source = parent->row;
+		if (source->item.flags & CFS_TREE_ORPHANED)
+			return true;
+	}
+	return false;
+}
+
 static void add_replica(struct arranger *a, const struct cfs_surveyed *source)
 {
 	struct cfs_surveyed *namesake = find_namesake(a, a->source, source);
@@ -567,11 +619,18 @@ static void add_replica(struct arranger *a, const struct cfs_surveyed *source)
 						     (nests ? CFS_JOIN_NESTING : 0) };
 	int rc = -ENOENT;
 
-	if (!parent) { /* that is getting its replica in this pass, or is a problem itself */
-		a->has_orphans = true;
+	if (is_in_removed(a, source)) {
+		annotate(
+			a, a->source, source,
+			"it is not mirrored, because its directory was removed: move it elsewhere");
 		return;
 	}
-	if (namesake && namesake->item.flags & CFS_SURVEY_UNREACHABLE)
+	if (!parent) { /* that is getting its replica in this pass, or is a problem itself */
+		a->awaits_parent = true;
+		return;
+	}
+	if ((namesake && namesake->item.flags & CFS_SURVEY_UNREACHABLE) ||
+	    postpones(a, parent->root))
 		return;
 	if (a->hides[a->target] && source->item.serial)
 		rc = -EEXIST; /* its replica may be there, under an earlier name */
@@ -624,7 +683,7 @@ static void arrange(struct arranger *a)
 		else if (m->source)
 			add_replica(a, m->source);
 	}
-	if (a->has_orphans && !result->unfinished && !result->problems.n)
+	if (a->awaits_parent && !result->unfinished && !result->postponed && !result->problems.n)
 		cfs_problems_add(&result->problems, "", "its directory has no replica");
 	for (struct cfs_pair *pair = result->pairs; pair < result->pairs + result->n; pair++) {
 		const struct holder *replica =

@@ -46,6 +46,8 @@ struct cfs_arrangement {
 	bool has_unreachable; /* volumes */
 	bool touched; /* the replica's top has other times now */
 	bool unfinished; /* a replica is still being deleted, or nested volumes need another pass */
+	bool postponed; /* a change waits for the resync of its directory */
+	bool lingers; /* a removed member may only wait until its previous points are deleted */
 };
 
 /* @source is the side of the primary top. Fails as in end.h. */

@@ -68,6 +68,7 @@ static int act(struct cfs_end *end, struct cfs_tree *tree)
 	end->backoff.requests = requests;
 	end->backoff.until_ms = 0;
 	end->wants_round |= peer.kind == CFS_STEP_YIELD;
+	tree->restarts |= own.kind == CFS_STEP_RESTARTED || peer.kind == CFS_STEP_RESTARTED;
 	if (is_top(&end->own.mirror) && (own.kind == CFS_STEP_SEND || own.kind == CFS_STEP_RECEIVE))
 		return cfs_pass_run(end, tree, own);
 	return cfs_step_take(end, own);

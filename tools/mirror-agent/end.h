@@ -40,6 +40,8 @@ struct cfs_end {
 	struct cfs_site_record record; /* the latest one read */
 	struct cfs_backoff backoff;
 	bool stepping; /* either end is taking a step */
+	bool is_at_level_6; /* this cluster */
+	bool has_lifted; /* see settings.h */
 
 	uint64_t round_ms; /* when the last complete round began, modulo 2^64 */
 	unsigned catch_ups; /* rounds since a promotion was ordered */

@@ -57,7 +57,7 @@ static int read_state(struct cfs_end *end, struct cfs_end_state *ret_state)
 		.config_hash = end->record.config_hash,
 		.held = cfs_agent_now_ms() < end->backoff.until_ms ? end->backoff.requests : 0,
 	};
-	m->agent = CFS_AGENT_FEATURES;
+	m->agent = CFS_AGENT_FEATURES | (end->is_at_level_6 ? CFS_AGENT_LEVEL_6 : 0);
 	m->contact_ns = m->link_bytes = m->round_bytes = 0;
 	return 0;
 }
@@ -90,11 +90,13 @@ int cfs_exchange_states(struct cfs_end *end)
 {
 	uint64_t seconds;
 
+	end->is_at_level_6 = end->is_at_level_6 || cfs_site_is_at_level_6(&end->site);
 	if (read_state(end, &end->own) ||
 	    cfs_tunnel_send_words(&end->tunnel, CFS_TUNNEL_STATE, &end->own, sizeof(end->own)) ||
 	    cfs_tunnel_receive_words(&end->tunnel, CFS_TUNNEL_STATE, &end->peer, sizeof(end->peer)))
 		return -ECANCELED;
 	end->stepping = false;
+	end->has_lifted &= end->own.mirror.role == CFS_MIRROR_REPLICA;
 	if (!is_valid_peer(&end->peer.mirror, &end->own.mirror))
 		return cfs_tunnel_reject(&end->tunnel, "state");
 	if (~end->peer.mirror.agent & CFS_AGENT_FEATURES)

@@ -3,7 +3,9 @@
 #include "tools/mirror-agent/pass.h"
 
 #include "base/escape.h"
+#include "tools/mirror-agent/drop.h"
 #include "tools/mirror-agent/lane.h"
+#include "tools/mirror-agent/settings.h"
 #include "tools/mirror-agent/step.h"
 #include "tools/mirror-agent/wait.h"
 
@@ -14,7 +16,13 @@
 enum { RETRY_MS = 200, WAIT_MS = 1000, MSEC_PER_SEC = 1000 };
 
 /* In `flags` of CFS_TASK_CONCLUDE, beside enum cfs_pass_flag. */
-enum { PASS_AGAIN = 256 /* another one follows at once */ };
+enum {
+	PASS_AGAIN = 256, /* another one follows at once */
+	PASS_EXACT = 512, /* all members are frozen and current, so no previous point is of use */
+};
+
+/* After so many complete cycles, a replica that was emptied in the first has no previous point. */
+enum { LINGERING_CYCLES = 2 };
 
 enum { EITHER_SIDE = 2 };
 
@@ -28,6 +36,7 @@ struct pass {
 	bool is_full; /* it visits all changed members, and not only those that the cycle waits for */
 	struct cfs_arrangement arrangement;
 	bool is_current; /* every member */
+	bool is_exact;
 	bool again;
 	bool waits; /* for a flush or a straggler */
 	uint64_t link_bytes;
@@ -50,7 +59,7 @@ void cfs_tree_release(struct cfs_tree *tree)
 
 /* ---- either side ---- */
 
-static int conclude(struct cfs_end *top, const struct cfs_tree_task *task)
+static int conclude(struct cfs_end *top, struct cfs_tree *tree, const struct cfs_tree_task *task)
 {
 	const struct cfs_task_head *head = &task->head;
 	const struct cfs_site_request request = {
@@ -60,8 +69,12 @@ static int conclude(struct cfs_end *top, const struct cfs_tree_task *task)
 						 (CFS_PASS_COMPLETE | CFS_PASS_MARKED) }
 	};
 	const bool is_complete = head->flags & CFS_PASS_COMPLETE;
+	const bool drops_all = head->flags & PASS_EXACT || tree->restarts;
 	char error[CFS_MIRROR_ERROR_MAX];
 
+	tree->restarts = false;
+	if ((is_complete || drops_all) && cfs_drop_previous(top, &tree->surveys, drops_all))
+		return -ECANCELED;
 	top->wants_round = head->flags & PASS_AGAIN;
 	top->tunnel.bytes += head->link_bytes;
 	if (is_complete) {
@@ -81,13 +94,17 @@ static int conclude(struct cfs_end *top, const struct cfs_tree_task *task)
 static int follow(struct cfs_end *top, struct cfs_tree *tree, struct cfs_agent_step round)
 {
 	struct cfs_tree_task task;
+	int rc = 0;
 
-	while (!cfs_task_receive(top, &task)) {
+	while (!rc && !cfs_task_receive(top, &task)) {
 		if (task.head.kind == CFS_TASK_CONCLUDE)
-			return conclude(top, &task);
-		if (task.head.kind == CFS_TASK_ROUND ? cfs_step_carry(top, round) :
-						       cfs_task_serve(top, &tree->surveys, &task))
-			break;
+			return conclude(top, tree, &task);
+		if (task.head.kind == CFS_TASK_ROUND)
+			rc = cfs_step_carry(top, round);
+		else if (task.head.kind == CFS_TASK_SETTINGS && tree->surveys.of[1].n)
+			rc = cfs_settings_exchange(top, &tree->surveys, task.head.flags != 0);
+		else
+			rc = cfs_task_serve(top, &tree->surveys, &task);
 	}
 	return -ECANCELED;
 }
@@ -234,7 +251,7 @@ static int visit_members(struct pass *p)
 	if (cfs_lanes_run(p->tree->lanes, p->top, p->cycle->start_ms, a, &p->link_bytes))
 		return -ECANCELED;
 	failed = a->problems.n - problems;
-	p->is_current = !a->unfinished;
+	p->is_current = !a->unfinished && !a->postponed;
 	for (struct cfs_pair *pair = a->pairs; pair < a->pairs + a->n; pair++) {
 		pair->current |= is_settled(p, pair);
 		p->is_current &= pair->current && !(pair->straggles && p->cycle->frozen);
@@ -247,7 +264,12 @@ static int visit_members(struct pass *p)
 		if (pair->straggles)
 			report_last_error(p, pair);
 	}
-	p->again |= a->unfinished || unsettled > failed;
+	p->again |= a->unfinished || unsettled > failed || (a->postponed && !a->problems.n);
+	p->is_exact = p->cycle->frozen && p->is_current && !a->problems.n;
+	if (p->is_exact && a->lingers) {
+		p->is_current = false;
+		p->again = true;
+	}
 	return 0;
 }
 
@@ -270,6 +292,30 @@ static int carry_top(struct pass *p, struct cfs_agent_step round)
 	cycle->top_current |= cycle->top_began && !p->top->suspended;
 	p->again |= p->top->suspended || !cycle->top_current;
 	return 0;
+}
+
+static int carry_settings(const struct pass *p)
+{
+	const struct cfs_tree_task task = { .head = { .kind = CFS_TASK_SETTINGS,
+						      .flags = !p->arrangement.problems.n } };
+
+	if (!cfs_settings_travel(p->top) || (!p->is_full && !p->is_current))
+		return 0;
+	return cfs_task_send(p->top, &task) ?:
+		       cfs_settings_exchange(p->top, &p->tree->surveys, task.head.flags != 0);
+}
+
+/* A sync also waits until the replicas of removed members are gone, but not for later removals. */
+static bool completes_syncs(const struct pass *p)
+{
+	const struct cfs_mirror *own = &p->top->own.mirror, *peer = &p->top->peer.mirror;
+	const bool is_asked =
+		own->syncs_asked > own->syncs_done || peer->syncs_asked > peer->syncs_done;
+
+	if (is_asked && p->arrangement.lingers && p->tree->sync_cycles++ < LINGERING_CYCLES)
+		return false;
+	p->tree->sync_cycles = 0;
+	return true;
 }
 
 /*
@@ -309,6 +355,7 @@ static int finish(struct pass *p)
 	struct cfs_cycle *cycle = p->cycle;
 	const bool is_complete = p->is_current && cycle->top_current && !p->arrangement.problems.n;
 	const bool only_waits = p->waits && !p->again && !is_complete;
+	const bool syncs = is_complete && completes_syncs(p);
 	const uint64_t now_ms = cfs_agent_now_ms();
 	struct cfs_tree_task task = { .head.kind = CFS_TASK_CONCLUDE };
 	bool retries;
@@ -319,17 +366,18 @@ static int finish(struct pass *p)
 	if (p->is_full)
 		p->tree->full_ms = p->start_ms;
 	task.head.flags = (is_complete ? CFS_PASS_COMPLETE : 0) |
-			  (cycle->marked ? CFS_PASS_MARKED : 0) | (p->again ? PASS_AGAIN : 0);
+			  (cycle->marked ? CFS_PASS_MARKED : 0) | (p->again ? PASS_AGAIN : 0) |
+			  (p->is_exact ? PASS_EXACT : 0);
 	task.head.cycle_ms = now_ms - cycle->start_ms;
 	task.head.pass_ms = idle_lag_ms(p, now_ms, is_complete ? cycle->start_ms : top->round_ms);
 	task.head.link_bytes = p->link_bytes;
-	task.head.syncs_done = cycle->syncs[1];
+	task.head.syncs_done = syncs ? cycle->syncs[1] : 0;
 	if (cfs_task_send(top, &task))
 		return -ECANCELED;
-	task.head.syncs_done = cycle->syncs[0];
+	task.head.syncs_done = syncs ? cycle->syncs[0] : 0;
 	if (is_complete)
 		end_cycle(cycle);
-	if (conclude(top, &task))
+	if (conclude(top, p->tree, &task))
 		return -ECANCELED;
 	if (retries || only_waits)
 		cfs_agent_sleep(top->tunnel.stop_fd, retries ? RETRY_MS : WAIT_MS);
@@ -365,7 +413,7 @@ static int lead(struct cfs_end *top, struct cfs_tree *tree, struct cfs_agent_ste
 	p.cycle->n_pairs = p.arrangement.n;
 	if (!rc && !top_first)
 		rc = carry_top(&p, round);
-	return rc ? rc : finish(&p);
+	return rc ?: carry_settings(&p) ?: finish(&p);
 }
 
 int cfs_pass_run(struct cfs_end *top, struct cfs_tree *tree, struct cfs_agent_step round)
@@ -373,7 +421,9 @@ int cfs_pass_run(struct cfs_end *top, struct cfs_tree *tree, struct cfs_agent_st
 	int rc;
 
 	cfs_end_set_in_round(top, true);
-	rc = top->own.mirror.side ? follow(top, tree, round) : lead(top, tree, round);
+	rc = tree->restarts ? cfs_drop_previous(top, &tree->surveys, true) : 0;
+	if (!rc)
+		rc = top->own.mirror.side ? follow(top, tree, round) : lead(top, tree, round);
 	cfs_end_set_in_round(top, false);
 	return rc;
 }

@@ -15,6 +15,7 @@
 /* Lasts as long as the top's connection. Starts as zeros, except for the agent. */
 struct cfs_tree {
 	struct cfs_surveys surveys;
+	bool restarts; /* after `sync --restart`, the next pass deletes all previous points */
 	/* On side 0: */
 	struct cfs_lanes *lanes; /* from the first pass on */
 	struct cfs_cycle {
@@ -29,6 +30,7 @@ struct cfs_tree {
 	uint64_t full_ms; /* when the last pass began that visited all changed members */
 	uint64_t flush_ms; /* the same for the last one that began a flush */
 	uint64_t idle_ms; /* members without changes have all that was written before; 0: unknown */
+	unsigned sync_cycles; /* complete ones after which a sync has gone on waiting */
 	bool is_flushing; /* as of the last survey */
 	bool has_retried; /* the previous pass has had problems too */
 };

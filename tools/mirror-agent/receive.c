@@ -232,8 +232,11 @@ int cfs_round_receive(struct cfs_end *end, bool resume)
 	if (cfs_stages_finish(&r.stages))
 		return -ECANCELED;
 	if (!end->suspended &&
-	    cfs_end_control(end, CFS_MIRROR_COMMIT,
-			    (struct cfs_site_request){ .args.mirror.commit.marked = mark }, NULL))
+	    cfs_end_control(
+		    end, CFS_MIRROR_COMMIT,
+		    (struct cfs_site_request){
+			    .args.mirror.commit = { .keeps_previous = true, .marked = mark } },
+		    NULL))
 		return -ECANCELED;
 	return send_progress(&r, true);
 }

@@ -57,6 +57,20 @@ static bool follows(const struct cfs_mirror *replica, const struct cfs_mirror *p
 	       (!replica->base.serial || has_point(primary, replica->base.serial));
 }
 
+/* By the clocks alone, which may have been wrong. */
+static bool seems_older(const struct cfs_mirror *replica, const struct cfs_mirror *primary)
+{
+	return replica->term <= primary->term && replica->base.serial < primary->base.serial;
+}
+
+/* A restored replica shares no point with its primary, which has counted more rounds. */
+static bool must_catch_up(const struct cfs_mirror *end, const struct cfs_mirror *other)
+{
+	return is_replica(end) && !is_replica(other) && !follows(end, other) &&
+	       seems_older(end, other) && end->rounds < other->rounds && !is_paused(end) &&
+	       !is_paused(other) && cfs_roles_at_level_6(end, other);
+}
+
 static bool must_revert(const struct cfs_mirror *end, const struct cfs_mirror *other)
 {
 	if (end->work != CFS_MIRROR_RECEIVING)
@@ -83,7 +97,7 @@ static struct cfs_agent_step prepare(const struct cfs_mirror *end, const struct 
 	if (must_thaw(end, other))
 		return step(CFS_STEP_THAW, 0);
 	if (!gives_way(end, other))
-		return must_renew(end, other) ?
+		return must_renew(end, other) || must_catch_up(end, other) ?
 			       (struct cfs_agent_step){ .kind = CFS_STEP_YIELD, .renews = true } :
 			       step(CFS_STEP_WAIT, 0);
 	return end->role == CFS_MIRROR_PRIMARY ? step(CFS_STEP_FREEZE, 0) :
@@ -115,6 +129,9 @@ static struct cfs_agent_step lead(const struct cfs_end_state *state,
 	if (primary->orders & CFS_ORDER_RESYNC)
 		return conflict(
 			"the only primary cannot be resynced; run `claudefs mirror promote` on the replica");
+	if (!follows(replica, primary) && seems_older(replica, primary))
+		return conflict(
+			"the replica has an older state, which the primary no longer has; run `claudefs mirror resync` on the replica");
 	if (!follows(replica, primary))
 		return conflict(
 			"the replica has a state that the primary lacks; run `claudefs mirror resync` on the replica, or promote it with --force");

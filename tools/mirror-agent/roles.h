@@ -6,6 +6,12 @@
 #include <claudefs/wire_mirror.h>
 
 #define CFS_AGENT_FEATURES 0xfu /* those of release 0.5, which every peer must have */
+#define CFS_AGENT_LEVEL_6 0x10u /* the agent knows that format level, and its cluster is at it */
+
+static inline bool cfs_roles_at_level_6(const struct cfs_mirror *a, const struct cfs_mirror *b)
+{
+	return a->agent & b->agent & CFS_AGENT_LEVEL_6;
+}
 
 /* What the agents exchange, as words. */
 struct cfs_end_state {
@@ -36,7 +42,7 @@ struct cfs_agent_step {
 	uint64_t serial; /* the point that it concerns; 0 for a new round */
 	const char *conflict; /* static text */
 	bool planned; /* of a FREEZE: for a promotion, which must lose nothing */
-	bool renews; /* of a YIELD: it follows a move, and gives up nothing */
+	bool renews; /* of a YIELD: it follows a move or a restore, and gives up nothing */
 };
 
 struct cfs_agent_step cfs_roles_decide(const struct cfs_end_state *own,

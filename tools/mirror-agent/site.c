@@ -289,6 +289,37 @@ int cfs_site_members(const struct cfs_site *site, uint64_t tree, struct cfs_tree
 	return rep->n == ((size_t)len - head) / sizeof(rep->items[0]) ? 0 : -EPROTO;
 }
 
+int cfs_site_settings(const struct cfs_site *site, struct cfs_mirror_settings_args args,
+		      struct cfs_settings_rep *ret_rep)
+{
+	const struct cfs_site_request request = { .args.mirror_settings = args };
+	const size_t head = offsetof(struct cfs_settings_rep, items);
+	const int len = ask(site, CFS_QUERY_MIRROR_SETTINGS, &request, ret_rep, sizeof(*ret_rep));
+
+	if (len < (int)head)
+		return len < 0 ? len : -EPROTO;
+	cfs_words_convert(ret_rep, ret_rep, (size_t)len);
+	return ret_rep->n == ((size_t)len - head) / sizeof(ret_rep->items[0]) ? 0 : -EPROTO;
+}
+
+bool cfs_site_is_at_level_6(const struct cfs_site *site)
+{
+	const struct cfs_mirror_settings_args none = { .offers = true, .from.ino = UINT64_MAX };
+	struct cfs_settings_rep rep;
+
+	return !cfs_site_settings(site, none, &rep);
+}
+
+int cfs_site_set(const struct cfs_site *site, enum cfs_volume_action action,
+		 union cfs_volume_args args)
+{
+	union cfs_control_rep rep;
+	const int len =
+		ask(site, action, &(struct cfs_site_request){ .args = args }, &rep, sizeof(rep));
+
+	return cfs_min(len, 0);
+}
+
 int cfs_site_tree(const struct cfs_site *site, uint64_t *ret_tree)
 {
 	const struct cfs_site_request request = { .args.mirror_status.flags =

@@ -6,6 +6,7 @@
 #include "tools/mirror-agent/page.h"
 
 #include <claudefs/claudefs.h>
+#include <claudefs/wire_mirror_settings.h>
 #include <claudefs/wire_mirror_tree.h>
 
 /* One end, as reached through one session. */
@@ -85,6 +86,12 @@ int cfs_site_damage(const struct cfs_site *site, uint64_t flags, struct cfs_dama
 
 /* The same for the members of @tree on the shard of @site. */
 int cfs_site_members(const struct cfs_site *site, uint64_t tree, struct cfs_tree_rep *rep);
+int cfs_site_settings(const struct cfs_site *site, struct cfs_mirror_settings_args args,
+		      struct cfs_settings_rep *ret_rep);
+bool cfs_site_is_at_level_6(const struct cfs_site *site);
+/* A CONTROL for a setting of the directory site->root. */
+int cfs_site_set(const struct cfs_site *site, enum cfs_volume_action action,
+		 union cfs_volume_args args);
 /* The top that the end belongs to, or 0. */
 int cfs_site_tree(const struct cfs_site *site, uint64_t *ret_tree);
 /* Makes a volume in the root, which only an administrator can enter. */

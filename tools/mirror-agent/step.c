@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "tools/mirror-agent/receive.h"
 #include "tools/mirror-agent/send.h"
+#include "tools/mirror-agent/settings.h"
 #include "tools/mirror-agent/wait.h"
 
 #include <errno.h>
@@ -39,7 +40,10 @@ static int run_round(struct cfs_end *end, struct cfs_agent_step step)
 	int rc;
 
 	cfs_end_set_in_round(end, true);
+	cfs_settings_lift(end, NULL);
 	rc = cfs_step_carry(end, step);
+	if (!rc && cfs_settings_travel(end))
+		rc = cfs_settings_exchange(end, NULL, true);
 	cfs_end_set_in_round(end, false);
 	if (rc)
 		return rc;
@@ -89,18 +93,26 @@ static int freeze(struct cfs_end *end, bool planned)
 	return cfs_end_control(end, CFS_MIRROR_FREEZE, request, NULL);
 }
 
-static int yield(struct cfs_end *end, struct cfs_site_request request)
+struct cfs_resync_name cfs_step_resync_name(void)
 {
-	char seconds[32], name[64];
+	struct cfs_resync_name name;
+	char seconds[32];
 	struct timespec now;
 	struct tm utc;
 
 	clock_gettime(CLOCK_REALTIME, &now);
 	strftime(seconds, sizeof(seconds), "%Y%m%dT%H%M%S", gmtime_r(&now.tv_sec, &utc));
-	request.name = name;
-	request.name_len =
-		(size_t)snprintf(name, sizeof(name), CFS_MIRROR_RESYNC_PREFIX "%s.%03lluZ", seconds,
-				 now.tv_nsec / CFS_NSEC_PER_MSEC);
+	snprintf(name.text, sizeof(name.text), CFS_MIRROR_RESYNC_PREFIX "%s.%03lluZ", seconds,
+		 now.tv_nsec / CFS_NSEC_PER_MSEC);
+	return name;
+}
+
+static int yield(struct cfs_end *end, struct cfs_site_request request)
+{
+	const struct cfs_resync_name name = cfs_step_resync_name();
+
+	request.name = name.text;
+	request.name_len = strlen(name.text);
 	return change_role(end, CFS_MIRROR_YIELD, request);
 }
 

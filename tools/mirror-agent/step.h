@@ -11,4 +11,10 @@ int cfs_step_take(struct cfs_end *end, struct cfs_agent_step step);
 int cfs_step_carry(struct cfs_end *end, struct cfs_agent_step step);
 void cfs_step_count_catch_up(struct cfs_end *end, uint64_t took_ms);
 
+/* The name for the snapshot of a resync that begins now. */
+struct cfs_resync_name {
+	char text[64];
+};
+struct cfs_resync_name cfs_step_resync_name(void);
+
 #endif

@@ -53,12 +53,24 @@ static int by_root(const void *a, const void *b)
 		       ((const struct cfs_surveyed *)b)->item.root);
 }
 
+static int by_id_alone(const void *a, const void *b)
+{
+	return compare(((const struct cfs_surveyed *)a)->item.id,
+		       ((const struct cfs_surveyed *)b)->item.id);
+}
+
 static int by_id(const void *a, const void *b)
 {
-	const int order = compare(((const struct cfs_surveyed *)a)->item.id,
-				  ((const struct cfs_surveyed *)b)->item.id);
+	return by_id_alone(a, b) ?: by_root(a, b);
+}
 
-	return order ? order : by_root(a, b);
+uint64_t cfs_survey_root_of(const struct cfs_tree_survey *survey, uint64_t id)
+{
+	const struct cfs_surveyed *row =
+		bsearch(&(struct cfs_surveyed){ .item.id = id }, survey->rows + 1, survey->n - 1,
+			sizeof(*row), by_id_alone);
+
+	return row && row->item.role ? row->item.root : 0;
 }
 
 /* The state of cfs_survey_take(). */

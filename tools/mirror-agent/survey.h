@@ -25,6 +25,13 @@ static inline bool cfs_surveyed_nests(const struct cfs_surveyed *row)
 	return row->item.orders & CFS_ORDER_NESTING;
 }
 
+/* Whether it is an orphaned replica that has no files left. */
+static inline bool cfs_surveyed_is_emptied(const struct cfs_surveyed *row)
+{
+	return (row->item.flags & (CFS_TREE_ORPHANED | CFS_TREE_UNFINISHED)) == CFS_TREE_ORPHANED &&
+	       !row->item.serial;
+}
+
 /* Starts as zeros. The top comes first, and the rest is in the order of their ids. */
 struct cfs_tree_survey {
 	struct cfs_surveyed *rows;
@@ -46,6 +53,8 @@ struct cfs_flusher {
 int cfs_survey_take(struct cfs_end *top, struct cfs_flusher *flusher, enum cfs_flush flush,
 		    struct cfs_tree_survey *survey);
 void cfs_survey_release(struct cfs_tree_survey *survey);
+/* That of the member @id, or 0. */
+uint64_t cfs_survey_root_of(const struct cfs_tree_survey *survey, uint64_t id);
 
 uint64_t cfs_survey_hash(const struct cfs_tree_survey *survey);
 int cfs_survey_send(struct cfs_end *top, const struct cfs_tree_survey *survey);

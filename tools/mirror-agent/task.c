@@ -3,14 +3,13 @@
 #include "tools/mirror-agent/task.h"
 
 #include "base/escape.h"
-#include "base/log.h"
-#include "tools/mirror-agent/wait.h"
+#include "tools/mirror-agent/drop.h"
+#include "tools/mirror-agent/settings.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <stdio.h>
 
-enum { DROP_MS = 5000, ERRNO_MAX = 4095, JOIN_FLAGS = CFS_JOIN_REPLICA | CFS_JOIN_NESTING };
+enum { ERRNO_MAX = 4095, JOIN_FLAGS = CFS_JOIN_REPLICA | CFS_JOIN_NESTING };
 
 static const struct claudefs_caller superuser = { .struct_size = sizeof(superuser) };
 
@@ -83,49 +82,6 @@ static int rename_volume(const struct cfs_end *top, struct cfs_surveyed *row, co
 	return rc;
 }
 
-/* A second DISCARD would start the work again. */
-static int discard(const struct cfs_site *member)
-{
-	struct cfs_mirror_status status;
-	struct cfs_site_record record;
-	int rc = cfs_site_read(member, &record);
-
-	if (!rc)
-		rc = cfs_site_status(member, &status);
-	if (!rc && record.mirror.orders & CFS_ORDER_RESTORED)
-		return -EKEYREVOKED;
-	if (rc || (record.mirror.work == CFS_MIRROR_REVERTING && !record.mirror.base.epoch &&
-		   !status.data_ns))
-		return rc;
-	return cfs_site_control(member, CFS_MIRROR_DISCARD, (struct cfs_site_request){ 0 }, NULL);
-}
-
-/* It stays a replica to the end, so nothing can be written to it and lost. */
-static int drop(const struct cfs_end *top, const struct cfs_surveyed *row)
-{
-	const uint64_t until_ms = cfs_agent_now_ms() + DROP_MS;
-	const struct cfs_site member = member_of(top, row);
-	struct cfs_mirror_result result = { .progress = CFS_UNDO_MORE };
-	char name[4 * sizeof(row->name)];
-	int rc = discard(&member);
-
-	while (!rc && result.progress != CFS_UNDO_DONE) {
-		const struct cfs_site_request request = { .args.mirror.undo.progress =
-								  result.progress };
-
-		rc = cfs_agent_now_ms() < until_ms ?
-			     cfs_site_control(&member, CFS_MIRROR_REVERT, request, &result) :
-			     -EAGAIN;
-	}
-	if (!rc)
-		rc = claudefs_rmdir(member.fs, &superuser, row->parent, row->name);
-	if (!rc)
-		cfs_info("mirror %016" PRIx64
-			 ": deleted the replica %s, as its primary was removed",
-			 top->site.id, cfs_escape(row->name, name, sizeof(name)));
-	return rc;
-}
-
 static int blame(const struct cfs_site *member, const char *text)
 {
 	char error[CFS_MIRROR_ERROR_MAX];
@@ -157,7 +113,7 @@ static int work_on(const struct cfs_end *top, struct cfs_surveyed *row,
 	case CFS_TASK_RENAME:
 		return rename_volume(top, row, task->text);
 	case CFS_TASK_DROP:
-		return member.id ? drop(top, row) : -EINVAL;
+		return member.id ? cfs_drop_member(top, row) : -EINVAL;
 	case CFS_TASK_FORGET:
 		return cfs_site_control(&member, CFS_MIRROR_FORGET, (struct cfs_site_request){ 0 },
 					NULL);
@@ -187,9 +143,13 @@ static int carry_out(struct cfs_end *top, struct cfs_surveys *surveys,
 
 	if (cfs_end_read(top, &record))
 		return -ECANCELED;
-	if (task->head.kind == CFS_TASK_SURVEY)
-		return cfs_survey_take(top, &surveys->flusher, (enum cfs_flush)task->head.flags,
-				       survey);
+	if (task->head.kind == CFS_TASK_SURVEY) {
+		if (cfs_survey_take(top, &surveys->flusher, (enum cfs_flush)task->head.flags,
+				    survey))
+			return -ECANCELED;
+		cfs_settings_lift(top, surveys);
+		return 0;
+	}
 	if (!names_valid_row(&task->head, survey))
 		return cfs_tunnel_reject(&top->tunnel, "task");
 	return work_on(top, &survey->rows[task->head.row], task, ret_value);

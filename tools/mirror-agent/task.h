@@ -16,13 +16,14 @@ enum cfs_task_kind {
 	CFS_TASK_JOIN, /* makes `row` the member `id`. The result is its orders */
 	CFS_TASK_CREATE, /* makes the replica `id` in `row`, named by the text. The result is its root */
 	CFS_TASK_RENAME, /* gives `row` the text as its name */
-	CFS_TASK_DROP, /* deletes the replica `row`. EAGAIN: it needs more time. ENOTEMPTY: it stays */
+	CFS_TASK_DROP, /* deletes the member `row`; see drop.h */
 	CFS_TASK_FORGET, /* deletes the record of the removal of `row` */
 	CFS_TASK_BLAME, /* makes the text the error of `row` */
 	CFS_TASK_LOOK_UP, /* the text in the root of `row` */
 	/* pass.c carries these out. They have no result. */
 	CFS_TASK_ROUND,
 	CFS_TASK_CONCLUDE,
+	CFS_TASK_SETTINGS, /* `flags`: 1 if the pass has seen all members */
 };
 
 /* On the wire, the head is words, and the text ends without its NUL. */

@@ -34,6 +34,7 @@ enum cfs_tunnel_type {
 	CFS_TUNNEL_TASK, /* task.h */
 	CFS_TUNNEL_RESULT,
 	CFS_TUNNEL_VISIT, /* lane.h */
+	CFS_TUNNEL_SETTINGS, /* settings.h; also for an end by itself */
 	CFS_TUNNEL_TYPES,
 };
 

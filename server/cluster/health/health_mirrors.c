@@ -61,12 +61,16 @@ static void list_end(json_t *mirrors, json_t *row)
 /* Turns the ages into those of the present. */
 static void update_ages(const struct cfs_replica *r, struct cfs_mirror_view *end)
 {
+	struct cfs_clock *clock = r->host->p.clock;
 	const uint64_t idle_ns = cfs_shard_idle_ns(r->shard);
+	const uint64_t served_ns = cfs_clock_boot_ns(clock) - r->host->serving_ns;
 
 	end->lag_ns += idle_ns;
 	end->silent_ns += idle_ns;
 	end->stalled_ns += idle_ns;
 	end->frozen_ns += idle_ns;
+	/* Elapsed time stands still during an outage, in which the peer may have been promoted. */
+	end->is_unconfirmed = end->mirror.contact_ns + served_ns < cfs_clock_real_ns(clock);
 }
 
 static json_t *end_json(const struct cfs_replica *r, uint64_t root,

@@ -52,6 +52,28 @@ static int check_extra(struct cfs_ck *c, struct cfs_ck_iter *it)
 	return cfs_ck_iter_del(c, it);
 }
 
+static int check_previous(struct cfs_ck *c, struct cfs_ck_iter *it)
+{
+	const uint64_t root = cfs_key_get_u64(it->k.b, 1);
+	struct cfs_mirror_previous previous;
+
+	return cfs_ms_words_decode(&it->v, &previous, sizeof(previous), NULL) ?:
+		       check_epoch(c, root, previous.recent)		      ?:
+		       check_epoch(c, root, previous.older);
+}
+
+static int check_offer(struct cfs_ck *c, struct cfs_ck_iter *it)
+{
+	const uint64_t root = cfs_key_get_u64(it->k.b, 1);
+	struct cfs_mirror m;
+	const int rc = cfs_ms_mirror_get(c->t, root, &m);
+
+	if (rc < 0 || (!rc && cfs_ck_find(c, cfs_key_get_u64(it->k.b, CFS_KEY_ID_LEN))))
+		return rc;
+	cfs_ck_say(c, "mirror of volume %" PRIu64 ": a setting has outlasted its directory", root);
+	return cfs_ck_iter_del(c, it);
+}
+
 /* Without an end it is the record of a removal, which would have the agent delete a replica. */
 static int check_tree(struct cfs_ck *c, struct cfs_ck_iter *it)
 {
@@ -94,6 +116,10 @@ int cfs_ck_mirrors(struct cfs_ck *c)
 		rc = cfs_ck_each(c, CFS_KEY_MIRROR_TREE, check_tree);
 	if (!rc)
 		rc = cfs_ck_each(c, CFS_KEY_MIRROR_EXTRA, check_extra);
+	if (!rc)
+		rc = cfs_ck_each(c, CFS_KEY_MIRROR_PREVIOUS, check_previous);
+	if (!rc)
+		rc = cfs_ck_each(c, CFS_KEY_MIRROR_OFFER, check_offer);
 	if (!rc)
 		rc = cfs_ck_each(c, CFS_KEY_ORIGIN, check_origin);
 	if (!rc)

@@ -85,7 +85,7 @@ static int is_below_path(struct cfs_tx *t, const struct cfs_cover_state *s, uint
 		       ENOENT;
 }
 
-/* The target of a move must stay as it is. */
+/* The target of a move must stay as it is, and an orphaned replica must lose its snapshots. */
 static bool lacks_snapshot(struct cfs_tx *t, const struct cfs_cover_state *s, uint64_t root)
 {
 	struct cfs_covered covered;
@@ -97,7 +97,7 @@ static bool lacks_snapshot(struct cfs_tx *t, const struct cfs_cover_state *s, ui
 	if ((!s->cover.dir || cfs_ms_is_below(t, root, s->cover.dir)) && is_below_path(t, s, root))
 		return false;
 	if (!cfs_ms_mirror_get(t, root, &mirror) && mirror.role == CFS_MIRROR_REPLICA &&
-	    cfs_ms_unless_moving(t, root, EBUSY))
+	    (cfs_ms_unless_moving(t, root, EBUSY) || cfs_ms_is_orphaned(t, root)))
 		return false;
 	return !cfs_ms_live_dir(t, root, &in);
 }

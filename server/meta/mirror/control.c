@@ -113,6 +113,9 @@ static cfs_mirror_fn *const verbs[CFS_MIRROR_VERBS] = {
 	[CFS_MIRROR_BRANCH] = cfs_ms_mirror_branch,
 	[CFS_MIRROR_PASSED] = cfs_ms_mirror_passed,
 	[CFS_MIRROR_JOIN] = cfs_ms_mirror_join,
+	[CFS_MIRROR_AGE] = cfs_ms_mirror_age,
+	[CFS_MIRROR_OFFER] = cfs_ms_mirror_offer,
+	[CFS_MIRROR_ADOPTED] = cfs_ms_mirror_adopted,
 };
 
 bool cfs_ms_mirror_needs_no_root(const struct cfs_tx *t, const struct cfs_volume_call *call)
@@ -136,6 +139,8 @@ int cfs_ms_control_mirror(struct cfs_tx *t, const struct cfs_volume_call *call,
 		return EINVAL;
 	if (args->verb >= CFS_MIRROR_NOTE && t->version < CFS_LOG_VERSION_LEVEL_5)
 		return EINVAL;
+	if (args->verb >= CFS_MIRROR_AGE && t->m->st.level < CFS_LEVEL_6)
+		return EINVAL;
 	if (args->verb == CFS_MIRROR_FLUSH) /* its barrier has done the work */
 		return 0;
 	if (args->verb == CFS_MIRROR_FORGET)
@@ -143,7 +148,8 @@ int cfs_ms_control_mirror(struct cfs_tx *t, const struct cfs_volume_call *call,
 	rc = args->verb < CFS_MIRROR_VERBS ? cfs_ms_end_get(t, dir->ino, &c.end) : EINVAL;
 	if (args->verb == CFS_MIRROR_ADD || args->verb == CFS_MIRROR_JOIN)
 		rc = rc == ENOKEY ? 0 : rc;
-	else if (!rc && args->verb >= CFS_MIRROR_REPORT && c.end.m.agent != t->session)
+	else if (!rc && args->verb >= CFS_MIRROR_REPORT && args->verb < CFS_MIRROR_AGE &&
+		 c.end.m.agent != t->session)
 		rc = ESTALE;
 	if (!rc)
 		rc = verbs[args->verb](&c);
@@ -225,9 +231,11 @@ int cfs_ms_fp_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, struc
 	case CFS_MIRROR_REVERT:
 	case CFS_MIRROR_FORCE:
 	case CFS_MIRROR_REMOVE:
-		return args->undo.progress == CFS_UNDO_LAST ?
-			       switch_footprint(t, call->ino, EAGAIN, fp) :
-			       0;
+		if (args->undo.progress == CFS_UNDO_LAST)
+			return switch_footprint(t, call->ino, EAGAIN, fp);
+		if (args->verb != CFS_MIRROR_FORCE)
+			return 0;
+		return cfs_ms_previous_footprint(t, call->ino, fp);
 	case CFS_MIRROR_COMMIT: {
 		const int rc = cfs_ms_keep_footprint(t, call->ino, fp);
 

@@ -37,14 +37,21 @@ static int choose_name(struct cfs_tx *t, uint64_t root, const struct cfs_mirror 
 	return cfs_ms_snapdir_free_name(t, root, ret_name);
 }
 
-int cfs_ms_shown_release(struct cfs_mirror_call *c)
+int cfs_ms_shown_release(struct cfs_mirror_call *c, bool keeps_previous)
 {
+	struct cfs_mirror_previous *previous = &c->end.previous;
+	const bool stays = keeps_previous && previous->has_deleted && !previous->recent &&
+			   c->t->m->st.level >= CFS_LEVEL_6;
 	struct cfs_entry_name name;
 	const int rc = choose_name(c->t, c->end.root, &c->end.m, &name);
 
-	if (rc == ENOENT)
+	previous->has_deleted = false;
+	if (rc != ENOENT)
+		return rc ?: cfs_ms_snapdir_adopt(c->t, c->root, c->end.m.shown, &name);
+	if (!stays)
 		return cfs_ms_snapshot_delete(c->t, c->end.m.shown);
-	return rc ? rc : cfs_ms_snapdir_adopt(c->t, c->root, c->end.m.shown, &name);
+	previous->recent = c->end.m.shown;
+	return 0;
 }
 
 int cfs_ms_keep_footprint(struct cfs_tx *t, uint64_t root, struct cfs_footprint *fp)

@@ -15,12 +15,17 @@
  * INEXACT        root, ino cfs_inexact, for as long as the inode. Since state version 13
  * INEXACT        0, ino    that root
  * DISCARDED      directory nothing, for good: its files live on under other numbers
+ *
+ * Since state version 14:
+ * MIRROR_PREVIOUS  root                        cfs_mirror_previous; absent: zeros
+ * MIRROR_OFFER     root, directory, kind, key  cfs_stored_offer; absent if neither value is set
  */
 #ifndef CFS_SERVER_META_MIRROR_MIRROR_H
 #define CFS_SERVER_META_MIRROR_MIRROR_H
 
 #include "server/meta/meta.h"
 
+#include <claudefs/wire_mirror_settings.h>
 #include <claudefs/wire_mirror_tree.h>
 
 /* These spare other shards all lookups. */
@@ -50,6 +55,19 @@ struct cfs_mirror_tree {
 };
 _Static_assert(sizeof(struct cfs_mirror_tree) == 48, "cfs_mirror_tree");
 
+struct cfs_mirror_previous {
+	uint64_t recent,
+		older; /* epochs, or 0: kept since the last CFS_MIRROR_AGE, and before it */
+	uint64_t has_deleted; /* the replica's work, since it began to show a snapshot */
+	uint64_t orphaned; /* its primary was removed */
+};
+static_assert(sizeof(struct cfs_mirror_previous) == 32);
+
+struct cfs_stored_offer {
+	struct cfs_setting_value offered, adopted;
+};
+static_assert(sizeof(struct cfs_stored_offer) == 48);
+
 struct cfs_origin {
 	uint64_t end; /* `self` of the one that received the inode; other ends ignore the record */
 	uint64_t id;
@@ -66,6 +84,7 @@ struct cfs_mirror_view {
 	/* As of the last log entry. Below format level 3 there are none. */
 	bool has_ages;
 	uint64_t lag_ns, silent_ns, stalled_ns, frozen_ns;
+	bool is_unconfirmed; /* no contact since this server began to serve; the caller sets it */
 	bool local; /* its configuration is that of a move */
 	bool incomplete; /* it was restored without a complete round, so it cannot be read */
 	char error[CFS_MIRROR_ERROR_MAX + 1];

@@ -15,8 +15,14 @@ struct cfs_meta_end {
 	struct cfs_mirror m; /* role 0: it is to be deleted */
 	struct cfs_mirror_extra extra; /* not stored below format level 3 */
 	struct cfs_mirror_tree tree; /* not stored, or deleted, if its `top` is 0 */
+	struct cfs_mirror_previous previous; /* not stored below format level 6 */
 	struct cfs_tail error;
 };
+
+static inline bool cfs_mirror_has_previous(const struct cfs_mirror_previous *previous)
+{
+	return previous->recent || previous->older;
+}
 
 /* The elapsed time as of which the replica has everything. */
 static inline uint64_t cfs_mirror_data_elapsed_ns(const struct cfs_meta_end *end)
@@ -33,6 +39,7 @@ int cfs_ms_mirror_get(struct cfs_tx *t, uint64_t root, struct cfs_mirror *ret);
 int cfs_ms_end_get(struct cfs_tx *t, uint64_t root, struct cfs_meta_end *ret); /* ENOKEY */
 int cfs_ms_end_put(struct cfs_tx *t, const struct cfs_meta_end *end);
 int cfs_ms_tree_get(struct cfs_tx *t, uint64_t root, struct cfs_mirror_tree *ret);
+int cfs_ms_previous_get(struct cfs_tx *t, uint64_t root, struct cfs_mirror_previous *ret);
 void cfs_mirrors_count(struct cfs_mirrors_state *s, const struct cfs_mirror *m, int sign);
 int cfs_ms_mirrors_store(struct cfs_tx *t);
 
@@ -174,9 +181,24 @@ cfs_mirror_fn cfs_ms_mirror_note;
 /* ---- keep.c ---- */
 
 cfs_mirror_fn cfs_ms_mirror_keep;
-/* At the end of the replica's work: deletes the snapshot `shown`, or names it if it is to be kept. */
-cfs_mirror_fn cfs_ms_shown_release;
+/* At the end of the replica's work: deletes the snapshot `shown`, unless it is to be kept. */
+int cfs_ms_shown_release(struct cfs_mirror_call *c, bool keeps_previous);
 /* Adds that name, if there is one, to the footprint of a commit. */
 int cfs_ms_keep_footprint(struct cfs_tx *t, uint64_t root, struct cfs_footprint *fp);
+
+/* ---- previous.c ---- */
+
+cfs_mirror_fn cfs_ms_mirror_age;
+/* Deletes the older point, or both. */
+int cfs_ms_previous_drop(struct cfs_mirror_call *c, bool all);
+/* Gives one of them a name, which the footprint of the request must have. */
+cfs_mirror_fn cfs_ms_previous_name;
+int cfs_ms_previous_footprint(struct cfs_tx *t, uint64_t root, struct cfs_footprint *fp);
+
+/* ---- settings.c ---- */
+
+cfs_mirror_fn cfs_ms_mirror_offer, cfs_ms_mirror_adopted;
+int cfs_ms_list_settings(struct cfs_tx *t, const struct cfs_volume_call *call,
+			 struct cfs_ms_out *o);
 
 #endif

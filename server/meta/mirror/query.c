@@ -23,7 +23,8 @@ static int status_of(struct cfs_tx *t, const struct cfs_meta_end *end,
 {
 	const struct cfs_mirror *m = &end->m;
 	const bool shows_other = m->shown != m->base.epoch && m->shown != m->next.epoch;
-	const uint64_t epochs[] = { m->base.epoch, m->next.epoch, shows_other ? m->shown : 0 };
+	const uint64_t epochs[] = { m->base.epoch, m->next.epoch, shows_other ? m->shown : 0,
+				    end->previous.recent, end->previous.older };
 	struct cfs_snapshot snap;
 	int rc = 0;
 
@@ -164,6 +165,18 @@ static int name_inode(struct cfs_tx *t, const struct cfs_volume_call *call, stru
 	return rc == -EAGAIN || rc == -ENOENT ? 0 : rc;
 }
 
+static int name_live_dir(struct cfs_tx *t, uint64_t root, uint64_t dir, struct cfs_ms_out *o)
+{
+	struct cfs_dir_path path;
+	const int rc = cfs_ms_dir_path(t, root, dir, NULL, &path);
+
+	if (rc || path.truncated)
+		return rc ?: ENAMETOOLONG;
+	cfs_ms_out_add(o, &(struct cfs_rows_rep){}, sizeof(struct cfs_rows_rep));
+	cfs_ms_out_add(o, path.bytes + path.start, sizeof(path.bytes) - path.start);
+	return 0;
+}
+
 int cfs_ms_query_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, struct cfs_ms_out *o)
 {
 	struct cfs_meta_end end;
@@ -171,6 +184,8 @@ int cfs_ms_query_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, st
 
 	if (call->action == CFS_QUERY_MIRROR_MEMBERS)
 		return cfs_ms_list_members(t, &call->args.mirror_members, o);
+	if (call->action == CFS_QUERY_MIRROR_SETTINGS)
+		return cfs_ms_list_settings(t, call, o);
 	rc = cfs_ms_end_get(t, call->ino, &end);
 	if (rc)
 		return rc;
@@ -182,7 +197,9 @@ int cfs_ms_query_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, st
 	case CFS_QUERY_MIRROR_DIFF:
 		return diff(t, &end, call, o);
 	case CFS_QUERY_MIRROR_PATH:
-		return name_inode(t, call, o);
+		return call->args.mirror_path.live_dir ?
+			       name_live_dir(t, end.root, call->args.mirror_path.ino, o) :
+			       name_inode(t, call, o);
 	case CFS_QUERY_MIRROR_DAMAGE:
 		return cfs_ms_list_damage(t, &end, call, o);
 	case CFS_QUERY_MIRROR_RANGES:

@@ -125,6 +125,7 @@ int cfs_receive_delete(struct cfs_receiver *r)
 
 	if (in->parent != r->limbo.ino || (S_ISDIR(in->mode) && in->size))
 		return EBADMSG;
+	r->end->previous.has_deleted = r->end->tree.top != 0;
 	rc = unpark(r, in);
 	if (!rc && S_ISDIR(in->mode))
 		rc = cfs_ms_dir_removed(r->t, in);

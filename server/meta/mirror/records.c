@@ -99,14 +99,35 @@ static int extra_put(struct cfs_tx *t, const struct cfs_meta_end *end)
 	return rc ? cfs_ms_optional(rc) : cfs_ms_db_del(t, &k);
 }
 
+int cfs_ms_previous_get(struct cfs_tx *t, uint64_t root, struct cfs_mirror_previous *ret)
+{
+	return cfs_ms_optional(
+		cfs_ms_words_get(t, CFS_KEY_MIRROR_PREVIOUS, root, ret, sizeof(*ret), NULL));
+}
+
+static int previous_put(struct cfs_tx *t, const struct cfs_meta_end *end)
+{
+	const struct cfs_mirror_previous *previous = &end->previous;
+	struct cfs_key k;
+
+	if (t->m->st.level < CFS_LEVEL_6)
+		return 0;
+	cfs_key_u64(&k, CFS_KEY_MIRROR_PREVIOUS, end->root);
+	return cfs_mirror_has_previous(previous) || previous->has_deleted || previous->orphaned ?
+		       cfs_ms_words_put(t, &k, previous, sizeof(*previous), NULL) :
+		       cfs_ms_clear_key(t, &k);
+}
+
 int cfs_ms_end_get(struct cfs_tx *t, uint64_t root, struct cfs_meta_end *ret)
 {
 	int rc = record_get(t, root, &ret->m, &ret->error);
 
 	ret->root = root;
 	ret->tree = (struct cfs_mirror_tree){ .top = 0 };
+	ret->previous = (struct cfs_mirror_previous){};
 	if (!rc && is_in_tree(&ret->m))
-		rc = cfs_ms_required(cfs_ms_tree_get(t, root, &ret->tree));
+		rc = cfs_ms_required(cfs_ms_tree_get(t, root, &ret->tree)) ?:
+			     cfs_ms_previous_get(t, root, &ret->previous);
 	if (!rc)
 		rc = extra_get(t, ret);
 	return rc == ENOENT ? ENOKEY : ret->error.len > CFS_MIRROR_ERROR_MAX ? -EUCLEAN : rc;
@@ -165,7 +186,7 @@ int cfs_ms_end_put(struct cfs_tx *t, const struct cfs_meta_end *end)
 	if (!rc)
 		rc = tree_put(t, &old, end);
 	if (!rc)
-		rc = extra_put(t, end);
+		rc = extra_put(t, end) ?: previous_put(t, end);
 	return rc ? rc : cfs_ms_mirrors_store(t);
 }
 

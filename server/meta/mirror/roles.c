@@ -7,6 +7,7 @@ static void enter(struct cfs_mirror_call *c, enum cfs_mirror_role role, uint64_t
 	c->end.m.role = role;
 	c->end.m.term = term;
 	c->end.m.final = false;
+	c->end.previous.orphaned = false;
 	c->end.m.orders &= CFS_ORDER_PAUSE | CFS_ORDER_RESTORED | CFS_ORDER_KINDS;
 }
 
@@ -253,6 +254,8 @@ int cfs_ms_end_release(struct cfs_mirror_call *c)
 		rc = cfs_ms_point_drop(c, &m->base);
 	if (!rc)
 		rc = cfs_ms_point_drop(c, &m->next);
+	if (!rc)
+		rc = cfs_ms_previous_drop(c, true) ?: cfs_ms_offers_drop(c->t, c->end.root, 0);
 	m->role = 0;
 	if (rc || m->orders & CFS_ORDER_MEMBER)
 		return rc;
@@ -312,24 +315,35 @@ int cfs_ms_mirror_take_over(struct cfs_mirror_call *c)
 
 /* ---- failover and failback ---- */
 
+/* An orphaned replica becomes an empty primary, so that it can be removed like any other. */
 int cfs_ms_mirror_force(struct cfs_mirror_call *c)
 {
-	const struct cfs_mirror *m = &c->end.m;
+	struct cfs_mirror *m = &c->end.m;
+	const bool orphaned = c->end.previous.orphaned;
 	int rc = cfs_ms_return_to_kept(c);
 
 	if (!rc)
-		rc = m->role == CFS_MIRROR_REPLICA && !m->base.serial ? ENODATA :
-									cfs_ms_mirror_revert(c);
-	if (rc || m->work != CFS_MIRROR_IDLE || m->role == CFS_MIRROR_PRIMARY)
+		rc = m->role == CFS_MIRROR_REPLICA && !m->base.serial && !orphaned ?
+			     ENODATA :
+			     cfs_ms_mirror_revert(c);
+	if (rc || m->work != CFS_MIRROR_IDLE)
 		return rc;
-	return become_primary(c, m->term + 1);
+	if (cfs_mirror_has_previous(&c->end.previous)) {
+		c->rep->mirror.progress = cfs_cpu_to_le64(CFS_UNDO_MORE);
+		return c->call->args.mirror.undo.progress == CFS_UNDO_LAST ?
+			       0 :
+			       cfs_ms_previous_name(c);
+	}
+	if (orphaned && !m->base.serial)
+		rc = cfs_ms_point_drop(c, &m->base);
+	return rc || m->role == CFS_MIRROR_PRIMARY ? rc : become_primary(c, m->term + 1);
 }
 
-/* A member's replica only starts afresh, after either end has moved. */
+/* A replica only starts afresh, after either end has moved, or if it is older than its primary. */
 static bool renews(const struct cfs_mirror_call *c)
 {
-	return c->end.m.orders & CFS_ORDER_MEMBER && c->end.m.role == CFS_MIRROR_REPLICA &&
-	       !c->call->name_len;
+	return (c->end.m.orders & CFS_ORDER_MEMBER || c->t->m->st.level >= CFS_LEVEL_6) &&
+	       c->end.m.role == CFS_MIRROR_REPLICA && !c->call->name_len;
 }
 
 /* Thousands of members must not each be left with a snapshot that differs in nothing. */

@@ -239,6 +239,7 @@ int cfs_ms_mirror_begin(struct cfs_mirror_call *c)
 					     .bytes = args->bytes,
 					     .inodes = args->inodes };
 	m->term = args->term;
+	c->end.previous.orphaned = false;
 	m->work = CFS_MIRROR_RECEIVING;
 	m->shown = m->shown ? m->shown : m->base.epoch;
 	m->round_bytes = 0;
@@ -266,7 +267,7 @@ int cfs_ms_mirror_receive(struct cfs_mirror_call *c)
 }
 
 /* The live tree becomes the base. Clients see it again, unless a resync has emptied it. */
-static int finish(struct cfs_mirror_call *c, uint64_t serial, bool marked)
+static int finish(struct cfs_mirror_call *c, uint64_t serial, bool marked, bool keeps_previous)
 {
 	struct cfs_mirror *m = &c->end.m;
 	int rc = point_replace(c, serial, &m->base);
@@ -276,7 +277,7 @@ static int finish(struct cfs_mirror_call *c, uint64_t serial, bool marked)
 	if (!rc)
 		rc = cfs_ms_point_drop(c, &m->next);
 	if (!rc && (serial || !c->end.extra.kept.serial)) {
-		rc = cfs_ms_shown_release(c);
+		rc = cfs_ms_shown_release(c, keeps_previous);
 		m->shown = 0;
 		c->end.extra.kept = (struct cfs_mirror_point){ 0 };
 	}
@@ -287,12 +288,13 @@ static int finish(struct cfs_mirror_call *c, uint64_t serial, bool marked)
 
 int cfs_ms_mirror_commit(struct cfs_mirror_call *c)
 {
+	const struct cfs_mirror_commit_args *args = &c->call->args.mirror.commit;
 	const struct cfs_mirror *m = &c->end.m;
 
 	if (m->work != CFS_MIRROR_RECEIVING || m->cursor.phase != CFS_DIFF_END)
 		return EINVAL;
 	count_round(c);
-	return finish(c, m->next.serial, c->call->args.mirror.commit.marked != 0);
+	return finish(c, m->next.serial, args->marked != 0, args->keeps_previous != 0);
 }
 
 /* ---- reverting: `next` is the state to undo, and has no serial ---- */
@@ -319,7 +321,7 @@ int cfs_ms_return_to_kept(struct cfs_mirror_call *c)
 	return rc;
 }
 
-static int may_discard(const struct cfs_mirror_call *c)
+static int may_discard(const struct cfs_mirror_call *c, bool orphaned)
 {
 	struct cfs_totals total;
 	int rc;
@@ -329,18 +331,26 @@ static int may_discard(const struct cfs_mirror_call *c)
 	if (!(c->end.m.orders & CFS_ORDER_MEMBER))
 		return 0;
 	rc = cfs_ms_tree_totals(c->t, c->root, &total);
-	if (!rc && (total.v[CFS_TOTAL_SNAPSHOT_DIRS] || total.v[CFS_TOTAL_VOLUMES] > 1))
-		return ENOTEMPTY;
-	return rc;
+	if (rc)
+		return rc;
+	if (orphaned)
+		return total.v[CFS_TOTAL_SNAPSHOT_DIRS] > !!(c->root->flags & CFS_IF_SNAPSHOTS) ?
+			       ENOTEMPTY :
+			       0;
+	return total.v[CFS_TOTAL_SNAPSHOT_DIRS] || total.v[CFS_TOTAL_VOLUMES] > 1 ? ENOTEMPTY : 0;
 }
 
 int cfs_ms_mirror_discard(struct cfs_mirror_call *c)
 {
 	struct cfs_mirror *m = &c->end.m;
-	int rc = may_discard(c);
+	const bool orphaned = c->call->args.mirror.discard.orphaned &&
+			      m->orders & CFS_ORDER_MEMBER && c->t->m->st.level >= CFS_LEVEL_6;
+	int rc = may_discard(c, orphaned);
 
-	if (!rc)
-		rc = cfs_ms_revert_begin(c);
+	c->end.previous.orphaned = orphaned;
+	if (rc)
+		return orphaned && rc == ENOTEMPTY ? 0 : rc;
+	rc = cfs_ms_revert_begin(c);
 	m->shown = m->shown ? m->shown : m->base.epoch;
 	c->end.extra.kept = (struct cfs_mirror_point){ 0 };
 	if (!rc)
@@ -370,7 +380,7 @@ static int finish_revert(struct cfs_mirror_call *c)
 	bool marked;
 	const int rc = cfs_ms_point_is_marked(c->t, &c->end.m.base, &marked);
 
-	return rc ? rc : finish(c, c->end.m.base.serial, marked);
+	return rc ? rc : finish(c, c->end.m.base.serial, marked, c->end.previous.orphaned != 0);
 }
 
 /* Only a request with CFS_UNDO_LAST has recalled the leases. */

@@ -28,6 +28,8 @@ const char *cfs_mirror_fault(const struct cfs_mirror_view *end)
 		return "no agent serves it: check claudefs-mirror at both sites";
 	if (end->silent_ns > SILENT_NS)
 		return "its agent has not reported contact for a minute: check claudefs-mirror at both sites";
+	if (end->is_unconfirmed && !end->local)
+		return "it has not compared itself with its peer since the server started";
 	return NULL;
 }
 

@@ -555,7 +555,7 @@ static int answer(struct cfs_tx *t, struct cfs_volume_call call, struct cfs_ms_o
 		return cfs_ms_query_rollback(t, &call, o);
 	if ((call.action >= CFS_QUERY_MIRRORS && call.action <= CFS_QUERY_MIRROR_PATH) ||
 	    (call.action >= CFS_QUERY_MIRROR_STATUS && call.action <= CFS_QUERY_MIRROR_WRITER) ||
-	    call.action == CFS_QUERY_MIRROR_INEXACT || call.action == CFS_QUERY_MIRROR_MEMBERS) {
+	    (call.action >= CFS_QUERY_MIRROR_INEXACT && call.action <= CFS_QUERY_MIRROR_SETTINGS)) {
 		if (!call.caller.admin)
 			return EPERM;
 		return call.action == CFS_QUERY_MIRRORS ? list(&l, mirror_row, o) :

@@ -54,6 +54,8 @@ int cfs_ms_dir_removed(struct cfs_tx *t, struct cfs_inode *dir)
 		rc = cfs_ms_pack_set_top(t, dir->ino, false);
 	if (!rc)
 		rc = cfs_ms_settings_put(t, dir->ino, &(struct cfs_dir_settings){ 0 });
+	if (!rc)
+		rc = cfs_ms_offers_drop(t, dir->volume, dir->ino);
 	if (rc || !(dir->flags & CFS_IF_VOLUME))
 		return rc;
 	rc = cfs_ms_mirror_ended(t, dir);

@@ -43,7 +43,7 @@ int cfs_ms_schedule_decode(const MDB_val *v, struct cfs_schedule *ret)
 		NULL);
 }
 
-static int rule_get(struct cfs_tx *t, struct cfs_schedule_state *s)
+int cfs_ms_schedule_get(struct cfs_tx *t, struct cfs_schedule_state *s)
 {
 	struct cfs_key k;
 	MDB_val v;
@@ -63,7 +63,7 @@ static int rule_put(struct cfs_tx *t, const struct cfs_schedule_state *s)
 }
 
 /* A rule from before format level 3 belongs to the directory's owner. */
-static struct cfs_taker taker_of(struct cfs_tx *t, const struct cfs_schedule_state *s)
+struct cfs_taker cfs_ms_schedule_taker(struct cfs_tx *t, const struct cfs_schedule_state *s)
 {
 	struct cfs_taker taker = { .admin = s->rule.author == CFS_AUTHOR_ADMIN,
 				   .managed = true,
@@ -89,7 +89,7 @@ static int decode(struct cfs_tx *t, const uint8_t *body, uint32_t len,
 		return rc;
 	ret->dir = cfs_le64_to_cpu(req.dir);
 	ret->seconds = cfs_le64_to_cpu(req.seconds);
-	rc = rule_get(t, ret);
+	rc = cfs_ms_schedule_get(t, ret);
 	if (rc)
 		return rc;
 	ret_name->len =
@@ -100,7 +100,7 @@ static int decode(struct cfs_tx *t, const uint8_t *body, uint32_t len,
 static int find_obstacle(struct cfs_tx *t, const struct cfs_schedule_state *s,
 			 struct cfs_inode *ret_dir)
 {
-	const struct cfs_taker taker = taker_of(t, s);
+	const struct cfs_taker taker = cfs_ms_schedule_taker(t, s);
 
 	return cfs_ms_snapdir_may_take(t, s->dir, &taker, ret_dir);
 }
@@ -115,7 +115,7 @@ int cfs_ms_scheduled_taker(struct cfs_tx *t, const uint8_t *body, uint32_t len, 
 	if (rc)
 		return rc;
 	*ret_dir = s.dir;
-	*ret_taker = taker_of(t, &s);
+	*ret_taker = cfs_ms_schedule_taker(t, &s);
 	return 0;
 }
 
@@ -160,9 +160,12 @@ int cfs_ms_op_scheduled(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 
 	if (rc || cfs_ms_elapsed_ns(t) < s.rule.due_ns)
 		return rc ? rc : EALREADY;
-	taker = taker_of(t, &s);
+	taker = cfs_ms_schedule_taker(t, &s);
 	rc = cfs_ms_snapdir_find(t, s.dir, name.bytes, name.len, &epoch, &slot);
-	if (rc == ENOENT) {
+	if (rc == ENOENT && cfs_ms_is_orphaned(t, s.dir)) {
+		s.rule.keep -= s.rule.keep != 0; /* the others expire as if it had been taken */
+		rc = 0;
+	} else if (rc == ENOENT) {
 		rc = find_obstacle(t, &s, &dir);
 		if (!rc)
 			rc = cfs_ms_snapdir_take(t, &dir, name.bytes, name.len, s.seconds, &taker,
@@ -239,7 +242,7 @@ int cfs_ms_control_schedule(struct cfs_tx *t, const struct cfs_volume_call *call
 	if (!args->interval_s || args->interval_s > SECONDS_MAX ||
 	    args->keep >= CFS_DIR_SNAPSHOTS_MAX)
 		return EINVAL;
-	rc = rule_get(t, &s);
+	rc = cfs_ms_schedule_get(t, &s);
 	if (rc < 0 || (rc && !args->keep))
 		return rc;
 	if (s.rule.author == CFS_AUTHOR_ADMIN && !taker.admin)
@@ -328,7 +331,7 @@ bool cfs_meta_schedule_is_protected(struct cfs_meta *m, const struct cfs_schedul
 {
 	struct cfs_tx *t;
 
-	return !cfs_ms_state_rd(m, &t) && taker_of(t, s).admin;
+	return !cfs_ms_state_rd(m, &t) && cfs_ms_schedule_taker(t, s).admin;
 }
 
 /* A user's rule leaves an administrator's snapshots alone, and any rule those of a cover. */
@@ -353,7 +356,7 @@ bool cfs_meta_schedule_surplus(struct cfs_meta *m, const struct cfs_schedule_sta
 	if (cfs_ms_state_rd(m, &t) || cfs_ms_dirsum_get(t, s->dir, &sum, NULL) ||
 	    sum.snapshots <= s->rule.keep)
 		return false;
-	admin = taker_of(t, s).admin;
+	admin = cfs_ms_schedule_taker(t, s).admin;
 	for (uint64_t epoch = 0;
 	     count <= s->rule.keep && !cfs_ms_next_pair(t, CFS_KEY_DIR_SNAP, s->dir, &epoch, &v);
 	     epoch++) {

@@ -405,6 +405,9 @@ int cfs_ms_snapdir_footprint(struct cfs_tx *t, uint64_t dir, const char *name, u
 cfs_op_apply_fn cfs_ms_op_scheduled;
 cfs_op_footprint_fn cfs_ms_fp_scheduled;
 [[nodiscard]] int cfs_ms_schedule_decode(const MDB_val *v, struct cfs_schedule *ret);
+/* Reads s->rule. */
+int cfs_ms_schedule_get(struct cfs_tx *t, struct cfs_schedule_state *s);
+struct cfs_taker cfs_ms_schedule_taker(struct cfs_tx *t, const struct cfs_schedule_state *s);
 int cfs_ms_schedules_drop(struct cfs_tx *t, uint64_t dir);
 
 /* ---- limits.c ---- */
@@ -503,6 +506,10 @@ int cfs_ms_may_detach(struct cfs_tx *t, uint64_t ino);
 int cfs_ms_mirror_may_end(struct cfs_tx *t, uint64_t root);
 /* Before the volume is removed. */
 int cfs_ms_mirror_ended(struct cfs_tx *t, struct cfs_inode *root);
+/* Whether the directory is in a replica whose primary was removed. */
+bool cfs_ms_is_orphaned(struct cfs_tx *t, uint64_t dir);
+/* Deletes the offers for a directory of the end @root, or with 0 for all of them. */
+int cfs_ms_offers_drop(struct cfs_tx *t, uint64_t root, uint64_t dir);
 
 bool cfs_ms_mirror_needs_no_root(const struct cfs_tx *t, const struct cfs_volume_call *call);
 cfs_control_fn cfs_ms_control_mirror;

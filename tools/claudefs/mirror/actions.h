@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* actions.h - the actions of `claudefs mirror` outside cmd_mirror.c. They return the exit code. */
+/* actions.h - the parts of `claudefs mirror`. Actions return the exit code. */
 #ifndef CFS_TOOLS_MIRROR_ACTIONS_H
 #define CFS_TOOLS_MIRROR_ACTIONS_H
 
@@ -9,6 +9,22 @@
 /* setup.c */
 int mirror_add(const struct args *args);
 int mirror_set(const struct args *args);
+
+/* cmd_mirror.c: as mirror_describe(), with warnings about incomplete and flawed data. */
+json_t *mirror_describe_with_flaws(struct end *end);
+
+/* promote.c */
+int mirror_promote(const struct args *args);
+
+/* adopt.c */
+struct adoption {
+	bool only_trash; /* and without messages */
+	uint64_t adopted;
+	bool has_failed;
+	json_t *omitted; /* the settings that it has warned about */
+};
+/* A tree_member_fn for any end, with a struct adoption. Returns an errno. */
+int mirror_adopt(void *adoption, struct end *end);
 
 /* flaws.c */
 enum flaw_output { FLAWS_SILENT, FLAWS_WARN, FLAWS_PRINT };
@@ -22,7 +38,7 @@ int mirror_status(const struct args *args);
 int mirror_result(const struct args *args, struct end *end, int err);
 /* The status as an object, which the caller owns. */
 json_t *mirror_describe(struct end *end);
-/* Such as "3m 20s". */
+/* Such as "3m 20s", or "-" before the first round. */
 struct cell mirror_lag(const struct end *end);
 
 #endif

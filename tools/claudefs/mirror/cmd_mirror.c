@@ -16,8 +16,8 @@ static const char usage[] =
 	"  add      makes an empty replica and prints its token, or mirrors DIR to that\n"
 	"           replica\n"
 	"  sync     waits for a new round; --restart gives up an unfinished one first\n"
-	"  promote  makes the replica the primary; --force does not wait for the latest\n"
-	"           changes\n"
+	"  promote  makes the replica the primary, with its settings; --force does not\n"
+	"           wait for the latest changes\n"
 	"  resync   makes DIR the replica after a conflict, and keeps its files in a\n"
 	"           snapshot\n"
 	"  remove   makes this end an ordinary volume; a replica needs --force\n"
@@ -45,17 +45,15 @@ static void warn_if_incomplete(const struct end *end)
 			"warning: the last round is incomplete, and may lack writes of a stalled client");
 }
 
-static int report_with_damage(const struct args *args, struct end *end, int err)
+json_t *mirror_describe_with_flaws(struct end *end)
 {
 	json_t *result;
 
-	if (err)
-		return end_fail(end, err);
 	fflush(stdout);
 	result = mirror_describe(end);
 	warn_if_incomplete(end);
 	mirror_report_flaws(end, FLAWS_WARN, result);
-	return report_result(args, result, end->path);
+	return result;
 }
 
 static int restart_member(void *arg, struct end *member)
@@ -67,12 +65,15 @@ static int restart_member(void *arg, struct end *member)
 static int sync_now(const struct args *args)
 {
 	MIRROR_END(end);
-	const int err = end_open_whole(&end, args->path);
+	int err = end_open_whole(&end, args->path);
 
 	if (!err && args->restart && end_is_top(&end) &&
 	    tree_each_member(&end, restart_member, NULL))
 		return CMD_FAIL;
-	return report_with_damage(args, &end, err ? err : end_sync(&end, args->restart));
+	if (!err)
+		err = end_sync(&end, args->restart);
+	return err ? end_fail(&end, err) :
+		     report_result(args, mirror_describe_with_flaws(&end), end.path);
 }
 
 static int pause_end(const struct args *args)
@@ -141,54 +142,6 @@ static int remove_end(const struct args *args)
 		return CMD_FAIL;
 	return err && !removal.members ? end_fail(&end, err) :
 					 report_result(args, json_object(), end.path);
-}
-
-static int force_member(void *arg, struct end *member)
-{
-	const int err =
-		member->state.role == CFS_MIRROR_PRIMARY ? 0 : end_undo(member, CFS_MIRROR_FORCE);
-
-	(void)arg;
-	if (err == ENODATA)
-		args_fail(member->path,
-			  "warning: it has no complete round, and stays an empty replica");
-	return err == ENODATA ? 0 : err;
-}
-
-/* A top goes first, so that its agents leave the members alone. */
-static int force_promotion(const struct args *args, struct end *end)
-{
-	const bool was_replica = end->state.role == CFS_MIRROR_REPLICA;
-	const int err = end_undo(end, CFS_MIRROR_FORCE);
-
-	if (!err && end_is_top(end) && tree_each_member(end, force_member, NULL))
-		return args_fail(end->path,
-				 "some volumes are not promoted yet: repeat the command");
-	end_query_status(end);
-	if (!err && was_replica && !args->json)
-		printf("Promoted with the data of %s, which is %s old.\n"
-		       "When the former primary is back, run claudefs mirror resync there.\n",
-		       report_time(end->status.data_ns).text, mirror_lag(end).text);
-	return report_with_damage(args, end, err);
-}
-
-static int promote(const struct args *args)
-{
-	MIRROR_END(end);
-	const int err = end_open_whole(&end, args->path);
-
-	if (err)
-		return end_fail(&end, err);
-	if (end.state.role == CFS_MIRROR_PRIMARY && !(args->force && end_is_top(&end)))
-		return args_fail(end.path,
-				 "it is the primary already: promote applies to the replica");
-	if (args->force)
-		return force_promotion(args, &end);
-	if (end.state.role == CFS_MIRROR_FROZEN)
-		return args_fail(
-			end.path,
-			"it is about to become the replica: wait, or use --force if the peer is lost");
-	return report_with_damage(args, &end, end_change_role(&end, CFS_ORDER_PROMOTE));
 }
 
 static int note_snapshot(void *arg, const struct volume_row *row)
@@ -267,7 +220,7 @@ int cmd_mirror(int argc, char **argv)
 		{ "pause", pause_end, "", 1, 1 },
 		{ "resume", resume_end, "force", 1, 1 },
 		{ "remove", remove_end, "force", 1, 1 },
-		{ "promote", promote, "force", 1, 1 },
+		{ "promote", mirror_promote, "force", 1, 1 },
 		{ "resync", resync, "", 1, 1 },
 	};
 

@@ -50,6 +50,8 @@ static struct cell time_span(uint64_t seconds)
 
 struct cell mirror_lag(const struct end *end)
 {
+	if (!end->state.rounds && !end->state.base.serial)
+		return (struct cell){ "-" };
 	return time_span(cfs_mirror_lag_seconds(&end->state, end->now_ns));
 }
 
