@@ -15,7 +15,7 @@
 CFS_LIMIT(URGENT_MAX, SHORTLIST_MAX, 1);
 CFS_LIMIT(REFRESH_SCANS, 2u, 1);
 /* they share one budget, so more would only delay the first result */
-CFS_LIMIT(COUNTS_MAX, 32u, 1);
+CFS_LIMIT(COUNTS_MAX, 32u, 4); /* each may wait for a sick target */
 CFS_LIMIT(ROUTINE_SCANS, 16u, 1);
 CFS_LIMIT(ROUTINE_SEARCH, 4096u, 1); /* groups looked at in one step */
 

@@ -21,7 +21,7 @@
 #define CHECK_BLOBS_MAX (16 * CFS_BUCKET_LIST_MAX)
 #define CHECK_NS (20 * TIER_SECOND)
 #define CHECK_PAGES_MIN 2u
-CFS_LIMIT(QUARANTINE_MAX, 4096u, 1); /* further unknown blobs wait for the next pass */
+CFS_LIMIT(QUARANTINE_MAX, 4096u, 8); /* further unknown blobs wait for the next pass */
 #define RETRY_NS (2 * TIER_SECOND)
 
 struct auditor {

@@ -7,7 +7,7 @@
 #define STALL_NS (30 * SECOND) /* without a new map or a pull */
 #define FULL_STALL_NS (10 * SECOND) /* then the operator of a full cluster deletes files */
 #define PURGE_NS (60 * SECOND) /* targets that differ too much wait for the deletions they missed */
-#define REST_LIMIT_NS (400 * SECOND)
+#define REST_LIMIT_NS (1200 * SECOND) /* small limits allow only 8 moves a second */
 #define VERDICT_NS (10 * SECOND)
 #define POINT_NS (60 * SECOND)
 
