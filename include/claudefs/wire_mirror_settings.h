@@ -3,7 +3,11 @@
  * wire_mirror_settings.h - the settings that travel with a mirror, from format level 6 on.
  *
  * The replica stores the primary's settings as *offers*, which have no effect. A promotion *adopts*
- * them with the ordinary requests. A directory whose value is not the adopted one keeps it.
+ * them with the ordinary requests. Each end also records the value that it has last adopted, or has
+ * had stored at the other site. A directory with any other value keeps that.
+ *
+ * What side 1 sets while it is the replica is its *own*. In place of that, and of an offer that it
+ * has yet to adopt, a primary sends the offer back.
  */
 #ifndef CLAUDEFS_WIRE_MIRROR_SETTINGS_H
 #define CLAUDEFS_WIRE_MIRROR_SETTINGS_H
@@ -50,18 +54,35 @@ struct cfs_offer {
  * lists those that it does not inherit. The reply is this, as words, without its unused items.
  * EINVAL below format level 6.
  */
-#define CFS_SETTING_ITEMS_MAX 96u
+#define CFS_SETTING_ITEMS_MAX 64u
 struct cfs_settings_rep {
 	struct cfs_setting_place next; /* for the next request; an `ino` of 0 is the end */
 	uint64_t n;
 	struct cfs_setting_item {
 		struct cfs_offer offer;
 		uint64_t root, ino; /* the end and the directory, at this site */
-		struct cfs_setting_value present, adopted; /* only for a stored offer */
+		/* Only for a stored offer: */
+		struct cfs_setting_value present, adopted;
+		uint64_t is_own; /* `adopted` then has that value */
 	} items[CFS_SETTING_ITEMS_MAX];
 };
 
 #define CFS_OFFERS_AT_ONCE 256u /* in a CFS_MIRROR_OFFER */
+
+/* What the values in a CFS_MIRROR_OFFER are. */
+enum cfs_offer_mode {
+	CFS_OFFERS_RECEIVED,
+	CFS_OFFERS_SENT, /* the other site has stored them, so they count as adopted too */
+	CFS_OFFERS_OWN, /* of a replica. One that is not set ends that */
+};
+
+/* A value that is explicitly 0 does for one that is absent. */
+static inline bool cfs_setting_satisfies(const struct cfs_setting_value *value,
+					 const struct cfs_setting_value *wanted)
+{
+	return value->first == wanted->first && value->second == wanted->second &&
+	       (value->is_set || !wanted->is_set);
+}
 
 /* Whether it could make a round fail. An agent lifts such a limit while its end is a replica. */
 static inline bool cfs_offer_limits_rounds(uint64_t kind)
@@ -72,10 +93,11 @@ static inline bool cfs_offer_limits_rounds(uint64_t kind)
 /* Whether this site has left the setting to the mirror. */
 static inline bool cfs_setting_follows(const struct cfs_setting_item *item)
 {
-	if (cfs_offer_limits_rounds(item->offer.kind) && item->adopted.is_set &&
-	    !item->present.first && !item->present.second)
-		return true;
-	return memcmp(&item->present, &item->adopted, sizeof(item->present)) == 0;
+	const bool is_lifted = cfs_offer_limits_rounds(item->offer.kind) && item->adopted.is_set &&
+			       !item->present.first && !item->present.second;
+
+	return !item->is_own &&
+	       (is_lifted || cfs_setting_satisfies(&item->adopted, &item->present));
 }
 
 /* The request that gives a directory the value of @offer, or 0 if there is none. */

@@ -365,10 +365,16 @@ struct cfs_mirror_age_args {
 	uint64_t pad0[4];
 };
 
+/* CFS_MIRROR_OFFER */
+struct cfs_mirror_offer_args {
+	uint64_t mode; /* enum cfs_offer_mode */
+	uint64_t pad0[4];
+};
+
 /* CFS_MIRROR_ADOPTED */
 struct cfs_mirror_adopted_args {
 	struct cfs_setting_place place; /* its `root` is ignored */
-	uint64_t pad0;
+	uint64_t declined; /* 1 records the offer instead, so that the present value travels */
 };
 
 struct cfs_mirror_args {
@@ -391,6 +397,7 @@ struct cfs_mirror_args {
 		struct cfs_mirror_join_args join;
 		struct cfs_mirror_flush_args flush;
 		struct cfs_mirror_age_args age;
+		struct cfs_mirror_offer_args offer;
 		struct cfs_mirror_adopted_args adopted;
 	};
 };

@@ -8,6 +8,7 @@
 . "$T_TOP/selftests/lib/shards.sh"
 . "$T_TOP/selftests/lib/spread.sh"
 . "$T_TOP/selftests/lib/wall_clock.sh"
+. "$T_TOP/selftests/layouts/transcripts.sh"
 
 layouts_begin() {
 	[ "$(id -u)" = 0 ] || skip_all "needs root"
@@ -16,20 +17,14 @@ layouts_begin() {
 	wall_with servers nodes_three ""
 	cluster_mount a
 	cd "$T_DIR" || exit
-	chmod 755 .
-	mkdir bin
-	cp "$T_BIN/claudefs" bin/
-	PATH=$T_DIR/bin:$PATH
+	layouts_admit_users
 }
 
 layouts_run() { # LAYOUT STEPS SEED...: writes the transcripts LAYOUT.SEED
-	local seed top
+	local seed
 	for seed in "${@:3}"; do
-		top=a/$1.$seed
-		claudefs volume create --shard 0 "$top" >/dev/null && chmod 1777 "$top" || exit
-		[ "$1" = plain ] || claudefs volume auto "$top" --depth 2 2>/dev/null || exit
-		env -C "$top" python3 -B "$T_TOP/selftests/layouts/main.py" "$seed" "$2" >"$1.$seed" 2>&1 ||
-			not_ok "seed $seed ends on the layout $1" "$(tail -20 "$1.$seed")"
+		layouts_create "$1" "$seed"
+		layouts_record "$1" "$seed" "$2"
 	done
 }
 
@@ -67,14 +62,7 @@ layouts_purge() { # SEED...: after 40 days without an access, no regular file is
 layouts_compare() { # SEED...
 	local seed layout
 	for seed; do
-		for layout in volumes spread; do
-			if cmp -s <(grep -v '^#' "plain.$seed") <(grep -v '^#' "$layout.$seed"); then
-				ok "seed $seed: the layout $layout behaves as plain directories"
-			else
-				not_ok "seed $seed: the layout $layout behaves as plain directories" \
-					"$(diff -U4 -I '^#' "plain.$seed" "$layout.$seed" | head -24)"
-			fi
-		done
+		for layout in volumes spread; do layouts_expect_plain "$layout" "$seed"; done
 	done
 }
 

@@ -5,6 +5,7 @@ import os
 import random
 import sys
 
+from sites import Sites
 from steps import ROOT, WEIGHTS, Steps
 from tree import Tree
 
@@ -13,6 +14,8 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("seed", type=int)
     parser.add_argument("steps", type=int)
+    parser.add_argument("--switches", type=int, default=0, help="the number of promotions")
+    parser.add_argument("--replica", help="the absolute path of the tree at the other site")
     options = parser.parse_args()
     os.umask(0o022)
     rng = random.Random(options.seed)
@@ -21,7 +24,14 @@ def main():
     opening = [Steps.make_home] * 2 + [Steps.make_job] * 3 + [Steps.write] * 4
     for step in [*opening, Steps.switch_trash]:
         steps.take(step)
-    for step in rng.choices(list(WEIGHTS), list(WEIGHTS.values()), k=options.steps):
+    sites = Sites(tree, options.seed, options.replica)
+    chosen = rng.choices(list(WEIGHTS), list(WEIGHTS.values()), k=options.steps)
+    switches = rng.sample(range(options.steps), options.switches)
+    for number, step in enumerate(chosen):
+        if number in switches:
+            sites.switch()
+            tree.note_changes()
+            tree.note_usage()
         steps.take(step)
     tree.note_usage()
     tree.note_trash(ROOT, ".")

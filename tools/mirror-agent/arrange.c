@@ -542,8 +542,12 @@ static void resolve(struct arranger *a, struct match *m)
 		m->source = source;
 	if (is_removed(source))
 		follow_removal(a, a->target, target, source);
-	else if (is_member(target) && (!is_primary(target) || target->item.serial))
-		report_alone(a, a->target, target); /* unless only this site has ever had it */
+	else if (is_primary(target) && !a->hides[a->source])
+		annotate(
+			a, a->target, target,
+			"only this site has it, so it is not mirrored until this site is promoted");
+	else if (is_member(target))
+		report_alone(a, a->target, target);
 	if (is_member(target))
 		free_name(a, target);
 }

@@ -18,7 +18,25 @@ struct announcement {
 struct offers {
 	struct cfs_offer *of;
 	size_t n;
-	const struct cfs_end *end;
+};
+
+/* The offers of one member that are yet to be stored. */
+struct batch {
+	enum cfs_offer_mode mode;
+	struct cfs_offer of[CFS_OFFERS_AT_ONCE];
+	size_t n;
+};
+
+enum { LISTS = 4 };
+
+struct exchange {
+	struct cfs_end *end;
+	struct cfs_surveys *surveys; /* or NULL */
+	struct offers stored; /* at this site; of a primary only those that count as adopted */
+	struct offers skipped; /* the settings whose present values need no attention */
+	struct offers current; /* of a primary: the other values, as far as they can travel */
+	struct offers sent; /* with the IDs of the replica's site */
+	struct batch batch;
 };
 
 typedef int item_fn(void *arg, const struct cfs_setting_item *item);
@@ -40,7 +58,7 @@ static int list_shard(const struct cfs_site *site, struct cfs_mirror_settings_ar
 	return rc;
 }
 
-/* A shard that fails stops no other. */
+/* A shard that fails stops no other. -EHOSTDOWN: only the unreachable ones are missing. */
 static int list(const struct cfs_end *end, const struct cfs_surveys *surveys, bool offers,
 		item_fn *fn, void *arg)
 {
@@ -57,7 +75,7 @@ static int list(const struct cfs_end *end, const struct cfs_surveys *surveys, bo
 		const struct cfs_site shard = cfs_site_of_shard(end->site.fs, id);
 
 		if (row->item.flags & CFS_SURVEY_UNREACHABLE) {
-			rc = -EHOSTDOWN;
+			rc = rc ?: -EHOSTDOWN;
 		} else if (!(asked >> id & 1)) {
 			asked |= UINT64_C(1) << id;
 			rc = list_shard(&shard, args, fn, arg) ?: rc;
@@ -65,6 +83,125 @@ static int list(const struct cfs_end *end, const struct cfs_surveys *surveys, bo
 	}
 	return rc;
 }
+
+static int compare(const void *first, const void *second)
+{
+	const struct cfs_offer *a = first, *b = second;
+	const uint64_t words[][2] = { { a->member, b->member },
+				      { a->dir, b->dir },
+				      { a->kind, b->kind },
+				      { a->key, b->key } };
+
+	for (size_t i = 0; i < CFS_ARRAY_SIZE(words); i++)
+		if (words[i][0] != words[i][1])
+			return words[i][0] < words[i][1] ? -1 : 1;
+	return 0;
+}
+
+static void convert(const struct offers *offers)
+{
+	cfs_words_convert(offers->of, offers->of, offers->n * sizeof(*offers->of));
+}
+
+static uint64_t hash(const struct offers *offers)
+{
+	convert(offers);
+	const uint64_t digest = XXH3_64bits(offers->of, offers->n * sizeof(*offers->of));
+
+	convert(offers);
+	return digest;
+}
+
+static int append(struct offers *offers, struct cfs_offer offer)
+{
+	if (offers->n == CFS_MIRROR_SETTINGS_MAX)
+		return -E2BIG;
+	offers->of[offers->n++] = offer;
+	return 0;
+}
+
+static void sort(const struct offers *offers)
+{
+	qsort(offers->of, offers->n, sizeof(*offers->of), compare);
+}
+
+static const struct cfs_offer *find(const struct offers *offers, const struct cfs_offer *offer)
+{
+	return bsearch(offer, offers->of, offers->n, sizeof(*offer), compare);
+}
+
+/* Fills x->stored and x->skipped. */
+static int list_stored(struct exchange *x, item_fn *fn)
+{
+	x->stored.n = x->skipped.n = 0;
+	const int rc = list(x->end, x->surveys, true, fn, x);
+
+	sort(&x->stored);
+	sort(&x->skipped);
+	return rc;
+}
+
+/* ---- storing ---- */
+
+static void store(struct exchange *x)
+{
+	struct batch *batch = &x->batch;
+	const struct cfs_site_request request = { .args.mirror.offer.mode = batch->mode,
+						  .name = batch->of,
+						  .name_len = batch->n * sizeof(batch->of[0]) };
+	struct cfs_site site = x->end->site;
+
+	if (batch->n && batch->of[0].member)
+		site.root = x->surveys ?
+				    cfs_survey_root_of(&x->surveys->of[x->end->own.mirror.side],
+						       batch->of[0].member) :
+				    0;
+	cfs_words_convert(batch->of, batch->of, request.name_len);
+	if (batch->n && site.root && x->end->tunnel.state == CFS_TUNNEL_OPEN)
+		cfs_site_control(&site, CFS_MIRROR_OFFER, request, nullptr);
+	batch->n = 0;
+}
+
+static void add(struct exchange *x, enum cfs_offer_mode mode, struct cfs_offer offer)
+{
+	struct batch *batch = &x->batch;
+
+	if (batch->n == CFS_OFFERS_AT_ONCE || batch->mode != mode ||
+	    batch->of[0].member != offer.member)
+		store(x);
+	batch->mode = mode;
+	batch->of[batch->n++] = offer;
+}
+
+static struct cfs_offer ended(struct cfs_offer offer)
+{
+	offer.value = (struct cfs_setting_value){};
+	return offer;
+}
+
+/* The pass may have added members that its survey lacks. */
+static int store_differences(struct exchange *x, enum cfs_offer_mode mode,
+			     const struct offers *wanted, bool is_complete)
+{
+	if (hash(wanted) == hash(&x->stored))
+		return 0;
+	if (x->surveys && cfs_survey_take(x->end, &x->surveys->flusher, CFS_FLUSH_NONE,
+					  &x->surveys->of[x->end->own.mirror.side]))
+		return -ECANCELED;
+	for (const struct cfs_offer *offer = wanted->of; offer < wanted->of + wanted->n; offer++) {
+		const struct cfs_offer *old = find(&x->stored, offer);
+
+		if (!old || memcmp(old, offer, sizeof(*old)) != 0)
+			add(x, mode, *offer);
+	}
+	for (size_t i = 0; is_complete && i < x->stored.n; i++)
+		if (!find(wanted, &x->stored.of[i]))
+			add(x, mode, ended(x->stored.of[i]));
+	store(x);
+	return 0;
+}
+
+/* ---- the primary ---- */
 
 static bool translate(const struct cfs_end *end, const struct cfs_idmap *map, uint64_t *id)
 {
@@ -96,163 +233,142 @@ static struct cfs_offer for_peer(const struct cfs_end *end, struct cfs_offer off
 	return offer;
 }
 
-static int collect(void *arg, const struct cfs_setting_item *item)
+static int note_primary_offer(void *arg, const struct cfs_setting_item *item)
 {
-	struct offers *offers = arg;
-	const struct cfs_end *end = offers->end;
+	const struct cfs_offer *offer = &item->offer;
+	const bool goes_back = item->is_own ?
+				       cfs_setting_satisfies(&item->adopted, &item->present) :
+				       !cfs_setting_satisfies(&item->adopted, &offer->value);
+	struct exchange *x = arg;
 
-	if (!item->offer.value.is_set)
+	if (offer->kind >= CFS_OFFER_OUTER_QUOTA)
 		return 0;
-	if (offers->n == CFS_MIRROR_SETTINGS_MAX)
-		return -E2BIG;
-	offers->of[offers->n++] = end->own.mirror.role == CFS_MIRROR_REPLICA ?
-					  item->offer :
-					  for_peer(end, item->offer);
-	return 0;
+	if (!goes_back)
+		return append(&x->stored, item->is_own ? ended(*offer) : *offer);
+	return append(&x->skipped, *offer) ?:
+		       offer->value.is_set ? append(&x->sent, for_peer(x->end, *offer)) :
+					     0;
 }
 
-static int compare(const void *first, const void *second)
+static int note_primary_value(void *arg, const struct cfs_setting_item *item)
 {
-	const struct cfs_offer *a = first, *b = second;
-	const uint64_t words[][2] = { { a->member, b->member },
-				      { a->dir, b->dir },
-				      { a->kind, b->kind },
-				      { a->key, b->key } };
+	struct exchange *x = arg;
+	const struct cfs_offer offer = for_peer(x->end, item->offer);
 
-	for (size_t i = 0; i < CFS_ARRAY_SIZE(words); i++)
-		if (words[i][0] != words[i][1])
-			return words[i][0] < words[i][1] ? -1 : 1;
-	return 0;
+	if (find(&x->skipped, &item->offer))
+		return 0;
+	return append(&x->sent, offer)			  ?:
+		       offer.kind < CFS_OFFER_OUTER_QUOTA ? append(&x->current, item->offer) :
+							    0;
 }
 
-static void convert(const struct offers *offers)
-{
-	cfs_words_convert(offers->of, offers->of, offers->n * sizeof(*offers->of));
-}
-
-static uint64_t hash(const struct offers *offers)
+static int send_offers(struct cfs_tunnel *tunnel, const struct offers *offers)
 {
 	convert(offers);
-	const uint64_t digest = XXH3_64bits(offers->of, offers->n * sizeof(*offers->of));
-
-	convert(offers);
-	return digest;
+	return offers->n ? cfs_tunnel_send(tunnel, CFS_TUNNEL_SETTINGS, offers->of,
+					   offers->n * sizeof(*offers->of)) :
+			   0;
 }
 
-/* ---- the primary ---- */
-
-static int announce(struct cfs_end *end, const struct offers *own, bool is_complete)
+static int announce(struct exchange *x, bool has_all_members)
 {
-	struct announcement head = { .n = own->n, .is_complete = is_complete };
+	struct cfs_tunnel *tunnel = &x->end->tunnel;
 	uint64_t theirs;
+	int rc = list_stored(x, note_primary_offer);
 
-	if (cfs_tunnel_receive_words(&end->tunnel, CFS_TUNNEL_SETTINGS, &theirs, sizeof(theirs)))
+	if (!rc || rc == -EHOSTDOWN)
+		rc = list(x->end, x->surveys, false, note_primary_value, x);
+	sort(&x->current);
+	sort(&x->sent);
+	struct announcement head = { .n = x->sent.n, .is_complete = !rc && has_all_members };
+	const uint64_t ours = hash(&x->sent);
+
+	if (cfs_tunnel_receive_words(tunnel, CFS_TUNNEL_SETTINGS, &theirs, sizeof(theirs)))
 		return -ECANCELED;
-	head.differs = hash(own) != theirs;
-	if (cfs_tunnel_send_words(&end->tunnel, CFS_TUNNEL_SETTINGS, &head, sizeof(head)))
+	head.differs = ours != theirs;
+	if (cfs_tunnel_send_words(tunnel, CFS_TUNNEL_SETTINGS, &head, sizeof(head)))
 		return -ECANCELED;
-	convert(own);
-	return head.differs && own->n ? cfs_tunnel_send(&end->tunnel, CFS_TUNNEL_SETTINGS, own->of,
-							own->n * sizeof(*own->of)) :
-					0;
+	if (head.differs &&
+	    (send_offers(tunnel, &x->sent) ||
+	     cfs_tunnel_receive_words(tunnel, CFS_TUNNEL_SETTINGS, &theirs, sizeof(theirs))))
+		return -ECANCELED;
+	return ours == theirs && head.is_complete ?
+		       store_differences(x, CFS_OFFERS_SENT, &x->current, true) :
+		       0;
 }
 
 /* ---- the replica ---- */
 
-/* The changed offers of one member that are yet to be stored. */
-struct batch {
-	const struct cfs_end *end;
-	const struct cfs_tree_survey *survey; /* or NULL */
-	struct cfs_offer of[CFS_OFFERS_AT_ONCE];
-	size_t n;
-};
-
-static void store(struct batch *batch)
+static int note_replica_offer(void *arg, const struct cfs_setting_item *item)
 {
-	const struct cfs_site_request request = { .name = batch->of,
-						  .name_len = batch->n * sizeof(batch->of[0]) };
-	struct cfs_site site = batch->end->site;
+	const bool is_known = item->is_own ? cfs_setting_satisfies(&item->adopted, &item->present) :
+					     cfs_setting_follows(item);
+	struct exchange *x = arg;
+	const int rc = is_known ? append(&x->skipped, item->offer) : 0;
 
-	if (batch->n && batch->of[0].member)
-		site.root =
-			batch->survey ? cfs_survey_root_of(batch->survey, batch->of[0].member) : 0;
-	cfs_words_convert(batch->of, batch->of, request.name_len);
-	if (batch->n && site.root && batch->end->tunnel.state == CFS_TUNNEL_OPEN)
-		cfs_site_control(&site, CFS_MIRROR_OFFER, request, nullptr);
-	batch->n = 0;
+	if (item->is_own && !item->present.is_set)
+		add(x, CFS_OFFERS_OWN, ended(item->offer));
+	return rc ?: item->offer.value.is_set ? append(&x->stored, item->offer) : 0;
 }
 
-static void add(struct batch *batch, const struct cfs_offer *offer)
+static int note_replica_value(void *arg, const struct cfs_setting_item *item)
 {
-	if (batch->n == CFS_OFFERS_AT_ONCE || (batch->n && batch->of[0].member != offer->member))
-		store(batch);
-	batch->of[batch->n++] = *offer;
+	struct exchange *x = arg;
+
+	if (item->offer.kind < CFS_OFFER_OUTER_QUOTA && !find(&x->skipped, &item->offer))
+		add(x, CFS_OFFERS_OWN, item->offer);
+	return 0;
 }
 
-static void store_differences(struct batch *batch, const struct offers *stored,
-			      const struct offers *sent, bool is_complete)
+static int send_hash(struct exchange *x)
 {
-	for (const struct cfs_offer *offer = sent->of; offer < sent->of + sent->n; offer++) {
-		const struct cfs_offer *old =
-			bsearch(offer, stored->of, stored->n, sizeof(*offer), compare);
+	const uint64_t digest = hash(&x->stored);
 
-		if (!old || memcmp(old, offer, sizeof(*old)) != 0)
-			add(batch, offer);
-	}
-	for (size_t i = 0; is_complete && i < stored->n; i++) {
-		struct cfs_offer ended = stored->of[i];
-
-		ended.value = (struct cfs_setting_value){};
-		if (!bsearch(&ended, sent->of, sent->n, sizeof(ended), compare))
-			add(batch, &ended);
-	}
-	store(batch);
+	return cfs_tunnel_send_words(&x->end->tunnel, CFS_TUNNEL_SETTINGS, &digest, sizeof(digest));
 }
 
-/* The pass has made replicas that its survey lacks. */
-static int receive(struct cfs_end *end, struct cfs_surveys *surveys, const struct offers *stored,
-		   struct offers *sent)
+static int receive(struct exchange *x)
 {
-	struct cfs_tree_survey *survey = surveys ? &surveys->of[end->own.mirror.side] : nullptr;
+	struct cfs_tunnel *tunnel = &x->end->tunnel;
 	struct announcement head;
 
-	if (cfs_tunnel_send_words(&end->tunnel, CFS_TUNNEL_SETTINGS, &(uint64_t){ hash(stored) },
-				  sizeof(uint64_t)) ||
-	    cfs_tunnel_receive_words(&end->tunnel, CFS_TUNNEL_SETTINGS, &head, sizeof(head)))
+	if (!list_stored(x, note_replica_offer) && x->end->own.mirror.side)
+		list(x->end, x->surveys, false, note_replica_value, x);
+	store(x);
+	if (send_hash(x) ||
+	    cfs_tunnel_receive_words(tunnel, CFS_TUNNEL_SETTINGS, &head, sizeof(head)))
 		return -ECANCELED;
 	if (!head.differs)
 		return 0;
-	const size_t size = head.n * sizeof(*sent->of);
+	const size_t size = head.n * sizeof(*x->sent.of);
 
 	if (head.n > CFS_MIRROR_SETTINGS_MAX ||
 	    (size &&
-	     cfs_tunnel_receive(&end->tunnel, CFS_TUNNEL_SETTINGS, sent->of, size) != (int)size))
-		return cfs_tunnel_reject(&end->tunnel, "list of settings");
-	sent->n = head.n;
-	convert(sent);
-	if (survey && cfs_survey_take(end, &surveys->flusher, CFS_FLUSH_NONE, survey))
+	     cfs_tunnel_receive(tunnel, CFS_TUNNEL_SETTINGS, x->sent.of, size) != (int)size))
+		return cfs_tunnel_reject(tunnel, "list of settings");
+	x->sent.n = head.n;
+	convert(&x->sent);
+	if (store_differences(x, CFS_OFFERS_RECEIVED, &x->sent, head.is_complete != 0))
 		return -ECANCELED;
-	store_differences(&(struct batch){ .end = end, .survey = survey }, stored, sent,
-			  head.is_complete != 0);
-	return 0;
+	list_stored(x, note_replica_offer);
+	return send_hash(x);
 }
 
 int cfs_settings_exchange(struct cfs_end *end, struct cfs_surveys *surveys, bool has_all_members)
 {
-	const bool is_replica = end->own.mirror.role == CFS_MIRROR_REPLICA;
 	/* Only the part that is used gets pages. */
-	struct cfs_offer *memory = malloc(sizeof(*memory) * 2 * CFS_MIRROR_SETTINGS_MAX);
-	struct offers own = { .of = memory, .end = end };
+	struct cfs_offer(*memory)[CFS_MIRROR_SETTINGS_MAX] = malloc(LISTS * sizeof(*memory));
 
 	if (!memory)
 		return cfs_end_check(end, -ENOMEM, "list the settings");
-	const bool is_complete = !list(end, surveys, is_replica, collect, &own);
-
-	qsort(own.of, own.n, sizeof(*own.of), compare);
-	const int rc = is_replica ?
-			       receive(end, surveys, &own,
-				       &(struct offers){ .of = memory + CFS_MIRROR_SETTINGS_MAX }) :
-			       announce(end, &own, is_complete && has_all_members);
+	struct exchange x = { .end = end,
+			      .surveys = surveys,
+			      .stored.of = memory[0],
+			      .skipped.of = memory[1],
+			      .current.of = memory[2],
+			      .sent.of = memory[3] };
+	const int rc = end->own.mirror.role == CFS_MIRROR_REPLICA ? receive(&x) :
+								    announce(&x, has_all_members);
 
 	free(memory);
 	return rc;
@@ -262,17 +378,23 @@ int cfs_settings_exchange(struct cfs_end *end, struct cfs_surveys *surveys, bool
 
 static int lift(void *arg, const struct cfs_setting_item *item)
 {
+	const struct cfs_site_request lifted = {
+		.args.mirror.adopted.place = { .ino = item->ino, .kind = item->offer.kind }
+	};
 	struct cfs_end *end = arg;
-	const struct cfs_site dir = { .fs = end->site.fs, .root = item->ino };
+	struct claudefs *fs = end->site.fs;
 	union cfs_volume_args args;
 
-	if (!cfs_offer_limits_rounds(item->offer.kind) || !item->adopted.is_set ||
-	    !cfs_setting_follows(item) || (!item->present.first && !item->present.second))
+	if (!cfs_offer_limits_rounds(item->offer.kind) || !cfs_setting_follows(item) ||
+	    (!item->adopted.first && !item->adopted.second))
 		return 0;
 	const enum cfs_volume_action action =
 		cfs_offer_request(&(struct cfs_offer){ .kind = item->offer.kind }, &args);
 
-	end->has_lifted &= !cfs_site_set(&dir, action, args);
+	if (cfs_site_set(&(struct cfs_site){ .fs = fs, .root = item->ino }, action, args) ||
+	    cfs_site_control(&(struct cfs_site){ .fs = fs, .root = item->root }, CFS_MIRROR_ADOPTED,
+			     lifted, nullptr))
+		end->has_lifted = false;
 	return end->tunnel.state == CFS_TUNNEL_OPEN ? 0 : -ECANCELED;
 }
 

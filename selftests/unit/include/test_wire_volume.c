@@ -104,6 +104,8 @@ static void test_requests(void **state)
 	REQUEST(CFS_QUERY_MIRROR_RANGES, .mirror_ranges = { .base_serial = 1 });
 	REQUEST(CFS_QUERY_MIRROR_INEXACT, .list = { .cursor = 1 });
 	REQUEST(CFS_QUERY_MIRROR_MEMBERS, .mirror_members = { .tree = 1, .cursor = 2 });
+	REQUEST(CFS_QUERY_MIRROR_SETTINGS,
+		.mirror_settings = { .tree = 1, .offers = 2, .from = { 3, 4, 5, 6 } });
 	REQUEST(CFS_QUERY_ROLLBACK, .rollback_job = { .id = 1, .miss = 2 });
 	REQUEST(CFS_CONTROL_VOLUME, 0);
 	REQUEST(CFS_CONTROL_LIMIT_DIR, .limit = { .owner = 1, .bytes = 2, .inodes = 3 });
@@ -155,6 +157,10 @@ static void test_mirror_verbs(void **state)
 	VERB(CFS_MIRROR_PASSED, .passed = { .pass_ns = 1, .cycle_ns = 2, .flags = 3 });
 	VERB(CFS_MIRROR_JOIN, .join = { .tree = 1, .id = 2, .side = 3, .flags = 4 });
 	VERB(CFS_MIRROR_FLUSH, .flush = { .tree = 1, .lossless = 2 });
+	VERB(CFS_MIRROR_DISCARD, .discard = { .orphaned = 1 });
+	VERB(CFS_MIRROR_AGE, .age = { .all = 1 });
+	VERB(CFS_MIRROR_OFFER, .offer = { .mode = 1 });
+	VERB(CFS_MIRROR_ADOPTED, .adopted = { .place = { 1, 2, 3, 4 }, .declined = 5 });
 }
 
 static void test_results(void **state)

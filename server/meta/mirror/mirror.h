@@ -65,8 +65,9 @@ static_assert(sizeof(struct cfs_mirror_previous) == 32);
 
 struct cfs_stored_offer {
 	struct cfs_setting_value offered, adopted;
+	uint64_t is_own;
 };
-static_assert(sizeof(struct cfs_stored_offer) == 48);
+static_assert(sizeof(struct cfs_stored_offer) == 56);
 
 struct cfs_origin {
 	uint64_t end; /* `self` of the one that received the inode; other ends ignore the record */

@@ -355,7 +355,7 @@ int cfs_ms_mirror_discard(struct cfs_mirror_call *c)
 	c->end.extra.kept = (struct cfs_mirror_point){ 0 };
 	if (!rc)
 		rc = cfs_ms_point_drop(c, &m->base);
-	if (!rc)
+	if (!rc && !orphaned) /* whose root may stay, and is really empty */
 		rc = cfs_ms_discarded_put(c->t, c->end.root);
 	c->root->flags &= ~CFS_IF_IMMUTABLE;
 	return rc ? rc : cfs_ms_inode_put(c->t, c->root);

@@ -203,24 +203,46 @@ int cfs_ms_offers_drop(struct cfs_tx *t, uint64_t root, uint64_t dir)
 	return cfs_ms_optional(rc);
 }
 
-/* Either value may be NULL, which leaves it unchanged. */
-static int update_offer(struct cfs_tx *t, const struct cfs_setting_place *at,
-			const struct cfs_setting_value *offered,
-			const struct cfs_setting_value *adopted)
+/* Zeros if there is none. */
+static int offer_get(struct cfs_tx *t, const struct cfs_setting_place *at,
+		     struct cfs_stored_offer *ret)
 {
-	struct cfs_stored_offer stored;
 	struct cfs_key k;
 
 	offer_key(&k, at);
-	const int rc = cfs_ms_optional(cfs_ms_words_at(t, &k, &stored, sizeof(stored), nullptr));
+	return cfs_ms_optional(cfs_ms_words_at(t, &k, ret, sizeof(*ret), nullptr));
+}
 
-	if (rc)
-		return rc;
-	stored.offered = offered ? *offered : stored.offered;
-	stored.adopted = adopted ? *adopted : stored.adopted;
-	return stored.offered.is_set || stored.adopted.is_set ?
-		       cfs_ms_words_put(t, &k, &stored, sizeof(stored), nullptr) :
+static int offer_put(struct cfs_tx *t, const struct cfs_setting_place *at,
+		     const struct cfs_stored_offer *stored)
+{
+	struct cfs_key k;
+
+	offer_key(&k, at);
+	return stored->offered.is_set || stored->adopted.is_set ?
+		       cfs_ms_words_put(t, &k, stored, sizeof(*stored), nullptr) :
 		       cfs_ms_clear_key(t, &k);
+}
+
+/* A promotion may have adopted a value since the agent took it for the site's own. */
+static int take_offer(struct cfs_mirror_call *c, uint64_t dir, const struct cfs_offer *offer)
+{
+	const struct cfs_setting_place at = { c->end.root, dir, offer->kind, offer->key };
+	const uint64_t mode = c->call->args.mirror.offer.mode;
+	struct cfs_stored_offer stored;
+	const int rc = offer_get(c->t, &at, &stored);
+
+	if (mode == CFS_OFFERS_RECEIVED) {
+		stored.offered = offer->value;
+	} else if (mode == CFS_OFFERS_SENT) {
+		stored = (struct cfs_stored_offer){ .offered = offer->value,
+						    .adopted = offer->value };
+	} else if (c->end.m.role == CFS_MIRROR_REPLICA &&
+		   memcmp(&stored.adopted, &offer->value, sizeof(offer->value)) != 0) {
+		stored.adopted = offer->value;
+		stored.is_own = offer->value.is_set;
+	}
+	return rc ?: offer_put(c->t, &at, &stored);
 }
 
 /* The agent offers a setting again until its directory has arrived. */
@@ -235,10 +257,7 @@ int cfs_ms_mirror_offer(struct cfs_mirror_call *c)
 		cfs_words_convert(&offer, c->call->name + at, sizeof(offer));
 		rc = cfs_ms_id_resolve(c->t, &c->end, offer.dir, &dir);
 		if (!rc && S_ISDIR(dir.mode) && offer.kind < CFS_OFFER_KINDS)
-			rc = update_offer(c->t,
-					  &(struct cfs_setting_place){ c->end.root, dir.ino,
-								       offer.kind, offer.key },
-					  &offer.value, nullptr);
+			rc = take_offer(c, dir.ino, &offer);
 		rc = cfs_ms_optional(rc);
 	}
 	return rc;
@@ -246,16 +265,23 @@ int cfs_ms_mirror_offer(struct cfs_mirror_call *c)
 
 int cfs_ms_mirror_adopted(struct cfs_mirror_call *c)
 {
-	struct cfs_setting_place at = c->call->args.mirror.adopted.place;
-	struct cfs_setting_value present;
+	const struct cfs_mirror_adopted_args *args = &c->call->args.mirror.adopted;
+	struct cfs_setting_place at = args->place;
+	struct cfs_stored_offer stored;
 	struct cfs_inode dir;
 	struct owner o;
-	const int rc = cfs_ms_live_dir(c->t, at.ino, &dir) ?: load_owner(c->t, at.ino, &o);
 
-	if (rc || o.end.root != c->end.root)
-		return rc ?: ENOENT;
 	at.root = c->end.root;
-	return present_value(c->t, &o, &at, &present) ?: update_offer(c->t, &at, nullptr, &present);
+	int rc = cfs_ms_live_dir(c->t, at.ino, &dir)  ?:
+			 load_owner(c->t, at.ino, &o) ?:
+							offer_get(c->t, &at, &stored);
+
+	if (rc || o.end.root != at.root)
+		return rc ?: ENOENT;
+	stored = (struct cfs_stored_offer){ .offered = stored.offered, .adopted = stored.offered };
+	if (!args->declined)
+		rc = present_value(c->t, &o, &at, &stored.adopted);
+	return rc ?: offer_put(c->t, &at, &stored);
 }
 
 /* ---- listing ---- */
@@ -302,6 +328,7 @@ static int offer_step(struct listing *l)
 	if (!rc && l->is_listed) {
 		item->offer.value = stored.offered;
 		item->adopted = stored.adopted;
+		item->is_own = stored.is_own;
 		rc = present_value(l->t, &l->owner, at, &item->present) ?: add_item(l);
 	}
 	at->kind += !++at->key;

@@ -17,11 +17,17 @@ json_t *mirror_describe_with_flaws(struct end *end);
 int mirror_promote(const struct args *args);
 
 /* adopt.c */
+enum adoption_scope {
+	ADOPT_ALL,
+	ADOPT_TRASH, /* without messages */
+	ADOPT_LIFTED, /* the quotas that a former primary has had */
+};
+
 struct adoption {
-	bool only_trash; /* and without messages */
+	enum adoption_scope scope;
 	uint64_t adopted;
 	bool has_failed;
-	json_t *omitted; /* the settings that it has warned about */
+	json_t *omitted; /* the settings that it has warned about; may be NULL */
 };
 /* A tree_member_fn for any end, with a struct adoption. Returns an errno. */
 int mirror_adopt(void *adoption, struct end *end);

@@ -69,58 +69,76 @@ static int locate(const struct end *end, const struct cfs_setting_item *item,
 	return err;
 }
 
+static int record(const struct end *end, const struct cfs_setting_item *item, bool declined)
+{
+	const struct volume_request request = {
+		.action = CFS_CONTROL_MIRROR,
+		.args.mirror.verb = CFS_MIRROR_ADOPTED,
+		.args.mirror.adopted = { .place = { .ino = item->ino,
+						    .kind = item->offer.kind,
+						    .key = item->offer.key },
+					 .declined = declined },
+	};
+
+	return volume_control(end->dir, &request, nullptr);
+}
+
 static int apply(const struct end *end, const char *below, const struct cfs_setting_item *item)
 {
-	const struct volume_request adopted = {
-		.action = CFS_CONTROL_MIRROR,
-		.args.mirror = { .verb = CFS_MIRROR_ADOPTED,
-				 .adopted.place = { .ino = item->ino,
-						    .kind = item->offer.kind,
-						    .key = item->offer.key } },
-	};
 	struct volume_request request = {};
 	VOLUME_FD dir = move_open_below(end->dir, below);
 
 	request.action = cfs_offer_request(&item->offer, &request.args);
-	if (dir < 0)
-		return errno;
-	return volume_control(dir, &request, nullptr) ?:
-							volume_control(end->dir, &adopted, nullptr);
+	return dir < 0 ? errno : volume_control(dir, &request, nullptr) ?: record(end, item, false);
 }
 
-static bool is_in_effect(const struct cfs_setting_item *item)
+static bool is_in_scope(enum adoption_scope scope, const struct cfs_setting_item *item)
 {
-	const struct cfs_setting_value *offered = &item->offer.value, *present = &item->present;
+	switch (scope) {
+	case ADOPT_TRASH:
+		return item->offer.kind == CFS_OFFER_TRASH && cfs_setting_follows(item);
+	case ADOPT_LIFTED:
+		return cfs_offer_limits_rounds(item->offer.kind) && item->adopted.is_set &&
+		       cfs_setting_follows(item);
+	case ADOPT_ALL:
+		break;
+	}
+	return item->offer.kind < CFS_OFFER_KINDS;
+}
 
-	return offered->first == present->first && offered->second == present->second &&
-	       (present->is_set || !offered->is_set);
+/* Unless the value is the site's own, it is the mirror's from now on. */
+static int decline(struct adoption *adoption, const struct end *end, const char *path,
+		   const struct cfs_setting_item *item)
+{
+	const struct cfs_offer *offer = &item->offer;
+	const bool can_travel = offer->kind < CFS_OFFER_OUTER_QUOTA;
+
+	if (offer->value.is_set && !cfs_setting_satisfies(&item->present, &offer->value))
+		leave_out(adoption, path, offer,
+			  can_travel ? "this site has its own" :
+				       "it cannot travel, so set it here");
+	if (!can_travel || item->is_own || cfs_setting_satisfies(&item->adopted, &offer->value))
+		return 0;
+	return record(end, item, true);
 }
 
 static void adopt_item(struct adoption *adoption, const struct end *end,
 		       const struct cfs_setting_item *item)
 {
 	const struct cfs_offer *offer = &item->offer;
-	const bool follows = cfs_setting_follows(item);
+	const bool applies = offer->kind < CFS_OFFER_OUTER_QUOTA && cfs_setting_follows(item) &&
+			     !cfs_setting_satisfies(&item->present, &offer->value);
 	char below[CFS_ROW_PATH_MAX + 1];
 
-	if (offer->kind >= CFS_OFFER_KINDS || is_in_effect(item) ||
-	    (!follows && !offer->value.is_set) ||
-	    (adoption->only_trash && (!follows || offer->kind != CFS_OFFER_TRASH)))
+	if (!is_in_scope(adoption->scope, item) || (!applies && adoption->scope != ADOPT_ALL))
 		return;
 	int err = locate(end, item, below);
 	REPORT_TEXT *path = report_join(end->path, below, "");
 
-	if (offer->kind >= CFS_OFFER_OUTER_QUOTA) {
-		leave_out(adoption, path, offer, "it cannot travel, so set it here");
-		return;
-	}
-	if (!follows) {
-		leave_out(adoption, path, offer, "this site has its own");
-		return;
-	}
-	err = err ?: apply(end, below, item);
-	adoption->adopted += !err;
-	if (!err || err == ENOENT || adoption->only_trash)
+	if (!err)
+		err = applies ? apply(end, below, item) : decline(adoption, end, path, item);
+	adoption->adopted += applies && !err;
+	if (!err || err == ENOENT || adoption->scope == ADOPT_TRASH)
 		return;
 	leave_out(adoption, path, offer,
 		  err == EALREADY ? "a directory above it is packed" : args_explain(err));

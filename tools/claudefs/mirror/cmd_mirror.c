@@ -113,14 +113,22 @@ struct removal {
 	uint64_t members;
 };
 
+static int release(struct end *end)
+{
+	const int err = end->state.role == CFS_MIRROR_REPLICA ?
+				mirror_adopt(&(struct adoption){ .scope = ADOPT_LIFTED }, end) :
+				0;
+
+	return err ?: end_undo(end, CFS_MIRROR_REMOVE);
+}
+
 static int remove_member(void *arg, struct end *member)
 {
 	struct removal *removal = arg;
 
 	removal->members++;
-	return member->state.role == CFS_MIRROR_REPLICA && !removal->force ?
-		       EROFS :
-		       end_undo(member, CFS_MIRROR_REMOVE);
+	return member->state.role == CFS_MIRROR_REPLICA && !removal->force ? EROFS :
+									     release(member);
 }
 
 /* A top goes first, which stops its agents. Repeating the command finds the members that are left. */
@@ -136,7 +144,7 @@ static int remove_end(const struct args *args)
 			"a removed replica can never rejoin its mirror: use promote to fail over, or --force");
 	removal.force |= !err;
 	if (!err)
-		err = end_undo(&end, CFS_MIRROR_REMOVE);
+		err = release(&end);
 	if ((err == ENOKEY || (!err && end_is_top(&end))) &&
 	    tree_each_member(&end, remove_member, &removal))
 		return CMD_FAIL;

@@ -10,7 +10,7 @@ struct promotion {
 	struct adoption adoption;
 	const struct end *listed; /* whose snapshots are being listed */
 	json_t *snapshots; /* the previous points, which now have names */
-	json_t *removed; /* the paths of the members that the other site had removed */
+	json_t *empty; /* the paths of the members that have no complete round, or were removed */
 };
 
 static int note_previous(void *arg, const struct volume_row *row)
@@ -46,14 +46,29 @@ static int force_member(void *arg, struct end *member)
 	const bool was_replica = member->state.role == CFS_MIRROR_REPLICA;
 	const int err = end_undo(member, CFS_MIRROR_FORCE);
 
-	if (err == ENODATA) {
-		args_fail(member->path,
-			  "warning: it has no complete round, and stays an empty replica");
-		return 0;
+	if (err && err != ENODATA)
+		return err;
+	if (was_replica && !member->state.base.serial)
+		json_array_append_new(p->empty, json_string_nocheck(member->path));
+	return list_previous(p, member);
+}
+
+/* It stays if it has snapshots. A replica leaves no record, so the other site keeps its volume. */
+static void remove_empty(const char *path)
+{
+	MIRROR_END(member);
+
+	if (end_open(&member, path))
+		return;
+	if (member.state.role != CFS_MIRROR_REPLICA) {
+		rmdir(path);
+		return;
 	}
-	if (!err && was_replica && !member->state.base.serial)
-		json_array_append_new(p->removed, json_string_nocheck(member->path));
-	return err ?: list_previous(p, member);
+	const bool stays = end_undo(&member, CFS_MIRROR_DISCARD) ||
+			   end_undo(&member, CFS_MIRROR_REVERT) || rmdir(path);
+
+	args_fail(path, "warning: it has no complete round, %s",
+		  stays ? "and stays an empty replica" : "so only the other site has it");
 }
 
 /* A top goes first, so that its agents leave the members alone. */
@@ -66,9 +81,8 @@ static int force(struct promotion *p, struct end *end)
 	const int code =
 		end_fail(end, list_previous(p, end)) | tree_each_member(end, force_member, p);
 
-	/* They are empty, and stay only if they have snapshots. */
-	for (size_t i = json_array_size(p->removed); i; i--)
-		rmdir(json_string_value(json_array_get(p->removed, i - 1)));
+	for (size_t i = json_array_size(p->empty); i; i--)
+		remove_empty(json_string_value(json_array_get(p->empty, i - 1)));
 	return code ? args_fail(end->path,
 				"some volumes are not promoted yet: repeat the command") :
 		      CMD_OK;
@@ -76,7 +90,7 @@ static int force(struct promotion *p, struct end *end)
 
 static int adopt_all(struct promotion *p, struct end *end)
 {
-	p->adoption.only_trash = false;
+	p->adoption.scope = ADOPT_ALL;
 	const int code = end_fail(end, mirror_adopt(&p->adoption, end)) |
 			 (end_is_top(end) ? tree_each_member(end, mirror_adopt, &p->adoption) : 0);
 
@@ -93,7 +107,7 @@ static int run(struct promotion *p, struct end *end)
 	const bool only_adopts = end->state.role == CFS_MIRROR_PRIMARY && !end_is_top(end);
 	int code = CMD_OK;
 
-	p->adoption.only_trash = true;
+	p->adoption.scope = ADOPT_TRASH;
 	if (was_replica)
 		mirror_adopt(&p->adoption, end);
 	if (!only_adopts)
@@ -117,12 +131,11 @@ static int run(struct promotion *p, struct end *end)
 
 int mirror_promote(const struct args *args)
 {
-	json_auto_t *snapshots = report_need(json_array()), *removed = report_need(json_array());
+	json_auto_t *snapshots = report_need(json_array()), *empty = report_need(json_array());
 	json_auto_t *omitted = report_need(json_array());
-	struct promotion p = { .args = args,
-			       .adoption.omitted = omitted,
-			       .snapshots = snapshots,
-			       .removed = removed };
+	struct promotion p = {
+		.args = args, .adoption.omitted = omitted, .snapshots = snapshots, .empty = empty
+	};
 	MIRROR_END(end);
 	const int err = end_open_whole(&end, args->path);
 

@@ -16,6 +16,7 @@
 	}
 #define RECEIVING(serial_) .work = CFS_MIRROR_RECEIVING, .next.serial = (serial_)
 #define ORDER(name) .orders = CFS_ORDER_##name
+#define LEVEL_6(rounds_) .agent = CFS_AGENT_LEVEL_6, .rounds = (rounds_)
 #define MOVED .orders = (CFS_ORDER_MEMBER | CFS_ORDER_MOVED)
 
 static const struct row {
@@ -51,6 +52,12 @@ static const struct row {
 	{ END(REPLICA, 0, ORDER(MEMBER)), END(PRIMARY, 0, MOVED), CFS_STEP_RECEIVE, 0 },
 	{ END(REPLICA, 1, ORDER(MEMBER)), END(PRIMARY, 0, ORDER(MEMBER)), CFS_STEP_CONFLICT, 0 },
 	{ END(REPLICA, 1), END(PRIMARY, 0, MOVED), CFS_STEP_CONFLICT, 0 },
+	{ END(REPLICA, 1, LEVEL_6(1)), END(PRIMARY, 3, LEVEL_6(3)), CFS_STEP_YIELD, 0 },
+	{ END(REPLICA, 1, LEVEL_6(4)), END(PRIMARY, 3, LEVEL_6(3)), CFS_STEP_CONFLICT, 0 },
+	{ END(REPLICA, 4, LEVEL_6(1)), END(PRIMARY, 3, LEVEL_6(3)), CFS_STEP_CONFLICT, 0 },
+	{ END(REPLICA, 1, LEVEL_6(1), .term = 1), END(PRIMARY, 3, LEVEL_6(3)), CFS_STEP_CONFLICT,
+	  0 },
+	{ END(REPLICA, 1, LEVEL_6(1)), END(PRIMARY, 3, .rounds = 3), CFS_STEP_CONFLICT, 0 },
 };
 
 static void test_table(void **state)

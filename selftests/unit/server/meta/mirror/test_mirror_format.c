@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* lane: gate */
-/* test_mirror_format.c - golden vectors of the keys that state version 13 adds to mirror.h. */
+/* test_mirror_format.c - golden vectors of the keys that state versions 13 and 14 add to mirror.h. */
 #include "selftests/unit/server/meta/mirror/mirror_test.h"
 #include "server/meta/mirror/mirror_i.h"
 
@@ -111,11 +111,43 @@ static void an_inexact_file(UNUSED void **state)
 	/* clang-format on */
 }
 
+static void previous_points(UNUSED void **state)
+{
+	const struct cfs_meta_end end = { .root = 0xf1, .previous = { 1, 2, 3, 4 } };
+
+	s.m->st.level = CFS_LEVEL_6;
+	assert_int_equal(cfs_ms_end_put(t, &end), 0);
+	/* clang-format off */
+	expect(CFS_KEY_MIRROR_PREVIOUS, "98" BE(f1) "=" LE(01) LE(02) LE(03) LE(04) ";");
+	/* clang-format on */
+}
+
+static void an_offer(UNUSED void **state)
+{
+	struct cfs_offer offer = {
+		.dir = CFS_MIRROR_ROOT_ID, .kind = CFS_OFFER_USER, .key = 5, .value = { 1, 2, 3 }
+	};
+	struct cfs_volume_call call = { .name = (const char *)&offer, .name_len = sizeof(offer) };
+	struct cfs_mirror_call c = { .t = t, .call = &call, .end.root = CFS_INO_ROOT };
+
+	c.end.m.role = CFS_MIRROR_REPLICA;
+	assert_int_equal(cfs_ms_mirror_offer(&c), 0);
+	call.args.mirror.offer.mode = CFS_OFFERS_OWN;
+	offer.value = (struct cfs_setting_value){ 1, 6, 7 };
+	assert_int_equal(cfs_ms_mirror_offer(&c), 0);
+	/* clang-format off */
+	expect(CFS_KEY_MIRROR_OFFER, "99" BE(01) BE(01) BE(04) BE(05) "="
+	       LE(01) LE(02) LE(03) LE(01) LE(06) LE(07) LE(01) ";");
+	/* clang-format on */
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(a_member, setup, teardown),
 		cmocka_unit_test_setup_teardown(an_inexact_file, setup, teardown),
+		cmocka_unit_test_setup_teardown(previous_points, setup, teardown),
+		cmocka_unit_test_setup_teardown(an_offer, setup, teardown),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,45 @@
+#!/bin/bash
+# A restored replica catches up with its primary, and a restarted site is not healthy before it has
+# reached its peer.
+# lane: long
+# parallel: yes
+# timeout: 900
+. "$T_TOP/selftests/lib/tap.sh"
+. "$T_TOP/selftests/mirror/lib.sh"
+
+tree_begin
+add_home ann 0
+try "a tree is mirrored" mirror_pair home --interval 1d
+try "and a volume" mirror_pair plain --interval 1d
+for day in monday tuesday wednesday; do
+	echo $day | tee a/{plain,home,home/ann}/work >/dev/null
+	for dir in plain home; do expect_sync a/$dir b/$dir "$dir has the work of $day"; done
+	[ $day != monday ] || site_in b claudefs meta backup image "$CLUSTER_ADDR" >/dev/null
+done
+
+cluster_umount b
+site_stop agent-b
+site_stop server-b
+for image in image image.shard1; do
+	try "the second site is restored from $image" \
+		site_in b claudefs meta restore --config site-b/claudefsd.conf --yes $image
+done
+site_server b
+site_mount b
+site_agent b
+for dir in plain home; do
+	try "$dir is resumed" wait_for 30 claudefs mirror resume --force b/$dir
+	expect_recovery a/$dir b/$dir "and catches up"
+done
+is "$(claudefs snapshot ls --json b | json "j['snapshots']")" "[]" "without leaving a snapshot"
+
+cluster_umount a
+site_kill agent-a
+site_kill server-a
+site_server a
+like "$(site_in a claudefs health "$CLUSTER_ADDR" || true)" "mirror /home: it has not compared itself" \
+	"a site that has just returned is degraded"
+site_mount a
+site_agent a
+try "until it has reached its peer" wait_for 120 site_in a claudefs health "$CLUSTER_ADDR"
+mirror_end
