@@ -306,10 +306,16 @@ enum cfs_mirror_verb {
 	/* The name has cfs_offer, as words. Each replaces that of its directory, if that exists. */
 	CFS_MIRROR_OFFER,
 	CFS_MIRROR_ADOPTED, /* records that the present value of a setting is an adopted one */
+	/*
+	 * After ENOTEMPTY from a page: moves one snapshot of that directory to the replica's root.
+	 * ENOENT: it has none. EMLINK: the root has too many.
+	 */
+	CFS_MIRROR_RESCUE,
 	CFS_MIRROR_VERBS,
 };
 
 #define CFS_MIRROR_KEPT_PREFIX "before-damage-" /* of that name */
+#define CFS_MIRROR_RESCUED_INFIX "@" /* between the names of a directory and of its snapshot */
 
 enum cfs_undo_progress { CFS_UNDO_DONE, CFS_UNDO_MORE, CFS_UNDO_LAST };
 

@@ -90,14 +90,17 @@ static inline bool cfs_offer_limits_rounds(uint64_t kind)
 	return kind == CFS_OFFER_BYTES || kind == CFS_OFFER_INODES || kind == CFS_OFFER_DEFAULT;
 }
 
+/* A move copies such a limit, but not its offer. */
+static inline bool cfs_setting_is_lifted(uint64_t kind, const struct cfs_setting_value *value)
+{
+	return cfs_offer_limits_rounds(kind) && !value->first && !value->second;
+}
+
 /* Whether this site has left the setting to the mirror. */
 static inline bool cfs_setting_follows(const struct cfs_setting_item *item)
 {
-	const bool is_lifted = cfs_offer_limits_rounds(item->offer.kind) && item->adopted.is_set &&
-			       !item->present.first && !item->present.second;
-
-	return !item->is_own &&
-	       (is_lifted || cfs_setting_satisfies(&item->adopted, &item->present));
+	return !item->is_own && (cfs_setting_is_lifted(item->offer.kind, &item->present) ||
+				 cfs_setting_satisfies(&item->adopted, &item->present));
 }
 
 /* The request that gives a directory the value of @offer, or 0 if there is none. */

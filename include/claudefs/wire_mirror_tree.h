@@ -11,10 +11,9 @@
  * too, and they are members of the same tree.
  *
  * From format level 6 on, a COMMIT with `keeps_previous` keeps the former base as a *previous* point,
- * if its round is the first since CFS_MIRROR_AGE to delete something. The second AGE deletes that
- * point, and CFS_MIRROR_FORCE names it. A DISCARD with `orphaned` does the same for a replica whose
- * primary was removed. Schedules and covers then leave it out. It keeps the snapshots of its root,
- * and is not emptied while other directories have some.
+ * if its round has deleted something. The second CFS_MIRROR_AGE deletes that point, and
+ * CFS_MIRROR_FORCE names it. A DISCARD with `orphaned` does the same for a replica whose primary was
+ * removed. It keeps its snapshots and volumes, but schedules and covers leave it out.
  */
 #ifndef CLAUDEFS_WIRE_MIRROR_TREE_H
 #define CLAUDEFS_WIRE_MIRROR_TREE_H
@@ -22,6 +21,7 @@
 #include <claudefs/wire_mirror.h>
 
 #define CFS_TREE_VOLUMES_MAX 65536u
+#define CFS_PREVIOUS_POINTS_MAX 12u /* that a replica adds between two CFS_MIRROR_AGE */
 #define CFS_MIRROR_PREVIOUS_PREFIX "before-promotion-" /* of the name of a previous point */
 
 /*
@@ -39,7 +39,7 @@ enum cfs_tree_flag {
 	CFS_TREE_UNFINISHED = 2, /* it is in a round, or reverts one */
 	CFS_TREE_FAILED = 4, /* it has an error */
 	CFS_TREE_SNAPSHOTS = 8, /* it has some with a name */
-	CFS_TREE_PREVIOUS = 16, /* it has a previous point */
+	CFS_TREE_PREVIOUS = 16, /* it has previous points */
 	CFS_TREE_ORPHANED = 32,
 };
 

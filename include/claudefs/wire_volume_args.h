@@ -361,7 +361,13 @@ struct cfs_mirror_flush_args {
 
 /* CFS_MIRROR_AGE */
 struct cfs_mirror_age_args {
-	uint64_t all; /* 1 deletes both previous points */
+	uint64_t all; /* 1 deletes all previous points */
+	uint64_t pad0[4];
+};
+
+/* CFS_MIRROR_RESCUE */
+struct cfs_mirror_rescue_args {
+	uint64_t dir;
 	uint64_t pad0[4];
 };
 
@@ -397,6 +403,7 @@ struct cfs_mirror_args {
 		struct cfs_mirror_join_args join;
 		struct cfs_mirror_flush_args flush;
 		struct cfs_mirror_age_args age;
+		struct cfs_mirror_rescue_args rescue;
 		struct cfs_mirror_offer_args offer;
 		struct cfs_mirror_adopted_args adopted;
 	};

@@ -172,12 +172,24 @@ static void touch(const struct arranger *a, unsigned side, uint64_t root)
 		a->result->touched = true;
 }
 
-/* A change in a nesting member that has yet to give way would count as divergent. */
+/* Whether @first is of an earlier round than @second, and they are not just about to agree. */
+static bool is_behind(const struct cfs_surveyed *first, const struct cfs_surveyed *second)
+{
+	return first->item.serial < second->item.serial &&
+	       !((first->item.flags | second->item.flags) & CFS_TREE_UNFINISHED);
+}
+
+/*
+ * A change in a nesting member that has yet to give way would count as divergent. One that is newer
+ * than its restored primary must keep its volumes until an administrator has decided.
+ */
 static bool postpones(const struct arranger *a, uint64_t target_dir)
 {
 	const struct holder *dir = find_holder(a, a->target, target_dir);
-	const bool waits = dir && is_primary(dir->row) &&
-			   (!dir->counterpart || is_primary(dir->counterpart->row));
+	const struct cfs_surveyed *other = dir && dir->counterpart ? dir->counterpart->row : NULL;
+	const bool waits =
+		dir && (is_primary(dir->row) ? !other || is_primary(other) :
+					       is_primary(other) && is_behind(other, dir->row));
 
 	a->result->postponed |= waits;
 	return waits;
@@ -420,6 +432,10 @@ static void follow_names(struct arranger *a, bool is_last)
 		if (!is_paired(m) || strcmp(m->source->name, m->target->name) == 0 ||
 		    postpones(a, m->target->parent))
 			continue;
+		if (is_primary(m->source) && is_primary(m->target)) {
+			a->result->postponed = true; /* A new ctime would count as divergent. */
+			continue;
+		}
 		rc = rename_target(a, m->target, m->source->name);
 		if (rc == -EEXIST && !is_last && find_namesake(a, a->target, m->target))
 			set_aside(a, m->target);
@@ -440,9 +456,7 @@ static bool needs_emptying(const struct arranger *a, unsigned side, const struct
 {
 	if (!(cfs_end_side(a->top, side)->mirror.agent & CFS_AGENT_LEVEL_6))
 		return is_primary(row);
-	return !(row->item.flags & CFS_TREE_ORPHANED) ||
-	       (!(row->item.flags & CFS_TREE_SNAPSHOTS) && !cfs_surveyed_is_emptied(row)) ||
-	       (row->item.flags & CFS_TREE_UNFINISHED && !row->item.serial);
+	return !cfs_surveyed_is_emptied(row);
 }
 
 /* Users must be able to use its name again at a site that is being promoted. */
@@ -466,7 +480,7 @@ static void leave(struct arranger *a, unsigned side, struct cfs_surveyed *row, b
 }
 
 /* Returns whether the replica is gone. */
-static bool drop(struct arranger *a, unsigned side, struct cfs_surveyed *row)
+static bool drop(struct arranger *a, unsigned side, struct cfs_surveyed *row, bool keeps_all)
 {
 	const struct holder *own = find_holder(a, side, row->item.root);
 	struct holder *parent = find_holder(a, side, row->parent);
@@ -478,7 +492,9 @@ static bool drop(struct arranger *a, unsigned side, struct cfs_surveyed *row)
 	if (side == a->target && postpones(a, row->parent))
 		return false;
 	if (!stays || needs_emptying(a, side, row))
-		rc = request(a, side, row, (struct cfs_task_head){ .kind = CFS_TASK_DROP }, "");
+		rc = request(a, side, row,
+			     (struct cfs_task_head){ .kind = CFS_TASK_DROP, .flags = keeps_all },
+			     "");
 	a->awaits_drop |= has_volumes;
 	if (rc == -ENOTEMPTY)
 		leave(a, side, row, has_volumes);
@@ -497,19 +513,32 @@ static bool drop(struct arranger *a, unsigned side, struct cfs_surveyed *row)
 	return true;
 }
 
-static void report_alone(const struct arranger *a, unsigned side, const struct cfs_surveyed *row)
+/*
+ * A restored site may have a replica whose removal has since been forgotten. Its primary might also
+ * be lost, so its files stay in a snapshot.
+ */
+static void resolve_alone(struct arranger *a, unsigned side, struct cfs_surveyed *row)
 {
+	const struct holder *parent = find_holder(a, side, row->parent);
+	const bool is_orphaned = row->item.flags & CFS_TREE_ORPHANED;
+	const bool is_outdated = side == a->target && parent && parent->counterpart &&
+				 is_behind(parent->row, parent->counterpart->row) &&
+				 cfs_end_side(a->top, side)->mirror.agent & CFS_AGENT_LEVEL_6;
+
 	if (a->hides[!side])
 		return;
-	blame(a, side, row,
-	      "the other site lacks it, and has not removed it: restore it there, or run claudefs mirror remove --force on this copy");
+	if (is_orphaned || is_outdated)
+		drop(a, side, row, !is_orphaned);
+	else
+		blame(a, side, row,
+		      "the other site lacks it, and has no record of its removal: restore it there, or run claudefs mirror remove --force on this copy");
 }
 
 /* @row, on @side, has been removed at the other site, whose record is @removed. */
 static bool follow_removal(struct arranger *a, unsigned side, struct cfs_surveyed *row,
 			   const struct cfs_surveyed *removed)
 {
-	const bool is_gone = is_member(row) ? drop(a, side, row) : !a->hides[side];
+	const bool is_gone = is_member(row) ? drop(a, side, row, false) : !a->hides[side];
 
 	if (is_gone)
 		forget(a, !side, removed);
@@ -537,7 +566,7 @@ static void resolve(struct arranger *a, struct match *m)
 	else if (is_removed(target))
 		follow_removal(a, a->source, source, target);
 	else if (is_member(source) && !is_primary(source))
-		report_alone(a, a->source, source);
+		resolve_alone(a, a->source, source);
 	if (is_primary(source))
 		m->source = source;
 	if (is_removed(source))
@@ -547,7 +576,7 @@ static void resolve(struct arranger *a, struct match *m)
 			a, a->target, target,
 			"only this site has it, so it is not mirrored until this site is promoted");
 	else if (is_member(target))
-		report_alone(a, a->target, target);
+		resolve_alone(a, a->target, target);
 	if (is_member(target))
 		free_name(a, target);
 }
@@ -561,6 +590,13 @@ static bool has_nesting(const struct match *m)
 /* Nesting members go last, because a replica is deleted only after the volumes in it. */
 static void resolve_all(struct arranger *a)
 {
+	const struct cfs_tree_survey *targets = &a->surveys->of[a->target];
+
+	/* A volume that never joined may have the name of one of the primary's files. */
+	for (struct cfs_surveyed *row = targets->rows + 1;
+	     row < targets->rows + targets->n && !row->item.id; row++)
+		if (!row->item.flags && !is_move_copy(row) && !find_namesake(a, a->target, row))
+			free_name(a, row);
 	for (struct match *m = a->matches; m < a->matches + a->n_matches; m++)
 		if (!has_nesting(m))
 			resolve(a, m);

@@ -34,6 +34,7 @@ struct cfs_pair {
 	bool began; /* a round has begun in this cycle */
 	bool straggles; /* its visit, perhaps of an earlier pass, goes on */
 	bool settled; /* the visit has left nothing to do */
+	bool vanished; /* a user has removed it since the survey */
 	unsigned primary; /* the side, once it is settled */
 	/* For pass.h: */
 	bool current; /* the replica has all that was written before this cycle */
@@ -46,7 +47,7 @@ struct cfs_arrangement {
 	bool has_unreachable; /* volumes */
 	bool touched; /* the replica's top has other times now */
 	bool unfinished; /* a replica is still being deleted, or nested volumes need another pass */
-	bool postponed; /* a change waits for the resync of its directory */
+	bool postponed; /* a change waits for the resync of a volume or its directory */
 	bool lingers; /* a removed member may only wait until its previous points are deleted */
 };
 

@@ -12,24 +12,25 @@
 
 enum { DROP_MS = 5000 };
 
-static int give_way(const struct cfs_site *member, const struct cfs_mirror *m)
+/* The member keeps a snapshot unless it has not changed since its point @serial. */
+static int give_way(const struct cfs_site *member, const struct cfs_mirror *m, uint64_t serial)
 {
 	const struct cfs_resync_name name = cfs_step_resync_name();
 	const struct cfs_site_request order = { .args.mirror.order.set = CFS_ORDER_RESYNC };
 	const struct cfs_site_request yield = {
-		.args.mirror.point = { .serial = m->base.serial, .term = m->term },
+		.args.mirror.point = { .serial = serial, .term = m->term },
 		.name = name.text,
 		.name_len = strlen(name.text),
 	};
 
 	return cfs_site_control(member, CFS_MIRROR_CLAIM, cfs_site_claim(0, true), nullptr) ?:
 		       cfs_site_control(member, CFS_MIRROR_ORDER, order, nullptr)	    ?:
-		       cfs_site_control(member, CFS_MIRROR_FREEZE, (struct cfs_site_request){}, nullptr) ?:
+		       (m->role == CFS_MIRROR_REPLICA ? cfs_drop_work(member) : cfs_site_control(member, CFS_MIRROR_FREEZE, (struct cfs_site_request){}, nullptr)) ?:
 		       cfs_site_control(member, CFS_MIRROR_YIELD, yield, nullptr);
 }
 
 /* A second DISCARD would start the work again. */
-static int discard(const struct cfs_site *member)
+static int discard(const struct cfs_site *member, bool keeps_all)
 {
 	const struct cfs_site_request request = { .args.mirror.discard.orphaned = true };
 	struct cfs_mirror_status status;
@@ -41,15 +42,16 @@ static int discard(const struct cfs_site *member)
 		return rc ?: -EKEYREVOKED;
 	if (m->work == CFS_MIRROR_REVERTING && !m->base.epoch && !status.data_ns)
 		return 0;
-	rc = m->role == CFS_MIRROR_REPLICA ? 0 : give_way(member, m);
+	if (m->role != CFS_MIRROR_REPLICA || keeps_all)
+		rc = give_way(member, m, keeps_all ? 0 : m->base.serial);
 	return rc ?: cfs_site_control(member, CFS_MIRROR_DISCARD, request, nullptr);
 }
 
-static int empty(const struct cfs_site *member)
+int cfs_drop_work(const struct cfs_site *member)
 {
 	const uint64_t until_ms = cfs_agent_now_ms() + DROP_MS;
 	struct cfs_mirror_result result = { .progress = CFS_UNDO_MORE };
-	int rc = discard(member);
+	int rc = 0;
 
 	while (!rc && result.progress != CFS_UNDO_DONE) {
 		const struct cfs_site_request request = { .args.mirror.undo.progress =
@@ -63,13 +65,13 @@ static int empty(const struct cfs_site *member)
 }
 
 /* It stays a replica to the end, so nothing can be written to it and lost. */
-int cfs_drop_member(const struct cfs_end *top, const struct cfs_surveyed *row)
+int cfs_drop_member(const struct cfs_end *top, const struct cfs_surveyed *row, bool keeps_all)
 {
 	static const struct claudefs_caller superuser = { .struct_size = sizeof(superuser) };
 	const struct cfs_site member = { top->site.fs, row->item.root, row->item.id };
 	const bool was_emptied = cfs_surveyed_is_emptied(row);
 	char name[4 * sizeof(row->name)];
-	int rc = was_emptied ? 0 : empty(&member);
+	int rc = was_emptied ? 0 : discard(&member, keeps_all) ?: cfs_drop_work(&member);
 
 	if (!rc)
 		rc = claudefs_rmdir(member.fs, &superuser, row->parent, row->name);

@@ -10,7 +10,7 @@
 #include <inttypes.h>
 
 enum { TICK_MS = 200, ROUND_REPORT_MS = 1000, IDLE_REPORT_MS = 5000, BUSY_MS = 60000 };
-enum { CHECK_POLL_MS = 50, CHECK_QUIET_POLLS = 100 };
+enum { CHECK_POLL_MS = 50, CHECK_QUIET_POLLS = 100, VANISH_POLLS = 20 };
 
 static const char *const purposes[CFS_MIRROR_VERBS] = {
 	[CFS_MIRROR_CONFIGURE] = "set the interval",
@@ -31,8 +31,25 @@ static const char *const purposes[CFS_MIRROR_VERBS] = {
 	[CFS_MIRROR_PASSED] = "record the state of the volumes",
 };
 
+/* A volume on another shard than its directory refuses changes just before it goes. */
+bool cfs_end_has_vanished(const struct cfs_end *end, const struct cfs_site *member, int rc)
+{
+	struct cfs_site_record record;
+
+	if (rc != -ENOKEY && rc != -ENOENT && rc != -ESTALE && rc != -EBUSY)
+		return false;
+	for (unsigned left = rc == -EBUSY ? VANISH_POLLS : 0;; left--) {
+		if (cfs_site_read(member, &record) == -ENOKEY)
+			return true;
+		if (!left || !cfs_agent_sleep(end->tunnel.stop_fd, CHECK_POLL_MS))
+			return false;
+	}
+}
+
 int cfs_end_check(struct cfs_end *end, int rc, const char *what)
 {
+	if (end->is_lane && end->site.id && cfs_end_has_vanished(end, &end->site, rc))
+		return cfs_tunnel_fail(&end->tunnel, CFS_END_VANISHED);
 	return rc < 0 ?
 		       cfs_tunnel_fail(&end->tunnel, "cannot %s: %s", what, cfs_site_strerror(rc)) :
 		       0;

@@ -14,6 +14,9 @@
 /* A visit that has exchanged no message for so long is a straggler (lane.h). */
 #define CFS_STRAGGLER_MS 5000u
 
+/* The error of a visit whose member a user has removed meanwhile. */
+#define CFS_END_VANISHED "it has just been removed"
+
 /* From the replica: about once a second while it applies pages, and after the commit or suspension. */
 struct cfs_round_progress {
 	uint64_t bytes, committed;
@@ -31,6 +34,7 @@ struct cfs_backoff {
 struct cfs_end {
 	struct cfs_site site; /* a lane changes it under `lock`; its id is 0 between visits */
 	struct cfs_tunnel tunnel;
+	bool is_lane;
 	int exit_fd; /* readable once the agent is to exit */
 
 	/* As of the last exchange, and constant during a step. */
@@ -64,6 +68,8 @@ static inline const struct cfs_end_state *cfs_end_side(const struct cfs_end *end
 	return end->own.mirror.side == side ? &end->own : &end->peer;
 }
 
+/* Whether a request has failed with @rc because the member is gone. It may wait for a second. */
+bool cfs_end_has_vanished(const struct cfs_end *end, const struct cfs_site *member, int rc);
 /* Fails if @rc, the result of the attempt to do @what, is an error. */
 int cfs_end_check(struct cfs_end *end, int rc, const char *what);
 /*

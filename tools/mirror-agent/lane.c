@@ -21,7 +21,7 @@ struct visit {
 };
 
 struct outcome {
-	bool began, settled;
+	bool began, settled, vanished;
 	const char *conflict;
 };
 
@@ -49,6 +49,8 @@ static int claim(struct cfs_end *end, uint64_t tree, const struct visit *visit)
 		rc = -ENOKEY;
 	if (!rc)
 		rc = cfs_site_control(&member, CFS_MIRROR_CLAIM, cfs_site_claim(0, true), NULL);
+	if (cfs_end_has_vanished(end, &member, rc))
+		return cfs_tunnel_fail(&end->tunnel, CFS_END_VANISHED);
 	if (rc)
 		return cfs_end_check(end, rc, "claim it");
 	end->round_bytes = m->round_bytes;
@@ -115,6 +117,7 @@ void cfs_lane_serve(struct cfs_end *end)
 	struct visit visit;
 	pthread_t monitor;
 
+	end->is_lane = true;
 	turn_to(end, 0, 0);
 	if (cfs_exchange_config(end, NULL) || cfs_end_start_monitor(end, &monitor))
 		return;
@@ -228,6 +231,7 @@ static void end_visit(struct lane *lane, struct outcome outcome, unsigned primar
 	lane->tunnel = NULL;
 	lane->pair.began |= outcome.began;
 	lane->pair.settled = outcome.settled;
+	lane->pair.vanished = outcome.vanished;
 	lane->pair.primary = primary;
 	if (lane->state == LANE_ACTIVE && lanes->arrangement) {
 		*lane->visited = lane->pair;
@@ -246,6 +250,14 @@ static void give_up(struct lane *lane, const char *problem)
 	end_visit(lane, (struct outcome){ .began = false }, 0, problem);
 }
 
+/* The peer's errors have a prefix. */
+static bool is_vanished(const char *error)
+{
+	const size_t len = strlen(error), tail = strlen(CFS_END_VANISHED);
+
+	return len >= tail && strcmp(error + len - tail, CFS_END_VANISHED) == 0;
+}
+
 static void visit_pair(struct lane *lane, struct cfs_end *end)
 {
 	const struct cfs_pair *pair = &lane->pair;
@@ -259,6 +271,8 @@ static void visit_pair(struct lane *lane, struct cfs_end *end)
 		outcome = attend(end, lane->tree, &own);
 	}
 	has_failed = end->tunnel.state != CFS_TUNNEL_OPEN && end->tunnel.error[0];
+	outcome.vanished = has_failed && is_vanished(end->tunnel.error);
+	has_failed &= !outcome.vanished;
 	end_visit(lane, outcome, end->own.mirror.role == CFS_MIRROR_REPLICA,
 		  outcome.conflict   ?:
 			  has_failed ? end->tunnel.error :
@@ -288,7 +302,9 @@ static bool visit_pairs(struct lane *lane, struct cfs_end *end)
 static bool run_connection(struct lane *lane, unsigned *address)
 {
 	struct cfs_lanes *lanes = lane->lanes;
-	struct cfs_end end = { .exit_fd = lane->exit_fd, .lock = PTHREAD_MUTEX_INITIALIZER };
+	struct cfs_end end = { .is_lane = true,
+			       .exit_fd = lane->exit_fd,
+			       .lock = PTHREAD_MUTEX_INITIALIZER };
 	struct cfs_attempt attempt = { .error = "the agent cannot open another connection" };
 	bool served = false;
 

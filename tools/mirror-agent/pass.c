@@ -37,6 +37,7 @@ struct pass {
 	struct cfs_arrangement arrangement;
 	bool is_current; /* every member */
 	bool is_exact;
+	bool has_resynced; /* a member, which may have been what a problem was waiting for */
 	bool again;
 	bool waits; /* for a flush or a straggler */
 	uint64_t link_bytes;
@@ -196,6 +197,8 @@ static bool is_at_rest(const struct pass *p, const struct cfs_pair *pair)
 
 static bool is_settled(const struct pass *p, const struct cfs_pair *pair)
 {
+	if (pair->vanished) /* The next cycle deals with that, but a promotion has none. */
+		return !p->cycle->frozen;
 	return pair->settled && (p->goal == EITHER_SIDE || pair->primary == p->goal);
 }
 
@@ -260,11 +263,13 @@ static int visit_members(struct pass *p)
 			p->again |= !pair->straggles;
 		}
 		p->waits |= pair->straggles;
+		p->has_resynced |= pair->orders[!p->source] == CFS_ORDER_RESYNC && pair->began;
 		unsettled += pair->visits && !is_settled(p, pair);
 		if (pair->straggles)
 			report_last_error(p, pair);
 	}
-	p->again |= a->unfinished || unsettled > failed || (a->postponed && !a->problems.n);
+	p->again |= a->unfinished || unsettled > failed ||
+		    (a->postponed && !a->problems.n && !p->waits);
 	p->is_exact = p->cycle->frozen && p->is_current && !a->problems.n;
 	if (p->is_exact && a->lingers) {
 		p->is_current = false;
@@ -325,8 +330,9 @@ static bool completes_syncs(const struct pass *p)
 static void describe_problems(struct pass *p, char ret_text[CFS_MIRROR_ERROR_MAX])
 {
 	const struct cfs_problems *problems = &p->arrangement.problems;
-	const bool retries = problems->n && !p->tree->has_retried && !p->top->record.error[0] &&
-			     !p->cycle->frozen;
+	const bool retries = problems->n && !p->cycle->frozen &&
+			     ((!p->tree->has_retried && !p->top->record.error[0]) ||
+			      (p->has_resynced && p->arrangement.postponed));
 	const int len = problems->n > 1 ?
 				snprintf(ret_text, CFS_MIRROR_ERROR_MAX,
 					 "%u volumes are not up to date, such as ", problems->n) :
@@ -335,7 +341,7 @@ static void describe_problems(struct pass *p, char ret_text[CFS_MIRROR_ERROR_MAX
 	snprintf(ret_text + len, CFS_MIRROR_ERROR_MAX - (size_t)len, "%s", problems->first);
 	if (!problems->n || retries)
 		*ret_text = '\0';
-	p->tree->has_retried = problems->n;
+	p->tree->has_retried = problems->n && !p->has_resynced;
 	p->again = retries || (p->again && !(problems->n && p->cycle->frozen));
 }
 

@@ -315,7 +315,8 @@ static int note_replica_value(void *arg, const struct cfs_setting_item *item)
 {
 	struct exchange *x = arg;
 
-	if (item->offer.kind < CFS_OFFER_OUTER_QUOTA && !find(&x->skipped, &item->offer))
+	if (item->offer.kind < CFS_OFFER_OUTER_QUOTA && !find(&x->skipped, &item->offer) &&
+	    !cfs_setting_is_lifted(item->offer.kind, &item->offer.value))
 		add(x, CFS_OFFERS_OWN, item->offer);
 	return 0;
 }

@@ -169,7 +169,7 @@ int cfs_site_read(const struct cfs_site *site, struct cfs_site_record *ret_recor
 	if (rep.error_len > CFS_MIRROR_ERROR_MAX || rep.config_len > CFS_MIRROR_CONFIG_MAX ||
 	    sizeof(rep) + rep.error_len + rep.config_len > (size_t)len || rep.mirror.side > 1)
 		return -EPROTO;
-	if (rep.mirror.id != site->id)
+	if (site->id && rep.mirror.id != site->id)
 		return -ENOKEY;
 	ret_record->mirror = rep.mirror;
 	ret_record->now_ns = rep.now_ns;
@@ -208,14 +208,28 @@ int cfs_site_round_is_marked(const struct cfs_site *site)
 	return (cfs_le64_to_cpu(reply.marks) & CFS_MIRROR_MARK_NEXT) != 0;
 }
 
+/* Returns whether a snapshot of the directory has moved. */
+static bool rescue(const struct cfs_site *site, uint64_t dir)
+{
+	const struct cfs_site_request request = { .args.mirror = { .verb = CFS_MIRROR_RESCUE,
+								   .rescue.dir = dir } };
+	union cfs_control_rep rep;
+
+	return ask(site, CFS_CONTROL_MIRROR, &request, &rep, sizeof(rep)) >= 0;
+}
+
 int cfs_site_control(const struct cfs_site *site, enum cfs_mirror_verb verb,
 		     struct cfs_site_request request, struct cfs_mirror_result *ret_result)
 {
-	union cfs_control_rep rep = { 0 };
+	union cfs_control_rep rep;
 	int len;
 
 	request.args.mirror.verb = verb;
-	len = ask(site, CFS_CONTROL_MIRROR, &request, &rep, sizeof(rep));
+	do {
+		rep = (union cfs_control_rep){ 0 };
+		len = ask(site, CFS_CONTROL_MIRROR, &request, &rep, sizeof(rep));
+	} while (len >= 0 && cfs_le64_to_cpu(rep.mirror.error) == ENOTEMPTY &&
+		 rescue(site, cfs_le64_to_cpu(rep.mirror.ino)));
 	if (ret_result)
 		cfs_words_convert(ret_result, &rep, sizeof(rep));
 	return len < 0 ? len : -(int)cfs_le64_to_cpu(rep.mirror.error);

@@ -61,12 +61,15 @@ bool cfs_site_is_responsive(const struct cfs_site *site);
 uint64_t cfs_site_session(const struct cfs_site *site);
 bool cfs_site_is_agent(const struct cfs_site *site, const struct cfs_mirror *mirror);
 
-/* -ENOKEY: the end has been removed. */
+/* -ENOKEY: the end has been removed. Without an id, any end of that volume will do. */
 int cfs_site_read(const struct cfs_site *site, struct cfs_site_record *ret_record);
 int cfs_site_status(const struct cfs_site *site, struct cfs_mirror_status *ret_status);
 /* Returns 1 if the round in progress may lack a client's data, 0 if not, or -errno. */
 int cfs_site_round_is_marked(const struct cfs_site *site);
-/* @ret_result may be NULL. A failure that concerns one inode is returned too, and sets it. */
+/*
+ * @ret_result may be NULL. A failure that concerns one inode is returned too, and sets it. The
+ * snapshots of a directory that a page deletes are rescued first.
+ */
 int cfs_site_control(const struct cfs_site *site, enum cfs_mirror_verb verb,
 		     struct cfs_site_request request, struct cfs_mirror_result *ret_result);
 /*

@@ -5,10 +5,12 @@
 #include "base/escape.h"
 #include "tools/mirror-agent/drop.h"
 #include "tools/mirror-agent/settings.h"
+#include "tools/mirror-agent/wait.h"
 
 #include <errno.h>
 #include <stdio.h>
 
+enum { JOIN_ATTEMPTS = 10, JOIN_PAUSE_MS = 50 };
 enum { ERRNO_MAX = 4095, JOIN_FLAGS = CFS_JOIN_REPLICA | CFS_JOIN_NESTING };
 
 static const struct claudefs_caller superuser = { .struct_size = sizeof(superuser) };
@@ -38,6 +40,11 @@ static int admit(const struct cfs_end *top, uint64_t root, const struct cfs_task
 	struct cfs_site_record record;
 	int rc = join(top, root, head->id, head->flags);
 
+	/* It may be about to go. */
+	for (unsigned left = JOIN_ATTEMPTS; rc == -EBUSY && left; left--) {
+		cfs_agent_sleep(top->tunnel.stop_fd, JOIN_PAUSE_MS);
+		rc = join(top, root, head->id, head->flags);
+	}
 	if (!rc)
 		rc = cfs_site_read(&member, &record);
 	if (!rc)
@@ -58,16 +65,23 @@ static int create(const struct cfs_end *top, const struct cfs_site *dir,
 	return rc ? rc : join(top, *ret_root, task->head.id, task->head.flags | CFS_JOIN_REPLICA);
 }
 
-/* Only its agent may rename the volumes in a replica. */
+/*
+ * Only its agent may rename the volumes in a replica, and remove them without a trash entry. A round
+ * that has failed on the name of one would keep it from being renamed, and so fail again.
+ */
 static int claim_parent(const struct cfs_end *top, const struct cfs_surveyed *row)
 {
 	const struct cfs_site parent = { .fs = top->site.fs, .root = row->parent };
+	struct cfs_site_record record;
 
 	if (!parent.root)
 		return -ENOENT;
 	if (parent.root == top->site.root)
 		return 0;
-	return cfs_site_control(&parent, CFS_MIRROR_CLAIM, cfs_site_claim(0, true), NULL);
+	const int rc = cfs_site_control(&parent, CFS_MIRROR_CLAIM, cfs_site_claim(0, true), NULL) ?:
+			       cfs_site_read(&parent, &record);
+
+	return rc || record.mirror.work != CFS_MIRROR_BROKEN ? rc : cfs_drop_work(&parent);
 }
 
 static int rename_volume(const struct cfs_end *top, struct cfs_surveyed *row, const char *name)
@@ -113,7 +127,9 @@ static int work_on(const struct cfs_end *top, struct cfs_surveyed *row,
 	case CFS_TASK_RENAME:
 		return rename_volume(top, row, task->text);
 	case CFS_TASK_DROP:
-		return member.id ? cfs_drop_member(top, row) : -EINVAL;
+		return !member.id	      ? -EINVAL :
+		       claim_parent(top, row) ?:
+						cfs_drop_member(top, row, task->head.flags != 0);
 	case CFS_TASK_FORGET:
 		return cfs_site_control(&member, CFS_MIRROR_FORGET, (struct cfs_site_request){ 0 },
 					NULL);

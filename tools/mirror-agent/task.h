@@ -16,7 +16,7 @@ enum cfs_task_kind {
 	CFS_TASK_JOIN, /* makes `row` the member `id`. The result is its orders */
 	CFS_TASK_CREATE, /* makes the replica `id` in `row`, named by the text. The result is its root */
 	CFS_TASK_RENAME, /* gives `row` the text as its name */
-	CFS_TASK_DROP, /* deletes the member `row`; see drop.h */
+	CFS_TASK_DROP, /* deletes the member `row`. `flags`: 1 is `keeps_all` of drop.h */
 	CFS_TASK_FORGET, /* deletes the record of the removal of `row` */
 	CFS_TASK_BLAME, /* makes the text the error of `row` */
 	CFS_TASK_LOOK_UP, /* the text in the root of `row` */

@@ -56,10 +56,11 @@ static int check_previous(struct cfs_ck *c, struct cfs_ck_iter *it)
 {
 	const uint64_t root = cfs_key_get_u64(it->k.b, 1);
 	struct cfs_mirror_previous previous;
+	int rc = cfs_ms_previous_get(c->t, root, &previous);
 
-	return cfs_ms_words_decode(&it->v, &previous, sizeof(previous), NULL) ?:
-		       check_epoch(c, root, previous.recent)		      ?:
-		       check_epoch(c, root, previous.older);
+	for (uint64_t i = 0; !rc && i < previous.n; i++)
+		rc = check_epoch(c, root, previous.epochs[i]);
+	return rc;
 }
 
 static int check_offer(struct cfs_ck *c, struct cfs_ck_iter *it)

@@ -116,6 +116,7 @@ static cfs_mirror_fn *const verbs[CFS_MIRROR_VERBS] = {
 	[CFS_MIRROR_AGE] = cfs_ms_mirror_age,
 	[CFS_MIRROR_OFFER] = cfs_ms_mirror_offer,
 	[CFS_MIRROR_ADOPTED] = cfs_ms_mirror_adopted,
+	[CFS_MIRROR_RESCUE] = cfs_ms_mirror_rescue,
 };
 
 bool cfs_ms_mirror_needs_no_root(const struct cfs_tx *t, const struct cfs_volume_call *call)
@@ -217,6 +218,8 @@ int cfs_ms_fp_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, struc
 		return reanchor_footprint(t, call->ino, fp);
 	case CFS_MIRROR_CLAIM:
 		return claim_footprint(t, call->ino);
+	case CFS_MIRROR_RESCUE:
+		return cfs_ms_rescue_footprint(t, call, fp);
 	case CFS_MIRROR_SNAPSHOT:
 		fp->barrier = call->ino;
 		return 0;

@@ -56,12 +56,12 @@ struct cfs_mirror_tree {
 _Static_assert(sizeof(struct cfs_mirror_tree) == 48, "cfs_mirror_tree");
 
 struct cfs_mirror_previous {
-	uint64_t recent,
-		older; /* epochs, or 0: kept since the last CFS_MIRROR_AGE, and before it */
+	uint64_t n, n_older; /* all points, and those from before the last CFS_MIRROR_AGE */
 	uint64_t has_deleted; /* the replica's work, since it began to show a snapshot */
 	uint64_t orphaned; /* its primary was removed */
+	uint64_t epochs[2 * CFS_PREVIOUS_POINTS_MAX]; /* the oldest first, and then zeros */
 };
-static_assert(sizeof(struct cfs_mirror_previous) == 32);
+static_assert(sizeof(struct cfs_mirror_previous) == 224);
 
 struct cfs_stored_offer {
 	struct cfs_setting_value offered, adopted;

@@ -19,11 +19,6 @@ struct cfs_meta_end {
 	struct cfs_tail error;
 };
 
-static inline bool cfs_mirror_has_previous(const struct cfs_mirror_previous *previous)
-{
-	return previous->recent || previous->older;
-}
-
 /* The elapsed time as of which the replica has everything. */
 static inline uint64_t cfs_mirror_data_elapsed_ns(const struct cfs_meta_end *end)
 {
@@ -185,11 +180,14 @@ cfs_mirror_fn cfs_ms_mirror_keep;
 int cfs_ms_shown_release(struct cfs_mirror_call *c, bool keeps_previous);
 /* Adds that name, if there is one, to the footprint of a commit. */
 int cfs_ms_keep_footprint(struct cfs_tx *t, uint64_t root, struct cfs_footprint *fp);
+cfs_mirror_fn cfs_ms_mirror_rescue;
+int cfs_ms_rescue_footprint(struct cfs_tx *t, const struct cfs_volume_call *call,
+			    struct cfs_footprint *fp);
 
 /* ---- previous.c ---- */
 
 cfs_mirror_fn cfs_ms_mirror_age;
-/* Deletes the older point, or both. */
+/* Deletes the older points, or all. */
 int cfs_ms_previous_drop(struct cfs_mirror_call *c, bool all);
 /* Gives one of them a name, which the footprint of the request must have. */
 cfs_mirror_fn cfs_ms_previous_name;

@@ -20,19 +20,26 @@ bool cfs_ms_is_orphaned(struct cfs_tx *t, uint64_t dir)
 	       !cfs_ms_previous_get(t, sum.volume, &previous) && previous.orphaned;
 }
 
+static uint64_t take_oldest(struct cfs_mirror_previous *previous)
+{
+	const uint64_t epoch = previous->epochs[0];
+
+	previous->n--;
+	previous->n_older -= previous->n_older != 0;
+	memmove(previous->epochs, previous->epochs + 1, previous->n * sizeof(epoch));
+	previous->epochs[previous->n] = 0;
+	return epoch;
+}
+
 int cfs_ms_previous_drop(struct cfs_mirror_call *c, bool all)
 {
 	struct cfs_mirror_previous *previous = &c->end.previous;
+	int rc = 0;
 
-	for (unsigned left = all ? 2 : 1; left; left--) {
-		const int rc = previous->older ? cfs_ms_snapshot_delete(c->t, previous->older) : 0;
-
-		if (rc)
-			return rc;
-		previous->older = previous->recent;
-		previous->recent = 0;
-	}
-	return 0;
+	while (!rc && (all ? previous->n : previous->n_older))
+		rc = cfs_ms_snapshot_delete(c->t, take_oldest(previous));
+	previous->n_older = previous->n;
+	return rc;
 }
 
 int cfs_ms_mirror_age(struct cfs_mirror_call *c)
@@ -41,11 +48,6 @@ int cfs_ms_mirror_age(struct cfs_mirror_call *c)
 }
 
 /* ---- a forced promotion ---- */
-
-static uint64_t *oldest(struct cfs_mirror_previous *previous)
-{
-	return previous->older ? &previous->older : &previous->recent;
-}
 
 static int choose_name(struct cfs_tx *t, uint64_t root, uint64_t epoch,
 		       struct cfs_entry_name *ret_name)
@@ -57,11 +59,9 @@ static int choose_name(struct cfs_tx *t, uint64_t root, uint64_t epoch,
 
 int cfs_ms_previous_name(struct cfs_mirror_call *c)
 {
-	uint64_t *const slot = oldest(&c->end.previous);
-	const uint64_t epoch = *slot;
+	const uint64_t epoch = take_oldest(&c->end.previous);
 	struct cfs_entry_name name;
 
-	*slot = 0;
 	return choose_name(c->t, c->end.root, epoch, &name)					?:
 		       cfs_ms_snapshot_claim(c->t, epoch, &(struct cfs_taker){ .admin = true }) ?:
 		       cfs_ms_snapdir_adopt(c->t, c->root, epoch, &name);
@@ -72,9 +72,9 @@ int cfs_ms_previous_footprint(struct cfs_tx *t, uint64_t root, struct cfs_footpr
 	struct cfs_mirror_previous previous;
 	int rc = cfs_ms_previous_get(t, root, &previous);
 
-	if (rc || !cfs_mirror_has_previous(&previous))
+	if (rc || !previous.n)
 		return rc;
-	rc = choose_name(t, root, *oldest(&previous), &fp->name) ?:
+	rc = choose_name(t, root, previous.epochs[0], &fp->name) ?:
 		     cfs_ms_snapdir_footprint(t, root, fp->name.bytes, fp->name.len, true, fp);
 	fp->reach = CFS_REACH_ALL;
 	return rc;

@@ -23,8 +23,8 @@ static int status_of(struct cfs_tx *t, const struct cfs_meta_end *end,
 {
 	const struct cfs_mirror *m = &end->m;
 	const bool shows_other = m->shown != m->base.epoch && m->shown != m->next.epoch;
-	const uint64_t epochs[] = { m->base.epoch, m->next.epoch, shows_other ? m->shown : 0,
-				    end->previous.recent, end->previous.older };
+	const uint64_t epochs[] = { m->base.epoch, m->next.epoch, shows_other ? m->shown : 0 };
+	const size_t n_own = CFS_ARRAY_SIZE(epochs);
 	struct cfs_snapshot snap;
 	int rc = 0;
 
@@ -35,8 +35,10 @@ static int status_of(struct cfs_tx *t, const struct cfs_meta_end *end,
 	};
 	if (m->orders & CFS_ORDER_TOP)
 		ret->data_ns = end->tree.data_ns;
-	for (size_t i = 0; !rc && i < CFS_ARRAY_SIZE(epochs); i++) {
-		rc = cfs_ms_optional(cfs_ms_snapshot_get(t, epochs[i], &snap, NULL));
+	for (size_t i = 0; !rc && i < n_own + end->previous.n; i++) {
+		const uint64_t epoch = i < n_own ? epochs[i] : end->previous.epochs[i - n_own];
+
+		rc = cfs_ms_optional(cfs_ms_snapshot_get(t, epoch, &snap, NULL));
 		ret->held_bytes += snap.held_bytes;
 	}
 	return rc;

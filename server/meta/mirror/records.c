@@ -101,8 +101,12 @@ static int extra_put(struct cfs_tx *t, const struct cfs_meta_end *end)
 
 int cfs_ms_previous_get(struct cfs_tx *t, uint64_t root, struct cfs_mirror_previous *ret)
 {
-	return cfs_ms_optional(
-		cfs_ms_words_get(t, CFS_KEY_MIRROR_PREVIOUS, root, ret, sizeof(*ret), NULL));
+	const int rc = cfs_ms_words_get(t, CFS_KEY_MIRROR_PREVIOUS, root, ret, sizeof(*ret), NULL);
+
+	if (ret->n_older > cfs_min(ret->n, (uint64_t)CFS_PREVIOUS_POINTS_MAX) ||
+	    ret->n - ret->n_older > CFS_PREVIOUS_POINTS_MAX)
+		return -EUCLEAN;
+	return cfs_ms_optional(rc);
 }
 
 static int previous_put(struct cfs_tx *t, const struct cfs_meta_end *end)
@@ -113,7 +117,7 @@ static int previous_put(struct cfs_tx *t, const struct cfs_meta_end *end)
 	if (t->m->st.level < CFS_LEVEL_6)
 		return 0;
 	cfs_key_u64(&k, CFS_KEY_MIRROR_PREVIOUS, end->root);
-	return cfs_mirror_has_previous(previous) || previous->has_deleted || previous->orphaned ?
+	return previous->n || previous->has_deleted || previous->orphaned ?
 		       cfs_ms_words_put(t, &k, previous, sizeof(*previous), NULL) :
 		       cfs_ms_clear_key(t, &k);
 }
@@ -238,6 +242,14 @@ int cfs_ms_may_arrange(struct cfs_tx *t, const struct cfs_inode *dir, bool as_ag
 	    (as_agent && m.agent != t->session))
 		return rc < 0 ? rc : EROFS;
 	return m.shown ? EBUSY : 0;
+}
+
+bool cfs_ms_is_agent(struct cfs_tx *t, uint64_t volume)
+{
+	struct cfs_mirror m;
+
+	return t->m->st.level >= CFS_LEVEL_6 && t->session && !end_of(t, volume, &m) &&
+	       m.agent == t->session;
 }
 
 int cfs_ms_may_detach(struct cfs_tx *t, uint64_t ino)

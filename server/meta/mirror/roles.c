@@ -328,7 +328,7 @@ int cfs_ms_mirror_force(struct cfs_mirror_call *c)
 			     cfs_ms_mirror_revert(c);
 	if (rc || m->work != CFS_MIRROR_IDLE)
 		return rc;
-	if (cfs_mirror_has_previous(&c->end.previous)) {
+	if (c->end.previous.n) {
 		c->rep->mirror.progress = cfs_cpu_to_le64(CFS_UNDO_MORE);
 		return c->call->args.mirror.undo.progress == CFS_UNDO_LAST ?
 			       0 :

@@ -328,16 +328,12 @@ static int may_discard(const struct cfs_mirror_call *c, bool orphaned)
 
 	if (c->end.m.role != CFS_MIRROR_REPLICA || c->end.m.orders & CFS_ORDER_TOP)
 		return EINVAL;
-	if (!(c->end.m.orders & CFS_ORDER_MEMBER))
+	if (!(c->end.m.orders & CFS_ORDER_MEMBER) || orphaned)
 		return 0;
 	rc = cfs_ms_tree_totals(c->t, c->root, &total);
-	if (rc)
-		return rc;
-	if (orphaned)
-		return total.v[CFS_TOTAL_SNAPSHOT_DIRS] > !!(c->root->flags & CFS_IF_SNAPSHOTS) ?
-			       ENOTEMPTY :
-			       0;
-	return total.v[CFS_TOTAL_SNAPSHOT_DIRS] || total.v[CFS_TOTAL_VOLUMES] > 1 ? ENOTEMPTY : 0;
+	if (!rc && (total.v[CFS_TOTAL_SNAPSHOT_DIRS] || total.v[CFS_TOTAL_VOLUMES] > 1))
+		return ENOTEMPTY;
+	return rc;
 }
 
 int cfs_ms_mirror_discard(struct cfs_mirror_call *c)
@@ -348,9 +344,8 @@ int cfs_ms_mirror_discard(struct cfs_mirror_call *c)
 	int rc = may_discard(c, orphaned);
 
 	c->end.previous.orphaned = orphaned;
-	if (rc)
-		return orphaned && rc == ENOTEMPTY ? 0 : rc;
-	rc = cfs_ms_revert_begin(c);
+	if (!rc)
+		rc = cfs_ms_revert_begin(c);
 	m->shown = m->shown ? m->shown : m->base.epoch;
 	c->end.extra.kept = (struct cfs_mirror_point){ 0 };
 	if (!rc)

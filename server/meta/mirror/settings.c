@@ -281,6 +281,7 @@ int cfs_ms_mirror_adopted(struct cfs_mirror_call *c)
 	stored = (struct cfs_stored_offer){ .offered = stored.offered, .adopted = stored.offered };
 	if (!args->declined)
 		rc = present_value(c->t, &o, &at, &stored.adopted);
+	stored.adopted.is_set |= stored.offered.is_set; /* so a lifted quota can come back */
 	return rc ?: offer_put(c->t, &at, &stored);
 }
 

@@ -228,6 +228,27 @@ int cfs_ms_snapdir_adopt(struct cfs_tx *t, struct cfs_inode *dir, uint64_t epoch
 	return rc ? rc : count_entries(t, dir, 1);
 }
 
+/* No schedule of the new directory may count it as its own. */
+int cfs_ms_snapdir_move(struct cfs_tx *t, uint64_t epoch, struct cfs_inode *to,
+			const struct cfs_entry_name *name)
+{
+	struct cfs_snapshot snap;
+	struct cfs_dirsum sum;
+	struct cfs_inode from;
+	int rc = cfs_ms_snapshot_get(t, epoch, &snap, NULL)   ?:
+			 cfs_ms_inode_get(t, snap.dir, &from) ?:
+			 cfs_ms_dirsum_get(t, to->ino, &sum, NULL);
+
+	if (rc || sum.snapshots >= CFS_DIR_SNAPSHOTS_MAX)
+		return rc ? cfs_ms_required(rc) : EMLINK;
+	snap.dir = to->ino;
+	snap.seconds = 0;
+	rc = cfs_ms_del_pair(t, CFS_KEY_DIR_SNAP, from.ino, epoch) ?: count_entries(t, &from, -1);
+	return rc						  ?:
+		       cfs_ms_snapshot_put(t, epoch, &snap, NULL) ?:
+		       cfs_ms_snapdir_adopt(t, to, epoch, name);
+}
+
 int cfs_ms_snapdir_remove(struct cfs_tx *t, uint64_t dir, uint64_t epoch)
 {
 	struct cfs_inode in;

@@ -235,7 +235,8 @@ int cfs_ms_trash_add(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_i
 	uint64_t root, id;
 	int rc;
 
-	if ((!cfs_ms_volumes(t)->trash_volumes && !leaves_entries(t)) || t->bypasses_trash)
+	if ((!cfs_ms_volumes(t)->trash_volumes && !leaves_entries(t)) || t->bypasses_trash ||
+	    (S_ISDIR(in->mode) && !leaves_entries(t) && cfs_ms_is_agent(t, dir->volume)))
 		return 0;
 	rc = cfs_ms_trash_of(t, dir->volume, &root);
 	if (!rc)

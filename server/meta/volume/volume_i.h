@@ -397,6 +397,9 @@ int cfs_ms_snapdir_remove(struct cfs_tx *t, uint64_t dir, uint64_t epoch);
 /* Gives an unnamed snapshot of @dir a name, which must be free. */
 int cfs_ms_snapdir_adopt(struct cfs_tx *t, struct cfs_inode *dir, uint64_t epoch,
 			 const struct cfs_entry_name *name);
+/* Hands a named snapshot to another directory of its volume, under a name that is free there. */
+int cfs_ms_snapdir_move(struct cfs_tx *t, uint64_t epoch, struct cfs_inode *to,
+			const struct cfs_entry_name *name);
 int cfs_ms_snapdir_mkdir(struct cfs_tx *t, const struct cfs_mknode_req *req, const char *name);
 int cfs_ms_snapdir_rmdir(struct cfs_tx *t, const struct cfs_unlink_req *req, const char *name);
 int cfs_ms_snapdir_footprint(struct cfs_tx *t, uint64_t dir, const char *name, uint32_t len,
@@ -506,6 +509,8 @@ int cfs_ms_may_detach(struct cfs_tx *t, uint64_t ino);
 int cfs_ms_mirror_may_end(struct cfs_tx *t, uint64_t root);
 /* Before the volume is removed. */
 int cfs_ms_mirror_ended(struct cfs_tx *t, struct cfs_inode *root);
+/* From format level 6 on: whether the record is from the agent that has claimed the volume. */
+bool cfs_ms_is_agent(struct cfs_tx *t, uint64_t volume);
 /* Whether the directory is in a replica whose primary was removed. */
 bool cfs_ms_is_orphaned(struct cfs_tx *t, uint64_t dir);
 /* Deletes the offers for a directory of the end @root, or with 0 for all of them. */

@@ -79,6 +79,7 @@ static void ready(void *runner)
 				   founds ? CFS_REPLICA_FOUNDS : CFS_REPLICA_JOINS, 0))
 		return;
 	r->host.phase = CFS_HOST_SERVING;
+	r->host.serving_ns = cfs_clock_boot_ns(r->host.p.clock);
 	tick_in(r, 0);
 }
 

@@ -152,6 +152,15 @@ int end_order(struct end *end, uint64_t set, uint64_t clear)
 						.args.mirror.order.clear = clear });
 }
 
+static int rescue(const struct end *end, uint64_t dir)
+{
+	const struct volume_request request = { .action = CFS_CONTROL_MIRROR,
+						.args.mirror.verb = CFS_MIRROR_RESCUE,
+						.args.mirror.rescue.dir = dir };
+
+	return volume_control(end->dir, &request, NULL);
+}
+
 int end_undo(struct end *end, enum cfs_mirror_verb verb)
 {
 	struct volume_request request = { .action = CFS_CONTROL_MIRROR, .args.mirror.verb = verb };
@@ -163,6 +172,8 @@ int end_undo(struct end *end, enum cfs_mirror_verb verb)
 
 		request.args.mirror.undo.progress = step.mirror.progress;
 		if (err == EAGAIN && volume_retry(&waited_us))
+			continue;
+		if (!err && step.mirror.error == ENOTEMPTY && !rescue(end, step.mirror.ino))
 			continue;
 		if (err || step.mirror.error)
 			return err ? err : (int)step.mirror.error;

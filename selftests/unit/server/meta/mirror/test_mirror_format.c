@@ -113,12 +113,14 @@ static void an_inexact_file(UNUSED void **state)
 
 static void previous_points(UNUSED void **state)
 {
-	const struct cfs_meta_end end = { .root = 0xf1, .previous = { 1, 2, 3, 4 } };
+	const struct cfs_meta_end end = { .root = 0xf1, .previous = { 1, 2, 3, 4, { 5 } } };
 
 	s.m->st.level = CFS_LEVEL_6;
 	assert_int_equal(cfs_ms_end_put(t, &end), 0);
 	/* clang-format off */
-	expect(CFS_KEY_MIRROR_PREVIOUS, "98" BE(f1) "=" LE(01) LE(02) LE(03) LE(04) ";");
+	expect(CFS_KEY_MIRROR_PREVIOUS, "98" BE(f1) "=" LE(01) LE(02) LE(03) LE(04) LE(05)
+	       LE(00) LE(00) LE(00) LE(00) LE(00) LE(00) LE(00) LE(00) LE(00) LE(00) LE(00) LE(00)
+	       LE(00) LE(00) LE(00) LE(00) LE(00) LE(00) LE(00) LE(00) LE(00) LE(00) LE(00) ";");
 	/* clang-format on */
 }
 
