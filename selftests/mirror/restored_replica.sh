@@ -7,14 +7,20 @@
 . "$T_TOP/selftests/lib/tap.sh"
 . "$T_TOP/selftests/mirror/lib.sh"
 
+is_unconfirmed() {
+	[[ $(site_in a claudefs health "$CLUSTER_ADDR") = *"mirror /$1: it has not compared itself"* ]]
+}
+
 tree_begin
-add_home ann 0
+add_home ann 0 && add_home gone 1
+claudefs volume create --shard 1 a/plain
 try "a tree is mirrored" mirror_pair home --interval 1d
 try "and a volume" mirror_pair plain --interval 1d
 for day in monday tuesday wednesday; do
 	echo $day | tee a/{plain,home,home/ann}/work >/dev/null
 	for dir in plain home; do expect_sync a/$dir b/$dir "$dir has the work of $day"; done
 	[ $day != monday ] || site_in b claudefs meta backup image "$CLUSTER_ADDR" >/dev/null
+	[ $day != monday ] || rm -r a/home/gone
 done
 
 cluster_umount b
@@ -29,16 +35,20 @@ site_mount b
 site_agent b
 for dir in plain home; do
 	try "$dir is resumed" wait_for 30 claudefs mirror resume --force b/$dir
-	expect_recovery a/$dir b/$dir "and catches up"
+	try "and catches up" wait_for 90 claudefs mirror sync a/$dir
 done
-is "$(claudefs snapshot ls --json b | json "j['snapshots']")" "[]" "without leaving a snapshot"
+is "$(cat b/home/gone/.snap/diverged-*/file)" gone "a home that was removed since is in a snapshot"
+rmdir b/home/gone/.snap/diverged-*
+for dir in plain home; do expect_sync a/$dir b/$dir "without that, $dir is equal at both sites"; done
+is "$(claudefs snapshot ls --json b | json "j['snapshots']")" "[]" "no other snapshot is left"
 
 cluster_umount a
 site_kill agent-a
 site_kill server-a
 site_server a
-like "$(site_in a claudefs health "$CLUSTER_ADDR" || true)" "mirror /home: it has not compared itself" \
-	"a site that has just returned is degraded"
+for dir in plain home; do
+	try "$dir keeps a site that has just returned degraded" wait_for 30 is_unconfirmed $dir
+done
 site_mount a
 site_agent a
 try "until it has reached its peer" wait_for 120 site_in a claudefs health "$CLUSTER_ADDR"

@@ -489,7 +489,7 @@ static bool drop(struct arranger *a, unsigned side, struct cfs_surveyed *row, bo
 		row->item.flags & (CFS_TREE_SNAPSHOTS | CFS_TREE_PREVIOUS) || has_volumes;
 	int rc = -ENOTEMPTY;
 
-	if (side == a->target && postpones(a, row->parent))
+	if (side == a->target && !keeps_all && postpones(a, row->parent))
 		return false;
 	if (!stays || needs_emptying(a, side, row))
 		rc = request(a, side, row,
@@ -514,21 +514,26 @@ static bool drop(struct arranger *a, unsigned side, struct cfs_surveyed *row, bo
 }
 
 /*
- * A restored site may have a replica whose removal has since been forgotten. Its primary might also
- * be lost, so its files stay in a snapshot.
+ * A restored site may have a member whose removal the other has since forgotten. The other might
+ * also have lost it, so its files stay in a snapshot.
  */
 static void resolve_alone(struct arranger *a, unsigned side, struct cfs_surveyed *row)
 {
 	const struct holder *parent = find_holder(a, side, row->parent);
 	const bool is_orphaned = row->item.flags & CFS_TREE_ORPHANED;
-	const bool is_outdated = side == a->target && parent && parent->counterpart &&
-				 is_behind(parent->row, parent->counterpart->row) &&
-				 cfs_end_side(a->top, side)->mirror.agent & CFS_AGENT_LEVEL_6;
+	const bool is_outdated =
+		side == a->target && row->item.serial && parent && parent->counterpart &&
+		(!parent->row->item.serial || is_behind(parent->row, parent->counterpart->row)) &&
+		cfs_end_side(a->top, side)->mirror.agent & CFS_AGENT_LEVEL_6;
 
 	if (a->hides[!side])
 		return;
 	if (is_orphaned || is_outdated)
 		drop(a, side, row, !is_orphaned);
+	else if (is_primary(row))
+		annotate(
+			a, side, row,
+			"only this site has it, so it is not mirrored until this site is promoted");
 	else
 		blame(a, side, row,
 		      "the other site lacks it, and has no record of its removal: restore it there, or run claudefs mirror remove --force on this copy");
@@ -571,10 +576,7 @@ static void resolve(struct arranger *a, struct match *m)
 		m->source = source;
 	if (is_removed(source))
 		follow_removal(a, a->target, target, source);
-	else if (is_primary(target) && !a->hides[a->source])
-		annotate(
-			a, a->target, target,
-			"only this site has it, so it is not mirrored until this site is promoted");
+
 	else if (is_member(target))
 		resolve_alone(a, a->target, target);
 	if (is_member(target))

@@ -159,6 +159,7 @@ static void test_mirror_verbs(void **state)
 	VERB(CFS_MIRROR_FLUSH, .flush = { .tree = 1, .lossless = 2 });
 	VERB(CFS_MIRROR_DISCARD, .discard = { .orphaned = 1 });
 	VERB(CFS_MIRROR_AGE, .age = { .all = 1 });
+	VERB(CFS_MIRROR_RESCUE, .rescue = { .dir = 1 });
 	VERB(CFS_MIRROR_OFFER, .offer = { .mode = 1 });
 	VERB(CFS_MIRROR_ADOPTED, .adopted = { .place = { 1, 2, 3, 4 }, .declined = 5 });
 }

@@ -163,7 +163,8 @@ int cfs_ms_trash_seal(struct cfs_tx *t, uint64_t root, const struct cfs_trash_ho
 	const struct cfs_trash_removed removed = { .seconds = host->seconds };
 	int rc = host->seconds ? 0 : ENOENT;
 
-	if (!rc && host->terms & CFS_SEAL_TRASH_OFF && t->m->st.level >= CFS_LEVEL_6)
+	if (!rc && t->m->st.level >= CFS_LEVEL_6 &&
+	    (host->terms & CFS_SEAL_TRASH_OFF || cfs_ms_is_orphaned(t, root)))
 		rc = has_or_awaits_entries(t, root);
 	if (rc == ENOENT)
 		return cfs_ms_clear_id(t, CFS_KEY_TRASH_REMOVED, root);
