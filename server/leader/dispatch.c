@@ -54,8 +54,11 @@ static uint32_t find_refusal(struct cfs_shard *s, struct shard_conn *c, const st
 		return CFS_E_NOTLEADER;
 	if (!s->ready)
 		return CFS_E_GRACE;
+	/* The entry that ends a session may yet be lost, and the client could then learn no outcome. */
 	if (opcode != CFS_OP_SESSION_OPEN && !msg_session(s, c, msg))
-		return CFS_E_BADSESSION;
+		return c->sess && c->sess->id == cfs_le64_to_cpu(msg->hdr.session) ?
+			       CFS_E_GRACE :
+			       CFS_E_BADSESSION;
 	if (!cfs_op_of(opcode)->in_grace &&
 	    (must_reclaim(c) || (s->grace && !may_read_in_grace(s, c, opcode))))
 		return CFS_E_GRACE;

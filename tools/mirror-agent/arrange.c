@@ -576,7 +576,6 @@ static void resolve(struct arranger *a, struct match *m)
 		m->source = source;
 	if (is_removed(source))
 		follow_removal(a, a->target, target, source);
-
 	else if (is_member(target))
 		resolve_alone(a, a->target, target);
 	if (is_member(target))

@@ -22,11 +22,16 @@ static int give_way(const struct cfs_site *member, const struct cfs_mirror *m, u
 		.name = name.text,
 		.name_len = strlen(name.text),
 	};
+	int rc = cfs_site_control(member, CFS_MIRROR_CLAIM, cfs_site_claim(0, true), nullptr);
 
-	return cfs_site_control(member, CFS_MIRROR_CLAIM, cfs_site_claim(0, true), nullptr) ?:
-		       cfs_site_control(member, CFS_MIRROR_ORDER, order, nullptr)	    ?:
-		       (m->role == CFS_MIRROR_REPLICA ? cfs_drop_work(member) : cfs_site_control(member, CFS_MIRROR_FREEZE, (struct cfs_site_request){}, nullptr)) ?:
-		       cfs_site_control(member, CFS_MIRROR_YIELD, yield, nullptr);
+	if (!rc)
+		rc = cfs_site_control(member, CFS_MIRROR_ORDER, order, nullptr);
+	if (!rc && m->role == CFS_MIRROR_REPLICA)
+		rc = cfs_drop_work(member);
+	else if (!rc)
+		rc = cfs_site_control(member, CFS_MIRROR_FREEZE, (struct cfs_site_request){},
+				      nullptr);
+	return rc ?: cfs_site_control(member, CFS_MIRROR_YIELD, yield, nullptr);
 }
 
 /* A second DISCARD would start the work again. */

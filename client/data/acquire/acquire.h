@@ -74,6 +74,7 @@ enum {
 	CFS_WANT_PART = 4, /* EXCL for write(2), which locks its last page only if not up to date */
 	CFS_WANT_SWEPT = 8, /* for a read of which cfs_pages_is_swept() is true */
 	CFS_WANT_ONCE = 16, /* the leader's answer is enough, even if it brings no lease */
+	CFS_WANT_RESOLVED = 32, /* only for as long as the dirty data is stranded */
 };
 
 struct cfs_data_open_buf {

@@ -262,6 +262,9 @@ int cfs_acquire_lease(struct cfs_data *d, unsigned mode, uint64_t off, uint64_t 
 
 	cfs_acquire_prepare(d);
 	while (!rc) {
+		/* The recall of another thread's lease may wait for a page that this caller has locked. */
+		if (how & CFS_WANT_RESOLVED && !cfs_dirty_is_stranded(d))
+			break;
 		if (cfs_lease_mode(d) < mode && mode == CFS_LEASE_EXCL && data_io && !blocked) {
 			cfs_pages_blocked_begin(d, off, end, !(how & CFS_WANT_PART));
 			blocked = true;	/* a break does not wait for our pages: pages/sweep.c */
@@ -345,7 +348,7 @@ int cfs_acquire_resolve(struct cfs_data *d)
 		rc = cfs_client_await_session(d->g->c, d->ino);
 		cfs_data_lock(d);
 		if ((!rc || rc == -ESTALE) && cfs_dirty_is_stranded(d))
-			rc = cfs_acquire_lease(d, CFS_LEASE_EXCL, 0, 0, 0, NULL);
+			rc = cfs_acquire_lease(d, CFS_LEASE_EXCL, 0, 0, CFS_WANT_RESOLVED, NULL);
 	}
 	if (!cfs_dirty_is_stranded(d))
 		return 0;

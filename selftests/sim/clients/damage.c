@@ -175,7 +175,8 @@ static bool may_keep_old_data(const struct process *p)
 {
 	struct cfs_data_stat stat;
 
-	if (strcmp(p->call, "truncate") != 0 && strcmp(p->call, "truncating open") != 0)
+	if (strcmp(p->call, "truncate") != 0 && strcmp(p->call, "truncating open") != 0 &&
+	    strcmp(p->call, "write") != 0)
 		return false;
 	cfs_data_stat(p->mount->client, &stat);
 	return stat.files_lost && was_exposed(p->mount, EXPOSED_DIRTY, p->asked_ns);

@@ -61,4 +61,10 @@ simulate --seed 510000795 --with small-limits --with files --with softerr --with
 # A READ in several steps gives the kernel no bytes from before the loss of its lease.
 simulate --seed 720000705 --with small-limits --with files --with outages --with evictions \
 	--with aimed --with short-outages
+# A leader that loses its quorum tells no client that its session has ended.
+simulate --seed 920001153 --with small-limits --with names --with attributes --with doubts \
+	--with short-outages
+# A write that stores stranded data does not wait for a recall that needs its page.
+simulate --seed 920004096 --with small-limits --with files --with strides --with growth \
+	--with softerr --with cut-commits --with doubts --with short-outages
 done_testing
