@@ -379,10 +379,15 @@ static void verify_space(struct life *l)
 		life_fail("the journal keeps %u segments", l->st->n_journal);
 }
 
+/* A start keeps a torn object as a damaged one, if a wrong bit makes its header look rotten. */
 static void report(void *arg, const struct cfs_store_finding *finding)
 {
-	(void)arg;
-	if (finding->error)
+	const struct life *l = arg;
+	const uint64_t index = cfs_le64_to_cpu(finding->oid.seq);
+	const bool was_torn = l->fault.shape->silent && finding->oid.owner &&
+			      index < LIFE_OBJECTS && l->objects[index].state != OBJECT_STORED;
+
+	if (finding->error && !was_torn)
 		life_fail("the check of the drive finds: %s", finding->text);
 }
 
@@ -395,7 +400,7 @@ static void check_drive(struct life *l)
 	if (fault_is_active(&l->fault) || l->fault.failed != l->fault.failed_reads)
 		return;
 	cfs_crashdev_judge(l->cd, NULL, NULL);
-	if (cfs_store_check(cfs_crashdev_dev(l->cd), report, NULL, &checked, why, sizeof(why)))
+	if (cfs_store_check(cfs_crashdev_dev(l->cd), report, l, &checked, why, sizeof(why)))
 		life_fail("the drive cannot be checked: %s", why);
 	cfs_crashdev_judge(l->cd, fault_judge, &l->fault);
 }

@@ -14,6 +14,8 @@ if in_gate; then
 		"$T_PROGS/../drives/search" 120000079 case 58464
 	try "a block that dies during a start costs no other object of its pack" \
 		"$T_PROGS/../drives/search" 310000143 case 419855
+	try "a write does not wait for room that cannot be measured" \
+		"$T_PROGS/../drives/search" 930000204 case 29568
 else
 	tap_from "$T_PROGS/../drives/search" "$T_SEED" 4
 fi

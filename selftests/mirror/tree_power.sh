@@ -85,11 +85,8 @@ rm -r b/home/eve
 start_user b
 power_on a
 expect_status a/home error "both ends are primaries" "the first site returns, and reports the conflict"
-fails "its resync names a home that the second site has removed" 'volume eve: .*mirror remove and rm -r' \
-	claudefs mirror resync a/home
-try "that home leaves the mirror" claudefs mirror remove a/home/eve
-try "and is deleted" rm -r a/home/eve
-try "the first site then follows" claudefs mirror sync a/home
+try "it gives way" claudefs mirror resync a/home
+try "and deletes the home that the second site has removed" is_absent a/home/eve
 is "$(cat a/home/{bob/.snap/diverged-*/unsent,cid/later} | xargs)" "unsent later" \
 	"it keeps its unsent changes in a snapshot, and gets the new ones"
 try "the failback after that" wait_for 120 promote_evicting a b

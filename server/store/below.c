@@ -98,7 +98,7 @@ uint32_t cfs_below_free(const struct cfs_store *st)
 
 bool cfs_below_pending(const struct cfs_store *st, enum cfs_alloc who)
 {
-	return st->below.on && !st->below.lacking && !st->stopping &&
+	return st->below.on && !st->below.lacking && !st->below.unknowable && !st->stopping &&
 	       st->n_free + (st->below.busy && st->below.was_free) >
 		       cfs_seg_reserved(st) + (who == CFS_ALLOC_FILL);
 }
@@ -113,7 +113,10 @@ static void looked(struct cfs_dev_req *req)
 	cfs_store_submitted(st);
 	b->looking = false;
 	b->known = b->known || req->result >= 0;
+	b->unknowable = !b->known;
 	next(st);
+	if (b->unknowable) /* writers must not wait for room for ever */
+		cfs_store_kick(st);
 	if (!st->stopping)
 		cfs_timer_set(st->clock, &b->timer, cfs_clock_boot_ns(st->clock) + LOOK_NS);
 }

@@ -296,6 +296,7 @@ struct cfs_pool {
 struct cfs_below {
 	bool on;		/* the device is sparse, and its file system can reserve */
 	bool known;		/* dev->room is */
+	bool unknowable;	/* every attempt to learn it has failed */
 	bool head;		/* the superblocks and votes are backed */
 	bool refused;		/* the last attempt found no room; none is made before the timer */
 	bool lacking;		/* what is wanted cannot be had just now */
