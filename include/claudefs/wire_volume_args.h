@@ -38,7 +38,7 @@ struct cfs_clone_args {
 /* CFS_CONTROL_LIMIT_*. A limit of 0 is none, and CFS_LIMIT_KEEP leaves it unchanged. */
 struct cfs_limit_args {
 	uint64_t owner; /* the UID or GID, for the limit of a user or group */
-	uint64_t pad0;
+	uint64_t inherited; /* enum cfs_setting: a directory's limits that are not its own */
 	uint64_t bytes;
 	uint64_t inodes;
 	uint64_t pad1[2];

@@ -58,13 +58,13 @@ like "$(claudefs mirror ls b)" $'PATH\nreplica +idle +[0-9]+s +1h  b/v$' "ls sho
 is "$(claudefs mirror ls --json a | json '[(m["path"], m["role"], m["uid_map"]) for m in j["mirrors"]]')" \
 	"[('a/v', 'primary', [[0, 0, 1]])]" "also as JSON"
 
-mkdir a/v/$'stranger\e' && claudefs mirror sync a/v
-mkdir b/v/$'stranger\e'/.snap/kept && rmdir a/v/stranger?
-refused 'stranger.x1b' "sync names a directory that the replica cannot delete, as text" claudefs mirror sync a/v
+claudefs quota set b/v --bytes 4K
+head -c 1M /dev/zero >a/v/$'stranger\e'
+refused 'stranger.x1b' "sync names a file that the replica cannot store, as text" claudefs mirror sync a/v
 like "$(claudefs mirror status a/v)" "state: +error.*last error: .*stranger" "and so does status"
 refused stranger "a promotion fails for the same reason" claudefs mirror promote b/v
 try "and leaves the primary writable" wait_for 30 touch a/v/writable
-rmdir b/v/stranger?/.snap/kept
+claudefs quota set b/v --bytes none
 try "--restart drops the failed round" claudefs mirror sync --restart a/v
 refused "only be extended" "a map in use cannot change" claudefs mirror set a/v --uid-map <(echo 0 1 100)
 try "but it can grow" claudefs mirror set a/v --uid-map <(echo 0 0 100) --bandwidth 1G

@@ -10,20 +10,21 @@
 has_received() { (($(mirror_get b/v round_bytes) >= $1 << 20)); } # MIB
 sent_mib() { echo $((($(mirror_link_bytes) - mark) >> 20)); }
 
-# Returns when half of a round with 48 MiB has been applied.
+# Returns when 40 MiB of a round with 64 MiB have been applied. The rest may be in progress, and so
+# be sent twice.
 start_round() {
-	random_file a/v/data 48
+	random_file a/v/data 64
 	mark=$(mirror_link_bytes)
 	claudefs mirror sync a/v >>commands.log 2>&1 &
 	command=$!
 	wait_for 60 mirror_has b/v state receiving || not_ok "the round starts"
-	wait_for 60 has_received 24 || not_ok "the round advances"
+	wait_for 60 has_received 40 || not_ok "the round advances"
 }
 
 finish_round() { # WHAT
 	wait "$command"
 	expect_recovery a/v b/v "$1"
-	try "applied pages are not sent again" test "$(sent_mib)" -lt 70
+	try "applied pages are not sent again" test "$(sent_mib)" -lt 100
 }
 
 SITE_SERVER=([a]='lease_ms = 2000' [b]='lease_ms = 2000')

@@ -28,15 +28,14 @@ try "and so does health" wait_for 30 says a "healthy.*/v: primary, lag [0-9]+ s.
 try "also at the replica" wait_for 30 says b "healthy.*/v: replica"
 is "$(metric mirrors) $(metric mirrors_failing) $(metric mirrors_lagging)" "2 0 0" "metrics count them"
 
-mkdir "a/$odd/stranger"
-try "a directory of a replica gets a snapshot" wait_for 30 mkdir "b/$odd/stranger/.snap/kept"
-rmdir "a/$odd/stranger"
-try "an error on shard 1 degrades health" wait_for 30 says a "degraded.*! mirror /$odd: .*stranger"
-try "at both sites" wait_for 30 says b "degraded.*! mirror /$odd: .*stranger"
-is "$(metric 'mirror_info{.*path="\/<b>\\"odd",role="primary",error=".*stranger.*"}')" 1 "a metric has the error"
+try "a replica gets a quota" claudefs quota set "b/$odd" --bytes 4K
+head -c 1M /dev/zero >"a/$odd/large"
+try "an error on shard 1 degrades health" wait_for 30 says a "degraded.*! mirror /$odd: .*quota"
+try "at both sites" wait_for 30 says b "degraded.*! mirror /$odd: .*quota"
+is "$(metric 'mirror_info{.*path="\/<b>\\"odd",role="primary",error=".*quota.*"}')" 1 "a metric has the error"
 is "$(metric mirrors_failing) $(metric 'mirror_failing{.*"\/v"}')" "1 0" "the other mirror is not failing"
 if command -v node >/dev/null; then
-	like "$(page 9520 | grep '^mirrors')" "/$odd.primary.failing.[0-9]+ s.*stranger.*/v.primary.ok" "the page shows both"
+	like "$(page 9520 | grep '^mirrors')" "/$odd.primary.failing.[0-9]+ s.*quota.*/v.primary.ok" "the page shows both"
 else
 	skip "no node" "the page shows both"
 fi
@@ -52,7 +51,7 @@ for i in {1..70}; do claudefs mirror add "a/new$i" --replica --address "${SITE_H
 try "the list is bounded, and keeps the paused end" wait_for 30 says a "healthy.*/$odd: primary.* 8 more"
 try "excessive lag degrades health" wait_for 330 eval 'sleep 2; says a "degraded.*odd is 3[0-9][0-9] s behind"'
 like "$(metric mirrors_lagging) $(metric 'mirror_lag_seconds{.*odd"}')" '^1 3[0-9][0-9]$' "and is a metric"
-rmdir "b/$odd/stranger/.snap/kept"
+claudefs quota set "b/$odd" --bytes none
 claudefs mirror resume "a/$odd"
 try "a round restores health" wait_for 60 says a healthy
 mirror_end

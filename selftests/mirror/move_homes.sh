@@ -81,6 +81,9 @@ try "an open file in a home stays usable" sync /dev/fd/7
 exec 7>&-
 is "$(shards)" "b/home/ann:0 b/home/bob:2 b/home/plain/auto/deep:0 b/home:0" "the homes stay where they are"
 is "$(settings)" "$before" "every setting has moved"
+claudefs quota set --default --bytes 2M a/home >/dev/null 2>&1
+like "$(claudefs quota get b/home/ann)" "2.0 MiB" "a home that has moved still follows the default quota"
+claudefs quota set --default --bytes 1M a/home >/dev/null 2>&1
 homes_work "and the homes are there"
 try "the shard is removed" claudefs shard remove 1 "$CLUSTER_ADDR"
 for home in ann bob; do

@@ -45,7 +45,8 @@ claudefs mirror set a/w --interval 1s
 try "a timed round repairs an added shard" wait_for 60 cmp expected-added b/w/added
 try "health counts only the rest" wait_for 120 has_lost b 1
 
-like "$(claudefs mirror promote b/v 2>&1)" "^claudefs[^/]*/v/both: it is damaged[^/]*$" "a promotion names that file"
+like "$(claudefs mirror promote b/v 2>&1 >/dev/null)" "^claudefs[^/]*/v/both: it is damaged[^/]*$" \
+	"a promotion names that file"
 is "$(claudefs mirror promote --force --json a/v 2>/dev/null | json 'j["damaged_files"], j["files"]')" \
 	"(1, [{'path': '/v/both'}])" "and so does a forced one"
 mirror_stop

@@ -127,6 +127,12 @@ int cfs_ms_control_own_limit(struct cfs_tx *t, const struct cfs_volume_call *cal
 	const struct cfs_limit_args *limit = &call->args.limit;
 	const uint64_t named = (limit->bytes == CFS_LIMIT_KEEP ? 0 : CFS_SETTING_BYTES) |
 			       (limit->inodes == CFS_LIMIT_KEEP ? 0 : CFS_SETTING_INODES);
+	struct cfs_dir_settings settings;
+	const int rc = cfs_ms_control_limit(t, call, dir, rep) ?:
+			       cfs_ms_settings_get(t, dir->ino, &settings);
 
-	return cfs_ms_control_limit(t, call, dir, rep) ?: cfs_ms_own_settings(t, dir->ino, named);
+	if (rc || t->m->st.level < CFS_LEVEL_6 || !named)
+		return rc;
+	settings.own = (settings.own | named) & ~(named & limit->inherited);
+	return cfs_ms_settings_put(t, dir->ino, &settings);
 }

@@ -115,6 +115,19 @@ static int copy_inherited_policy(const struct volume_totals *from, int to)
 	return volume_control(to, &request, NULL);
 }
 
+/* The copy was freed of the default quota, so that it could be filled. */
+static int restore_default_quota(const struct volume_totals *from, int to)
+{
+	const struct volume_request request = {
+		.action = CFS_CONTROL_LIMIT_DIR,
+		.args.limit = { .inherited = from->flags >> CFS_INHERITED_SHIFT & CFS_SETTINGS,
+				.bytes = from->limit_bytes,
+				.inodes = from->limit_inodes },
+	};
+
+	return volume_control(to, &request, NULL);
+}
+
 static int copy_nowsync(const struct volume_totals *from, int to)
 {
 	const struct volume_request request = {
@@ -193,7 +206,7 @@ int move_settings(int from, int to)
 	if (!err)
 		err = each(from, CFS_QUERY_SETTINGS, copy_dir_settings, &to);
 	if (!err)
-		err = copy_nowsync(&totals, to);
+		err = restore_default_quota(&totals, to) ?: copy_nowsync(&totals, to);
 	if (!err)
 		err = copy_packing(&totals, from, to);
 	return err ? err : copy_inherited_policy(&totals, to);
