@@ -70,11 +70,11 @@ struct cfs_hello_rep cfs_port_hello_reply(const struct cfs_port *port)
 	struct cfs_hello_rep rep = {
 		.version = cfs_cpu_to_le32(CFS_WIRE_VERSION),
 		.lease_ms = cfs_cpu_to_le32(r->host->p.lease_ms),
-		.features = cfs_cpu_to_le64(
-			(CFS_FEAT_ALL & ~withheld) | CFS_FEAT_IDLE | CFS_FEAT_STALL |
-			CFS_FEAT_RESUME | CFS_FEAT_IF_OWNER | CFS_FEAT_ATIMES | CFS_FEAT_WRITERS |
-			CFS_FEAT_RANGE_ALLOWANCES | CFS_FEAT_TRANSIENTS |
-			(r->host->p.bucket ? CFS_FEAT_S3 : 0)),
+		.features = cfs_cpu_to_le64((CFS_FEAT_ALL & ~withheld) | CFS_FEAT_IDLE |
+					    CFS_FEAT_STALL | CFS_FEAT_RESUME | CFS_FEAT_IF_OWNER |
+					    CFS_FEAT_ATIMES | CFS_FEAT_WRITERS |
+					    CFS_FEAT_RANGE_ALLOWANCES | CFS_FEAT_TRANSIENTS |
+					    (r->host->p.bucket ? CFS_FEAT_S3 : 0)),
 		.leader_epoch = cfs_cpu_to_le64(r->shard ? cfs_shard_leader_epoch(r->shard) : 0),
 		.body_max = cfs_cpu_to_le32(CFS_BODY_MAX),
 		.payload_max = cfs_cpu_to_le32(CFS_PAYLOAD_MAX),
