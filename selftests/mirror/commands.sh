@@ -59,10 +59,10 @@ is "$(claudefs mirror ls --json a | json '[(m["path"], m["role"], m["uid_map"]) 
 	"[('a/v', 'primary', [[0, 0, 1]])]" "also as JSON"
 
 claudefs quota set b/v --bytes 4K
-head -c 1M /dev/zero >a/v/$'stranger\e'
-refused 'stranger.x1b' "sync names a file that the replica cannot store, as text" claudefs mirror sync a/v
-like "$(claudefs mirror status a/v)" "state: +error.*last error: .*stranger" "and so does status"
-refused stranger "a promotion fails for the same reason" claudefs mirror promote b/v
+head -c 1M /dev/zero >a/v/large
+refused quota "sync says why the replica refuses a round" claudefs mirror sync a/v
+like "$(claudefs mirror status a/v)" "state: +error.*last error: .*quota" "and so does status"
+refused quota "a promotion fails for the same reason" claudefs mirror promote b/v
 try "and leaves the primary writable" wait_for 30 touch a/v/writable
 claudefs quota set b/v --bytes none
 try "--restart drops the failed round" claudefs mirror sync --restart a/v

@@ -12,7 +12,8 @@ try "the directory is mirrored" mirror_pair home --interval 1s
 expect_sync a/home b/home "its volumes arrive"
 try "the primary's metadata is backed up" site_in a claudefs meta backup image "$CLUSTER_ADDR"
 echo newer >a/home/bob/file
-add_home late 1
+late=$'late\e'
+add_home "$late" 1
 expect_sync a/home b/home "a volume changes, and one is new"
 
 cluster_umount a
@@ -22,18 +23,19 @@ try "their shard is restored" site_in a claudefs meta restore --config site-a/cl
 site_server a
 site_mount a
 site_agent a
-expect_status b/home/late error "the other site lacks it" "the new volume's replica is reported"
+expect_status "b/home/$late" error "the other site lacks it" "the new volume's replica is reported"
+try "the top names it, as text" wait_for 60 eval 'claudefs mirror status b/home | grep -q "late.x1b: "'
 is "$(mirror_get a/home/bob state)" restored "the other volume is fenced"
 echo more >a/home/ann/file
 try "the volumes of other shards go on" wait_for 60 grep -qx more b/home/ann/file
 try "one command lifts the fences" claudefs mirror resume --force a/home
 expect_status b/home/bob error "state that the primary lacks" "the older primary is a conflict"
-is "$(cat b/home/{bob,late}/file | xargs)" "newer late" "both replicas keep their data"
+is "$(cat b/home/{bob,late?}/file | xargs)" "newer $late" "both replicas keep their data"
 
-try "the lost volume's directory is removed" wait_for 30 rmdir a/home/late
-try "its replica becomes an ordinary volume" claudefs mirror remove --force b/home/late
-mkdir a/home/late
+try "the lost volume's directory is removed" wait_for 30 rmdir "a/home/$late"
+try "its replica becomes an ordinary volume" claudefs mirror remove --force "b/home/$late"
+mkdir "a/home/$late"
 try "the other replica gives way" claudefs mirror resync b/home
-is "$(cat b/home/bob/{file,.snap/diverged-*/file} b/home/late.former-*/file | xargs)" "bob newer late" \
+is "$(cat b/home/bob/{file,.snap/diverged-*/file} b/home/late?.former-*/file | xargs)" "bob newer $late" \
 	"and nothing is lost"
 mirror_end

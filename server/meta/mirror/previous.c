@@ -11,15 +11,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-bool cfs_ms_is_orphaned(struct cfs_tx *t, uint64_t dir)
-{
-	struct cfs_mirror_previous previous;
-	struct cfs_dirsum sum;
-
-	return t->m->st.mirrors.read_only && !cfs_ms_dirsum_get(t, dir, &sum, nullptr) &&
-	       !cfs_ms_previous_get(t, sum.volume, &previous) && previous.orphaned;
-}
-
 static uint64_t take_oldest(struct cfs_mirror_previous *previous)
 {
 	const uint64_t epoch = previous->epochs[0];

@@ -109,6 +109,15 @@ int cfs_ms_previous_get(struct cfs_tx *t, uint64_t root, struct cfs_mirror_previ
 	return cfs_ms_optional(rc);
 }
 
+bool cfs_ms_is_orphaned(struct cfs_tx *t, uint64_t dir)
+{
+	struct cfs_mirror_previous previous;
+	struct cfs_dirsum sum;
+
+	return t->m->st.mirrors.read_only && !cfs_ms_dirsum_get(t, dir, &sum, nullptr) &&
+	       !cfs_ms_previous_get(t, sum.volume, &previous) && previous.orphaned;
+}
+
 static int previous_put(struct cfs_tx *t, const struct cfs_meta_end *end)
 {
 	const struct cfs_mirror_previous *previous = &end->previous;
