@@ -57,10 +57,11 @@ done
 
 claudefs volume create b/plain --shard 1
 touch b/plain/file
-refused "not empty" "the trash still keeps a volume that is not automatic" rm -r b/plain
-claudefs trash empty b/plain >/dev/null
+try "a volume that is not automatic is removed too" rm -r b/plain
+try "and restored" claudefs trash restore b/plain
+is "$(ls b/plain)" file "with its file"
 claudefs trash off b
-rmdir b/plain
+rm -r b/plain
 find b/scratch -mindepth 1 -delete
 cluster_umount a
 try "the shard is removed, with the trash of its removed volumes" \
