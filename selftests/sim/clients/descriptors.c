@@ -344,9 +344,12 @@ WRAP(ssize_t, sendmsg, int fd, const struct msghdr *msg, int flags)
 
 WRAP(ssize_t, sendfile64, int fd, int file, off_t *off, size_t size)
 {
-	struct iovec part = { zeroed(size), 0 };
+	struct iovec part;
 	ssize_t n;
 
+	if (fd < FIRST_FD)
+		return __real_sendfile64(fd, file, off, size);
+	part.iov_base = zeroed(size);
 	task_preempt();
 	n = pread(file, part.iov_base, size, *off);
 	part.iov_len = (size_t)n;
