@@ -8,7 +8,7 @@ MIRROR_TESTS := $(filter $(O)/selftests/unit/tools/mirror-agent/% %/fuzz_mirror_
 $(MIRROR_AGENT) $(FAULTY_AGENT) $(MIRROR_TESTS): private LDLIBS_ALL += -lzstd
 $(MIRROR_TESTS): $(call obj,$(patsubst %,tools/mirror-agent/%.c,roles page translate tunnel handshake))
 $(filter %/fuzz_mirror_tree,$(FUZZERS)): \
-	$(call obj,$(patsubst %,tools/mirror-agent/%.c,arrange end exchange flush lane pass survey task))
+	$(call obj,$(patsubst %,tools/mirror-agent/%.c,arrange drop end exchange flush lane pass settings survey task))
 
 $(FAULTY_AGENT): $(call obj,selftests/mirror/faulty_agent.c)
 $(FAULTY_AGENT): private LDFLAGS_ALL += -Wl,--wrap=cfs_site_control,--wrap=cfs_objects_write

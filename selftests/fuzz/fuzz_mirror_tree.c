@@ -119,6 +119,12 @@ void claudefs_cancel_destroy(struct claudefs_cancel *cancel) {}
 int cfs_site_new_volume(const struct cfs_site *site, const char *name) { return 0; }
 int cfs_site_status(const struct cfs_site *site, struct cfs_mirror_status *ret_status)
 { *ret_status = (struct cfs_mirror_status){ .data_ns = 1 }; return 0; }
+int cfs_site_settings(const struct cfs_site *site, struct cfs_mirror_settings_args args,
+		      struct cfs_settings_rep *ret_rep)
+{ ret_rep->n = ret_rep->next.ino = 0; return 0; }
+int cfs_site_set(const struct cfs_site *site, enum cfs_volume_action action,
+		 union cfs_volume_args args) { return 0; }
+bool cfs_site_is_at_level_6(const struct cfs_site *site) { return true; }
 bool cfs_site_has_shard(struct claudefs *fs, uint32_t shard) { return !shard; }
 bool cfs_site_is_responsive(const struct cfs_site *site) { return true; }
 bool cfs_site_is_agent(const struct cfs_site *site, const struct cfs_mirror *mirror) { return true; }
@@ -128,6 +134,7 @@ struct cfs_site_name cfs_site_name(const struct cfs_site *site, uint64_t ino)
 const char *cfs_site_strerror(int rc) { return "error"; }
 int cfs_step_take(struct cfs_end *end, struct cfs_agent_step step) { return 0; }
 int cfs_step_carry(struct cfs_end *end, struct cfs_agent_step step) { return 0; }
+struct cfs_resync_name cfs_step_resync_name(void) { return (struct cfs_resync_name){ "name" }; }
 void cfs_step_count_catch_up(struct cfs_end *end, uint64_t took_ms) {}
 int cfs_agent_connect(const struct cfs_agent *agent, struct claudefs **ret_fs) { return -EIO; }
 /* clang-format on */
@@ -205,6 +212,7 @@ static void converse(enum mode mode, unsigned source, int fd)
 	struct cfs_tree tree = { .surveys.flusher.agent = &agent };
 	struct cfs_end end = { .site = { .root = TOP, .id = 1 },
 			       .exit_fd = -1,
+			       .is_at_level_6 = true,
 			       .own.mirror.side = own_side,
 			       .lock = PTHREAD_MUTEX_INITIALIZER };
 
