@@ -23,8 +23,9 @@ struct inode *trash_heir(const struct inode *volume)
 	struct inode *dir = inode_of(volume->dotdot);
 	/* A trash that has been turned off still takes them. */
 	const bool has_trash = volume_of(dir)->trash_on || volume_of(dir)->trash_seconds;
+	const bool has_inherited = volume_of(dir)->trash_on && !volume->owns_trash;
 
-	return dir->auto_volumes && has_trash ? volume_of(dir) : NULL;
+	return (dir->auto_volumes && has_trash) || has_inherited ? volume_of(dir) : NULL;
 }
 
 bool trash_reaches(uint64_t from, uint64_t to)
