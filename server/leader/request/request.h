@@ -152,6 +152,7 @@ struct shard_op {
 	struct shard_intent *intent;
 	const uint8_t *decision; /* the head of a CFS_LOG_DECIDE that commits the intent, or NULL */
 	uint32_t peer_status; /* why the intent has failed */
+	bool inquiring; /* only the end of its inquiry may wake it */
 	bool inquired; /* volume/inquiry_admit.c has judged it, with this result: */
 	uint32_t inquiry_status;
 	bool stays_local; /* Its new volume is placed on this shard. */

@@ -38,6 +38,7 @@ static void discard(struct cfs_shard *s, struct admission *a)
 
 static void resume(struct cfs_shard *s, struct admission *a, uint32_t status)
 {
+	a->op->inquiring = false;
 	a->op->inquired = true;
 	a->op->inquiry_status = status;
 	request_wake(s, a->op);
@@ -162,6 +163,7 @@ enum verdict inquiry_intercept(struct cfs_shard *s, struct shard_op *op)
 		return request_verdict(op, CFS_E_GRACE);
 	*a = plan;
 	a->op = op;
+	op->inquiring = true;
 	a->inquiry.questions = a->questions;
 	a->inquiry.deadline_ns = s->now_ns + JUNCTION_WAIT_LEASES * s->lease_ns;
 	s->peers->inquiries.n_requests++;

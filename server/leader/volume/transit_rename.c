@@ -95,7 +95,8 @@ static void resume(struct cfs_shard *s, const struct transit_claim *claim, uint3
 	if (claim->op->wait != WAIT_SHARD)
 		return;
 	claim->op->peer_status = status;
-	request_wake(s, claim->op);
+	if (!claim->op->inquiring)
+		request_wake(s, claim->op);
 }
 
 /* The state can have the announcement before its record has been reported as done. */
