@@ -46,11 +46,7 @@ is "$(named claudefs quota set b/scratch --default --bytes 8M)" "b/scratch/on0: 
 	"a new default skips an own quota"
 is "$(settings limit_bytes)" "4194304 0 8388608 0" "and replaces an inherited one"
 
-attempts() { find b/scratch/on1 -maxdepth 1 -name '.clone-*' | wc -l; }
-strace -o /dev/null -e inject=renameat2:signal=KILL claudefs clone b/scratch/on1/job b/scratch/on1/copy
-is "$(attempts)" 1 "a killed clone has no final name"
 try "a job is cloned to a user on another shard" claudefs clone b/scratch/on1/job b/scratch/on1/copy
-is "$(attempts)" 0 "which removes the earlier attempt"
 is "$(describe b/scratch/on1/copy)" "$(describe b/scratch/on1/job)" "the copy is complete"
 try "a job is cloned as a user's directory" claudefs clone b/scratch/on1/job b/scratch/on2
 is "$(volumes b/scratch/on2 'v[0]["limit_bytes"]')" 8388608 "which gets the default quota"

@@ -2,8 +2,12 @@
 /* signals.c - see signals.h. */
 #include "tools/claudefs/volume/signals.h"
 
+#include <errno.h>
 #include <signal.h>
-#include <stddef.h>
+#include <stdio.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #define N_SIGNALS 3u
 
@@ -11,10 +15,13 @@ static const int signals[N_SIGNALS] = { SIGINT, SIGTERM, SIGHUP };
 static struct sigaction before[N_SIGNALS];
 static volatile sig_atomic_t caught;
 static unsigned depth; /* A restore may clone. */
+static volatile pid_t child;
 
 static void on_signal(int number)
 {
 	caught = number;
+	if (child > 0)
+		kill(child, number);
 }
 
 void signals_catch(void)
@@ -39,4 +46,41 @@ void signals_release(void)
 		sigaction(signals[i], &before[i], nullptr);
 	if (caught)
 		raise(caught);
+}
+
+[[noreturn]] static void end_as_child(void)
+{
+	int status;
+
+	if (caught)
+		kill(child, caught);
+	if (waitpid(child, &status, 0) < 0)
+		_exit(1);
+	if (WIFSIGNALED(status)) {
+		signal(WTERMSIG(status), SIG_DFL);
+		raise(WTERMSIG(status));
+	}
+	_exit(WEXITSTATUS(status));
+}
+
+int signals_survive_kill(void)
+{
+	static bool is_child;
+	const pid_t parent = getpid();
+
+	if (is_child)
+		return 0;
+	signal(SIGCHLD, SIG_DFL); /* It may be inherited as ignored, which would lose the status. */
+	fflush(nullptr);
+	child = fork();
+	if (child < 0)
+		return errno;
+	if (child)
+		end_as_child();
+	is_child = true;
+	if (setsid() < 0 || prctl(PR_SET_PDEATHSIG, SIGTERM))
+		return errno;
+	if (getppid() != parent)
+		raise(SIGTERM);
+	return 0;
 }

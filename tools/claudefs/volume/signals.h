@@ -8,5 +8,11 @@ void signals_catch(void);
 bool signals_caught(void);
 /* Restores their actions, and raises the one that was noted. */
 void signals_release(void);
+/*
+ * Between those calls, this makes SIGKILL act as SIGTERM does: a child in a session of its own
+ * returns, and carries out the rest of the command. The caller passes signals on to it, and ends as
+ * it does. Returns 0 or an errno.
+ */
+int signals_survive_kill(void);
 
 #endif

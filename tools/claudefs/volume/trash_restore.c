@@ -154,26 +154,6 @@ static bool may_copy(const struct trash_entry *entry, const struct place *place)
 	       cfs_shard_of(totals.volume) != cfs_shard_of(entry->dir);
 }
 
-/* Restores @entry as @path of the plan, which is at @place. ECANCELED has been reported. */
-static int undelete(struct restore *r, const struct trash_entry *entry, const char *path,
-		    const struct place *place, bool stays)
-{
-	int err = request_undelete(r, entry, place->dir, place->name, stays);
-
-	if (err == EXDEV && may_copy(entry, place)) {
-		REPORT_TEXT *shown = shown_path(r, path);
-		const struct tree to = { place->dir, place->name, shown };
-		const struct cell name = cell_format("%" PRIu64, entry->id);
-
-		err = trash_stage_prepare(&r->stage, cfs_shard_of(entry->dir), &to, entry->bytes) ?:
-			      request_undelete(r, entry, r->stage.root, name.text, stays);
-		if (!err && trash_stage_deliver(&r->stage, name.text, &to))
-			err = ECANCELED;
-	}
-	r->size.bytes += err ? 0 : entry->bytes;
-	return err;
-}
-
 /* For an entry that has been restored in another way. */
 static int drop(struct restore *r, const struct trash_source *source, uint64_t id,
 		bool keeps_volume)
@@ -188,6 +168,37 @@ static int drop(struct restore *r, const struct trash_source *source, uint64_t i
 	};
 
 	return open_source(r, source) ?: volume_control(r->top, &request, nullptr);
+}
+
+/* A file's entry stays in the trash as a link, so that a command after a crash can deliver it. */
+static int stage_entry(struct restore *r, const struct trash_entry *entry, const char *name)
+{
+	const int err = request_undelete(r, entry, r->stage.root, name, true);
+
+	return err == EEXIST ? 0 : err;
+}
+
+/* Restores @entry as @path of the plan, which is at @place. ECANCELED has been reported. */
+static int undelete(struct restore *r, const struct trash_entry *entry, const char *path,
+		    const struct place *place, bool stays)
+{
+	int err = request_undelete(r, entry, place->dir, place->name, stays);
+
+	if (err == EXDEV && may_copy(entry, place)) {
+		REPORT_TEXT *shown = shown_path(r, path);
+		const struct tree to = { place->dir, place->name, shown };
+		const struct cell name =
+			cell_format("%" PRIx64 "-%" PRIu64, entry->source->root, entry->id);
+
+		err = trash_stage_prepare(&r->stage, cfs_shard_of(entry->dir), &to, entry->bytes) ?:
+			      stage_entry(r, entry, name.text);
+		if (!err && trash_stage_deliver(&r->stage, name.text, &to))
+			err = ECANCELED;
+		if (!err && !stays)
+			(void)drop(r, entry->source, entry->id, false);
+	}
+	r->size.bytes += err ? 0 : entry->bytes;
+	return err;
 }
 
 /* @first: an earlier name of the same file that has been restored, or NULL. */
@@ -283,7 +294,7 @@ static int restore_as_directory(struct restore *r, const struct trash_entry *ent
 {
 	REPORT_TEXT *shown = shown_path(r, entry->path);
 	const struct tree to = { place->dir, place->name, shown };
-	struct trash_stage stage = {};
+	struct trash_stage stage = { .purpose = shown };
 	int err = may_own_copy(entry) ?
 			  trash_stage_prepare(&stage, cfs_shard_of(entry->ino), &to, 0) :
 			  EPERM;
@@ -526,6 +537,7 @@ static int carry_out(struct restore *r)
 	const int err = r->plan.err ?: trash_plan_choose(&r->plan) ? 0 : ENOENT;
 
 	if (!err) {
+		r->stage.purpose = r->plan.path;
 		report_missing(r);
 		restore_all(r);
 		drop_spent_pointers(r);

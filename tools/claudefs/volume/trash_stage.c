@@ -2,9 +2,10 @@
 /* trash_stage.c - see trash_stage.h. */
 #include "tools/claudefs/volume/trash_stage.h"
 
-#include "base/boottime.h"
+#include "base/crc32c.h"
 #include "tools/claudefs/volume/place.h"
 #include "tools/claudefs/volume/rollback.h"
+#include "tools/claudefs/volume/signals.h"
 #include "tools/claudefs/volume/trash.h"
 
 #include <fcntl.h>
@@ -26,7 +27,9 @@ void trash_stage_end(struct trash_stage *stage)
 
 static int create_in(struct trash_stage *stage, const char *path, const struct stat *mount)
 {
-	const struct cell name = cell_format(".restore-%016" PRIx64, cfs_boot_ns());
+	const struct cell name =
+		cell_format(".restore-%u-%" PRIu32 "-%08" PRIx32, geteuid(), stage->shard,
+			    cfs_crc32c(0, stage->purpose, strlen(stage->purpose)));
 	const struct volume_request request = {
 		.action = CFS_CONTROL_NEW_VOLUME,
 		.args.new_volume = { .shard = stage->shard, .is_private = true, .for_clone = true },
@@ -39,9 +42,9 @@ static int create_in(struct trash_stage *stage, const char *path, const struct s
 	if (volume_open(path, &dir) || fstat(dir, &st) || st.st_dev != mount->st_dev ||
 	    volume_totals(dir, false, &totals) || !(totals.flags & CFS_TOTALS_CLONES_VOLUMES))
 		return EXDEV;
-	const int err = volume_control(dir, &request, nullptr);
+	const int err = signals_survive_kill() ?: volume_control(dir, &request, nullptr);
 
-	if (err)
+	if (err && err != EEXIST)
 		return err == EACCES ? EXDEV : err;
 	stage->root = openat(dir, name.text, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	if (stage->root < 0)
@@ -118,28 +121,54 @@ static int copy_data(int from, int to, off_t size)
 	return errno != ENXIO || ftruncate(to, size) ? errno : 0;
 }
 
+/* A file gets its name last, unless the kernel lacks O_TMPFILE for FUSE. Returns a descriptor. */
+static int create_copy(const struct tree *to, bool is_dir, bool *ret_is_named)
+{
+	constexpr int flags = O_NOFOLLOW | O_CLOEXEC;
+	constexpr mode_t mode = S_IRUSR | S_IWUSR;
+
+	*ret_is_named = true;
+	if (is_dir)
+		return mkdirat(to->parent, to->name, S_IRWXU) ?:
+			       openat(to->parent, to->name, O_RDONLY | O_DIRECTORY | flags);
+	const int fd = openat(to->parent, ".", O_TMPFILE | O_WRONLY | flags, mode);
+
+	*ret_is_named = fd < 0 && errno == EOPNOTSUPP;
+	return *ret_is_named ?
+		       openat(to->parent, to->name, O_WRONLY | O_CREAT | O_EXCL | flags, mode) :
+		       fd;
+}
+
+static int name_copy(int copy, const struct tree *to)
+{
+	const struct cell path = cell_format("/proc/self/fd/%d", copy);
+
+	return linkat(AT_FDCWD, path.text, to->parent, to->name, AT_SYMLINK_FOLLOW) ? errno : 0;
+}
+
 /* The owner changes before the xattrs, because that clears a file's capabilities. */
 static int copy_inode(int dir, const char *name, const struct stat *st, const struct tree *to)
 {
 	const mode_t mode = st->st_mode & ALLPERMS;
 	const bool is_dir = S_ISDIR(st->st_mode), is_unreadable = !(mode & S_IRUSR);
+	bool is_named;
 
 	if (is_unreadable && fchmodat(dir, name, mode | S_IRUSR, 0))
 		return errno;
 	VOLUME_FD from = openat(dir, name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
 
-	if (from < 0 || (is_dir && mkdirat(to->parent, to->name, S_IRWXU)))
+	if (from < 0)
 		return errno;
-	const int flags = is_dir ? O_RDONLY | O_DIRECTORY : O_WRONLY | O_CREAT | O_EXCL;
-	VOLUME_FD copy =
-		openat(to->parent, to->name, flags | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
+	VOLUME_FD copy = create_copy(to, is_dir, &is_named);
 
 	if (copy < 0 || fchown(copy, st->st_uid, st->st_gid))
 		return errno;
 	const int err = (is_dir ? 0 : copy_data(from, copy, st->st_size)) ?:
 				rollback_copy_attributes(from, copy);
 
-	return err ?: (is_unreadable && fchmod(copy, mode)) || fsync(copy) ? errno : 0;
+	if (err || (is_unreadable && fchmod(copy, mode)) || fsync(copy))
+		return err ?: errno;
+	return is_named ? 0 : name_copy(copy, to);
 }
 
 int trash_stage_copy_root(const struct trash_stage *stage, const struct tree *to)
@@ -164,7 +193,7 @@ int trash_stage_deliver(const struct trash_stage *stage, const char *name, const
 		code = tree_clone(&(struct tree){ stage->root, name, path }, to,
 				  &(struct volume_size){});
 	if (code)
-		return args_fail(to->path, "it has been restored as %s: move it from there", path);
+		return args_fail(to->path, "it is kept as %s: repeat the command", path);
 	if (unlinkat(stage->root, name, S_ISDIR(st.st_mode) ? AT_REMOVEDIR : 0))
 		return args_status(path, errno);
 	return args_status(path, volume_control(stage->root, &forget, nullptr));

@@ -9,6 +9,7 @@
 #include "tools/claudefs/volume/tree.h"
 
 struct trash_stage {
+	const char *purpose; /* It decides the name, so that a repeated command finds the stage. */
 	char *path; /* nullptr: there is none */
 	int root;
 	uint32_t shard;

@@ -99,7 +99,7 @@ static int make_volume(const struct tree *to, uint32_t shard, const char *name)
 
 	if (err || !(totals.flags & CFS_TOTALS_CLONES_VOLUMES))
 		return err ?: EOPNOTSUPP;
-	return volume_control(to->parent, &request, NULL);
+	return signals_survive_kill() ?: volume_control(to->parent, &request, NULL);
 }
 
 /* The volume gets its name last, so that the copy appears at once. */
