@@ -3,7 +3,7 @@
  * gate_core.c - backing files that can be taken back. claudefs_gate.h is the contract.
  *
  * FUSE passthrough leaves reads, writes and mappings to a backing file that nobody can take back. So the client gives FUSE
- * a gate: an inode of a pseudo file system of ours, whose operations go through to the real file while the gate is open.
+ * a gate: an inode of a file system of ours, whose operations go through to the real file while the gate is open.
  *
  * Inside. Every operation is inside while it holds gate->sem for reading; it has looked at the mode and the deadline after it took
  * it. Shutting takes it for writing, so it waits for who is inside, and nobody is kept inside by user space: user memory is
@@ -39,7 +39,6 @@
 #include <linux/mount.h>
 #include <linux/pagemap.h>
 #include <linux/poll.h>
-#include <linux/pseudo_fs.h>
 #include <linux/rcupdate.h>
 #include <linux/splice.h>
 #include <linux/uio.h>
@@ -1056,7 +1055,7 @@ static struct miscdevice dev = {
 	.mode = 0600,
 };
 
-/* ---- the pseudo file system ----------------------------------------------------------------------------------------------------- */
+/* ---- the file system ------------------------------------------------------------------------------------------------------------ */
 static struct inode *gate_alloc_inode(struct super_block *sb)
 {
 	struct gate *g = alloc_inode_sb(sb, gate_cache, GFP_KERNEL);
@@ -1117,22 +1116,64 @@ static const struct super_operations gate_sops = {
 	.statfs = simple_statfs,
 };
 
-static int gate_fill_super(struct fs_context *fc)
+static int gate_fill_super(struct super_block *sb, struct fs_context *fc)
 {
-	struct pseudo_fs_context *ctx = init_pseudo(fc, GATE_MAGIC);
+	struct inode *root;
 
-	if (!ctx)
+	sb->s_maxbytes = MAX_LFS_FILESIZE;
+	sb->s_blocksize = PAGE_SIZE;
+	sb->s_blocksize_bits = PAGE_SHIFT;
+	sb->s_magic = GATE_MAGIC;
+	sb->s_op = &gate_sops;
+	sb->s_time_gran = 1;
+	root = new_inode(sb);
+	if (!root)
 		return -ENOMEM;
-	ctx->ops = &gate_sops;
+	root->i_ino = 1;
+	root->i_mode = S_IFDIR | 0500;
+	sb->s_root = d_make_root(root);
+	return sb->s_root ? 0 : -ENOMEM;
+}
+
+static int gate_get_tree(struct fs_context *fc)
+{
+	return get_tree_single(fc, gate_fill_super);
+}
+
+static int gate_init_context(struct fs_context *fc)
+{
+	static const struct fs_context_operations ops = { .get_tree = gate_get_tree };
+
+	fc->ops = &ops;
 	return 0;
 }
 
 /* without an owner: our own mount would hold the module for ever */
 static struct file_system_type gate_fs = {
 	.name = "claudefs_gate",
-	.init_fs_context = gate_fill_super,
+	.init_fs_context = gate_init_context,
 	.kill_sb = kill_anon_super,
 };
+
+/*
+ * FUSE takes no backing file from a superblock that the kernel has made for its own files. So this is
+ * an ordinary one, and only its mount is internal, which makes the last unmount synchronous.
+ */
+static struct vfsmount *gate_mount(void)
+{
+	struct fs_context *fc = fs_context_for_mount(&gate_fs, 0);
+	struct vfsmount *mounted;
+	int err;
+
+	if (IS_ERR(fc))
+		return ERR_CAST(fc);
+	err = vfs_get_tree(fc);
+	if (!err)
+		up_write(&fc->root->d_sb->s_umount);
+	mounted = err ? ERR_PTR(err) : kern_mount(&gate_fs);
+	put_fs_context(fc);
+	return mounted;
+}
 
 static void gate_once(void *g)
 {
@@ -1148,16 +1189,11 @@ static int __init claudefs_gate_init(void)
 	gate_cache = kmem_cache_create("claudefs_gate", sizeof(struct gate), 0, SLAB_ACCOUNT, gate_once);
 	if (!gate_cache)
 		return -ENOMEM;
-	mnt = kern_mount(&gate_fs);
+	mnt = gate_mount();
 	if (IS_ERR(mnt)) {
 		err = PTR_ERR(mnt);
 		goto fail_cache;
 	}
-	/*
-	 * Newer kernels take no backing file from a superblock with this flag. Unlike most of the
-	 * kernel's own files, a gate is made to be opened again (gate_open()). The mount stays internal.
-	 */
-	mnt->mnt_sb->s_flags &= ~SB_KERNMOUNT;
 	err = misc_register(&dev);
 	if (err)
 		goto fail_mnt;
