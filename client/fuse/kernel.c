@@ -5,6 +5,7 @@
 #include "client/data/data.h"
 #include "client/fuse/adapter.h"
 #include "client/fuse/caller/caller.h"
+#include "client/fuse/caller/knfsd_expire.h"
 #include "client/fuse/entries/expire.h"
 #include "client/fuse/ops/fuse_fh.h"
 #include "client/fuse/entries/holds.h"
@@ -133,6 +134,7 @@ const struct cfs_front_ops cfs_kernel_front = {
 	.unprivileged = unprivileged,
 	.in_group = in_group,
 	.acts_as_owner = acts_as_owner,
+	.lock_wanted = cfs_knfsd_expire_lockers,
 	.lock_done = lock_done,
 };
 

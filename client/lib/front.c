@@ -175,5 +175,6 @@ const struct cfs_front_ops cfs_lib_front = {
 	.unprivileged = unprivileged,
 	.in_group = in_group,
 	.acts_as_owner = acts_as_owner,
+	.lock_wanted = never,
 	.lock_done = cfs_lib_lock_done,
 };

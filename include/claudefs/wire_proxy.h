@@ -21,6 +21,13 @@
  */
 #define CFS_LF_RECLAIM 8u
 
+/*
+ * The `pid` of a lock that the kernel's NFS server has taken. It is an ordinary lock, but its holder
+ * gets a CFS_BRK_WANTED when it is in the way, and releases it first if that NFS client is dead.
+ */
+#define CFS_PID_KNFSD 0xc0000000u
+#define CFS_BRK_WANTED 0x40000u
+
 /* The `status` in the header of a gateway's HEARTBEAT. */
 #define CFS_BEAT_GATEWAY 1u
 

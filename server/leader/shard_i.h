@@ -318,6 +318,7 @@ struct cfs_shard {
 	struct shard_space space;
 
 	struct cfs_lock_holder lock_chain[SHARD_LOCK_CHAIN_MAX];
+	uint64_t lock_wanted_ns;	/* when waiters ask NFS gateways again, or 0 */
 	struct cfs_footprint fp;
 	uint8_t *in;	 /* CFS_BODY_MAX: request as rewritten by access_admit() */
 	uint8_t *out;	 /* CFS_BODY_MAX: reply being built */

@@ -99,7 +99,7 @@ static int admit_grant(struct cfs_op *op, const struct cfs_fh *fh, const struct 
 	struct cfs_lock_req unlock = *body;
 
 	if (cfs_wal_index_admits(op, fh, body)) {
-		cfs_wal_index_granted(op, fh, body);
+		cfs_wal_index_granted(fh, body);
 		return 0;
 	}
 	unlock.kind = CFS_LOCK_UNLOCK;
@@ -188,6 +188,12 @@ static int take_lock(struct cfs_op *op, struct cfs_fh *fh, struct cfs_lock_req *
 		return wait_lock(op, fh, body);
 	}
 	rc = sleep ? try_before_wait(op, fh, body) : ask_now(op, fh, body);
+	if (rc == EAGAIN && !flocker && cfs_front(op->c)->lock_wanted(op->c, fh->i->ino)) {
+		if (sleep) /* Only the leader keeps asking for a waiter. */
+			cfs_locallocks_recall(op->c, fh->i->ino);
+		else
+			rc = try_lock(op, fh, body);
+	}
 	/*
 	 * flock(2) changes a lock by giving up the old one first: two that share the file and both want it for themselves get it
 	 * in turn, and who does not want to wait has lost what he had.
@@ -237,6 +243,8 @@ static int set_lock(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, const 
 		return 0;
 	set_range(&body, lock);
 	body.flags = flags;
+	if (op->is_knfsd && op->is_knfsd(op->tid))
+		body.pid = cfs_cpu_to_le32(CFS_PID_KNFSD);
 	err = -cfs_wal_index_examine(op, fh, &body, &takes_guard);
 	if (!err && body.kind != CFS_LOCK_UNLOCK) /* if it fails: only a needless unlock at close */
 		err = cfs_inode_owner_add(fh->i, owner, fh, op->c->persist, fh->id);
@@ -280,6 +288,7 @@ int cfs_fs_getlk(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, struct fl
 				.rep = &got,
 				.rep_max = sizeof(got) };
 	struct attempt attempt = attempt_begin(fh->i);
+	unsigned conflicts = 0;
 	uint64_t end;
 	int rc;
 
@@ -292,7 +301,10 @@ int cfs_fs_getlk(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, struct fl
 		got = body;
 		if (!cfs_locallocks_test(op->c, &got, &rc))
 			rc = cfs_op_call_want(op, &r, sizeof(got));
-	} while (!rc && got.kind != CFS_LOCK_UNLOCK && tries_again(op, fh->i, &attempt));
+	} while (!rc && got.kind != CFS_LOCK_UNLOCK &&
+		 ((got.pid == cfs_cpu_to_le32(CFS_PID_KNFSD) && !conflicts++ &&
+		   cfs_front(op->c)->lock_wanted(op->c, fh->i->ino)) ||
+		  tries_again(op, fh->i, &attempt)));
 	if (rc || attempt.error)
 		return cfs_op_errno_stale(rc ? rc : attempt.error);
 	memset(lock, 0, sizeof(*lock));
@@ -306,7 +318,7 @@ int cfs_fs_getlk(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, struct fl
 		end = cfs_le64_to_cpu(got.end);
 		lock->l_start = (off_t)cfs_le64_to_cpu(got.start);
 		lock->l_len = end >= OFF_MAX ? 0 : (off_t)(end - cfs_le64_to_cpu(got.start) + 1);
-		if (!cfs_pid_is_proxy(cfs_le32_to_cpu(got.pid)))
+		if (cfs_le32_to_cpu(got.pid) < CFS_PID_PROXY)
 			lock->l_pid = (pid_t)cfs_le32_to_cpu(got.pid);
 	}
 	return 0;

@@ -109,13 +109,13 @@ int cfs_wal_index_examine(struct cfs_op *op, const struct cfs_fh *fh,
  * Each client of a gateway has its own page cache. Where the gateway does not name its client,
  * each lock owner counts as a machine.
  */
-static uint64_t machine_of(const struct cfs_op *op, const struct cfs_lock_req *lock)
+static uint64_t machine_of(const struct cfs_lock_req *lock)
 {
 	const uint32_t pid = cfs_le32_to_cpu(lock->pid);
 
 	if (cfs_pid_is_proxy(pid) && pid != CFS_PID_PROXY)
 		return pid;
-	if (pid == CFS_PID_PROXY || (op->is_knfsd && op->is_knfsd(op->tid)))
+	if (pid == CFS_PID_PROXY || pid == CFS_PID_KNFSD)
 		return cfs_hash_u64(cfs_le64_to_cpu(lock->owner)) | 1;
 	return THIS_MACHINE;
 }
@@ -140,17 +140,16 @@ bool cfs_wal_index_admits(struct cfs_op *op, const struct cfs_fh *fh,
 	if (!takes_guard(fh, lock) || lock->kind == CFS_LOCK_WRITE || cfs_lock_is_reclaim(lock))
 		return true;
 	if (cfs_lockstate_is_held(op->c, fh->i->ino, GUARD_BYTE) &&
-	    __atomic_load_n(&fh->i->wal_machine, __ATOMIC_ACQUIRE) == machine_of(op, lock))
+	    __atomic_load_n(&fh->i->wal_machine, __ATOMIC_ACQUIRE) == machine_of(lock))
 		return true;
 	log_refusal(op->c, fh->i->ino);
 	return false;
 }
 
-void cfs_wal_index_granted(struct cfs_op *op, const struct cfs_fh *fh,
-			   const struct cfs_lock_req *lock)
+void cfs_wal_index_granted(const struct cfs_fh *fh, const struct cfs_lock_req *lock)
 {
 	if (!takes_guard(fh, lock))
 		return;
-	__atomic_store_n(&fh->i->wal_machine, machine_of(op, lock), __ATOMIC_RELEASE);
+	__atomic_store_n(&fh->i->wal_machine, machine_of(lock), __ATOMIC_RELEASE);
 	__atomic_store_n(&refusals, 0, __ATOMIC_RELAXED);
 }

@@ -34,7 +34,6 @@ int cfs_wal_index_examine(struct cfs_op *op, const struct cfs_fh *fh,
 bool cfs_wal_index_admits(struct cfs_op *op, const struct cfs_fh *fh,
 			  const struct cfs_lock_req *lock);
 /* @lock has been granted and admitted. */
-void cfs_wal_index_granted(struct cfs_op *op, const struct cfs_fh *fh,
-			   const struct cfs_lock_req *lock);
+void cfs_wal_index_granted(const struct cfs_fh *fh, const struct cfs_lock_req *lock);
 
 #endif

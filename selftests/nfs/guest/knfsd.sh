@@ -36,7 +36,7 @@ is "$(claudefs nfs ls | grep -c 'state *exported')" 2 "both are exported"
 like "$(claudefs nfs ls --json)" '"user_xattrs":true' "export has loaded the module"
 try "and mounted" nfs_mount gp p && nfs_mount gn/data n || exit 1
 
-for part in ${T_PARTS:-exports features copy permissions volumes programs posix handles crowd durable deaths up labels}; do
+for part in ${T_PARTS:-exports features copy permissions volumes programs posix handles crowd durable dead_clients deaths up labels}; do
 	diag "$part, at $SECONDS s"
 	file=$T_TOP/selftests/nfs/guest/knfsd/$part.sh
 	[ -e "$file" ] || file=$T_TOP/selftests/ganesha/guest/pnfs/$part.sh

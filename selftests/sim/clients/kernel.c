@@ -157,6 +157,11 @@ static bool has_attrs(struct cfs_client *c, uint64_t dir)
 	return cfs_lease_kernel_keeps(*attrs_until(c, dir), task_clock());
 }
 
+static bool lock_wanted(struct cfs_client *, uint64_t)
+{
+	return false;
+}
+
 static void lock_done(struct cfs_request *request, int err)
 {
 	struct process *process = (struct process *)request;
@@ -267,5 +272,6 @@ const struct cfs_front_ops kernel_front = {
 	.unprivileged = unprivileged,
 	.in_group = has_identity,
 	.acts_as_owner = has_identity,
+	.lock_wanted = lock_wanted,
 	.lock_done = lock_done,
 };

@@ -392,13 +392,13 @@ int break_footprint(struct cfs_shard *s, struct shard_op *op, const struct cfs_f
 	return rc;
 }
 
-int break_locks(struct cfs_shard *s, struct shard_op *op, struct shard_sess *to, uint64_t ino)
+int break_locks(struct cfs_shard *s, struct shard_op *op, struct shard_sess *to, uint64_t ino, uint32_t flags)
 {
 	struct shard_brk *b = brk_new(s, op, to);
 
 	if (!b)
 		return -ENOMEM;
-	b->items[0] = (struct cfs_break_item){ .ino = cfs_cpu_to_le64(ino), .flags = cfs_cpu_to_le32(CFS_BRK_LOCKS) };
+	b->items[0] = (struct cfs_break_item){ .ino = cfs_cpu_to_le64(ino), .flags = cfs_cpu_to_le32(flags) };
 	b->n = 1;
 	brk_send(s, b);
 	return 0;

@@ -56,7 +56,8 @@ int break_collectors(struct cfs_shard *s, struct shard_op *op, unsigned i,
 		     struct cfs_lease_obj *obj, uint32_t flags);
 void break_send_built(struct cfs_shard *s, struct shard_op *op);
 /* Asks @to for its locks on an inode, and for its lock lease. */
-int break_locks(struct cfs_shard *s, struct shard_op *op, struct shard_sess *to, uint64_t ino);
+int break_locks(struct cfs_shard *s, struct shard_op *op, struct shard_sess *to, uint64_t ino,
+		uint32_t flags);
 int break_delegation(struct cfs_shard *s, struct shard_op *op, struct cfs_lease *l);
 int break_ranges(struct cfs_shard *s, struct shard_sess *to, uint64_t ino);
 /* Ends the other sessions' leases on @dir that have not fetched its attributes since a storm. */

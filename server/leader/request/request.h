@@ -162,6 +162,7 @@ struct shard_op {
 		struct getattr_state getattr;
 		struct commit_state commit;
 		uint64_t seek_start;
+		uint64_t lock_wanted_ns; /* when it may send another CFS_BRK_WANTED, or 0 */
 		uint64_t fallocate_bytes; /* its part of shard_space.reserving */
 		bool rename_collected; /* It has sent its CFS_BRK_COLLECT. */
 		uint64_t subject_session; /* of SESSION_CLOSE, and CFS_LOG_FENCE, STANDING and REVOKE */

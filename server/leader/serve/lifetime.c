@@ -359,6 +359,10 @@ void sess_sweep(struct cfs_shard *s)
 		if (why)
 			sess_fence(s, sess, why);
 	}
+	if (s->lock_wanted_ns && s->now_ns >= s->lock_wanted_ns) {
+		s->lock_wanted_ns = 0;
+		locks_yielded = true;
+	}
 	if (locks_yielded)
 		lock_recheck(s, 0);
 	if (s->grace && s->now_ns >= s->grace_end_ns && !held_up) {

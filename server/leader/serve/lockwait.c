@@ -12,6 +12,8 @@
  */
 #include "server/leader/serve/serve.h"
 
+#include <claudefs/wire_proxy.h>
+
 #define LOCK_KEY 1u /* as name_hash; those of names begin at 3 */
 
 static bool lock_req(const struct shard_op *op, struct cfs_lock_req *ret_req)
@@ -78,8 +80,38 @@ static enum verdict await_lease(struct cfs_shard *s, struct shard_op *op)
 	if (revoke_locks(s, op, &(struct cfs_lock_holder){ .session = id }, 1))
 		return queue_up(s, op);
 	holder = sess_find(s, id);
-	rc = !holder ? -ESRCH : cfs_list_empty(&op->brks) ? break_locks(s, op, holder, op->ino) : 0;
+	rc = !holder ? -ESRCH : cfs_list_empty(&op->brks) ? break_locks(s, op, holder, op->ino, CFS_BRK_LOCKS) : 0;
 	return rc ? VERDICT_RETRY : queue_up(s, op);
+}
+
+/*
+ * Tells the kernel's NFS servers among the holders that their lock is wanted. A request that does not
+ * wait awaits their answers, once; its own client has looked already. A waiter tells them again
+ * after each half lease time, because an NFS client can die later.
+ */
+static enum verdict tell_gateways(struct cfs_shard *s, struct shard_op *op, bool waits,
+				  const struct cfs_lock_holder *holders, int n)
+{
+	const bool is_due = !op->lock_wanted_ns || (waits && s->now_ns >= op->lock_wanted_ns);
+	const struct shard_sess *told = NULL;
+
+	for (int i = 0; i < n; i++) {
+		struct shard_sess *sess = sess_find(s, holders[i].session);
+
+		if (holders[i].pid != CFS_PID_KNFSD || !sess || sess == told)
+			continue;
+		if (is_due && s->now_ns < sess->deadline_ns && (waits || sess != op->sess))
+			(void)break_locks(s, waits ? NULL : op, sess, op->ino, CFS_BRK_WANTED);
+		told = sess;
+	}
+	if (told && is_due)
+		op->lock_wanted_ns = s->now_ns + s->lease_ns / 2;
+	if (told && waits && !s->lock_wanted_ns)
+		s->lock_wanted_ns = op->lock_wanted_ns;
+	if (!op->pending)
+		return VERDICT_NEXT;
+	keys_release(s, op);
+	return request_park(s, op, WAIT_RECALL, NULL);
 }
 
 /* does `who` stand in the list? else it is put at its end, if there is room */
@@ -167,8 +199,9 @@ enum verdict lock_start(struct cfs_shard *s, struct shard_op *op)
 		keys_release(s, op);
 		return queue_up(s, op);
 	}
-	if (n <= 0 || !req.wait)
-		return VERDICT_NEXT; /* granted, or refused by the state */
+	verdict = tell_gateways(s, op, req.wait, in_the_way, n);
+	if (verdict || n <= 0 || !req.wait)
+		return verdict; /* without one: granted, or refused by the state */
 	keys_release(s, op);
 	if (req.space == CFS_LOCK_POSIX && deadlock(s, op, &req, in_the_way, (unsigned)n))
 		return request_fail(op, EDEADLK);
@@ -200,7 +233,7 @@ static enum verdict await_revocation(struct cfs_shard *s, struct shard_op *op)
 		return VERDICT_NEXT;
 	n = cfs_meta_lock_blockers(s->p.meta, op->sess->id, &req, in_the_way, SHARD_LOCK_BLOCKERS);
 	if (n <= 0 || !revoke_locks(s, op, in_the_way, (unsigned)n))
-		return VERDICT_NEXT;
+		return tell_gateways(s, op, false, in_the_way, n);
 	return queue_up(s, op);
 }
 

@@ -123,6 +123,66 @@ static void expect_held_for_s(struct shard_test *t, uint64_t file, unsigned seco
 	assert_int_equal(reclaim(t->a, file, usual), ENOLCK);
 }
 
+/* ---- the kernel's NFS server ---- */
+
+static uint32_t knfsd_lock(struct shard_test *t, uint64_t file, enum cfs_lock_kind kind)
+{
+	struct cfs_lock_req req;
+
+	body_lock(&req, file, 1, 0, 9, kind, false);
+	req.pid = cfs_cpu_to_le32(CFS_PID_KNFSD);
+	return client_call(t->a, CFS_OP_LOCK, 0, &req, sizeof(req), NULL, 0);
+}
+
+static uint64_t send_lock(struct shard_test *t, uint64_t file, uint64_t start, bool waits)
+{
+	return client_send(t->b, CFS_OP_LOCK, 0, t->buf,
+			   body_lock(t->buf, file, 1, start, start, CFS_LOCK_WRITE, waits));
+}
+
+static void a_kernel_server_is_asked_before_a_refusal(void **state)
+{
+	struct shard_test *t = *state;
+	const uint64_t file = client_create(t->a, ROOT, "f", REG, 0, NULL);
+	struct brk wanted;
+
+	assert_int_equal(knfsd_lock(t, file, CFS_LOCK_WRITE), 0);
+	assert_int_equal(client_reply(t->b, send_lock(t, file, 10, false), NULL), 0);
+	client_no_break(t->a);
+
+	uint64_t tag = send_lock(t, file, 0, false);
+
+	client_no_reply(t->b);
+	shard_test_yield(t->a, CFS_BRK_WANTED, 0);
+	assert_int_equal(client_reply(t->b, tag, NULL), EAGAIN);
+
+	tag = send_lock(t, file, 0, false);
+	client_break(t->a, &wanted);
+	assert_int_equal(knfsd_lock(t, file, CFS_LOCK_UNLOCK), 0);
+	client_answer(t->a, &wanted, 0);
+	assert_int_equal(client_reply(t->b, tag, NULL), 0);
+}
+
+static void a_waiter_keeps_asking_a_kernel_server(void **state)
+{
+	struct shard_test *t = *state;
+	const uint64_t file = client_create(t->a, ROOT, "f", REG, 0, NULL);
+
+	assert_int_equal(knfsd_lock(t, file, CFS_LOCK_WRITE), 0);
+	const uint64_t tag = send_lock(t, file, 0, true);
+
+	for (unsigned i = 0; i < 3; i++) {
+		shard_test_yield(t->a, CFS_BRK_WANTED, 0);
+		client_heartbeat(t->a);
+		run_s(t, LEASE_S / 2 + 1);
+	}
+	client_no_reply(t->b);
+	assert_int_equal(knfsd_lock(t, file, CFS_LOCK_UNLOCK), 0);
+	assert_int_equal(client_reply(t->b, tag, NULL), 0);
+}
+
+/* ---- the hold ---- */
+
 static void a_failover_does_not_prolong_the_hold(void **state)
 {
 	struct shard_test *t = *state;
@@ -340,6 +400,8 @@ int main(void)
 		TEST(a_new_lock_of_the_successor_releases_the_rest),
 		TEST(owners_find_their_own_read_locks),
 		TEST(without_kept_locks_a_reclaim_is_a_new_lock),
+		TEST(a_kernel_server_is_asked_before_a_refusal),
+		TEST(a_waiter_keeps_asking_a_kernel_server),
 		TEST(a_silent_writer_is_replaced_and_can_then_only_read),
 		TEST(a_writer_outlasts_its_sessions_but_not_its_directory),
 	};
