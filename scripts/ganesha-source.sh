@@ -30,7 +30,7 @@ fetch() {
 	debian_source "$dl" $suite nfs-ganesha
 	rm -rf "$dl/source"
 	mkdir "$dl/source"
-	tar -xf "$dl/nfs-ganesha_$release.orig.tar.gz" -C "$dl/source" --strip-components=1
+	tar -xf "$dl/nfs-ganesha_$release"[.-]*tar.gz -C "$dl/source" --strip-components=1
 }
 
 # client/nfs/io.c depends on the order of these two members of a private structure.
@@ -55,7 +55,8 @@ release=${version%%-*}
 case $release in
 4.3) suite=bookworm ;;
 6.5) suite=trixie ;;
-*) die "the FSAL needs nfs-ganesha 4.3 or 6.5, but $version is installed" ;;
+15.13) suite=trixie-backports options+='|USE_DBUS|USE_GRPC|USE_TLS|USE_MONITORING|_HAVE_GSSAPI' ;;
+*) die "the FSAL needs nfs-ganesha 4.3, 6.5 or 15.13, but $version is installed" ;;
 esac
 mkdir -p "$dl"
 exec 9>"$dl/lock"

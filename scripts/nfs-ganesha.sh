@@ -11,6 +11,7 @@
 #   NFS_PATH          the directory to export (/)
 #   NFS_TLS           a directory with client credentials
 #   NFS_GRACE_S       the grace period and lease time (30)
+#   NFS_RECOVERY      the back end for the records of clients: fs (the default) or fs_ng
 #   NFS_PLUGINS       the directory that `make fsal` has filled; by default make is run
 #   NFS_FSAL_BLOCK    the content of the FSAL block, to export something else
 #   NFS_CONFIG        more configuration text
@@ -64,7 +65,9 @@ configure() { # SERVERS PORT PLUGINS
 		}
 		NFSv4 {
 		    Server_Owner = "$HOSTNAME:$2";
+		    Server_Scope = claudefs;
 		    RecoveryRoot = "$dir/recovery";
+		    RecoveryBackend = ${NFS_RECOVERY:-fs};
 		    Lease_Lifetime = $grace_s;
 		    Grace_Period = $grace_s;
 		    Only_Numeric_Owners = true;
@@ -115,6 +118,7 @@ start() { # SERVERS PORT
 	end=$((SECONDS + timeout_s))
 	until grep -q 'NFS SERVER INITIALIZED' "$log"; do
 		kill -0 $! 2>/dev/null || die "$(failure || echo "Ganesha ended"): see $log"
+		! why=$(failure) || die "$why: see $log"
 		[ "$SECONDS" -lt "$end" ] || die "Ganesha did not start in $timeout_s s: see $log"
 		sleep 0.1
 	done
@@ -138,6 +142,7 @@ else
 	[[ $port =~ ^[1-9][0-9]{0,4}$ && $port -le 65535 ]] || die "the port must be 1 to 65535"
 	[[ $grace_s =~ ^[1-9][0-9]{0,2}$ && $grace_s -le 120 ]] || die "NFS_GRACE_S must be 1 to 120"
 	[[ ${NFS_SQUASH:-root} =~ ^(root|none)$ ]] || die "NFS_SQUASH must be root or none"
+	[[ ${NFS_RECOVERY:-fs} =~ ^(fs|fs_ng)$ ]] || die "NFS_RECOVERY must be fs or fs_ng"
 	[ -e "$conf" ] || [ -z "$(ls -A "$dir" 2>/dev/null)" ] || die "$dir holds other files"
 	command -v ganesha.nfsd >/dev/null || "$top/scripts/ganesha-source.sh"
 	command -v ss >/dev/null || install_without_services iproute2

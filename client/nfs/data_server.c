@@ -83,7 +83,7 @@ static nfsstat4 make_file(struct fsal_pnfs_ds *const server, const struct gsh_bu
 		return NFS4ERR_WRONG_TYPE;
 	if (*refused_until_s(export, attr.ino) > now_s())
 		return NFS4ERR_IO;
-	file = gsh_malloc(sizeof(*file));
+	file = cfs_nfs_need(malloc(sizeof(*file)));
 	*file = (struct ds_file){ .export = export, .ino = attr.ino };
 	*ret_file = &file->base;
 	return NFS4_OK;
@@ -91,7 +91,7 @@ static nfsstat4 make_file(struct fsal_pnfs_ds *const server, const struct gsh_bu
 
 static void release_file(struct fsal_ds_handle *const base)
 {
-	gsh_free(file_of(base));
+	free(file_of(base));
 }
 
 static nfsstat4 read_file(struct fsal_ds_handle *const base, const stateid4 *stateid,
@@ -183,7 +183,7 @@ int cfs_nfs_data_server_create(struct cfs_nfs_export *export)
 	base->id_servers = op_ctx->ctx_export->export_id;
 	base->mds_export = op_ctx->ctx_export;
 	base->mds_fsal_export = &export->base;
-	export->data_server = gsh_calloc(1, sizeof(*export->data_server));
+	export->data_server = cfs_nfs_need(calloc(1, sizeof(*export->data_server)));
 	export->data_server->base = base;
 	if (!pnfs_ds_insert(base))
 		return -EEXIST;
@@ -196,5 +196,5 @@ void cfs_nfs_data_server_destroy(struct cfs_nfs_data_server *server)
 {
 	if (server)
 		fsal_pnfs_ds_fini(server->base);
-	gsh_free(server);
+	free(server);
 }

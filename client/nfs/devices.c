@@ -55,7 +55,7 @@ static bool add(struct cfs_nfs_devices *devices, char *text)
 
 static bool parse(struct cfs_nfs_devices *devices, const char *list)
 {
-	char *copy = gsh_strdup(list), *rest = copy;
+	char *copy = cfs_nfs_need(strdup(list)), *rest = copy;
 	bool valid = true;
 
 	while (valid && rest) {
@@ -63,7 +63,7 @@ static bool parse(struct cfs_nfs_devices *devices, const char *list)
 
 		valid = add(devices, word + strspn(word, " "));
 	}
-	gsh_free(copy);
+	free(copy);
 	return valid;
 }
 
@@ -165,7 +165,7 @@ static void *prober_main(void *arg)
 
 int cfs_nfs_devices_create(const char *list, struct cfs_nfs_devices **ret_devices)
 {
-	struct cfs_nfs_devices *devices = gsh_calloc(1, sizeof(*devices));
+	struct cfs_nfs_devices *devices = cfs_nfs_need(calloc(1, sizeof(*devices)));
 	int rc;
 
 	devices->stop_fd = eventfd(0, EFD_CLOEXEC);
@@ -181,7 +181,7 @@ int cfs_nfs_devices_create(const char *list, struct cfs_nfs_devices **ret_device
 	}
 	if (devices->stop_fd >= 0)
 		close(devices->stop_fd);
-	gsh_free(devices);
+	free(devices);
 	return rc;
 }
 
@@ -192,7 +192,7 @@ void cfs_nfs_devices_destroy(struct cfs_nfs_devices *devices)
 	eventfd_write(devices->stop_fd, 1);
 	pthread_join(devices->prober, NULL);
 	close(devices->stop_fd);
-	gsh_free(devices);
+	free(devices);
 }
 
 /* Rendezvous hashing: when a server fails, only its files move, and evenly to the others. */

@@ -9,7 +9,6 @@
 #include <netdb.h>
 #include <nfs_core.h>
 #include <nfs_init.h>
-#include <sal_functions.h>
 #include <sys/random.h>
 
 enum { TEXT_MAX = 4096, WRITEBACK_MS = 5000 };
@@ -37,6 +36,7 @@ static struct config_block option_block = {
 		      .u.blk = { .init = noop_conf_init,
 				 .params = option_items,
 				 .commit = noop_conf_commit } },
+	CFS_NFS_CONFIG_MEMORY
 };
 
 static struct cfs_nfs_export *export_of(struct fsal_export *base)
@@ -102,8 +102,8 @@ static void destroy(struct cfs_nfs_export *export)
 	cfs_nfs_upcalls_destroy(export->upcalls);
 	cfs_nfs_data_server_destroy(export->data_server);
 	free_export_ops(&export->base);
-	gsh_free(export->top.path);
-	gsh_free(export);
+	free(export->top.path);
+	free(export);
 }
 
 static void release(struct fsal_export *base)
@@ -139,9 +139,9 @@ static void name_session(char name[CLAUDEFS_NAME_MAX + 1])
 		 op_ctx->ctx_export->export_id);
 }
 
-static int connect_cluster(struct cfs_nfs_export *export, const struct options *options)
+static int connect_cluster(struct cfs_nfs_export *export, const struct options *options,
+			   const struct claudefs_upcalls *callbacks)
 {
-	struct claudefs_upcalls callbacks;
 	char name[CLAUDEFS_NAME_MAX + 1];
 	const struct claudefs_config config = { .struct_size = sizeof(config),
 						.servers = options->servers,
@@ -153,14 +153,13 @@ static int connect_cluster(struct cfs_nfs_export *export, const struct options *
 						.dirty_bytes = options->dirty_bytes,
 						/* The default would write back at each close. */
 						.writeback_ms = WRITEBACK_MS,
-						.upcalls = &callbacks };
+						.upcalls = callbacks };
 	struct claudefs_info info;
 	uint64_t halves[2];
 	char why[TEXT_MAX];
 	int rc;
 
 	name_session(name);
-	export->upcalls = cfs_nfs_upcalls_create(&callbacks);
 	claudefs_set_log(CLAUDEFS_LOG_WARNING, NULL);
 	rc = claudefs_connect(&config, why, sizeof(why), &export->fs);
 	if (rc) {
@@ -179,35 +178,27 @@ static int refuse(int rc, const char *why)
 	return rc;
 }
 
-/* False once Ganesha serves clients, as during a reload of its configuration. */
-static bool is_starting(void)
-{
-	return nfs_init_wait_timeout(0) == ETIMEDOUT;
-}
-
-/*
- * A Ganesha that started without the export would call its handles stale. Waiting here instead would
- * block SIGTERM, so the service manager has to try again.
- */
+/* A Ganesha that started without the export would call its handles stale, so it waits. */
 static int attach(struct cfs_nfs_export *export, const struct options *options)
 {
 	const char *path = CTX_FULLPATH(op_ctx);
-	int rc = connect_cluster(export, options);
+	const bool is_starting = cfs_nfs_is_starting();
+	struct claudefs_upcalls callbacks;
+	int rc;
 
-	if (rc && is_starting())
-		LogFatal(COMPONENT_FSAL, "claudefs: exiting, so that NFS clients wait for %s",
-			 path);
+	export->upcalls = cfs_nfs_upcalls_create(&callbacks);
+	if (is_starting)
+		cfs_nfs_startup_begin();
+	while ((rc = connect_cluster(export, options, &callbacks)) && is_starting)
+		cfs_nfs_startup_pause();
 	if (rc)
 		return rc;
 	rc = cfs_nfs_top_bind(export, path);
 	if (rc)
 		LogCrit(COMPONENT_FSAL, "claudefs: cannot export %s until it is a directory: %s",
 			path, strerror(-rc));
-	/* The grace period has begun, and the path may have waited for a shard. This rewinds it. */
-	if (is_starting()) {
-		nfs_start_grace(NULL);
-		nfs_wait_for_grace_enforcement(); /* ends it if no client has state to reclaim */
-	}
+	if (is_starting)
+		cfs_nfs_startup_end();
 	return 0;
 }
 
@@ -215,7 +206,7 @@ static int start(struct cfs_nfs_export *export, const struct options *options)
 {
 	int rc = 0;
 
-	if (mdcache_param.dir.avl_chunk)
+	if (CFS_NFS_CACHES_DIRECTORIES)
 		return refuse(-EINVAL, "set Dir_Chunk = 0 in the MDCACHE block: "
 				       "cached directories would hide changes by other clients");
 	if (getrandom(&export->instance, sizeof(export->instance), 0) < 0)
@@ -226,6 +217,7 @@ static int start(struct cfs_nfs_export *export, const struct options *options)
 		return refuse(rc, rc == -EINVAL ? "Data_Servers must list 1 to 64 different "
 						  "IPV4-ADDRESS[:PORT], separated by commas" :
 						  "cannot start a thread");
+	cfs_nfs_expire_clients_at_once();
 	rc = attach(export, options);
 	if (rc)
 		return rc;
@@ -237,7 +229,7 @@ fsal_status_t cfs_nfs_create_export(struct fsal_module *module, void *parse_node
 				    struct config_error_type *errors,
 				    const struct fsal_up_vector *up_ops)
 {
-	struct cfs_nfs_export *export = gsh_calloc(1, sizeof(*export));
+	struct cfs_nfs_export *export = cfs_nfs_need(calloc(1, sizeof(*export)));
 	struct options options = { .servers = NULL };
 	int rc = -EINVAL;
 
@@ -247,10 +239,10 @@ fsal_status_t cfs_nfs_create_export(struct fsal_module *module, void *parse_node
 	export->base.up_ops = up_ops;
 	if (!load_config_from_node(parse_node, &option_block, &options, true, errors))
 		rc = start(export, &options);
-	gsh_free(options.servers);
-	gsh_free(options.tls_dir);
-	gsh_free(options.cache_dir);
-	gsh_free(options.data_servers);
+	free(options.servers);
+	free(options.tls_dir);
+	free(options.cache_dir);
+	free(options.data_servers);
 	if (rc) {
 		destroy(export);
 		return fsalstat(ERR_FSAL_BAD_INIT, -rc);

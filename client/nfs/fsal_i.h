@@ -69,6 +69,14 @@ struct cfs_nfs_state {
 	_Atomic unsigned refs; /* to the memory: Ganesha's, and one for each lock state */
 };
 
+/* Like Ganesha itself, the module ends the process if it gets no memory. */
+static inline void *cfs_nfs_need(void *memory)
+{
+	if (!memory)
+		LogFatal(COMPONENT_FSAL, "claudefs: out of memory");
+	return memory;
+}
+
 /* For what the gateway does on its own behalf, or after it has checked the caller. */
 extern const struct claudefs_caller cfs_nfs_root;
 
@@ -102,6 +110,17 @@ fsal_status_t cfs_nfs_status(int64_t rc);
 int cfs_nfs_access(struct claudefs *fs, uint64_t ino, int mode);
 /* The same for I/O, where the owner passes: the file may have been opened before a chmod. */
 int cfs_nfs_may_use(struct claudefs *fs, uint64_t ino, int mode);
+
+/* ---- startup.c ---- */
+
+/* False once Ganesha serves clients, as during a reload of its configuration. */
+bool cfs_nfs_is_starting(void);
+/* While it is starting, these two enclose each wait for a cluster. */
+void cfs_nfs_startup_begin(void);
+void cfs_nfs_startup_end(void);
+/* Between two attempts to connect. SIGTERM ends the process. */
+void cfs_nfs_startup_pause(void);
+void cfs_nfs_startup_fini(void);
 
 /* ---- access.c ---- */
 

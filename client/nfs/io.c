@@ -127,10 +127,7 @@ static void describe_content(struct fsal_io_arg *arg)
 
 	info->io_content.what = NFS4_CONTENT_DATA;
 	info->io_content.data.d_offset = arg->offset;
-	info->io_content.data.d_data.data_len = (u_int)arg->io_amount;
-	info->io_content.data.d_data.data_val = arg->iov[0].iov_base;
-	if (CFS_NFS_EMPTY_READ_FREES_BUFFER && !arg->io_amount)
-		info->io_content.data.d_data.data_val = NULL; /* the reply would free it again */
+	cfs_nfs_describe_data(info, arg);
 }
 
 static void read_object(struct fsal_obj_handle *obj, bool bypass, fsal_async_cb done,
@@ -151,7 +148,7 @@ static void read_object(struct fsal_obj_handle *obj, bool bypass, fsal_async_cb 
 /* A WRITE can have a buffer for each fragment of its RPC record. The caller frees the result. */
 static char *gather(const struct fsal_io_arg *arg, size_t size)
 {
-	char *buf = gsh_malloc(size);
+	char *buf = cfs_nfs_need(malloc(size));
 	size_t at = 0;
 
 	for (int i = 0; i < arg->iov_count; i++) {
@@ -173,7 +170,7 @@ static void write_object(struct fsal_obj_handle *obj, bool bypass, fsal_async_cb
 	if (!n)
 		n = cfs_nfs_write(&io, copy ? copy : arg->iov[0].iov_base, arg->fsal_stable,
 				  &reply_verifier);
-	gsh_free(copy);
+	free(copy);
 	arg->io_amount = (size_t)MAX(n, 0);
 	done(obj, cfs_nfs_status(n), arg, done_arg);
 }

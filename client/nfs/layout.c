@@ -99,7 +99,8 @@ void cfs_nfs_layout_export_ops(struct export_ops *ops)
 	ops->fs_loc_body_size = layout_size;
 }
 
-static nfsstat4 getdeviceinfo(struct fsal_module *module, XDR *body, const layouttype4 type,
+static nfsstat4 getdeviceinfo(struct fsal_module *module, XDR *body,
+			      const layouttype4 type CFS_NFS_NOTIFICATIONS,
 			      const struct pnfs_deviceid *id)
 {
 	const fsal_multipath_member_t host = { .proto = IPPROTO_TCP,

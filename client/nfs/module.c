@@ -54,6 +54,7 @@ static MODULE_INIT void load(void)
 
 static MODULE_FINI void unload(void)
 {
+	cfs_nfs_startup_fini();
 	cfs_nfs_unwrap_access();
 	cfs_nfs_admission_fini();
 	if (unregister_fsal(&module))

@@ -73,7 +73,7 @@ static fsal_status_t list(struct fsal_obj_handle *obj, fsal_cookie_t *whence, vo
 		n = claudefs_opendir(cfs_nfs_fs(), &caller, cfs_nfs_ino(obj), &dir);
 	if (n)
 		return cfs_nfs_status(n);
-	entries = gsh_malloc(READDIR_BATCH * sizeof(*entries));
+	entries = cfs_nfs_need(malloc(READDIR_BATCH * sizeof(*entries)));
 	do {
 		/* Ganesha needs the attributes even if it hides them from this caller. */
 		n = claudefs_readdir(dir, &cfs_nfs_root, cookie, CLAUDEFS_READDIR_ATTRS, entries,
@@ -84,7 +84,7 @@ static fsal_status_t list(struct fsal_obj_handle *obj, fsal_cookie_t *whence, vo
 		}
 	} while (n > 0 && more);
 	*ret_eof = !n;
-	gsh_free(entries);
+	free(entries);
 	claudefs_closedir(dir);
 	return cfs_nfs_status(n);
 }
@@ -148,7 +148,7 @@ static fsal_status_t make_symlink(struct fsal_obj_handle *dir, const char *name,
 	return created(rc, dir, name, attrs, &attr, ret_obj, ret_attrs);
 }
 
-static fsal_status_t read_symlink(struct fsal_obj_handle *obj, struct gsh_buffdesc *ret_target,
+static fsal_status_t read_symlink(struct fsal_obj_handle *obj, cfs_nfs_link_target *ret_target,
 				  bool refresh)
 {
 	char target[CLAUDEFS_PATH_MAX];
@@ -156,7 +156,7 @@ static fsal_status_t read_symlink(struct fsal_obj_handle *obj, struct gsh_buffde
 		claudefs_readlink(cfs_nfs_fs(), &cfs_nfs_root, obj->fileid, target, sizeof(target));
 
 	if (len >= 0)
-		*ret_target = (struct gsh_buffdesc){ gsh_strdup(target), (size_t)len + 1 };
+		cfs_nfs_set_link_target(ret_target, target, len);
 	return cfs_nfs_status(len);
 }
 

@@ -13,7 +13,7 @@ struct fsal_obj_handle *cfs_nfs_object_create(const struct claudefs_attr *attr,
 					      struct fsal_attrlist *ret_attrs)
 {
 	struct cfs_nfs_export *export = cfs_nfs_export();
-	struct cfs_nfs_object *object = gsh_calloc(1, sizeof(*object));
+	struct cfs_nfs_object *object = cfs_nfs_need(calloc(1, sizeof(*object)));
 
 	cfs_nfs_init_handle(&object->base, &export->base, posix2fsal_type(attr->mode));
 	object->base.obj_ops = &object_ops;
@@ -37,7 +37,7 @@ struct fsal_obj_handle *cfs_nfs_top_create(struct fsal_attrlist *ret_attrs)
 	struct cfs_nfs_object *object = cfs_nfs_object(cfs_nfs_object_create(&attr, ret_attrs));
 
 	object->fh.ino = 0;
-	object->path = gsh_strdup(top->path);
+	object->path = cfs_nfs_need(strdup(top->path));
 	return &object->base;
 }
 
@@ -140,8 +140,8 @@ void cfs_nfs_handle_ops(struct export_ops *ops)
 static void release(struct fsal_obj_handle *obj)
 {
 	cfs_nfs_fini_handle(obj);
-	gsh_free(cfs_nfs_object(obj)->path);
-	gsh_free(cfs_nfs_object(obj));
+	free(cfs_nfs_object(obj)->path);
+	free(cfs_nfs_object(obj));
 }
 
 static fsal_status_t merge(struct fsal_obj_handle *kept, struct fsal_obj_handle *duplicate)

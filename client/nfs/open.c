@@ -274,7 +274,7 @@ static fsal_status_t reopen_state(struct fsal_obj_handle *obj, struct state_t *b
 	struct cfs_nfs_state *state = cfs_nfs_state(base);
 	int rc;
 
-	if (!(flags & UPGRADE)) /* OPEN_DOWNGRADE */
+	if (!(flags & UPGRADE) && !CFS_NFS_SERVES_OPEN) /* OPEN_DOWNGRADE */
 		return cfs_nfs_status(reserve(obj, state, flags & state->flags, 0));
 	flags &= ~UPGRADE;
 	rc = may_open(obj->fileid, flags & ~state->flags);
@@ -316,7 +316,7 @@ void cfs_nfs_open_ops(struct fsal_obj_ops *ops)
 static struct state_t *alloc_state(struct fsal_export *export, enum state_type type,
 				   struct state_t *related)
 {
-	struct cfs_nfs_state *state = gsh_calloc(1, sizeof(*state));
+	struct cfs_nfs_state *state = cfs_nfs_need(calloc(1, sizeof(*state)));
 
 	pthread_rwlock_init(&state->lock, NULL);
 	state->refs = 1;
@@ -330,7 +330,7 @@ static struct state_t *alloc_state(struct fsal_export *export, enum state_type t
 static void put_state(struct cfs_nfs_state *state)
 {
 	if (state && !--state->refs)
-		gsh_free(state);
+		free(state);
 }
 
 void cfs_nfs_free_state(struct state_t *base)

@@ -25,13 +25,13 @@ static int enter(struct claudefs *fs, const char *path, unsigned flags, uint64_t
 /* It follows no symbolic link, with which a user could point the export anywhere. */
 static int walk(struct claudefs *fs, const char *path, uint64_t *ret_ino)
 {
-	char *names = gsh_strdup(path), *rest = names;
+	char *names = cfs_nfs_need(strdup(path)), *rest = names;
 	uint64_t dir = CLAUDEFS_ROOT_INO;
 	int rc = 0;
 
 	for (const char *name; !rc && (name = strsep(&rest, "/"));)
 		rc = *name ? enter(fs, name, CLAUDEFS_WALK_NOFOLLOW, &dir) : 0;
-	gsh_free(names);
+	free(names);
 	if (!rc)
 		*ret_ino = dir;
 	return rc;
@@ -45,7 +45,7 @@ int cfs_nfs_top_bind(struct cfs_nfs_export *export, const char *path)
 	if (!path[strspn(path, "/")])
 		return 0;
 	rc = enter(export->fs, path, 0, &ino);
-	export->top.path = gsh_strdup(path);
+	export->top.path = cfs_nfs_need(strdup(path));
 	export->top.hash = XXH64(path, strlen(path), 0);
 	export->top.ino = rc ? 0 : ino;
 	return rc;

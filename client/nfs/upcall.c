@@ -75,7 +75,7 @@ static void *deliver(void *arg)
 
 struct cfs_nfs_upcalls *cfs_nfs_upcalls_create(struct claudefs_upcalls *ret_callbacks)
 {
-	struct cfs_nfs_upcalls *upcalls = gsh_calloc(1, sizeof(*upcalls));
+	struct cfs_nfs_upcalls *upcalls = cfs_nfs_need(calloc(1, sizeof(*upcalls)));
 
 	pthread_mutex_init(&upcalls->lock, NULL);
 	pthread_cond_init(&upcalls->changed, NULL);
@@ -121,5 +121,5 @@ void cfs_nfs_upcalls_destroy(struct cfs_nfs_upcalls *upcalls)
 		return;
 	pthread_cond_destroy(&upcalls->changed);
 	pthread_mutex_destroy(&upcalls->lock);
-	gsh_free(upcalls);
+	free(upcalls);
 }

@@ -70,14 +70,14 @@ static fsal_status_t list(struct fsal_obj_handle *obj, count4 max_bytes, nfs_coo
 			  bool_t *ret_eof, xattrlist4 *ret_names)
 {
 	const struct claudefs_caller caller = cfs_nfs_caller();
-	char *names = gsh_malloc(XATTR_LIST_MAX);
+	char *names = cfs_nfs_need(malloc(XATTR_LIST_MAX));
 	const int len =
 		claudefs_listxattr(cfs_nfs_fs(), &caller, cfs_nfs_ino(obj), names, XATTR_LIST_MAX);
 	const fsal_status_t status = len < 0 ? cfs_nfs_status(len) :
 					       fsal_listxattr_helper(names, (size_t)len, max_bytes,
 								     cookie, ret_eof, ret_names);
 
-	gsh_free(names);
+	free(names);
 	return status;
 }
 

@@ -17,7 +17,7 @@ lacks "and does not depend on it" ganesha dpkg-deb -f "$main" Depends
 dpkg-deb -x "$main" root && dpkg-deb -x "$package" root
 fsal=root/usr/lib/$(gcc -print-multiarch)/ganesha/libfsalclaudefs.so
 lacks "the module finds its libraries and symbols" 'not found|undefined' ldd -r "$fsal"
-try "systemd restarts a gateway that has found no cluster" \
+try "systemd restarts a gateway that has crashed" \
 	grep -qx Restart=on-failure root/usr/lib/systemd/system/nfs-ganesha.service.d/claudefs.conf
 try "its copyright file names the LGPL" grep -q LGPL-3 root/usr/share/doc/nfs-ganesha-claudefs/copyright
 done_testing

@@ -1,6 +1,7 @@
 #!/bin/bash
-# After a power cut, a gateway starts before the cluster. It exits instead of calling handles stale,
-# and its next start lets the clients reclaim. A running gateway survives such an export's failure.
+# After a power cut, gateways start before the cluster. They wait instead of calling handles stale,
+# and their clients reclaim, however often they are started. A running gateway survives a new export
+# that cannot connect.
 # lane: ci
 # timeout: 300
 # parallel: idle
@@ -13,56 +14,71 @@ ganesha_need
 LEASE_MS=3000
 cluster_start
 cluster_mount a
-mkdir a/home && echo text >a/home/file
+mkdir a/home && echo text | tee a/home/{20490,20491} >/dev/null
 cluster_umount a
 export NFS_SQUASH=none NFS_PATH=/home
-ganesha_start gateway 20490
-log=gateway/ganesha.log
+NFS_RECOVERY=fs ganesha_start fs 20490
+NFS_RECOVERY=fs_ng ganesha_start fs_ng 20491
 
 coproc client {
 	PYTHONPATH=$T_TOP/selftests/lib:$T_TOP/selftests/system python3 -Buc "import os
 from access import Lock
 from access_nfs import NfsAccess
-nfs = NfsAccess(20490, 'client')
-file = nfs.open('file', os.O_RDWR)
-nfs.lock(file, Lock.EXCLUSIVE)
+gateways = [NfsAccess(port, 'client') for port in (20490, 20491)]
+files = {nfs: nfs.open(str(nfs.port), os.O_RDWR) for nfs in gateways}
+for nfs, file in files.items():
+    nfs.lock(file, Lock.EXCLUSIVE)
 print('locked')
 input()
-print(nfs.read(file, 0, 4).decode())
-nfs.close(file)
+for nfs in gateways:
+    nfs.recover()
+print(*('lost' if file.lost else nfs.read(file, 0, 4).decode() for nfs, file in files.items()))
 input()
-print(nfs.mode('file') > 0)"
+print(gateways[0].mode('20490') > 0)"
 }
 client_pid=$!
 cleanup stop_pid $client_pid
 ask() { echo >&"${client[1]}" && read -r answer <&"${client[0]}"; }
 read -r answer <&"${client[0]}"
-is "$answer" locked "an NFS client holds a lock"
+is "$answer" locked "an NFS client holds a lock on each gateway"
 
-# As a service manager runs it.
 serve() {
-	DBUS_SYSTEM_BUS_ADDRESS=unix:path=$T_DIR/no-bus LD_PRELOAD=$NFS_PLUGINS/bind_address.so \
-		timeout -s KILL "$(slow 30)" ganesha.nfsd -F -f "$T_DIR/gateway/ganesha.conf" -L "$T_DIR/$log" -p "$T_DIR/gateway/ganesha.pid"
+	ganesha_serve fs
+	ganesha_serve fs_ng
+	try "without the cluster, the gateways name the server" wait_for 60 both_log "claudefs: .*$CLUSTER_ADDR"
 }
-ganesha_kill9 gateway
+both_log() { grep -q "$1" fs/ganesha.log && grep -q "$1" fs_ng/ganesha.log; }
+end_both() { # SIGNAL: writes their exit status to `ended`
+	local name
+	kill "-$1" "$(ganesha_pid fs)" "$(ganesha_pid fs_ng)"
+	for name in fs fs_ng; do
+		wait "$(ganesha_pid $name)"
+		echo $?
+	done >ended 2>/dev/null
+}
+ganesha_kill9 fs
+ganesha_kill9 fs_ng
 cluster_kill9 server
-: >$log
 serve
-is $? 2 "without the cluster, the gateway fails"
-like "$(grep -m 1 claudefs: $log)" "$CLUSTER_ADDR" "its log names the server"
-lacks "it has answered nobody" "NFS SERVER INITIALIZED" cat $log
+end_both TERM
+is "$(xargs <ended)" "0 0" "they wait for it, and can be stopped"
+serve
+end_both KILL
+serve
+lacks "they have answered nobody" "NFS SERVER INITIALIZED" cat fs/ganesha.log fs_ng/ganesha.log
 cluster_restart
-ganesha_start gateway 20490
+try "with the cluster, they serve" wait_for 60 both_log "NFS SERVER INITIALIZED" || exit
 ask
-is "$answer" text "with the cluster, the client goes on under its lock"
+is "$answer" "text text" "the client goes on under its locks"
 
-cat >>gateway/ganesha.conf <<EOF
+cat >>fs/ganesha.conf <<EOF
 EXPORT { Export_Id = 2; Path = /; Pseudo = /other; Protocols = 4; FSAL { Name = CLAUDEFS; Servers = "$CLUSTER_ADDR"; TLS_Dir = "$T_DIR/missing"; } }
 EOF
-kill -HUP "$(ganesha_pid gateway)"
-try "a reload reports an export that cannot connect" wait_for 30 grep -q "Could not create export" $log
+kill -HUP "$(ganesha_pid fs)"
+try "a reload reports an export that cannot connect" wait_for 30 grep -q "Could not create export" fs/ganesha.log
 ask
 is "$answer" True "the gateway keeps serving"
-"$GANESHA" stop gateway
+"$GANESHA" stop fs
+"$GANESHA" stop fs_ng
 cluster_end
 done_testing

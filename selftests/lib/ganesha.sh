@@ -3,6 +3,7 @@
 #
 #   ganesha_need               builds the FSAL, which installs and downloads: the case needs "# net: host"
 #   ganesha_start NAME PORT    in $T_DIR/NAME, with the NFS_* variables of scripts/nfs-ganesha.sh
+#   ganesha_serve NAME         starts it again as a service manager would, and does not wait
 #   ganesha_pid NAME           prints the process id
 #   ganesha_kill9 NAME
 #   ganesha_stop NAME          prints a result: it ended in an orderly way
@@ -20,6 +21,13 @@ ganesha_start() {
 	out=$("$GANESHA" start "$T_DIR/$1" "$CLUSTER_ADDR" "$2" 2>&1) && return
 	not_ok "gateway $1 starts" "$out"
 	exit 1
+}
+ganesha_serve() {
+	local dir=$T_DIR/$1
+	: >"$dir/ganesha.log"
+	DBUS_SYSTEM_BUS_ADDRESS=unix:path=$T_DIR/no-bus LD_PRELOAD=$NFS_PLUGINS/bind_address.so \
+		ganesha.nfsd -F -f "$dir/ganesha.conf" -L "$dir/ganesha.log" -p "$dir/ganesha.pid" &>/dev/null &
+	echo $! >"$dir/pid"
 }
 ganesha_pid() { cat "$T_DIR/$1/pid"; }
 ganesha_kill9() {

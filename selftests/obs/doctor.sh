@@ -24,6 +24,15 @@ printf '%s\n' '# PRUNEFS="fuse.claudefs fuseblk.claudefs"' 'PRUNEFS="nfs fuse.cl
 like "$(claudefs doctor)" "warning +updatedb .*fuseblk.claudefs.*PRUNEFS" "doctor says how to keep updatedb out"
 echo 'PRUNEFS = "NFS FUSE.CLAUDEFS fuseblk.claudefs"' >/etc/updatedb.conf
 
+mkdir -p /etc/ganesha
+printf '%s\n' '# NFSv4 { Server_Scope = old; }' '%include "export.conf"' >/etc/ganesha/ganesha.conf
+echo 'EXPORT { FSAL { Name = VFS; } }' >/etc/ganesha/export.conf
+lacks "doctor leaves another gateway alone" "NFS clients" echo "$(claudefs doctor)"
+echo 'EXPORT{FSAL{name="claudefs";}} NFSv4 { Graceless = True; }' >/etc/ganesha/export.conf
+like "$(claudefs doctor --json)" "Server_Scope.*Graceless" "it names the settings that lose NFS locks"
+sed -n '/^    NFS_CORE_PARAM/,/^$/p' "$T_TOP/docs/guide/nfs.md" >/etc/ganesha/ganesha.conf
+lacks "and accepts the guide's configuration" "NFS clients" echo "$(claudefs doctor)"
+
 doctor_on() { # TYPE OPTIONS: what doctor says with that file system at /var/cache
 	# shellcheck disable=SC2016 # for the inner shell
 	unshare -m sh -c 'mount -t "$0" -o "$1" none /var/cache && claudefs doctor --json' "$@"

@@ -42,7 +42,7 @@ try "the metadata server is mounted" nfs_mount mds p || exit 1
 try "the plain gateway is mounted" nfs_mount plain n || exit 1
 wait_for 30 ds_state ds1 up && wait_for 30 ds_state ds2 up
 
-for part in ${T_PARTS:-layouts features permissions programs posix failures}; do
+for part in ${T_PARTS:-layouts features permissions programs posix dead_clients failures}; do
 	diag "$part, at $SECONDS s"
 	# shellcheck source=/dev/null
 	. "$T_TOP/selftests/ganesha/guest/pnfs/$part.sh"

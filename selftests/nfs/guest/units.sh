@@ -11,7 +11,7 @@ must() { try "$@" || { show_logs && exit 1; }; }
 as_user() { setpriv --reuid 1000 --regid 1000 --clear-groups env HOME=/tmp "$@"; }
 is_exported() { claudefs nfs ls | grep -q 'state *exported'; }
 ganesha_serves() { nfs-ls 'nfs://127.0.0.1/?version=4&nfsport=2050'; }
-has_retried() { [ "$(systemctl show --value -p NRestarts "$1")" -gt "$2" ]; } # UNIT TIMES
+ganesha_waits() { [ "$(grep -c 'claudefs: .*127.0.0.1' /var/log/ganesha/ganesha.log)" -gt 5 ]; }
 block() { sed -n "/^    $2/,/^\$/s/^    //p" "$T_TOP/docs/guide/$1"; }       # GUIDE FIRST-WORDS
 mount_both() {
 	must "the kernel's export is mounted" mount -t nfs -o vers=4.2 127.0.0.1:/srv/data /mnt/a
@@ -82,7 +82,7 @@ first() {
 }
 
 second() {
-	must "without the cluster, Ganesha is restarted beyond the start limit" wait_for 600 has_retried nfs-ganesha 5
+	must "without the cluster, Ganesha keeps trying" wait_for 600 ganesha_waits
 	systemctl start claudefsd
 	must "with it, the kernel's server exports" wait_for 240 is_exported
 	must "and Ganesha serves" wait_for 240 ganesha_serves

@@ -9,6 +9,7 @@
 #include "server/offline/offline.h"
 #include "tools/claudefs/admin_call.h"
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/doctor/ganesha.h"
 #include "tools/claudefs/joined.h"
 #include "tools/claudefs/node_probe.h"
 
@@ -268,6 +269,7 @@ void doctor_site_check(struct doctor_site *site, const char *config)
 	if (site->servers)
 		check_servers(site);
 	check_updatedb(site);
+	doctor_check_ganesha(site->warnings);
 }
 
 void doctor_site_free(struct doctor_site *site)

@@ -46,9 +46,9 @@ has_keeper() { ! native_lock 2>/dev/null && claudefs client ls "$CLUSTER_ADDR" |
 for end in ganesha_kill9 ganesha_stop; do
 	$end plain
 	try "after $end, a keeper holds the lock" wait_for 60 has_keeper
-	ganesha_start plain "${port[plain]}"
+	HOSTNAME=successor-of-$end ganesha_start plain "${port[plain]}"
 	: >go
-	try "the open file is written after the restart" wait_for 120 grep -q "written after $end" holder.out ||
+	try "the open file is written after another machine has taken over" wait_for 120 grep -q "written after $end" holder.out ||
 		diag "$(cat holder.out)"
 	is "$(cat a/kept)" "$end" "the native mount reads that"
 	fails "the lock was reclaimed" BlockingIOError native_lock
