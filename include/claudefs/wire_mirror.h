@@ -48,6 +48,11 @@ enum cfs_mirror_order {
 	/* A member has moved, and so shares no point with its peer. Its next point or role clears this. */
 	CFS_ORDER_MOVED = 256,
 	CFS_ORDER_NESTING = 512, /* a member that has further members in its root, as a top does */
+	/*
+	 * From format level 6 on, a replica that is no member gets this with its promotion. The
+	 * command clears it once it has applied the settings (wire_mirror_settings.h).
+	 */
+	CFS_ORDER_ADOPT = 1024,
 };
 
 #define CFS_ORDER_KINDS (CFS_ORDER_TOP | CFS_ORDER_MEMBER | CFS_ORDER_GUARDED | CFS_ORDER_NESTING)

@@ -176,12 +176,13 @@ void cfs_end_set_in_round(struct cfs_end *end, bool in_round)
 static bool round_is_outdated(struct cfs_end *end)
 {
 	const struct cfs_mirror *before = &end->own.mirror;
+	constexpr uint64_t harmless = CFS_ORDER_MOVED | CFS_ORDER_ADOPT;
 	struct cfs_site_record now;
 
 	/* A new promotion needs this round anyway. */
 	return cfs_end_read(end, &now) || now.config_hash != end->own.config_hash ||
 	       now.mirror.role != before->role ||
-	       ((now.mirror.orders ^ before->orders) & ~(uint64_t)CFS_ORDER_MOVED &&
+	       ((now.mirror.orders ^ before->orders) & ~harmless &&
 		now.mirror.orders != (before->orders | CFS_ORDER_PROMOTE));
 }
 

@@ -5,6 +5,10 @@
 
 #include <claudefs/wire_mirror.h>
 
+/* What to do about an end with CFS_ORDER_ADOPT. */
+#define CFS_MIRROR_UNFINISHED_TEXT \
+	"it is promoted, but may lack settings: run claudefs mirror promote --force"
+
 const char *cfs_mirror_role_name(const struct cfs_mirror *mirror);
 /* The wall time of the last complete round's data, or before the first one that of the end. */
 uint64_t cfs_mirror_lag_origin_ns(const struct cfs_mirror *mirror);

@@ -61,7 +61,8 @@ static int fence(struct cfs_tx *t, const struct cfs_key *k, const MDB_val *v)
 	const int rc = cfs_ms_end_get(t, cfs_key_get_u64(k->b, 1), &end);
 
 	(void)v;
-	end.m.orders = (end.m.orders & (CFS_ORDER_PAUSE | CFS_ORDER_KINDS)) | CFS_ORDER_RESTORED;
+	end.m.orders &= CFS_ORDER_PAUSE | CFS_ORDER_ADOPT | CFS_ORDER_KINDS;
+	end.m.orders |= CFS_ORDER_RESTORED;
 	return rc ? rc : cfs_ms_end_put(t, &end);
 }
 

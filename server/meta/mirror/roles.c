@@ -29,12 +29,22 @@ static int become_replica(struct cfs_mirror_call *c, uint64_t term)
 	return cfs_ms_inode_put(c->t, &limbo);
 }
 
+static bool must_adopt(const struct cfs_mirror_call *c)
+{
+	if (c->end.m.role != CFS_MIRROR_REPLICA)
+		return c->end.m.orders & CFS_ORDER_ADOPT;
+	return c->t->m->st.level >= CFS_LEVEL_6 && !(c->end.m.orders & CFS_ORDER_MEMBER) &&
+	       !c->end.extra.move;
+}
+
 /* The limbo has what the former primary was cloning or removing, and becomes a removal. */
 static int become_primary(struct cfs_mirror_call *c, uint64_t term)
 {
 	const uint64_t limbo = c->end.m.limbo;
+	const bool adopts = must_adopt(c);
 
 	enter(c, CFS_MIRROR_PRIMARY, term);
+	c->end.m.orders |= adopts ? CFS_ORDER_ADOPT : 0;
 	if (!limbo)
 		return 0;
 	c->end.m.limbo = 0;

@@ -16,6 +16,8 @@ const char *cfs_mirror_fault(const struct cfs_mirror_view *end)
 
 	if (m->orders & CFS_ORDER_RESTORED)
 		return cfs_mirror_restored_text(end->local);
+	if (m->orders & CFS_ORDER_ADOPT)
+		return CFS_MIRROR_UNFINISHED_TEXT;
 	if (!paused && *end->error)
 		return end->error;
 	if (m->role == CFS_MIRROR_FROZEN && end->frozen_ns > FROZEN_NS)

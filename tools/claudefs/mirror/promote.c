@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* promote.c - `claudefs mirror promote`. */
+#include "mirror_config/summary.h"
 #include "tools/claudefs/mirror/actions.h"
 #include "tools/claudefs/mirror/tree.h"
 
@@ -116,7 +117,9 @@ static int run(struct promotion *p, struct end *end)
 	if (end->state.role != CFS_MIRROR_PRIMARY)
 		return code;
 	code |= adopt_all(p, end);
-	if (only_adopts && !code && !p->adoption.adopted)
+	if (!code && end->state.orders & CFS_ORDER_ADOPT)
+		code = end_fail(end, end_order(end, 0, CFS_ORDER_ADOPT));
+	else if (only_adopts && !code && !p->adoption.adopted)
 		return args_fail(end->path, "it is the primary already, and lacks no setting");
 	end_query_status(end);
 	if (code || !was_replica || p->args->json)
@@ -141,6 +144,8 @@ int mirror_promote(const struct args *args)
 
 	if (err)
 		return end_fail(&end, err);
+	if (end.state.orders & CFS_ORDER_ADOPT && !args->force)
+		return args_fail(end.path, CFS_MIRROR_UNFINISHED_TEXT);
 	if (end.state.role == CFS_MIRROR_PRIMARY && !args->force)
 		return args_fail(end.path,
 				 "it is the primary already: promote applies to the replica");

@@ -12,6 +12,8 @@ static const char *state_name(const struct end *end)
 
 	if (m->orders & CFS_ORDER_RESTORED)
 		return "restored";
+	if (m->orders & CFS_ORDER_ADOPT)
+		return "unfinished";
 	if (m->orders & CFS_ORDER_PAUSE)
 		return "paused";
 	if (*end->error)
@@ -245,6 +247,8 @@ int mirror_status(const struct args *args)
 		printf("pending:      %s\n", m->orders & CFS_ORDER_PROMOTE ? "promote" : "resync");
 	if (m->orders & CFS_ORDER_RESTORED)
 		printf("note:         %s\n", cfs_mirror_restored_text(end.config.local));
+	else if (m->orders & CFS_ORDER_ADOPT)
+		puts("note:         " CFS_MIRROR_UNFINISHED_TEXT);
 	if (*end.error) {
 		char text[4 * sizeof(end.error)];
 
