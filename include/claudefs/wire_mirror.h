@@ -10,10 +10,17 @@
 #define CLAUDEFS_WIRE_MIRROR_H
 
 #include <claudefs/wire_volume.h>
+#include <string.h>
 
 #define CFS_MIRRORS_MAX 256u /* ends on one shard, besides the members of trees; EMLINK */
 #define CFS_MIRROR_CONFIG_MAX 10240u /* bytes */
 #define CFS_MIRROR_ERROR_MAX 1024u
+#define CFS_MIRROR_WARNING "warning: " /* begins an error that stops no round */
+
+static inline bool cfs_mirror_error_stops_rounds(const char *error)
+{
+	return *error && strncmp(error, CFS_MIRROR_WARNING, strlen(CFS_MIRROR_WARNING)) != 0;
+}
 
 /* ---- state ---- */
 

@@ -2,10 +2,12 @@
 /*
  * faulty_agent.c - linked into claudefs-mirror by mk/mirror.mk, to inject faults. In the working
  * directory, a file `stop-after-VERB` makes the agent stop itself once, when that request has
- * succeeded. While a file `corrupt` exists, it stores wrong data.
+ * succeeded. While a file `corrupt` exists, it stores wrong data. While `refuse-OFFER` or
+ * `refuse-AGE` exists, that request fails.
  */
 #include "tools/mirror-agent/objects.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -23,6 +25,9 @@ static const char *const triggers[CFS_MIRROR_VERBS] = {
 int __wrap_cfs_site_control(const struct cfs_site *site, enum cfs_mirror_verb verb,
 			    struct cfs_site_request request, struct cfs_mirror_result *ret_result)
 {
+	if ((verb == CFS_MIRROR_OFFER && !access("refuse-OFFER", F_OK)) ||
+	    (verb == CFS_MIRROR_AGE && !access("refuse-AGE", F_OK)))
+		return -ENOSPC;
 	const int rc = __real_cfs_site_control(site, verb, request, ret_result);
 
 	if (!rc && triggers[verb] && !unlink(triggers[verb]))

@@ -61,8 +61,9 @@ static int act(struct cfs_end *end, struct cfs_tree *tree)
 		return cfs_step_take(end, own) ? -ECANCELED : cfs_exchange_await(end);
 	if (own.kind == CFS_STEP_WAIT && peer.kind == CFS_STEP_WAIT) {
 		end->backoff = (struct cfs_backoff){ 0 };
-		return end->record.error[0] && cfs_end_report(end, "", 0) ? -ECANCELED :
-									    cfs_exchange_await(end);
+		if (cfs_mirror_error_stops_rounds(end->record.error) && cfs_end_report(end, "", 0))
+			return -ECANCELED;
+		return cfs_exchange_await(end);
 	}
 	end->stepping = true;
 	end->backoff.requests = requests;

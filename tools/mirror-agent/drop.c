@@ -101,19 +101,20 @@ static bool has_previous(const struct cfs_tree_survey *survey)
 /* An end that misses the request only keeps its points for longer. */
 int cfs_drop_previous(struct cfs_end *top, struct cfs_surveys *surveys, bool all)
 {
+	const struct cfs_site_request request = { .args.mirror.age.all = all };
 	struct cfs_tree_survey *survey = &surveys->of[top->own.mirror.side];
+	int rc = 0;
 
-	if (!top->is_at_level_6 ||
-	    (top->own.mirror.role != CFS_MIRROR_REPLICA && !has_previous(survey)))
-		return 0;
-	if (cfs_survey_take(top, &surveys->flusher, CFS_FLUSH_NONE, survey))
+	if (top->is_at_level_6 &&
+	    (top->own.mirror.role == CFS_MIRROR_REPLICA || has_previous(survey)) &&
+	    cfs_survey_take(top, &surveys->flusher, CFS_FLUSH_NONE, survey))
 		return -ECANCELED;
-	for (size_t i = 0; i < survey->n && top->tunnel.state == CFS_TUNNEL_OPEN; i++)
-		if (survey->rows[i].item.flags & CFS_TREE_PREVIOUS)
-			cfs_site_control(&(struct cfs_site){ .fs = top->site.fs,
-							     .root = survey->rows[i].item.root },
-					 CFS_MIRROR_AGE,
-					 (struct cfs_site_request){ .args.mirror.age.all = all },
-					 nullptr);
+	for (size_t i = 0; i < survey->n && top->tunnel.state == CFS_TUNNEL_OPEN; i++) {
+		const struct cfs_tree_item *item = &survey->rows[i].item;
+
+		if (item->flags & CFS_TREE_PREVIOUS)
+			rc = cfs_end_attempt(top, item->root, CFS_MIRROR_AGE, request) ?: rc;
+	}
+	top->previous_rc = rc;
 	return 0;
 }

@@ -8,6 +8,7 @@
 #include <claudefs/wire_shard.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <stdio.h>
 
 enum { TICK_MS = 200, ROUND_REPORT_MS = 1000, IDLE_REPORT_MS = 5000, BUSY_MS = 60000 };
 enum { CHECK_POLL_MS = 50, CHECK_QUIET_POLLS = 100, VANISH_POLLS = 20 };
@@ -29,6 +30,8 @@ static const char *const purposes[CFS_MIRROR_VERBS] = {
 	[CFS_MIRROR_COMMIT] = "commit the round",
 	[CFS_MIRROR_NOTE] = "list the inexact files",
 	[CFS_MIRROR_PASSED] = "record the state of the volumes",
+	[CFS_MIRROR_AGE] = "delete the points that were kept for moved files",
+	[CFS_MIRROR_OFFER] = "store the settings for a promotion",
 };
 
 /* A volume on another shard than its directory refuses changes just before it goes. */
@@ -129,6 +132,26 @@ int cfs_end_control(struct cfs_end *end, enum cfs_mirror_verb verb, struct cfs_s
 	return -ECANCELED;
 }
 
+int cfs_end_attempt(const struct cfs_end *end, uint64_t root, enum cfs_mirror_verb verb,
+		    struct cfs_site_request request)
+{
+	const struct cfs_site site = { .fs = end->site.fs, .root = root };
+	const int rc = cfs_site_control(&site, verb, request, nullptr);
+
+	return cfs_end_has_vanished(end, &site, rc) ? 0 : rc;
+}
+
+static const char *warning(const struct cfs_end *end, char ret_text[CFS_MIRROR_ERROR_MAX])
+{
+	const int offers_rc = end->offers_rc, rc = offers_rc ?: end->previous_rc;
+
+	if (!rc)
+		return "";
+	snprintf(ret_text, CFS_MIRROR_ERROR_MAX, CFS_MIRROR_WARNING "cannot %s: %s",
+		 purposes[offers_rc ? CFS_MIRROR_OFFER : CFS_MIRROR_AGE], cfs_site_strerror(rc));
+	return ret_text;
+}
+
 static int report_locked(struct cfs_end *end, const char *error, uint64_t syncs_done)
 {
 	struct cfs_site_request request = {
@@ -137,12 +160,15 @@ static int report_locked(struct cfs_end *end, const char *error, uint64_t syncs_
 		.args.mirror.report.peer_answered = end->tunnel.heard_ms >= end->reported_ms,
 	};
 	struct cfs_site_record record;
+	char text[CFS_MIRROR_ERROR_MAX];
 	const int rc = cfs_end_read(end, &record);
 
 	if (rc)
 		return rc;
 	if (!error)
 		error = record.error;
+	else if (!*error)
+		error = warning(end, text);
 	if (strcmp(error, record.error) != 0)
 		cfs_log(*error ? CFS_LOG_WARN : CFS_LOG_INFO, "mirror %016" PRIx64 ": %s",
 			end->site.id, *error ? error : "recovered");

@@ -61,6 +61,8 @@ struct cfs_end {
 	uint64_t link_bytes; /* reported so far */
 	_Atomic uint64_t round_bytes;
 	atomic_bool progressed; /* the round advances, so an earlier error is obsolete */
+	/* Of the last attempts to store offers and to age previous points. Reported as warnings. */
+	atomic_int offers_rc, previous_rc;
 };
 
 static inline const struct cfs_end_state *cfs_end_side(const struct cfs_end *end, uint64_t side)
@@ -83,6 +85,9 @@ int cfs_end_read(struct cfs_end *end, struct cfs_site_record *ret_record);
 /* Repeats the request after EAGAIN, for a minute at most. @ret_result may be NULL. */
 int cfs_end_control(struct cfs_end *end, enum cfs_mirror_verb verb, struct cfs_site_request request,
 		    struct cfs_mirror_result *ret_result);
+/* For a verb whose failure stops no round. Returns the error, unless the volume @root is gone. */
+int cfs_end_attempt(const struct cfs_end *end, uint64_t root, enum cfs_mirror_verb verb,
+		    struct cfs_site_request request);
 /* Fails with the message for a verb's error. @ino is the inode concerned, or 0. */
 int cfs_end_refused(struct cfs_end *end, enum cfs_mirror_verb verb, int rc, uint64_t ino);
 /* The same for the freeze of @site, which may be a member of the end's tree. */

@@ -330,9 +330,10 @@ static bool completes_syncs(const struct pass *p)
 static void describe_problems(struct pass *p, char ret_text[CFS_MIRROR_ERROR_MAX])
 {
 	const struct cfs_problems *problems = &p->arrangement.problems;
-	const bool retries = problems->n && !p->cycle->frozen &&
-			     ((!p->tree->has_retried && !p->top->record.error[0]) ||
-			      (p->has_resynced && p->arrangement.postponed));
+	const bool retries =
+		problems->n && !p->cycle->frozen &&
+		((!p->tree->has_retried && !cfs_mirror_error_stops_rounds(p->top->record.error)) ||
+		 (p->has_resynced && p->arrangement.postponed));
 	const int len = problems->n > 1 ?
 				snprintf(ret_text, CFS_MIRROR_ERROR_MAX,
 					 "%u volumes are not up to date, such as ", problems->n) :

@@ -37,6 +37,7 @@ struct exchange {
 	struct offers current; /* of a primary: the other values, as far as they can travel */
 	struct offers sent; /* with the IDs of the replica's site */
 	struct batch batch;
+	int store_rc; /* the last failure */
 };
 
 typedef int item_fn(void *arg, const struct cfs_setting_item *item);
@@ -149,16 +150,16 @@ static void store(struct exchange *x)
 	const struct cfs_site_request request = { .args.mirror.offer.mode = batch->mode,
 						  .name = batch->of,
 						  .name_len = batch->n * sizeof(batch->of[0]) };
-	struct cfs_site site = x->end->site;
+	uint64_t root = x->end->site.root;
 
 	if (batch->n && batch->of[0].member)
-		site.root = x->surveys ?
-				    cfs_survey_root_of(&x->surveys->of[x->end->own.mirror.side],
+		root = x->surveys ? cfs_survey_root_of(&x->surveys->of[x->end->own.mirror.side],
 						       batch->of[0].member) :
 				    0;
 	cfs_words_convert(batch->of, batch->of, request.name_len);
-	if (batch->n && site.root && x->end->tunnel.state == CFS_TUNNEL_OPEN)
-		cfs_site_control(&site, CFS_MIRROR_OFFER, request, nullptr);
+	if (batch->n && root && x->end->tunnel.state == CFS_TUNNEL_OPEN)
+		x->store_rc =
+			cfs_end_attempt(x->end, root, CFS_MIRROR_OFFER, request) ?: x->store_rc;
 	batch->n = 0;
 }
 
@@ -371,6 +372,7 @@ int cfs_settings_exchange(struct cfs_end *end, struct cfs_surveys *surveys, bool
 	const int rc = end->own.mirror.role == CFS_MIRROR_REPLICA ? receive(&x) :
 								    announce(&x, has_all_members);
 
+	end->offers_rc = x.store_rc;
 	free(memory);
 	return rc;
 }

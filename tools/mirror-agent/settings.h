@@ -4,7 +4,7 @@
  *
  * The replica sends a hash of its offers, and the primary answers with all its settings if they
  * differ. Once the hashes agree, the primary records what it has sent. What a cluster refuses is
- * tried again with the next round, and fails nothing.
+ * tried again with the next round, and is only a warning.
  */
 #ifndef CFS_MIRROR_SETTINGS_H
 #define CFS_MIRROR_SETTINGS_H

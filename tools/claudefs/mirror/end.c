@@ -213,7 +213,7 @@ static int check_agents(const struct end *end, const struct cfs_mirror *before, 
 	const struct cfs_mirror *state = &end->state;
 	const uint64_t now_ns = cfs_boot_ns();
 
-	if (!*end->error ||
+	if (!cfs_mirror_error_stops_rounds(end->error) ||
 	    (state->next.serial == before->next.serial && state->round_bytes > before->round_bytes))
 		watch->progress_ns = now_ns;
 	if (state->agent)
