@@ -264,8 +264,8 @@ enum cfs_mirror_verb {
 	 * the name, and becomes a replica of `term` that reverts to its point with this `serial`,
 	 * or with 0 to nothing. From format level 3 on it then shows that tree until its next
 	 * commit, and FORCE and REMOVE return to it. EAGAIN as for a snapshot. A member takes no
-	 * snapshot if it has nothing to lose. If it is a replica, it needs neither order nor name,
-	 * and from format level 6 on neither does any other replica.
+	 * snapshot if it has nothing to lose. If it is a replica, it needs neither order nor name.
+	 * From format level 6 on, the former holds for a top too, and the latter for any replica.
 	 */
 	CFS_MIRROR_YIELD,
 	/*

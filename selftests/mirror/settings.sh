@@ -54,6 +54,7 @@ expect_sync a/home b/home "the quota that the second site had adopted fails no r
 try "it is promoted by force" promote --force b/home
 is "$(settings b)" "30 40 5 0 3 [10, 52]" "and has the latest settings"
 try "the first site gives way" claudefs mirror resync a/home
+is "$(find a/home/.snap -maxdepth 1 -name 'diverged-*')" "" "its top has not changed, and keeps no snapshot"
 try "its mirror is removed" claudefs mirror remove --force a/home
 is "$(settings a)" "30 40 5 0 3 [4, 10]" "which brings its quotas back"
 

@@ -360,10 +360,11 @@ static bool renews(const struct cfs_mirror_call *c)
 static int has_diverged(const struct cfs_mirror_call *c, bool *ret)
 {
 	const struct cfs_mirror *m = &c->end.m;
+	const uint64_t kinds =
+		CFS_ORDER_MEMBER | (c->t->m->st.level >= CFS_LEVEL_6 ? CFS_ORDER_TOP : 0);
 
 	*ret = !renews(c);
-	if (!*ret || !(m->orders & CFS_ORDER_MEMBER) ||
-	    c->call->args.mirror.point.serial != m->base.serial)
+	if (!*ret || !(m->orders & kinds) || c->call->args.mirror.point.serial != m->base.serial)
 		return 0;
 	return cfs_ms_end_has_changed(c->t, &c->end, ret);
 }
