@@ -6,8 +6,9 @@
  * them with the ordinary requests. Each end also records the value that it has last adopted, or has
  * had stored at the other site. A directory with any other value keeps that.
  *
- * What side 1 sets while it is the replica is its *own*. In place of that, and of an offer that it
- * has yet to adopt, a primary sends the offer back.
+ * What side 1 sets while it is the replica is its *own*, as is a directory limit that either
+ * replica removes. In place of that, and of an offer that it has yet to adopt, a primary sends the
+ * offer back.
  */
 #ifndef CLAUDEFS_WIRE_MIRROR_SETTINGS_H
 #define CLAUDEFS_WIRE_MIRROR_SETTINGS_H
@@ -109,9 +110,10 @@ static inline enum cfs_volume_action cfs_offer_request(const struct cfs_offer *o
 {
 	const uint64_t first = offer->value.first, second = offer->value.second;
 
-	*ret_args = (union cfs_volume_args){
-		.limit = { .owner = offer->key, .bytes = first, .inodes = second }
-	};
+	*ret_args = (union cfs_volume_args){ .limit = { .owner = offer->key,
+							.bytes = first,
+							.inodes = second,
+							.by_mirror = true } };
 	switch (offer->kind) {
 	case CFS_OFFER_TRASH:
 		ret_args->trash = (struct cfs_trash_args){ .keep_s = first };
@@ -120,8 +122,8 @@ static inline enum cfs_volume_action cfs_offer_request(const struct cfs_offer *o
 		ret_args->limit.inodes = CFS_LIMIT_KEEP;
 		return CFS_CONTROL_LIMIT_DIR;
 	case CFS_OFFER_INODES:
-		ret_args->limit =
-			(struct cfs_limit_args){ .bytes = CFS_LIMIT_KEEP, .inodes = first };
+		ret_args->limit.bytes = CFS_LIMIT_KEEP;
+		ret_args->limit.inodes = first;
 		return CFS_CONTROL_LIMIT_DIR;
 	case CFS_OFFER_DEFAULT:
 		return CFS_CONTROL_LIMIT_DEFAULT;

@@ -41,7 +41,8 @@ struct cfs_limit_args {
 	uint64_t inherited; /* enum cfs_setting: a directory's limits that are not its own */
 	uint64_t bytes;
 	uint64_t inodes;
-	uint64_t pad1[2];
+	uint64_t by_mirror; /* it adopts or lifts the limit, which is thus not a replica's own */
+	uint64_t pad1;
 };
 
 /* CFS_CONTROL_NEW_VOLUME */

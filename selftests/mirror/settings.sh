@@ -69,4 +69,21 @@ like "$(<warnings)" "unmapped ID 1002" "the command names one that is not"
 try "the failback" promote a/plain
 is "$(claudefs quota ls --json a/plain | json "sorted(q['id'] for q in j['quotas'] if q['limit_bytes'])")" \
 	"[1001, 1002]" "leaves both"
+
+claudefs volume create a/free
+mkdir a/free/{early,late,other}
+for dir in a/free/*; do claudefs quota set "$dir" --bytes 5M; done
+try "a volume with three quotas is mirrored" mirror_pair free --interval 1d
+expect_sync a/free b/free "its directories arrive"
+claudefs quota set b/free/early --bytes none
+try "it is promoted" promote b/free
+is "$(limit b/free/early) $(limit b/free/late)" "0 5" "the replica's own 'none' wins"
+like "$(<warnings)" "early: .*quota of bytes .* has its own" "and is named"
+try "the failback" promote a/free
+is "$(limit a/free/early)" 5 "leaves the first site's quota"
+expect_sync a/free b/free "a round lifts the second site's quotas"
+claudefs quota set b/free/late --bytes none
+try "after a forced promotion" promote --force b/free
+is "$(limit b/free/early) $(limit b/free/late) $(limit b/free/other)" "0 0 5" \
+	"'none' wins over a lifted quota too"
 mirror_end

@@ -285,6 +285,34 @@ int cfs_ms_mirror_adopted(struct cfs_mirror_call *c)
 	return rc ?: offer_put(c->t, &at, &stored);
 }
 
+static int own_no_limit(struct cfs_tx *t, const struct owner *o, enum cfs_offer_kind kind)
+{
+	const struct cfs_setting_place at = { .root = o->end.root, .ino = o->dir, .kind = kind };
+	struct cfs_stored_offer stored;
+	const int rc = offer_get(t, &at, &stored);
+
+	stored.adopted = (struct cfs_setting_value){ .is_set = true };
+	stored.is_own = true;
+	return rc ?: offer_put(t, &at, &stored);
+}
+
+/* Only the request tells an administrator's "no limit" from a limit that the mirror has lifted. */
+int cfs_ms_control_dir_limit(struct cfs_tx *t, const struct cfs_volume_call *call,
+			     struct cfs_inode *dir, union cfs_control_rep *rep)
+{
+	const struct cfs_limit_args *limit = &call->args.limit;
+	struct owner o;
+	int rc = cfs_ms_control_own_limit(t, call, dir, rep);
+
+	if (rc || t->m->st.level < CFS_LEVEL_6 || !t->m->st.mirrors.read_only || limit->by_mirror)
+		return rc;
+	rc = load_owner(t, dir->ino, &o);
+	if (rc || o.end.m.role != CFS_MIRROR_REPLICA || o.end.extra.move)
+		return rc == ENOKEY ? 0 : rc;
+	rc = limit->bytes ? 0 : own_no_limit(t, &o, CFS_OFFER_BYTES);
+	return rc || limit->inodes ? rc : own_no_limit(t, &o, CFS_OFFER_INODES);
+}
+
 /* ---- listing ---- */
 
 struct listing {

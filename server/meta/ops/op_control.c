@@ -7,7 +7,7 @@
 
 static cfs_control_fn *const actions[] = {
 	[CFS_CONTROL_VOLUME] = cfs_ms_control_volume,
-	[CFS_CONTROL_LIMIT_DIR] = cfs_ms_control_own_limit,
+	[CFS_CONTROL_LIMIT_DIR] = cfs_ms_control_dir_limit,
 	[CFS_CONTROL_LIMIT_USER] = cfs_ms_control_limit,
 	[CFS_CONTROL_LIMIT_GROUP] = cfs_ms_control_limit,
 	[CFS_CONTROL_TRASH] = cfs_ms_control_trash,

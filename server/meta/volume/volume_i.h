@@ -517,7 +517,7 @@ bool cfs_ms_is_orphaned(struct cfs_tx *t, uint64_t dir);
 int cfs_ms_offers_drop(struct cfs_tx *t, uint64_t root, uint64_t dir);
 
 bool cfs_ms_mirror_needs_no_root(const struct cfs_tx *t, const struct cfs_volume_call *call);
-cfs_control_fn cfs_ms_control_mirror;
+cfs_control_fn cfs_ms_control_mirror, cfs_ms_control_dir_limit;
 int cfs_ms_fp_mirror(struct cfs_tx *t, const struct cfs_volume_call *call,
 		     struct cfs_footprint *fp);
 int cfs_ms_query_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, struct cfs_ms_out *o);
