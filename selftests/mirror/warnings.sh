@@ -7,7 +7,8 @@
 . "$T_TOP/selftests/lib/tap.sh"
 . "$T_TOP/selftests/mirror/lib.sh"
 
-health() { site_in b claudefs health "$CLUSTER_ADDR" 2>&1 || true; }
+reports() { [[ $(site_in b claudefs health "$CLUSTER_ADDR") =~ $1 ]]; } # REGEX
+is_healthy() { site_in b claudefs health "$CLUSTER_ADDR"; }
 limit() { claudefs quota get --json "$1" | json "j['quotas'][0]['limit_bytes'] >> 20"; } # in MiB
 
 kill_promotion() { # DIR: after it has given its order
@@ -35,30 +36,31 @@ claudefs quota set a/plain --bytes 20M
 for dir in home plain; do
 	expect_sync a/$dir b/$dir "$dir has a round although its settings are refused"
 	try "a sync at the replica succeeds too" claudefs mirror sync b/$dir
-	like "$(health)" "mirror /$dir: warning: cannot store the settings" "health reports them"
+	try "health reports them" wait_for 30 reports "mirror /$dir: warning: cannot store the settings"
 done
 rm refuse-OFFER
 for dir in home plain; do try "$dir has another round" claudefs mirror sync b/$dir; done
-lacks "which ends the warnings" "mirror /" health
+try "which ends the warnings" wait_for 30 is_healthy
 
 touch refuse-AGE
 rm a/home/ann/file
 try "a round deletes a file" claudefs mirror sync b/home
-like "$(health)" "mirror /home: warning: cannot delete" "health reports that its previous point stays"
+try "health reports that its previous point stays" \
+	wait_for 30 reports "mirror /home: warning: cannot delete"
 random_file a/home/ann/large 1
 claudefs mirror set a/home --bandwidth 200K
 try "a slow pass succeeds meanwhile" claudefs mirror sync b/home
 rm refuse-AGE
 try "so does the next one" claudefs mirror sync b/home
-lacks "which ends the warning" "mirror /" health
+try "which ends the warning" wait_for 30 is_healthy
 
 for dir in home plain; do
 	kill_promotion b/$dir
 	expect_status b/$dir role primary "the agents promote $dir after the command was killed"
-	like "$(health)" "mirror /$dir: .*promote --force" "health says how to apply the settings"
+	try "health says how to apply the settings" wait_for 30 reports "mirror /$dir: .*promote --force"
 	is "$(mirror_get b/$dir state)" unfinished "and the mirror shows that state"
 	try "that command succeeds" claudefs mirror promote --force b/$dir
-	lacks "and ends the report" "mirror /$dir: .*promote" health
+	try "and ends the report" wait_for 30 is_healthy
 done
 is "$(limit b/home/ann) $(limit b/plain)" "20 20" "both have their quotas"
 mirror_end
