@@ -30,12 +30,12 @@ failed" "the checker finds each kind of fault, and nothing else"
 
 cd "$T_TOP" || exit 1
 try "the documentation has none" "$check" ./*.md docs/*.md docs/*/*.md docs/man/*.scd \
-	client/nfs/README.md selftests/csi/README.md
+	client/nfs/README.md selftests/README.md selftests/csi/README.md
 is "$(printf '%s\n' docs/*/*.md | grep -vxFf <(grep -oP '\(\K[a-z0-9/-]+\.md' docs/README.md |
 	sed 's|^|docs/|'))" "" "the index links to every page"
 is "$(cd selftests && printf '%s\n' */ | tr -d / | grep -vxE 'bench|build|fuzz|golden|lib|sim|system|unit|vm' |
-	grep -vxFf <(grep -ohP '\(\.\./\.\./selftests/\K[a-z0-9-]+(?=\))' ../docs/{guide,reference}/*.md))" "" \
-	"the manual links to each feature's tests"
+	grep -vxFf <(grep -oP '\]\(\K[a-z0-9-]+(?=\))' README.md))" "" \
+	"selftests/README.md links to each feature's tests"
 n_words=$(LC_ALL=C.UTF-8 wc -w <docs/reference/benchmarks.md)
 try "the benchmarks have fewer than 2,500 words: $n_words" test "$n_words" -lt 2500
 done_testing

@@ -11,8 +11,9 @@
 . "$T_TOP/selftests/lib/guide/machines.sh"
 
 GUIDE_PAGES=(install operations recovery troubleshooting upgrade)
-# These blocks name no machine. recovery/lost_files runs the first, and the second is a synopsis.
-covered["Lost files"]=1 covered["Added shards"]=1
+# These blocks name none of these machines. recovery/lost_files runs the first, mirror/restore_lost
+# the second, and the third is a synopsis.
+covered["Lost files"]=1 covered["Lost files with a mirror"]=1 covered["Added shards"]=1
 data_intact() { # read through a new mount, which has nothing cached
 	try "... and all files are intact" on client1 \
 		"claudefs umount /mnt/data; mount /mnt/data; diff -r $T_DIR/files /mnt/data/files"
@@ -69,6 +70,8 @@ follow "Reinstall a node"
 data_intact
 
 follow "Take a node down"
+follow "Change a setting on all servers"
+like "$(on server3 "claudefsd --print")" "scrub_hours = 336" "the last server has the setting"
 follow "Change all addresses"
 data_intact
 on client1 "claudefs umount /mnt/data; sed -i s/:9520//g /etc/fstab"
@@ -90,6 +93,7 @@ data_intact
 follow "Rebuild a state directory"
 follow "Check a server"
 follow "Troubleshoot"
+follow "Find out why a job is slow"
 on server3 "systemctl stop claudefsd" # reads now need the replaced disks
 data_intact
 
