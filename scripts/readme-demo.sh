@@ -1,5 +1,5 @@
 #!/bin/bash
-# readme-demo.sh: prints the README's transcript, and writes its screenshot to docs/status-page.png.
+# readme-demo.sh: writes the README's screenshot to docs/status-page.png.
 # It starts three servers in private namespaces, and needs root, a build, chromium-driver and
 # python3-selenium.
 set -euo pipefail
@@ -36,11 +36,6 @@ await_health() {
 	return 1
 }
 
-show() { # COMMAND
-	echo "# $1"
-	bash -c "$1"
-}
-
 ip link set lo up
 hostname demo
 mount -t tmpfs tmpfs /mnt
@@ -51,11 +46,9 @@ uuid=$(</proc/sys/kernel/random/uuid)
 for number in 1 2 3; do start_server $number; done
 await_health
 
-show "claudefs mount 127.0.0.1 a && claudefs mount 127.0.0.1 b"
-show "mkdir a/run && echo 'loss 0.31' >a/run/log && cat b/run/log"
-show "mkdir a/run/.snap/monday && echo 'loss nan' >b/run/log"
-show "cat a/run/log a/run/.snap/monday/log"
-show "claudefs health 127.0.0.1"
+claudefs mount 127.0.0.1 a
+claudefs mount 127.0.0.1 b
+mkdir -p a/run/.snap/monday
 
 # The page draws its charts while it is open. Chromium does not start as root with its sandbox.
 while [ ! -e state/done ]; do
