@@ -568,8 +568,8 @@ to another server gives a warning. A path in a mount, such as /mnt/data, stands 
 	It warns if *updatedb*(8) would walk the mounts. The last line is a verdict on all of this
 	(JSON: _verdict_ is ok, warnings or problems). These checks do not change the exit status.
 
-	*--report* also writes a text file for a bug report: versions, these findings, the effective
-	configuration, the status of the server and the mounts, the events of 30 days, and the last
+	*--report* also writes a text file for a bug report: versions, these findings, the
+	configuration file, the status of the server and the mounts, the events of 30 days, and the last
 	256 KiB of each log. It copies no credentials, and cuts each line where a key, token or
 	password seems to begin.
 
