@@ -32,6 +32,7 @@ claudefs trash on b
 volume_for 1001 $ANN 0
 volume_for 1001 $JOB 1
 head -c 1M /dev/urandom | tee $JOB/{first,second} >/dev/null
+chmod 200 $JOB/{first,second}
 expected=$(describe $JOB)
 
 is "$(killed clone $JOB $ANN/copy 2>&1 | grep status)" "status 137" "a clone is killed"
@@ -54,7 +55,9 @@ is "$(describe $JOB)" "$expected" "and is complete"
 
 crashed sendfile trash restore $ANN/other
 is "$(hidden) $(trashed $ANN/other 'first\|second')" "1 2" "after a crash, the trash has every file"
-try "the restore is repeated" claudefs trash restore $ANN/other
+for name in first second; do
+	try "$name is restored by another command" claudefs trash restore $ANN/other/$name
+done
 is "$(hidden) $(trashed $ANN/other 'first\|second') $(describe $ANN/other)" "0 0 $expected" \
 	"it is complete, and leaves nothing else"
 commands_end

@@ -9,9 +9,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define N_SIGNALS 3u
+#define N_SIGNALS 4u
 
-static const int signals[N_SIGNALS] = { SIGINT, SIGTERM, SIGHUP };
+static const int signals[N_SIGNALS] = { SIGINT, SIGTERM, SIGHUP, SIGPIPE };
 static struct sigaction before[N_SIGNALS];
 static volatile sig_atomic_t caught;
 static unsigned depth; /* A restore may clone. */
@@ -48,10 +48,19 @@ void signals_release(void)
 		raise(caught);
 }
 
+/* If this process is killed meanwhile, the kernel continues the child's orphaned group. */
+static void on_suspend(int)
+{
+	kill(child, SIGSTOP);
+	raise(SIGSTOP);
+	kill(child, SIGCONT);
+}
+
 [[noreturn]] static void end_as_child(void)
 {
 	int status;
 
+	signal(SIGTSTP, on_suspend);
 	if (caught)
 		kill(child, caught);
 	if (waitpid(child, &status, 0) < 0)
@@ -78,7 +87,8 @@ int signals_survive_kill(void)
 	if (child)
 		end_as_child();
 	is_child = true;
-	if (setsid() < 0 || prctl(PR_SET_PDEATHSIG, SIGTERM))
+	signal(SIGTTOU, SIG_IGN);
+	if (setpgid(0, 0) || prctl(PR_SET_PDEATHSIG, SIGTERM))
 		return errno;
 	if (getppid() != parent)
 		raise(SIGTERM);

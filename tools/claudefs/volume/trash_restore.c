@@ -150,8 +150,9 @@ static bool may_copy(const struct trash_entry *entry, const struct place *place)
 {
 	struct volume_totals totals;
 
+	/* A link may lead to a file that an earlier command has left in its stage. */
 	return may_own_copy(entry) && !volume_totals(place->dir, false, &totals) &&
-	       cfs_shard_of(totals.volume) != cfs_shard_of(entry->dir);
+	       (cfs_shard_of(totals.volume) != cfs_shard_of(entry->dir) || entry->is_link);
 }
 
 /* For an entry that has been restored in another way. */
@@ -175,7 +176,7 @@ static int stage_entry(struct restore *r, const struct trash_entry *entry, const
 {
 	const int err = request_undelete(r, entry, r->stage.root, name, true);
 
-	return err == EEXIST ? 0 : err;
+	return err == EEXIST || (err == EXDEV && trash_stage_find(&r->stage, name)) ? 0 : err;
 }
 
 /* Restores @entry as @path of the plan, which is at @place. ECANCELED has been reported. */

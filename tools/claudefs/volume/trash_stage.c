@@ -8,6 +8,7 @@
 #include "tools/claudefs/volume/signals.h"
 #include "tools/claudefs/volume/trash.h"
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
@@ -23,6 +24,20 @@ void trash_stage_end(struct trash_stage *stage)
 		trash_forget(stage->path);
 	free(stage->path);
 	stage->path = nullptr;
+}
+
+/* EXDEV: another user has replaced it. */
+static int open_private(int dir, const char *name, int *ret_root)
+{
+	struct stat st;
+
+	*ret_root = openat(dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	if (*ret_root < 0)
+		return errno;
+	if (!fstat(*ret_root, &st) && st.st_uid == geteuid() && !(st.st_mode & (S_IRWXG | S_IRWXO)))
+		return 0;
+	close(*ret_root);
+	return EXDEV;
 }
 
 static int create_in(struct trash_stage *stage, const char *path, const struct stat *mount)
@@ -42,20 +57,14 @@ static int create_in(struct trash_stage *stage, const char *path, const struct s
 	if (volume_open(path, &dir) || fstat(dir, &st) || st.st_dev != mount->st_dev ||
 	    volume_totals(dir, false, &totals) || !(totals.flags & CFS_TOTALS_CLONES_VOLUMES))
 		return EXDEV;
-	const int err = signals_survive_kill() ?: volume_control(dir, &request, nullptr);
+	int err = signals_survive_kill() ?: volume_control(dir, &request, nullptr);
 
 	if (err && err != EEXIST)
 		return err == EACCES ? EXDEV : err;
-	stage->root = openat(dir, name.text, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	if (stage->root < 0)
-		return errno;
-	/* Another user may have replaced it. */
-	if (fstat(stage->root, &st) || st.st_uid != geteuid() || st.st_mode & (S_IRWXG | S_IRWXO)) {
-		close(stage->root);
-		return EXDEV;
-	}
-	stage->path = report_join(path, name.text, "");
-	return 0;
+	err = open_private(dir, name.text, &stage->root);
+	if (!err)
+		stage->path = report_join(path, name.text, "");
+	return err;
 }
 
 /* The outermost place is tried first, so that the file need not fit twice under a home's quota. */
@@ -103,6 +112,35 @@ int trash_stage_prepare(struct trash_stage *stage, uint32_t shard, const struct 
 	trash_stage_end(stage);
 	stage->shard = shard;
 	return create(stage, to);
+}
+
+bool trash_stage_find(struct trash_stage *stage, const char *name)
+{
+	const char *base = strrchr(stage->path, '/') + 1;
+	REPORT_TEXT *dir = report_need(strndup(stage->path, (size_t)(base - stage->path)));
+	const size_t prefix_len = (size_t)(strrchr(base, '-') - base) + 1;
+	DIR *others = opendir(dir);
+	char *found = nullptr;
+	struct stat st;
+	int root = -1;
+
+	for (const struct dirent *other; others && !found && (other = readdir(others));) {
+		if (strncmp(other->d_name, base, prefix_len) != 0 || !strcmp(other->d_name, base) ||
+		    open_private(dirfd(others), other->d_name, &root))
+			continue;
+		if (fstatat(root, name, &st, AT_SYMLINK_NOFOLLOW))
+			close(root);
+		else
+			found = report_join(dir, other->d_name, "");
+	}
+	if (others)
+		closedir(others);
+	if (found) {
+		trash_stage_end(stage);
+		stage->path = found;
+		stage->root = root;
+	}
+	return found;
 }
 
 /* It keeps the holes. */
@@ -157,7 +195,7 @@ static int copy_inode(int dir, const char *name, const struct stat *st, const st
 		return errno;
 	VOLUME_FD from = openat(dir, name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
 
-	if (from < 0)
+	if (from < 0 || (is_unreadable && fchmod(from, mode)))
 		return errno;
 	VOLUME_FD copy = create_copy(to, is_dir, &is_named);
 
@@ -193,7 +231,7 @@ int trash_stage_deliver(const struct trash_stage *stage, const char *name, const
 		code = tree_clone(&(struct tree){ stage->root, name, path }, to,
 				  &(struct volume_size){});
 	if (code)
-		return args_fail(to->path, "it is kept as %s: repeat the command", path);
+		return args_fail(to->path, "its only copy is %s: repeat the command", path);
 	if (unlinkat(stage->root, name, S_ISDIR(st.st_mode) ? AT_REMOVEDIR : 0))
 		return args_status(path, errno);
 	return args_status(path, volume_control(stage->root, &forget, nullptr));

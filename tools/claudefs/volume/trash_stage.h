@@ -21,6 +21,8 @@ struct trash_stage {
  */
 int trash_stage_prepare(struct trash_stage *stage, uint32_t shard, const struct tree *to,
 			uint64_t bytes);
+/* Changes to the stage in which another command has left the entry @name. False if there is none. */
+bool trash_stage_find(struct trash_stage *stage, const char *name);
 /* Moves the stage's entry @name to @to. Returns an exit code; after a message, the entry stays. */
 int trash_stage_deliver(const struct trash_stage *stage, const char *name, const struct tree *to);
 /* Makes the directory @to with the attributes of the stage itself. Returns 0 or an errno. */
