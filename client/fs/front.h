@@ -89,11 +89,8 @@ struct cfs_front_ops {
 	bool (*in_group)(const struct cfs_op *op, uint32_t gid);
 	/* Whether the caller is the user @uid, or has CAP_FOWNER. */
 	bool (*acts_as_owner)(const struct cfs_op *op, uint32_t uid);
-	/*
-	 * A request conflicts with a lock on @ino, which may belong to a dead client of the front end.
-	 * That is released. False if the front end has no such clients.
-	 */
-	bool (*lock_wanted)(struct cfs_client *c, uint64_t ino);
+	/* A request conflicts with a CFS_PID_KNFSD lock on @ino. Releases those of dead clients. */
+	void (*lock_wanted)(struct cfs_client *c, uint64_t ino);
 	/* From any thread: a lock request that returned CFS_LOCK_PENDING ends with this errno. */
 	void (*lock_done)(struct cfs_request *req, int err);
 };

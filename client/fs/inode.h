@@ -40,6 +40,7 @@ struct cfs_inode {
 	bool only_ours;			/* atomic: made here, and never opened by another session */
 	bool orphan;			/* no name any more, kept by us: RELEASE at last close */
 	bool is_wal_index;		/* atomic: see wal_index.h */
+	bool has_knfsd_locks;		/* atomic: the kernel's NFS server has asked for one */
 	uint64_t wal_machine;		/* atomic: the one that took its guard last */
 	bool attr_set;
 	struct cfs_attr attr;		/* of an open directory: for fstat after it was removed */

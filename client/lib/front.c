@@ -127,6 +127,10 @@ static void first_open(struct cfs_client *c, struct cfs_inode *inode, const stru
 	(void)c, (void)inode, (void)attr;
 }
 
+static void ignore_inode(struct cfs_client *, uint64_t)
+{
+}
+
 static void closing(struct cfs_fh *fh)
 {
 	(void)fh;
@@ -175,6 +179,6 @@ const struct cfs_front_ops cfs_lib_front = {
 	.unprivileged = unprivileged,
 	.in_group = in_group,
 	.acts_as_owner = acts_as_owner,
-	.lock_wanted = never,
+	.lock_wanted = ignore_inode,
 	.lock_done = cfs_lib_lock_done,
 };

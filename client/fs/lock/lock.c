@@ -175,6 +175,38 @@ static int wait_lock(struct cfs_op *op, const struct cfs_fh *fh, struct cfs_lock
 	return CFS_LOCK_PENDING;
 }
 
+/* @ret_got is the lock that is in the way, or an unlock. */
+static int test_lock(struct cfs_op *op, const struct cfs_lock_req *body,
+		     struct cfs_lock_req *ret_got)
+{
+	struct cfs_op_req r = { .opcode = CFS_OP_GETLK,
+				.fixed = body,
+				.fixed_len = sizeof(*body),
+				.rep = ret_got,
+				.rep_max = sizeof(*ret_got) };
+	int rc;
+
+	*ret_got = *body;
+	return cfs_locallocks_test(op->c, ret_got, &rc) ?
+		       rc :
+		       cfs_op_call_want(op, &r, sizeof(*ret_got));
+}
+
+/* After a conflict. True if a lock of this mount's NFS server was in the way, and may be gone now. */
+static bool asks_knfsd(struct cfs_op *op, const struct cfs_inode *i,
+		       const struct cfs_lock_req *body)
+{
+	struct cfs_lock_req got;
+
+	/* After a takeover, the flag is unknown. */
+	if ((!__atomic_load_n(&i->has_knfsd_locks, __ATOMIC_RELAXED) && !op->c->takeover) ||
+	    test_lock(op, body, &got) || got.kind == CFS_LOCK_UNLOCK ||
+	    cfs_le32_to_cpu(got.pid) != CFS_PID_KNFSD)
+		return false;
+	cfs_front(op->c)->lock_wanted(op->c, i->ino);
+	return true;
+}
+
 static int take_lock(struct cfs_op *op, struct cfs_fh *fh, struct cfs_lock_req *body, bool sleep)
 {
 	struct cfs_fh *flocker = body->space == CFS_LOCK_FLOCK ? fh : NULL;
@@ -188,7 +220,7 @@ static int take_lock(struct cfs_op *op, struct cfs_fh *fh, struct cfs_lock_req *
 		return wait_lock(op, fh, body);
 	}
 	rc = sleep ? try_before_wait(op, fh, body) : ask_now(op, fh, body);
-	if (rc == EAGAIN && !flocker && cfs_front(op->c)->lock_wanted(op->c, fh->i->ino)) {
+	if (rc == EAGAIN && !flocker && asks_knfsd(op, fh->i, body)) {
 		if (sleep) /* Only the leader keeps asking for a waiter. */
 			cfs_locallocks_recall(op->c, fh->i->ino);
 		else
@@ -243,8 +275,10 @@ static int set_lock(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, const 
 		return 0;
 	set_range(&body, lock);
 	body.flags = flags;
-	if (op->is_knfsd && op->is_knfsd(op->tid))
+	if (op->is_knfsd && op->is_knfsd(op->tid)) {
 		body.pid = cfs_cpu_to_le32(CFS_PID_KNFSD);
+		__atomic_store_n(&fh->i->has_knfsd_locks, true, __ATOMIC_RELAXED);
+	}
 	err = -cfs_wal_index_examine(op, fh, &body, &takes_guard);
 	if (!err && body.kind != CFS_LOCK_UNLOCK) /* if it fails: only a needless unlock at close */
 		err = cfs_inode_owner_add(fh->i, owner, fh, op->c->persist, fh->id);
@@ -282,13 +316,7 @@ int cfs_fs_getlk(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, struct fl
 	struct cfs_lock_req body = lock_body(fh->i->ino, owner, CFS_LOCK_POSIX,
 					     kind_of(lock->l_type)),
 			    got;
-	struct cfs_op_req r = { .opcode = CFS_OP_GETLK,
-				.fixed = &body,
-				.fixed_len = sizeof(body),
-				.rep = &got,
-				.rep_max = sizeof(got) };
 	struct attempt attempt = attempt_begin(fh->i);
-	unsigned conflicts = 0;
 	uint64_t end;
 	int rc;
 
@@ -298,13 +326,10 @@ int cfs_fs_getlk(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, struct fl
 	}
 	set_range(&body, lock);
 	do {
-		got = body;
-		if (!cfs_locallocks_test(op->c, &got, &rc))
-			rc = cfs_op_call_want(op, &r, sizeof(got));
-	} while (!rc && got.kind != CFS_LOCK_UNLOCK &&
-		 ((got.pid == cfs_cpu_to_le32(CFS_PID_KNFSD) && !conflicts++ &&
-		   cfs_front(op->c)->lock_wanted(op->c, fh->i->ino)) ||
-		  tries_again(op, fh->i, &attempt)));
+		rc = test_lock(op, &body, &got);
+	} while (!rc && got.kind != CFS_LOCK_UNLOCK && tries_again(op, fh->i, &attempt));
+	if (!rc && cfs_le32_to_cpu(got.pid) == CFS_PID_KNFSD && asks_knfsd(op, fh->i, &body))
+		rc = test_lock(op, &body, &got);
 	if (rc || attempt.error)
 		return cfs_op_errno_stale(rc ? rc : attempt.error);
 	memset(lock, 0, sizeof(*lock));

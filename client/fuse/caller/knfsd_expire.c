@@ -77,7 +77,7 @@ static void *search(void *state)
 	return (void *)(uintptr_t)outcome;
 }
 
-bool cfs_knfsd_expire_lockers(struct cfs_client *c, uint64_t ino)
+void cfs_knfsd_expire_lockers(struct cfs_client *c, uint64_t ino)
 {
 	const uint32_t device = __atomic_load_n(&c->kernel->device, __ATOMIC_RELAXED);
 	const struct timespec until = cfs_cond_after(WAIT_MS);
@@ -85,15 +85,14 @@ bool cfs_knfsd_expire_lockers(struct cfs_client *c, uint64_t ino)
 	pthread_t thread;
 	char *state;
 
-	if (access(CLIENTS, R_OK) || geteuid() ||
-	    asprintf(&state, "{ type: lock, superblock: \"%02x:%02x:%" PRIu64 "\"",
+	if (asprintf(&state, "{ type: lock, superblock: \"%02x:%02x:%" PRIu64 "\"",
 		     device >> MINOR_BITS, device & ((1u << MINOR_BITS) - 1),
 		     cfs_reported_ino(ino)) < 0)
-		return false;
+		return;
 	if (++n_searches > SEARCHES_MAX || cfs_spawn(search, state, &thread)) {
 		n_searches--;
 		free(state);
-		return true;
+		return;
 	}
 	cfs_chan_waiting(cfs_thread_self(c)->chan, true);
 	if (pthread_clockjoin_np(thread, &outcome, CLOCK_MONOTONIC, &until))
@@ -103,5 +102,4 @@ bool cfs_knfsd_expire_lockers(struct cfs_client *c, uint64_t ino)
 		cfs_info("inode %" PRIu64
 			 " is locked by an NFS client whose lease has run out, and which %s",
 			 ino, (const char *)outcome);
-	return true;
 }

@@ -16,6 +16,6 @@ struct cfs_client;
  * cfs_front_ops.lock_wanted: expires the courtesy clients that have locked @ino. knfsd does not show
  * their ranges. It waits for a second at most, and needs another FUSE worker.
  */
-bool cfs_knfsd_expire_lockers(struct cfs_client *c, uint64_t ino);
+void cfs_knfsd_expire_lockers(struct cfs_client *c, uint64_t ino);
 
 #endif

@@ -157,9 +157,8 @@ static bool has_attrs(struct cfs_client *c, uint64_t dir)
 	return cfs_lease_kernel_keeps(*attrs_until(c, dir), task_clock());
 }
 
-static bool lock_wanted(struct cfs_client *, uint64_t)
+static void lock_wanted(struct cfs_client *, uint64_t)
 {
-	return false;
 }
 
 static void lock_done(struct cfs_request *request, int err)
