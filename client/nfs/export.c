@@ -189,8 +189,13 @@ static int attach(struct cfs_nfs_export *export, const struct options *options)
 	export->upcalls = cfs_nfs_upcalls_create(&callbacks);
 	if (is_starting)
 		cfs_nfs_startup_begin();
-	while ((rc = connect_cluster(export, options, &callbacks)) && is_starting)
+	while ((rc = connect_cluster(export, options, &callbacks)) && is_starting) {
+		/* Only a new start reads a corrected configuration. */
+		if (rc == -EINVAL || rc == -ENOENT || rc == -ENOTDIR || rc == -EACCES)
+			LogFatal(COMPONENT_FSAL,
+				 "claudefs: exiting, so that NFS clients wait for %s", path);
 		cfs_nfs_startup_pause();
+	}
 	if (rc)
 		return rc;
 	rc = cfs_nfs_top_bind(export, path);

@@ -79,6 +79,8 @@ try "a reload reports an export that cannot connect" wait_for 30 grep -q "Could 
 ask
 is "$answer" True "the gateway keeps serving"
 "$GANESHA" stop fs
+ganesha_serve fs
+try "a start with that export ends" wait_for 30 tap_gone "$(ganesha_pid fs)"
 "$GANESHA" stop fs_ng
 cluster_end
 done_testing

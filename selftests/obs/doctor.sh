@@ -24,12 +24,12 @@ printf '%s\n' '# PRUNEFS="fuse.claudefs fuseblk.claudefs"' 'PRUNEFS="nfs fuse.cl
 like "$(claudefs doctor)" "warning +updatedb .*fuseblk.claudefs.*PRUNEFS" "doctor says how to keep updatedb out"
 echo 'PRUNEFS = "NFS FUSE.CLAUDEFS fuseblk.claudefs"' >/etc/updatedb.conf
 
-mkdir -p /etc/ganesha
-printf '%s\n' '# NFSv4 { Server_Scope = old; }' '%include "export.conf"' >/etc/ganesha/ganesha.conf
-echo 'EXPORT { FSAL { Name = VFS; } }' >/etc/ganesha/export.conf
+mkdir -p /etc/ganesha/exports
+printf '%s\n' '# NFSv4 { Server_Scope = old; }' '%dir "/etc/ganesha/exports"' >/etc/ganesha/ganesha.conf
+echo 'EXPORT { FSAL { Name = VFS; } }' >/etc/ganesha/exports/a.conf
 lacks "doctor leaves another gateway alone" "NFS clients" echo "$(claudefs doctor)"
-echo 'EXPORT{FSAL{name="claudefs";}} NFSv4 { Graceless = True; }' >/etc/ganesha/export.conf
-like "$(claudefs doctor --json)" "Server_Scope.*Graceless" "it names the settings that lose NFS locks"
+echo 'EXPORT{FSAL{name="claudefs";}} NFSv4 { Graceless = True; }' >/etc/ganesha/exports/a.conf
+like "$(claudefs doctor --json)" "Server_Scope = ..$HOSTNAME.*Graceless" "it names the settings that lose NFS locks"
 sed -n '/^    NFS_CORE_PARAM/,/^$/p' "$T_TOP/docs/guide/nfs.md" >/etc/ganesha/ganesha.conf
 lacks "and accepts the guide's configuration" "NFS clients" echo "$(claudefs doctor)"
 
