@@ -106,6 +106,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The scrub on {{ $labels.instance }} is late. Run claudefs health."
+      - alert: ClaudeFSBackupOld
+        expr: claudefs_meta_backup_age_seconds > 25 * 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A shard has no good metadata backup of the last day. Run claudefs meta backup."
       - alert: ClaudeFSS3Failing
         expr: claudefs_s3_failing == 1
         for: 5m

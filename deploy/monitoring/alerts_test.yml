@@ -259,6 +259,19 @@ tests:
               summary: "The scrub on a is late. Run claudefs health."
   - interval: 1m
     input_series:
+      - series: 'claudefs_meta_backup_age_seconds{instance="a"}'
+        values: 89400+60x30 0+60x9
+    alert_rule_test:
+      - {eval_time: 10m, alertname: ClaudeFSBackupOld}
+      - eval_time: 20m
+        alertname: ClaudeFSBackupOld
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations:
+              summary: "A shard has no good metadata backup of the last day. Run claudefs meta backup."
+      - {eval_time: 35m, alertname: ClaudeFSBackupOld}
+  - interval: 1m
+    input_series:
       - series: 'claudefs_s3_recovery_point_age_seconds{instance="a"}'
         values: 30000x40
       - series: 'claudefs_s3_recovery_point_current{instance="a"}'

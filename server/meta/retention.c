@@ -231,10 +231,12 @@ int cfs_ms_retention_restored(struct cfs_meta *m, bool from_bucket)
 
 	if (from_bucket ? !state.begun_index : !cfs_meta_retention_has_begun(m))
 		return 0;
-	state.since_ns = from_bucket ? 0 : cfs_meta_elapsed_ns(m);
+	state.since_ns = cfs_meta_elapsed_ns(m);
 	state.floor = m->st.applied;
 	state.aged = CFS_AGED_NOT;
 	state.bytes = 0;
+	if (from_bucket)
+		state = (struct cfs_retention){};
 	rc = cfs_ms_for_each(m, CFS_KEY_RETAINED, CFS_RELEASE_MAX, release_key);
 	return rc ? rc : cfs_ms_transact(m, store_state, &state);
 }

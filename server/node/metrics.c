@@ -64,6 +64,8 @@ static const struct cfs_prom_row rows[] = {
 	GAUGE("health.recovery.rebuild_remaining", "health_rebuild_remaining_replicas", "Those of them in groups with too few replicas."),
 	GAUGE("health.recovery.rebuild_eta_ms", "health_rebuild_eta_seconds", "Estimated time until these are restored.", .scale = 0.001),
 	GAUGE("health.recovery.eta_ms", "health_recovery_eta_seconds", "Estimated time until the recovery ends.", .scale = 0.001),
+	GAUGE("health.backup_age_seconds", "meta_backup_age_seconds",
+	      "Age of the last good metadata backup, of the shard where it is highest."),
 	GAUGE("health.volumes.count", "volumes", "Volumes, including the root volume."),
 	GAUGE("health.volumes.snapshots", "snapshots", "Snapshots of all shards."),
 	GAUGE("health.volumes.snapshots_max", "snapshots_max", "The limit on the snapshots of one shard."),

@@ -125,6 +125,11 @@ static void add_number(json_t *to, const json_t *from)
 	json_integer_set(to, json_integer_value(to) + json_integer_value(from));
 }
 
+static void raise_number(json_t *to, const json_t *from)
+{
+	json_integer_set(to, cfs_max(json_integer_value(to), json_integer_value(from)));
+}
+
 static double quota_fullness(const json_t *row)
 {
 	const double bytes = json_number_value(json_object_get(row, "limit_bytes"));
@@ -148,8 +153,7 @@ static void merge_volumes(json_t *all, json_t *part)
 			extend(to, from, CFS_SHARDS_MAX);
 		else if (strcmp(key, "snapshots_max") == 0 ||
 			 strcmp(key, "snapshots_fullest_shard") == 0)
-			json_integer_set(to,
-					 cfs_max(json_integer_value(to), json_integer_value(from)));
+			raise_number(to, from);
 		else
 			add_number(to, from);
 	}
@@ -181,6 +185,8 @@ static void merge(json_t *report, struct verdict *verdict, struct cfs_warning_li
 	}
 	add_number(json_object_get(report, "damaged_files"),
 		   json_object_get(part, "damaged_files"));
+	raise_number(json_object_get(report, "backup_age_seconds"),
+		     json_object_get(part, "backup_age_seconds"));
 	extend(json_object_get(report, "files"), json_object_get(part, "files"), HEALTH_FILES_MAX);
 	for (size_t i = 0; i < json_array_size(warnings); i++) {
 		json_t *line = json_array_get(warnings, i);
