@@ -2,6 +2,7 @@
 /* backup.c - see backup.h. */
 #include "server/member/backup.h"
 
+#include "base/file.h"
 #include "base/limit.h"
 #include "server/meta/history.h"
 #include "server/meta/file.h"
@@ -16,6 +17,8 @@
 
 #define IDLE_NS (15 * CFS_NSEC_PER_SEC)
 CFS_LIMIT(CHECK_STEPS, 16u, 1); /* of 256 KiB, in one job of a helper thread */
+#define GROWTH_BYTES_MIN (8 * CFS_MIB) /* the file has reserved so much */
+#define TEXT_SLOW "the backup is filling its state directory: choose a faster destination"
 #define TEXT_ENDED "the server has ended the backup"
 #define TEXT_DAMAGED "its metadata is damaged: repeat the command when it has recovered"
 
@@ -214,7 +217,10 @@ static void keep_alive(struct cfs_backup *b)
 static void fail_image(const struct request *r, int rc)
 {
 	cfs_backup_end(r->backup);
-	reply(r, (uint32_t)-rc, rc == -EUCLEAN ? TEXT_DAMAGED : strerror(-rc));
+	reply(r, (uint32_t)-rc,
+	      rc == -EUCLEAN ? TEXT_DAMAGED :
+	      rc == -EDQUOT  ? TEXT_SLOW :
+			       strerror(-rc));
 }
 
 static void open_image(const struct request *r)
@@ -313,6 +319,16 @@ static void read_piece(const struct request *r, uint64_t offset)
 		b->verdict = rc;
 }
 
+/* The image's pages cannot be reused, so the file grows. It may take half of the free space. */
+static bool takes_too_much_space(const struct cfs_backup *b)
+{
+	const uint64_t growth_bytes =
+		cfs_meta_size(b->replica->meta).file_bytes - cfs_meta_image_bytes(b->image);
+
+	return !b->sent && growth_bytes > GROWTH_BYTES_MIN &&
+	       growth_bytes > cfs_fs_free_bytes(b->replica->shard_dir);
+}
+
 /* The image stays valid when this server loses its leadership. */
 static void read_image(const struct request *r)
 {
@@ -321,6 +337,8 @@ static void read_image(const struct request *r)
 
 	if (!b->image || cfs_le32_to_cpu(r->body->value) != b->token)
 		reply(r, ESTALE, TEXT_ENDED);
+	else if (takes_too_much_space(b))
+		fail_image(r, -EDQUOT);
 	else if (offset == CFS_BACKUP_POLL)
 		poll_image(r);
 	else if (offset >= served_bytes(b))

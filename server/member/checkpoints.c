@@ -28,8 +28,8 @@ static void on_settle(struct cfs_timer *t)
 
 	if (r->meta && cfs_meta_settle(r->meta))
 		settle_later(r, SETTLE_RETRY_NS); /* the log has it */
-	else if (r->meta)
-		cfs_replica_space_shrink_file(r);
+	else if (r->meta && cfs_replica_space_shrink_file(r))
+		settle_later(r, SETTLE_NS);
 }
 
 void cfs_replica_settle_soon(struct cfs_replica *r)

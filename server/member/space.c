@@ -17,6 +17,9 @@
 #define IDLE_NS CFS_NSEC_PER_SEC
 #define SHRINK_PAUSE_NS (2 * CFS_NSEC_PER_SEC)
 #define SHRINK_FILE_PAUSE_NS (5 * CFS_NSEC_PER_SEC) /* a workload may want the pages again */
+/* A turn has this long for so many bytes: eight times what the copy's steps of 10 ms take. */
+#define SHRINK_TURN_NS (2 * CFS_NSEC_PER_SEC)
+#define SHRINK_TURN_BYTES (25ULL * CFS_SHRINK_STEP_BYTES)
 /* Beyond the used pages, an image may have this part of the state's limit, within these bounds. */
 #define FREE_PAGES_PART 32U
 #define FREE_PAGES_MIN_BYTES CFS_MIB
@@ -237,6 +240,30 @@ static bool checkpoint_would_help(struct cfs_replica *r, bool idle)
 	       is_bloated(r, sp->last_bytes);
 }
 
+/*
+ * The members serve while they shrink, but a majority should not share its disks with a copy. So
+ * they take turns by the wall clock, and begin in the first half of theirs. Returns 0 outside that.
+ */
+static uint64_t due_shrink_turn(const struct cfs_replica *r)
+{
+	struct cfs_clock *clock = r->host->p.clock;
+	/* A power of two, so that members with slightly different sizes agree. */
+	const uint64_t turn_ns = SHRINK_TURN_NS
+				 << (63 - __builtin_clzll(
+						  2 * r->space.used_bytes / SHRINK_TURN_BYTES | 1));
+	const uint64_t wall_ns = clock->ops->real_ns(clock), turn = wall_ns / turn_ns;
+	struct cfs_raft_peer members[CFS_RAFT_SERVERS_MAX];
+	uint64_t index;
+	unsigned count;
+
+	if (r->host->phase != CFS_HOST_SERVING ||
+	    cfs_clock_boot_ns(clock) < r->space.shrink_file_ns || turn == r->space.shrink_turn ||
+	    wall_ns % turn_ns >= turn_ns / 2)
+		return 0;
+	count = cfs_raft_log_members(r->raft, members, &index);
+	return count && !strcmp(members[turn % count].address, r->host->advertise) ? turn : 0;
+}
+
 void cfs_replica_space_poll(struct cfs_replica *r)
 {
 	const uint64_t now = cfs_clock_boot_ns(r->host->p.clock);
@@ -253,7 +280,7 @@ void cfs_replica_space_poll(struct cfs_replica *r)
 	sp->applied = cfs_meta_applied(r->meta);
 	if (!cfs_meta_can_shrink(r->meta))
 		sp->shrink_file_ns = now + SHRINK_FILE_PAUSE_NS;
-	else if (now >= sp->shrink_file_ns && !cfs_timer_armed(&r->settle))
+	else if (due_shrink_turn(r) && !cfs_timer_armed(&r->settle))
 		cfs_timer_set(r->host->p.clock, &r->settle, now);
 	if (cfs_ckpt_busy(r->ckpt) || !checkpoint_would_help(r, now >= sp->applied_ns + IDLE_NS)) {
 		sp->shrink_ns = now + SHRINK_PAUSE_NS;
@@ -268,18 +295,27 @@ bool cfs_replica_space_returning(const struct cfs_replica *r)
 	return r->space.scarce && (cfs_ckpt_busy(r->ckpt) || is_bloated(r, r->space.last_bytes));
 }
 
-void cfs_replica_space_shrink_file(struct cfs_replica *r)
+bool cfs_replica_space_shrink_file(struct cfs_replica *r)
 {
-	const uint64_t now = cfs_clock_boot_ns(r->host->p.clock);
-	int rc;
+	struct cfs_replica_space *sp = &r->space;
+	int rc = 0;
 
-	if (r->host->phase != CFS_HOST_SERVING || now < r->space.shrink_file_ns ||
-	    !cfs_meta_can_shrink(r->meta))
-		return;
-	r->space.shrink_file_ns = now + SHRINK_FILE_PAUSE_NS;
-	rc = cfs_meta_shrink(r->meta);
-	if (rc)
+	if (!sp->is_shrinking) {
+		const uint64_t turn = cfs_meta_can_shrink(r->meta) ? due_shrink_turn(r) : 0;
+
+		if (!turn)
+			return false;
+		sp->shrink_turn = turn;
+		rc = cfs_meta_shrink_begin(r->meta);
+	}
+	rc = rc ?: cfs_meta_shrink_step(r->meta, r->host->p.clock);
+	sp->is_shrinking = rc == -EAGAIN;
+	if (!rc)
+		cfs_info("the state of shard %" PRIu32 " has shrunk to %" PRIu64 " MiB", r->id,
+			 (uint64_t)(cfs_meta_size(r->meta).file_bytes / CFS_MIB));
+	else if (!sp->is_shrinking)
 		cfs_debug("the state in %s does not shrink: %s", r->host->state_dir, strerror(-rc));
+	return sp->is_shrinking;
 }
 
 void cfs_replica_space_notes(const struct cfs_replica *r, struct cfs_notes *notes)

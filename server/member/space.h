@@ -26,9 +26,11 @@ struct cfs_replica_space {
 	uint64_t last_bytes; /* of the current checkpoint */
 	uint64_t shrink_ns; /* the earliest checkpoint that is only taken to return space */
 	uint64_t shrink_file_ns; /* the same for the LMDB file */
+	uint64_t shrink_turn; /* in which that was last tried */
 	uint64_t plain_until_ns; /* a compact checkpoint has failed */
 	uint64_t applied, applied_ns; /* the state's index, and since when */
 	uint64_t assumed_bytes; /* on a leader: the limit of the voters that state none */
+	bool is_shrinking; /* the LMDB file */
 	bool outgrown; /* the last checkpoint did not fit */
 	bool journal_is_large; /* enough to be worth a checkpoint of an idle state */
 	bool exhausted; /* the journal target cannot take more metadata */
@@ -47,8 +49,8 @@ uint64_t cfs_replica_space_limit(const struct cfs_replica *r);
 bool cfs_replica_space_wants_compact(const struct cfs_replica *r);
 /* Whether a checkpoint is about to return space that writers lack. */
 bool cfs_replica_space_returning(const struct cfs_replica *r);
-/* Shrinks the LMDB file if that is due. Not inside a call on the state. */
-void cfs_replica_space_shrink_file(struct cfs_replica *r);
+/* Shrinks the LMDB file if that is due. True: call again in 10 ms. Not inside a call on the state. */
+bool cfs_replica_space_shrink_file(struct cfs_replica *r);
 /* Adds a note if the metadata cannot grow on this node. */
 void cfs_replica_space_notes(const struct cfs_replica *r, struct cfs_notes *notes);
 

@@ -48,22 +48,17 @@ int cfs_meta_export_changes(struct cfs_meta *m, struct cfs_export *e, struct cfs
 	return rc ? rc : cfs_export_changes(e, records, until_bytes);
 }
 
-void cfs_meta_export_close(struct cfs_meta *m, struct cfs_export *e)
-{
-	if (!e)
-		return;
-	m->group.tx.written = NULL;
-	cfs_export_close(e);
-}
-
 bool cfs_meta_can_shrink(const struct cfs_meta *m)
 {
 	return cfs_db_can_shrink(&m->db);
 }
 
-int cfs_meta_shrink(struct cfs_meta *m)
+int cfs_meta_shrink_begin(struct cfs_meta *m)
 {
-	const int rc = m->db.n_images ? -EBUSY : cfs_meta_settle(m);
+	return cfs_meta_settle(m) ?: cfs_db_shrink_begin(&m->db);
+}
 
-	return rc ? rc : cfs_db_shrink(&m->db);
+int cfs_meta_shrink_step(struct cfs_meta *m, struct cfs_clock *clock)
+{
+	return cfs_meta_settle(m) ? -EAGAIN : cfs_db_shrink_step(&m->db, clock);
 }

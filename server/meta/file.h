@@ -21,21 +21,24 @@ int cfs_meta_image_open(struct cfs_meta *m, struct cfs_meta_image **ret_image);
  */
 int cfs_meta_image_open_compact(struct cfs_meta *m, struct cfs_meta_image **ret_image);
 
-/* Starts an export (db/export.h); one at a time. All calls are on the state's thread. 0 or -errno. */
+/* Starts an export (db/export.h). All calls are on the state's thread. 0 or -errno. */
 int cfs_meta_export_open(struct cfs_meta *m, struct cfs_export **ret_export);
 /* Settles the state, and does cfs_export_changes(). */
 int cfs_meta_export_changes(struct cfs_meta *m, struct cfs_export *e, struct cfs_records *records,
 			    size_t until_bytes);
-/* Accepts a NULL @e. */
-void cfs_meta_export_close(struct cfs_meta *m, struct cfs_export *e);
 
-/* Whether the file is mostly free pages, and the state small enough for cfs_meta_shrink(). */
+/* Whether the free pages are a third of the file, and worth a copy. */
 bool cfs_meta_can_shrink(const struct cfs_meta *m);
 /*
- * Replaces the file by a compact one. Blocking, and not inside another call on the state.
- * Return: 0; or -errno, and nothing has changed: -EBUSY while an image is open.
+ * Begins to replace the file by a compact one, while entries are applied. Opening an image cancels
+ * that. Return: 0, or -errno: -EBUSY while an image is open, -ENOSPC if the copy would not fit.
  */
-int cfs_meta_shrink(struct cfs_meta *m);
+int cfs_meta_shrink_begin(struct cfs_meta *m);
+/*
+ * Continues it with a job for a helper thread of @clock. Not inside another call on the state.
+ * Return: -EAGAIN until it has ended; then 0, or another -errno, and nothing has changed.
+ */
+int cfs_meta_shrink_step(struct cfs_meta *m, struct cfs_clock *clock);
 
 /* cfs_meta_close() without its sync and checksum of the file, for a state that will be replaced. */
 void cfs_meta_close_unsealed(struct cfs_meta *m);

@@ -133,8 +133,7 @@ int cfs_ms_db_get_fixed(struct cfs_tx *t, const struct cfs_key *k, void *rec, si
 static void note_write(struct cfs_tx *t, const struct cfs_key *k)
 {
 	t->writes++;
-	if (t->written)
-		cfs_export_note_write(t, k);
+	cfs_export_note_write(t, k);
 }
 
 static void add_to_digest(struct cfs_tx *t, const MDB_val *key, uint64_t change)

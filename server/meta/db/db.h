@@ -24,7 +24,6 @@ struct cfs_ts {
 
 struct cfs_db;
 struct cfs_digest_scan;
-struct cfs_key_queue;
 struct cfs_meta;
 struct cfs_ranges;
 struct cfs_view;
@@ -35,7 +34,6 @@ struct cfs_tx {
 	MDB_dbi dbi;
 	MDB_cursor *cur;
 	uint64_t writes; /* puts and deletes so far */
-	struct cfs_key_queue *written; /* gets the key of each; or NULL */
 	const struct cfs_digest_scan *scan; /* of the running pass */
 	uint64_t digest_change, scanned_change; /* by those writes; by the ones behind the scan */
 	struct cfs_ranges *ranges; /* that its writes change */

@@ -87,7 +87,6 @@ int cfs_db_begin(struct cfs_db *db, struct cfs_tx *t)
 	t->db = db;
 	t->dbi = db->dbi;
 	t->checksums_end = db->checksums_end;
-	t->written = db->written;
 	t->scan = &db->scan;
 	t->ranges = &db->ranges;
 	rc = cfs_ms_db_err(mdb_txn_begin(db->env, NULL, 0, &t->txn));
@@ -325,6 +324,7 @@ void cfs_db_close(struct cfs_db *db, bool seal)
 	char file[4096];
 	bool clean;
 
+	cfs_db_shrink_cancel(db);
 	rd_close(db);
 	cfs_ranges_forget(&db->ranges);
 	clean = seal && db->proof.fd >= 0 && mdb_env_sync(db->env, 1) == 0;

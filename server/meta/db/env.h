@@ -34,7 +34,8 @@ struct cfs_db { /* NOLINT(clang-analyzer-optin.performance.Padding): one per sha
 	struct cfs_tx rd; /* the one read transaction; txn is NULL until it is first used */
 	bool rd_fresh; /* it shows the last commit */
 	struct cfs_copier *copier; /* holds map_lock; or NULL */
-	struct cfs_key_queue *written; /* of the open export (export.h); or NULL */
+	struct cfs_export *exports; /* a list of the open ones */
+	struct cfs_shrink *shrink; /* that is under way, or NULL */
 	unsigned n_images; /* that are open */
 	uint64_t room_end; /* bytes of the file that are reserved in the backing file system */
 	bool room_low; /* no more can be reserved */
@@ -85,7 +86,9 @@ void cfs_db_room_committed(struct cfs_db *db);
 bool cfs_db_room_sure(struct cfs_db *db);
 /* See cfs_meta_room(). */
 bool cfs_db_has_room(struct cfs_db *db);
-/* Removes what a killed cfs_db_shrink() has left. */
+/* Ends the shrink, if one is under way. */
+void cfs_db_shrink_cancel(struct cfs_db *db);
+/* Removes what a killed shrink has left. */
 void cfs_db_shrink_tidy(const char *dir);
 
 #endif

@@ -11,6 +11,7 @@
 
 struct cfs_export {
 	struct cfs_db *db;
+	struct cfs_export *sibling; /* in db->exports */
 	struct cfs_key_queue written;
 	struct cfs_key next; /* the scan continues at or after it */
 	bool scanning;
@@ -33,9 +34,8 @@ static int get_stored(struct cfs_tx *t, const struct cfs_key *key, MDB_val *ret_
 }
 
 /* A key that is not pending has its exported value, also if this transaction is aborted later. */
-void cfs_export_note_write(struct cfs_tx *t, const struct cfs_key *key)
+static void note_write(struct cfs_export *e, struct cfs_tx *t, const struct cfs_key *key)
 {
-	struct cfs_export *e = cfs_container_of(t->written, struct cfs_export, written);
 	MDB_val value;
 
 	if (e->written.overflowed || cfs_key_queue_has(&e->written, key))
@@ -45,24 +45,42 @@ void cfs_export_note_write(struct cfs_tx *t, const struct cfs_key *key)
 	cfs_key_queue_add(&e->written, key);
 }
 
+void cfs_export_note_write(struct cfs_tx *t, const struct cfs_key *key)
+{
+	for (struct cfs_export *e = t->db->exports; e; e = e->sibling)
+		note_write(e, t, key);
+}
+
 int cfs_export_open(struct cfs_db *db, struct cfs_export **ret_export)
 {
 	struct cfs_export *e = calloc(1, sizeof(*e));
 
-	CFS_ASSERT(!db->written);
 	if (!e)
 		return -ENOMEM;
 	e->db = db;
 	e->scanning = true;
 	cfs_key_init(&e->next, CFS_KEY_STATE);
-	db->written = &e->written;
+	e->sibling = db->exports;
+	db->exports = e;
 	*ret_export = e;
 	return 0;
 }
 
+void cfs_export_skip_scan(struct cfs_export *e)
+{
+	e->scanning = false;
+	e->digest = e->db->digest;
+}
+
 void cfs_export_close(struct cfs_export *e)
 {
-	e->db->written = NULL;
+	struct cfs_export **link;
+
+	if (!e)
+		return;
+	for (link = &e->db->exports; *link != e; link = &(*link)->sibling)
+		;
+	*link = e->sibling;
 	cfs_key_queue_free(&e->written);
 	free(e);
 }

@@ -13,6 +13,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct MDB_env;
 struct cfs_db;
 struct cfs_export;
 struct cfs_import;
@@ -31,7 +32,7 @@ struct cfs_export_status {
 	uint32_t pending_bytes; /* of keys */
 };
 
-/* ../file.h has these three for a state. No write transaction may be open for the first two. */
+/* ../file.h has the first two for a state. No write transaction may be open for them. */
 [[nodiscard]] int cfs_export_open(struct cfs_db *db, struct cfs_export **ret_export);
 /*
  * Appends changed keys until @records has @until_bytes, or none is pending. -EUCLEAN: the records
@@ -39,8 +40,11 @@ struct cfs_export_status {
  */
 [[nodiscard]] int cfs_export_changes(struct cfs_export *e, struct cfs_records *records,
 				     size_t until_bytes);
+/* Right after opening, for a caller that has the last commit already. */
+void cfs_export_skip_scan(struct cfs_export *e);
+/* Accepts NULL. */
 void cfs_export_close(struct cfs_export *e);
-/* Before each write of a transaction that has `written`. */
+/* Before each write. */
 void cfs_export_note_write(struct cfs_tx *t, const struct cfs_key *key);
 
 /* Appends the next keys until @records has @until_bytes, or the scan is over. */
@@ -52,6 +56,8 @@ struct cfs_export_status cfs_export_status(const struct cfs_export *e);
 [[nodiscard]] int cfs_import_open(const char *path, struct cfs_import **ret_import);
 /* @bytes are untrusted: -EBADMSG unless they are whole records. */
 [[nodiscard]] int cfs_import_apply(struct cfs_import *import, const uint8_t *bytes, size_t len);
+/* The same for any environment. No transaction may be open in it. */
+[[nodiscard]] int cfs_import_into(struct MDB_env *env, const uint8_t *bytes, size_t len);
 /* Accepts NULL. */
 void cfs_import_close(struct cfs_import *import);
 

@@ -55,6 +55,7 @@ static int pin(struct cfs_db *db, struct cfs_meta_image *image)
 		free(image);
 		return rc > 0 ? -EUCLEAN : rc;
 	}
+	cfs_db_shrink_cancel(db); /* it would replace the file, and has the only copier */
 	image->db = db;
 	image->digest = db->digest;
 	image->has_digest = db->has_digest;

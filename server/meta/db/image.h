@@ -7,6 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct cfs_clock;
 struct cfs_db;
 struct cfs_meta_image;
 
@@ -16,12 +17,15 @@ struct cfs_meta_size {
 	uint64_t used_bytes; /* of a compact one: without free pages */
 };
 
+constexpr uint32_t CFS_SHRINK_STEP_BYTES = 4u << 20; /* that one step copies */
+
 /* ../file.h describes these. They see the last commit. */
 struct cfs_meta_size cfs_db_size(const struct cfs_db *db);
 [[nodiscard]] int cfs_db_image_open(struct cfs_db *db, struct cfs_meta_image **ret_image);
 [[nodiscard]] int cfs_db_image_open_compact(struct cfs_db *db, struct cfs_meta_image **ret_image);
 bool cfs_db_can_shrink(const struct cfs_db *db);
-[[nodiscard]] int cfs_db_shrink(struct cfs_db *db);
+[[nodiscard]] int cfs_db_shrink_begin(struct cfs_db *db);
+[[nodiscard]] int cfs_db_shrink_step(struct cfs_db *db, struct cfs_clock *clock);
 
 /* Accepts NULL. */
 void cfs_meta_image_close(struct cfs_meta_image *image);

@@ -9,7 +9,6 @@
 
 struct cfs_import {
 	MDB_env *env;
-	size_t map_bytes;
 };
 
 int cfs_import_open(const char *path, struct cfs_import **ret_import)
@@ -17,10 +16,8 @@ int cfs_import_open(const char *path, struct cfs_import **ret_import)
 	struct cfs_import *import = calloc(1, sizeof(*import));
 	int rc = import ? mdb_env_create(&import->env) : ENOMEM;
 
-	if (!rc) {
-		import->map_bytes = FIRST_MAP_BYTES;
-		rc = mdb_env_set_mapsize(import->env, import->map_bytes);
-	}
+	if (!rc)
+		rc = mdb_env_set_mapsize(import->env, FIRST_MAP_BYTES);
 	if (!rc)
 		rc = mdb_env_open(import->env, path, MDB_NOSYNC | MDB_NOLOCK, 0600);
 	if (rc) {
@@ -81,9 +78,15 @@ static int apply_records(MDB_txn *txn, const uint8_t *bytes, size_t len)
 
 int cfs_import_apply(struct cfs_import *import, const uint8_t *bytes, size_t len)
 {
+	return cfs_import_into(import->env, bytes, len);
+}
+
+int cfs_import_into(MDB_env *env, const uint8_t *bytes, size_t len)
+{
 	for (;;) {
+		MDB_envinfo info;
 		MDB_txn *txn;
-		int rc = mdb_txn_begin(import->env, NULL, 0, &txn);
+		int rc = mdb_txn_begin(env, NULL, 0, &txn);
 
 		if (rc)
 			return cfs_ms_db_err(rc);
@@ -94,8 +97,7 @@ int cfs_import_apply(struct cfs_import *import, const uint8_t *bytes, size_t len
 			rc = mdb_txn_commit(txn);
 		if (rc != MDB_MAP_FULL)
 			return cfs_ms_db_err(rc);
-		import->map_bytes *= 2;
-		rc = mdb_env_set_mapsize(import->env, import->map_bytes);
+		rc = mdb_env_info(env, &info) ?: mdb_env_set_mapsize(env, 2 * info.me_mapsize);
 		if (rc)
 			return cfs_ms_db_err(rc);
 	}

@@ -135,7 +135,7 @@ static void step_part(struct cfs_image *image, struct cfs_image_part *part)
 void cfs_image_drop(struct cfs_image *image)
 {
 	if (image->stream.export)
-		cfs_meta_export_close(image->tier->meta, image->stream.export);
+		cfs_export_close(image->stream.export);
 	image->stream.export = NULL;
 	image->id = image->bytes = image->count = image->cut_count = 0;
 	image->has_point = false;

@@ -11,6 +11,7 @@
 #include "base/crc32c.h"
 #include "server/raft/checkpoint.h"
 #include "server/meta/file.h"
+#include "server/meta/scrub.h"
 #include "selftests/lib/sim/sim.h"
 
 #define DISK_BYTES (512u << 20)
@@ -244,7 +245,7 @@ static void without_free_pages(void **state)
 	assert_true(size.file_bytes > 4 * size.used_bytes);
 	assert_int_equal(cfs_meta_digest(st.m, &before), 0);
 	cfs_ckpt_take_compact(ck, st.m, on_done);
-	assert_int_equal(cfs_meta_shrink(st.m), -EBUSY);
+	assert_int_equal(cfs_meta_shrink_begin(st.m), -EBUSY);
 	grow(10);
 	assert_int_equal(wait_done(), 0);
 	assert_int_equal(cfs_le64_to_cpu(done_manifest.total), size.used_bytes);
@@ -285,24 +286,93 @@ static void copy_is_abandoned(void **state)
 	}
 }
 
-static void file_shrinks(void **state)
+static int shrink_step(void)
+{
+	run_ms(10);
+	return cfs_meta_shrink_step(st.m, cfs_sim_node_clock(node));
+}
+
+static bool has_copy(void)
+{
+	char path[sizeof(st.dir) + sizeof("/shrink.tmp")];
+
+	snprintf(path, sizeof(path), "%s/shrink.tmp", st.dir);
+	return !access(path, F_OK);
+}
+
+/* The scrub compares the records with the digest, which each write has changed. */
+static void assert_no_change_is_lost(void)
 {
 	uint64_t before, after;
 
-	(void)state;
-	grow_and_thin_out(800);
-	assert_true(cfs_meta_can_shrink(st.m));
-	assert_int_equal(cfs_meta_digest(st.m, &before), 0);
-	assert_int_equal(cfs_meta_shrink(st.m), 0);
-	assert_int_equal(cfs_meta_size(st.m).file_bytes, cfs_meta_size(st.m).used_bytes);
-	assert_int_equal(cfs_meta_digest(st.m, &after), 0);
-	assert_int_equal(after, before);
-	grow(100);
+	assert_int_equal(cfs_meta_verify(st.m), 0);
 	assert_int_equal(cfs_meta_digest(st.m, &before), 0);
 	cfs_meta_close(st.m);
+	assert_false(has_copy());
 	st.m = state_open_at(st.dir, 1 << 20);
 	assert_int_equal(cfs_meta_digest(st.m, &after), 0);
 	assert_int_equal(after, before);
+	state_check(&st);
+}
+
+/* Records appear, change and vanish between the steps, and another export sees them too. */
+static void file_shrinks(void **state)
+{
+	static const uint8_t value[60000] = { 1 };
+	struct cfs_records records = {};
+	struct cfs_export *other;
+	unsigned steps = 0;
+	uint64_t applied;
+	char name[32];
+	int rc;
+
+	(void)state;
+	grow_and_thin_out(2400);
+	assert_true(cfs_meta_size(st.m).used_bytes > 16 * CFS_MIB);
+	assert_true(cfs_meta_can_shrink(st.m));
+	assert_int_equal(cfs_meta_export_open(st.m, &other), 0);
+	cfs_export_skip_scan(other);
+	assert_int_equal(cfs_meta_shrink_begin(st.m), 0);
+	do {
+		snprintf(name, sizeof(name), "large%u", 8 * steps);
+		assert_int_equal(state_remove(&st, CFS_INO_ROOT, name, false), 0);
+		for (unsigned i = 0; i < 10; i++) {
+			snprintf(name, sizeof(name), "new%u.%u", steps, i);
+			assert_int_equal(state_setxattr(&st, state_file(&st, CFS_INO_ROOT, name), "user.x", value, sizeof(value), 0), 0);
+		}
+		assert_in_range(++steps, 1, 20);
+		applied = cfs_meta_applied(st.m);
+		rc = shrink_step();
+	} while (rc == -EAGAIN);
+	assert_int_equal(rc, 0);
+	assert_true(cfs_meta_size(st.m).file_bytes < cfs_meta_size(st.m).used_bytes + CFS_MIB);
+	assert_false(cfs_meta_can_shrink(st.m));
+	assert_int_equal(cfs_meta_export_changes(st.m, other, &records, SIZE_MAX), 0);
+	assert_true(records.len > steps * 10 * sizeof(value));
+	cfs_export_close(other);
+	free(records.bytes);
+	assert_no_change_is_lost();
+	assert_int_equal(cfs_meta_applied(st.m), applied);
+}
+
+/* Each time, a job is still under way. */
+static void shrink_is_cancelled(void **state)
+{
+	(void)state;
+	grow_and_thin_out(800);
+	assert_int_equal(cfs_meta_shrink_begin(st.m), 0);
+	assert_int_equal(shrink_step(), -EAGAIN);
+	assert_true(has_copy());
+	cfs_ckpt_take_compact(ck, st.m, on_done);
+	assert_false(has_copy());
+	assert_int_equal(wait_done(), 0);
+	assert_int_equal(shrink_step(), -ECANCELED);
+
+	assert_int_equal(cfs_meta_shrink_begin(st.m), 0);
+	assert_int_equal(shrink_step(), -EAGAIN);
+	assert_no_change_is_lost();
+	assert_int_equal(shrink_step(), -ECANCELED);
+	assert_true(cfs_meta_can_shrink(st.m));
 }
 
 static void while_applying(void **state)
@@ -616,6 +686,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(map_grows_during_copy, setup, teardown),
 		cmocka_unit_test_setup_teardown(copy_is_abandoned, setup, teardown),
 		cmocka_unit_test_setup_teardown(file_shrinks, setup, teardown),
+		cmocka_unit_test_setup_teardown(shrink_is_cancelled, setup, teardown),
 		cmocka_unit_test_setup_teardown(while_applying, setup, teardown),
 		cmocka_unit_test_setup_teardown(old_ones_go, setup, teardown),
 		cmocka_unit_test_setup_teardown(waiting_for_its_manifest, setup, teardown),

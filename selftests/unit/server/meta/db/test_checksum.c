@@ -415,7 +415,7 @@ static void full_pages_are_not_doubled(UNUSED void **arg)
 	add_many_files(0, FILES);
 	assert_int_equal(cfs_meta_export_open(s.m, &export), 0);
 	assert_int_equal(cfs_export_scan(export, &records, SIZE_MAX), 0);
-	cfs_meta_export_close(s.m, export);
+	cfs_export_close(export);
 	cfs_meta_close(s.m);
 	assert_int_equal(cfs_meta_discard(s.dir), 0);
 	assert_int_equal(cfs_import_open(s.dir, &import), 0);

@@ -85,7 +85,7 @@ static void a_scan_beside_changes_gives_the_state(void **unused)
 	catch_up(&s, export, &copy);
 	assert_in_range(copy.bytes, 1, 4096);
 
-	cfs_meta_export_close(s.m, export);
+	cfs_export_close(export);
 	cfs_import_close(copy.import);
 	imported = state_open_at(copy.dir, 0);
 	assert_int_equal(cfs_meta_digest(s.m, &wanted), 0);
@@ -139,7 +139,7 @@ static void a_passing_misread_spoils_the_export(void **unused)
 		flip_each(&s, "cit-rot");
 		assert_int_equal(cfs_meta_verify(s.m), 0);
 		free(records.bytes);
-		cfs_meta_export_close(s.m, export);
+		cfs_export_close(export);
 		state_stop(&s);
 	}
 }
