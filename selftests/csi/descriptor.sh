@@ -18,7 +18,7 @@ undocumented() { # FILE
 }
 
 csi_need
-is "$(differences '')" "20 methods" "all fields agree"
+is "$(differences '')" "21 methods" "all fields agree"
 like "$(differences 's/readonly = 6/readonly = 7/')" 'readonly differs' "a wrong number is found"
 like "$(differences 's/int64 used/sint64 used/')" 'usage.used differs' "a wrong type is found"
 like "$(differences 's/CLONE_VOLUME = 7/CLONE_VOLUME = 8/')" 'CLONE_VOLUME differs' "a wrong constant is found"

@@ -65,6 +65,8 @@ fails "and a removal" 'Read-only file system' rm first/log
 is "$(cat $data/log)" newer "the new pod's data stays"
 like "$(on 1 csi_on NodeGetVolumeStats "$id" "\"volume_path\": \"$T_DIR/first\"")" 'taken the volume over' \
 	"the old pod's volume is abnormal"
+is "$(on 1 csi_health "$id" first), $(on 2 csi_health "$id" second)" "INACCESSIBLE Fenced, healthy" \
+	"NodeGetVolumeHealth tells the two nodes apart"
 csi_gives OK "the new pod ends" end_pod 2 second
 fails "the old pod stays fenced" 'Read-only file system' store first stale
 kill_client 1

@@ -46,6 +46,11 @@ is "$(stats pod | jq -r '"\(.usage[0].total) \(.volumeCondition.abnormal)"')" "1
 csi_on ControllerExpandVolume "$one" "\"capacity_range\": {\"required_bytes\": $((1 << 40))}" >/dev/null
 is "$(stats pod | jq -r '.usage[].used' | xargs)" "4194304 1" "and the usage, also if the quota exceeds the cluster"
 csi_gives NotFound "statistics of another path" stats stage
+like "$(csi NodeGetCapabilities | xargs)" 'VOLUME_CONDITION.*GET_VOLUME_HEALTH' "both ways to report faults are offered"
+is "$(csi_health "$one" pod) $(csi_health "$one") $(csi_health "$one" unpublished)" "healthy healthy healthy" \
+	"the health is that of the pod's mount, or else of the staged one"
+csi_gives NotFound "the health of a volume that is not staged" csi_on NodeGetVolumeHealth static-missing \
+	"$(csi_staging static-missing)"
 
 csi_stage static-shared >/dev/null
 csi_gives OK "a static volume" csi_with_mount '"volume_mount_group": "2000"' csi_publish static-shared static
@@ -88,6 +93,7 @@ is "$(cat $data/dirty)" drained "the data survives a loss of the node"
 
 wait_for 30 is_dead victim
 like "$(stats victim | jq -c .volumeCondition)" 'true.*died' "a dead mount is reported"
+is "$(csi_health "$one" victim)" "INACCESSIBLE ClientDied" "... also by NodeGetVolumeHealth"
 csi_stop mounter
 csi_gives Unavailable "publishing it without the mounter" csi_publish "$one" pod
 fails "binds no local directory" "No such file" stat pod
@@ -105,6 +111,7 @@ csi_gives OK "publishing after the mounter's restart" csi_publish "$one" victim
 pid=$(client)
 suspend_pid "$pid"
 like "$(stats victim | jq -c .volumeCondition)" 'true.*do not answer' "a client that hangs is reported"
+is "$(csi_health "$one" victim)" "INACCESSIBLE Unreachable" "... also by NodeGetVolumeHealth"
 csi_gives OK "publishing it again" csi_publish "$one" victim
 kill -CONT "$pid"
 is "$(client)" "$pid" "does not replace it"

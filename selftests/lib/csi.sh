@@ -63,6 +63,11 @@ csi_publish() { # ID TARGET [true]
 	csi_on NodePublishVolume "$1" "$(csi_staging "$1"), \"target_path\": \"$T_DIR/$2\",
 		\"readonly\": ${3-false}, \"volume_capability\": ${CAPABILITY-$CSI_RWX}"
 }
+csi_health() { # ID [TARGET]: prints the status and the reason of each fault, or "healthy"
+	csi_on NodeGetVolumeHealth "$1" "$(csi_staging "$1"), \"volume_publish_path\": \"${2:+$T_DIR/$2}\"" |
+		jq -r --arg id "$1" '.volumeHealth | select(.volumeId == $id) |
+			(.healthStatuses[]? | "\(.status) \(.reason)") // "healthy"'
+}
 csi_unpublish() { csi_on NodeUnpublishVolume "$1" "\"target_path\": \"$T_DIR/$2\""; } # ID TARGET
 csi_unstage() { csi_on NodeUnstageVolume "$1" "$(csi_staging "$1")"; }
 csi_with_mount() { CAPABILITY="{\"mount\": {$1}, \"access_mode\": {\"mode\": 5}}" "${@:2}"; } # MEMBERS COMMAND...

@@ -79,6 +79,7 @@ static enum grpc_code node_features(struct grpc_call *call, const void *request)
 		CSI__NODE_RPC__TYPE__VOLUME_CONDITION,
 		CSI__NODE_RPC__TYPE__SINGLE_NODE_MULTI_WRITER,
 		CSI__NODE_RPC__TYPE__VOLUME_MOUNT_GROUP,
+		CSI__NODE_RPC__TYPE__GET_VOLUME_HEALTH,
 	};
 	Csi__NodeFeature features[CFS_ARRAY_SIZE(types)], *list[CFS_ARRAY_SIZE(types)];
 	Csi__NodeFeatures reply = CSI__NODE_FEATURES__INIT;
@@ -156,6 +157,7 @@ const struct grpc_method csi_node_methods[] = {
 	{ &csi__node__descriptor, "NodePublishVolume", csi_publish },
 	{ &csi__node__descriptor, "NodeUnpublishVolume", csi_unpublish },
 	{ &csi__node__descriptor, "NodeGetVolumeStats", csi_get_stats },
+	{ &csi__node__descriptor, "NodeGetVolumeHealth", csi_get_health },
 	{ &kubelet__registration__descriptor, "GetInfo", registration_info },
 	{ &kubelet__registration__descriptor, "NotifyRegistrationStatus", registration_status },
 	{ 0 },

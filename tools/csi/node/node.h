@@ -10,7 +10,7 @@
 #include "tools/csi/local.h"
 #include "tools/csi/node/kernel.h"
 
-grpc_handler csi_stage, csi_unstage, csi_publish, csi_unpublish, csi_get_stats;
+grpc_handler csi_stage, csi_unstage, csi_publish, csi_unpublish, csi_get_stats, csi_get_health;
 
 /* ---- claim.c: one operation at a time on a volume or a path ---- */
 
