@@ -10,7 +10,7 @@
 prefix=$T_TOP/build/dl/rclone
 if [ -z "${INSTALLED-}" ]; then
 	[ -x "$prefix/bin/rclone" ] || command -v micromamba >/dev/null || skip_all "this needs micromamba"
-	[ -x "$prefix/bin/rclone" ] || micromamba create -q -y -p "$prefix" -c conda-forge 'rclone>=1.65' >&2
+	[ -x "$prefix/bin/rclone" ] || micromamba create -q -y -p "$prefix" -c conda-forge 'rclone>=1.73' >&2
 	INSTALLED=1 exec unshare --net "$0"
 fi
 ip link set lo up
@@ -43,6 +43,14 @@ is "$(client lsf :s3:bucket/dir | xargs)" "object written" "the next listing has
 is "$(request bucket/dir/written)" new "curl reads it"
 is "$(request bucket/dir/written -r 1-2)" ew "... and a range of it"
 fails "a wrong secret is refused" 403 request bucket/dir/written --user KEY:WRONG
+
+read_mib() { awk '/^rchar/ {print int($2 / 2^20)}' /proc/$server/io; }
+before=$(number read_mib)
+try "curl lists the bucket" request bucket -o /dev/null
+is "$((($(number read_mib) - before) / 2))" 0 "... which reads no file"
+for i in 0 1 2 3; do try "curl reads range $i of 15 MiB" request bucket/large -o /dev/null -r $((i << 20))-$((i + 1 << 20)); done
+try "... and rclone about those 4 MiB" test $(($(number read_mib) - before)) -le 6
+is "$(request bucket/large -I | tr -d '\r' | grep -i '^etag' | cut -d' ' -f2)" '""' "the ETag is empty"
 
 try "the client deletes an object" client deletefile :s3:bucket/large
 try "curl uploads one" request bucket/last -T data
