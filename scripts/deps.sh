@@ -27,7 +27,9 @@ fi
 
 # The Python environments are fetched beside the rest. Without one, its tests are skipped and say so.
 python_envs() {
-	scripts/python-env.sh gate && { [ "$1" = gate ] || scripts/python-env.sh test; }
+	local name
+	scripts/python-env.sh gate || return
+	[ "$1" = gate ] || for name in test newest newest-torch; do scripts/python-env.sh $name; done
 }
 if [ "${1-}" ] && command -v micromamba >/dev/null; then
 	python_envs "$1" &

@@ -20,7 +20,7 @@ def with_pid(_path, data):
     return os.getpid(), data
 
 
-@pytest.mark.parametrize("method", ["fork", "spawn"])
+@pytest.mark.parametrize("method", ["fork", "spawn", "forkserver"])
 def test_workers_read_in_order_and_disconnect(url, samples, method):
     dataset = FileDataset(url, with_pid, pattern="*.bin")
     batches = list(DataLoader(dataset, batch_size=8, num_workers=2, multiprocessing_context=method))

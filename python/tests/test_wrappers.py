@@ -4,6 +4,8 @@ import asyncio
 import io
 import pickle
 import re
+import subprocess
+import sys
 import tarfile
 import textwrap
 
@@ -18,7 +20,7 @@ from fsspec.implementations.dirfs import DirFileSystem
 from upath import UPath
 
 from claudefs.torch import FileDataset
-from support import MIB, SERVERS, TOP, content
+from support import HANG_S, MIB, SERVERS, TOP, content
 
 DATA = content(MIB + 5)
 
@@ -164,11 +166,16 @@ def test_h5py(fs, top):
         assert hdf["a"][-1] == MIB - 1
 
 
-def test_examples_of_the_guide(fs):
+def test_examples_of_the_guide(fs, tmp_path):
+    """They run as programs, because workers that are not forked import their program again."""
     guide = (TOP / "docs/guide/python.md").read_text().replace("127.0.0.1", SERVERS)
     examples = re.findall(r"^    (?:import|from) .*\n(?:    .*\n|\n)*", guide, re.MULTILINE)
+    files, tables, datasets, checkpoints = map(textwrap.dedent, examples)
     fs.pipe("/train/0.jpg", b"image")
-    names = {}
-    for example in examples:
-        exec(textwrap.dedent(example), names)  # noqa: S102
-    assert (len(examples), names["table"].num_rows, next(iter(names["loader"])).tolist()) == (4, 3, [5])
+    for code, check in (
+        (files + tables, "table.num_rows == 3"),
+        (datasets, "next(iter(loader)).tolist() == [5]"),
+        (checkpoints, "StorageReader(url).exists()"),
+    ):
+        (program := tmp_path / "example.py").write_text(f"{code}\nif __name__ == '__main__': assert {check}")
+        subprocess.run([sys.executable, program], timeout=2 * HANG_S, check=True)

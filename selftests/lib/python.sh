@@ -1,13 +1,13 @@
 # python.sh: runs the tests of python/ on a wheel that is installed below $T_DIR. Source it after tap.sh.
 # shellcheck shell=bash
 #
-#   python_use gate|test   sets $python to that environment of scripts/python-env.sh, or skips the case
+#   python_use NAME        sets $python to that environment of scripts/python-env.sh, or skips the case
 #   python_install         builds the wheel and installs it
 #   python_test NAME...    runs python/tests/test_NAME against $CLUSTER_ADDR; a result for each test
 
 python_use() {
 	python=$T_TOP/build/dl/python-$1/bin/python
-	[ -e "${python%/bin/python}/stamp" ] || skip_all "no Python environment: scripts/deps.sh $1 needs micromamba"
+	[ -e "${python%/bin/python}/stamp" ] || skip_all "no Python environment: scripts/python-env.sh $1 needs micromamba"
 	mkdir -p "$T_DIR/tmp"
 	export TMPDIR=$T_DIR/tmp PYTHONNOUSERSITE=1
 	# In offline mode, datasets refuses every URL. Nothing here needs the Hub.
