@@ -58,7 +58,8 @@ def train(url: str, epochs: int, kill_in: int | None) -> None:
     model = torch.nn.Sequential(torch.nn.Linear(FEATURES, 64), torch.nn.ReLU(), torch.nn.Linear(64, 2))
     optimizer = torch.optim.Adam(model.parameters(), lr=0.01)
     dataset = ShardedDataset(FileDataset(f"{url}/data", decode), shuffle=True)
-    loader = DataLoader(dataset, batch_size=32, num_workers=2)
+    # The workers of a fork server, the default from Python 3.14 on, would outlive a killed program.
+    loader = DataLoader(dataset, batch_size=32, num_workers=2, multiprocessing_context="fork")
     for epoch in range(resume(f"{url}/checkpoint", model, optimizer) + 1, epochs + 1):
         dataset.set_epoch(epoch)
         total = 0.0
