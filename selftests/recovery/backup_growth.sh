@@ -27,7 +27,7 @@ rewrite_during_backup() { # FILE
 	try "files are rewritten meanwhile" eval 'write_files kept && write_files kept'
 }
 age() { health_value "$leader" 'h["backup_age_seconds"]'; }
-age_is() { local seconds; seconds=$(age) && ((seconds $1)); } # COMPARISON
+age_is() { test "$(age)" "$@"; } # OPERATOR SECONDS
 
 [ "$T_ISOLATED" ] || skip_all "no namespaces"
 for i in 1 2 3; do mkdir state$i && mount -t tmpfs -o size=512M state state$i && cleanup umount -l "$T_DIR/state$i"; done
@@ -45,13 +45,13 @@ before=$(age)
 fallocate -l $(($(df -B1 --output=avail "state$leader" | tail -n 1) - (24 << 20))) "state$leader/filler"
 hold_finish "^1 .*filling its state directory" "it ends before the state directory is full"
 rm "state$leader/filler"
-try "a failed backup does not reset the age" age_is ">= $before && before > 0"
+try "a failed backup does not reset the age" age_is -ge $((before > 0 ? before : 1))
 try "the leader's state shrinks" wait_for 60 is_below "$leader" $limit
 
 rewrite_during_backup first
 before=$(age)
 hold_finish "^0 saved" "with free space, it succeeds"
-try "that resets the age" wait_for 10 age_is "< $before"
+try "that resets the age" wait_for 10 age_is -lt "$before"
 try "the leader's state shrinks again" wait_for 60 is_below "$leader" $limit
 try "the next backup" cfs meta backup second "$NODES_ADDR"
 try "... has none of the free pages" test "$(mib second)" -lt $limit
@@ -71,9 +71,9 @@ try "the cluster is whole again" wait_for 60 servers_up
 leader=$(servers_leader)
 try "a shard is added" shard add --nodes 1,2,3
 try "both are saved" cfs meta backup both "$NODES_ADDR"
-try "the backup ages" wait_for 60 age_is ">= 10"
+try "the backup ages" wait_for 60 age_is -ge 10
 mkdir part.shard1
 fails "a backup saves only shard 0" "part.shard1" cfs meta backup part "$NODES_ADDR"
-try "the other shard's age counts" age_is ">= 10"
+try "the other shard's age counts" age_is -ge 10
 servers_stop
 done_testing

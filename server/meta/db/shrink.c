@@ -21,8 +21,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-CFS_LIMIT(GAIN_BYTES_MIN, 32u << 20, 256u << 10);
-CFS_LIMIT(STEP_BYTES, (uint32_t)CFS_SHRINK_STEP_BYTES, 16u << 10);
+CFS_LIMIT(GAIN_BYTES_MIN, 32u << 20, 16u << 10);
+CFS_LIMIT(STEP_BYTES, (uint32_t)CFS_SHRINK_STEP_BYTES, 4096);
 CFS_LIMIT(PART_BYTES, 1u << 20, 1024); /* of changed records, in one transaction */
 CFS_LIMIT(PARTS_MAX, 256u, 1); /* that wait for the copy */
 
