@@ -6,6 +6,7 @@
 #include "server/member/notes.h"
 #include "server/raft/raft_space.h"
 #include "server/meta/file.h"
+#include "server/meta/scrub.h"
 #include "server/store/journals.h"
 #include "server/member/directory.h"
 
@@ -17,6 +18,7 @@
 #define IDLE_NS CFS_NSEC_PER_SEC
 #define SHRINK_PAUSE_NS (2 * CFS_NSEC_PER_SEC)
 #define SHRINK_FILE_PAUSE_NS (5 * CFS_NSEC_PER_SEC) /* a workload may want the pages again */
+#define SHRINK_RETRY_NS (30 * CFS_NSEC_PER_SEC) /* after a failure */
 /* A turn has this long for so many bytes: eight times what the copy's steps of 10 ms take. */
 #define SHRINK_TURN_NS (2 * CFS_NSEC_PER_SEC)
 #define SHRINK_TURN_BYTES (25ULL * CFS_SHRINK_STEP_BYTES)
@@ -310,11 +312,15 @@ bool cfs_replica_space_shrink_file(struct cfs_replica *r)
 	}
 	rc = rc ?: cfs_meta_shrink_step(r->meta, r->host->p.clock);
 	sp->is_shrinking = rc == -EAGAIN;
-	if (!rc)
+	if (!rc || rc == -EUCLEAN) /* A pass compares the new file with the digest. */
+		cfs_meta_suspect(r->meta);
+	if (!rc) {
 		cfs_info("the state of shard %" PRIu32 " has shrunk to %" PRIu64 " MiB", r->id,
 			 (uint64_t)(cfs_meta_size(r->meta).file_bytes / CFS_MIB));
-	else if (!sp->is_shrinking)
-		cfs_debug("the state in %s does not shrink: %s", r->host->state_dir, strerror(-rc));
+	} else if (rc != -EAGAIN && rc != -EBUSY && rc != -ECANCELED) {
+		cfs_warn("the state in %s does not shrink: %s", r->host->state_dir, strerror(-rc));
+		sp->shrink_file_ns = cfs_clock_boot_ns(r->host->p.clock) + SHRINK_RETRY_NS;
+	}
 	return sp->is_shrinking;
 }
 

@@ -143,6 +143,9 @@ int cfs_db_commit(struct cfs_db *db, struct cfs_tx *t)
 		mdb_txn_reset(db->rd.txn);
 		db->rd_fresh = false;
 	}
+	/* The copy keeps pages from being reused, and deletions need them now. */
+	if (rc == -ENOSPC || db->room_low)
+		cfs_db_shrink_cancel(db);
 	return rc;
 }
 

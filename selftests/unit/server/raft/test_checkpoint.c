@@ -11,6 +11,7 @@
 #include "base/crc32c.h"
 #include "server/raft/checkpoint.h"
 #include "server/meta/file.h"
+#include "server/meta/meta_i.h"
 #include "server/meta/scrub.h"
 #include "selftests/lib/sim/sim.h"
 
@@ -375,6 +376,18 @@ static void shrink_is_cancelled(void **state)
 	assert_true(cfs_meta_can_shrink(st.m));
 }
 
+static void full_directory_ends_shrink(void **state)
+{
+	(void)state;
+	grow_and_thin_out(800);
+	assert_int_equal(cfs_meta_shrink_begin(st.m), 0);
+	assert_int_equal(shrink_step(), -EAGAIN);
+	st.m->db.room_low = true;
+	assert_int_equal(state_remove(&st, CFS_INO_ROOT, "large0", false), 0);
+	assert_int_equal(shrink_step(), -ECANCELED);
+	assert_no_change_is_lost();
+}
+
 static void while_applying(void **state)
 {
 	uint64_t at;
@@ -687,6 +700,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(copy_is_abandoned, setup, teardown),
 		cmocka_unit_test_setup_teardown(file_shrinks, setup, teardown),
 		cmocka_unit_test_setup_teardown(shrink_is_cancelled, setup, teardown),
+		cmocka_unit_test_setup_teardown(full_directory_ends_shrink, setup, teardown),
 		cmocka_unit_test_setup_teardown(while_applying, setup, teardown),
 		cmocka_unit_test_setup_teardown(old_ones_go, setup, teardown),
 		cmocka_unit_test_setup_teardown(waiting_for_its_manifest, setup, teardown),
