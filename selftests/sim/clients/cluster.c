@@ -161,7 +161,9 @@ bool cluster_serves_from(const struct cfs_sim_disk *disk)
 
 void cluster_start(void)
 {
-	n_servers = uses(USE_SHARDS) || uses(USE_ONE_COPY) || one_in(3) ? SERVERS_MAX : 1;
+	n_servers = uses(USE_SHARDS) || uses(USE_ONE_COPY) || (!uses(USE_KERNEL) && one_in(3)) ?
+			    SERVERS_MAX :
+			    1;
 	if (uses(USE_CODING) || (uses(USE_DOUBTS) && !one_in(4)))
 		n_servers = SERVERS_MAX;
 	for (unsigned i = 0; i < n_servers; i++)

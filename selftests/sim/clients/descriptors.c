@@ -12,6 +12,7 @@
 #include "selftests/sim/clients/damage.h"
 #include "selftests/sim/clients/doubts.h"
 #include "selftests/sim/clients/faults.h"
+#include "selftests/sim/clients/linux/linux.h"
 #include "selftests/sim/clients/shards.h"
 #include "selftests/sim/clients/stored.h"
 #include "selftests/sim/clients/task.h"
@@ -406,7 +407,8 @@ WRAP(int, close, int fd)
 
 WRAP(int, eventfd, unsigned count, int flags)
 {
-	CFS_ASSERT(!count && (flags & EFD_NONBLOCK));
+	CFS_ASSERT(!count &&
+		   (flags & EFD_NONBLOCK || uses(USE_KERNEL))); /* nothing reads that one */
 	return open_descriptor(EVENT);
 }
 
@@ -430,6 +432,8 @@ WRAP(int, eventfd_write, int fd, eventfd_t count)
 
 WRAP(ssize_t, read, int fd, void *bytes, size_t size)
 {
+	if (lx_is_timer(fd))
+		return lx_timer_read(bytes, size);
 	if (fd < FIRST_FD)
 		return __real_read(fd, bytes, size);
 	return __wrap_eventfd_read(fd, bytes) ? -1 : (ssize_t)size;
@@ -437,6 +441,8 @@ WRAP(ssize_t, read, int fd, void *bytes, size_t size)
 
 WRAP(ssize_t, write, int fd, const void *bytes, size_t size)
 {
+	if (lx_is_device(fd))
+		return lx_device_write(&(struct iovec){ (void *)(uintptr_t)bytes, size }, 1);
 	if (fd < FIRST_FD)
 		return __real_write(fd, bytes, size);
 	__wrap_eventfd_write(fd, *(const eventfd_t *)bytes);
@@ -450,7 +456,7 @@ static int count_ready(struct pollfd *fds, nfds_t n)
 	int ready = 0;
 
 	for (nfds_t i = 0; i < n; i++) {
-		const struct descriptor *d = fds[i].fd < 0 ? NULL : descriptor_of(fds[i].fd);
+		const struct descriptor *d = fds[i].fd < FIRST_FD ? NULL : descriptor_of(fds[i].fd);
 		int events = d && d->kind != CONNECTING ? POLLOUT : 0;
 
 		if (d && is_readable(d))

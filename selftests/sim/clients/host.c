@@ -7,6 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "selftests/sim/clients/linux/linux.h"
 #include "selftests/sim/clients/mount.h"
 #include "selftests/sim/clients/task.h"
 
@@ -100,6 +101,8 @@ WRAP(pid_t, getsid, pid_t pid)
 /* The client asks only whether the caller has an address space. */
 WRAP(bool, cfs_proc_status, uint32_t tid, const char *key, char *value, size_t size)
 {
+	if (uses(USE_KERNEL))
+		return lx_proc_status(tid, key, value, size);
 	CFS_ASSERT(!strcmp(key, "VmSize:"));
 	snprintf(value, size, "4 kB");
 	return task_find(tid & ~TASK_CHILD);

@@ -203,15 +203,18 @@ static uint64_t cpu_seconds(void)
 
 static void report_states(uint64_t n_seeds)
 {
+	const bool has_kernel = world.options.with & feature_bit(USE_KERNEL);
+	const enum state end = has_kernel ? STATES : SAW_FUSE_REQUEST;
 	bool all = true;
 
-	for (enum state state = 0; state < STATES; state++) {
+	for (enum state state = has_kernel ? SAW_FUSE_REQUEST : 0; state < end; state++) {
 		printf("# %10" PRIu64 " %s\n", world.results->reached[state], state_names[state]);
 		all &= world.results->reached[state] > 0;
 	}
 	printf("# %" PRIu64 " seeds, %u failed, %.0f virtual seconds, %" PRIu64 " CPU-seconds\n",
 	       n_seeds, n_failed, in_seconds(world.results->virtual_ns), cpu_seconds());
-	if (n_seeds >= COVERAGE_SEEDS && !world.options.with && !world.options.without) {
+	if (n_seeds >= COVERAGE_SEEDS && !(world.options.with & ~feature_bit(USE_KERNEL)) &&
+	    !world.options.without) {
 		begin_result(all);
 		puts("the seeds reach every state");
 	}

@@ -11,9 +11,11 @@
 #include "client/data/data_sync.h"
 #include "client/fs/fs.h"
 #include "client/fs/parts.h"
+#include "client/mount/assemble.h"
 #include "client/mount/periodic.h"
 #include "selftests/sim/clients/cluster.h"
 #include "selftests/sim/clients/kernel.h"
+#include "selftests/sim/clients/linux/linux.h"
 #include "selftests/sim/clients/task.h"
 
 #define UNMOUNT_MS 30000u
@@ -54,7 +56,7 @@ static void start_data(struct cfs_client *client)
 {
 	const struct cfs_sizing sizing = draw_sizing();
 	const bool has_least_cache = uses(USE_SMALL_LIMITS) && one_in(3);
-	const struct cfs_data_params params = {
+	struct cfs_data_params params = {
 		.cachedir = current->mount->cachedir,
 		.keep_cache = uses(USE_UNMOUNTS),
 		.sizing = &sizing,
@@ -73,6 +75,8 @@ static void start_data(struct cfs_client *client)
 		.arg = client,
 	};
 
+	if (uses(USE_KERNEL))
+		lx_set_data_params(&params);
 	CFS_ASSERT(!mkdir(params.cachedir, 0700) || errno == EEXIST);
 	CFS_ASSERT(!cfs_data_start(client, &params));
 	/* The files are far smaller than the least limit that a mount accepts. */
@@ -121,11 +125,14 @@ static bool start_session(struct mount *mount)
 	};
 	char why[512] = "";
 
-	CFS_ASSERT(!cfs_fs_assemble(&opts, &params, &mount->client));
+	if (uses(USE_KERNEL))
+		lx_create_client(&opts);
+	else
+		CFS_ASSERT(!cfs_fs_assemble(&opts, &params, &mount->client));
 	mount_set_timeout(mount);
 	mount->client->threads.signals_wait = true;
 	mount->client->fs->has_syncfs = one_in(2);
-	if (!cfs_fs_start(mount->client, why, sizeof(why)))
+	if (!(uses(USE_KERNEL) ? cfs_client_start : cfs_fs_start)(mount->client, why, sizeof(why)))
 		return true;
 	note("cannot mount: %s", why);
 	cfs_fs_stop(mount->client);
@@ -140,6 +147,8 @@ static void *mount_main(void *arg)
 	while (!start_session(mount))
 		task_sleep(10 * SECOND);
 	start_data(mount->client);
+	if (uses(USE_KERNEL))
+		lx_mount();
 	mount->ready = true;
 	task_wake(mount);
 	while (mount->periodic) {

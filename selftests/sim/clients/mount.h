@@ -41,6 +41,7 @@ struct mount {
 	struct task *periodic;
 	uint64_t last_request;
 	struct kernel_inode *inodes;
+	struct lx_kernel *kernel; /* with USE_KERNEL, in place of those */
 
 	/* faults.c */
 	enum link_state link;

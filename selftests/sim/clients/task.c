@@ -95,7 +95,7 @@ CFS_NORETURN static void leave_task(void)
 static void task_main(void)
 {
 	__sanitizer_finish_switch_fiber(NULL, &scheduler.stack, &scheduler.stack_bytes);
-	current->fn(current->arg);
+	current->result = current->fn(current->arg);
 	threads_destroy_specific();
 	current->ended = true;
 	task_wake(current);
@@ -137,6 +137,7 @@ static void make_runnable(struct task *task)
 	struct cfs_clock *clock = task->mount->clock;
 
 	task->channel = NULL;
+	task->is_asleep = false;
 	cfs_list_del(&task->link);
 	cfs_timer_set(clock, &task->timer, cfs_clock_boot_ns(clock) + between(US, WAKE_MAX_NS));
 }
@@ -189,7 +190,7 @@ static void suspend(void)
 	leave_task();
 }
 
-bool task_wait(const void *channel, uint64_t deadline_ns)
+static bool await(const void *channel, uint64_t deadline_ns)
 {
 	const int saved_errno = errno;
 
@@ -200,8 +201,15 @@ bool task_wait(const void *channel, uint64_t deadline_ns)
 		cfs_timer_set(current->mount->clock, &current->timer,
 			      cfs_max(deadline_ns, task_clock()) + between(US, WAKE_MAX_NS));
 	suspend();
+	current->is_asleep = false;
 	errno = saved_errno;
 	return !current->channel;
+}
+
+bool task_wait(const void *channel, uint64_t deadline_ns)
+{
+	current->is_asleep = true;
+	return await(channel, deadline_ns);
 }
 
 static void wake(const void *channel, unsigned limit)
@@ -233,6 +241,11 @@ void task_sleep(uint64_t ns)
 	task_wait(NULL, task_clock() + ns);
 }
 
+void task_delay(uint64_t ns)
+{
+	await(NULL, task_clock() + ns);
+}
+
 void task_preempt(void)
 {
 	if (uses(USE_STALLS) && !world.ending && one_in(STALL_ONE_IN)) {
@@ -240,9 +253,9 @@ void task_preempt(void)
 		const uint64_t stall_ns = between(MS, longest_ns);
 
 		trace("stalls for %.3f s", in_seconds(stall_ns));
-		task_sleep(stall_ns);
+		task_delay(stall_ns);
 	} else if (one_in(preempt_one_in)) {
-		task_sleep(between(0, PREEMPTION_MAX_NS));
+		task_delay(between(0, PREEMPTION_MAX_NS));
 	}
 }
 

@@ -16,6 +16,7 @@
 #define TASK_KEYS 64u
 #define TASK_CHILD (1u << 30) /* in a process id: a child of that task */
 
+struct lx_thread;
 struct mount;
 
 struct task {
@@ -24,6 +25,9 @@ struct task {
 	struct mount *mount;
 	bool ended;
 	bool awaits_page;
+	bool is_asleep; /* It waits for something other than a CPU. */
+	struct lx_thread *thread; /* with USE_KERNEL */
+	void *result; /* once it has ended */
 	void *specific[TASK_KEYS]; /* of pthread_setspecific() */
 
 	/* The rest is private to task.c. */
@@ -52,6 +56,8 @@ bool task_wait(const void *channel, uint64_t deadline_ns);
 void task_wake(const void *channel);
 void task_wake_one(const void *channel);
 void task_sleep(uint64_t ns);
+/* The same for a task that only lacks a CPU. */
+void task_delay(uint64_t ns);
 /* Now and then lets other tasks run first, or stalls this one. */
 void task_preempt(void);
 /* With --trace, prints the stack of each task that waits. The tasks cannot continue afterwards. */

@@ -4,9 +4,10 @@
  * Locks keep their state in the C library's objects, whose "try" functions never block.
  */
 #include <pthread.h>
+#include <semaphore.h>
 #include <unistd.h>
 
-#include "selftests/sim/clients/task.h"
+#include "selftests/sim/clients/mount.h"
 
 typedef void destructor_fn(void *value);
 
@@ -28,12 +29,36 @@ WRAP(int, pthread_create, pthread_t *ret_thread, const pthread_attr_t *attr, voi
 	return 0;
 }
 
+static bool join(const struct task *task, void **ret_value, uint64_t deadline_ns)
+{
+	while (!task->ended && task_clock() < deadline_ns)
+		task_wait(task, deadline_ns);
+	if (task->ended && ret_value)
+		*ret_value = task->result;
+	return task->ended;
+}
+
 WRAP(int, pthread_join, pthread_t thread, void **ret_value)
 {
-	CFS_ASSERT(!ret_value);
-	while (!task_find(thread)->ended)
-		task_wait(task_find(thread), NEVER);
+	join(task_find(thread), ret_value, NEVER);
 	return 0;
+}
+
+WRAP(int, pthread_tryjoin_np, pthread_t thread, void **ret_value)
+{
+	return join(task_find(thread), ret_value, 0) ? 0 : EBUSY;
+}
+
+WRAP(int, pthread_timedjoin_np, pthread_t thread, void **ret_value, const struct timespec *until)
+{
+	const uint64_t left_ns = in_ns(until) - cfs_clock_real_ns(current->mount->clock);
+
+	return join(task_find(thread), ret_value, task_clock() + left_ns) ? 0 : ETIMEDOUT;
+}
+
+WRAP(int, pthread_detach, pthread_t thread)
+{
+	return current ? 0 : __real_pthread_detach(thread);
 }
 
 /* ---- locks ---- */
@@ -115,6 +140,20 @@ WRAP(int, pthread_cond_broadcast, const pthread_cond_t *cond)
 {
 	task_wake(cond);
 	return 0;
+}
+
+/* ---- semaphores ---- */
+
+WRAP(int, sem_wait, sem_t *semaphore)
+{
+	while (sem_trywait(semaphore))
+		task_wait(semaphore, NEVER);
+	return 0;
+}
+
+WRAP(int, sem_post, sem_t *semaphore)
+{
+	return unlocked(semaphore, __real_sem_post(semaphore));
 }
 
 /* ---- keys ---- */

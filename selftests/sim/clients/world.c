@@ -7,6 +7,7 @@
 #include "selftests/sim/clients/cluster.h"
 #include "selftests/sim/clients/faults.h"
 #include "selftests/sim/clients/programs.h"
+#include "selftests/sim/clients/races/races.h"
 #include "selftests/sim/clients/shards.h"
 #include "selftests/sim/clients/wrong_state.h"
 
@@ -84,6 +85,13 @@ static const struct {
 	[USE_RECORD_LOCKS] = { "record-locks", 15 },
 	[USE_RARE_CALLS] = { "rare-calls", 60 },
 	[USE_LONG_REFUSALS] = { "long-refusals", 10 },
+	[USE_KERNEL] = { "kernel", 0 },
+	[USE_MAPPINGS] = { "mappings", 35 },
+	[USE_DIRECT] = { "direct", 30 },
+	[USE_STARVATION] = { "starvation", 30 },
+	[USE_PAGE_STALLS] = { "page-stalls", 20 },
+	[USE_CONTAINERS] = { "containers", 20 },
+	[USE_USER_MOUNTS] = { "user-mounts", 15 },
 };
 
 const char *feature_name(enum feature feature)
@@ -98,6 +106,22 @@ static uint64_t draw_percentile(enum feature feature)
 					cfs_hash_u64(cfs_hash_u64(world.seed) + feature) % 100;
 }
 
+/* The model of Linux has programs of its own, and no faults but delays. */
+static feature_set possible_features(void)
+{
+	static const enum feature shared[] = { USE_APPENDS,	 USE_LOCKS,	  USE_NAMES,
+					       USE_TRUNCATION,	 USE_STALLS,	  USE_JITTER,
+					       USE_LATE_REPLIES, USE_DIRTY_LIMIT, USE_BULK,
+					       USE_SMALL_LIMITS, USE_OPTIONS };
+	feature_set possible = ~(feature_bit(USE_KERNEL) - 1);
+
+	if (!uses(USE_KERNEL))
+		return ~possible;
+	for (unsigned i = 0; i < CFS_ARRAY_SIZE(shared); i++)
+		possible |= feature_bit(shared[i]);
+	return possible;
+}
+
 static void choose_features(void)
 {
 	for (enum feature feature = 0; feature < FEATURES; feature++)
@@ -108,6 +132,7 @@ static void choose_features(void)
 		world.features =
 			(world.features & ~CHANGING_JOBS) | feature_bit(pick(USE_SNAPSHOTS));
 	world.features = (world.features & ~world.options.without) | world.options.with;
+	world.features &= possible_features();
 	if (!(world.features & CHANGING_JOBS))
 		world.features |= feature_bit(USE_FILES);
 	if (!uses(USE_NOWSYNC))
@@ -221,6 +246,16 @@ static void run_under_faults(void)
 		fail("the faults of clients have cost shard 0 its leader");
 }
 
+static void run_programs(void)
+{
+	run_on_all_mounts(set_up);
+	run_under_faults();
+	if (uses(USE_TIGHT_QUOTA))
+		run_on_all_mounts(lift_tight_quota);
+	run_on_all_mounts(sync_files);
+	run_on_all_mounts(check_all);
+}
+
 void world_run(void)
 {
 	CFS_ASSERT(!cfs_sim_create(world.seed, NULL, &world.sim));
@@ -232,12 +267,10 @@ void world_run(void)
 	n_seats = 2 + pick(SEATS_MAX - 1);
 	for (unsigned seat = 0; seat < n_seats; seat++)
 		mount_start(seat);
-	run_on_all_mounts(set_up);
-	run_under_faults();
-	if (uses(USE_TIGHT_QUOTA))
-		run_on_all_mounts(lift_tight_quota);
-	run_on_all_mounts(sync_files);
-	run_on_all_mounts(check_all);
+	if (uses(USE_KERNEL))
+		races_run();
+	else
+		run_programs();
 	shards_check_states();
 	world.results->hash = cfs_sim_trace(world.sim);
 	world.results->virtual_ns += now();

@@ -95,6 +95,13 @@ enum feature {
 	USE_RECORD_LOCKS,
 	USE_RARE_CALLS, /* Jobs also seek, reserve, list, warm the cache up, and so on. */
 	USE_LONG_REFUSALS, /* Targets refuse objects for longer than a recall waits. */
+	USE_KERNEL, /* The real FUSE adapter runs on linux/linux.h. The rest need this one. */
+	USE_MAPPINGS,
+	USE_DIRECT, /* O_DIRECT */
+	USE_STARVATION, /* A thread may lack a CPU for seconds. */
+	USE_PAGE_STALLS, /* It may also lose it while it has a page locked. */
+	USE_CONTAINERS, /* Some programs are outside the client's PID namespace. */
+	USE_USER_MOUNTS, /* Some clients are not root. */
 	FEATURES,
 };
 
