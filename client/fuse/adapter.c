@@ -8,6 +8,8 @@
 #include "client/fuse/entries/entries.h"
 #include "client/fuse/entries/notify.h"
 #include "client/fuse/entries/told_owners.h"
+#include "client/fuse/pages/size_replies.h"
+#include "client/fuse/pages/sizes.h"
 #include "client/fuse/snapshot/frozen.h"
 #include "client/fuse/snapshot/node_handles.h"
 #include "client/fuse/snapshot_nodes.h"
@@ -65,6 +67,16 @@ void cfs_fuse_entry(struct cfs_op *op, int err, const struct cfs_entry *entry)
 	e = cfs_fuse_entry_param(op, entry);
 	cfs_op_finish(op);
 	fuse_reply_entry(cfs_fuse_req(op), &e);
+	cfs_op_end(op);
+}
+
+void cfs_fuse_written(struct cfs_op *op, int64_t n)
+{
+	cfs_op_finish(op);
+	if (n < 0)
+		fuse_reply_err(cfs_fuse_req(op), (int)-n);
+	else
+		fuse_reply_write(cfs_fuse_req(op), (size_t)n);
 	cfs_op_end(op);
 }
 
@@ -186,37 +198,15 @@ struct fuse_entry_param cfs_fuse_entry_param(struct cfs_op *op, const struct cfs
 	return e;
 }
 
-static void lower_size(struct cfs_fuse_inode *inode, uint64_t size)
-{
-	cfs_tail_page_sized(&inode->tail, size);
-	if (size >= inode->kernel_size)
-		return;
-	inode->kernel_size = size;
-	inode->size_gen++;
-	inode->tail.shrunk = true;
-}
-
 void cfs_fuse_told(const struct cfs_op *op, const struct cfs_attr *attr)
 {
 	struct cfs_inode *base = cfs_inode_find(op->c, cfs_attr_ino(attr));
-	struct cfs_fuse_inode *inode = cfs_fuse_inode(base);
 
 	cfs_dir_access_told(op->c, attr, false);
 	cfs_told_owners_note(op, attr);
 	if (!base)
 		return;
-	pthread_mutex_lock(&base->lock);
-	inode->told = true;
-	inode->told_mtime = attr->mtime;
-	inode->size_check.generation = cfs_le64_to_cpu(attr->gen); /* unknown after a takeover */
-	lower_size(inode, cfs_le64_to_cpu(attr->size));
-	pthread_mutex_unlock(&base->lock);
+	cfs_kcopy_attr_sent(base, attr);
 	cfs_size_replies_add(op->c, base, op->tid, cfs_le64_to_cpu(attr->size));
 	cfs_inode_put(op->c, base);
-}
-
-void cfs_fuse_told_size(struct cfs_inode *inode, uint64_t size)
-{
-	CFS_LOCKED(&inode->lock);
-	lower_size(cfs_fuse_inode(inode), size);
 }

@@ -13,13 +13,9 @@
 #include "client/fuse/pages/access.h"
 #include "client/fuse/pages/append.h"
 #include "client/fuse/pages/iomode.h"
+#include "client/fuse/pages/kcopy.h"
 #include "client/fuse/kernel.h"
 #include "client/fuse/ops/kernel_opens.h"
-#include "client/fuse/pages/page_writers.h"
-#include "client/fuse/pages/size_replies.h"
-#include "client/fuse/pages/sizes.h"
-#include "client/fuse/pages/tail_page.h"
-#include "client/fuse/pages/write_repair.h"
 
 #include <fuse3/fuse_lowlevel.h>
 
@@ -30,17 +26,8 @@ struct cfs_fuse_inode {
 	struct cfs_fuse_fh *parked; /* released by the kernel, but the file is still mapped */
 	struct cfs_kernel_opens opens;
 	struct cfs_append_state append;
-	struct cfs_size_check size_check;
-	struct cfs_size_replies size_replies;
-	struct cfs_tail_page tail;
 	struct cfs_told_access access;
-	struct cfs_cuts cuts;
-	struct cfs_page_writers writers;
-	bool told; /* told_mtime is set */
-	struct cfs_time told_mtime;
-	uint64_t kernel_size; /* a lower bound (notify.h) */
-	uint64_t size_gen; /* raised whenever that bound falls */
-	uint64_t pages_read_end; /* atomic: no READ for the page cache has reached beyond it */
+	struct cfs_kcopy kcopy; /* only pages/kcopy.c names it */
 };
 
 struct cfs_fuse_fh {
@@ -73,6 +60,8 @@ struct cfs_op cfs_fuse_begin(fuse_req_t req);
 void cfs_fuse_status(struct cfs_op *op, int err);
 /* The same with an entry unless @err is set. */
 void cfs_fuse_entry(struct cfs_op *op, int err, const struct cfs_entry *entry);
+/* The same with a count of bytes, or -errno. */
+void cfs_fuse_written(struct cfs_op *op, int64_t n);
 /* The open file of a request, or NULL. */
 struct cfs_fh *cfs_fuse_find_file(const struct cfs_op *op, const struct fuse_file_info *fi);
 /* The same, also where opens are declined. NULL: the request was answered with an error. */
@@ -85,9 +74,8 @@ void cfs_fuse_close(struct cfs_op *op, struct cfs_fh *fh);
 struct stat cfs_fuse_stat(const struct cfs_attr *attr);
 /* Inside a guard: converts an entry that is about to be sent, and limits its timeout. */
 struct fuse_entry_param cfs_fuse_entry_param(struct cfs_op *op, const struct cfs_entry *entry);
-/* These attributes, or this size, are being sent to the kernel. */
+/* These attributes are being sent to the kernel. */
 void cfs_fuse_told(const struct cfs_op *op, const struct cfs_attr *attr);
-void cfs_fuse_told_size(struct cfs_inode *inode, uint64_t size);
 
 /* fuse_pin.c: a process was answered ESTALE; whether it is retrying; it has opened its file. */
 void cfs_pin_stale(struct cfs_client *c, uint32_t pid);
@@ -103,6 +91,8 @@ void cfs_fuse_name_ops(struct fuse_lowlevel_ops *ops);
 void cfs_fuse_attr_ops(struct fuse_lowlevel_ops *ops);
 void cfs_fuse_dir_ops(struct fuse_lowlevel_ops *ops);
 void cfs_fuse_open_ops(struct fuse_lowlevel_ops *ops);
+void cfs_fuse_read_ops(struct fuse_lowlevel_ops *ops);
+void cfs_fuse_write_ops(struct fuse_lowlevel_ops *ops);
 void cfs_fuse_io_ops(struct fuse_lowlevel_ops *ops);
 void cfs_fuse_lock_ops(struct fuse_lowlevel_ops *ops);
 void cfs_fuse_ioctl_ops(struct fuse_lowlevel_ops *ops);

@@ -13,6 +13,7 @@
 #include "client/fuse/entries/notify.h"
 #include "client/fuse/entries/replies.h"
 #include "client/fuse/entries/told_owners.h"
+#include "client/fuse/pages/sizes.h"
 #include "client/fuse/snapshot/frozen.h"
 #include "client/fuse/snapshot/node_handles.h"
 
@@ -36,11 +37,9 @@ static void first_open(struct cfs_client *c, struct cfs_inode *inode, const stru
 
 	if (!cfs_data_exclusive_size(inode->data, size))
 		*size = cfs_le64_to_cpu(attr->size);
-	cfs_fuse_inode(inode)->tail.known_size = *size;
-	cfs_fuse_inode(inode)->cuts.size = *size;
 	cfs_fuse_inode(inode)->access = cfs_told_access(attr);
-	cfs_fuse_inode(inode)->size_check =
-		cfs_size_check_new(c, inode->ino, cfs_le64_to_cpu(attr->gen), *size);
+	cfs_kcopy_opened(inode, cfs_le64_to_cpu(attr->gen), *size,
+			 cfs_size_event_count(c, inode->ino));
 }
 
 static void closing(struct cfs_fh *fh)

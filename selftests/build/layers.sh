@@ -30,6 +30,8 @@ leader_files_with() { (cd "$T_TOP/server/leader" && grep -rlE -- "$1" . | xargs)
 is "$(leader_files_with '(->|\.)stage = |cfs_slab_put\(&s->op_pool')" ./pipeline.c \
 	"only the pipeline assigns a request's stage, and frees it"
 is "$(leader_files_with '(->|\.)wait = ')" ./request/request.c "only one file assigns its reason to wait"
+is "$(cd "$T_TOP/client" && grep -rlE -- '(->|\.)kcopy\b' . | xargs)" ./fuse/pages/kcopy.c \
+	"only one file can change the state of the kernel's copy of a file"
 
 # The most files that one call cycle within a folder may have. Other folders have no cycle. A limit
 # may only fall: if a cycle grows, move the function that is called from below.

@@ -84,6 +84,8 @@ void cfs_fuse_ops(struct fuse_lowlevel_ops *ret_ops)
 	cfs_fuse_attr_ops(ret_ops);
 	cfs_fuse_dir_ops(ret_ops);
 	cfs_fuse_open_ops(ret_ops);
+	cfs_fuse_read_ops(ret_ops);
+	cfs_fuse_write_ops(ret_ops);
 	cfs_fuse_io_ops(ret_ops);
 	cfs_fuse_lock_ops(ret_ops);
 	cfs_fuse_ioctl_ops(ret_ops);

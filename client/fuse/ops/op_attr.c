@@ -8,6 +8,7 @@
 #include "client/fuse/entries/follow.h"
 #include "client/fuse/entries/notify.h"
 #include "client/fuse/ops/ownership.h"
+#include "client/fuse/pages/sizes.h"
 #include "client/fuse/snapshot/frozen.h"
 #include "client/fuse/snapshot_nodes.h"
 
@@ -21,18 +22,12 @@
  */
 static bool keep_known_mtime(struct cfs_client *c, struct cfs_fh *fh, struct cfs_entry *entry)
 {
-	struct cfs_fuse_inode *inode = cfs_fuse_inode(fh->i);
 	struct cfs_attr copy = entry->attr;
 
 	if (!S_ISREG(cfs_le32_to_cpu(copy.mode)) || !fh->i->data || !cfs_has_data(c) ||
 	    !cfs_data_attr(fh->i->data, &copy))
 		return false;
-	pthread_mutex_lock(&fh->i->lock);
-	if (!inode->told)
-		inode->told_mtime = copy.mtime;
-	inode->told = true;
-	entry->attr.mtime = inode->told_mtime;
-	pthread_mutex_unlock(&fh->i->lock);
+	entry->attr.mtime = cfs_kcopy_mtime_kept(fh->i, copy.mtime);
 	entry->attr_timeout = 0;
 	return true;
 }
@@ -74,7 +69,7 @@ static bool get_attr(struct cfs_op *op, uint64_t ino, const struct fuse_file_inf
 	else if (!fh || !keep_known_mtime(op->c, fh, ret_entry))
 		cfs_fuse_told(op, &ret_entry->attr);
 	else
-		cfs_fuse_told_size(fh->i, cfs_le64_to_cpu(ret_entry->attr.size));
+		cfs_kcopy_size_sent(fh->i, cfs_le64_to_cpu(ret_entry->attr.size));
 	return !err;
 }
 

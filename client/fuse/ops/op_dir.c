@@ -89,7 +89,7 @@ static bool may_shrink_open_file(struct cfs_client *c, const struct cfs_entry *e
 {
 	struct cfs_inode *inode =
 		entry->attr_timeout > 0 ? NULL : cfs_inode_find(c, cfs_attr_ino(&entry->attr));
-	const bool shared = inode && cfs_size_replies_needed(inode);
+	const bool shared = inode && cfs_kcopy_is_shared(inode);
 
 	cfs_inode_put(c, inode);
 	return shared;

@@ -3,6 +3,7 @@
 #include "client/fuse/adapter.h"
 #include "client/fuse/entries/told_owners.h"
 #include "client/fuse/ops/ownership.h"
+#include "client/fuse/pages/sizes.h"
 #include "client/fuse/snapshot/frozen.h"
 
 /* The kernel looks up "." for a file handle whose inode it lacks. That waits as GETATTR does. */

@@ -12,6 +12,7 @@
 #include "client/fs/privs.h"
 #include "client/fuse/adapter.h"
 #include "client/fuse/ops/fuse_fh.h"
+#include "client/fuse/pages/size_replies.h"
 #include "client/fuse/snapshot/frozen.h"
 #include "client/fuse/snapshot/node_handles.h"
 
@@ -96,7 +97,7 @@ static void choose_path(struct cfs_op *op, const struct cfs_open *open, struct f
 	count_open(c, mode, open->flags);
 	if (mode == CFS_IO_CACHED && (open->flags & O_ACCMODE) != O_RDONLY &&
 	    !(open->flags & O_DIRECT))
-		cfs_page_writers_opened(fh->i, op->tid);
+		cfs_kcopy_opened_by_writer(fh->i, op->tid);
 	/*
 	 * Other programs expect whole calls to exclude each other. The kernel still serialises
 	 * appends, writes beyond the end, and all writes while a descriptor uses the page cache.
@@ -168,7 +169,7 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		return;
 	}
 	if (fi->flags & O_TRUNC) {
-		cfs_fuse_told_size(open.fh->i, 0);
+		cfs_kcopy_size_sent(open.fh->i, 0);
 		cfs_append_truncated(op.c, ino, 0);
 	} else {
 		cfs_stored_size_correct(op.c, &open);

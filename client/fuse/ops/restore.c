@@ -39,11 +39,9 @@ static int restore_fh(struct cfs_client *c, const struct cfs_pst_fh *r, uint64_t
 			cfs_iostate_open(&cfs_fuse_inode(fh->i)->io, (enum cfs_iomode)r->io);
 		fh->opened = true;
 		cfs_data_open_inherited(fh->i->data);
-		cfs_fuse_inode(fh->i)->cuts =
-			(struct cfs_cuts){ .inherited = true, .resized = true };
-		cfs_fuse_inode(fh->i)->size_check.size = UINT64_MAX; /* unknown */
+		cfs_kcopy_inherited(fh->i);
 		if (r->io == CFS_IO_CACHED && (fh->flags & O_ACCMODE) != O_RDONLY)
-			cfs_page_writers_opened(
+			cfs_kcopy_opened_by_writer(
 				fh->i, r->unique & CFS_PST_FH_WRITER ? (uint32_t)r->unique : 0);
 	}
 	cfs_fh_list(c, fh);

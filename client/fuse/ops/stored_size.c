@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "client/fuse/adapter.h"
 #include "client/fuse/entries/notify.h"
+#include "client/fuse/pages/sizes.h"
 
 static struct cfs_stored_size_slot *slot_of(struct cfs_client *c, uint64_t ino)
 {
@@ -34,16 +35,15 @@ static void record(struct cfs_client *c, uint64_t ino)
  */
 static bool keep_if_open(struct cfs_inode *inode, struct cfs_attr *attr)
 {
-	const struct cfs_fuse_inode *fuse = cfs_fuse_inode(inode);
+	const struct cfs_kcopy *copy = cfs_kcopy_of(inode);
 	const uint64_t stored = cfs_le64_to_cpu(attr->size);
 
 	CFS_LOCKED(&inode->lock);
-	if (fuse->io.mode == CFS_IO_CLOSED)
+	if (cfs_fuse_inode(inode)->io.mode == CFS_IO_CLOSED)
 		return false;
-	if (fuse->kernel_size > stored || fuse->tail.known_size > stored)
-		attr->size = cfs_cpu_to_le64(cfs_max(fuse->kernel_size, fuse->tail.known_size));
-	if (fuse->told)
-		attr->mtime = fuse->told_mtime;
+	attr->size = cfs_cpu_to_le64(cfs_max(stored, cfs_kcopy_least_size(inode)));
+	if (copy->has_mtime)
+		attr->mtime = copy->mtime;
 	return true;
 }
 

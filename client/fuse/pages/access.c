@@ -112,7 +112,7 @@ static bool refresh(struct cfs_op *op, struct cfs_inode *inode, const struct cfs
 	pthread_mutex_lock(&inode->lock);
 	observe(&fuse->access, attr);
 	change = fuse->access.tried || fuse->io.mode == CFS_IO_CLOSED ? 0 : fuse->access.changed_ns;
-	file.tid = fuse->writers.tids[0];
+	file.tid = cfs_kcopy_of(inode)->writers.tids[0];
 	pthread_mutex_unlock(&inode->lock);
 	if (!change || cfs_task_is_own(op->tid))
 		return false;

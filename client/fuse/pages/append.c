@@ -272,7 +272,7 @@ void cfs_append_truncated(struct cfs_client *c, uint64_t ino, uint64_t size)
 
 	if (!inode)
 		return;
-	cfs_cuts_set(inode, size);
+	cfs_kcopy_truncated(inode, size);
 	pthread_mutex_lock(&inode->lock);
 	cfs_fuse_inode(inode)->append.local_size = size;
 	cfs_fuse_inode(inode)->append.size_confirmed = false;

@@ -9,69 +9,9 @@
 #include "client/fuse/caller/task_wait.h"
 
 #include <errno.h>
-#include <string.h>
 #include <sys/syscall.h>
 
 #define UNOBSERVED_WAIT_NS (50 * CFS_NSEC_PER_MSEC)
-
-static void remember(struct cfs_page_writers *writers, uint32_t tid)
-{
-	unsigned at = 0;
-
-	if (!tid)
-		return;
-	writers->any = true;
-	while (at < CFS_PAGE_WRITERS_MAX - 1 && writers->tids[at] != tid)
-		at++;
-	memmove(writers->tids + 1, writers->tids, at * sizeof(tid));
-	writers->tids[0] = tid;
-}
-
-void cfs_page_writers_opened(struct cfs_inode *inode, uint32_t tid)
-{
-	struct cfs_page_writers *writers = &cfs_fuse_inode(inode)->writers;
-	const struct cfs_page_events events = cfs_data_page_events(inode->data);
-
-	CFS_LOCKED(&inode->lock);
-	if (!writers->any) {
-		writers->any = true;
-		writers->answered_writes = events.writes;
-		writers->checked_drops = events.drops_ended;
-	}
-	remember(writers, tid);
-}
-
-void cfs_page_writers_written(struct cfs_inode *inode, uint32_t tid)
-{
-	struct cfs_page_writers *writers = &cfs_fuse_inode(inode)->writers;
-	struct cfs_page_events events;
-
-	CFS_LOCKED(&inode->lock);
-	events = cfs_data_page_events(inode->data);
-	if (writers->answered_writes != events.writes) {
-		writers->pauses_due += writers->pauses_asked;
-		writers->pauses_asked = 0;
-		writers->pause_seq++;
-	}
-	writers->answered_writes = events.writes;
-	writers->timed_out = false;
-	writers->unobserved_ns = tid || writers->tids[0] ? 0 : cfs_boot_ns();
-	if (tid)
-		writers->checked_drops = events.drops_ended;
-	remember(writers, tid);
-}
-
-void cfs_page_writers_hold(struct cfs_inode *inode, uint32_t tid, bool held)
-{
-	struct cfs_page_writers *writers = &cfs_fuse_inode(inode)->writers;
-
-	CFS_LOCKED(&inode->lock);
-	for (unsigned i = 0; held && i < CFS_PAGE_WRITERS_MAX && writers->tids[i]; i++)
-		if (writers->tids[i] == tid)
-			writers->held_tid = tid;
-	if (!held && writers->held_tid == tid)
-		writers->held_tid = 0;
-}
 
 enum goal {
 	GOAL_BEGUN, /* for a READ */
@@ -99,16 +39,16 @@ static bool may_be_writing(struct cfs_task_watch *writer, enum goal goal, uint32
 	       cfs_caller_has_open_on(writer->tid, (unsigned)call.args[0], device, ino);
 }
 
-static struct cfs_page_writers copy_of(struct cfs_inode *inode)
+static struct cfs_page_writers writers_of(struct cfs_inode *inode)
 {
 	CFS_LOCKED(&inode->lock);
-	return cfs_fuse_inode(inode)->writers;
+	return cfs_kcopy_of(inode)->writers;
 }
 
 static uint32_t writes_at(struct cfs_inode *inode, enum goal goal)
 {
 	return goal == GOAL_BEGUN ? cfs_data_page_events(inode->data).writes :
-				    copy_of(inode).answered_writes;
+				    writers_of(inode).answered_writes;
 }
 
 /* False after a timeout. */
@@ -127,7 +67,7 @@ static bool await_writers(struct cfs_client *c, struct cfs_inode *inode,
 		if (known->tids[i] != caller)
 			left[n++] = (struct cfs_task_watch){ .tid = known->tids[i] };
 	do {
-		const uint32_t held = goal == GOAL_BEGUN ? copy_of(inode).held_tid : 0;
+		const uint32_t held = goal == GOAL_BEGUN ? writers_of(inode).held_tid : 0;
 
 		for (unsigned i = n; i-- > 0;)
 			if (left[i].tid == held ||
@@ -142,8 +82,7 @@ static bool await_writers(struct cfs_client *c, struct cfs_inode *inode,
 
 void cfs_page_writers_wait(struct cfs_op *op, struct cfs_inode *inode)
 {
-	struct cfs_page_writers *writers = &cfs_fuse_inode(inode)->writers;
-	const struct cfs_page_writers known = copy_of(inode);
+	const struct cfs_page_writers known = writers_of(inode);
 	struct cfs_page_events events;
 	bool in_time;
 
@@ -154,14 +93,12 @@ void cfs_page_writers_wait(struct cfs_op *op, struct cfs_inode *inode)
 	if (events.drops_begun == known.checked_drops || events.writes != known.answered_writes)
 		return;
 	in_time = await_writers(op->c, inode, &known, GOAL_BEGUN);
-	CFS_LOCKED(&inode->lock);
-	writers->checked_drops = events.drops_ended;
-	writers->timed_out |= !in_time && writers->answered_writes == known.answered_writes;
+	cfs_kcopy_writers_checked(inode, &known, &events, in_time);
 }
 
 void cfs_page_writers_await_idle(struct cfs_client *c, struct cfs_inode *inode)
 {
-	const struct cfs_page_writers known = copy_of(inode);
+	const struct cfs_page_writers known = writers_of(inode);
 
 	if (known.any)
 		await_writers(c, inode, &known, GOAL_ANSWERED);
@@ -183,12 +120,8 @@ static void await_unobserved(struct cfs_client *c, struct cfs_inode *inode,
 
 uint32_t cfs_page_writers_pause(struct cfs_client *c, struct cfs_inode *inode)
 {
-	struct cfs_page_writers known;
+	const struct cfs_page_writers known = cfs_kcopy_writers_paused(inode);
 
-	pthread_mutex_lock(&inode->lock);
-	cfs_fuse_inode(inode)->writers.pauses_asked++;
-	known = cfs_fuse_inode(inode)->writers;
-	pthread_mutex_unlock(&inode->lock);
 	if (known.any) {
 		await_unobserved(c, inode, &known);
 		await_writers(c, inode, &known, GOAL_ANSWERED);
@@ -196,25 +129,14 @@ uint32_t cfs_page_writers_pause(struct cfs_client *c, struct cfs_inode *inode)
 	return known.pause_seq;
 }
 
-void cfs_page_writers_resume(struct cfs_inode *inode, uint32_t ticket)
-{
-	struct cfs_page_writers *writers = &cfs_fuse_inode(inode)->writers;
-
-	CFS_LOCKED(&inode->lock);
-	if (ticket == writers->pause_seq)
-		writers->pauses_asked--;
-	else
-		writers->pauses_due--;
-}
-
 bool cfs_page_writers_await_resume(const struct cfs_op *op, struct cfs_inode *inode)
 {
 	struct cfs_task_wait wait;
 
-	if (!copy_of(inode).pauses_due)
+	if (!writers_of(inode).pauses_due)
 		return false;
 	wait = cfs_task_wait_begin(op->c, op->t);
-	while (copy_of(inode).pauses_due && cfs_task_wait_pause(&wait, NULL, 0))
+	while (writers_of(inode).pauses_due && cfs_task_wait_pause(&wait, NULL, 0))
 		;
 	return true;
 }

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "client/fuse/adapter.h"
 #include "client/fuse/pages/size_probe.h"
+#include "client/fuse/pages/size_replies.h"
 #include "client/fuse/caller/task.h"
 #include "client/fuse/caller/task_wait.h"
 
@@ -22,15 +23,9 @@ static struct cfs_size_events *events_of(struct cfs_client *c, uint64_t ino)
 	return &c->kernel->size_events[cfs_hash_u64(ino) % CFS_SIZE_EVENT_SLOTS];
 }
 
-static uint32_t event_count(struct cfs_client *c, uint64_t ino)
+uint32_t cfs_size_event_count(struct cfs_client *c, uint64_t ino)
 {
 	return __atomic_load_n(&events_of(c, ino)->count, __ATOMIC_SEQ_CST);
-}
-
-struct cfs_size_check cfs_size_check_new(struct cfs_client *c, uint64_t ino, uint64_t generation,
-					 uint64_t size)
-{
-	return (struct cfs_size_check){ generation, size, event_count(c, ino) };
 }
 
 void cfs_size_invalidating(struct cfs_client *c, uint64_t ino)
@@ -59,26 +54,22 @@ struct short_read {
 static enum cfs_own_result check_size(struct cfs_op *op, struct cfs_inode *inode,
 				      const struct short_read *read)
 {
-	struct cfs_size_check *check = &cfs_fuse_inode(inode)->size_check;
+	const struct cfs_kcopy_size *size = &cfs_kcopy_of(inode)->size;
 	enum cfs_own_result answer;
 	bool doubtful;
 
 	cfs_size_replies_await_forced(op->c, inode, read->end);
 	pthread_mutex_lock(&inode->lock);
 	/* The kernel asks for no page beyond its size. */
-	doubtful = read->missing >= (size_t)getpagesize() || read->end < check->size ||
+	doubtful = read->missing >= (size_t)getpagesize() || read->end < size->verified ||
 		   __atomic_load_n(&events_of(op->c, inode->ino)->truncating, __ATOMIC_SEQ_CST) ||
-		   event_count(op->c, inode->ino) != check->events;
+		   cfs_size_event_count(op->c, inode->ino) != size->verified_events;
 	pthread_mutex_unlock(&inode->lock);
 	if (!doubtful)
 		return CFS_OWN_DONE;
 	answer = cfs_size_probe(op, inode, read->end);
-	if (answer == CFS_OWN_DONE && read->at_eof) {
-		pthread_mutex_lock(&inode->lock);
-		check->size = read->end;
-		check->events = read->events;
-		pthread_mutex_unlock(&inode->lock);
-	}
+	if (answer == CFS_OWN_DONE && read->at_eof)
+		cfs_kcopy_size_verified(inode, read->end, read->events);
 	return answer;
 }
 
@@ -88,7 +79,7 @@ int64_t cfs_read_pages(struct cfs_op *op, struct cfs_fh *fh, void *buf, size_t s
 	uint64_t since_ns = 0;
 
 	for (unsigned pause_us = 1;; pause_us = cfs_min(4 * pause_us, PAUSE_MAX_US)) {
-		const uint32_t events = event_count(op->c, fh->i->ino);
+		const uint32_t events = cfs_size_event_count(op->c, fh->i->ino);
 		const int64_t n = cfs_fs_read(op, fh, buf, size, off, false);
 		const struct short_read read = { off + (uint64_t)n, size - (size_t)n, n || !off,
 						 events };

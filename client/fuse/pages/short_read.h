@@ -25,16 +25,7 @@ struct cfs_size_events {
 	uint32_t truncating;
 };
 
-/* Of an open inode, under its lock: the kernel's size was right after this many events. */
-struct cfs_size_check {
-	uint64_t generation;
-	uint64_t size;
-	uint32_t events;
-};
-
-/* At the first open. */
-struct cfs_size_check cfs_size_check_new(struct cfs_client *c, uint64_t ino, uint64_t generation,
-					 uint64_t size);
+uint32_t cfs_size_event_count(struct cfs_client *c, uint64_t ino);
 /* Before the kernel's attributes or pages are invalidated. */
 void cfs_size_invalidating(struct cfs_client *c, uint64_t ino);
 /* Around a truncation that the kernel has requested. */

@@ -107,7 +107,7 @@ static enum cfs_own_result probe(const struct cfs_op *op, struct cfs_inode *inod
 	struct cfs_own_file file = { .ino = inode->ino, .tid = op->tid };
 
 	pthread_mutex_lock(&inode->lock);
-	file.generation = cfs_fuse_inode(inode)->size_check.generation;
+	file.generation = cfs_kcopy_of(inode)->generation;
 	pthread_mutex_unlock(&inode->lock);
 	return cfs_own_call(op, &file, fn, size);
 }

@@ -14,76 +14,30 @@
 #include "client/fuse/entries/replies.h"
 #include "client/fuse/caller/task.h"
 #include "client/fuse/caller/task_wait.h"
+#include "client/fuse/pages/page_writers.h"
 
-#include <string.h>
 #include <semaphore.h>
 #include <unistd.h>
 
-static struct cfs_size_replies *replies_of(struct cfs_inode *inode)
+static const struct cfs_size_replies *replies_of(struct cfs_inode *inode)
 {
-	return &cfs_fuse_inode(inode)->size_replies;
-}
-
-static void remove_at(struct cfs_size_replies *replies, unsigned at)
-{
-	replies->count--;
-	memmove(replies->sent + at, replies->sent + at + 1,
-		(replies->count - at) * sizeof(replies->sent[0]));
-}
-
-static bool is_needed(struct cfs_inode *inode)
-{
-	uint64_t own_size;
-
-	return cfs_fuse_inode(inode)->io.mode == CFS_IO_CACHED &&
-	       !cfs_data_exclusive_size(inode->data, &own_size);
-}
-
-bool cfs_size_replies_needed(struct cfs_inode *inode)
-{
-	CFS_LOCKED(&inode->lock);
-	return is_needed(inode);
-}
-
-/* Replaces the thread's record, unless that is reserved. */
-static void record(struct cfs_inode *inode, struct cfs_size_reply reply)
-{
-	const struct cfs_fuse_inode *fuse = cfs_fuse_inode(inode);
-	struct cfs_size_replies *replies = replies_of(inode);
-
-	for (unsigned i = replies->count; reply.tid && i-- > 0;)
-		if (replies->sent[i].tid == reply.tid && !replies->sent[i].reserved)
-			remove_at(replies, i);
-	if (!reply.forced_size && (reply.tid || reply.reserved || !fuse->writers.any) &&
-	    !(is_needed(inode) || (fuse->writers.any && reply.size != fuse->tail.known_size)))
-		return;
-	if (replies->count == CFS_SIZE_REPLIES_MAX)
-		remove_at(replies, replies->sent[0].reserved ? 1 : 0);
-	reply.sent_ns = cfs_boot_ns();
-	reply.serial = ++replies->serial;
-	replies->sent[replies->count++] = reply;
+	return &cfs_kcopy_of(inode)->replies;
 }
 
 void cfs_size_replies_add(struct cfs_client *c, struct cfs_inode *inode, uint32_t tid,
 			  uint64_t size)
 {
-	const struct cfs_size_replies *replies = replies_of(inode);
 	bool outdated;
 
-	pthread_mutex_lock(&inode->lock);
 	if (tid)
-		record(inode, (struct cfs_size_reply){ .size = size, .tid = tid });
+		cfs_kcopy_reply_given(inode, tid, size);
+	pthread_mutex_lock(&inode->lock);
 	/* After a truncation, constant voiding would keep a size probe from succeeding. */
-	outdated = size < replies->raising_to && size < cfs_data_leased_size(inode->data);
+	outdated = size < cfs_kcopy_of(inode)->size.raising_to &&
+		   size < cfs_data_leased_size(inode->data);
 	pthread_mutex_unlock(&inode->lock);
 	if (outdated && !cfs_task_is_own(tid))
 		cfs_notify_void_replies(c, inode->ino);
-}
-
-void cfs_size_replies_add_unobserved(struct cfs_inode *inode, uint64_t size)
-{
-	CFS_LOCKED(&inode->lock);
-	record(inode, (struct cfs_size_reply){ .size = size });
 }
 
 static unsigned find_smaller(struct cfs_inode *inode, uint64_t size,
@@ -112,16 +66,6 @@ static bool refresh(struct cfs_inode *inode, struct cfs_size_reply *reply)
 		}
 	}
 	return false;
-}
-
-static void forget(struct cfs_inode *inode, const struct cfs_size_reply *reply)
-{
-	struct cfs_size_replies *replies = replies_of(inode);
-
-	CFS_LOCKED(&inode->lock);
-	for (unsigned i = replies->count; i-- > 0;)
-		if (replies->sent[i].serial == reply->serial)
-			remove_at(replies, i);
 }
 
 static bool may_be_applying(const struct cfs_size_reply *reply)
@@ -166,13 +110,13 @@ static void await_threads(struct cfs_client *c, struct cfs_inode *inode,
 			if (!has_run && refresh(inode, &left[i]) && may_be_applying(&left[i]))
 				continue;
 			if (has_run || voided)
-				forget(inode, &left[i]);
+				cfs_kcopy_reply_applied(inode, left[i].serial);
 			left[i] = left[--n];
 			watches[i] = watches[n];
 		}
 	} while (n && cfs_task_wait_pause(&wait, watches, n));
 	for (unsigned i = 0; i < n; i++)
-		forget(inode, &left[i]);
+		cfs_kcopy_reply_applied(inode, left[i].serial);
 }
 
 void cfs_size_replies_wait(struct cfs_client *c, struct cfs_inode *inode, uint64_t size)
@@ -182,14 +126,23 @@ void cfs_size_replies_wait(struct cfs_client *c, struct cfs_inode *inode, uint64
 	await_threads(c, inode, found, find_smaller(inode, size, found), false);
 }
 
+void cfs_size_replies_void(struct cfs_client *c, struct cfs_inode *inode, uint64_t size)
+{
+	struct cfs_size_reply found[CFS_SIZE_REPLIES_MAX];
+	const unsigned n = find_smaller(inode, size, found);
+
+	if (!n)
+		return;
+	cfs_notify_void_replies(c, inode->ino);
+	await_threads(c, inode, found, n, true);
+}
+
 void cfs_size_replies_reserve(struct cfs_client *c, struct cfs_inode *inode, uint32_t tid)
 {
 	struct cfs_size_reply found[CFS_SIZE_REPLIES_MAX];
 	unsigned n;
 
-	pthread_mutex_lock(&inode->lock);
-	record(inode, (struct cfs_size_reply){ .tid = tid, .reserved = true });
-	pthread_mutex_unlock(&inode->lock);
+	cfs_kcopy_reply_reserved(inode, tid);
 	cfs_notify_void_replies(c, inode->ino);
 	n = find_smaller(inode, UINT64_MAX, found);
 	/* The caller holds the kernel's inode lock, so earlier forced replies are applied. */
@@ -199,39 +152,13 @@ void cfs_size_replies_reserve(struct cfs_client *c, struct cfs_inode *inode, uin
 	await_threads(c, inode, found, n, false);
 }
 
-void cfs_size_replies_release(struct cfs_inode *inode, uint32_t tid)
-{
-	struct cfs_size_replies *replies = replies_of(inode);
-
-	CFS_LOCKED(&inode->lock);
-	/* The oldest: the thread may have sent its next request already. */
-	for (unsigned i = 0; i < replies->count; i++) {
-		if (replies->sent[i].tid == tid && replies->sent[i].reserved) {
-			replies->sent[i].reserved = false;
-			replies->sent[i].sent_ns = cfs_boot_ns();
-			break;
-		}
-	}
-}
-
-/* Under the inode's lock, once the size is on record. */
-static uint64_t limit_by_lease(struct cfs_inode *inode, uint64_t size)
-{
-	struct cfs_fuse_inode *fuse = cfs_fuse_inode(inode);
-
-	if (fuse->io.mode == CFS_IO_CACHED)
-		size = cfs_min(size, cfs_data_leased_size(inode->data));
-	fuse->size_check.size = cfs_max(fuse->size_check.size, size);
-	return size;
-}
-
 struct notification {
 	struct cfs_client *c;
 	struct cfs_inode *inode;
 	uint64_t size;
 	bool pause;
 	uint32_t ticket; /* of that pause */
-	struct cfs_size_reply notice;
+	uint32_t serial; /* of its record */
 	sem_t recorded; /* from then on, the sender does not use this structure */
 };
 
@@ -242,17 +169,10 @@ static void *send_notification(void *arg)
 	const uint64_t ino = n->inode->ino;
 	uint64_t size = n->size;
 
-	n->notice = (struct cfs_size_reply){ .size = UINT64_MAX,
-					     .forced_size = size,
-					     .tid = (uint32_t)gettid() };
-	pthread_mutex_lock(&n->inode->lock);
-	record(n->inode, n->notice);
-	n->notice.serial = replies_of(n->inode)->serial;
-	n->size = size = limit_by_lease(n->inode, size);
-	pthread_mutex_unlock(&n->inode->lock);
-	cfs_cuts_raise(n->inode, size);
+	n->serial = cfs_kcopy_notifying(n->inode, (uint32_t)gettid(), &size);
+	n->size = size;
 	if (n->pause) /* the notification may wait for the page of that write */
-		cfs_page_writers_resume(n->inode, n->ticket);
+		cfs_kcopy_writers_resumed(n->inode, n->ticket);
 	sem_post(&n->recorded);
 	cfs_notify_grown(c, ino, size);
 	return NULL;
@@ -277,7 +197,8 @@ static void await_sender(struct notification *n, pthread_t sender)
  * The kernel takes the size at once, and then waits for the last page's lock, whatever signal comes.
  * If a request may hold that lock, another thread therefore sends the notification.
  */
-static uint64_t notify(struct cfs_client *c, struct cfs_inode *inode, uint64_t size, bool pause)
+uint64_t cfs_size_replies_notify(struct cfs_client *c, struct cfs_inode *inode, uint64_t size,
+				 bool pause)
 {
 	struct notification n = { c, inode, size, .pause = pause };
 	pthread_t sender;
@@ -292,25 +213,8 @@ static uint64_t notify(struct cfs_client *c, struct cfs_inode *inode, uint64_t s
 	else
 		send_notification(&n);
 	sem_destroy(&n.recorded);
-	forget(inode, &n.notice);
+	cfs_kcopy_reply_applied(inode, n.serial);
 	return n.size;
-}
-
-uint64_t cfs_size_replies_notify(struct cfs_client *c, struct cfs_inode *inode, uint64_t size)
-{
-	return notify(c, inode, size, false);
-}
-
-uint64_t cfs_size_replies_force(struct cfs_inode *inode, uint64_t size)
-{
-	struct cfs_size_replies *replies = replies_of(inode);
-
-	CFS_LOCKED(&inode->lock);
-	size = limit_by_lease(inode, size);
-	for (unsigned i = 0; i < replies->count; i++)
-		if (replies->sent[i].reserved)
-			replies->sent[i].forced_size = size;
-	return size;
 }
 
 /* A thread that waits for a page has set the size already. */
@@ -337,30 +241,4 @@ void cfs_size_replies_await_forced(struct cfs_client *c, struct cfs_inode *inode
 			if (!cfs_task_wait_pause(&wait, &watch, 1))
 				return;
 	}
-}
-
-uint64_t cfs_size_replies_raise(struct cfs_client *c, struct cfs_inode *inode, uint64_t size)
-{
-	struct cfs_size_replies *replies = replies_of(inode);
-	struct cfs_size_reply found[CFS_SIZE_REPLIES_MAX];
-	bool misplaces; /* appends land at the kernel's outdated size */
-	unsigned n;
-
-	pthread_mutex_lock(&inode->lock);
-	misplaces = cfs_fuse_inode(inode)->append.examine;
-	replies->raising++;
-	replies->raising_to = cfs_max(replies->raising_to, size);
-	pthread_mutex_unlock(&inode->lock);
-	n = find_smaller(inode, size, found);
-	if (n) {
-		cfs_notify_void_replies(c, inode->ino);
-		await_threads(c, inode, found, n, true);
-	}
-	cfs_tail_page_raising(inode, size);
-	size = notify(c, inode, size, misplaces || cfs_size_replies_needed(inode));
-	pthread_mutex_lock(&inode->lock);
-	if (!--replies->raising)
-		replies->raising_to = 0;
-	pthread_mutex_unlock(&inode->lock);
-	return size;
 }

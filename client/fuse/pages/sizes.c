@@ -2,9 +2,13 @@
 /* sizes.c - see sizes.h. */
 #include "client/fuse/pages/sizes.h"
 
+#include "client/data/data_coherence.h"
 #include "client/fuse/adapter.h"
 #include "client/fuse/entries/notify.h"
+#include "client/fuse/pages/page_writers.h"
 #include "client/fuse/pages/size_probe.h"
+#include "client/fuse/pages/size_replies.h"
+#include "client/fuse/pages/write_repair.h"
 #include "client/fuse/caller/task.h"
 
 #include <string.h>
@@ -22,46 +26,77 @@ struct view {
 static struct view view_of(struct cfs_inode *inode)
 {
 	const struct cfs_fuse_inode *fuse = cfs_fuse_inode(inode);
-	const bool shared = cfs_size_replies_needed(inode);
+	const struct cfs_kcopy *copy = cfs_kcopy_of(inode);
+	const bool shared = cfs_kcopy_is_shared(inode);
 	struct view view;
 
 	CFS_LOCKED(&inode->lock);
 	view.open = fuse->io.mode != CFS_IO_CLOSED;
 	view.cached = fuse->io.mode == CFS_IO_CACHED;
-	view.written = fuse->writers.any;
-	view.inherited = fuse->cuts.inherited;
-	view.size = cfs_max(fuse->kernel_size, shared && view.written ? 0 : fuse->tail.known_size);
+	view.written = copy->writers.any;
+	view.inherited = copy->phase == CFS_KCOPY_INHERITED;
+	view.size = shared && view.written ? copy->size.announced : cfs_kcopy_least_size(inode);
 	return view;
+}
+
+/* Before a notification raises the size: drops the pages whose zeros it could expose. */
+static void drop_exposed(struct cfs_inode *inode, uint64_t size)
+{
+	const struct cfs_kcopy *copy = cfs_kcopy_of(inode);
+	const bool shared = cfs_kcopy_is_shared(inode);
+	uint64_t from, to;
+
+	cfs_data_await_drops(inode->data);
+	pthread_mutex_lock(&inode->lock);
+	from = cfs_kcopy_least_size(inode);
+	/* A write zeroes the page before its request arrives. */
+	to = copy->writers.any ? cfs_min(copy->tail_end, size) : 0;
+	if (copy->size.has_shrunk || (shared && copy->writers.any))
+		to = size;
+	pthread_mutex_unlock(&inode->lock);
+	if (from < to)
+		cfs_data_drop_pages(inode->data, from, to, false);
 }
 
 void cfs_sizes_announce(struct cfs_client *c, struct cfs_inode *inode, uint64_t size)
 {
-	struct cfs_fuse_inode *fuse = cfs_fuse_inode(inode);
-	uint64_t gen;
-	bool grown;
+	bool grown, misplaces; /* appends land at the kernel's outdated size */
+	uint64_t ticket;
 
 	pthread_mutex_lock(&inode->lock);
-	grown = size > fuse->kernel_size;
-	gen = fuse->size_gen;
+	grown = size > cfs_kcopy_of(inode)->size.announced;
+	misplaces = cfs_fuse_inode(inode)->append.examine;
 	pthread_mutex_unlock(&inode->lock);
 	if (!grown)
 		return;
-	size = cfs_size_replies_raise(c, inode, size);
-	pthread_mutex_lock(&inode->lock);
-	if (fuse->size_gen == gen) {
-		fuse->kernel_size = cfs_max(fuse->kernel_size, size);
-		fuse->tail.shrunk = false;
-	}
-	pthread_mutex_unlock(&inode->lock);
+	ticket = cfs_kcopy_raise_begins(inode, size);
+	cfs_size_replies_void(c, inode, size);
+	drop_exposed(inode, size);
+	size = cfs_size_replies_notify(c, inode, size, misplaces || cfs_kcopy_is_shared(inode));
+	cfs_kcopy_raise_ends(inode, ticket, size);
+}
+
+/* Drops the bytes of a READ in the gap up to @off, which the kernel zeroes. */
+static void extend(struct cfs_inode *inode, uint64_t off, uint64_t end, bool by_write)
+{
+	const struct cfs_range zeroed = cfs_kcopy_extended(inode, off, end);
+
+	if (zeroed.off < zeroed.end)
+		cfs_data_drop_pages(inode->data, zeroed.off, zeroed.end, by_write);
+}
+
+void cfs_sizes_written(struct cfs_inode *inode, uint64_t off, uint64_t end)
+{
+	extend(inode, off, end, true);
 }
 
 void cfs_sizes_extended(struct cfs_client *c, struct cfs_inode *inode, uint64_t off, uint64_t end)
 {
 	const struct view view = view_of(inode);
 
-	cfs_tail_page_extended(inode, off, end, false);
+	extend(inode, off, end, false);
 	if (view.cached && end && off > view.size)
-		cfs_size_replies_notify(c, inode, end);
+		cfs_size_replies_notify(c, inode, end, false);
 }
 
 bool cfs_sizes_before_xattr(struct cfs_op *op, uint64_t ino, const char *name)
@@ -70,9 +105,9 @@ bool cfs_sizes_before_xattr(struct cfs_op *op, uint64_t ino, const char *name)
 	const bool written = inode && view_of(inode).written;
 
 	if (written && !strcmp(name, "security.capability")) {
-		cfs_page_writers_hold(inode, op->tid, true);
+		cfs_kcopy_writer_held(inode, op->tid, true);
 		cfs_cuts_await(op, inode);
-		cfs_page_writers_hold(inode, op->tid, false);
+		cfs_kcopy_writer_held(inode, op->tid, false);
 	}
 	cfs_inode_put(op->c, inode);
 	return written;
@@ -96,10 +131,10 @@ bool cfs_sizes_await_smaller(struct cfs_op *op, const struct cfs_attr *attr)
 
 static bool note_reply(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size, bool grows)
 {
-	const bool changes = cfs_cuts_add(op->c, inode, size, grows);
+	const bool changes = cfs_kcopy_cut(op->c, inode, size, grows);
 
 	if (changes && !op->tid)
-		cfs_size_replies_add_unobserved(inode, size);
+		cfs_kcopy_reply_given(inode, 0, size);
 	return changes;
 }
 
@@ -121,11 +156,12 @@ static void apply_size(struct cfs_op *op, struct cfs_inode *inode, struct cfs_en
 
 static void verify_inherited(struct cfs_op *op, struct cfs_inode *inode, struct cfs_entry *entry)
 {
-	pthread_mutex_lock(&inode->lock);
-	cfs_fuse_inode(inode)->size_check.generation = cfs_le64_to_cpu(entry->attr.gen);
-	pthread_mutex_unlock(&inode->lock);
+	const uint64_t size = cfs_le64_to_cpu(entry->attr.size);
+
+	cfs_kcopy_identified(inode, cfs_le64_to_cpu(entry->attr.gen));
 	cfs_op_unguard(op);
-	cfs_cuts_verify(op, inode, cfs_le64_to_cpu(entry->attr.size));
+	if (cfs_size_is_at_most(op, inode, size))
+		cfs_kcopy_inherited_size_seen(inode, size);
 	cfs_op_guard(op);
 	entry->attr_timeout = 0;
 	op->after.mirror_ino = 0;
@@ -220,16 +256,16 @@ static void send_current_size(struct cfs_op *op, struct cfs_inode *inode, struct
 	cfs_op_unguard(op);
 	*attr = current.attr;
 	size = cfs_le64_to_cpu(attr->size);
-	cfs_tail_page_raising(inode, size);
-	size = cfs_size_replies_notify(op->c, inode, size);
-	attr->size = cfs_cpu_to_le64(cfs_size_replies_force(inode, size));
+	drop_exposed(inode, size);
+	size = cfs_size_replies_notify(op->c, inode, size, false);
+	attr->size = cfs_cpu_to_le64(cfs_kcopy_reply_forced(inode, size));
 }
 
 static bool may_change_size(struct cfs_inode *inode, const struct cfs_attr *attr)
 {
 	const struct view view = view_of(inode);
 
-	return cfs_size_replies_needed(inode) ||
+	return cfs_kcopy_is_shared(inode) ||
 	       (view.written && cfs_le64_to_cpu(attr->size) > view.size);
 }
 
@@ -254,6 +290,6 @@ void cfs_sizes_sent(const struct cfs_op *op, struct cfs_inode *inode)
 {
 	if (!inode)
 		return;
-	cfs_size_replies_release(inode, op->tid);
+	cfs_kcopy_reply_released(inode, op->tid);
 	cfs_inode_put(op->c, inode);
 }

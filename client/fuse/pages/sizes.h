@@ -5,6 +5,9 @@
  * A reply that changes the size makes the kernel zero the rest of the last page, without the inode
  * lock. That page may hold bytes of a READ (size_replies.h), or carry a WRITE, whose data would be
  * lost. So a cached file grows only by notification, which zeroes nothing.
+ *
+ * A READ of the last page also brings what another mount has appended. Recent kernels zero that part
+ * when a local call extends the file, so the page is dropped before the reply.
  */
 #ifndef CFS_CLIENT_FUSE_SIZES_H
 #define CFS_CLIENT_FUSE_SIZES_H
@@ -25,6 +28,8 @@ void cfs_sizes_announce(struct cfs_client *c, struct cfs_inode *inode, uint64_t 
  * it failed. The kernel would zero the last page from its own size on.
  */
 void cfs_sizes_extended(struct cfs_client *c, struct cfs_inode *inode, uint64_t off, uint64_t end);
+/* The same for a write. */
+void cfs_sizes_written(struct cfs_inode *inode, uint64_t off, uint64_t end);
 /*
  * For the replies that still change the size. Applying one clears S_NOSEC, so the next write asks
  * for security.capability before it fills a page. This delays that request until the zeroing is
