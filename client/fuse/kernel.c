@@ -38,6 +38,8 @@ static void first_open(struct cfs_client *c, struct cfs_inode *inode, const stru
 	if (!cfs_data_exclusive_size(inode->data, size))
 		*size = cfs_le64_to_cpu(attr->size);
 	cfs_fuse_inode(inode)->access = cfs_told_access(attr);
+	if (cfs_dir_access_is_outdated(c, attr))
+		cfs_told_access_changed(&cfs_fuse_inode(inode)->access);
 	cfs_kcopy_opened(inode, cfs_le64_to_cpu(attr->gen), *size,
 			 cfs_size_event_count(c, inode->ino));
 }

@@ -41,7 +41,7 @@ struct cfs_kernel {
 	struct cfs_stored_sizes stored_sizes;
 	uint64_t pages[CFS_KERNEL_PAGES]; /* notify.c; atomic bits by inode hash: it ever had pages */
 	uint64_t acls[CFS_KERNEL_PAGES]; /* the same: it ever had an ACL */
-	uint64_t dir_access[CFS_DIR_ACCESS_SLOTS]; /* dir_access.c; atomic */
+	uint64_t dir_access[2][CFS_DIR_ACCESS_SLOTS]; /* dir_access.c: files, directories; atomic */
 	struct cfs_size_events size_events[CFS_SIZE_EVENT_SLOTS];
 
 	/* fuse_sync.c; atomic */

@@ -14,10 +14,13 @@
 
 static uint64_t *slot_of(struct cfs_client *c, const struct cfs_attr *attr)
 {
-	return &c->kernel->dir_access[cfs_hash_u64(cfs_attr_ino(attr)) % CFS_DIR_ACCESS_SLOTS];
+	const bool is_dir = S_ISDIR(cfs_le32_to_cpu(attr->mode));
+
+	return &c->kernel->dir_access[is_dir]
+				     [cfs_hash_u64(cfs_attr_ino(attr)) % CFS_DIR_ACCESS_SLOTS];
 }
 
-/* The upper half identifies the directory, and the lower half its mode and owner. */
+/* The upper half identifies the inode, and the lower half its mode and owner. */
 static uint64_t digest(const struct cfs_attr *attr)
 {
 	const uint64_t owner =
@@ -27,17 +30,33 @@ static uint64_t digest(const struct cfs_attr *attr)
 	       (uint32_t)(cfs_hash_u64(owner) ^ cfs_le32_to_cpu(attr->mode));
 }
 
-static bool is_outdated(uint64_t told, uint64_t now)
+bool cfs_dir_access_is_outdated(struct cfs_client *c, const struct cfs_attr *attr)
 {
+	const uint64_t told = __atomic_load_n(slot_of(c, attr), __ATOMIC_ACQUIRE),
+		       now = digest(attr);
+
 	return told != now && told >> 32 == now >> 32;
+}
+
+static bool is_open_file(struct cfs_client *c, uint64_t ino)
+{
+	struct cfs_inode *inode = cfs_inode_find(c, ino);
+	bool is_open;
+
+	if (!inode)
+		return false;
+	pthread_mutex_lock(&inode->lock);
+	is_open = cfs_fuse_inode(inode)->io.mode != CFS_IO_CLOSED;
+	pthread_mutex_unlock(&inode->lock);
+	cfs_inode_put(c, inode);
+	return is_open;
 }
 
 void cfs_dir_access_told(struct cfs_client *c, const struct cfs_attr *attr, bool applied)
 {
 	uint64_t *slot = slot_of(c, attr);
 
-	if (S_ISDIR(cfs_le32_to_cpu(attr->mode)) &&
-	    (applied || __atomic_load_n(slot, __ATOMIC_ACQUIRE) >> 32 != digest(attr) >> 32))
+	if (applied || __atomic_load_n(slot, __ATOMIC_ACQUIRE) >> 32 != digest(attr) >> 32)
 		__atomic_store_n(slot, digest(attr), __ATOMIC_RELEASE);
 }
 
@@ -65,8 +84,7 @@ bool cfs_dir_access_refresh(struct cfs_op *op, const struct cfs_attr *attr)
 		.ino = ino, .generation = ino == FUSE_ROOT_ID ? 0 : cfs_le64_to_cpu(attr->gen)
 	};
 
-	if (!S_ISDIR(cfs_le32_to_cpu(attr->mode)) ||
-	    !is_outdated(__atomic_load_n(slot_of(op->c, attr), __ATOMIC_ACQUIRE), digest(attr)) ||
+	if (!cfs_dir_access_is_outdated(op->c, attr) || is_open_file(op->c, ino) ||
 	    cfs_task_is_own(op->tid))
 		return false;
 	cfs_op_unguard(op);

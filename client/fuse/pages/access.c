@@ -22,6 +22,12 @@ struct cfs_told_access cfs_told_access(const struct cfs_attr *attr)
 					 .gid = cfs_le32_to_cpu(attr->gid) };
 }
 
+void cfs_told_access_changed(struct cfs_told_access *told)
+{
+	told->changed_ns = cfs_boot_ns();
+	told->replies_due = SETTLE_REPLIES;
+}
+
 static void observe(struct cfs_told_access *told, const struct cfs_attr *attr)
 {
 	const struct cfs_told_access now = cfs_told_access(attr);
@@ -29,8 +35,7 @@ static void observe(struct cfs_told_access *told, const struct cfs_attr *attr)
 	if (told->mode == now.mode && told->uid == now.uid && told->gid == now.gid)
 		return;
 	*told = now;
-	told->changed_ns = cfs_boot_ns();
-	told->replies_due = SETTLE_REPLIES;
+	cfs_told_access_changed(told);
 }
 
 bool cfs_told_access_is_new(struct cfs_inode *inode, const struct cfs_attr *attr, bool counts)

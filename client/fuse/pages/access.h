@@ -24,6 +24,8 @@ struct cfs_told_access {
 };
 
 struct cfs_told_access cfs_told_access(const struct cfs_attr *attr);
+/* The kernel may lack the values in @told. */
+void cfs_told_access_changed(struct cfs_told_access *told);
 
 /* Whether the kernel may lack these values, so that a reply must stay valid. @counts: it will. */
 bool cfs_told_access_is_new(struct cfs_inode *inode, const struct cfs_attr *attr, bool counts);
