@@ -176,7 +176,10 @@ static void lower_bounds(struct cfs_kcopy *copy, uint64_t size)
 
 static void raise_expected(struct cfs_kcopy *copy, uint64_t size)
 {
-	copy->size.expected = cfs_max(copy->size.expected, size);
+	if (size <= copy->size.expected)
+		return;
+	copy->size.expected = size;
+	copy->size.raised_ns = cfs_boot_ns();
 }
 
 void cfs_kcopy_attr_sent(struct cfs_inode *inode, const struct cfs_attr *attr)
@@ -215,29 +218,32 @@ static struct cfs_page_cut *cut_at(struct cfs_cuts *cuts, uint64_t size)
 	return cut;
 }
 
-bool cfs_kcopy_cut(struct cfs_client *c, struct cfs_inode *inode, uint64_t size, bool grows)
+enum cfs_kcopy_cut cfs_kcopy_cut(struct cfs_client *c, struct cfs_inode *inode, uint64_t size,
+				 bool grows, uint64_t asked_ns)
 {
-	struct cfs_page_cut *cut;
 	bool changes;
 
 	EVENT(copy, inode);
 	/* A different size then stems from a local call in progress, and the kernel discards it. */
 	if (copy->phase == CFS_KCOPY_IN_STEP &&
 	    copy->in_step_seq == cfs_data_exclusive_seq(c, inode->ino))
-		return false;
+		return CFS_CUT_KEEPS_SIZE;
+	if (size < copy->size.expected && copy->size.raised_ns >= asked_ns)
+		return CFS_CUT_OVERTAKEN;
 	changes = grows || copy->phase == CFS_KCOPY_INHERITED || size < copy->size.expected;
 	if (changes) {
 		copy->size.expected = size;
 		enter(copy, CFS_KCOPY_RESIZED);
 	}
-	if (copy->phase != CFS_KCOPY_RESIZED || size % (uint64_t)getpagesize() == 0)
-		return changes;
-	cut = cut_at(&copy->cuts, size);
-	cut->awaited = false;
-	cut->sent_ns = cfs_boot_ns();
-	if (changes)
-		cut->changed_ns = cut->sent_ns;
-	return changes;
+	if (copy->phase == CFS_KCOPY_RESIZED && size % (uint64_t)getpagesize()) {
+		struct cfs_page_cut *cut = cut_at(&copy->cuts, size);
+
+		cut->awaited = false;
+		cut->sent_ns = cfs_boot_ns();
+		if (changes)
+			cut->changed_ns = cut->sent_ns;
+	}
+	return changes ? CFS_CUT_CHANGES_SIZE : CFS_CUT_KEEPS_SIZE;
 }
 
 void cfs_kcopy_read_sent(struct cfs_inode *inode, uint64_t end)

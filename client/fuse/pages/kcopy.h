@@ -34,10 +34,17 @@ enum cfs_kcopy_phase : uint8_t {
 	CFS_KCOPY_PHASES,
 };
 
+enum cfs_kcopy_cut : uint8_t {
+	CFS_CUT_KEEPS_SIZE,
+	CFS_CUT_CHANGES_SIZE, /* probably */
+	CFS_CUT_OVERTAKEN, /* by a larger size, so the caller has the kernel discard the reply */
+};
+
 struct cfs_kcopy_size {
 	uint64_t announced; /* a lower bound, from notifications */
 	uint64_t local; /* a lower bound, from the first open and local calls */
 	uint64_t expected; /* the kernel's size, unless it has discarded a reply */
+	uint64_t raised_ns; /* when a local call or a notification last raised that */
 	uint64_t verified; /* an upper bound, which was right after so many events: */
 	uint32_t verified_events; /* see short_read.h */
 	uint64_t falls; /* of `announced` */
@@ -132,8 +139,12 @@ void cfs_kcopy_attr_sent(struct cfs_inode *inode, const struct cfs_attr *attr);
 struct cfs_time cfs_kcopy_mtime_kept(struct cfs_inode *inode, struct cfs_time mtime);
 /* The size without the other attributes, as in a short READ. */
 void cfs_kcopy_size_sent(struct cfs_inode *inode, uint64_t size);
-/* The kernel may apply @size. True if that probably changes its size, as it does if @grows. */
-bool cfs_kcopy_cut(struct cfs_client *c, struct cfs_inode *inode, uint64_t size, bool grows);
+/*
+ * The kernel may apply @size. @grows: it is larger than the kernel's, and was not announced.
+ * @asked_ns: when the request arrived, or UINT64_MAX if the reply must not be discarded.
+ */
+enum cfs_kcopy_cut cfs_kcopy_cut(struct cfs_client *c, struct cfs_inode *inode, uint64_t size,
+				 bool grows, uint64_t asked_ns);
 /* The bytes of a READ stop at @end. */
 void cfs_kcopy_read_sent(struct cfs_inode *inode, uint64_t end);
 /* To a write. @tid is 0 if it bypassed the page cache. */

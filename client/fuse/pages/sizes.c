@@ -129,13 +129,18 @@ bool cfs_sizes_await_smaller(struct cfs_op *op, const struct cfs_attr *attr)
 	return pending;
 }
 
-static bool note_reply(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size, bool grows)
+/* True if the reply probably changes the size. @binding: it must not be discarded. */
+static bool note_reply(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size, bool grows,
+		       bool binding)
 {
-	const bool changes = cfs_kcopy_cut(op->c, inode, size, grows);
+	const enum cfs_kcopy_cut cut =
+		cfs_kcopy_cut(op->c, inode, size, grows, binding ? UINT64_MAX : op->t->took_ns);
 
-	if (changes && !op->tid)
+	if (cut == CFS_CUT_OVERTAKEN)
+		cfs_notify_void_replies(op->c, inode->ino);
+	if (cut == CFS_CUT_CHANGES_SIZE && !op->tid)
 		cfs_kcopy_reply_given(inode, 0, size);
-	return changes;
+	return cut == CFS_CUT_CHANGES_SIZE;
 }
 
 /*
@@ -215,7 +220,7 @@ void cfs_sizes_before_attr(struct cfs_op *op, struct cfs_entry *entry, bool read
 		op->after.mirror_ino = 0;
 	}
 	if (view.cached &&
-	    (note_reply(op, inode, size, !announce && size > view.size) ||
+	    (note_reply(op, inode, size, !announce && size > view.size, new_access) ||
 	     cfs_cuts_need_settling(inode, size)) &&
 	    view.written && !cfs_task_is_own(op->tid))
 		apply_size(op, inode, entry);
@@ -240,7 +245,7 @@ void cfs_sizes_before_entry(struct cfs_op *op, const struct cfs_attr *attr)
 		cfs_notify_void_replies(op->c, inode->ino);
 		op->after.mirror_ino = 0; /* the BPF program would give the same size */
 	} else if (view.cached) {
-		note_reply(op, inode, size, size > view.size);
+		note_reply(op, inode, size, size > view.size, true);
 	}
 	cfs_inode_put(op->c, inode);
 }
