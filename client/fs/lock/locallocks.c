@@ -815,7 +815,7 @@ bool cfs_locallocks_wait(struct cfs_client *c, struct cfs_request *req, uint64_t
 	pthread_mutex_unlock(&l->lock);
 	end_all(c, &done, 0);
 	if (here && !listed) {
-		rc = rc ? cfs_op_errno_stale(rc) : cfs_locks_refresh(c, fh_id);
+		rc = rc ? cfs_op_errno_stale(rc) : cfs_locks_refresh(c, fh_id, body);
 		cfs_thread_self(c)->req = NULL;
 		cfs_front(c)->lock_done(req, rc);
 	}

@@ -259,7 +259,7 @@ static int change_lock(struct cfs_op *op, struct cfs_fh *fh, struct cfs_lock_req
 		return cfs_op_errno(rc);
 	err = take_lock(op, fh, body, sleep);
 	if (!err && !unlock)
-		return cfs_locks_refresh(op->c, fh->id);
+		return cfs_locks_refresh(op->c, fh->id, body);
 	return err ? err : cfs_op_errno(rc);
 }
 

@@ -221,28 +221,40 @@ static struct cfs_fh *locking_file(struct cfs_client *c, uint64_t fh_id)
 	return fh && !fh->dir && fh->i->data ? fh : NULL;
 }
 
-int cfs_locks_refresh(struct cfs_client *c, uint64_t fh_id)
+/*
+ * sendfile(2), splice(2) and copy_file_range(2) never ask for the size. A lock of a range leaves it
+ * alone, or each such lock would recall the writers of the other ranges.
+ */
+static bool needs_size(const struct cfs_client *c, const struct cfs_fh *fh, const struct cfs_lock_req *body)
+{
+	const bool is_whole = !body->start && cfs_le64_to_cpu(body->end) == INT64_MAX;
+
+	return cfs_data_needs_size(fh->i->data) ||
+	       (c->kernel && is_whole && (fh->flags & O_ACCMODE) != O_WRONLY && !cfs_data_pass(fh->i->data));
+}
+
+int cfs_locks_refresh(struct cfs_client *c, uint64_t fh_id, const struct cfs_lock_req *body)
 {
 	struct cfs_op op = { .c = c, .t = cfs_thread_self(c) };
 	struct cfs_fh *fh = locking_file(c, fh_id);
 	struct cfs_attr attr;
 	int err = fh ? cfs_op_errno(cfs_data_locked(fh->i->data)) : 0;
 
-	if (err || !fh || !cfs_data_needs_size(fh->i->data))
+	if (err || !fh || !needs_size(c, fh, body))
 		return err;
 	err = cfs_op_getattr(&op, fh->i->ino, &attr);
 	if (err)
-		return err;
+		return err == ESTALE ? 0 : err;
 	cfs_op_overlay(c, &attr);
 	cfs_front(c)->size_known(c, fh, cfs_le64_to_cpu(attr.size));
 	return 0;
 }
 
-static bool needs_refresh(struct cfs_client *c, uint64_t fh_id)
+static bool needs_refresh(struct cfs_client *c, const struct cfs_lock_waiter *w)
 {
-	const struct cfs_fh *fh = locking_file(c, fh_id);
+	const struct cfs_fh *fh = locking_file(c, w->fh_id);
 
-	return fh && cfs_data_needs_refresh(fh->i->data);
+	return fh && (cfs_data_needs_refresh(fh->i->data) || needs_size(c, fh, &w->body));
 }
 
 /* the kernel gets its answer on the descriptor that the request came by */
@@ -266,14 +278,14 @@ static void refresh_and_answer(struct cfs_client *c, void *arg)
 {
 	struct cfs_lock_waiter *w = arg;
 
-	answer(c, w, cfs_locks_refresh(c, w->fh_id));
+	answer(c, w, cfs_locks_refresh(c, w->fh_id, &w->body));
 }
 
 void cfs_lock_waiter_end(struct cfs_client *c, struct cfs_lock_waiter *w, int err)
 {
 	if (!err)
 		record_grant(c, w);
-	if (err || !needs_refresh(c, w->fh_id))
+	if (err || !needs_refresh(c, w))
 		answer(c, w, err);
 	else if (cfs_jobs_submit(lane_of(c->fs->locks, &w->body)->refreshes, refresh_and_answer, w))
 		refresh_and_answer(c, w);

@@ -65,7 +65,7 @@ void cfs_lock_waiter_drop(struct cfs_client *c, struct cfs_lock_waiter *w);
 /* the same, after the kernel was told how it ended; from any thread */
 void cfs_lock_waiter_end(struct cfs_client *c, struct cfs_lock_waiter *w, int err);
 /* a lock was granted: updates the file's backing file and the kernel's size. 0 or errno; may block */
-int cfs_locks_refresh(struct cfs_client *c, uint64_t fh_id);
+int cfs_locks_refresh(struct cfs_client *c, uint64_t fh_id, const struct cfs_lock_req *body);
 /* it waits at the server from now on */
 void cfs_locks_add(struct cfs_locks *locks, struct cfs_lock_waiter *w);
 
