@@ -90,6 +90,7 @@ void cfs_kcopy_opened(struct cfs_inode *inode, uint64_t generation, uint64_t siz
 	copy->generation = generation;
 	copy->size.local = copy->size.expected = copy->size.verified = size;
 	copy->size.verified_events = events;
+	copy->size.is_local_doubtful = size && events;
 }
 
 void cfs_kcopy_inherited(struct cfs_inode *inode)
@@ -290,6 +291,7 @@ void cfs_kcopy_truncated(struct cfs_inode *inode, uint64_t size)
 {
 	EVENT(copy, inode);
 	copy->size.expected = size;
+	copy->size.is_local_doubtful = false;
 	if (copy->phase == CFS_KCOPY_INHERITED)
 		enter(copy, CFS_KCOPY_RESIZED);
 }
@@ -418,6 +420,7 @@ void cfs_kcopy_raise_ends(struct cfs_inode *inode, uint64_t ticket, uint64_t siz
 		return;
 	copy->size.announced = cfs_max(copy->size.announced, size);
 	copy->size.has_shrunk = false;
+	copy->size.is_local_doubtful &= size < copy->size.local;
 }
 
 uint32_t cfs_kcopy_notifying(struct cfs_inode *inode, uint32_t tid, uint64_t *size)

@@ -43,6 +43,7 @@ enum cfs_kcopy_cut : uint8_t {
 struct cfs_kcopy_size {
 	uint64_t announced; /* a lower bound, from notifications */
 	uint64_t local; /* a lower bound, from the first open and local calls */
+	bool is_local_doubtful; /* the kernel may have discarded the size before the first open */
 	uint64_t expected; /* the kernel's size, unless it has discarded a reply */
 	uint64_t raised_ns; /* when a local call or a notification last raised that */
 	uint64_t verified; /* an upper bound, which was right after so many events: */

@@ -35,7 +35,9 @@ static struct view view_of(struct cfs_inode *inode)
 	view.cached = fuse->io.mode == CFS_IO_CACHED;
 	view.written = copy->writers.any;
 	view.inherited = copy->phase == CFS_KCOPY_INHERITED;
-	view.size = shared && view.written ? copy->size.announced : cfs_kcopy_least_size(inode);
+	view.size = (shared && view.written) || copy->size.is_local_doubtful ?
+			    copy->size.announced :
+			    cfs_kcopy_least_size(inode);
 	return view;
 }
 
