@@ -13,6 +13,7 @@
 #include "client/fuse/adapter.h"
 #include "client/fuse/ops/fuse_fh.h"
 #include "client/fuse/pages/size_replies.h"
+#include "client/fuse/pages/write_repair.h"
 #include "client/fuse/snapshot/frozen.h"
 #include "client/fuse/snapshot/node_handles.h"
 
@@ -96,8 +97,11 @@ static void choose_path(struct cfs_op *op, const struct cfs_open *open, struct f
 	CFS_ASSERT(cfs_fuse_fh(fh)->io == mode);
 	count_open(c, mode, open->flags);
 	if (mode == CFS_IO_CACHED && (open->flags & O_ACCMODE) != O_RDONLY &&
-	    !(open->flags & O_DIRECT))
+	    !(open->flags & O_DIRECT)) {
 		cfs_kcopy_opened_by_writer(fh->i, op->tid);
+		if (!op->tid)
+			cfs_kcopy_opened_by_unknown_writer(fh->i);
+	}
 	/*
 	 * Other programs expect whole calls to exclude each other. The kernel still serialises
 	 * appends, writes beyond the end, and all writes while a descriptor uses the page cache.
@@ -175,8 +179,11 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		cfs_stored_size_correct(op.c, &open);
 	}
 	/* A size that was sent while the file had no writer could zero this one's first write. */
-	if ((fi->flags & O_ACCMODE) != O_RDONLY && !op.guarded)
+	if ((fi->flags & O_ACCMODE) != O_RDONLY && !op.guarded) {
 		cfs_size_replies_wait(op.c, open.fh->i, UINT64_MAX);
+		if (!op.tid) /* its first write could not be checked against the earlier cuts */
+			cfs_cuts_settle(&op, open.fh->i);
+	}
 	cfs_kernel_opens_offer(op.c, &open);
 	cfs_pin_opened(op.c, op.tid); /* after the reply the process may need another pin */
 	cfs_op_finish(&op);

@@ -126,6 +126,12 @@ void cfs_kcopy_opened_by_writer(struct cfs_inode *inode, uint32_t tid)
 	remember_writer(&copy->writers, tid);
 }
 
+void cfs_kcopy_opened_by_unknown_writer(struct cfs_inode *inode)
+{
+	EVENT(copy, inode);
+	copy->writers.any_unknown = true;
+}
+
 /* ---- a request arrives ---- */
 
 void cfs_kcopy_read_arrives(struct cfs_inode *inode, uint64_t end)

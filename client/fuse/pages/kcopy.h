@@ -87,7 +87,7 @@ struct cfs_page_writers {
 	uint32_t pause_seq;
 	uint64_t unobserved_ns; /* the last answer while no thread was known */
 	bool any; /* also if its thread is unknown */
-	bool any_unknown; /* a WRITE has come from outside the daemon's PID namespace */
+	bool any_unknown; /* one is outside the daemon's PID namespace */
 	bool timed_out; /* and no WRITE has been answered since */
 };
 
@@ -123,6 +123,8 @@ void cfs_kcopy_opened(struct cfs_inode *inode, uint64_t generation, uint64_t siz
 void cfs_kcopy_inherited(struct cfs_inode *inode);
 /* By thread @tid, for buffered writes. */
 void cfs_kcopy_opened_by_writer(struct cfs_inode *inode, uint32_t tid);
+/* The same by a thread outside the daemon's PID namespace. */
+void cfs_kcopy_opened_by_unknown_writer(struct cfs_inode *inode);
 
 /* ---- a request arrives ---- */
 
