@@ -221,6 +221,8 @@ void cfs_sizes_before_attr(struct cfs_op *op, struct cfs_entry *entry, bool read
 		entry->attr_timeout = 0;
 		op->after.mirror_ino = 0;
 	}
+	if (view.open && !view.cached) /* a descriptor that uses the page cache may follow */
+		note_reply(op, inode, size, false, new_access);
 	if (view.cached &&
 	    (note_reply(op, inode, size, !announce && size > view.size, new_access) ||
 	     cfs_cuts_need_settling(inode, size)) &&
@@ -246,8 +248,8 @@ void cfs_sizes_before_entry(struct cfs_op *op, const struct cfs_attr *attr)
 	if ((resizes && !new_access) || cfs_size_replies_pending(inode, op->tid, size)) {
 		cfs_notify_void_replies(op->c, inode->ino);
 		op->after.mirror_ino = 0; /* the BPF program would give the same size */
-	} else if (view.cached) {
-		note_reply(op, inode, size, size > view.size, true);
+	} else if (view.open) {
+		note_reply(op, inode, size, view.cached && size > view.size, true);
 	}
 	cfs_inode_put(op->c, inode);
 }
