@@ -50,6 +50,7 @@ struct cfs_kernel {
 
 	/* Negotiated by INIT. */
 	bool setxattr_ext; /* the kernel sends setxattr_flags */
+	bool drops_for_direct_write; /* Linux 6.6: its pages, before it sends the request */
 	uint64_t init_flags; /* FUSE_* for the reply that libfuse does not know */
 	bool agreed; /* the reply is on its way; of the thread that serves INIT */
 };

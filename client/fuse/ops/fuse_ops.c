@@ -58,6 +58,7 @@ static void op_init(void *userdata, struct fuse_conn_info *conn)
 	WANT(IOCTL_DIR, false);
 #undef WANT
 	c->kernel->setxattr_ext = fuse_get_feature_flag(conn, FUSE_CAP_SETXATTR_EXT);
+	c->kernel->drops_for_direct_write = conn->capable_ext & FUSE_CAP_DIRECT_IO_ALLOW_MMAP;
 	fuse_unset_feature_flag(conn, FUSE_CAP_WRITEBACK_CACHE);
 	fuse_unset_feature_flag(conn, FUSE_CAP_OVER_IO_URING);
 	fuse_unset_feature_flag(conn, FUSE_CAP_PASSTHROUGH);

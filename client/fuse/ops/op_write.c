@@ -135,7 +135,8 @@ static void direct_arrive(struct write_request *r)
 
 /*
  * With FOPEN_DIRECT_IO, the kernel may drop the pages of a write only before it sends the request,
- * so a READ can have brought the old bytes back. The data path does the same for appends.
+ * so a READ can have brought the old bytes back. Old kernels drop none, not even those of an earlier
+ * open. The data path does the same for appends.
  */
 static void direct_leave(struct write_request *r)
 {
@@ -143,7 +144,7 @@ static void direct_leave(struct write_request *r)
 
 	cfs_write_order_leave(r->op.c->kernel->write_order, &r->write.turn);
 	if (r->result > 0 && cfs_fuse_fh(r->fh)->io == CFS_IO_DIRECT && !r->write.o_append &&
-	    cfs_kcopy_was_read(r->fh->i, off))
+	    (!r->op.c->kernel->drops_for_direct_write || cfs_kcopy_was_read(r->fh->i, off)))
 		cfs_data_drop_pages(data_of(r), off, stored_end_of(r), false);
 }
 
