@@ -117,9 +117,9 @@ enum cfs_own_result cfs_size_probe(const struct cfs_op *op, struct cfs_inode *in
 	return probe(op, inode, lower_to, size);
 }
 
-bool cfs_size_is_at_most(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size)
+enum cfs_own_result cfs_size_peek(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size)
 {
-	return probe(op, inode, compare_only, size) == CFS_OWN_DONE;
+	return probe(op, inode, compare_only, size);
 }
 
 bool cfs_size_is_settled(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size)

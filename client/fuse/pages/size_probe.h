@@ -20,9 +20,9 @@ struct cfs_op;
  * kernel has ignored the refresh. Thread-safe.
  */
 enum cfs_own_result cfs_size_probe(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size);
-/* Refreshes nothing. False also if the file cannot be reached. */
-bool cfs_size_is_at_most(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size);
-/* The same, once the refreshes in progress have ended, and after them the write(2) in progress. */
+/* Refreshes nothing. CFS_OWN_NOT_DONE: the kernel's size is above @size. */
+enum cfs_own_result cfs_size_peek(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size);
+/* Whether it is at most @size once the refreshes in progress have ended, and then the write(2). */
 bool cfs_size_is_settled(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size);
 
 #endif

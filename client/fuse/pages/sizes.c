@@ -167,7 +167,7 @@ static void verify_inherited(struct cfs_op *op, struct cfs_inode *inode, struct 
 
 	cfs_kcopy_identified(inode, cfs_le64_to_cpu(entry->attr.gen));
 	cfs_op_unguard(op);
-	if (cfs_size_is_at_most(op, inode, size))
+	if (cfs_size_peek(op, inode, size) == CFS_OWN_DONE)
 		cfs_kcopy_inherited_size_seen(inode, size);
 	cfs_op_guard(op);
 	entry->attr_timeout = 0;
@@ -175,17 +175,21 @@ static void verify_inherited(struct cfs_op *op, struct cfs_inode *inode, struct 
 }
 
 /* A size probe cannot wait for writers, so its reply may only lower the size. */
-static bool void_if_larger(struct cfs_op *op, struct cfs_inode *inode, struct cfs_entry *entry)
+static bool void_if_larger(struct cfs_op *op, struct cfs_inode *inode, struct cfs_entry *entry,
+			   struct view *view)
 {
-	bool larger;
+	const uint64_t size = cfs_le64_to_cpu(entry->attr.size);
+	enum cfs_own_result is_larger;
 
 	cfs_op_unguard(op);
-	larger = cfs_size_is_at_most(op, inode, cfs_le64_to_cpu(entry->attr.size) - 1);
-	if (larger)
+	is_larger = cfs_size_peek(op, inode, size - 1);
+	if (is_larger == CFS_OWN_DONE)
 		cfs_notify_void_replies(op->c, inode->ino);
+	if (is_larger == CFS_OWN_NOT_DONE)
+		view->size = size;
 	cfs_op_guard(op);
 	entry->attr_timeout = 0;
-	return larger;
+	return is_larger == CFS_OWN_DONE;
 }
 
 void cfs_sizes_before_attr(struct cfs_op *op, struct cfs_entry *entry, bool reading)
@@ -203,7 +207,7 @@ void cfs_sizes_before_attr(struct cfs_op *op, struct cfs_entry *entry, bool read
 	if (new_access || view.written)
 		op->after.mirror_ino = 0; /* the BPF program takes none of these precautions */
 	if (view.cached && view.written && size > view.size && cfs_task_is_own(op->tid) &&
-	    void_if_larger(op, inode, entry)) {
+	    void_if_larger(op, inode, entry, &view)) {
 		cfs_inode_put(op->c, inode);
 		return;
 	}
