@@ -217,14 +217,15 @@ static void change_mode(const struct race_handle *h)
 
 typedef int64_t read_fn(struct lx_file *file, uint8_t *bytes, size_t size, uint64_t off);
 
-/* "Beside a change of the size after a truncation, it can fail with EIO." */
+/* "Beside fallocate or a change of the size, after a truncation, it can fail with EIO." */
 static bool may_fail(const struct race_handle *h, uint64_t begin_ns)
 {
 	const struct contents *contents = &h->file->contents;
 	const uint64_t first_ns = h->file->created_ns + 1;
 
 	return contents_race(contents, EDIT_TRUNCATE, first_ns, false) != NEVER &&
-	       contents_resize_race(contents, begin_ns, false) != NEVER;
+	       (contents_resize_race(contents, begin_ns, false) != NEVER ||
+		contents_race(contents, EDIT_EXTEND, begin_ns, false) != NEVER);
 }
 
 static bool has_met_resize(const struct race_handle *h, uint64_t begin_ns)
