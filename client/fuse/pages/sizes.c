@@ -271,7 +271,9 @@ static void send_current_size(struct cfs_op *op, struct cfs_inode *inode, struct
 	size = cfs_le64_to_cpu(attr->size);
 	drop_exposed(inode, size);
 	size = cfs_size_replies_notify(op->c, inode, size, false);
-	attr->size = cfs_cpu_to_le64(cfs_kcopy_reply_forced(inode, size));
+	size = cfs_kcopy_reply_forced(inode, size);
+	note_reply(op, inode, size, false, true);
+	attr->size = cfs_cpu_to_le64(size);
 }
 
 static bool may_change_size(struct cfs_inode *inode, const struct cfs_attr *attr)
