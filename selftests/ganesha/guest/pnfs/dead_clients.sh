@@ -7,7 +7,7 @@ mkdir peer
 mkfifo peers
 install -m 666 /dev/null a/of_the_dead
 exec {peers}<>peers
-python3 -B "$T_TOP/selftests/lib/nfs_peer.py" "${port[plain]}" / peer of_the_dead <peers >peer.out 2>&1 {peers}>&- &
+python3 -B "$T_TOP/selftests/nfs/guest/peer.py" "${port[plain]}" / peer of_the_dead <peers >peer.out 2>&1 {peers}>&- &
 try "a client takes a lock, and dies" wait_for 60 grep -q locked peer.out || diag "$(cat peer.out)"
 fails "it keeps that during its lease" BlockingIOError take n/of_the_dead
 sleep "$NFS_GRACE_S"

@@ -16,7 +16,7 @@ exec {peers}<>peers
 peer_pids=()
 for name in by_nfs by_gateway by_mount by_waiter by_local_waiter; do
 	touch a/$name
-	python3 -B "$T_TOP/selftests/lib/nfs_peer.py" 2049 "$T_DIR/gp" peer $name <peers >$name.out 2>&1 {peers}>&- &
+	python3 -B "$T_TOP/selftests/nfs/guest/peer.py" 2049 "$T_DIR/gp" peer $name <peers >$name.out 2>&1 {peers}>&- &
 	peer_pids+=($!)
 	try "a client locks $name, and dies" wait_for 60 grep -q locked $name.out || diag "$(cat $name.out)"
 done

@@ -1,4 +1,4 @@
-"""nfs_peer.py PORT PATH DIR FILE: another machine's NFS client, which takes a lock and falls silent.
+"""peer.py PORT PATH DIR FILE: another machine's NFS client, which takes a lock and falls silent.
 
 It mounts PATH at DIR in namespaces of its own, through a relay to 127.0.0.1:PORT, and locks FILE. It
 then stops the relay, and prints `locked`. The end of standard input ends it.
